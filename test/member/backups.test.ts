@@ -12,7 +12,7 @@ import {
 } from "../../src/member/snapshots/backups.ts";
 import type { PinnedRows } from "../../src/storage/engine.ts";
 import { MemoryEngine, type MemoryEngineOptions } from "../../src/storage/memory/memoryEngine.ts";
-import { BackupTaker } from "../support/backupTaker.ts";
+import { BackupReceiver } from "../support/backupReceiver.ts";
 import { type BoltRow, readBolt } from "../support/boltReader.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { compact, put, remove } from "./support.ts";
@@ -82,7 +82,7 @@ test("a backup contains exactly the state that was applied when it was requested
   compact(cluster.leader(), 3);
   remove(cluster.leader(), "a");
   cluster.settle();
-  const taker = new BackupTaker(cluster.leader().service);
+  const taker = new BackupReceiver(cluster.leader().service);
   cluster.settle();
   assert.equal(taker.fileBytes, undefined, "its rows are not in the store yet");
   cluster.tick(5);
@@ -118,20 +118,20 @@ test("a backup excludes concurrent writes and sends a bounded amount per turn", 
   const { cluster, engine } = fixture;
   putMany(fixture, 3 * backupRowsMax, 100);
   cluster.tick(5);
-  const taker = new BackupTaker(cluster.leader().service);
+  const taker = new BackupReceiver(cluster.leader().service);
   let chunks = 0;
   let longest = 0;
   let late = 0;
   cluster.onStep = () => {
     assert.ok(engine.rowsRead <= backupRowsMax, `${engine.rowsRead} rows in a turn`);
-    assert.ok(taker.pieces - chunks <= backupChunksMax);
+    assert.ok(taker.chunkCount - chunks <= backupChunksMax);
     longest = Math.max(longest, engine.rowsRead);
     engine.rowsRead = 0;
-    if (taker.pieces > chunks) put(cluster.leader(), `late${late++}`, "x");
-    chunks = taker.pieces;
+    if (taker.chunkCount > chunks) put(cluster.leader(), `late${late++}`, "x");
+    chunks = taker.chunkCount;
   };
   cluster.settle();
-  assert.ok(taker.isEnded && taker.pieces > 10 && longest === backupRowsMax);
+  assert.ok(taker.isEnded && taker.chunkCount > 10 && longest === backupRowsMax);
   assert.equal(taker.file.length, taker.fileBytes);
   const rows = readBolt(taker.file).buckets.get("key") ?? [];
   assert.equal(rows.length, 3 * backupRowsMax);
@@ -145,15 +145,15 @@ test("a backup whose client stops reading holds only its snapshot, and times out
   const { cluster, engine } = fixture;
   putMany(fixture, 4, 20 * chunkBytes);
   cluster.tick(5);
-  const taker = new BackupTaker(cluster.leader().service, 3);
+  const taker = new BackupReceiver(cluster.leader().service, 3);
   cluster.settle();
   cluster.tick(backupStalledTicksMax);
-  assert.equal(taker.pieces, 3);
+  assert.equal(taker.chunkCount, 3);
   assert.equal(engine.openPins, 1);
   assert.equal(cluster.leader().internals.numbers().openBackups, 1);
   taker.resume(4);
   cluster.settle();
-  assert.equal(taker.pieces, 7);
+  assert.equal(taker.chunkCount, 7);
   cluster.tick(backupStalledTicksMax + 1);
   assert.equal(taker.error, errTimeout);
   assert.equal(engine.openPins, 0);
@@ -174,16 +174,16 @@ test("a backup releases its snapshot when the client disconnects or the member s
   cluster.tick(5);
   const takers = Array.from(
     { length: backupsMax },
-    () => new BackupTaker(cluster.leader().service, 1),
+    () => new BackupReceiver(cluster.leader().service, 1),
   );
-  assert.equal(new BackupTaker(cluster.leader().service).error, errTooManyRequests);
+  assert.equal(new BackupReceiver(cluster.leader().service).error, errTooManyRequests);
   cluster.settle();
   assert.equal(engine.openPins, backupsMax);
   takers[0]?.cancel();
   takers[1]?.cancel();
   assert.equal(engine.openPins, backupsMax - 2);
   takers[0]?.resume(9);
-  const early = new BackupTaker(cluster.leader().service);
+  const early = new BackupReceiver(cluster.leader().service);
   const { id } = cluster.leader();
   const member = cluster.member(id);
   member.handle({ kind: "stop" });
@@ -192,7 +192,7 @@ test("a backup releases its snapshot when the client disconnects or the member s
     [...takers, early].map(({ error }) => error),
     [undefined, undefined, ...Array(backupsMax - 2).fill(errStopped), errStopped],
   );
-  assert.equal(new BackupTaker(member.service).error, errStopped);
+  assert.equal(new BackupReceiver(member.service).error, errStopped);
 });
 
 test("a backup whose snapshot is invalidated restarts or is aborted", () => {
@@ -200,7 +200,7 @@ test("a backup whose snapshot is invalidated restarts or is aborted", () => {
   const { cluster, engine } = fixture;
   putMany(fixture, 2 * backupRowsMax, 100);
   cluster.tick(5);
-  const early = new BackupTaker(cluster.leader().service);
+  const early = new BackupReceiver(cluster.leader().service);
   cluster.leader().turn();
   assert.equal(engine.pins.length, 1);
   assert.equal(early.fileBytes, undefined);
@@ -208,7 +208,7 @@ test("a backup whose snapshot is invalidated restarts or is aborted", () => {
   cluster.settle();
   assert.equal(engine.pins.length, 2);
   assert.equal(readBolt(early.file).buckets.get("key")?.length, 2 * backupRowsMax);
-  const late = new BackupTaker(cluster.leader().service, 1);
+  const late = new BackupReceiver(cluster.leader().service, 1);
   cluster.settle();
   engine.pins[2]?.close();
   late.resume(1);

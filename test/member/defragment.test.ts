@@ -29,7 +29,7 @@ import { MemoryBackend } from "../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
 import { command } from "../state/apply/support.ts";
 import { numbered } from "../storage/storeFixture.ts";
-import { BackupTaker } from "../support/backupTaker.ts";
+import { BackupReceiver } from "../support/backupReceiver.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { numberOf, parseMetrics } from "../support/metricsPage.ts";
 import { assertEqualStates, compact, hashOf, kindOf, put } from "./support.ts";
@@ -423,11 +423,11 @@ test("a backup that starts at any step of a defragmentation is complete", () => 
     putMany(cluster, 10, "v".repeat(50_000));
     const requested = ask(leader);
     let steps = 0;
-    let taker: BackupTaker | undefined;
+    let taker: BackupReceiver | undefined;
     cluster.onStep = () => {
       if (++steps !== step) return;
       isOver = requested.done > 0;
-      taker = new BackupTaker(leader.service);
+      taker = new BackupReceiver(leader.service);
     };
     cluster.tick(5);
     assert.deepEqual([taker?.isEnded, requested.done], [true, 1], `step ${step}`);

@@ -19,8 +19,8 @@ interface AckedWrite {
 export class AckedLoad {
   readonly #acked: AckedWrite[] = [];
   readonly #lastAckedOf = new Map<string, AckedWrite>();
-  /** Values sent and never answered; each may or may not have become the key's value. */
-  readonly #unansweredOf = new Map<string, Set<string>>();
+  /** Values whose put got no response. Each may or may not have been applied. */
+  readonly #unacknowledgedOf = new Map<string, Set<string>>();
   #sent = 0;
   #checkedCount = 0;
 
@@ -61,8 +61,8 @@ export class AckedLoad {
       this.#lastAckedOf.set(key, write);
       return true;
     } catch {
-      const unanswered = this.#unansweredOf.get(key) ?? new Set();
-      this.#unansweredOf.set(key, unanswered.add(value));
+      const unacknowledged = this.#unacknowledgedOf.get(key) ?? new Set();
+      this.#unacknowledgedOf.set(key, unacknowledged.add(value));
       return false;
     }
   }
@@ -83,10 +83,10 @@ export class AckedLoad {
   }
 
   async #verifyRevisions(clients: readonly KvClient[]): Promise<number> {
-    // Who was started last may be refilled yet, or know no leader.
-    const ask = (client: KvClient): Promise<number> =>
+    // The member that started last may still be under repair, or have no leader.
+    const send = (client: KvClient): Promise<number> =>
       retryTransient(() => client.revision(), `a revision of ${client.endpoint}`);
-    const revisions = await Promise.all(clients.map(ask));
+    const revisions = await Promise.all(clients.map(send));
     const [revision = 0] = revisions;
     for (const other of revisions) assert.equal(other, revision, "one revision on all members");
     assert.ok(revision >= this.revisionMax, `revision ${revision} fell below ${this.revisionMax}`);
@@ -105,7 +105,7 @@ export class AckedLoad {
         continue;
       }
       assert.ok(pair.modRevision > acked.revision, `${key} went back to ${pair.modRevision}`);
-      const known = this.#unansweredOf.get(key)?.has(pair.value);
+      const known = this.#unacknowledgedOf.get(key)?.has(pair.value);
       assert.ok(known, `${key} holds ${pair.value}, which no writer sent after ${acked.value}`);
     }
   }

@@ -13,25 +13,25 @@ export interface AuthRun {
 }
 
 /** A known difference: it counts, and is no fault. */
-export interface Known {
+export interface KnownDifference {
   readonly reason: string;
-  isIt(call: AuthCall, caller: string, wanted: string, got: string): boolean;
+  matches(call: AuthCall, caller: string, wanted: string, got: string): boolean;
 }
 
-export interface AuthTally {
-  /** Answers by method and kind. */
+export interface AuthCounts {
+  /** Responses by method and kind. */
   readonly counts: ReadonlyMap<string, number>;
   readonly known: ReadonlyMap<string, number>;
 }
 
-/** Nobody, and somebody with a token that nobody gave. */
-const strangers = ["", "!"];
+/** An anonymous caller, and one with an invalid token. */
+const unauthenticatedCallers = ["", "!"];
 
 /** @throws at the first difference that is not known. */
 export async function runAuthDifferential(
   run: AuthRun,
-  known: readonly Known[],
-): Promise<AuthTally> {
+  known: readonly KnownDifference[],
+): Promise<AuthCounts> {
   const sides = [run.oracle, run.subject].map((endpoint) => new Side(endpoint));
   const prng = new Prng(run.seed);
   const generator = new AuthGenerator(prng);
@@ -41,7 +41,7 @@ export async function runAuthDifferential(
     const [wanted = "", got = ""] = await Promise.all(sides.map((side) => side.call(call, caller)));
     count(counts, `${call.path.split("/")[2]} ${wanted.startsWith("{") ? "ok" : wanted}`);
     if (wanted === got) return;
-    const listed = known.find((one) => one.isIt(call, caller, wanted, got));
+    const listed = known.find((one) => one.matches(call, caller, wanted, got));
     if (listed !== undefined) return count(differences, listed.reason);
     const asked = `${caller || "nobody"}: ${call.path} ${JSON.stringify(call.fields)}`;
     const lines = [`seed ${run.seed}, call ${number}`, asked, `etcd: ${wanted}`, `here: ${got}`];
@@ -51,15 +51,15 @@ export async function runAuthDifferential(
     for (const call of beginning) await compare(call, "", 0);
     for (let number = 1; number <= run.callCount; number++) {
       const kind = prng.integer(20);
-      const caller = generator.pick([...users, ...users, ...strangers]);
+      const caller = generator.pick([...users, ...users, ...unauthenticatedCallers]);
       if (kind < 4) {
         const call = generator.management();
         const revocation = revocationBefore(call);
         if (revocation !== undefined) await compare(revocation, "root", number);
         await compare(call, prng.oneIn(5) ? caller : "root", number);
-      } else if (kind < 6) await compare(generator.question(), caller, number);
+      } else if (kind < 6) await compare(generator.authQuery(), caller, number);
       else if (kind < 8) await compare(generator.maintenance(), caller, number);
-      else await compare(generator.work(), caller, number);
+      else await compare(generator.dataRequest(), caller, number);
     }
     return { counts, known: differences };
   } finally {
@@ -92,20 +92,20 @@ class Side {
     this.#client = new WireClient(endpoint);
   }
 
-  /** The answer as text; who is logged out logs in again, as clients do. */
+  /** The response as text. A logged-out user logs in again, as clients do. */
   async call(call: AuthCall, caller: string): Promise<string> {
     const request = encodeMessage(call.request, call.fields);
-    const ask = async (): Promise<string> => {
+    const send = async (): Promise<string> => {
       const headers = await this.#headersOf(caller);
-      const answer = call.isStream
+      const response = call.isStream
         ? await this.#client.first(call.path, request, headers)
         : await this.#client.call(call.path, request, headers);
-      return textOf(call, answer);
+      return textOf(call, response);
     };
-    const first = await ask();
+    const first = await send();
     if (!first.includes("invalid auth token") || caller === "!") return first;
     this.#tokens.delete(caller);
-    return ask();
+    return send();
   }
 
   close(): void {
@@ -119,24 +119,24 @@ class Side {
     return known === "" ? {} : { token: known };
   }
 
-  /** Empty for whoever is not let in. */
+  /** Empty if the login fails. */
   async #logIn(name: string): Promise<string> {
     const request = encodeMessage("AuthenticateRequest", { name, password: name });
-    const answer = await this.#client.call("/etcdserverpb.Auth/Authenticate", request);
-    if (answer.kind === "error") return "";
-    const { token } = decodeMessage("AuthenticateResponse", answer.message);
+    const response = await this.#client.call("/etcdserverpb.Auth/Authenticate", request);
+    if (response.kind === "error") return "";
+    const { token } = decodeMessage("AuthenticateResponse", response.message);
     this.#tokens.set(name, `${token}`);
     return `${token}`;
   }
 }
 
-/** Answers about the server itself are told by their kind alone. */
+/** Responses about the server itself are compared only by kind. */
 const ownResponses = /Status|Hash|Member|Snapshot/;
 
-function textOf(call: AuthCall, answer: WireResponse): string {
-  if (answer.kind === "error") return `${answer.code} ${answer.text}`;
+function textOf(call: AuthCall, response: WireResponse): string {
+  if (response.kind === "error") return `${response.code} ${response.text}`;
   if (ownResponses.test(call.path) && !call.path.includes("AuthStatus")) return "{}";
-  const { header, TTL, ...fields } = decodeMessage(call.answer, answer.message);
+  const { header, TTL, ...fields } = decodeMessage(call.responseType, response.message);
   const { revision } = (header ?? {}) as { revision?: string };
   if (Array.isArray(fields.leases)) fields.leases.sort((a, b) => (a.ID < b.ID ? -1 : 1));
   if (Array.isArray(fields.keys)) fields.keys = fields.keys.map((key) => `${key}`).sort();

@@ -4,7 +4,7 @@ import type { Prng } from "../../src/base/prng.ts";
 export interface AuthCall {
   readonly path: string;
   readonly request: string;
-  readonly answer: string;
+  readonly responseType: string;
   readonly fields: object;
   readonly isStream?: boolean;
 }
@@ -49,7 +49,7 @@ export class AuthGenerator {
     return authCall(method, fields);
   }
 
-  question(): AuthCall {
+  authQuery(): AuthCall {
     const [user, role] = [this.pick(users), this.pick(roles)];
     return this.pick([
       authCall("UserGet", { name: user }),
@@ -60,7 +60,7 @@ export class AuthGenerator {
     ]);
   }
 
-  work(): AuthCall {
+  dataRequest(): AuthCall {
     const [key, range_end] = this.#range();
     const ID = this.pick(leases);
     const calls: readonly (readonly [string, string, object])[] = [
@@ -152,7 +152,7 @@ export const authCall = (method: string, fields: object): AuthCall => {
   return {
     path: `/etcdserverpb.Auth/${method}`,
     request: `${name}Request`,
-    answer: `${name}Response`,
+    responseType: `${name}Response`,
     fields,
   };
 };
@@ -162,7 +162,7 @@ function callOf(service: string, method: string, fields: object): AuthCall {
   return {
     path: `/etcdserverpb.${service}/${method}`,
     request: `${name}Request`,
-    answer: `${name}Response`,
+    responseType: `${name}Response`,
     fields,
     isStream: method === "Watch" || method === "LeaseKeepAlive",
   };

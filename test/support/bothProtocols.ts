@@ -19,19 +19,19 @@ export interface TestListener {
 }
 
 export class BothListeners implements AsyncDisposable {
-  readonly doors: readonly TestListener[];
+  readonly listeners: readonly TestListener[];
   readonly #child: Child;
   /** Goes with it. */
   readonly folder: string;
   readonly #files: CertificateFolder;
 
   private constructor(
-    doors: readonly TestListener[],
+    listeners: readonly TestListener[],
     child: Child,
     folder: string,
     files: CertificateFolder,
   ) {
-    this.doors = doors;
+    this.listeners = listeners;
     this.#child = child;
     this.folder = folder;
     this.#files = files;
@@ -72,11 +72,11 @@ export class BothListeners implements AsyncDisposable {
         ...flags,
       ],
     });
-    const doors = [
+    const listeners = [
       { name: "plain", endpoint: `127.0.0.1:${plain}`, port: plain, caFile: undefined },
       { name: "TLS", endpoint: `127.0.0.1:${secure}`, port: secure, caFile: files.ca.cert },
     ];
-    const both = new BothListeners(doors, child, folder, files);
+    const both = new BothListeners(listeners, child, folder, files);
     try {
       await child.line({ pattern: /^ready /, timeoutMs: startTimeoutMs });
       return both;

@@ -1,14 +1,14 @@
-// Answers of two gateways as texts that are equal when the gateways agree.
+// Responses of two gateways as texts that are equal when the gateways agree.
 import type { GatewayResponse } from "./gatewayClient.ts";
 
-// The library of etcd writes one of two spaces behind "proto:", by build, so that nobody compares it.
-/** A whole answer. */
+// etcd's protobuf library varies the space after "proto:" between builds, to discourage comparisons.
+/** A complete response. */
 export function canonical({ status, contentType, text }: GatewayResponse): string {
   return `${status} ${contentType} ${canonicalText(text).replaceAll("proto:\u00a0", "proto: ")}`;
 }
 
-// Ids and terms are each cluster's own; ours says the text of a refusal twice, and of a stream's also what
-// older builds say. Fields of etcd 3.6 are ours alone.
+// IDs and terms differ between clusters. Quorlet repeats an error's message in a second field, and adds
+// the fields of older builds to stream errors. Only Quorlet has the fields of etcd 3.6.
 /** A body, or a line of one. */
 export function canonicalText(text: string): string {
   let value: unknown;

@@ -23,9 +23,9 @@ export interface Issued {
 }
 
 interface IssueOptions {
-  /** Who signs; the folder's issuer when left out. */
+  /** The signer; by default, the folder's CA. */
   readonly by?: Issued;
-  /** A line for openssl; 127.0.0.1, localhost and the name are who it is for when left out. */
+  /** An openssl line. By default, the certificate is valid for 127.0.0.1, localhost and its name. */
   readonly extensions?: string;
   readonly serial?: number;
 }

@@ -10,7 +10,7 @@ import { stableTiming } from "./timing.ts";
 
 export interface ClientServer {
   newClient(): Client;
-  /** Members that can be harmed; none of a real etcd. */
+  /** Supports fault injection; absent for etcd. */
   readonly cluster?: Cluster;
 }
 

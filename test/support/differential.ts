@@ -13,12 +13,12 @@ export interface DifferentialRun {
   /** Fresh and empty, as the subject. */
   readonly oracle: RunningCluster;
   readonly subject: RunningCluster;
-  /** Changes the subject's answers, to prove that changes are found. */
-  readonly tamper?: (request: KvRequest, answer: WireResponse, number: number) => WireResponse;
+  /** Changes the subject's responses, to prove that changes are found. */
+  readonly tamper?: (request: KvRequest, response: WireResponse, number: number) => WireResponse;
 }
 
-export interface DifferentialTally {
-  /** Answers per method and kind: "Put ok", "Txn error 3". */
+export interface DifferentialCounts {
+  /** Responses per method and kind: "Put ok", "Txn error 3". */
   readonly counts: ReadonlyMap<string, number>;
   readonly revision: number;
 }
@@ -32,8 +32,8 @@ const hashedKeysMin = 4;
 const unimplemented = 12;
 const leaseIds = ["7", "8"];
 
-/** @throws at the first difference, with seed, request and both answers. */
-export async function runDifferential(run: DifferentialRun): Promise<DifferentialTally> {
+/** @throws at the first difference, with seed, request and both responses. */
+export async function runDifferential(run: DifferentialRun): Promise<DifferentialCounts> {
   const oracle = new WireClient(run.oracle.endpoints[0] ?? "");
   const subjects = run.subject.endpoints.map((endpoint) => new WireClient(endpoint));
   try {
@@ -51,10 +51,10 @@ export async function runDifferential(run: DifferentialRun): Promise<Differentia
 async function grantLeases(client: WireClient): Promise<boolean> {
   for (const ID of leaseIds) {
     const request = encodeMessage("LeaseGrantRequest", { ID, TTL: leaseTtlSec });
-    const answer = await client.call("/etcdserverpb.Lease/LeaseGrant", request);
-    if (answer.kind === "ok") continue;
-    if (answer.code === unimplemented) return false;
-    throw new Error(`no lease from ${client.endpoint}: ${answer.text}`);
+    const response = await client.call("/etcdserverpb.Lease/LeaseGrant", request);
+    if (response.kind === "ok") continue;
+    if (response.code === unimplemented) return false;
+    throw new Error(`no lease from ${client.endpoint}: ${response.text}`);
   }
   return true;
 }
@@ -68,14 +68,14 @@ interface Sides {
 async function compareAll(
   run: DifferentialRun,
   { oracle, subjects, leases }: Sides,
-): Promise<DifferentialTally> {
+): Promise<DifferentialCounts> {
   const generator = new KvGenerator(run.seed, leases);
   const members = new Prng(run.seed + 1);
   const counts = new Map<string, number>();
-  let aim = { revision: 1, compacted: -1 };
+  let bounds = { revision: 1, compacted: -1 };
   let [upToDate] = subjects;
   for (let number = 1; number <= run.requestCount; number++) {
-    const request = generator.next(aim);
+    const request = generator.next(bounds);
     // A serializable read may be stale, except on the member of the last successful request.
     const subject = mayBeStale(request) ? upToDate : subjects[members.integer(subjects.length)];
     if (subject === undefined) throw new Error("the subject has no endpoints");
@@ -86,16 +86,16 @@ async function compareAll(
     ]);
     if (got.kind === "ok") upToDate = subject;
     const judged = run.tamper?.(request, got, number) ?? got;
-    judge({ run, number, request, endpoint: subject.endpoint, wanted, got: judged });
+    compare({ run, number, request, endpoint: subject.endpoint, wanted, got: judged });
     const label = `${request.method} ${wanted.kind === "ok" ? "ok" : `error ${wanted.code}`}`;
     counts.set(label, (counts.get(label) ?? 0) + 1);
-    aim = nextAim(aim, request, wanted);
-    if (number % requestsPerHash === 0 && aim.revision > aim.compacted) {
-      const [want, have] = await Promise.all([hashOf(oracle, aim), hashOf(subject, aim)]);
+    bounds = nextBounds(bounds, request, wanted);
+    if (number % requestsPerHash === 0 && bounds.revision > bounds.compacted) {
+      const [want, have] = await Promise.all([hashOf(oracle, bounds), hashOf(subject, bounds)]);
       assert.equal(have, want, `seed ${run.seed}: HashKV after request ${number}`);
     }
   }
-  return { counts, revision: aim.revision };
+  return { counts, revision: bounds.revision };
 }
 
 async function hashOf(client: WireClient, { revision }: { revision: number }): Promise<string> {
@@ -105,15 +105,15 @@ async function hashOf(client: WireClient, { revision }: { revision: number }): P
   // With next to no keys, etcd's hash may depend on how far its compaction has come.
   const count = read.kind === "ok" ? decodeMessage("RangeResponse", read.message).count : 0;
   if (Number(count ?? 0) < hashedKeysMin) return "too few keys";
-  // Name the revision: after a compaction at 0, etcd answers 0 with the hash of that compaction.
+  // Name the revision: after a compaction at 0, etcd responds to 0 with the hash of that compaction.
   const request = encodeMessage("HashKVRequest", { revision });
-  const answer = await client.call("/etcdserverpb.Maintenance/HashKV", request);
-  if (answer.kind !== "ok") throw new Error(`no hash from ${client.endpoint}: ${answer.text}`);
-  const { hash, compact_revision } = decodeMessage("HashKVResponse", answer.message);
+  const response = await client.call("/etcdserverpb.Maintenance/HashKV", request);
+  if (response.kind !== "ok") throw new Error(`no hash from ${client.endpoint}: ${response.text}`);
+  const { hash, compact_revision } = decodeMessage("HashKVResponse", response.message);
   return `${hash}, compacted at ${compact_revision}`;
 }
 
-interface Judged {
+interface Comparison {
   readonly run: DifferentialRun;
   readonly number: number;
   readonly request: KvRequest;
@@ -122,12 +122,12 @@ interface Judged {
   readonly got: WireResponse;
 }
 
-function judge({ run, number, request, endpoint, wanted, got }: Judged): void {
+function compare({ run, number, request, endpoint, wanted, got }: Comparison): void {
   const isSame = isPlainlySame(request, wanted, got);
   const want = isSame ? "" : canonicalResponse(request, wanted);
   const have = isSame ? "" : canonicalResponse(request, got);
   const fault = encodingFault(request.method, got);
-  const gone = [wanted, got].some((answer) => answer.kind === "error" && answer.code === 14);
+  const gone = [wanted, got].some((response) => response.kind === "error" && response.code === 14);
   if (want === have && fault === undefined && !gone) return;
   throw new Error(
     [
@@ -146,16 +146,16 @@ function lastLines(output: string): string {
   return output.split("\n").slice(-shownLinesMax).join("\n");
 }
 
-function nextAim(
-  aim: { readonly revision: number; readonly compacted: number },
+function nextBounds(
+  bounds: { readonly revision: number; readonly compacted: number },
   request: KvRequest,
-  answer: WireResponse,
+  response: WireResponse,
 ): { readonly revision: number; readonly compacted: number } {
-  const revision = revisionIn(request, answer) ?? aim.revision;
-  const compactedNow = request.method === "Compact" && answer.kind === "ok";
+  const revision = revisionIn(request, response) ?? bounds.revision;
+  const compactedNow = request.method === "Compact" && response.kind === "ok";
   return {
     revision,
-    compacted: compactedNow ? Number(request.message.revision ?? 0) : aim.compacted,
+    compacted: compactedNow ? Number(request.message.revision ?? 0) : bounds.compacted,
   };
 }
 

@@ -49,7 +49,7 @@ export interface EtcdctlCall {
   readonly input?: string;
 }
 
-/** Never rejects for a failing command: the exit code is part of the answer. */
+/** Never rejects for a failing command: the exit code is part of the response. */
 export function etcdctl({
   binary,
   endpoints,

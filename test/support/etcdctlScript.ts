@@ -14,7 +14,7 @@ interface Step {
   readonly formats?: readonly string[];
 }
 
-/** What is refused looks the same in every format. */
+/** Errors look the same in every format. */
 const rejected = { formats: ["simple", "json"] };
 
 const casTxn =
@@ -72,11 +72,11 @@ const passes: readonly { readonly format: string; readonly member: number }[] = 
 export interface ScriptRun {
   readonly binary: EtcdctlBinary;
   readonly endpoints: readonly string[];
-  /** Also what every member answers, not only every format. */
+  /** Runs against every member, in addition to every format. */
   readonly everyMember: boolean;
 }
 
-/** @returns every step in every pass: the client formats, the member answers. */
+/** @returns the output of every step in every pass. */
 export async function runScript({ binary, endpoints, everyMember }: ScriptRun): Promise<string> {
   const sections: string[] = [];
   for (const { format, member } of everyMember ? passes : passes.slice(0, formats.length)) {
@@ -86,20 +86,20 @@ export async function runScript({ binary, endpoints, everyMember }: ScriptRun): 
       const args = [...step.args, "-w", format];
       const asked = step.everywhere ? endpoints : [endpoint];
       const input = step.input === undefined ? {} : { input: step.input };
-      const answer = await etcdctl({
+      const response = await etcdctl({
         binary,
         endpoints: asked,
         args: [...timeouts, ...args],
         ...input,
       });
-      sections.push(section(`member ${member + 1}: etcdctl ${args.join(" ")}`, step, answer));
+      sections.push(section(`member ${member + 1}: etcdctl ${args.join(" ")}`, step, response));
     }
     sections.push(await compactAll({ binary, endpoints: [endpoint] }, format));
   }
   return sections.join("\n");
 }
 
-/** Compacts at the revision that the answer to a read tells, then once more to be refused. */
+/** Compacts at the current revision, then again to provoke an error. */
 async function compactAll(
   run: Pick<ScriptRun, "binary" | "endpoints">,
   format: string,
@@ -109,20 +109,20 @@ async function compactAll(
   const sections: string[] = [];
   for (const flags of [["--physical"], []]) {
     const args = ["compaction", revision, ...flags, "-w", format];
-    const answer = await etcdctl({ ...run, args: [...timeouts, ...args] });
-    sections.push(section(`etcdctl ${args.join(" ")}`, { args }, answer));
+    const response = await etcdctl({ ...run, args: [...timeouts, ...args] });
+    sections.push(section(`etcdctl ${args.join(" ")}`, { args }, response));
   }
   return sections.join("\n");
 }
 
-function section(title: string, step: Step, answer: EtcdctlResponse): string {
-  const lines = [...streamLines("", answer.stdout), ...streamLines("! ", answer.stderr)];
+function section(title: string, step: Step, response: EtcdctlResponse): string {
+  const lines = [...streamLines("", response.stdout), ...streamLines("! ", response.stderr)];
   if (step.everywhere) lines.sort();
-  if (answer.code !== 0) lines.push(`exit ${answer.code}`);
+  if (response.code !== 0) lines.push(`exit ${response.code}`);
   return [`$ ${title}`, ...lines, ""].join("\n");
 }
 
-/** The client's own log, one JSON object a line on its error stream, tells nothing of the server. */
+/** Omits the client's own log (JSON lines on stderr), which says nothing about the server. */
 function streamLines(mark: string, text: string): readonly string[] {
   if (text === "") return [];
   return text

@@ -1,4 +1,4 @@
-// One JSON request to a gateway over node:http, and its answer as the comparisons want it.
+// Sends JSON requests to a gateway over node:http, and returns responses in a comparable form.
 import { Agent, request } from "node:http";
 
 export interface GatewayRequest {
@@ -28,7 +28,7 @@ export class GatewayClient {
     this.#port = Number(port);
   }
 
-  ask({ method, path, headers = {}, body = "" }: GatewayRequest): Promise<GatewayResponse> {
+  request({ method, path, headers = {}, body = "" }: GatewayRequest): Promise<GatewayResponse> {
     return new Promise((resolve, reject) => {
       const asked = request({
         host: this.#host,
@@ -59,10 +59,10 @@ export class GatewayClient {
   }
 
   post(path: string, message: object): Promise<GatewayResponse> {
-    return this.ask({ method: "POST", path, body: JSON.stringify(message) });
+    return this.request({ method: "POST", path, body: JSON.stringify(message) });
   }
 
-  /** Sends a stream's messages and takes lines of its answer until there are `count`, then leaves. */
+  /** Sends a stream's messages, reads `count` response lines, and disconnects. */
   lines(asked: GatewayRequest, count: number): Promise<readonly string[]> {
     return new Promise((resolve, reject) => {
       const { method, path, headers = {}, body = "" } = asked;

@@ -1,4 +1,4 @@
-// The few typed calls that wire tests share, over the raw client. They throw on any refusal.
+// The few typed calls that wire tests share, over the raw client. They throw on any rejection.
 import { decodeMessage, encodeMessage } from "./messages.ts";
 import { WireClient } from "./wireClient.ts";
 
@@ -38,8 +38,8 @@ export class KvClient {
   /** @param revision undefined: now, linearizable. */
   async get(key: string, revision?: number): Promise<StoredPair | undefined> {
     const fields = { key: Buffer.from(key), revision };
-    const answer = await this.#call("KV/Range", "RangeRequest", fields, "RangeResponse");
-    return pairsOf(answer)[0];
+    const reply = await this.#call("KV/Range", "RangeRequest", fields, "RangeResponse");
+    return pairsOf(reply)[0];
   }
 
   /** Everything, linearizable. */
@@ -51,26 +51,21 @@ export class KvClient {
   /** @param revision hashed up to here; the member must have reached it. */
   async hash(revision: number): Promise<KeySpaceHash> {
     const fields = { revision };
-    const answer = await this.#call(
-      "Maintenance/HashKV",
-      "HashKVRequest",
-      fields,
-      "HashKVResponse",
-    );
-    return { hash: Number(answer.hash), revision: revisionOf(answer) };
+    const reply = await this.#call("Maintenance/HashKV", "HashKVRequest", fields, "HashKVResponse");
+    return { hash: Number(reply.hash), revision: revisionOf(reply) };
   }
 
-  /** Id of the member that leads, as far as this one has heard; 0: nobody. */
+  /** The ID of the leader that this member knows, or 0. */
   async leader(): Promise<bigint> {
-    const answer = await this.#call("Maintenance/Status", "StatusRequest", {}, "StatusResponse");
-    return BigInt(String(answer.leader ?? 0));
+    const reply = await this.#call("Maintenance/Status", "StatusRequest", {}, "StatusResponse");
+    return BigInt(String(reply.leader ?? 0));
   }
 
   /** As far as this member knows. */
   async isLeader(): Promise<boolean> {
-    const answer = await this.#call("Maintenance/Status", "StatusRequest", {}, "StatusResponse");
-    const { member_id: id } = fieldsOf(answer.header);
-    return id !== undefined && `${id}` === `${answer.leader}`;
+    const reply = await this.#call("Maintenance/Status", "StatusRequest", {}, "StatusResponse");
+    const { member_id: id } = fieldsOf(reply.header);
+    return id !== undefined && `${id}` === `${reply.leader}`;
   }
 
   /** Current revision after a quorum has confirmed it. */
@@ -85,18 +80,18 @@ export class KvClient {
 
   async #call(method: string, request: string, fields: object, response: string): Promise<Fields> {
     const bytes = encodeMessage(request, fields);
-    const answer = await this.#wire.call(`/etcdserverpb.${method}`, bytes);
-    if (answer.kind === "ok") return decodeMessage(response, answer.message);
-    throw new Error(`${method} at ${this.endpoint}: ${answer.code} ${answer.text}`);
+    const reply = await this.#wire.call(`/etcdserverpb.${method}`, bytes);
+    if (reply.kind === "ok") return decodeMessage(response, reply.message);
+    throw new Error(`${method} at ${this.endpoint}: ${reply.code} ${reply.text}`);
   }
 }
 
-function revisionOf(answer: Fields): number {
-  return Number(fieldsOf(answer.header).revision ?? 0);
+function revisionOf(reply: Fields): number {
+  return Number(fieldsOf(reply.header).revision ?? 0);
 }
 
-function pairsOf(answer: Fields): readonly StoredPair[] {
-  const list = Array.isArray(answer.kvs) ? answer.kvs : [];
+function pairsOf(reply: Fields): readonly StoredPair[] {
+  const list = Array.isArray(reply.kvs) ? reply.kvs : [];
   return list.map(fieldsOf).map(({ key, value, mod_revision }) => ({
     key: `${key}`,
     value: `${value ?? ""}`,

@@ -1,4 +1,4 @@
-// Two answers to one KV request, compared field by field; only what etcd leaves open may differ.
+// Two responses to one KV request, compared field by field; only what etcd leaves open may differ.
 import { createHash } from "node:crypto";
 import { type KvMethod, type KvRequest, requestTypeOf } from "./kvGenerator.ts";
 import { decodeMessage, messageType } from "./messages.ts";
@@ -26,19 +26,19 @@ const sortAttribute: Readonly<Record<number, string>> = {
 };
 
 /**
- * An answer as text that is equal for equal answers. Left open: who answered in which term, and
- * the order of ties in a sort (with a limit also which of the last ties were cut).
+ * A response as canonical text. It ignores the member ID, the term and the order of sort ties (with a
+ * limit, also which of the last ties were omitted).
  */
-export function canonicalResponse(request: KvRequest, answer: WireResponse): string {
-  if (answer.kind === "error") return `error ${answer.code} ${answer.text}`;
-  const response = decodeMessage(responseTypeOf[request.method], answer.message);
+export function canonicalResponse(request: KvRequest, reply: WireResponse): string {
+  if (reply.kind === "error") return `error ${reply.code} ${reply.text}`;
+  const response = decodeMessage(responseTypeOf[request.method], reply.message);
   hideIdentity(response);
   if (request.method === "Range") settleTies(request.message, response);
   if (request.method === "Txn") settleTxn(request.message, response);
   return JSON.stringify(response, showBytes, 1);
 }
 
-/** The same bytes behind headers that say the same: most answers, which need no text to be compared. */
+/** Fast path for most responses: equivalent headers followed by identical bytes. */
 export function isPlainlySame(request: KvRequest, one: WireResponse, other: WireResponse): boolean {
   if (one.kind === "error" || other.kind === "error") return false;
   const [a, b] = [headerEnd(one.message), headerEnd(other.message)];
@@ -48,26 +48,26 @@ export function isPlainlySame(request: KvRequest, one: WireResponse, other: Wire
   return head(one.message, a) === head(other.message, b);
 }
 
-/** Headers are field 1 of every answer, and shorter than 128 bytes; 0 when none stands in front. */
+/** Headers are field 1 of every response, and shorter than 128 bytes; 0 when none stands in front. */
 function headerEnd(message: Buffer): number {
   const length = message[0] === 0x0a ? (message[1] ?? 128) : 128;
   return length < 128 && length + 2 <= message.length ? length + 2 : 0;
 }
 
 /** The header revision, or undefined for an error. */
-export function revisionIn(request: KvRequest, answer: WireResponse): number | undefined {
-  if (answer.kind === "error") return undefined;
-  const { header } = decodeMessage(responseTypeOf[request.method], answer.message);
+export function revisionIn(request: KvRequest, reply: WireResponse): number | undefined {
+  if (reply.kind === "error") return undefined;
+  const { header } = decodeMessage(responseTypeOf[request.method], reply.message);
   return Number(asFields(header).revision ?? 0);
 }
 
-/** @returns what is wrong with the bytes of an answer: unknown fields, zeros that were written out. */
-export function encodingFault(method: KvMethod, answer: WireResponse): string | undefined {
-  if (answer.kind === "error") return undefined;
+/** @returns what is wrong with the bytes of a response: unknown fields, zeros that were written out. */
+export function encodingFault(method: KvMethod, reply: WireResponse): string | undefined {
+  if (reply.kind === "error") return undefined;
   const type = messageType(responseTypeOf[method]);
-  const again = type.encode(type.decode(answer.message)).finish();
-  if (answer.message.equals(again)) return undefined;
-  return `${method} answered ${answer.message.toString("hex")}, canonical is ${Buffer.from(again).toString("hex")}`;
+  const again = type.encode(type.decode(reply.message)).finish();
+  if (reply.message.equals(again)) return undefined;
+  return `${method} answered ${reply.message.toString("hex")}, canonical is ${Buffer.from(again).toString("hex")}`;
 }
 
 /** The request for a failure message: readable, and exact enough to send again. */
@@ -87,12 +87,12 @@ function hideIdentity(response: Fields): void {
 
 function settleTxn(request: Fields, response: Fields): void {
   const ops = asList(response.succeeded ? request.success : request.failure);
-  for (const [i, answer] of asList(response.responses).entries()) {
+  for (const [i, reply] of asList(response.responses).entries()) {
     const op = ops[i] ?? {};
-    if (answer.response_range) {
-      settleTies(asFields(op.request_range), asFields(answer.response_range));
+    if (reply.response_range) {
+      settleTies(asFields(op.request_range), asFields(reply.response_range));
     }
-    if (answer.response_txn) settleTxn(asFields(op.request_txn), asFields(answer.response_txn));
+    if (reply.response_txn) settleTxn(asFields(op.request_txn), asFields(reply.response_txn));
   }
 }
 
@@ -100,7 +100,7 @@ function settleTxn(request: Fields, response: Fields): void {
 function settleTies(request: Fields, response: Fields): void {
   const attribute = sortAttribute[Number(request.sort_target ?? 0)];
   if (attribute === undefined || !Array.isArray(response.kvs)) return;
-  // Without values in the answer nobody can tell which of them tied.
+  // Ties cannot be identified in a response without values.
   const hidden = attribute === "value" && request.keys_only === true;
   const runs = runsOf(asList(response.kvs), (kv) => (hidden ? "" : showValue(kv[attribute])));
   response.kvs = runs.map((run, i) => {

@@ -13,7 +13,7 @@ export interface KvRequest {
 }
 
 /** What the requests shall aim at. */
-export interface Aim {
+export interface RevisionBounds {
   readonly revision: number;
   /** -1: never compacted. */
   readonly compacted: number;
@@ -63,12 +63,12 @@ type FreeKeys = Buffer[] | undefined;
 export class KvGenerator {
   readonly #random: Prng;
   readonly #leases: readonly string[];
-  #aim: Aim = { revision: 1, compacted: -1 };
+  #bounds: RevisionBounds = { revision: 1, compacted: -1 };
   /**
    * Never both in one txn: etcd overlooks that a delete up to the end of all keys covers a put of
    * the same txn, and panics when that put then finds no value to keep.
    */
-  #mood: "ignore flags" | "deletes to the end" = "ignore flags";
+  #mode: "ignore flags" | "deletes to the end" = "ignore flags";
 
   /** @param leases ids that are granted on both sides. */
   constructor(seed: number, leases: readonly string[] = []) {
@@ -76,8 +76,8 @@ export class KvGenerator {
     this.#leases = leases;
   }
 
-  next(aim: Aim): KvRequest {
-    this.#aim = aim;
+  next(bounds: RevisionBounds): KvRequest {
+    this.#bounds = bounds;
     const method = this.#weighted<KvMethod>([
       [36, "Put"],
       [26, "Range"],
@@ -85,7 +85,7 @@ export class KvGenerator {
       [27, "Txn"],
       [2, "Compact"],
     ]);
-    this.#mood = method !== "Txn" || this.#odds(1, 2) ? "ignore flags" : "deletes to the end";
+    this.#mode = method !== "Txn" || this.#odds(1, 2) ? "ignore flags" : "deletes to the end";
     const type = requestTypeOf[method];
     const bytes = this.#mangle(type, () => encodeMessage(type, this.#fields(method)));
     return { method, bytes, message: decodeMessage(type, bytes) };
@@ -116,7 +116,7 @@ export class KvGenerator {
 
   #put(free: FreeKeys): Fields {
     const fields: Fields = { key: this.#key(free) };
-    const mayIgnore = this.#mood === "ignore flags";
+    const mayIgnore = this.#mode === "ignore flags";
     if (mayIgnore && this.#random.oneIn(12)) {
       fields.ignore_value = true;
       if (this.#random.oneIn(6)) fields.value = this.#value();
@@ -153,12 +153,12 @@ export class KvGenerator {
     const prev_kv = this.#random.oneIn(2);
     if (free || this.#odds(1, 2)) return { key, prev_kv };
     const end = this.#rangeEnd(key);
-    const tooFar = inTxn && this.#mood === "ignore flags" && end.equals(keySpaceEnd);
+    const tooFar = inTxn && this.#mode === "ignore flags" && end.equals(keySpaceEnd);
     return { key, range_end: tooFar ? undefined : end, prev_kv };
   }
 
   #compaction(): Fields {
-    const { revision, compacted } = this.#aim;
+    const { revision, compacted } = this.#bounds;
     const floor = Math.max(compacted, 0);
     const aims: readonly (readonly [number, Int64])[] = [
       // Mostly near the start of what is left, so that history remains to be read.
@@ -275,7 +275,7 @@ export class KvGenerator {
   }
 
   #revision(): Int64 {
-    const { revision, compacted } = this.#aim;
+    const { revision, compacted } = this.#bounds;
     return this.#weighted<Int64>([
       [3, 0],
       [12, Math.max(1, revision - this.#random.integer(30))],

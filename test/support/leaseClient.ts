@@ -26,12 +26,12 @@ export class KeepAliveClient {
     );
     this.#stream.on("data", (bytes: Buffer) => {
       const { ID = "0", TTL = "0" } = decodeMessage("LeaseKeepAliveResponse", bytes);
-      this.#hear(`${ID} for ${TTL}`);
+      this.#onResponse(`${ID} for ${TTL}`);
     });
-    // The status tells it all.
+    // The status event reports the error.
     this.#stream.on("error", () => {});
     this.#stream.on("status", (status: { code: number; details: string }) =>
-      this.#hear(`end ${status.code} ${status.details}`),
+      this.#onResponse(`end ${status.code} ${status.details}`),
     );
   }
 
@@ -47,8 +47,8 @@ export class KeepAliveClient {
     this.#stream.end();
   }
 
-  /** So many answers, the end being one. @throws after 30 s. */
-  async heard(count: number): Promise<readonly string[]> {
+  /** Waits for this many responses; the end of the stream counts as one. @throws after 30 s. */
+  async awaitResponses(count: number): Promise<readonly string[]> {
     const late = AbortSignal.timeout(waitMsMax);
     late.addEventListener("abort", () => this.#wake());
     while (this.responses.length < count) {
@@ -63,8 +63,8 @@ export class KeepAliveClient {
     this.#client.close();
   }
 
-  #hear(answer: string): void {
-    this.responses.push(answer);
+  #onResponse(response: string): void {
+    this.responses.push(response);
     this.#wake();
   }
 

@@ -58,7 +58,7 @@ export class LocalCluster {
   readonly #turnsDue = new Set<MemberId>();
   readonly #timersMs = new Map<MemberId, number>();
   readonly faults: Error[] = [];
-  /** Members that were told that they are removed. */
+  /** Members that were notified of their removal. */
   readonly removed: MemberId[] = [];
   readonly #options: LocalOptions;
   readonly #first: readonly MemberInfo[];
@@ -72,7 +72,7 @@ export class LocalCluster {
       return { id, name: `m${id}`, peerUrls, clientUrls: [], isLearner: false };
     });
     for (const id of this.ids) {
-      this.#disks.set(id, this.#newDisk(this.#begun));
+      this.#disks.set(id, this.#newDisk(this.#initialMembership));
       this.start(id);
     }
   }
@@ -84,7 +84,7 @@ export class LocalCluster {
     return this.start(id);
   }
 
-  get #begun(): Membership {
+  get #initialMembership(): Membership {
     return { voters: this.#first.map(({ id }) => id), outgoing: [], learners: [] };
   }
 
@@ -162,7 +162,7 @@ export class LocalCluster {
   /** Everything that a member that is down had is gone. */
   wipe(id: MemberId): void {
     const incarnation = this.#disks.get(id)?.incarnation ?? 0;
-    this.#disks.set(id, { ...this.#newDisk(this.#begun), incarnation });
+    this.#disks.set(id, { ...this.#newDisk(this.#initialMembership), incarnation });
   }
 
   logOf(id: MemberId): MemoryLog {

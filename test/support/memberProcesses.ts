@@ -16,7 +16,7 @@ const startTimeoutMs = 60_000;
 export interface MemberProcess {
   readonly name: string;
   readonly child: Child;
-  /** host:port for clients; another one in each life. */
+  /** The client host:port, which changes with each start. */
   readonly endpoint: string;
 }
 
@@ -33,14 +33,14 @@ export class MemberProcesses implements AsyncDisposable {
   readonly #engines: readonly StoreEngine[];
   readonly peerPorts: number[];
   /** Those that the cluster began with come first in `names`. */
-  readonly #begunCount: number;
+  readonly #initialCount: number;
   readonly #members = new Map<string, MemberProcess>();
   readonly #children = new Set<Child>();
 
   private constructor(peerPorts: readonly number[], inTurn: readonly StoreEngine[] = engines) {
     this.#engines = inTurn;
     this.peerPorts = [...peerPorts];
-    this.#begunCount = peerPorts.length;
+    this.#initialCount = peerPorts.length;
     this.names = peerPorts.map((_, i) => `m${i + 1}`);
   }
 
@@ -70,15 +70,15 @@ export class MemberProcesses implements AsyncDisposable {
     return { name, peerUrl: `http://127.0.0.1:${port}` };
   }
 
-  /** As `name` is told: who was added later knows all, the others those that they began with. */
+  /** The initial cluster for `name`: all members if it was added later, otherwise the founding members. */
   initialCluster(name: string): string {
-    const count = this.#isAdded(name) ? this.names.length : this.#begunCount;
+    const count = this.#isAdded(name) ? this.names.length : this.#initialCount;
     const known = this.names.slice(0, count);
     return known.map((each, i) => `${each}=${this.peerUrl(i)}`).join(",");
   }
 
   #isAdded(name: string): boolean {
-    return this.names.indexOf(name) >= this.#begunCount;
+    return this.names.indexOf(name) >= this.#initialCount;
   }
 
   peerUrl(i: number): string {

@@ -1,4 +1,4 @@
-// The text format of Prometheus, read strictly: what a scrape would refuse is refused here.
+// A strict parser for the Prometheus text format. It rejects what a scrape would reject.
 import assert from "node:assert/strict";
 
 export interface Sample {
@@ -39,7 +39,7 @@ export function parseMetrics(text: string): ReadonlyMap<string, Family> {
       open.samples.push(sample);
     }
   }
-  for (const family of families.values()) judge(family);
+  for (const family of families.values()) validateFamily(family);
   return families;
 }
 
@@ -79,7 +79,7 @@ function belongs(name: string, { name: family, type }: { name: string; type: str
   return name === family || (type === "summary" && name.startsWith(`${family}_`));
 }
 
-function judge({ name, type, samples }: Family): void {
+function validateFamily({ name, type, samples }: Family): void {
   const series = samples.map(({ name: of, labels }) => `${of} ${JSON.stringify(labels)}`);
   assert.equal(new Set(series).size, series.length, `${name} repeats a series`);
   if (type === "counter")

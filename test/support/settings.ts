@@ -1,6 +1,6 @@
 // The same settings of a server by each of the ways in which etcd takes them.
 
-export interface SaidSettings {
+export interface SettingsInput {
   readonly args?: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
   /** Text of a configuration file. */
@@ -8,14 +8,14 @@ export interface SaidSettings {
 }
 
 /** @returns by flags, by variables, by a file. */
-export function waysToSay(
+export function inputForms(
   settings: Readonly<Record<string, string>>,
-): readonly [args: SaidSettings, environment: SaidSettings, file: SaidSettings] {
-  const said = Object.entries(settings);
+): readonly [args: SettingsInput, environment: SettingsInput, file: SettingsInput] {
+  const printed = Object.entries(settings);
   return [
-    { args: said.map(([name, text]) => `--${name}=${text}`) },
-    { environment: Object.fromEntries(said.map(([name, text]) => [variableOf(name), text])) },
-    { file: said.map(([name, text]) => `${name}: ${JSON.stringify(text)}\n`).join("") },
+    { args: printed.map(([name, text]) => `--${name}=${text}`) },
+    { environment: Object.fromEntries(printed.map(([name, text]) => [variableOf(name), text])) },
+    { file: printed.map(([name, text]) => `${name}: ${JSON.stringify(text)}\n`).join("") },
   ];
 }
 

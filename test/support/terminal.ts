@@ -35,9 +35,9 @@ export class Terminal implements Disposable {
     if (this.#tmux.stdout === null) throw new Error("tmux has no output");
     // Keys that come before the session exists would be lost.
     this.#tmux.stdin?.cork();
-    createInterface({ input: this.#tmux.stdout }).on("line", (told) => {
-      if (told.startsWith("%session-changed")) this.#tmux.stdin?.uncork();
-      const text = /^%output %\d+ (.*)$/s.exec(told)?.[1];
+    createInterface({ input: this.#tmux.stdout }).on("line", (output) => {
+      if (output.startsWith("%session-changed")) this.#tmux.stdin?.uncork();
+      const text = /^%output %\d+ (.*)$/s.exec(output)?.[1];
       if (text === undefined) return;
       this.#output += text.replaceAll(/\\(\d{3})/g, (_, octal) =>
         String.fromCharCode(Number.parseInt(octal, 8)),

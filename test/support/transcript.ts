@@ -1,9 +1,9 @@
-// Golden transcripts: commands above a line of dashes, what they say below it, blank line, next.
-// With QUORLET_REWRITE=1 the answers are written back; their author must be able to say why.
+// Golden transcripts: commands, a line of dashes, their output, and a blank line. QUORLET_REWRITE=1 writes
+// the actual output back; review every change.
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 
-/** Answers the commands of one block, one line each; may be called many times, in order. */
+/** Returns the output of one block's commands, one line each. It may be called many times, in order. */
 export type Interpreter = (command: string) => readonly string[];
 
 interface Block {
@@ -23,9 +23,9 @@ export function runTranscript(path: string, interpret: Interpreter): void {
   const after: string[] = [];
   for (const block of blocks) {
     const got = block.commands.flatMap((command) => interpret(command));
-    const answer = got.length === 0 ? ["ok"] : got;
-    if (!rewrite) assert.deepEqual(answer, block.want, `${path}: ${block.commands.join("; ")}`);
-    after.push([...block.preface, ...block.commands, rule, ...answer].join("\n"));
+    const response = got.length === 0 ? ["ok"] : got;
+    if (!rewrite) assert.deepEqual(response, block.want, `${path}: ${block.commands.join("; ")}`);
+    after.push([...block.preface, ...block.commands, rule, ...response].join("\n"));
   }
   if (rewrite) writeFileSync(path, `${after.join("\n")}\n`);
 }
@@ -40,7 +40,7 @@ function parseTranscript(text: string): readonly Block[] {
     const commands = takeWhile(lines, at, (line) => line !== rule && line !== "");
     at += commands.length;
     if (commands.length === 0) break;
-    // A new block may stand without its answer until the first rewrite.
+    // A new block may lack its output until the first rewrite.
     if (lines[at] === rule) at++;
     const want = takeWhile(lines, at, (line) => line !== "");
     at += want.length;
@@ -59,7 +59,7 @@ function takeWhile(
   return lines.slice(from, to);
 }
 
-/** A command line: its verb, plain words, and `key=value` or `key(id)=value` options. */
+/** A command line: its name, plain words, and `key=value` or `key(id)=value` options. */
 export interface Command {
   readonly verb: string;
   readonly words: readonly string[];

@@ -1,29 +1,25 @@
-// Waiting for what others come to: turn the event loop until something holds, ask until it is answered.
+// Polling helpers: run the event loop until a condition holds, or retry until a call succeeds.
 import assert from "node:assert/strict";
 
 /** Turns at once; from then on threads beside this one get the processor in between. */
 const quickTurns = 1_000;
 
-/** Between two questions to other threads or processes, which need the processor to come to an answer. */
-const askAgainMs = 5;
+/** The pause between retries, which leaves the CPU to other threads and processes. */
+const retryIntervalMs = 5;
 
-/**
- * Asks until it is answered: nothing tells a client when a member has come so far.
- *
- * @throws what the last question met, when `withinMs` is over: a bound for broken code only.
- */
+/** Retries until the call succeeds. @throws the last error after `withinMs`, which only detects a hang. */
 export async function retryTransient<T>(
-  ask: () => Promise<T> | T,
+  attempt: () => Promise<T> | T,
   what: string,
   withinMs = 60_000,
 ): Promise<T> {
   const endMs = performance.now() + withinMs;
   for (;;) {
     try {
-      return await ask();
+      return await attempt();
     } catch (error) {
       if (performance.now() > endMs) throw new Error(`never came true: ${what}`, { cause: error });
-      await new Promise((resolve) => setTimeout(resolve, askAgainMs));
+      await new Promise((resolve) => setTimeout(resolve, retryIntervalMs));
     }
   }
 }

@@ -19,19 +19,19 @@ export class User {
 
   async token(name: string): Promise<string> {
     const fields = { name, password: name };
-    return `${(await this.answer("Auth/Authenticate", "AuthenticateRequest", fields)).token}`;
+    return `${(await this.requestOk("Auth/Authenticate", "AuthenticateRequest", fields)).token}`;
   }
 
-  async ask(method: string, name: string, fields: object = {}): Promise<string> {
+  async request(method: string, name: string, fields: object = {}): Promise<string> {
     const path = `/etcdserverpb.${method}`;
     return textOf(await this.client.call(path, encodeMessage(name, fields), this.#headers));
   }
 
-  async answer(method: string, name: string, fields: object): Promise<Record<string, unknown>> {
+  async requestOk(method: string, name: string, fields: object): Promise<Record<string, unknown>> {
     const path = `/etcdserverpb.${method}`;
-    const answer = await this.client.call(path, encodeMessage(name, fields), this.#headers);
-    assert.ok(answer.kind === "ok", `${method}: ${textOf(answer)}`);
-    return decodeMessage(name.replace("Request", "Response"), answer.message);
+    const response = await this.client.call(path, encodeMessage(name, fields), this.#headers);
+    assert.ok(response.kind === "ok", `${method}: ${textOf(response)}`);
+    return decodeMessage(name.replace("Request", "Response"), response.message);
   }
 
   watch(key: string, range_end = "") {
@@ -41,16 +41,16 @@ export class User {
   }
 
   put(key: string, fields: object = {}): Promise<string> {
-    return this.ask("KV/Put", "PutRequest", { key: Buffer.from(key), ...fields });
+    return this.request("KV/Put", "PutRequest", { key: Buffer.from(key), ...fields });
   }
 }
 
-export const textOf = (answer: WireResponse): string =>
-  answer.kind === "ok" ? "ok" : `${answer.code} ${answer.text}`;
+export const textOf = (response: WireResponse): string =>
+  response.kind === "ok" ? "ok" : `${response.code} ${response.text}`;
 
 /** Root; "ann", who may read and write "a" alone, and write "w". */
 export async function makeUsers(client: WireClient): Promise<void> {
-  const anybody = new User(client);
+  const anonymous = new User(client);
   const permit = (permType: number, key: string): readonly [string, string, object] => [
     "RoleGrantPermission",
     "AuthRoleGrantPermissionRequest",
@@ -66,5 +66,6 @@ export async function makeUsers(client: WireClient): Promise<void> {
     ["UserGrantRole", "AuthUserGrantRoleRequest", { user: "ann", role: "r" }],
     ["AuthEnable", "AuthEnableRequest", {}],
   ];
-  for (const [method, name, fields] of calls) await anybody.answer(`Auth/${method}`, name, fields);
+  for (const [method, name, fields] of calls)
+    await anonymous.requestOk(`Auth/${method}`, name, fields);
 }

@@ -1,4 +1,4 @@
-// A Watch stream through the reference Node client: requests as fields, answers as protobufjs reads them.
+// A Watch stream through the reference Node client: requests as fields, responses as protobufjs reads them.
 import assert from "node:assert/strict";
 import { Client, type ClientDuplexStream, credentials, Metadata } from "@grpc/grpc-js";
 import { decodeMessage, encodeMessage } from "./messages.ts";
@@ -62,7 +62,7 @@ export class WatchClient {
       this.responses.push(decodeMessage("WatchResponse", bytes) as WireWatchResponse);
       this.#wake();
     });
-    // The status tells it all.
+    // The status event reports the error.
     this.#stream.on("error", () => {});
     this.#stream.on("status", (status: { code: number; details: string }) => {
       this.end = { code: status.code, text: status.details };
@@ -96,7 +96,7 @@ export class WatchClient {
     this.#stream.resume();
   }
 
-  /** Waits until `done` holds; it is asked after each answer and at the end. @throws after 30 s. */
+  /** Waits until `done` holds, checking after each response and at the end. @throws after 30 s. */
   async until(what: string, done: () => boolean): Promise<void> {
     await this.#wait(what, () => {
       if (done()) return true;
@@ -112,7 +112,7 @@ export class WatchClient {
     return this.end;
   }
 
-  /** One timer, for the bound alone: what is waited for wakes by itself. */
+  /** The timer only detects a hang. Responses wake the waiter directly. */
   async #wait(what: string, done: () => boolean): Promise<void> {
     let isLate = false;
     const late = setTimeout(() => {

@@ -30,7 +30,7 @@ export class WireClient {
     });
   }
 
-  /** Never rejects: a failed call is an answer. */
+  /** Never rejects: a failed call is a response. */
   call(path: string, request: Uint8Array, headers: Headers = {}): Promise<WireResponse> {
     return new Promise((resolve) => {
       const onResponse = (error: ServiceError | null, message?: Buffer) => {
@@ -47,9 +47,9 @@ export class WireClient {
   /** The first word of a stream; then it is cancelled. */
   async first(path: string, request: Uint8Array, headers: Headers = {}): Promise<WireResponse> {
     const stream = this.open(path, request, headers);
-    const answer = await stream.next();
+    const response = await stream.next();
     stream.cancel();
-    return answer;
+    return response;
   }
 
   /** A stream with one request; `next` gives what it says, word by word. */
@@ -57,12 +57,12 @@ export class WireClient {
     const metadata = metadataOf(headers);
     const deadline = Date.now() + callTimeoutMs;
     const call = this.#client.makeBidiStreamRequest(path, asBuffer, asIs, metadata, { deadline });
-    const said: WireResponse[] = [];
-    const waiting: ((answer: WireResponse) => void)[] = [];
-    const say = (answer: WireResponse): void => {
+    const printed: WireResponse[] = [];
+    const waiting: ((response: WireResponse) => void)[] = [];
+    const say = (response: WireResponse): void => {
       const next = waiting.shift();
-      if (next === undefined) said.push(answer);
-      else next(answer);
+      if (next === undefined) printed.push(response);
+      else next(response);
     };
     call.on("data", (message: Buffer) => say({ kind: "ok", message }));
     call.on("error", ({ code, details }: ServiceError) =>
@@ -71,8 +71,10 @@ export class WireClient {
     call.write(request);
     return {
       next: () => {
-        const answer = said.shift();
-        return answer ? Promise.resolve(answer) : new Promise((resolve) => waiting.push(resolve));
+        const response = printed.shift();
+        return response
+          ? Promise.resolve(response)
+          : new Promise((resolve) => waiting.push(resolve));
       },
       send: (message) => void call.write(message),
       cancel: () => call.cancel(),

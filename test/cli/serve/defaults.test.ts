@@ -7,11 +7,11 @@ import { resolveFlag, type ServerFlag } from "../../../src/cli/flags/serverFlag.
 import { serverFlags } from "../../../src/cli/serve/flags.ts";
 import { type ServeConfig, serveConfig } from "../../../src/cli/serve/serve.ts";
 import { findEtcd, noEtcdReason } from "../../support/etcd.ts";
-import { type SaidSettings, waysToSay } from "../../support/settings.ts";
+import { inputForms, type SettingsInput } from "../../support/settings.ts";
 
 const etcdFlags = Object.entries(serverFlags).map(([name, flag]) => ({ name, ...flag }));
 
-function config({ args = [], environment = {}, file }: SaidSettings): ServeConfig {
+function config({ args = [], environment = {}, file }: SettingsInput): ServeConfig {
   return serveConfig({
     args: file === undefined ? args : ["--config-file=f", ...args],
     environment,
@@ -38,7 +38,7 @@ test("every setting accepts its default value from a flag, variable or file", ()
   const usual = config({});
   for (const flag of etcdFlags) {
     for (const text of spellings(flag)) {
-      for (const given of waysToSay({ [flag.name]: text })) {
+      for (const given of inputForms({ [flag.name]: text })) {
         assert.deepEqual(config(given), usual, JSON.stringify(given));
       }
     }
@@ -63,7 +63,7 @@ test("the defaults listed in etcd's help do not change the configuration", {
   for (const [, name = "", quoted, plain = ""] of rows) {
     const text = quoted ?? plain;
     assert.ok(resolveFlag(name, serverFlags), `no flag --${name}`);
-    for (const given of waysToSay({ [name]: describedDefaults[text] ?? text })) {
+    for (const given of inputForms({ [name]: describedDefaults[text] ?? text })) {
       const found = config(given);
       const warnings = found.warnings.filter((warning) => !/ is empty /.test(warning));
       assert.deepEqual({ ...found, warnings }, config({}), JSON.stringify(given));
@@ -86,7 +86,7 @@ test("a configuration file may list every setting with its default, like etcd's 
 test("every flag accepts an empty value, and empty variables and file values count as unset", () => {
   const usual = config({});
   for (const { name, kind } of etcdFlags) {
-    const [line, variable, file] = waysToSay({ [name]: "" });
+    const [line, variable, file] = inputForms({ [name]: "" });
     for (const given of [variable, file, { file: `${name}:\n` }, { file: `${name}: ~\n` }]) {
       assert.ok(given);
       assert.deepEqual(config(given), usual, JSON.stringify(given));
@@ -99,7 +99,7 @@ test("every flag accepts an empty value, and empty variables and file values cou
 });
 
 test("list, duration and boolean defaults are accepted in other programs' notations", () => {
-  const rows: readonly SaidSettings[] = [
+  const rows: readonly SettingsInput[] = [
     { args: ["--host-whitelist= * ,*"] },
     { args: ["--auto-compaction-retention=0s", "--grpc-keepalive-interval=120m"] },
     { args: ["--max-request-bytes=1_572_864", "--quota-backend-bytes=0x0"] },

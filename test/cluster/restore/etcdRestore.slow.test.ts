@@ -8,9 +8,9 @@ import { promisify } from "node:util";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
-import { base64, everything, fill, Gateway, toldOf } from "../../support/manifoldState.ts";
 import { MemberProcesses } from "../../support/memberProcesses.ts";
 import { serverEntry } from "../../support/paths.ts";
+import { base64, dumpState, everything, fill, Gateway } from "../../support/sampleState.ts";
 import { scaled } from "../../support/scale.ts";
 import { retryTransient } from "../../support/turns.ts";
 
@@ -41,7 +41,7 @@ test("a new cluster restored from an etcd snapshot continues with its data", {
     const success = Array.from({ length: keysPerTxn }, (_, i) => {
       return { request_put: { key: base64(`a/${from + i}`), value: base64(`${from}`) } };
     });
-    await before.ask("/v3/kv/txn", { success });
+    await before.request("/v3/kv/txn", { success });
   }
   const filled = await fill(before);
   await save(source.endpoints[0] ?? "", file);
@@ -60,12 +60,12 @@ test("a new cluster restored from an etcd snapshot continues with its data", {
   await using theirs = await Etcd.start({ binary: etcd, snapshot: file });
   const other = new Gateway(theirs.endpoints[0] ?? "");
   t.after(() => other.close());
-  const wanted = await toldOf(other, filled);
+  const wanted = await dumpState(other, filled);
   const members = processes.names.map((name) => new Gateway(processes.member(name).endpoint));
   t.after(() => {
     for (const member of members) member.close();
   });
-  for (const member of members) assert.deepEqual(await toldOf(member, filled), wanted);
+  for (const member of members) assert.deepEqual(await dumpState(member, filled), wanted);
 
   // The last write of each side, and what follows from it, is the same too.
   const [first] = members;
@@ -73,21 +73,21 @@ test("a new cluster restored from an etcd snapshot continues with its data", {
   for (const side of [first, other]) {
     for (const memberID of ["7", "18446744073709551615"]) {
       const alarm = { action: "DEACTIVATE", alarm: "NOSPACE", memberID };
-      await side.ask("/v3/maintenance/alarm", alarm);
+      await side.request("/v3/maintenance/alarm", alarm);
     }
     assert.equal(await side.put("a/1", "anew"), filled.revision + 1);
   }
   const count = { ...everything, count_only: true };
-  const { count: total } = await other.ask("/v3/kv/range", count);
-  assert.equal((await first.ask("/v3/kv/range", count)).count, total);
+  const { count: total } = await other.request("/v3/kv/range", count);
+  assert.equal((await first.request("/v3/kv/range", count)).count, total);
 
   // No log reaches back to the restored state, so a further member gets a snapshot.
   const added = await processes.plan();
-  await first.ask("/v3/cluster/member/add", { peerURLs: [added.peerUrl] });
+  await first.request("/v3/cluster/member/add", { peerURLs: [added.peerUrl] });
   const late = new Gateway((await processes.run(added.name)).endpoint);
   t.after(() => late.close());
   const caughtUp = await retryTransient(
-    () => late.ask("/v3/kv/range", count),
+    () => late.request("/v3/kv/range", count),
     "the snapshot is installed",
   );
   assert.equal(caughtUp.count, total);

@@ -1,4 +1,4 @@
-// One request of a client: how it is put on the wire, and what its answer says.
+// One client request: its wire encoding, and the result in its response.
 import type { Action, Guard, Operation } from "../../../src/simulator/operation.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 
@@ -8,8 +8,8 @@ export type CallAction = Extract<
   { readonly kind: "put" | "delete" | "pair" | "swap" | "get" | "list" }
 >;
 
-/** A pair as an answer shows it. */
-export interface SeenPair {
+/** A key-value from a response. */
+export interface ObservedKeyValue {
   readonly value: string;
   readonly created: number;
   readonly modified: number;
@@ -22,7 +22,7 @@ export interface Call extends Operation {
   /** Whom it was asked of. */
   readonly member: string;
   /** Done: the pairs that a read or a failed swap found, by key. */
-  pairs: ReadonlyMap<string, SeenPair> | undefined;
+  pairs: ReadonlyMap<string, ObservedKeyValue> | undefined;
   /** Done: how many keys a delete found. */
   deleted: number;
 }
@@ -78,43 +78,44 @@ export function wireRequest(action: CallAction, space: KeySpace): WireRequest {
   }
 }
 
-/** Notes down what the answer says. */
-export function learn(call: Call, message: Buffer): void {
+/** Records the result of the response in `call`. */
+export function recordResponse(call: Call, message: Buffer): void {
   switch (call.action.kind) {
     case "put":
       call.revision = revisionOf(decodeMessage("PutResponse", message));
       break;
     case "delete": {
-      const answer = decodeMessage("DeleteRangeResponse", message);
-      call.revision = revisionOf(answer);
-      call.deleted = Number(answer.deleted ?? 0);
+      const response = decodeMessage("DeleteRangeResponse", message);
+      call.revision = revisionOf(response);
+      call.deleted = Number(response.deleted ?? 0);
       break;
     }
     case "pair":
     case "swap": {
-      const answer = decodeMessage("TxnResponse", message);
-      call.revision = revisionOf(answer);
-      call.swapped = answer.succeeded === true;
-      if (!call.swapped) see(call, fieldsOf(fieldsOf(listOf(answer.responses)[0]).response_range));
+      const response = decodeMessage("TxnResponse", message);
+      call.revision = revisionOf(response);
+      call.swapped = response.succeeded === true;
+      if (!call.swapped)
+        recordRange(call, fieldsOf(fieldsOf(listOf(response.responses)[0]).response_range));
       break;
     }
     case "get":
     case "list": {
-      const answer = decodeMessage("RangeResponse", message);
-      call.revision = revisionOf(answer);
-      see(call, answer);
+      const response = decodeMessage("RangeResponse", message);
+      call.revision = revisionOf(response);
+      recordRange(call, response);
       break;
     }
   }
 }
 
-function see(call: Call, range: Fields): void {
+function recordRange(call: Call, range: Fields): void {
   const pairs = pairsOf(range);
   call.pairs = pairs;
   call.seen = new Map([...pairs].map(([key, { value }]) => [key, value]));
 }
 
-export function pairsOf(range: Fields): ReadonlyMap<string, SeenPair> {
+export function pairsOf(range: Fields): ReadonlyMap<string, ObservedKeyValue> {
   return new Map(
     listOf(range.kvs)
       .map(fieldsOf)
@@ -122,7 +123,7 @@ export function pairsOf(range: Fields): ReadonlyMap<string, SeenPair> {
   );
 }
 
-export function pairOf(kv: Fields): SeenPair {
+export function pairOf(kv: Fields): ObservedKeyValue {
   return {
     value: `${kv.value ?? ""}`,
     created: Number(kv.create_revision ?? 0),
@@ -131,7 +132,10 @@ export function pairOf(kv: Fields): SeenPair {
   };
 }
 
-export function isSamePair(a: SeenPair | undefined, b: SeenPair | undefined): boolean {
+export function isSamePair(
+  a: ObservedKeyValue | undefined,
+  b: ObservedKeyValue | undefined,
+): boolean {
   if (a === undefined || b === undefined) return a === b;
   return (
     a.value === b.value &&
@@ -141,12 +145,13 @@ export function isSamePair(a: SeenPair | undefined, b: SeenPair | undefined): bo
   );
 }
 
-export const describePair = (pair: SeenPair | undefined): string =>
+export const describePair = (pair: ObservedKeyValue | undefined): string =>
   pair === undefined
     ? "nothing"
     : `${pair.value.slice(0, 16)} (created ${pair.created}, modified ${pair.modified}, version ${pair.version})`;
 
-export const revisionOf = (answer: Fields): number => Number(fieldsOf(answer.header).revision ?? 0);
+export const revisionOf = (response: Fields): number =>
+  Number(fieldsOf(response.header).revision ?? 0);
 
 export const bytesOf = (text: string): Buffer => Buffer.from(text, "latin1");
 

@@ -17,9 +17,9 @@ const msMax = scaled(145_000);
 /** With fewer the machine is too slow for this to mean anything. */
 const roundsMin = 2;
 /** In every other one stores are built anew; a slow machine may not get that far in some of them. */
-const copiesFromRounds = 20;
+const rebuildsFromRounds = 20;
 
-test(`${roundsWanted} rounds of harm from seed ${from} keep every promise`, async (t) => {
+test(`${roundsWanted} rounds of faults from seed ${from} violate no invariant`, async (t) => {
   const lines: string[] = [];
   const isBound = process.env.QUORLET_CHAOS_ROUNDS === undefined;
   const options = {
@@ -32,22 +32,22 @@ test(`${roundsWanted} rounds of harm from seed ${from} keep every promise`, asyn
   t.diagnostic(`seeds from ${from}: ${describeResult(result)}`);
   const { failed, rounds } = result;
   assert.ok(failed === undefined, failed && [...lines, describeFailure(failed)].join("\n"));
-  if (rounds >= copiesFromRounds) assert.ok(result.copies > 0, "no store was built anew");
+  if (rounds >= rebuildsFromRounds) assert.ok(result.storeRebuilds > 0, "no store was built anew");
   assert.ok(rounds >= Math.min(roundsMin, roundsWanted), `only ${rounds} rounds in the time`);
 });
 
-test("each bug that rounds must find still has its place in the build", async () => {
+test("each chaos mutant still applies to the build", async () => {
   for (const mutant of chaosMutants) await builtMutant(mutant);
 });
 
-test("a seed draws the same harm every time, another seed another", () => {
-  const told = (seed: number): string =>
+test("the same seed draws the same fault schedule, and another seed a different one", () => {
+  const received = (seed: number): string =>
     drawSchedule(seed)
       .map((step) => `${step.atMs}: ${describeStep(step)}`)
       .join("\n");
-  const all = Array.from({ length: 200 }, (_, seed) => told(seed));
+  const all = Array.from({ length: 200 }, (_, seed) => received(seed));
   assert.equal(new Set(all).size, 200, "seeds differ");
-  for (const [seed, text] of all.entries()) assert.equal(told(seed), text, `seed ${seed}`);
+  for (const [seed, text] of all.entries()) assert.equal(received(seed), text, `seed ${seed}`);
   for (const harm of [
     "kill -9",
     "kill leader",

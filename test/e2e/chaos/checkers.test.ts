@@ -2,32 +2,35 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Violation } from "../../../src/simulator/violation.ts";
-import { type Call, type CallAction, keySpace, type SeenPair } from "./call.ts";
+import { type Call, type CallAction, keySpace, type ObservedKeyValue } from "./call.ts";
 import { Members } from "./checkers/members.ts";
 import { checkRevisions } from "./checkers/revisions.ts";
 import { Settled } from "./checkers/settled.ts";
 import { checkWatch } from "./checkers/watches.ts";
-import { judgeGone } from "./leases.ts";
-import type { Past } from "./probe.ts";
+import { checkExpiry } from "./leases.ts";
+import type { History } from "./probe.ts";
 import type { WatchedEvent } from "./watcher.ts";
 
 const space = keySpace(7, 2);
 const [a = "", b = ""] = space.keys;
 
-const pair = (value: string, [created, modified, version]: [number, number, number]): SeenPair => ({
+const pair = (
+  value: string,
+  [created, modified, version]: [number, number, number],
+): ObservedKeyValue => ({
   value,
   created,
   modified,
   version,
 });
-const state = (pairs: Record<string, SeenPair>): ReadonlyMap<string, SeenPair> =>
+const state = (pairs: Record<string, ObservedKeyValue>): ReadonlyMap<string, ObservedKeyValue> =>
   new Map(Object.entries(pairs));
 
 const first = pair("v1", [11, 11, 1]);
 const second = pair("v2", [11, 12, 2]);
 const both = pair("v3", [13, 13, 1]);
 /** 11 puts a, 12 puts it again, 13 puts a and b, 14 deletes b. */
-const past: Past = {
+const history: History = {
   from: 10,
   states: [
     state({}),
@@ -69,25 +72,31 @@ function call(action: CallAction, known: Partial<Call>): Call {
   };
 }
 
-test("revisions: a history that is right, and lies about it", () => {
-  checkRevisions(calls, space, past);
+test("the revision checker accepts a valid history and rejects altered ones", () => {
+  checkRevisions(calls, space, history);
   const get = { kind: "get", key: a, serializable: false } as const;
   const swap = { kind: "swap", key: a, value: "v9" } as const;
-  const rows: readonly { lie: readonly Call[]; past?: Past; want: RegExp }[] = [
-    { lie: [call(get, { revision: 11, floor: 12, pairs: state({ [a]: first }) })], want: /past/ },
-    { lie: [call(get, { revision: 12, pairs: state({ [a]: first }) })], want: /sees k7\/0 as v1/ },
-    { lie: [call(get, { revision: 12 })], want: /sees k7\/0 as nothing/ },
-    { lie: [call(get, { revision: 15 })], want: /which is lost/ },
+  const rows: readonly { tamper: readonly Call[]; history?: History; want: RegExp }[] = [
     {
-      lie: [call({ kind: "put", key: a, value: "v4" }, { revision: 14 })],
+      tamper: [call(get, { revision: 11, floor: 12, pairs: state({ [a]: first }) })],
+      want: /past/,
+    },
+    {
+      tamper: [call(get, { revision: 12, pairs: state({ [a]: first }) })],
+      want: /sees k7\/0 as v1/,
+    },
+    { tamper: [call(get, { revision: 12 })], want: /sees k7\/0 as nothing/ },
+    { tamper: [call(get, { revision: 15 })], want: /which is lost/ },
+    {
+      tamper: [call({ kind: "put", key: a, value: "v4" }, { revision: 14 })],
       want: /acknowledged at 14, where/,
     },
     {
-      lie: [call({ ...swap, guard: { kind: "absent" } }, { revision: 12, swapped: true })],
+      tamper: [call({ ...swap, guard: { kind: "absent" } }, { revision: 12, swapped: true })],
       want: /guard decides wrongly/,
     },
     {
-      lie: [
+      tamper: [
         call(
           { ...swap, guard: { kind: "mod", revision: 12, value: "v2" } },
           { revision: 12, pairs: state({ [a]: second }) },
@@ -95,29 +104,29 @@ test("revisions: a history that is right, and lies about it", () => {
       ],
       want: /guard decides wrongly/,
     },
-    { lie: [call({ kind: "delete", key: a }, { revision: 12 })], want: /leaves v2/ },
-    { lie: [], past: again(past), want: /happens at 12 and at 15/ },
-    { lie: [], past: { ...past, from: 9 }, want: /acknowledged at 11|which is lost/ },
+    { tamper: [call({ kind: "delete", key: a }, { revision: 12 })], want: /leaves v2/ },
+    { tamper: [], history: again(history), want: /happens at 12 and at 15/ },
+    { tamper: [], history: { ...history, from: 9 }, want: /acknowledged at 11|which is lost/ },
   ];
-  for (const { lie, past: told = past, want } of rows) {
+  for (const { tamper, history: received = history, want } of rows) {
     assert.throws(
-      () => checkRevisions([...calls, ...lie], space, told),
+      () => checkRevisions([...calls, ...tamper], space, received),
       (error: unknown) => error instanceof Violation && want.test(error.message),
       `${want}`,
     );
   }
   const without = (i: number): readonly Call[] => calls.filter((_, at) => at !== i);
-  assert.throws(() => checkRevisions(without(2), space, past), /nobody asked for v3/);
-  assert.throws(() => checkRevisions(without(3), space, past), /nobody deleted k7\/1/);
+  assert.throws(() => checkRevisions(without(2), space, history), /nobody asked for v3/);
+  assert.throws(() => checkRevisions(without(3), space, history), /nobody deleted k7\/1/);
 });
 
 /** The second put happens once more. */
-function again({ from, states }: Past): Past {
+function again({ from, states }: History): History {
   const last = states.at(-1) ?? new Map();
   return { from, states: [...states, new Map([...last, [a, pair("v2", [11, 15, 4])]])] };
 }
 
-test("settled: what was left stays, unless a request without an answer happens late", () => {
+test("the settled-state checker allows only late changes by requests without a response", () => {
   const settled = new Settled();
   const late = call({ kind: "put", key: b, value: "v8" }, { state: "unknown" });
   const lateDelete = call({ kind: "delete", key: b }, { state: "unknown" });
@@ -129,13 +138,13 @@ test("settled: what was left stays, unless a request without an answer happens l
   assert.throws(() => settled.check(state({ [a]: first, [b]: both })), /k7\/0 was left as v2/);
 });
 
-test("leases: gone after the promise, not before it", () => {
+test("the lease checker rejects a lease that expires before its TTL", () => {
   const lease = { id: "7", key: "l7", untilUs: 2_000 };
-  judgeGone(lease, 2_000, "Range");
-  assert.throws(() => judgeGone(lease, 1_999, "Range"), /lease 7 is gone: it lives until 2000/);
+  checkExpiry(lease, 2_000, "Range");
+  assert.throws(() => checkExpiry(lease, 1_999, "Range"), /lease 7 is gone: it lives until 2000/);
 });
 
-test("members: all say the same, and in the end what they said in the beginning", () => {
+test("the membership checker requires equal member lists, and the initial list at the end", () => {
   const members = new Members();
   members.settled([
     ["2", "1", "3"],
@@ -158,15 +167,20 @@ test("members: all say the same, and in the end what they said in the beginning"
   assert.throws(() => members.settled([["1", "2"]]), /1 2 where 1 2 3 should be/);
 });
 
-test("watches: what was told, and lies, gaps and repeats of it", () => {
-  const event = (revision: number, key: string, now?: SeenPair, previous?: SeenPair) => ({
+test("the watch checker rejects wrong, missing and repeated events", () => {
+  const event = (
+    revision: number,
+    key: string,
+    now?: ObservedKeyValue,
+    previous?: ObservedKeyValue,
+  ) => ({
     revision,
     key,
     pair: now,
     previous,
   });
   const third = pair("v3", [11, 13, 3]);
-  const told: readonly WatchedEvent[] = [
+  const received: readonly WatchedEvent[] = [
     event(11, a, first),
     event(12, a, second, first),
     event(13, b, both),
@@ -174,11 +188,11 @@ test("watches: what was told, and lies, gaps and repeats of it", () => {
     event(14, b, undefined, both),
   ];
   const range = { from: space.from, to: space.to, prevKv: true };
-  const parts = { keys: space.keys, past };
-  checkWatch(told, range, parts);
-  checkWatch([...told, event(15, a, first, third)], range, parts);
+  const parts = { keys: space.keys, history };
+  checkWatch(received, range, parts);
+  checkWatch([...received, event(15, a, first, third)], range, parts);
   checkWatch([event(13, b, both), event(14, b)], { from: b, to: undefined, prevKv: false }, parts);
-  const [e1, e2, e3, e4, e5] = told;
+  const [e1, e2, e3, e4, e5] = received;
   assert.ok(e1 && e2 && e3 && e4 && e5, "there are five");
   const rows: readonly (readonly [string, readonly WatchedEvent[]])[] = [
     ["the first is lost", [e2, e3, e4, e5]],
@@ -190,7 +204,11 @@ test("watches: what was told, and lies, gaps and repeats of it", () => {
     ["another previous pair", [e1, event(12, a, second, second), e3, e4, e5]],
     ["a put for a deletion", [e1, e2, e3, e4, event(14, b, both, both)]],
   ];
-  for (const [reason, lie] of rows) {
-    assert.throws(() => checkWatch(lie, range, parts), /^Violation: k7\/ to k70, event \d/, reason);
+  for (const [reason, tamper] of rows) {
+    assert.throws(
+      () => checkWatch(tamper, range, parts),
+      /^Violation: k7\/ to k70, event \d/,
+      reason,
+    );
   }
 });

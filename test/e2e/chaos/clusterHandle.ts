@@ -9,7 +9,7 @@ import { tempDir } from "../../../bench/harness/tempDir.ts";
 import type { StoreEngine } from "../../../src/storage/engineNames.ts";
 import { engines } from "../../storage/storeFixture.ts";
 import { projectRoot } from "../../support/paths.ts";
-import { memberNames, type Order, type Place, type Report } from "./orders.ts";
+import { type ControlCommand, type MemberAddress, memberNames, type Report } from "./orders.ts";
 import type { Reachable } from "./reachable.ts";
 
 /** Far above what a start takes, for a machine that is busy with something else. */
@@ -20,25 +20,25 @@ const keptLinesMax = 60;
 export const ownBuild = join(projectRoot, ".build");
 
 interface Waiting {
-  readonly resolve: (whom: string) => void;
+  readonly resolve: (target: string) => void;
   readonly reject: (error: Error) => void;
 }
 
 /** Each by another package than the one before: what that wrote when it was killed is written anew. */
-const engineOfLife = (life: number): StoreEngine =>
-  engines.at(-1 - (life % engines.length)) ?? "auto";
+const engineForStart = (incarnation: number): StoreEngine =>
+  engines.at(-1 - (incarnation % engines.length)) ?? "auto";
 
 export class ClusterHandle implements Reachable, AsyncDisposable {
   readonly #dataDir = tempDir();
   readonly #waiting = new Map<number, Waiting>();
   readonly #lines: string[] = [];
   #process: ChildProcess | undefined;
-  #places: readonly Place[] = [];
-  readonly #everSeen = new Set<string>();
+  #addresses: readonly MemberAddress[] = [];
+  readonly #knownNames = new Set<string>();
   readonly #entry: string;
   #lastId = 0;
-  /** What went wrong that nobody ordered: threads that crashed, a process that ended. */
-  readonly accidents: string[] = [];
+  /** Failures that were not injected: crashed threads, or an exit of the process. */
+  readonly unexpectedFailures: string[] = [];
   /** Lives of the process. */
   starts = 0;
 
@@ -60,17 +60,17 @@ export class ClusterHandle implements Reachable, AsyncDisposable {
 
   /** Members come and go, but for the first ones. */
   get names(): readonly string[] {
-    return this.#places.length === 0 ? memberNames : this.#places.map(({ name }) => name);
+    return this.#addresses.length === 0 ? memberNames : this.#addresses.map(({ name }) => name);
   }
 
   /** host:port of the members' client doors; empty while the process is down. */
   get endpoints(): readonly string[] {
-    return this.#places.map(({ endpoint }) => endpoint);
+    return this.#addresses.map(({ endpoint }) => endpoint);
   }
 
   /** Members that came after the first ones, over all lives. */
   get joined(): number {
-    return Math.max(0, this.#everSeen.size - memberNames.length);
+    return Math.max(0, this.#knownNames.size - memberNames.length);
   }
 
   /** What the process printed lately. */
@@ -79,9 +79,9 @@ export class ClusterHandle implements Reachable, AsyncDisposable {
   }
 
   /** @returns whom it met. @throws when it cannot be carried out, also when the process ends first. */
-  order(order: Order): Promise<string> {
+  order(order: ControlCommand): Promise<string> {
     const child = this.#process;
-    if (child === undefined || this.#places.length === 0) {
+    if (child === undefined || this.#addresses.length === 0) {
       return Promise.reject(new Error("the process is down"));
     }
     const id = ++this.#lastId;
@@ -92,7 +92,7 @@ export class ClusterHandle implements Reachable, AsyncDisposable {
     });
   }
 
-  /** SIGKILL in the middle of everything; resolves when the next life serves. */
+  /** Sends SIGKILL, and resolves when the restarted process serves. */
   async killProcess(): Promise<string> {
     const pid = this.#process?.pid;
     await this.#kill();
@@ -115,7 +115,7 @@ export class ClusterHandle implements Reachable, AsyncDisposable {
   }
 
   async #start(): Promise<void> {
-    const child = fork(this.#entry, [this.#dataDir, engineOfLife(this.starts)], {
+    const child = fork(this.#entry, [this.#dataDir, engineForStart(this.starts)], {
       execArgv: [],
       stdio: ["ignore", "pipe", "pipe", "ipc"],
     });
@@ -144,14 +144,14 @@ export class ClusterHandle implements Reachable, AsyncDisposable {
   #onReport(report: Report): void {
     switch (report.kind) {
       case "members":
-        this.#places = report.places;
-        for (const { name } of report.places) this.#everSeen.add(name);
+        this.#addresses = report.addresses;
+        for (const { name } of report.addresses) this.#knownNames.add(name);
         break;
       case "crash":
-        this.accidents.push(`${report.name} went down by itself: ${report.reason}`);
+        this.unexpectedFailures.push(`${report.name} went down by itself: ${report.reason}`);
         break;
       case "done":
-        this.#waiting.get(report.id)?.resolve(report.whom);
+        this.#waiting.get(report.id)?.resolve(report.target);
         this.#waiting.delete(report.id);
         break;
       case "failed":
@@ -162,8 +162,8 @@ export class ClusterHandle implements Reachable, AsyncDisposable {
   }
 
   #onExit(child: ChildProcess, how: string): void {
-    this.#places = [];
-    if (this.#process === child) this.accidents.push(how);
+    this.#addresses = [];
+    if (this.#process === child) this.unexpectedFailures.push(how);
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
     for (const { reject } of waiting) reject(new Error(`${how}\n${this.output}`));

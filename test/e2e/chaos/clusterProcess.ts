@@ -13,13 +13,19 @@ import {
   type MemberNotice,
 } from "../../../src/quorlet.ts";
 import { storeEngineOf } from "../../../src/storage/engineNames.ts";
-import { chaosTiming, memberNames, type Order, type Report, type Request } from "./orders.ts";
+import {
+  type ControlCommand,
+  chaosTiming,
+  memberNames,
+  type Report,
+  type Request,
+} from "./orders.ts";
 
-/** What a notice says of a thread that left because it was told to. */
-const killedByOrder = "its thread was stopped";
-/** For what the cluster refuses now and allows later: a change before the last one is applied. */
-const insistMsMax = 30_000;
-const insistEveryMs = 50;
+/** The reason in the notice for a thread that was killed on request. */
+const killedOnRequest = "its thread was stopped";
+/** Retries a change that the cluster rejects until the previous one is applied. */
+const retryTimeoutMs = 30_000;
+const retryIntervalMs = 50;
 
 tuneThreads();
 process.on("disconnect", () => process.exit(0));
@@ -27,30 +33,34 @@ const [dataDir, engine = ""] = process.argv.slice(2);
 if (dataDir === undefined) throw new Error("which data directory?");
 const isNew = !existsSync(join(dataDir, "quorlet.json"));
 const cluster = await Cluster.start({
-  // Later there may be more: who joined is there again.
+  // A restart may have more members, because added members return.
   ...(isNew && { members: memberNames.length }),
   dataDir,
   storeEngine: storeEngineOf(engine) ?? "auto",
   timing: chaosTiming,
   onMember: onNotice,
 });
-/** Kills under way: nobody restarts a thread that has not left yet. */
+/** Kills in progress. A thread must exit before it is restarted. */
 const kills = new Set<Promise<void>>();
 /** Members that come or go; never rejects. */
 let changes: Promise<void> = Promise.resolve();
-process.on("message", (message) => void obey(message as Request));
-tellMembers();
+process.on("message", (message) => void handleRequest(message as Request));
+reportMembers();
 
-async function obey({ id, order }: Request): Promise<void> {
+async function handleRequest({ id, order }: Request): Promise<void> {
   try {
-    tell({ kind: "done", id, whom: await carryOut(order) });
+    sendReport({ kind: "done", id, target: await execute(order) });
   } catch (error) {
-    tell({ kind: "failed", id, reason: error instanceof Error ? error.message : String(error) });
+    sendReport({
+      kind: "failed",
+      id,
+      reason: error instanceof Error ? error.message : String(error),
+    });
   }
 }
 
 /** @returns whom it met, for the protocol of the round. */
-async function carryOut(order: Order): Promise<string> {
+async function execute(order: ControlCommand): Promise<string> {
   switch (order.kind) {
     case "mend":
       cluster.faults.mend();
@@ -67,11 +77,13 @@ async function carryOut(order: Order): Promise<string> {
     case "shrink":
       return await shrink();
     default:
-      return await harm(order);
+      return await injectFault(order);
   }
 }
 
-async function harm(order: Extract<Order, { readonly target: string }>): Promise<string> {
+async function injectFault(
+  order: Extract<ControlCommand, { readonly target: string }>,
+): Promise<string> {
   const { faults } = cluster;
   const member = find(order.target);
   if (member === undefined) return "nobody";
@@ -110,7 +122,7 @@ async function kill(name: string): Promise<void> {
 /** One after the other, however long the cluster cannot decide. */
 function change(act: () => Promise<void>): string {
   const before = changes;
-  changes = before.then(act).then(tellMembers, tellMembers);
+  changes = before.then(act).then(reportMembers, reportMembers);
   return "begun";
 }
 
@@ -119,19 +131,19 @@ async function heal(): Promise<string> {
   await Promise.all(kills);
   await restartAll();
   await changes;
-  // Who came meanwhile may have been killed as well.
+  // Members that were added meanwhile may have been killed too.
   await restartAll();
   const client = cluster.client();
   try {
-    await insist(() => settle(client));
+    await retryChange(() => settle(client));
   } finally {
     client.close();
   }
-  tellMembers();
+  reportMembers();
   return cluster.members.map(({ name }) => name).join();
 }
 
-/** A removal that nobody could confirm may yet be committed: whoever goes must have gone. */
+/** An unconfirmed removal may still be committed, so wait until it has taken effect. */
 async function settle(client: Client): Promise<void> {
   const { members } = await client.memberList();
   for (const { id, isLearner } of members) {
@@ -148,7 +160,7 @@ async function shrink(): Promise<string> {
   const gone = new Set<string>();
   const stay = new Set(cluster.members.filter(isFirst).map(({ id }) => id));
   try {
-    await insist(async () => {
+    await retryChange(async () => {
       for (const { id, name } of (await client.memberList()).members) {
         if (stay.has(id)) continue;
         gone.add(`${id.toString(16)} ${name}`);
@@ -159,7 +171,7 @@ async function shrink(): Promise<string> {
   } finally {
     client.close();
   }
-  tellMembers();
+  reportMembers();
   return [...gone].join() || "nobody";
 }
 
@@ -178,7 +190,7 @@ async function restartAll(): Promise<void> {
   await Promise.all(cluster.members.map(restart));
 }
 
-/** Who is removed meanwhile need not come back. */
+/** A member that is removed meanwhile need not restart. */
 async function restart(member: MemberHandle): Promise<void> {
   try {
     await member.restart();
@@ -187,15 +199,15 @@ async function restart(member: MemberHandle): Promise<void> {
   }
 }
 
-async function insist(act: () => Promise<unknown>): Promise<void> {
-  const endMs = performance.now() + insistMsMax;
+async function retryChange(act: () => Promise<unknown>): Promise<void> {
+  const endMs = performance.now() + retryTimeoutMs;
   for (;;) {
     try {
       await act();
       return;
     } catch (error) {
       if (performance.now() > endMs) throw error;
-      await wait(insistEveryMs);
+      await wait(retryIntervalMs);
     }
   }
 }
@@ -213,18 +225,18 @@ function find(target: string): MemberHandle | undefined {
 }
 
 function onNotice({ name, kind, reason }: MemberNotice): void {
-  if (kind === "serving" || (kind === "down" && reason === killedByOrder)) return;
-  if (kind === "removed" && !isFirst({ name })) tellMembers();
-  else tell({ kind: "crash", name, reason: `${kind}: ${reason}` });
+  if (kind === "serving" || (kind === "down" && reason === killedOnRequest)) return;
+  if (kind === "removed" && !isFirst({ name })) reportMembers();
+  else sendReport({ kind: "crash", name, reason: `${kind}: ${reason}` });
 }
 
-function tellMembers(): void {
-  const places = cluster.members
+function reportMembers(): void {
+  const addresses = cluster.members
     .filter(({ endpoint }) => !endpoint.endsWith(":0"))
     .map(({ name, endpoint }) => ({ name, endpoint }));
-  tell({ kind: "members", places });
+  sendReport({ kind: "members", addresses });
 }
 
-function tell(report: Report): void {
+function sendReport(report: Report): void {
   if (process.connected) process.send?.(report);
 }

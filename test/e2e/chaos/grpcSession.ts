@@ -1,11 +1,11 @@
-// gRPC over one connection of Node's own HTTP/2 client, which shares no code with the server. Unlike a
-// finished gRPC client it never reconnects or retries by itself: each of those is the test's to decide.
+// gRPC over one connection of Node's HTTP/2 client, which shares no code with the server. It never
+// reconnects or retries, so the test controls both.
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from "node:http2";
 
 export type GrpcResponse =
   | { readonly kind: "ok"; readonly message: Buffer }
   | { readonly kind: "refused"; readonly code: number; readonly text: string }
-  /** No answer: whatever was asked may have happened or may yet happen. */
+  /** No response: the request may have been applied, or may be applied later. */
   | { readonly kind: "lost"; readonly reason: string }
   /** It never left: there was no connection. */
   | { readonly kind: "unsent"; readonly reason: string };
@@ -59,11 +59,11 @@ export class GrpcSession {
         late = true;
         stream.close(constants.NGHTTP2_CANCEL);
       }, msMax);
-      const answer = new Response(stream);
+      const response = new Response(stream);
       stream.on("close", () => {
         clearTimeout(timer);
         const reason = late ? `no answer in ${msMax} ms` : this.#reason;
-        resolve(answer.status ?? { kind: this.#wasConnected ? "lost" : "unsent", reason });
+        resolve(response.status ?? { kind: this.#wasConnected ? "lost" : "unsent", reason });
       });
       stream.end(framed(message));
     });
@@ -72,9 +72,9 @@ export class GrpcSession {
   stream(path: string, hooks: StreamHooks): GrpcStream | undefined {
     const stream = this.#open(path);
     if (stream === undefined) return undefined;
-    const answer = new Response(stream, (message) => hooks.onMessage(message));
+    const response = new Response(stream, (message) => hooks.onMessage(message));
     stream.on("close", () => {
-      const { status } = answer;
+      const { status } = response;
       hooks.onEnd(status?.kind === "refused" ? `${status.code} ${status.text}` : this.#reason);
     });
     return {
@@ -118,7 +118,7 @@ class Response {
   #code: number | undefined;
   #text = "";
 
-  /** @param onMessage without it the last message is the answer. */
+  /** @param onMessage if omitted, the last message is the response. */
   constructor(stream: ClientHttp2Stream, onMessage?: (message: Buffer) => void) {
     this.#onMessage =
       onMessage ??

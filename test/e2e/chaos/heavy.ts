@@ -1,4 +1,4 @@
-// Heavy calls in place of faults: those of the benchmark, at random members. Each must be answered.
+// Sends the benchmark's heavy calls to random members instead of injecting faults. Each must succeed.
 import { makeHeavyCall } from "../../../bench/interference/heavyCall.ts";
 import {
   callOf,
@@ -13,9 +13,9 @@ import { unreachable } from "../../../src/base/assert.ts";
 import { Prng } from "../../../src/base/prng.ts";
 
 /** At the same time, before the keys are deleted and their lease is revoked. */
-const keepingCalls = 5;
+const nonDeletingCallCount = 5;
 const requests = heavyRequests();
-/** A compaction would take the history that the judges need. */
+/** A compaction would remove the history that the checkers need. */
 const usable = Object.values(requests).filter(
   (heavy) =>
     heavy !== requests.compact &&
@@ -23,7 +23,7 @@ const usable = Object.values(requests).filter(
     heavy.protocol !== "ws",
 );
 
-/** @param note receives each call that was answered. @throws for one that was not. */
+/** @param note receives each completed call. @throws for a call without a response. */
 export async function makeHeavyCalls(
   { seed, endpoints, keys }: { seed: number; endpoints: readonly string[]; keys: number },
   note: (line: string) => void,
@@ -40,7 +40,7 @@ export async function makeHeavyCalls(
     note(`${heavy.text} at ${endpoint} took ${Math.round(ms)} ms`);
   };
   await Promise.all(
-    Array.from({ length: keepingCalls }, () => callOne(({ consumes }) => !consumes)),
+    Array.from({ length: nonDeletingCallCount }, () => callOne(({ consumes }) => !consumes)),
   );
   await Promise.all([
     callOne(({ consumes, needs }) => !consumes && needs === "keys"),

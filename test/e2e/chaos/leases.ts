@@ -10,7 +10,7 @@ import type { Reachable } from "./reachable.ts";
 
 const name = "leases";
 const clientCount = 3;
-/** Shorter ones are raised by the members: what counts is what they answer. */
+/** Members raise shorter TTLs, so the TTL in the response counts. */
 const ttlSecMax = 2;
 const callMsMax = 800;
 const thinkMsMax = 60;
@@ -36,8 +36,8 @@ export class LeaseLoad {
   #running: Promise<unknown> | undefined;
   #isOver = false;
   #lastId = 0;
-  /** Answers that were judged. */
-  judged = 0;
+  /** Number of responses that were checked. */
+  checkedCount = 0;
 
   constructor(parts: { seed: number; cluster: Reachable; nowUs: () => number }) {
     this.#seed = parts.seed;
@@ -48,7 +48,7 @@ export class LeaseLoad {
   begin(): void {
     const clients = Array.from({ length: clientCount }, (_, i) => this.#run(i));
     this.#running = Promise.all(clients);
-    // Who awaits the end hears of a violation; until then nobody does.
+    // A violation is reported by `end`.
     this.#running.catch(() => {});
   }
 
@@ -62,54 +62,54 @@ export class LeaseLoad {
     const random = new Prng(this.#seed * 100 + 80 + client);
     while (!this.#isOver) {
       const caller = new Caller(this.#cluster, random);
-      await this.#hold(caller, random);
+      await this.#runLease(caller, random);
       caller.close();
       await wait(retryMs);
     }
   }
 
   /** One lease, from its grant to its end. */
-  async #hold(caller: Caller, random: Prng): Promise<void> {
+  async #runLease(caller: Caller, random: Prng): Promise<void> {
     const id = `${this.#seed * 10_000 + ++this.#lastId}`;
     const ttl = 1 + random.integer(ttlSecMax);
     const lease = { id, key: `${leaseKeys.from}${id}`, untilUs: 0 };
-    const granted = await this.#ask(caller, lease, "LeaseGrant", { ID: id, TTL: ttl });
+    const granted = await this.#request(caller, lease, "LeaseGrant", { ID: id, TTL: ttl });
     if (granted === undefined) return;
     const put = { key: bytesOf(lease.key), value: bytesOf(id), lease: id };
     const attached = await caller.call("KV/Put", "PutRequest", put);
     if (attached.kind !== "ok") return;
     for (let act = random.integer(actsMax); act >= 0 && !this.#isOver; act--) {
       await wait(random.integer(thinkMsMax));
-      if (random.oneIn(3)) await this.#ask(caller, lease, "LeaseKeepAlive", { ID: id });
-      else await this.#look(caller, lease);
+      if (random.oneIn(3)) await this.#request(caller, lease, "LeaseKeepAlive", { ID: id });
+      else await this.#checkLease(caller, lease);
     }
     if (random.oneIn(2)) await this.#revoke(caller, lease);
   }
 
-  /** Grants or renews it. @returns undefined without an answer. */
-  async #ask(
+  /** Grants or renews the lease. @returns undefined if there is no response. */
+  async #request(
     caller: Caller,
     lease: HeldLease,
     verb: "LeaseGrant" | "LeaseKeepAlive",
     fields: object,
   ): Promise<number | undefined> {
     const callUs = this.#nowUs();
-    const answer = await caller.call(`Lease/${verb}`, `${verb}Request`, fields);
-    if (answer.kind !== "ok") return undefined;
-    const ttlSec = Number(decodeMessage(`${verb}Response`, answer.message).TTL ?? 0);
-    this.judged++;
-    if (ttlSec <= 0) judgeGone(lease, this.#nowUs(), verb);
+    const response = await caller.call(`Lease/${verb}`, `${verb}Request`, fields);
+    if (response.kind !== "ok") return undefined;
+    const ttlSec = Number(decodeMessage(`${verb}Response`, response.message).TTL ?? 0);
+    this.checkedCount++;
+    if (ttlSec <= 0) checkExpiry(lease, this.#nowUs(), verb);
     else lease.untilUs = Math.max(lease.untilUs, callUs + ttlSec * 1e6);
     return ttlSec;
   }
 
-  async #look(caller: Caller, lease: HeldLease): Promise<void> {
+  async #checkLease(caller: Caller, lease: HeldLease): Promise<void> {
     const range = { key: bytesOf(lease.key) };
-    const answer = await caller.call("KV/Range", "RangeRequest", range);
-    if (answer.kind !== "ok") return;
-    this.judged++;
-    const { kvs } = decodeMessage("RangeResponse", answer.message);
-    if (listOf(kvs).length === 0) judgeGone(lease, this.#nowUs(), "Range");
+    const response = await caller.call("KV/Range", "RangeRequest", range);
+    if (response.kind !== "ok") return;
+    this.checkedCount++;
+    const { kvs } = decodeMessage("RangeResponse", response.message);
+    if (listOf(kvs).length === 0) checkExpiry(lease, this.#nowUs(), "Range");
     else
       check(fieldsOf(listOf(kvs)[0]).lease === lease.id, name, () => `${lease.key} lost its lease`);
   }
@@ -118,16 +118,16 @@ export class LeaseLoad {
     const revoked = await caller.call("Lease/LeaseRevoke", "LeaseRevokeRequest", { ID: lease.id });
     if (revoked.kind !== "ok") return;
     const range = { key: bytesOf(lease.key) };
-    const answer = await caller.call("KV/Range", "RangeRequest", range);
-    if (answer.kind !== "ok") return;
-    this.judged++;
-    const { kvs } = decodeMessage("RangeResponse", answer.message);
+    const response = await caller.call("KV/Range", "RangeRequest", range);
+    if (response.kind !== "ok") return;
+    this.checkedCount++;
+    const { kvs } = decodeMessage("RangeResponse", response.message);
     check(listOf(kvs).length === 0, name, () => `${lease.key} outlives the end of its lease`);
   }
 }
 
 /** @throws {Violation} when it was promised for longer. */
-export function judgeGone(lease: HeldLease, nowUs: number, seenBy: string): void {
+export function checkExpiry(lease: HeldLease, nowUs: number, seenBy: string): void {
   check(
     nowUs >= lease.untilUs,
     name,
@@ -136,7 +136,7 @@ export function judgeGone(lease: HeldLease, nowUs: number, seenBy: string): void
   );
 }
 
-/** Asks one member after the other, whoever answers. */
+/** Tries the members in turn until one responds. */
 class Caller {
   readonly #cluster: Reachable;
   readonly #random: Prng;
@@ -155,9 +155,9 @@ class Caller {
       return { kind: "unsent", reason: "the process is down" };
     }
     const path = `/etcdserverpb.${method}`;
-    const answer = await session.call(path, encodeMessage(type, fields), callMsMax);
-    if (answer.kind !== "ok") this.#move();
-    return answer;
+    const response = await session.call(path, encodeMessage(type, fields), callMsMax);
+    if (response.kind !== "ok") this.#move();
+    return response;
   }
 
   close(): void {

@@ -4,26 +4,26 @@ import { StatusCode } from "../../../src/base/errors.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { Guard } from "../../../src/simulator/operation.ts";
 import { Violation } from "../../../src/simulator/violation.ts";
-import { type Call, type CallAction, type KeySpace, learn, wireRequest } from "./call.ts";
+import { type Call, type CallAction, type KeySpace, recordResponse, wireRequest } from "./call.ts";
 import { GrpcSession } from "./grpcSession.ts";
 import type { Reachable } from "./reachable.ts";
 
 const clientCount = 8;
 /** Pause between two requests of a client, unless said otherwise. */
 const thinkMsMax = 12;
-/** A request without an answer after this time has an unknown outcome. */
+/** A request without a response after this time has an unknown outcome. */
 const callMsMax = 800;
 /** Before a client tries another member. */
 const retryMs = 20;
 /** Once in so many requests a client goes elsewhere without need. */
-const wanderOdds = 4;
+const switchMemberOdds = 4;
 
 /** Every so many values one is large. */
 const largeEvery = 3;
 const largeBytes = 24_000;
 
-/** What a member in trouble may say. Anything else is a mistake of ours. */
-const honestCodes: ReadonlySet<number> = new Set([
+/** Status codes that a member may return during faults. Any other code is a bug. */
+const expectedCodes: ReadonlySet<number> = new Set([
   StatusCode.unavailable,
   StatusCode.deadlineExceeded,
   StatusCode.canceled,
@@ -43,12 +43,12 @@ export class Load {
   readonly #space: KeySpace;
   readonly #nowUs: () => number;
   readonly #thinkMsMax: number;
-  readonly #sights = new Map<string, { value: string | undefined; modified: number }>();
+  readonly #lastSeen = new Map<string, { value: string | undefined; modified: number }>();
   readonly #clients: readonly Client[];
   #running: Promise<unknown> | undefined;
   #isOver = false;
   #lastValue = 0;
-  #answered = 0;
+  #responseCount = 0;
   #revisionMax: number;
 
   /** @param floor a revision that every member may be expected to know. */
@@ -80,17 +80,17 @@ export class Load {
     return this.#revisionMax;
   }
 
-  get answered(): number {
-    return this.#answered;
+  get responseCount(): number {
+    return this.#responseCount;
   }
 
   begin(): void {
     this.#running = Promise.all(this.#clients.map((client) => this.#run(client)));
-    // Who awaits the end hears of a violation; until then nobody does.
+    // A violation is reported by `end`.
     this.#running.catch(() => {});
   }
 
-  /** No new requests; resolves when those under way are answered or given up. @throws {Violation} */
+  /** Stops sending, and resolves when pending requests complete or time out. @throws {Violation} */
   async end(): Promise<void> {
     this.#isOver = true;
     await this.#running;
@@ -98,17 +98,17 @@ export class Load {
 
   async #run(client: Client): Promise<void> {
     while (!this.#isOver) {
-      if (client.random.oneIn(wanderOdds))
+      if (client.random.oneIn(switchMemberOdds))
         client.at = client.random.integer(this.#cluster.names.length);
-      const isHappy = await this.#ask(client, this.#next(client));
+      const isHappy = await this.#request(client, this.#next(client));
       if (!isHappy) client.at = (client.at + 1) % this.#cluster.names.length;
       await wait(isHappy ? client.random.integer(this.#thinkMsMax + 1) : retryMs);
     }
     client.session?.close();
   }
 
-  /** @returns whether an answer came. */
-  async #ask(client: Client, action: CallAction): Promise<boolean> {
+  /** @returns whether a response arrived. */
+  async #request(client: Client, action: CallAction): Promise<boolean> {
     const session = this.#session(client);
     const member = this.#cluster.names[client.at];
     if (session === undefined || member === undefined) return false;
@@ -129,12 +129,12 @@ export class Load {
       swapped: false,
     };
     this.calls.push(call);
-    const answer = await session.call(path, message, callMsMax);
-    switch (answer.kind) {
+    const response = await session.call(path, message, callMsMax);
+    switch (response.kind) {
       case "ok":
         call.returnUs = this.#nowUs();
         call.state = "done";
-        learn(call, answer.message);
+        recordResponse(call, response.message);
         this.#remember(call);
         return true;
       case "unsent":
@@ -145,8 +145,8 @@ export class Load {
         return false;
       case "refused":
         call.state = "unknown";
-        if (honestCodes.has(answer.code)) return false;
-        throw new Violation("load", `#${call.id} is refused: ${answer.code} ${answer.text}`);
+        if (expectedCodes.has(response.code)) return false;
+        throw new Violation("load", `#${call.id} is refused: ${response.code} ${response.text}`);
     }
   }
 
@@ -161,16 +161,16 @@ export class Load {
   }
 
   #remember(call: Call): void {
-    this.#answered++;
+    this.#responseCount++;
     this.#revisionMax = Math.max(this.#revisionMax, call.revision);
     const { action, client } = call;
     if (action.kind === "get" && call.pairs !== undefined) {
       const pair = call.pairs.get(action.key);
       const sight = { value: pair?.value, modified: pair?.modified ?? 0 };
-      this.#sights.set(`${client} ${action.key}`, sight);
+      this.#lastSeen.set(`${client} ${action.key}`, sight);
     } else if (action.kind === "put") {
       const sight = { value: action.value, modified: call.revision };
-      this.#sights.set(`${client} ${action.key}`, sight);
+      this.#lastSeen.set(`${client} ${action.key}`, sight);
     }
   }
 
@@ -193,7 +193,7 @@ export class Load {
   }
 
   #guard(client: number, key: string, random: Prng): Guard {
-    const { value, modified } = this.#sights.get(`${client} ${key}`) ?? {
+    const { value, modified } = this.#lastSeen.get(`${client} ${key}`) ?? {
       value: undefined,
       modified: 0,
     };

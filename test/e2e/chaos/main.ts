@@ -3,7 +3,7 @@
 //   npm run chaos -- --heavy 100000 --rounds 5
 //   npm run chaos -- --mutants [--only "part of a name"]
 import { parseArgs } from "node:util";
-import { chaosMutants, huntOnThreads, mutantRoundsMax } from "./mutants.ts";
+import { chaosMutants, detectMutant, mutantRoundsMax } from "./mutants.ts";
 import { describeFailure, describeRound } from "./report.ts";
 import { describeResult, runRounds } from "./run.ts";
 
@@ -20,7 +20,7 @@ async function main(): Promise<number> {
       only: { type: "string", default: "" },
     },
   });
-  if (values.mutants) return await huntAll(values.only);
+  if (values.mutants) return await detectAllMutants(values.only);
   const [rounds, from] = [Number(values.rounds), Number(values.from)];
   const heavy = Number(values.heavy);
   if (![rounds, from, heavy].every((n) => Number.isSafeInteger(n) && n >= 0)) {
@@ -41,13 +41,15 @@ async function main(): Promise<number> {
 }
 
 /** @returns 1 when one is not found. */
-async function huntAll(only: string): Promise<number> {
+async function detectAllMutants(only: string): Promise<number> {
   let missed = 0;
   for (const mutant of chaosMutants.filter(({ name }) => name.includes(only))) {
-    const { round, what, seconds } = await huntOnThreads(mutant);
+    const { round, what, seconds } = await detectMutant(mutant);
     if (round === undefined) missed++;
     const found = round === undefined ? `not in ${mutantRoundsMax} rounds` : `round ${round}`;
-    console.log(`${mutant.name} (${mutant.proves}): ${found}, ${seconds.toFixed(0)} s; ${what}`);
+    console.log(
+      `${mutant.name} (${mutant.faultUnderTest}): ${found}, ${seconds.toFixed(0)} s; ${what}`,
+    );
   }
   return missed === 0 ? 0 : 1;
 }

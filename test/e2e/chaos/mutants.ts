@@ -18,24 +18,28 @@ const pauses: readonly Kind[] = ["pauseOne", "pauseLeader", "pauseAll"];
 const cuts: readonly Kind[] = ["isolate", "isolateLeader", "mute", "deafen", "mend"];
 
 export interface ChaosMutant extends Mutant {
-  /** The only harm that is done; all kinds if missing. */
-  readonly only?: readonly Kind[];
+  /** The fault kinds to inject; all of them by default. */
+  readonly faultKinds?: readonly Kind[];
   /** What would find nothing if this was not found. */
-  readonly proves: string;
+  readonly faultUnderTest: string;
 }
 
 export const chaosMutants: readonly ChaosMutant[] = [
-  { ...known("reads ask nobody"), only: cuts, proves: "cuts" },
+  { ...known("reads ask nobody"), faultKinds: cuts, faultUnderTest: "cuts" },
   {
     ...known("a batch that is proposed twice is applied twice"),
     find: "if (last !== undefined && !isNewer(origin, last))",
     replace: "if (last !== undefined && isNewer(last, last))",
-    only: pauses,
-    proves: "pauses",
+    faultKinds: pauses,
+    faultUnderTest: "pauses",
   },
-  { ...known("a watcher that falls behind skips a revision"), proves: "slow watchers" },
-  { ...known("a new leader counts leases from zero"), only: ["killLeader"], proves: "leases" },
-  { ...known("a change counts from its commit on"), proves: "changes of membership" },
+  { ...known("a watcher that falls behind skips a revision"), faultUnderTest: "slow watchers" },
+  {
+    ...known("a new leader counts leases from zero"),
+    faultKinds: ["killLeader"],
+    faultUnderTest: "leases",
+  },
+  { ...known("a change counts from its commit on"), faultUnderTest: "changes of membership" },
 ];
 
 function known(name: string): Mutant {
@@ -44,7 +48,7 @@ function known(name: string): Mutant {
   return mutant;
 }
 
-export interface ChaosFind {
+export interface MutantDetection {
   /** Undefined: not found. */
   readonly round: number | undefined;
   readonly what: string;
@@ -63,8 +67,8 @@ export async function builtMutant(mutant: Mutant): Promise<{ file: string; text:
   return { file, text: parts.join(mutant.replace.trim()) };
 }
 
-/** Rounds against one mutant, until a judge finds it. */
-export async function huntOnThreads(mutant: ChaosMutant): Promise<ChaosFind> {
+/** Runs rounds against one mutant until a checker detects it. */
+export async function detectMutant(mutant: ChaosMutant): Promise<MutantDetection> {
   const startMs = performance.now();
   const root = tempDir();
   const build = join(root, ".build");
@@ -83,7 +87,7 @@ export async function huntOnThreads(mutant: ChaosMutant): Promise<ChaosFind> {
       msMax: Number.POSITIVE_INFINITY,
       build,
       onRound: () => {},
-      only: mutant.only,
+      faultKinds: mutant.faultKinds,
     });
     const failure = failed?.failure;
     const who = failure instanceof Violation ? failure.checker : "round";

@@ -6,16 +6,16 @@ export const chaosTiming = { tickMs: 25, electionTicks: 10, heartbeatTicks: 1 };
 
 export const memberNames = ["m1", "m2", "m3"] as const;
 
-/** A member that was there from the beginning, or whoever leads when the order arrives. */
+/** An initial member, or the current leader when the command arrives. */
 export type Target = (typeof memberNames)[number] | "leader";
 
-export type Order =
+export type ControlCommand =
   /** Crashes the thread; it stays down. */
   | { readonly kind: "kill"; readonly target: Target }
   /** A member that is down starts again. */
   | { readonly kind: "restart"; readonly target: Target }
   | { readonly kind: "pause"; readonly target: Target; readonly ms: number }
-  /** `peers` undefined: all others. "oneWay": what the target says is lost. "deaf": what it is told. */
+  /** `peers` undefined: all others. "oneWay" drops what the target sends, and "deaf" what it receives. */
   | {
       readonly kind: "cut";
       readonly target: Target;
@@ -27,27 +27,27 @@ export type Order =
   | { readonly kind: "join"; readonly learner: boolean }
   /** The member that came last is to go. Done at once. */
   | { readonly kind: "part" }
-  /** Mends everything, restarts who is down, makes voters of learners; done when all members serve. */
+  /** Heals all faults, restarts stopped members and promotes learners. Completes when all members serve. */
   | { readonly kind: "heal" }
   /** Removes all but those that were there from the beginning. */
   | { readonly kind: "shrink" };
 
 export interface Request {
   readonly id: number;
-  readonly order: Order;
+  readonly order: ControlCommand;
 }
 
 /** Members with their client doors; the first three never go. */
-export interface Place {
+export interface MemberAddress {
   readonly name: string;
   /** host:port. */
   readonly endpoint: string;
 }
 
 export type Report =
-  /** First when the cluster serves, then whenever somebody comes or goes. */
-  | { readonly kind: "members"; readonly places: readonly Place[] }
-  | { readonly kind: "done"; readonly id: number; readonly whom: string }
+  /** Sent when the cluster first serves, and whenever a member is added or removed. */
+  | { readonly kind: "members"; readonly addresses: readonly MemberAddress[] }
+  | { readonly kind: "done"; readonly id: number; readonly target: string }
   | { readonly kind: "failed"; readonly id: number; readonly reason: string }
-  /** A member went down that nobody killed. */
+  /** A member stopped without being killed. */
   | { readonly kind: "crash"; readonly name: string; readonly reason: string };

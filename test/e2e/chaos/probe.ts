@@ -8,15 +8,15 @@ import {
   fieldsOf,
   type KeySpace,
   listOf,
+  type ObservedKeyValue,
   pairsOf,
   revisionOf,
-  type SeenPair,
 } from "./call.ts";
 import type { MemberIds } from "./checkers/members.ts";
 import { GrpcSession } from "./grpcSession.ts";
 import type { Reachable } from "./reachable.ts";
 
-/** From the end of the faults until a member answers; far above any election, for a starved machine. */
+/** Time from the end of the faults until a member responds. Far above any election, for a busy machine. */
 const serveMsMax = 60_000;
 /** One try of that. */
 const tryMsMax = 10_000;
@@ -27,10 +27,10 @@ const revisionsPerTxn = 20;
 type Fields = Readonly<Record<string, unknown>>;
 
 /** State of a round's keys as of each revision; position is revision - `from`. */
-export interface Past {
+export interface History {
   /** The state before the round. */
   readonly from: number;
-  readonly states: readonly ReadonlyMap<string, SeenPair>[];
+  readonly states: readonly ReadonlyMap<string, ObservedKeyValue>[];
 }
 
 export class Probe {
@@ -42,18 +42,17 @@ export class Probe {
   }
 
   /**
-   * Resolves when every member answers a linearizable read.
-   *
-   * @returns a revision that all of them have reached.
-   * @throws when one does not in time, or does not reach what another one had.
+   * Resolves when every member serves a linearizable read.
+   * @returns a revision that all have reached.
+   * @throws if one times out, or stays behind another.
    */
   async awaitAll(): Promise<number> {
     const endMs = performance.now() + serveMsMax;
-    const ask = (): Promise<readonly number[]> =>
+    const request = (): Promise<readonly number[]> =>
       Promise.all(this.#cluster.names.map((_, at) => this.#revision(at, endMs)));
-    const revision = Math.max(...(await ask()));
+    const revision = Math.max(...(await request()));
     // What one of them had, a read that begins now waits for on all of them.
-    for (const [at, later] of (await ask()).entries()) {
+    for (const [at, later] of (await request()).entries()) {
       check(
         later >= revision,
         "equalState",
@@ -67,52 +66,57 @@ export class Probe {
   async hash(at: number, revision: number): Promise<number> {
     const path = "/etcdserverpb.Maintenance/HashKV";
     const message = encodeMessage("HashKVRequest", { revision });
-    return Number((await this.#ask(at, path, message, "HashKVResponse")).hash ?? 0);
+    return Number((await this.#request(at, path, message, "HashKVResponse")).hash ?? 0);
   }
 
   /** The term of each member, as text. */
   async terms(): Promise<string> {
     const path = "/etcdserverpb.Maintenance/Status";
     const asked = this.#cluster.names.map((_, at) =>
-      this.#ask(at, path, emptyBytes, "StatusResponse"),
+      this.#request(at, path, emptyBytes, "StatusResponse"),
     );
     return (await Promise.all(asked)).map(({ raftTerm }) => BigInt(`${raftTerm}`)).join();
   }
 
   /** Everything in [from, to), linearizable. */
-  async range(at: number, from: string, to: string): Promise<ReadonlyMap<string, SeenPair>> {
+  async range(
+    at: number,
+    from: string,
+    to: string,
+  ): Promise<ReadonlyMap<string, ObservedKeyValue>> {
     const message = encodeMessage("RangeRequest", { key: bytesOf(from), range_end: bytesOf(to) });
-    return pairsOf(await this.#ask(at, "/etcdserverpb.KV/Range", message, "RangeResponse"));
+    return pairsOf(await this.#request(at, "/etcdserverpb.KV/Range", message, "RangeResponse"));
   }
 
-  /** Ids of the members, as each of them tells them. */
+  /** Member IDs, as each member reports them. */
   lists(): Promise<readonly MemberIds[]> {
     const message = encodeMessage("MemberListRequest", { linearizable: true });
     const path = "/etcdserverpb.Cluster/MemberList";
     return Promise.all(
       this.#cluster.names.map(async (_, at) => {
-        const answer = await this.#ask(at, path, message, "MemberListResponse");
-        return listOf(answer.members).map((member) => `${fieldsOf(member).ID}`);
+        const response = await this.#request(at, path, message, "MemberListResponse");
+        return listOf(response.members).map((member) => `${fieldsOf(member).ID}`);
       }),
     );
   }
 
   /**
-   * Each member tells a part of it, so that members that differ do not tell one story. One answer of a
-   * member at a time: all of them are some 50 MB, which take a starved machine longer than any bound.
+   * Each member supplies part of the history, so diverged members produce an inconsistent one. One
+   * request per member at a time, because the responses total about 50 MB and would time out on a busy
+   * machine.
    */
-  async past(space: KeySpace, revisions: { from: number; last: number }): Promise<Past> {
+  async history(space: KeySpace, revisions: { from: number; last: number }): Promise<History> {
     const { from, last } = revisions;
     const count = this.#cluster.names.length;
-    const parts: (readonly ReadonlyMap<string, SeenPair>[])[] = [];
-    const ask = async (at: number): Promise<void> => {
+    const parts: (readonly ReadonlyMap<string, ObservedKeyValue>[])[] = [];
+    const request = async (at: number): Promise<void> => {
       const step = count * revisionsPerTxn;
       for (let start = from + at * revisionsPerTxn; start <= last; start += step) {
         const part = { from: start, last: Math.min(last, start + revisionsPerTxn - 1) };
         parts[(start - from) / revisionsPerTxn] = await this.#states(at, space, part);
       }
     };
-    await Promise.all(Array.from({ length: count }, (_, at) => ask(at)));
+    await Promise.all(Array.from({ length: count }, (_, at) => request(at)));
     return { from, states: parts.flat() };
   }
 
@@ -139,7 +143,7 @@ export class Probe {
     at: number,
     { from, to }: KeySpace,
     revisions: { from: number; last: number },
-  ): Promise<readonly ReadonlyMap<string, SeenPair>[]> {
+  ): Promise<readonly ReadonlyMap<string, ObservedKeyValue>[]> {
     const success = Array.from({ length: revisions.last - revisions.from + 1 }, (_, i) => ({
       request_range: {
         key: bytesOf(from),
@@ -149,28 +153,31 @@ export class Probe {
       },
     }));
     const message = encodeMessage("TxnRequest", { success });
-    const answer = await this.#ask(at, "/etcdserverpb.KV/Txn", message, "TxnResponse");
-    return listOf(answer.responses).map((each) => pairsOf(fieldsOf(fieldsOf(each).response_range)));
+    const response = await this.#request(at, "/etcdserverpb.KV/Txn", message, "TxnResponse");
+    return listOf(response.responses).map((each) =>
+      pairsOf(fieldsOf(fieldsOf(each).response_range)),
+    );
   }
 
   async #revision(at: number, endMs: number): Promise<number> {
     const message = encodeMessage("RangeRequest", { key: bytesOf("k"), count_only: true });
     for (;;) {
-      const answer = await this.#call(at, "/etcdserverpb.KV/Range", message, tryMsMax);
-      if (answer.kind === "ok") return revisionOf(decodeMessage("RangeResponse", answer.message));
+      const response = await this.#call(at, "/etcdserverpb.KV/Range", message, tryMsMax);
+      if (response.kind === "ok")
+        return revisionOf(decodeMessage("RangeResponse", response.message));
       if (performance.now() > endMs) {
         const reason = `${this.#cluster.names[at]} does not serve ${serveMsMax} ms after the faults`;
-        throw new Error(`${reason}: ${JSON.stringify(answer)}\n${this.#cluster.output}`);
+        throw new Error(`${reason}: ${JSON.stringify(response)}\n${this.#cluster.output}`);
       }
       await wait(retryMs);
     }
   }
 
-  async #ask(at: number, path: string, message: Uint8Array, type: string): Promise<Fields> {
-    const answer = await this.#call(at, path, message, serveMsMax);
-    if (answer.kind === "ok") return decodeMessage(type, answer.message);
+  async #request(at: number, path: string, message: Uint8Array, type: string): Promise<Fields> {
+    const response = await this.#call(at, path, message, serveMsMax);
+    if (response.kind === "ok") return decodeMessage(type, response.message);
     throw new Error(
-      `${this.#cluster.names[at]} does not answer ${path}: ${JSON.stringify(answer)}`,
+      `${this.#cluster.names[at]} does not answer ${path}: ${JSON.stringify(response)}`,
     );
   }
 

@@ -3,7 +3,7 @@
 export interface Reachable {
   /** Every member that there may be. */
   readonly names: readonly string[];
-  /** host:port of their client doors, in the order of `names`; undefined or missing: nobody is there now. */
+  /** Client host:port, in the order of `names`; undefined or missing if the member is absent. */
   readonly endpoints: readonly (string | undefined)[];
   /** What was printed lately, for failures. */
   readonly output: string;

@@ -19,7 +19,7 @@ export function describeFailure(report: RoundReport): string {
     ...protocol.map((line) => `  ${line}`),
     "part of the history (µs since the round began):",
     ...excerpt(report).map((line) => `  ${line}`),
-    // Whoever sees only the end of a long report sees what it is about.
+    // Repeat the summary for readers who see only the end of a long report.
     `so failed seed ${seed}: ${what}`,
   ].join("\n");
 }

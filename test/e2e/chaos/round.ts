@@ -11,14 +11,14 @@ import { makeHeavyCalls } from "./heavy.ts";
 import { LeaseLoad } from "./leases.ts";
 import { Load } from "./load.ts";
 import { memberNames } from "./orders.ts";
-import type { Past, Probe } from "./probe.ts";
+import type { History, Probe } from "./probe.ts";
 import { describeStep, drawSchedule, faultsMs, type Kind, type Step } from "./schedule.ts";
-import { goesOn, judgeHistory, keyCount, pollMs } from "./verdict.ts";
+import { awaitProgress, checkHistory, keyCount, pollMs } from "./verdict.ts";
 import { Watcher } from "./watcher.ts";
 
 /** From the last write until all watchers have heard of it. */
 const watchMsMax = 30_000;
-/** A round of heavy calls is long, and its history must stay short enough to be judged. */
+/** A round of heavy calls is long, and its history must stay short enough to be checked. */
 const heavyThinkMsMax = 200;
 
 export interface RoundParts {
@@ -26,28 +26,28 @@ export interface RoundParts {
   readonly probe: Probe;
   readonly settled: Settled;
   readonly members: Members;
-  /** The kinds of harm; all of them if missing. */
-  readonly only?: readonly Kind[] | undefined;
-  /** Heavy calls over this many keys take the place of all harm. */
+  /** The fault kinds to inject; all of them by default. */
+  readonly faultKinds?: readonly Kind[] | undefined;
+  /** Replaces the faults with heavy calls over this many keys. */
   readonly heavyKeys?: number | undefined;
 }
 
 export interface RoundReport {
   readonly seed: number;
   readonly ms: number;
-  /** From the order to heal until all members answered. */
+  /** Time from the heal command until all members responded. */
   readonly healMs: number;
   readonly calls: readonly Call[];
   /** What was done, to whom and when. */
   readonly protocol: readonly string[];
   readonly revisions: number;
-  /** Events that watchers were told, and streams that they needed for it. */
+  /** Events that watchers received, and the streams that they used. */
   readonly events: number;
   readonly streams: number;
-  /** Answers about leases. */
+  /** Responses about leases. */
   readonly leases?: number;
-  /** Stores that were built anew while the members were harmed. */
-  readonly copies?: number;
+  /** Stores that were rebuilt during the faults. */
+  readonly storeRebuilds?: number;
   readonly failure: Error | undefined;
 }
 
@@ -65,7 +65,7 @@ class Round {
   #leases: LeaseLoad | undefined;
   #healMs = 0;
   #revisions = 0;
-  #copies = 0;
+  #storeRebuilds = 0;
 
   constructor(seed: number, parts: RoundParts) {
     this.#seed = seed;
@@ -89,8 +89,8 @@ class Round {
       revisions: this.#revisions,
       events: this.#watchers.reduce((sum, { events }) => sum + events.length, 0),
       streams: this.#watchers.reduce((sum, { streams }) => sum + streams, 0),
-      leases: this.#leases?.judged ?? 0,
-      copies: this.#copies,
+      leases: this.#leases?.checkedCount ?? 0,
+      storeRebuilds: this.#storeRebuilds,
       failure,
     };
   }
@@ -111,23 +111,23 @@ class Round {
     leases.begin();
     const compaction = this.#compact(floor);
     const defragmenting = this.#defragment();
-    await (heavyKeys === undefined ? this.#harm() : this.#burden(heavyKeys));
+    await (heavyKeys === undefined ? this.#injectFaults() : this.#runHeavyCalls(heavyKeys));
     await this.#heal(load);
     await compaction;
     await defragmenting;
     await load.end();
     await leases.end();
-    await this.#judge(load, floor);
-    if (heavyKeys !== undefined) await this.#judgeTerms(terms);
+    await this.#check(load, floor);
+    if (heavyKeys !== undefined) await this.#checkTerms(terms);
     await this.#shrink();
   }
 
-  /** Who joined goes, so that every round begins alike. */
+  /** Remove added members, so that every round starts alike. */
   async #shrink(): Promise<void> {
     const { cluster, probe, members } = this.#parts;
     members.agree(await probe.lists());
-    const whom = await cluster.order({ kind: "shrink" });
-    this.#protocol.push(`${Math.round(this.#nowMs())} ms: remove ${whom}`);
+    const target = await cluster.order({ kind: "shrink" });
+    this.#protocol.push(`${Math.round(this.#nowMs())} ms: remove ${target}`);
     members.settled(await probe.lists());
   }
 
@@ -148,7 +148,7 @@ class Round {
     }
   }
 
-  /** What came before the round goes while it runs; the judge needs what follows. */
+  /** Compact the history before the round while it runs. The checkers need the rest. */
   async #compact(floor: number): Promise<void> {
     const random = new Prng(this.#seed * 100 + 70);
     await wait(random.integer(faultsMs));
@@ -163,16 +163,16 @@ class Round {
     if (random.oneIn(2)) return;
     const at = random.integer(memberNames.length);
     while (this.#nowMs() < faultsMs) {
-      if (await this.#parts.probe.defragment(at)) this.#copies++;
+      if (await this.#parts.probe.defragment(at)) this.#storeRebuilds++;
       else await wait(pollMs);
     }
-    this.#protocol.push(`${memberNames[at]} built its store anew ${this.#copies} times`);
+    this.#protocol.push(`${memberNames[at]} built its store anew ${this.#storeRebuilds} times`);
   }
 
   /** Steps do not wait for each other: a kill may still be under way when the next one comes. */
-  async #harm(): Promise<void> {
+  async #injectFaults(): Promise<void> {
     const underWay: Promise<void>[] = [];
-    for (const step of drawSchedule(this.#seed, this.#parts.only)) {
+    for (const step of drawSchedule(this.#seed, this.#parts.faultKinds)) {
       await wait(Math.max(0, step.atMs - this.#nowMs()));
       underWay.push(this.#act(step));
     }
@@ -180,7 +180,7 @@ class Round {
     await Promise.all(underWay);
   }
 
-  async #burden(keys: number): Promise<void> {
+  async #runHeavyCalls(keys: number): Promise<void> {
     const { endpoints } = this.#parts.cluster;
     await makeHeavyCalls({ seed: this.#seed, endpoints, keys }, (line) =>
       this.#protocol.push(`${Math.round(this.#nowMs())} ms: ${line}`),
@@ -205,48 +205,50 @@ class Round {
   async #heal(load: Load): Promise<void> {
     const { cluster, probe } = this.#parts;
     const fromMs = this.#nowMs();
-    const whom = await cluster.order({ kind: "heal" });
+    const target = await cluster.order({ kind: "heal" });
     await probe.awaitAll();
     this.#healMs = this.#nowMs() - fromMs;
-    this.#protocol.push(`${Math.round(fromMs)} to ${Math.round(this.#nowMs())} ms: heal (${whom})`);
-    await goesOn(load);
+    this.#protocol.push(
+      `${Math.round(fromMs)} to ${Math.round(this.#nowMs())} ms: heal (${target})`,
+    );
+    await awaitProgress(load);
   }
 
-  async #judge(load: Load, floor: number): Promise<void> {
+  async #check(load: Load, floor: number): Promise<void> {
     const { cluster, probe, settled } = this.#parts;
-    const [accident] = cluster.accidents;
+    const [accident] = cluster.unexpectedFailures;
     check(accident === undefined, "accidents", () => accident ?? "");
-    const last = await judgeHistory({
+    const last = await checkHistory({
       names: cluster.names,
       probe,
       settled,
       load,
       floor,
       space: keySpace(this.#seed, keyCount),
-      witness: this.#seed,
-      alsoJudge: (past) => this.#judgeWatches(keySpace(this.#seed, keyCount), past),
+      referenceMember: this.#seed,
+      extraCheck: (history) => this.#checkWatches(keySpace(this.#seed, keyCount), history),
     });
     this.#revisions = last - floor;
   }
 
-  async #judgeTerms(before: string): Promise<void> {
+  async #checkTerms(before: string): Promise<void> {
     const after = await this.#parts.probe.terms();
     check(after === before, "term", () => `terms went from ${before} to ${after} without a fault`);
   }
 
-  async #judgeWatches({ keys }: KeySpace, past: Past): Promise<void> {
+  async #checkWatches({ keys }: KeySpace, history: History): Promise<void> {
     const fromMs = this.#nowMs();
-    for (const watcher of this.#watchers) watcher.hurry();
+    for (const watcher of this.#watchers) watcher.stopStalling();
     for (const watcher of this.#watchers) {
       const { range } = watcher;
-      const last = lastChange(past, range.to === undefined ? [range.from] : keys);
-      while (watcher.fault === undefined && watcher.told < last) {
-        // The judge says what is missing.
+      const last = lastChange(history, range.to === undefined ? [range.from] : keys);
+      while (watcher.fault === undefined && watcher.confirmedRevision < last) {
+        // The checker reports what is missing.
         if (this.#nowMs() - fromMs > watchMsMax) break;
         await wait(pollMs);
       }
       if (watcher.fault !== undefined) throw watcher.fault;
-      checkWatch(watcher.events, range, { keys, past });
+      checkWatch(watcher.events, range, { keys, history });
     }
   }
 
@@ -256,7 +258,7 @@ class Round {
 }
 
 /** Highest revision that changed one of `keys`; 0 for none. */
-function lastChange({ from, states }: Past, keys: readonly string[]): number {
+function lastChange({ from, states }: History, keys: readonly string[]): number {
   for (let i = states.length - 1; i > 0; i--) {
     const [before, after] = [states[i - 1], states[i]];
     if (keys.some((key) => !isSamePair(before?.get(key), after?.get(key)))) return from + i;

@@ -21,8 +21,8 @@ export interface RunOptions {
   readonly onRound: (report: RoundReport) => void;
   /** Asked before each round. */
   readonly isOver?: () => boolean;
-  /** The kinds of harm; all of them if missing. */
-  readonly only?: readonly Kind[] | undefined;
+  /** The fault kinds to inject; all of them by default. */
+  readonly faultKinds?: readonly Kind[] | undefined;
   /** See RoundParts. */
   readonly heavyKeys?: number | undefined;
   /** Another build than that of this tree. */
@@ -30,16 +30,16 @@ export interface RunOptions {
 }
 
 export interface RunResult {
-  /** Rounds that were judged. */
+  /** Rounds that were checked. */
   readonly rounds: number;
   readonly calls: number;
   readonly revisions: number;
   readonly events: number;
   readonly faults: number;
-  /** Answers about leases. */
+  /** Responses about leases. */
   readonly leases: number;
   /** Stores that were built anew. */
-  readonly copies: number;
+  readonly storeRebuilds: number;
   /** Lives of the process. */
   readonly starts: number;
   /** Members that joined and were seen to serve. */
@@ -88,31 +88,46 @@ const added = (a: RunResult, b: RunResult): RunResult => ({
   events: a.events + b.events,
   faults: a.faults + b.faults,
   leases: a.leases + b.leases,
-  copies: a.copies + b.copies,
+  storeRebuilds: a.storeRebuilds + b.storeRebuilds,
   starts: a.starts + b.starts,
   joined: a.joined + b.joined,
   failed: a.failed ?? b.failed,
 });
 
 export async function runRounds(options: RunOptions): Promise<RunResult> {
-  const { from, rounds, msMax, onRound, only, heavyKeys, build } = options;
+  const { from, rounds, msMax, onRound, faultKinds, heavyKeys, build } = options;
   const startMs = performance.now();
   await using cluster = await ClusterHandle.start(build);
   const probe = new Probe(cluster);
   const settled = new Settled();
   const members = new Members();
-  const total = { rounds: 0, calls: 0, revisions: 0, events: 0, faults: 0, leases: 0, copies: 0 };
+  const total = {
+    rounds: 0,
+    calls: 0,
+    revisions: 0,
+    events: 0,
+    faults: 0,
+    leases: 0,
+    storeRebuilds: 0,
+  };
   let failed: RoundReport | undefined;
   for (let seed = from; seed < from + rounds && failed === undefined; seed++) {
     if (performance.now() - startMs > msMax || options.isOver?.()) break;
-    const report = await runRound(seed, { cluster, probe, settled, members, only, heavyKeys });
+    const report = await runRound(seed, {
+      cluster,
+      probe,
+      settled,
+      members,
+      faultKinds,
+      heavyKeys,
+    });
     total.rounds++;
     total.calls += report.calls.length;
     total.revisions += report.revisions;
     total.events += report.events;
     total.faults += report.protocol.length;
     total.leases += report.leases ?? 0;
-    total.copies += report.copies ?? 0;
+    total.storeRebuilds += report.storeRebuilds ?? 0;
     onRound(report);
     if (report.failure !== undefined) failed = report;
   }
@@ -121,7 +136,7 @@ export async function runRounds(options: RunOptions): Promise<RunResult> {
   return { ...total, starts: cluster.starts, joined: cluster.joined, failed };
 }
 
-/** Nobody renews a lease of a round that is over: all of them end. @throws when one does not. */
+/** Leases are not renewed after their round, so all must expire. @throws if one does not. */
 async function awaitNoLeases(probe: Probe): Promise<void> {
   const endMs = performance.now() + leasesMsMax;
   for (;;) {
@@ -141,9 +156,9 @@ export function describeResult({
   events,
   faults,
   leases,
-  copies,
+  storeRebuilds,
   starts,
   joined,
 }: RunResult): string {
-  return `${rounds} rounds, ${faults} acts of harm and healing, ${joined} members that joined, ${starts} lives of the process, ${calls} calls, ${revisions} revisions, ${events} events, ${leases} answers about leases, ${copies} stores built anew`;
+  return `${rounds} rounds, ${faults} acts of harm and healing, ${joined} members that joined, ${starts} lives of the process, ${calls} calls, ${revisions} revisions, ${events} events, ${leases} answers about leases, ${storeRebuilds} stores built anew`;
 }

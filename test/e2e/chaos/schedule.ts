@@ -1,11 +1,11 @@
 // What goes wrong in a round and when: all of it drawn from the seed, before anything happens.
 import { Prng } from "../../../src/base/prng.ts";
-import { memberNames, type Order, type Target } from "./orders.ts";
+import { type ControlCommand, memberNames, type Target } from "./orders.ts";
 
 export interface Step {
   /** Since the round began. */
   readonly atMs: number;
-  readonly act: Order | { readonly kind: "killProcess" };
+  readonly act: ControlCommand | { readonly kind: "killProcess" };
 }
 
 /** Faults begin within this time; then everything heals. */
@@ -43,22 +43,25 @@ const kinds = {
 export type Kind = keyof typeof kinds;
 const allKinds = Object.keys(kinds) as readonly Kind[];
 
-/** @param only the kinds of harm to draw from. */
-export function drawSchedule(seed: number, only: readonly Kind[] = allKinds): readonly Step[] {
+/** @param only the fault kinds to draw from. */
+export function drawSchedule(
+  seed: number,
+  faultKinds: readonly Kind[] = allKinds,
+): readonly Step[] {
   const random = new Prng(seed);
   const steps: Step[] = [];
-  if (seed % processKillEvery === 0 && only === allKinds) {
+  if (seed % processKillEvery === 0 && faultKinds === allKinds) {
     steps.push({ atMs: 100 + random.integer(faultsMs - 100), act: { kind: "killProcess" } });
   }
   const count = faultsMin + random.integer(faultsSpread);
-  for (let i = 0; i < count; i++) steps.push(...drawFault(random, only));
+  for (let i = 0; i < count; i++) steps.push(...drawFault(random, faultKinds));
   return steps.sort((a, b) => a.atMs - b.atMs);
 }
 
-function drawFault(random: Prng, only: readonly Kind[]): readonly Step[] {
+function drawFault(random: Prng, faultKinds: readonly Kind[]): readonly Step[] {
   const atMs = 50 + random.integer(faultsMs - 50);
   const target = anyMember(random);
-  switch (drawKind(random, only)) {
+  switch (drawKind(random, faultKinds)) {
     case "killOne":
       return killed(atMs, target, random);
     case "killLeader":
@@ -121,7 +124,7 @@ interface CutParts {
   readonly direction: "both" | "oneWay" | "deaf";
 }
 
-/** Cuts end together: whoever mends, mends everything. */
+/** Healing ends all partitions at once. */
 const cut = (
   atMs: number,
   { target, peer, direction }: CutParts,
@@ -140,8 +143,8 @@ function another(target: Target, random: Prng): Target {
   return others[random.integer(others.length)] ?? "m1";
 }
 
-function drawKind(random: Prng, only: readonly Kind[]): Kind {
-  const lots = only.flatMap((kind) => Array.from({ length: kinds[kind] }, () => kind));
+function drawKind(random: Prng, faultKinds: readonly Kind[]): Kind {
+  const lots = faultKinds.flatMap((kind) => Array.from({ length: kinds[kind] }, () => kind));
   return lots[random.integer(lots.length)] ?? "killLeader";
 }
 

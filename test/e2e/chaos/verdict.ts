@@ -7,21 +7,21 @@ import type { KeySpace } from "./call.ts";
 import { checkRevisions } from "./checkers/revisions.ts";
 import type { Settled } from "./checkers/settled.ts";
 import type { Load } from "./load.ts";
-import type { Past, Probe } from "./probe.ts";
+import type { History, Probe } from "./probe.ts";
 
 export const keyCount = 6;
 export const pollMs = 5;
-/** Answers that clients get when nothing is wrong: the cluster goes on, not only up. */
-const responsesToGoOn = 30;
-const goOnMsMax = 30_000;
+/** Responses required after healing, to show that the cluster makes progress. */
+const progressResponses = 30;
+const progressTimeoutMs = 30_000;
 
-/** Resolves when clients got some more answers. */
-export async function goesOn(load: Load): Promise<void> {
+/** Resolves when the clients have received more responses. */
+export async function awaitProgress(load: Load): Promise<void> {
   const fromMs = performance.now();
-  const wanted = load.answered + responsesToGoOn;
-  while (load.answered < wanted) {
+  const wanted = load.responseCount + progressResponses;
+  while (load.responseCount < wanted) {
     const waitedMs = Math.round(performance.now() - fromMs);
-    if (waitedMs > goOnMsMax) throw new Error(`clients get no answers for ${waitedMs} ms`);
+    if (waitedMs > progressTimeoutMs) throw new Error(`clients get no answers for ${waitedMs} ms`);
     await wait(pollMs);
   }
 }
@@ -36,14 +36,14 @@ export interface VerdictParts {
   /** Revision before the first call. */
   readonly floor: number;
   /** The member that is asked for what is settled. */
-  readonly witness: number;
-  /** What else is to be judged by what was. */
-  readonly alsoJudge?: (past: Past) => Promise<void>;
+  readonly referenceMember: number;
+  /** Additional checks against the history. */
+  readonly extraCheck?: (history: History) => Promise<void>;
 }
 
 /** @returns the last revision. @throws a violation of the first promise that was not kept. */
-export async function judgeHistory(parts: VerdictParts): Promise<number> {
-  const { names, probe, settled, load, space, floor, witness, alsoJudge } = parts;
+export async function checkHistory(parts: VerdictParts): Promise<number> {
+  const { names, probe, settled, load, space, floor, referenceMember, extraCheck } = parts;
   const last = await probe.awaitAll();
   check(
     last >= load.revisionMax,
@@ -51,16 +51,16 @@ export async function judgeHistory(parts: VerdictParts): Promise<number> {
     () => `the members are at ${last}, clients were told of ${load.revisionMax}`,
   );
   const hashes = await Promise.all(names.map((_, at) => probe.hash(at, last)));
-  const past = await probe.past(space, { from: floor, last });
-  await alsoJudge?.(past);
-  checkRevisions(load.calls, space, past);
+  const history = await probe.history(space, { from: floor, last });
+  await extraCheck?.(history);
+  checkRevisions(load.calls, space, history);
   checkRegisters(load.calls, space.keys);
   check(
     hashes.every((hash) => hash === hashes[0]),
     "equalState",
     () => `hashes of ${names.join()} at ${last}: ${hashes.join()}`,
   );
-  settled.check(await probe.range(witness % names.length, "k", "l"));
-  settled.add(space, past.states.at(-1) ?? new Map(), load.calls);
+  settled.check(await probe.range(referenceMember % names.length, "k", "l"));
+  settled.add(space, history.states.at(-1) ?? new Map(), load.calls);
   return last;
 }

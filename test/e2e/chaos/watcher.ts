@@ -4,7 +4,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import type { Prng } from "../../../src/base/prng.ts";
 import { check } from "../../../src/simulator/violation.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
-import { bytesOf, fieldsOf, listOf, pairOf, revisionOf, type SeenPair } from "./call.ts";
+import { bytesOf, fieldsOf, listOf, type ObservedKeyValue, pairOf, revisionOf } from "./call.ts";
 import type { ClusterHandle } from "./clusterHandle.ts";
 import { GrpcSession, type GrpcStream } from "./grpcSession.ts";
 
@@ -12,12 +12,12 @@ const name = "watcher";
 /** Before another member is tried. */
 const retryMs = 20;
 /** Messages after which it leaves for another member without need, about. */
-const roamAfterMessages = 60;
+const reconnectAfterMessages = 60;
 /** Once in so many messages it asks how far it is. */
 const progressOdds = 10;
 /** A slow one stops reading once in so many messages, for about so long. */
-const napOdds = 3;
-const napMsMax = 600;
+const stallOdds = 3;
+const stallMsMax = 600;
 
 /** The part of the keys that it watches, and how. */
 export interface WatchRange {
@@ -33,8 +33,8 @@ export interface WatchedEvent {
   readonly revision: number;
   readonly key: string;
   /** undefined: deleted. */
-  readonly pair: SeenPair | undefined;
-  readonly previous: SeenPair | undefined;
+  readonly pair: ObservedKeyValue | undefined;
+  readonly previous: ObservedKeyValue | undefined;
 }
 
 export class Watcher {
@@ -43,11 +43,11 @@ export class Watcher {
   readonly events: WatchedEvent[] = [];
   readonly #cluster: ClusterHandle;
   readonly #random: Prng;
-  /** All events up to here have been told, says a member. */
-  #told: number;
+  /** A member has confirmed that all events up to this revision were sent. */
+  #confirmedRevision: number;
   #isOver = false;
-  #mayNap: boolean;
-  #asleep: GrpcStream | undefined;
+  #mayStall: boolean;
+  #stalled: GrpcStream | undefined;
   #leave: (() => void) | undefined;
   #running: Promise<void> | undefined;
   #fault: Error | undefined;
@@ -57,15 +57,15 @@ export class Watcher {
   /** @param after the first event that it wants is later than this. */
   constructor(parts: { range: WatchRange; after: number; cluster: ClusterHandle; random: Prng }) {
     this.range = parts.range;
-    this.#told = parts.after;
+    this.#confirmedRevision = parts.after;
     this.#cluster = parts.cluster;
     this.#random = parts.random;
-    this.#mayNap = parts.range.isSlow === true;
+    this.#mayStall = parts.range.isSlow === true;
   }
 
   /** It will hear of nothing up to here any more. */
-  get told(): number {
-    return this.#told;
+  get confirmedRevision(): number {
+    return this.#confirmedRevision;
   }
 
   /** What a member said to it that none may say. */
@@ -78,9 +78,9 @@ export class Watcher {
   }
 
   /** From now on it reads as fast as it can. */
-  hurry(): void {
-    this.#mayNap = false;
-    this.#asleep?.resume();
+  stopStalling(): void {
+    this.#mayStall = false;
+    this.#stalled?.resume();
   }
 
   /** Never rejects. */
@@ -105,7 +105,7 @@ export class Watcher {
   /** One stream, to its end. */
   #listen(session: GrpcSession): Promise<void> {
     return new Promise((resolve) => {
-      let stayFor = 1 + this.#random.integer(2 * roamAfterMessages);
+      let stayFor = 1 + this.#random.integer(2 * reconnectAfterMessages);
       const stream = session.stream("/etcdserverpb.Watch/Watch", {
         onMessage: (message) => {
           if (this.#isOver || stayFor <= 0 || stream === undefined) return;
@@ -116,7 +116,7 @@ export class Watcher {
             stayFor = 0;
           }
           if (--stayFor <= 0) stream.cancel();
-          else if (this.#mayNap && this.#random.oneIn(napOdds)) this.#nap(stream);
+          else if (this.#mayStall && this.#random.oneIn(stallOdds)) this.#stall(stream);
           else if (this.#random.oneIn(progressOdds)) {
             stream.send(encodeMessage("WatchRequest", { progress_request: {} }));
           }
@@ -133,10 +133,10 @@ export class Watcher {
     });
   }
 
-  #nap(stream: GrpcStream): void {
+  #stall(stream: GrpcStream): void {
     stream.pause();
-    this.#asleep = stream;
-    setTimeout(() => stream.resume(), this.#random.integer(napMsMax));
+    this.#stalled = stream;
+    setTimeout(() => stream.resume(), this.#random.integer(stallMsMax));
   }
 
   #create(stream: GrpcStream): void {
@@ -146,7 +146,7 @@ export class Watcher {
         create_request: {
           key: bytesOf(from),
           ...(to === undefined ? {} : { range_end: bytesOf(to) }),
-          start_revision: this.#told + 1,
+          start_revision: this.#confirmedRevision + 1,
           prev_kv: prevKv,
         },
       }),
@@ -154,14 +154,14 @@ export class Watcher {
   }
 
   #take(message: Buffer): void {
-    const answer = decodeMessage("WatchResponse", message);
-    const { created, canceled, cancel_reason, compact_revision } = answer;
+    const response = decodeMessage("WatchResponse", message);
+    const { created, canceled, cancel_reason, compact_revision } = response;
     const reason = `${cancel_reason ?? "no reason"}, compacted ${compact_revision ?? "nothing"}`;
     check(canceled !== true, name, () => `it was cancelled: ${reason}`);
     if (created === true) return;
-    const revision = revisionOf(answer);
-    const events = listOf(answer.events).map(fieldsOf).map(eventOf);
-    // Without events it is a progress message: all up to the revision of its header has been told.
+    const revision = revisionOf(response);
+    const events = listOf(response.events).map(fieldsOf).map(eventOf);
+    // A message without events is a progress notification up to the revision in its header.
     const last = events.at(-1)?.revision ?? revision;
     check(
       revision >= last,
@@ -170,13 +170,14 @@ export class Watcher {
     );
     for (const event of events) {
       check(
-        event.revision > this.#told,
+        event.revision > this.#confirmedRevision,
         name,
-        () => `${event.key} at ${event.revision} comes after all up to ${this.#told} was told`,
+        () =>
+          `${event.key} at ${event.revision} comes after all up to ${this.#confirmedRevision} was told`,
       );
       this.events.push(event);
     }
-    this.#told = Math.max(this.#told, last);
+    this.#confirmedRevision = Math.max(this.#confirmedRevision, last);
   }
 }
 

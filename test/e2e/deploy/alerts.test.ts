@@ -26,7 +26,7 @@ const { groups }: { readonly groups: readonly { readonly rules: readonly Rule[] 
 const rules = groups.flatMap((group) => group.rules);
 
 /** Metrics of an expression, and every label that the rule names. */
-function readBy({ expr, annotations }: Rule): {
+function namesReadBy({ expr, annotations }: Rule): {
   readonly metrics: readonly string[];
   readonly labels: readonly string[];
 } {
@@ -51,14 +51,14 @@ test("members report each metric and label that the alert rules name", async () 
   const client = new GatewayClient(cluster.endpoints[0] ?? "");
   const alarm = { action: "ACTIVATE", alarm: "CORRUPT", memberID: "5" };
   assert.equal((await client.post("/v3/maintenance/alarm", alarm)).status, 200);
-  const { text } = await client.ask({ method: "GET", path: "/metrics" });
+  const { text } = await client.request({ method: "GET", path: "/metrics" });
   client.close();
   const samples = [...parseMetrics(text).values()].flatMap((family) => family.samples);
   const reported = new Map(samples.map(({ name, labels }) => [name, Object.keys(labels)]));
   reported.set("up", []);
   assert.ok(rules.length > 0);
   for (const rule of rules) {
-    const { metrics, labels } = readBy(rule);
+    const { metrics, labels } = namesReadBy(rule);
     assert.ok(metrics.length > 0, `${rule.alert} reads no metric`);
     for (const name of metrics) assert.ok(reported.has(name), `${rule.alert} reads ${name}`);
     const known = [...addedLabels, ...metrics.flatMap((name) => reported.get(name) ?? [])];

@@ -43,10 +43,10 @@ const mixin: Readonly<Record<string, readonly [reads: string, fires?: string]>> 
 };
 
 const condition = (alert: string): string => mixin[alert]?.join(" ") ?? assert.fail(alert);
-const ours = (alerts: string): string =>
+const firingOwnAlerts = (alerts: string): string =>
   `ALERTS{alertstate="firing", alertname=~"Quorlet(${alerts})"}`;
 
-test("alerts read numbers, rest in a sound cluster, and fire when a member dies", {
+test("alert expressions evaluate, stay inactive in a healthy cluster, and fire when a member dies", {
   skip,
 }, async (t) => {
   await using processes = await MemberProcesses.unstarted(2);
@@ -61,8 +61,8 @@ test("alerts read numbers, rest in a sound cluster, and fire when a member dies"
       return { child, endpoint: ready[1] ?? "" };
     }),
   );
-  const { endpoint, before, sound } = await retryTransient(
-    () => Promise.any(members.map((member) => leaderAtWork(member.endpoint))),
+  const { endpoint, before, healthy } = await retryTransient(
+    () => Promise.any(members.map((member) => scrapeActiveLeader(member.endpoint))),
     "a leader serves without an election",
   );
   await members.find((member) => member.endpoint !== endpoint)?.child.kill9();
@@ -71,20 +71,23 @@ test("alerts read numbers, rest in a sound cluster, and fire when a member dies"
     assert.equal(numberOf(page, "etcd_server_has_leader"), 0);
     return page;
   }, "the leader steps down");
-  const judged = Object.keys(mixin).filter((alert) => mixin[alert]?.[1] !== undefined);
+  const withThreshold = Object.keys(mixin).filter((alert) => mixin[alert]?.[1] !== undefined);
   const tests = [
-    promTest([before, sound], {
+    promTest([before, healthy], {
       some: Object.values(mixin).map(([reads]) => `${reads} >= 0`),
-      none: [...judged.map(condition), ours("NoLeader|Many.*|Peer.*|Failed.*|Quota.*|Alarm")],
+      none: [
+        ...withThreshold.map(condition),
+        firingOwnAlerts("NoLeader|Many.*|Peer.*|Failed.*|Quota.*|Alarm"),
+      ],
     }),
-    promTest([sound, alone], {
+    promTest([healthy, alone], {
       some: [
         condition("etcdNoLeader"),
         condition("etcdMembersDown"),
-        ours("NoLeader"),
-        ours("PeerDisconnected"),
+        firingOwnAlerts("NoLeader"),
+        firingOwnAlerts("PeerDisconnected"),
       ],
-      none: [condition("etcdDatabaseQuotaLowSpace"), ours("Quota.*|Alarm")],
+      none: [condition("etcdDatabaseQuotaLowSpace"), firingOwnAlerts("Quota.*|Alarm")],
     }),
   ];
   const file = join(processes.folder, "alerts.json");
@@ -118,23 +121,23 @@ async function scrape(endpoint: string): Promise<Page> {
 }
 
 /** Two scrapes, between which a put has reached the store. @throws unless the member leads all the while. */
-async function leaderAtWork(endpoint: string) {
+async function scrapeActiveLeader(endpoint: string) {
   const before = await scrape(endpoint);
   assert.equal(numberOf(before, "etcd_server_is_leader"), 1);
   assert.equal((await ownCtl({ args: ["put", "a", "1", "--endpoints", endpoint] })).code, 0);
   const hasMoved = (page: Page, name: string): boolean =>
     numberOf(page, name) !== numberOf(before, name);
-  const sound = await retryTransient(async () => {
+  const healthy = await retryTransient(async () => {
     const page = await scrape(endpoint);
     assert.ok(hasMoved(page, "etcd_disk_backend_commit_duration_seconds_count"));
     return page;
   }, "the store is written");
   assert.ok(
-    !hasMoved(sound, "etcd_server_leader_changes_seen_total") &&
-      !hasMoved(sound, "etcd_server_is_leader"),
+    !hasMoved(healthy, "etcd_server_leader_changes_seen_total") &&
+      !hasMoved(healthy, "etcd_server_is_leader"),
   );
-  assert.ok(hasMoved(sound, "etcd_network_peer_round_trip_time_seconds_count"));
-  return { endpoint, before, sound };
+  assert.ok(hasMoved(healthy, "etcd_network_peer_round_trip_time_seconds_count"));
+  return { endpoint, before, healthy };
 }
 
 /** A test in the form of `promtool test rules`: these expressions have some result, and those have none. */
@@ -154,7 +157,7 @@ function promTest(
       };
     }),
   );
-  const ask = (expr: string, samples: readonly object[]) => ({
+  const expectation = (expr: string, samples: readonly object[]) => ({
     expr,
     eval_time: `${minutes}m`,
     exp_samples: samples,
@@ -163,8 +166,8 @@ function promTest(
     interval: "1m",
     input_series: series,
     promql_expr_test: [
-      ...some.map((expr) => ask(`group(${expr})`, [{ labels: "{}", value: 1 }])),
-      ...none.map((expr) => ask(expr, [])),
+      ...some.map((expr) => expectation(`group(${expr})`, [{ labels: "{}", value: 1 }])),
+      ...none.map((expr) => expectation(expr, [])),
     ],
   };
 }

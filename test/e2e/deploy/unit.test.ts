@@ -9,7 +9,7 @@ import { projectRoot } from "../../support/paths.ts";
 
 const hasSystemd = spawnSync("systemd-analyze", ["--version"]).status === 0;
 
-test("systemd finds nothing wrong with the unit", {
+test("systemd-analyze accepts the unit file", {
   skip: hasSystemd ? false : "systemd-analyze is not installed",
 }, () => {
   const folder = tempDir();

@@ -19,8 +19,8 @@ export async function cron(client: Client, job: Cron, signal: AbortSignal): Prom
       .campaign(job.worker, { ttl: 10, signal });
     while (!signal.aborted && !leadership.lost.aborted) {
       const at = await job.next();
-      // Who leads no more is refused, and so is a run that was claimed before: each happens once, or not at all when
-      // its worker dies behind this.
+      // Fails for a former leader, and for a run that is already claimed. Each run happens once, or not at
+      // all if its worker dies after this point.
       const { succeeded } = await client
         .txn()
         .if(leadership.held, compare("cron/last").value("<", at))

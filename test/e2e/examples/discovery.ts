@@ -1,4 +1,4 @@
-// Discovery: services say where they are for as long as they live, and who calls them always knows.
+// Service discovery: services register their address while they run, and callers keep a current list.
 import type { Client } from "../../../src/quorlet.ts";
 
 /** Keeps an address announced until `signal` is aborted, through whatever happens to the cluster. */

@@ -24,10 +24,10 @@ before(async () => {
 after(() => run.close());
 
 /** Each fault for as long as `meanwhile` takes. */
-async function throughAll(meanwhile: (name: FaultName) => Promise<void>): Promise<void> {
+async function runDuringFaults(meanwhile: (name: FaultName) => Promise<void>): Promise<void> {
   for (const name of faults) {
     const fault = await run.injectFault(name);
-    // Nothing can be done while no member answers.
+    // Nothing can be done while no member responses.
     if (name === "clusterCrash") await fault.heal();
     await meanwhile(name);
     await fault.heal();
@@ -50,7 +50,7 @@ function background(
   };
 }
 
-test("discovery knows who lives, whatever happens to the cluster", async () => {
+test("the discovery example lists the live services during cluster faults", async () => {
   const service = "web";
   const names = ["10.0.0.1:80", "10.0.0.2:80"];
   const services = names.map((address) =>
@@ -63,7 +63,7 @@ test("discovery knows who lives, whatever happens to the cluster", async () => {
   const sees = (wanted: readonly string[], when: string): Promise<void> =>
     turnsUntil(() => seen.toSorted().join() === wanted.join(), when);
   await sees(names, "all are there");
-  await throughAll(async (name) => {
+  await runDuringFaults(async (name) => {
     const address = `10.0.1.${faults.indexOf(name)}:80`;
     const leave = background((client, signal) => announce(client, { service, address }, signal));
     await sees([...names, address], `${name}: one comes`);
@@ -75,7 +75,7 @@ test("discovery knows who lives, whatever happens to the cluster", async () => {
   await reader();
 });
 
-test("configuration arrives in order, and no change is lost", async () => {
+test("the configuration example delivers every change in order during cluster faults", async () => {
   const seen: Settings[] = [];
   const reader = background((client, signal) =>
     followSettings(client, (settings) => void seen.push(settings), signal),
@@ -83,7 +83,7 @@ test("configuration arrives in order, and no change is lost", async () => {
   const client = run.client();
   let changes = 0;
   let unsure = 0;
-  await throughAll(async () => {
+  await runDuringFaults(async () => {
     const writers = Array.from({ length: 4 }, async () => {
       try {
         const more = (old: Settings): Settings => ({ ...old, requestsMax: old.requestsMax + 1 });
@@ -111,7 +111,7 @@ test("configuration arrives in order, and no change is lost", async () => {
   client.close();
 });
 
-test("no run of a job happens twice, whoever leads", async () => {
+test("the cron example runs no job twice when its leader changes", async () => {
   const runs: string[] = [];
   let minutes = 0;
   const job = (worker: string): Cron => ({
@@ -128,7 +128,7 @@ test("no run of a job happens twice, whoever leads", async () => {
     await turnsUntil(() => runs.length >= wanted, when);
   };
   await goesOn("the first runs");
-  await throughAll(goesOn);
+  await runDuringFaults(goesOn);
   for (const leave of workers) await leave();
   assert.deepEqual(runs, [...new Set(runs)].toSorted());
 });

@@ -20,7 +20,7 @@ export async function followSettings(
   }
 }
 
-/** Changes what is there now; again, if somebody else was quicker. */
+/** Updates the current value, and retries after a concurrent change. */
 export async function changeSettings(
   client: Client,
   change: (settings: Settings) => Settings,

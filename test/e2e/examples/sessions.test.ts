@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { keySpace, testCluster } from "../../../src/testing.ts";
 import { logIn, userOf } from "./sessions.ts";
 
-test("a session is its user's, and nobody else's", async (t) => {
+test("a session identifies only the user who logged in", async (t) => {
   const { client } = await keySpace(t);
   const [ann, bob] = await Promise.all([logIn(client, "ann"), logIn(client, "bob")]);
   assert.equal(await userOf(client, ann), "ann");
@@ -13,7 +13,7 @@ test("a session is its user's, and nobody else's", async (t) => {
   assert.equal(await userOf(client, "guessed"), undefined);
 });
 
-test("a session ends half an hour after its user was last seen", async (t) => {
+test("a session expires after half an hour without activity", async (t) => {
   const run = await testCluster(t);
   const client = run.client();
   const id = await logIn(client, "ann");

@@ -38,7 +38,7 @@ test(`histories are linearizable under partial faults (seed ${seed})`, { skip },
             note(`the fault lasted ${Math.round(performance.now() - startMs)} ms`);
           } finally {
             for (const host of hosts) disks.setDelay(host, 0);
-            await lab.mend();
+            await lab.heal();
           }
         },
       );

@@ -4,9 +4,9 @@ import { Prng } from "../../../src/base/prng.ts";
 import type { HostCluster } from "./hostCluster.ts";
 import type { Site } from "./site.ts";
 
-export interface Blow {
+export interface HostFault {
   readonly kind: "kill" | "pause" | "cut" | "mute" | "deafen" | "isolate" | "lose" | "delay";
-  /** Whoever leads when its time comes, or a host by its number. */
+  /** The leader at the time of the fault, or a host by its number. */
   readonly target: number | "leader";
   /** The other end, where there is one. */
   readonly peer: number;
@@ -22,23 +22,23 @@ const pairs = ["cut", "mute", "deafen"] as const;
 /** Every kind once in so many blows: an order of them all, drawn anew when it is used up. */
 export const everyKind = ["kill", "pause", "isolate", ...pairs, "lose", "delay"] as const;
 
-export function drawBlows(
+export function drawFaults(
   seed: number,
   {
     count,
     kinds,
     hosts,
-  }: { count: number; kinds: readonly Blow["kind"][]; hosts: readonly number[] },
-): readonly Blow[] {
+  }: { count: number; kinds: readonly HostFault["kind"][]; hosts: readonly number[] },
+): readonly HostFault[] {
   const random = new Prng(seed);
-  const blows: Blow[] = [];
-  let left: Blow["kind"][] = [];
-  while (blows.length < count) {
+  const faults: HostFault[] = [];
+  let left: HostFault["kind"][] = [];
+  while (faults.length < count) {
     if (left.length === 0) left = [...kinds];
     const [kind = "kill"] = left.splice(random.integer(left.length), 1);
     const target = hosts[random.integer(hosts.length)] ?? 1;
     const others = hosts.filter((host) => host !== target);
-    blows.push({
+    faults.push({
       kind,
       target: random.oneIn(2) ? "leader" : target,
       peer: others[random.integer(others.length)] ?? 1,
@@ -46,29 +46,29 @@ export function drawBlows(
       percent: 1 + random.integer(percentMax),
     });
   }
-  return blows;
+  return faults;
 }
 
 /** Carries out one blow and heals it; resolves when the host that was hit runs again. */
-export async function strike(
-  blow: Blow,
+export async function injectFault(
+  fault: HostFault,
   { site, cluster, note }: { site: Site; cluster: HostCluster; note: (what: string) => void },
 ): Promise<void> {
-  const leader = blow.target === "leader" ? await cluster.leader() : 0;
-  const hosts = cluster.inhabited;
-  const target = blow.target === "leader" ? leader : blow.target;
+  const leader = fault.target === "leader" ? await cluster.leader() : 0;
+  const hosts = cluster.occupiedHosts;
+  const target = fault.target === "leader" ? leader : fault.target;
   const others = hosts.filter((host) => host !== target);
-  const peer = blow.peer === target ? (others[0] ?? 1) : blow.peer;
-  note(`${blow.kind} h${target}${target === leader ? ", the leader," : ""} for ${blow.ms} ms`);
-  switch (blow.kind) {
+  const peer = fault.peer === target ? (others[0] ?? 1) : fault.peer;
+  note(`${fault.kind} h${target}${target === leader ? ", the leader," : ""} for ${fault.ms} ms`);
+  switch (fault.kind) {
     case "kill":
       await cluster.kill(target);
-      await wait(blow.ms);
+      await wait(fault.ms);
       await cluster.restart(target);
       return;
     case "pause":
       cluster.pause(target);
-      await wait(blow.ms);
+      await wait(fault.ms);
       cluster.resume(target);
       return;
     case "isolate":
@@ -84,14 +84,14 @@ export async function strike(
       for (const other of others) await site.cut(other, target);
       break;
     case "lose":
-      for (const host of hosts) await site.lose(host, blow.percent);
+      for (const host of hosts) await site.lose(host, fault.percent);
       break;
     case "delay":
-      if (!(await site.delay(target, blow.percent))) note("no delay: this kernel has no netem");
+      if (!(await site.delay(target, fault.percent))) note("no delay: this kernel has no netem");
       break;
   }
-  await wait(blow.ms);
-  await site.mend();
+  await wait(fault.ms);
+  await site.heal();
 }
 
 async function both(site: Site, a: number, b: number): Promise<void> {

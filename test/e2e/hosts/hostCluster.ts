@@ -24,12 +24,12 @@ interface Host {
   child: Child | undefined;
   /** Its process stands still. */
   isStopped: boolean;
-  /** What its first life was told, and every later one is told again. */
-  told: Told;
+  /** The settings of its first start, which every restart repeats. */
+  initial: InitialCluster;
 }
 
-/** What a member is told about its cluster. */
-interface Told {
+/** The initial cluster settings of a member. */
+interface InitialCluster {
   readonly hosts: readonly number[];
   readonly state: "new" | "existing";
 }
@@ -64,7 +64,7 @@ export class HostCluster implements Reachable, AsyncDisposable {
         number: i + 1,
         child: undefined,
         isStopped: false,
-        told: { hosts: [], state: "new" },
+        initial: { hosts: [], state: "new" },
       };
     });
     this.names = this.#hosts.map(({ number }) => `h${number}`);
@@ -82,27 +82,27 @@ export class HostCluster implements Reachable, AsyncDisposable {
   }
 
   /** Hosts on which a member lives. */
-  get inhabited(): readonly number[] {
+  get occupiedHosts(): readonly number[] {
     return this.#hosts.filter(({ child }) => child !== undefined).map(({ number }) => number);
   }
 
-  /** The same cluster with nothing but the members that live now, for whoever asks all of them. */
-  present(): Reachable {
-    const inhabited = this.inhabited;
+  /** A view of the cluster with only its current members. */
+  currentMembers(): Reachable {
+    const occupiedHosts = this.occupiedHosts;
     return {
-      names: inhabited.map((host) => `h${host}`),
-      endpoints: inhabited.map((host) => this.#site.endpoint(host)),
+      names: occupiedHosts.map((host) => `h${host}`),
+      endpoints: occupiedHosts.map((host) => this.#site.endpoint(host)),
       output: this.output,
     };
   }
 
   /** Begins a new cluster of these hosts; resolves when all know a leader. */
   async begin(hosts: readonly number[]): Promise<void> {
-    for (const host of hosts) this.#of(host).told = { hosts, state: "new" };
+    for (const host of hosts) this.#of(host).initial = { hosts, state: "new" };
     await Promise.all(hosts.map((host) => this.restart(host)));
   }
 
-  /** The next life of a member; resolves when it knows a leader. */
+  /** Restarts a member, and resolves when it knows a leader. */
   async restart(host: number): Promise<void> {
     const of = this.#of(host);
     this.starts++;
@@ -116,11 +116,11 @@ export class HostCluster implements Reachable, AsyncDisposable {
     const fields = { peerURLs: [this.#site.peerUrl(host)] };
     await this.change("MemberAdd", encodeMessage("MemberAddRequest", fields));
     rmSync(this.#dataDir(host), { recursive: true, force: true });
-    this.#of(host).told = { hosts: [...this.inhabited, host], state: "existing" };
+    this.#of(host).initial = { hosts: [...this.occupiedHosts, host], state: "existing" };
     await this.restart(host);
   }
 
-  /** Removes a member; resolves when its process has left by itself, if it ran. */
+  /** Removes a member, and resolves when its process, if running, has exited. */
   async remove(host: number): Promise<void> {
     const member = (await this.members()).find((one) => one.host === host);
     assert.ok(member, `h${host} is a member`);
@@ -133,8 +133,8 @@ export class HostCluster implements Reachable, AsyncDisposable {
     of.child = undefined;
   }
 
-  /** SIGTERM, and the next life. */
-  async roll(host: number): Promise<void> {
+  /** Sends SIGTERM, then restarts the member. */
+  async restartGracefully(host: number): Promise<void> {
     await this.#child(host).stop();
     await this.restart(host);
   }
@@ -144,7 +144,7 @@ export class HostCluster implements Reachable, AsyncDisposable {
     await this.#child(host).kill9();
   }
 
-  /** Its process stands still until `resume`, and its kernel goes on answering for it. */
+  /** Suspends the process until `resume`. Its kernel still acknowledges packets. */
   pause(host: number): void {
     this.#of(host).isStopped = true;
     process.kill(this.#child(host).pid, "SIGSTOP");
@@ -160,7 +160,7 @@ export class HostCluster implements Reachable, AsyncDisposable {
     return this.#of(host).child?.running === true;
   }
 
-  /** What its process printed in this life. */
+  /** The output of its process since the last start. */
   outputOf(host: number): string {
     return this.#child(host).output;
   }
@@ -173,8 +173,8 @@ export class HostCluster implements Reachable, AsyncDisposable {
   async #findLeader(): Promise<number> {
     // The list comes first, since it waits for an election to end.
     const members = await this.members();
-    const said = await Promise.all(this.inhabited.map((host) => this.#leaderAt(host)));
-    const votes = members.map(({ id, host }) => [said.filter((one) => one === id).length, host]);
+    const printed = await Promise.all(this.occupiedHosts.map((host) => this.#leaderAt(host)));
+    const votes = members.map(({ id, host }) => [printed.filter((one) => one === id).length, host]);
     const [count = 0, host = 0] = votes.toSorted(([a = 0], [b = 0]) => b - a)[0] ?? [];
     assert.ok(count > 0, "no member reports a leader");
     return host;
@@ -190,8 +190,8 @@ export class HostCluster implements Reachable, AsyncDisposable {
 
   async members(): Promise<readonly HostMember[]> {
     const request = encodeMessage("MemberListRequest", { linearizable: true });
-    const answer = decodeMessage("MemberListResponse", await this.change("MemberList", request));
-    return listOf(answer.members).map((one) => {
+    const response = decodeMessage("MemberListResponse", await this.change("MemberList", request));
+    return listOf(response.members).map((one) => {
       const { ID, peerURLs, isLearner } = fieldsOf(one);
       const url = `${listOf(peerURLs)[0]}`;
       const host =
@@ -200,21 +200,21 @@ export class HostCluster implements Reachable, AsyncDisposable {
     });
   }
 
-  /** A call of the cluster's service, at whoever answers, until it is carried out. */
+  /** Calls the Cluster service on any responding member until the call succeeds. */
   async change(method: string, request: Uint8Array): Promise<Buffer> {
     const endMs = performance.now() + changeMsMax;
     for (let i = 0; ; i++) {
-      const hosts = this.inhabited;
+      const hosts = this.occupiedHosts;
       const host = hosts[i % hosts.length] ?? 0;
-      const answer = await this.call(host, `/etcdserverpb.Cluster/${method}`, request);
-      if (answer.kind === "ok") return answer.message;
-      const isRejected = answer.kind === "refused";
-      // Asked again, because an answer was lost on the way.
-      if (isRejected && /Peer URLs already exists|member not found/.test(answer.text)) {
+      const response = await this.call(host, `/etcdserverpb.Cluster/${method}`, request);
+      if (response.kind === "ok") return response.message;
+      const isRejected = response.kind === "refused";
+      // The request was retried after a lost response.
+      if (isRejected && /Peer URLs already exists|member not found/.test(response.text)) {
         return Buffer.alloc(0);
       }
       if (performance.now() > endMs) {
-        throw new Error(`${method}: ${JSON.stringify(answer)}\n${this.output}`);
+        throw new Error(`${method}: ${JSON.stringify(response)}\n${this.output}`);
       }
       await wait(retryMs);
     }
@@ -225,8 +225,8 @@ export class HostCluster implements Reachable, AsyncDisposable {
     rmSync(this.#folder, { recursive: true, force: true });
   }
 
-  #spawn({ number: host, told }: Host): Child {
-    const cluster = told.hosts.map((one) => `h${one}=${this.#site.peerUrl(one)}`).join();
+  #spawn({ number: host, initial }: Host): Child {
+    const cluster = initial.hosts.map((one) => `h${one}=${this.#site.peerUrl(one)}`).join();
     const [command = "", ...args] = this.#site.on(host, [
       process.execPath,
       serverEntry,
@@ -248,10 +248,10 @@ export class HostCluster implements Reachable, AsyncDisposable {
       "--initial-cluster-token",
       "lab",
       "--initial-cluster-state",
-      told.state,
+      initial.state,
       "--log-level",
       "info",
-      // So that whoever joins is given the state and not the log.
+      // A new member then receives a snapshot instead of the log.
       "--snapshot-count",
       "100",
       "--experimental-snapshot-catchup-entries",
@@ -267,9 +267,9 @@ export class HostCluster implements Reachable, AsyncDisposable {
   async #leaderAt(host: number): Promise<bigint> {
     if (!this.isRunning(host) || this.#of(host).isStopped) return 0n;
     const path = "/etcdserverpb.Maintenance/Status";
-    const answer = await this.call(host, path, encodeMessage("StatusRequest", {}));
-    if (answer.kind !== "ok") return 0n;
-    return BigInt(`${decodeMessage("StatusResponse", answer.message).leader ?? 0}`);
+    const response = await this.call(host, path, encodeMessage("StatusRequest", {}));
+    if (response.kind !== "ok") return 0n;
+    return BigInt(`${decodeMessage("StatusResponse", response.message).leader ?? 0}`);
   }
 
   async call(host: number, path: string, message: Uint8Array): ReturnType<GrpcSession["call"]> {

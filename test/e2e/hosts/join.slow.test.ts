@@ -101,16 +101,19 @@ test("the guide's commands create and maintain a secure cluster", { skip }, asyn
   });
 
   let writes = 0;
-  await t.test("new connections write until every certificate has expired", async () => {
-    const expiries = [one, two, three].map(({ dataDir }) => {
-      const pem = readFileSync(join(dataDir, "quorlet-pki/server.pem"));
-      return Date.parse(new X509Certificate(pem).validTo);
-    });
-    for (let isLast = false; !isLast; await sleep(200)) {
-      isLast = Date.now() > Math.max(...expiries) + 1000;
-      for (const on of [one, two, three]) await succeeds(etcdctl(on, `put key${writes++} value`));
-    }
-  });
+  await t.test(
+    "new connections can still write after the original certificates have expired",
+    async () => {
+      const expiries = [one, two, three].map(({ dataDir }) => {
+        const pem = readFileSync(join(dataDir, "quorlet-pki/server.pem"));
+        return Date.parse(new X509Certificate(pem).validTo);
+      });
+      for (let isLast = false; !isLast; await sleep(200)) {
+        isLast = Date.now() > Math.max(...expiries) + 1000;
+        for (const on of [one, two, three]) await succeeds(etcdctl(on, `put key${writes++} value`));
+      }
+    },
+  );
 
   await t.test(
     "wrong, expired and revoked tokens are rejected without the first host",
@@ -135,7 +138,7 @@ test("the guide's commands create and maintain a secure cluster", { skip }, asyn
     assert.deepEqual(await voters(), [words.host2, words.host4, words.host3]);
   });
 
-  await t.test("the host behind NAT leaves", async () => {
+  await t.test("the host behind NAT can leave the cluster", async () => {
     await succeeds(fromGuide(three, "leave"));
     await succeeds(etcdctl(two, "put greeting goodbye"));
     assert.deepEqual(await voters(), [words.host2, words.host4]);

@@ -10,8 +10,8 @@ import { Lab, noLabReason } from "./lab.ts";
 const waitMsMax = 30_000;
 const port = 9_999;
 
-/** Prints what it is told, and says it to the one that it is told to say it to. */
-const speaker = `
+/** Prints each message that it receives, and forwards it to the given address. */
+const relayScript = `
 const socket = require("node:dgram").createSocket("udp4");
 socket.on("message", (text) => {
   console.log("heard " + text);
@@ -21,12 +21,12 @@ socket.on("message", (text) => {
 socket.bind(${port}, () => console.log("listens"));
 `;
 
-suite("a lab", { skip: noLabReason() }, () => {
-  test("cuts in one direction, loses a share, and mends", async () => {
+suite("the network namespace lab", { skip: noLabReason() }, () => {
+  test("a link can be partitioned in one direction, made lossy and healed", async () => {
     await using lab = await Lab.start(2);
     const socket = createSocket("udp4");
     const children = [1, 2].map((host) => {
-      const [command = "", ...args] = lab.on(host, [process.execPath, "-e", speaker]);
+      const [command = "", ...args] = lab.on(host, [process.execPath, "-e", relayScript]);
       return new Child({ command, args });
     });
     try {
@@ -34,7 +34,7 @@ suite("a lab", { skip: noLabReason() }, () => {
       await Promise.all(children.map((child) => child.line(listens)));
       const [one, two] = children;
       assert.ok(one && two);
-      const tell = teller(socket, lab);
+      const tell = createSender(socket, lab);
       await tell(1, `${lab.address(2)} hello`);
       await two.line({ pattern: /^heard hello$/, timeoutMs: waitMsMax });
       await lab.cut(1, 2);
@@ -42,7 +42,7 @@ suite("a lab", { skip: noLabReason() }, () => {
       await one.line({ pattern: /lost$/, timeoutMs: waitMsMax });
       await tell(2, `${lab.address(1)} back`);
       await one.line({ pattern: /^heard back$/, timeoutMs: waitMsMax });
-      await lab.mend();
+      await lab.heal();
       await tell(1, `${lab.address(2)} whole`);
       await two.line({ pattern: /^heard whole$/, timeoutMs: waitMsMax });
       assert.doesNotMatch(two.output, /heard lost/, "what came later is there, this is not");
@@ -51,18 +51,18 @@ suite("a lab", { skip: noLabReason() }, () => {
       // Host 1 must have forwarded every datagram before the loss ends.
       await tell(1, "forwarded");
       await one.line({ pattern: /^heard forwarded$/, timeoutMs: waitMsMax });
-      await lab.mend();
+      await lab.heal();
       await tell(1, `${lab.address(2)} end`);
       await two.line({ pattern: /^heard end$/, timeoutMs: waitMsMax });
-      const heard = two.output.match(/many/g)?.length ?? 0;
-      assert.ok(heard > 50 && heard < 150, `${heard} of 200`);
+      const received = two.output.match(/many/g)?.length ?? 0;
+      assert.ok(received > 50 && received < 150, `${received} of 200`);
     } finally {
       socket.close();
       await Promise.all(children.map((child) => child.kill9()));
     }
   });
 
-  test("leaves nothing behind, whatever happened", async () => {
+  test("the lab removes its namespaces however it ends", async () => {
     const broken = async (): Promise<void> => {
       await using lab = await Lab.start(2);
       throw new Error(`in ${lab.address(1)}`);
@@ -74,7 +74,7 @@ suite("a lab", { skip: noLabReason() }, () => {
 });
 
 /** Says something to a host, from outside. */
-function teller(socket: Socket, lab: Lab): (host: number, text: string) => Promise<void> {
+function createSender(socket: Socket, lab: Lab): (host: number, text: string) => Promise<void> {
   return async (host, text) => {
     const sent = once(socket, "sent");
     socket.send(text, port, lab.address(host), (error) => socket.emit("sent", error));

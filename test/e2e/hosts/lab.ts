@@ -34,7 +34,7 @@ const destinationOffset = 30;
 /** The machine's own random number. */
 const randomOffset = 0xfffff038;
 const drop = 2;
-const goOn = 0xffffffff;
+const continueAction = 0xffffffff;
 
 /** Two instructions for each kind of packet; they skip the following one for any other packet. */
 const packetTests = {
@@ -45,7 +45,7 @@ const packetTests = {
 } as const;
 type PacketKind = keyof typeof packetTests;
 
-interface Harm {
+interface HostFaults {
   dropped: { readonly kind: PacketKind; readonly to: number }[];
   /** Hosts that what this one says does not reach. */
   readonly mutedTo: Set<number>;
@@ -56,7 +56,7 @@ export class Lab implements Site {
   readonly count: number;
   readonly #prefix = `q${process.pid}`;
   readonly #subnet: string;
-  readonly #harm = new Map<number, Harm>();
+  readonly #faultsByHost = new Map<number, HostFaults>();
   readonly #onExit = () => this.#clear();
   #hasNetem: boolean | undefined;
 
@@ -71,7 +71,7 @@ export class Lab implements Site {
     const lab = new Lab(count);
     process.once("exit", lab.#onExit);
     try {
-      await lab.#lay();
+      await lab.#createNetwork();
     } catch (error) {
       await lab[Symbol.asyncDispose]();
       throw error;
@@ -125,11 +125,11 @@ export class Lab implements Site {
     return this.#hasNetem;
   }
 
-  async mend(): Promise<void> {
-    for (const [host, harm] of this.#harm) {
-      harm.mutedTo.clear();
-      harm.lossPercent = 0;
-      harm.dropped = [];
+  async heal(): Promise<void> {
+    for (const [host, faultsByHost] of this.#faultsByHost) {
+      faultsByHost.mutedTo.clear();
+      faultsByHost.lossPercent = 0;
+      faultsByHost.dropped = [];
       await this.#apply(host);
       if (this.#hasNetem === true) {
         await run("tc", ["qdisc", "del", "dev", this.#veth(host), "root"]).catch(() => {});
@@ -150,13 +150,13 @@ export class Lab implements Site {
     return `${this.#prefix}v${host}`;
   }
 
-  #of(host: number): Harm {
-    const known = this.#harm.get(host);
+  #of(host: number): HostFaults {
+    const known = this.#faultsByHost.get(host);
     if (known !== undefined) return known;
     throw new RangeError(`there is no host ${host}`);
   }
 
-  async #lay(): Promise<void> {
+  async #createNetwork(): Promise<void> {
     const bridge = `${this.#prefix}br`;
     await batch([
       `link add ${bridge} type bridge`,
@@ -174,13 +174,13 @@ export class Lab implements Site {
         [
           `addr add ${this.address(host)}/24 dev eth0`,
           "link set lo up",
-          // The bridge answers at once; nobody has to wait for duplicates to show.
+          // Make the bridge respond at once, without waiting for duplicate address detection.
           "link set eth0 up",
         ],
         ["-n", namespace],
       );
       await run("tc", ["qdisc", "add", "dev", veth, "clsact"]);
-      this.#harm.set(host, { dropped: [], mutedTo: new Set(), lossPercent: 0 });
+      this.#faultsByHost.set(host, { dropped: [], mutedTo: new Set(), lossPercent: 0 });
     }
   }
 
@@ -206,7 +206,7 @@ export class Lab implements Site {
 
 /** @returns undefined when there is nothing to drop. */
 function filter(
-  { dropped, mutedTo, lossPercent }: Harm,
+  { dropped, mutedTo, lossPercent }: HostFaults,
   addressOf: (host: number) => string,
 ): string | undefined {
   const lines: string[] = [];
@@ -222,10 +222,10 @@ function filter(
   if (lossPercent > 0) {
     const from = Math.round(2 ** 32 * (1 - lossPercent / 100));
     lines.push(`${op.load} 0 0 ${randomOffset}`);
-    lines.push(`${op.isAtLeast} 0 1 ${Math.min(from, goOn)}`, `${op.end} 0 0 ${drop}`);
+    lines.push(`${op.isAtLeast} 0 1 ${Math.min(from, continueAction)}`, `${op.end} 0 0 ${drop}`);
   }
   if (lines.length === 0) return undefined;
-  lines.push(`${op.end} 0 0 ${goOn}`);
+  lines.push(`${op.end} 0 0 ${continueAction}`);
   return `${lines.length},${lines.join(",")},`;
 }
 

@@ -1,5 +1,5 @@
-// The loopback's lab itself: what is cut is not heard, in that direction and between those two alone, and
-// comes after the mending as TCP would bring it.
+// Tests of the loopback lab. A partition blocks one direction between two hosts only, and the blocked data
+// arrives after healing, as with TCP.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
@@ -11,18 +11,18 @@ const portOf = (url: string) => ({ host: new URL(url).hostname, port: Number(new
 /** One end of a connection: what it heard so far, and when it has heard something. */
 class End {
   readonly socket: Socket;
-  heard = "";
+  received = "";
 
   constructor(socket: Socket) {
     this.socket = socket;
     socket.setEncoding("utf8");
     socket.on("data", (text) => {
-      this.heard += text;
+      this.received += text;
     });
   }
 
-  async hears(text: string): Promise<void> {
-    while (!this.heard.includes(text)) await once(this.socket, "data");
+  async waitFor(text: string): Promise<void> {
+    while (!this.received.includes(text)) await once(this.socket, "data");
   }
 }
 
@@ -46,7 +46,7 @@ class Calls implements AsyncDisposable {
     return new Calls(lab, server);
   }
 
-  /** Resolves when host 2 has heard who calls. */
+  /** Resolves when host 2 has identified the caller. */
   async from(host: number): Promise<{ readonly near: End; readonly far: End }> {
     const { lab } = this;
     const near = new End(connect(portOf(lab.peerUrl(2))));
@@ -55,7 +55,7 @@ class Calls implements AsyncDisposable {
     const [socket] = (await taken) as [Socket];
     this.#sockets.push(near.socket, socket);
     const far = new End(socket);
-    await far.hears(`${lab.peerUrl(host)}\r\n\r\n`);
+    await far.waitFor(`${lab.peerUrl(host)}\r\n\r\n`);
     return { near, far };
   }
 
@@ -67,30 +67,30 @@ class Calls implements AsyncDisposable {
 }
 
 const skip = await noLoopbackReason();
-const ways = [
-  { name: "what a caller says", from: 1, to: 2 },
-  { name: "what a caller is answered", from: 2, to: 1 },
+const directions = [
+  { name: "the data from a caller", from: 1, to: 2 },
+  { name: "the data to a caller", from: 2, to: 1 },
 ];
-for (const { name, from, to } of ways) {
-  test(`a loopback lab cuts off ${name}, nothing else, and mends`, { skip }, async () => {
+for (const { name, from, to } of directions) {
+  test(`the loopback lab partitions only ${name}, and heals`, { skip }, async () => {
     await using calls = await Calls.start();
     const [one, three] = [await calls.from(1), await calls.from(3)];
-    const [speaker, hearer] = from === 1 ? [one.near, one.far] : [one.far, one.near];
-    const [another, itsHearer] = from === 1 ? [three.near, three.far] : [three.far, three.near];
+    const [sender, observer] = from === 1 ? [one.near, one.far] : [one.far, one.near];
+    const [another, etcdObserver] = from === 1 ? [three.near, three.far] : [three.far, three.near];
     await calls.lab.cut(from, to);
-    speaker.socket.write("lost");
-    hearer.socket.write("back");
-    await speaker.hears("back");
+    sender.socket.write("lost");
+    observer.socket.write("back");
+    await sender.waitFor("back");
     // What were let through would have come with this one.
     another.socket.write("other");
-    await itsHearer.hears("other");
-    assert.ok(!hearer.heard.includes("lost"), "what was said before the others is not heard");
-    await calls.lab.mend();
-    await hearer.hears("lost");
+    await etcdObserver.waitFor("other");
+    assert.ok(!observer.received.includes("lost"), "what was said before the others is not heard");
+    await calls.lab.heal();
+    await observer.waitFor("lost");
   });
 }
 
-test("in a loopback lab who dials anew across a cut is heard, and hears nothing", {
+test("in the loopback lab, a new connection across a one-way partition sends but receives nothing", {
   skip,
 }, async () => {
   await using calls = await Calls.start();
@@ -99,8 +99,8 @@ test("in a loopback lab who dials anew across a cut is heard, and hears nothing"
   const { near, far } = await calls.from(1);
   far.socket.write("welcome");
   three.far.socket.write("other");
-  await three.near.hears("other");
-  assert.equal(near.heard, "");
-  await calls.lab.mend();
-  await near.hears("welcome");
+  await three.near.waitFor("other");
+  assert.equal(near.received, "");
+  await calls.lab.heal();
+  await near.waitFor("welcome");
 });

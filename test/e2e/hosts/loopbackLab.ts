@@ -28,7 +28,7 @@ export class LoopbackLab implements Site {
   readonly #proxies: DelayProxy[] = [];
   /** By "from to". */
   readonly #links = new Map<string, Link>();
-  /** A caller that does not say who it is; nobody cuts it off. */
+  /** A caller that does not identify itself is never partitioned. */
   readonly #open: Route = { forward: new Link(), back: new Link() };
 
   private constructor(count: number, ports: readonly number[]) {
@@ -80,7 +80,7 @@ export class LoopbackLab implements Site {
     return true;
   }
 
-  async mend(): Promise<void> {
+  async heal(): Promise<void> {
     for (const link of this.#links.values()) {
       link.delayMs = 0;
       link.heal();

@@ -1,5 +1,5 @@
-// Containers with one volume, as during a rolling update: each in a network of its own, all of them members of the
-// same name on the same directory. Whoever serves is killed while clients write, again and again.
+// Containers that share one volume, as during a rolling update. Each has its own network, but the same
+// member name and directory. The serving one is killed repeatedly while clients write.
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -12,10 +12,10 @@ import { scaled } from "../../support/scale.ts";
 import { Lab, noLabReason } from "./lab.ts";
 
 const kills = scaled(10);
-/** One serves, one waits, and one is starting, which takes as long as all the rest of a life. */
+/** One serves, one waits, and one is starting, which takes as long as the rest of its run. */
 const containers = 3;
-/** Acknowledged in each life, before its process is killed with others under way. */
-const writesPerLife = 100;
+/** Writes acknowledged by each process before it is killed with others in flight. */
+const writesPerProcess = 100;
 const readyMsMax = 60_000;
 
 function startOn(lab: Lab, host: number, dataDir: string): Child {
@@ -45,7 +45,7 @@ async function servingOf(members: readonly Child[]): Promise<number> {
 }
 
 suite("containers with one volume", { skip: noLabReason() }, () => {
-  test("one serves at a time, and nothing acknowledged is lost when they are killed in turn", async () => {
+  test("one container serves at a time, and killing each in turn loses no acknowledged write", async () => {
     const folder = tempDir();
     const dataDir = join(folder, "data");
     await using lab = await Lab.start(containers);
@@ -59,7 +59,7 @@ suite("containers with one volume", { skip: noLabReason() }, () => {
         let killed: Promise<void> | undefined;
         let readyCount = 0;
         await load.write([lab.endpoint(i + 1)], (count) => {
-          if (count < writesPerLife || killed !== undefined) return true;
+          if (count < writesPerProcess || killed !== undefined) return true;
           // Count before the kill, after which another member takes over.
           readyCount = members.filter(({ output }) => /^ready /m.test(output)).length;
           killed = serving.kill9();
@@ -70,7 +70,7 @@ suite("containers with one volume", { skip: noLabReason() }, () => {
         await killed;
         members[i] = startOn(lab, i + 1, dataDir);
       }
-      assert.ok(load.ackedCount >= kills * writesPerLife);
+      assert.ok(load.ackedCount >= kills * writesPerProcess);
       await load.verify([lab.endpoint((await servingOf(members)) + 1)]);
     } finally {
       await Promise.all(members.map((member) => member.kill9()));

@@ -46,7 +46,7 @@ export const partialFaults: Readonly<Record<string, (context: Context) => Promis
     leaderReplaced(context, async () => {
       await partition(context, context.followers);
       await wait(flapMs);
-      await context.lab.mend();
+      await context.lab.heal();
       await wait(flapMs);
     }),
   "a follower is partitioned from the leader": async (context) => {
@@ -62,8 +62,8 @@ export const partialFaults: Readonly<Record<string, (context: Context) => Promis
   "a follower cannot be dialled and the leader is killed": async (context) => {
     const { lab, cluster } = context;
     const [hidden] = context.followers;
-    for (const host of cluster.inhabited) await lab.drop("syn", host, hidden);
-    await cluster.roll(hidden);
+    for (const host of cluster.occupiedHosts) await lab.drop("syn", host, hidden);
+    await cluster.restartGracefully(hidden);
     await killLeader(context);
   },
 };

@@ -4,7 +4,7 @@ import type { Settled } from "../chaos/checkers/settled.ts";
 import { Load } from "../chaos/load.ts";
 import { Probe } from "../chaos/probe.ts";
 import { describeFailure } from "../chaos/report.ts";
-import { goesOn, judgeHistory, keyCount } from "../chaos/verdict.ts";
+import { awaitProgress, checkHistory, keyCount } from "../chaos/verdict.ts";
 import type { HostCluster } from "./hostCluster.ts";
 
 /** Acts take many seconds; the history of each stays small enough to be searched. */
@@ -21,9 +21,9 @@ export interface PhaseParts {
 export interface PhaseResult {
   readonly ms: number;
   readonly calls: number;
-  readonly answered: number;
+  readonly responseCount: number;
   readonly revisions: number;
-  /** Longest time in which no write was answered. */
+  /** Longest interval without an acknowledged write. */
   readonly gapMs: number;
 }
 
@@ -39,25 +39,33 @@ export async function underLoad(
     note(what);
   };
   const space = keySpace(seed, keyCount);
-  const before = new Probe(cluster.present());
+  const before = new Probe(cluster.currentMembers());
   const floor = await before.awaitAll();
   before.close();
   const nowUs = (): number => Math.round((performance.now() - startMs) * 1000);
   const load = new Load({ seed, floor, space, cluster, nowUs, thinkMsMax });
   try {
     load.begin();
-    await goesOn(load);
+    await awaitProgress(load);
     await act(noteHere);
-    const probe = new Probe(cluster.present());
+    const probe = new Probe(cluster.currentMembers());
     await probe.awaitAll();
-    await goesOn(load);
+    await awaitProgress(load);
     await load.end();
-    const { names } = cluster.present();
-    const last = await judgeHistory({ names, probe, settled, load, space, floor, witness: seed });
+    const { names } = cluster.currentMembers();
+    const last = await checkHistory({
+      names,
+      probe,
+      settled,
+      load,
+      space,
+      floor,
+      referenceMember: seed,
+    });
     probe.close();
-    const { calls, answered } = load;
+    const { calls, responseCount } = load;
     const ms = performance.now() - startMs;
-    return { ms, calls: calls.length, answered, revisions: last - floor, gapMs: gapMs(calls) };
+    return { ms, calls: calls.length, responseCount, revisions: last - floor, gapMs: gapMs(calls) };
   } catch (error) {
     await load.end().catch(() => {});
     const failure = error instanceof Error ? error : new Error(String(error));
@@ -76,9 +84,15 @@ function gapMs(calls: readonly Call[]): number {
   return Math.max(0, ...gaps) / 1000;
 }
 
-export function describePhase({ ms, calls, answered, revisions, gapMs: gap }: PhaseResult): string {
+export function describePhase({
+  ms,
+  calls,
+  responseCount,
+  revisions,
+  gapMs: gap,
+}: PhaseResult): string {
   const figures = [
-    `${answered} of ${calls} calls answered`,
+    `${responseCount} of ${calls} calls answered`,
     `${revisions} revisions`,
     `no write answered for ${Math.round(gap)} ms at most`,
   ];

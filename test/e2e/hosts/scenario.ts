@@ -1,7 +1,7 @@
 // Fault scenarios under load for any cluster on several hosts. Every history is verified.
 import assert from "node:assert/strict";
 import { Settled } from "../chaos/checkers/settled.ts";
-import { type Blow, drawBlows, everyKind, strike } from "./faults.ts";
+import { drawFaults, everyKind, type HostFault, injectFault } from "./faults.ts";
 import { HostCluster } from "./hostCluster.ts";
 import { describePhase, underLoad } from "./phase.ts";
 import type { Site } from "./site.ts";
@@ -11,27 +11,26 @@ const timing = { tickMs: 50, electionMs: 500 };
 export interface ScenarioParts {
   readonly site: Site;
   readonly seed: number;
-  /** Told as it goes. */
+  /** Receives progress messages. */
   readonly note: (what: string) => void;
 }
 
 /**
- * It grows, is harmed, restarted host by host, loses a disk and shrinks; on five hosts.
- *
- * @param parts.blowCount each kind of harm once in eight; one takes about two seconds.
+ * On five hosts, the cluster grows, suffers faults, restarts host by host, loses a disk and shrinks.
+ * @param parts.faultCount every eight faults include each kind once; one takes about two seconds.
  */
-export async function wholeLife(
-  parts: ScenarioParts & { readonly blowCount: number },
+export async function runFullLifecycle(
+  parts: ScenarioParts & { readonly faultCount: number },
 ): Promise<void> {
   await using cluster = new HostCluster(parts.site, timing);
-  const play = player(parts, cluster);
+  const play = phaseRunner(parts, cluster);
   await cluster.begin([1]);
   await play("from one host to three", async () => {
     for (const host of [2, 3]) await cluster.add(host);
   });
-  await play("harm", harm(parts, cluster, { count: parts.blowCount, kinds: everyKind }));
+  await play("harm", injectFaults(parts, cluster, { count: parts.faultCount, kinds: everyKind }));
   await play("a rolling restart", async () => {
-    for (const host of cluster.inhabited) await cluster.roll(host);
+    for (const host of cluster.occupiedHosts) await cluster.restartGracefully(host);
   });
   await play("another disk for one host", async (note) => {
     const host = await cluster.leader();
@@ -47,32 +46,33 @@ export async function wholeLife(
     assert.match(cluster.outputOf(host), /applied snapshot/, "it joined by snapshot, under load");
   }
   await play("from five hosts to one", async (note) => {
-    while (cluster.inhabited.length > 1) {
+    while (cluster.occupiedHosts.length > 1) {
       const leader = await cluster.leader();
-      const host = cluster.inhabited.length % 2 === 0 ? leader : (cluster.inhabited[0] ?? leader);
+      const host =
+        cluster.occupiedHosts.length % 2 === 0 ? leader : (cluster.occupiedHosts[0] ?? leader);
       note(`h${host} is removed`);
       await cluster.remove(host);
     }
   });
   assert.deepEqual(
     (await cluster.members()).map(({ host }) => host),
-    cluster.inhabited,
+    cluster.occupiedHosts,
   );
 }
 
 /** A cluster of three on ways that fail. */
-export async function hardTimes(parts: ScenarioParts): Promise<void> {
+export async function runNetworkFaults(parts: ScenarioParts): Promise<void> {
   await using cluster = new HostCluster(parts.site, timing);
   await cluster.begin([1, 2, 3]);
   const kinds = ["isolate", "deafen"] as const;
-  const act = harm(parts, cluster, { count: kinds.length, kinds });
-  await player(parts, cluster)("hard times", act);
+  const act = injectFaults(parts, cluster, { count: kinds.length, kinds });
+  await phaseRunner(parts, cluster)("hard times", act);
 }
 
-type Act = (note: (what: string) => void) => Promise<void>;
-type Play = (name: string, act: Act) => Promise<void>;
+type PhaseAction = (note: (what: string) => void) => Promise<void>;
+type RunPhase = (name: string, act: PhaseAction) => Promise<void>;
 
-function player({ seed, note }: ScenarioParts, cluster: HostCluster): Play {
+function phaseRunner({ seed, note }: ScenarioParts, cluster: HostCluster): RunPhase {
   const settled = new Settled();
   let phase = 0;
   return async (name, act) => {
@@ -86,14 +86,14 @@ function player({ seed, note }: ScenarioParts, cluster: HostCluster): Play {
   };
 }
 
-function harm(
+function injectFaults(
   { site, seed }: ScenarioParts,
   cluster: HostCluster,
-  drawn: { readonly count: number; readonly kinds: readonly Blow["kind"][] },
-): Act {
+  drawn: { readonly count: number; readonly kinds: readonly HostFault["kind"][] },
+): PhaseAction {
   return async (note) => {
-    for (const blow of drawBlows(seed, { ...drawn, hosts: cluster.inhabited })) {
-      await strike(blow, { site, cluster, note });
+    for (const fault of drawFaults(seed, { ...drawn, hosts: cluster.occupiedHosts })) {
+      await injectFault(fault, { site, cluster, note });
     }
   };
 }

@@ -2,7 +2,7 @@
 export interface Site extends AsyncDisposable {
   /** Hosts, numbered from 1. */
   readonly count: number;
-  /** host:port at which a member on this host serves clients, whatever harm there is. */
+  /** The client host:port of a member on this host, which faults do not affect. */
   endpoint(host: number): string;
   /** Where a member on this host listens for others. */
   peerListenUrl(host: number): string;
@@ -14,8 +14,8 @@ export interface Site extends AsyncDisposable {
   cut(from: number, to: number): Promise<void>;
   /** So many of the packets that this host sends are lost. */
   lose(from: number, percent: number): Promise<void>;
-  /** What this host is told takes so much longer. @returns false where that cannot be. */
+  /** Delays the packets to this host. @returns false if that is unsupported. */
   delay(host: number, ms: number): Promise<boolean>;
   /** Every link is whole again. */
-  mend(): Promise<void>;
+  heal(): Promise<void>;
 }

@@ -34,7 +34,7 @@ before(async () => {
   const home = join(project, "node_modules/quorlet");
   mkdirSync(home, { recursive: true });
   await run("tar", ["-xzf", join(project, packed.filename), "-C", home, "--strip-components=1"]);
-  const { dependencies, optionalDependencies }: About = JSON.parse(
+  const { dependencies, optionalDependencies }: Manifest = JSON.parse(
     readFileSync(join(home, "package.json"), "utf8"),
   );
   const needed = Object.keys({ ...dependencies, ...optionalDependencies });
@@ -50,7 +50,7 @@ interface Packed {
   readonly files: readonly { readonly path: string }[];
 }
 
-interface About {
+interface Manifest {
   readonly dependencies: Readonly<Record<string, string>>;
   readonly optionalDependencies: Readonly<Record<string, string>>;
 }
@@ -104,7 +104,7 @@ test("the package contains only code, types, the manual and the listed files", (
   ]);
 });
 
-test("programs import it and require it", async () => {
+test("the package loads with both import and require", async () => {
   const use = `
     const cluster = await Cluster.start({ members: 1, dataDir: "data" });
     console.log((await cluster.client().get("a"))?.text());
@@ -116,7 +116,7 @@ test("programs import it and require it", async () => {
   assert.deepEqual(await program("b.cjs", required), ["kept"]);
 });
 
-test("a run leaves bytecode for the next, which replaces it only if it is of no use", async () => {
+test("the bytecode cache is reused by the next run, and replaced only if it is invalid", async () => {
   const bundle = join(project, "node_modules/quorlet/.build/bundle");
   const help = (env = {}) => run(process.execPath, [join(bundle, "main.js"), "put", "-h"], { env });
   const caches = () => readdirSync(bundle).filter((name) => /^ctl-.*\.cache$/.test(name));
@@ -137,7 +137,7 @@ test("a run leaves bytecode for the next, which replaces it only if it is of no 
   assert.ok(!readFileSync(file).equals(damaged));
 });
 
-test("pages need one file", async () => {
+test("the browser client is a single file", async () => {
   const page = tempDir();
   const file = join(page, "browser.mjs");
   copyFileSync(join(project, "node_modules/quorlet/.build/bundle/browser.js"), file);
@@ -145,9 +145,9 @@ test("pages need one file", async () => {
   assert.equal(typeof connect, "function");
 });
 
-test("its command alone says what to run", async () => {
+test("the installed command without arguments prints what to run", async () => {
   const command = join(project, "node_modules/quorlet", ".build/bundle/main.js");
-  const said = async (variables: Readonly<Record<string, string>>): Promise<string> => {
+  const printed = async (variables: Readonly<Record<string, string>>): Promise<string> => {
     const env = { PATH: process.env.PATH, ...variables };
     const error = await run(process.execPath, [command], { env }).then(
       () => assert.fail("a script would take it for a server that ran"),
@@ -155,11 +155,11 @@ test("its command alone says what to run", async () => {
     );
     return error.stderr;
   };
-  assert.match(await said({}), /^ {2}quorlet dev$/m);
-  assert.match(await said({ npm_command: "exec" }), /^ {2}npx quorlet dev$/m);
+  assert.match(await printed({}), /^ {2}quorlet dev$/m);
+  assert.match(await printed({ npm_command: "exec" }), /^ {2}npx quorlet dev$/m);
 });
 
-test("modules, CommonJS and pages find its types", async () => {
+test("the type declarations resolve from ES modules, CommonJS and browser code", async () => {
   const use = `
     const client: Client = connect("ws://127.0.0.1");
     const text: Promise<string | undefined> = client.get("a").then((pair) => pair?.text());
@@ -179,11 +179,11 @@ test("modules, CommonJS and pages find its types", async () => {
   });
 });
 
-test("its types tell what programs use, and nothing of how it works", async () => {
-  const rooms = files.map((path) => /types\/(\w+)\//.exec(path)?.[1]);
+test("the type declarations contain the public API and no internals", async () => {
+  const freeSpaces = files.map((path) => /types\/(\w+)\//.exec(path)?.[1]);
   const inner = ["raft", "transport", "host", "door", "mvcc", "watch"];
   assert.deepEqual(
-    inner.filter((room) => rooms.includes(room)),
+    inner.filter((freeSpace) => freeSpaces.includes(freeSpace)),
     [],
   );
   const members = `
@@ -199,7 +199,7 @@ test("its types tell what programs use, and nothing of how it works", async () =
   });
 });
 
-test("the program of the README is one in TypeScript and in CommonJS as well", async () => {
+test("the README program also works as TypeScript and as CommonJS", async () => {
   const readme = readFileSync(join(projectRoot, "README.md"), "utf8");
   const [, text = ""] = /```js\n(.*?)```/s.exec(readme) ?? [];
   const [line = "", ...rest] = text.split("\n");
@@ -217,7 +217,7 @@ test("the program of the README is one in TypeScript and in CommonJS as well", a
   assert.deepEqual(await program("readme.cjs", required), ["hello"]);
 });
 
-test("the examples of the README and the pages run as they stand", async () => {
+test("the examples in the README and the manual run unchanged", async () => {
   const pages = [
     "README.md",
     "src/docs/guide/local-development.md",

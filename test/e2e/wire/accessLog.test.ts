@@ -28,12 +28,15 @@ after(async () => {
   rmSync(folder, { recursive: true });
 });
 
-type Told = Readonly<Record<string, unknown>>;
+type LogRecord = Readonly<Record<string, unknown>>;
 
 /** The lines since the last question, as soon as there are so many that fit. */
 let from = 0;
-async function lines(count: number, isWanted: (line: Told) => boolean): Promise<readonly Told[]> {
-  const read = (): readonly Told[] => {
+async function lines(
+  count: number,
+  isWanted: (line: LogRecord) => boolean,
+): Promise<readonly LogRecord[]> {
+  const read = (): readonly LogRecord[] => {
     const all = readFileSync(path, "utf8").split("\n").slice(0, -1);
     return all.slice(from).map((line) => JSON.parse(line));
   };
@@ -44,13 +47,13 @@ async function lines(count: number, isWanted: (line: Told) => boolean): Promise<
 }
 
 /** What does not change from run to run. */
-function plain({ time, remote, ...line }: Told): Told {
+function plain({ time, remote, ...line }: LogRecord): LogRecord {
   assert.match(`${time}`, /^\d{4}-\d\d-\d\dT[\d:.]+Z$/);
   assert.match(`${remote}`, /^127\.0\.0\.1:\d+$/);
   return line;
 }
 
-test("changes are told with their user, keys, revision and outcome, from every door", async () => {
+test("writes on every protocol are logged with their user, keys, revision and outcome", async () => {
   const client = connect(member.endpoint, { user: "ann", password: "ann" });
   const ann = await new User(wire).logIn("ann");
   const value = Buffer.from(secret);
@@ -68,9 +71,9 @@ test("changes are told with their user, keys, revision and outcome, from every d
   const token = await ann.token("ann");
   const json = { method: "POST", body, headers: { authorization: token } };
   await (await fetch(`http://${member.endpoint}/v3/kv/put`, json)).text();
-  const told = await lines(6, ({ method }) => /KV\/(Put|Txn|Delete)/.test(`${method}`));
+  const records = await lines(6, ({ method }) => /KV\/(Put|Txn|Delete)/.test(`${method}`));
   const put = { user: "ann", method: "KV/Put" };
-  assert.deepEqual(told.map(plain), [
+  assert.deepEqual(records.map(plain), [
     { ...put, request: { key: "a" }, revision: 2, outcome: "OK" },
     { ...put, request: { key: "w" }, revision: 3, outcome: "OK" },
     {
@@ -102,25 +105,25 @@ test("changes are told with their user, keys, revision and outcome, from every d
   client.close();
 });
 
-test("whoever deletes by letting a lease end is told, too", async () => {
+test("a lease revocation that deletes keys is logged", async () => {
   const ann = await new User(wire).logIn("ann");
-  await ann.answer("Lease/LeaseGrant", "LeaseGrantRequest", { ID: 0xabc, TTL: 1 });
+  await ann.requestOk("Lease/LeaseGrant", "LeaseGrantRequest", { ID: 0xabc, TTL: 1 });
   await ann.put("w", { lease: 0xabc });
   const [expired] = await lines(1, ({ method }) => method === "lease expired");
   const { time, ...line } = expired ?? {};
   assert.deepEqual(line, { method: "lease expired", lease: "abc", keys: ["w"] });
 });
 
-test("reads and watches are told when they are wanted", async () => {
+test("reads and watches are logged when enabled", async () => {
   const ann = await new User(wire).logIn("ann");
-  await ann.ask("KV/Range", "RangeRequest", { key: Buffer.from([0xff, 0]) });
+  await ann.request("KV/Range", "RangeRequest", { key: Buffer.from([0xff, 0]) });
   const [allowed, denied] = [ann.watch("a"), ann.watch("a", "z")];
   for (const watch of [allowed, denied]) {
     await watch.next();
     watch.cancel();
   }
-  const told = await lines(3, ({ method }) => /Range$|Watch$/.test(`${method}`));
-  const outcomes = told.map(({ request, outcome, error }) => [request, outcome, error]);
+  const records = await lines(3, ({ method }) => /Range$|Watch$/.test(`${method}`));
+  const outcomes = records.map(({ request, outcome, error }) => [request, outcome, error]);
   const reason = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
   const [read, ...watches] = outcomes;
   assert.deepEqual(read, [{ key: "0xff00" }, "PermissionDenied", "etcdserver: permission denied"]);
@@ -134,7 +137,7 @@ test("reads and watches are told when they are wanted", async () => {
 });
 
 test("the log contains every login, but no values or passwords", async () => {
-  await new User(wire).ask("Auth/Authenticate", "AuthenticateRequest", {
+  await new User(wire).request("Auth/Authenticate", "AuthenticateRequest", {
     name: "ann",
     password: secret,
   });

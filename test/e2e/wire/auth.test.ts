@@ -20,22 +20,22 @@ const denied = "7 etcdserver: permission denied";
 const nobody = "3 etcdserver: user name is empty";
 
 let member: ServedMember;
-let anybody: User;
+let anonymous: User;
 let root: User;
 let ann: User;
 
 before(async () => {
   member = await serveMember(["--bcrypt-cost", "4"]);
-  anybody = new User(new WireClient(member.endpoint));
-  await makeUsers(anybody.client);
-  [root, ann] = [await anybody.logIn("root"), await anybody.logIn("ann")];
+  anonymous = new User(new WireClient(member.endpoint));
+  await makeUsers(anonymous.client);
+  [root, ann] = [await anonymous.logIn("root"), await anonymous.logIn("ann")];
   await root.put("secret", { value: Buffer.from("x") });
-  await root.ask("Lease/LeaseGrant", "LeaseGrantRequest", { ID: 7, TTL: 9000 });
+  await root.request("Lease/LeaseGrant", "LeaseGrantRequest", { ID: 7, TTL: 9000 });
   await root.put("leased", { lease: 7 });
 });
 
 after(async () => {
-  anybody.client.close();
+  anonymous.client.close();
   await member[Symbol.asyncDispose]();
 });
 
@@ -51,7 +51,7 @@ test("CVE-2026-33413: member, alarm, lease and compaction requests require a use
     ["KV/Compact", "CompactionRequest", { revision: 1 }],
   ];
   for (const [method, name, fields] of calls) {
-    assert.equal(await anybody.ask(method, name, fields), nobody, method);
+    assert.equal(await anonymous.request(method, name, fields), nobody, method);
   }
 });
 
@@ -59,9 +59,13 @@ test("CVE-2026-33343: a txn within a txn needs the same permissions", async () =
   const key = Buffer.from("secret");
   const inner = { success: [{ request_range: { key } }] };
   const txn = { success: [{ request_txn: { failure: [{ request_txn: inner }] } }] };
-  assert.equal(await ann.ask("KV/Txn", "TxnRequest", txn), denied);
+  assert.equal(await ann.request("KV/Txn", "TxnRequest", txn), denied);
   const compared = { compare: [{ key, target: 0, version: 1 }] };
-  assert.equal(await ann.ask("KV/Txn", "TxnRequest", compared), denied, "what is compared is told");
+  assert.equal(
+    await ann.request("KV/Txn", "TxnRequest", compared),
+    denied,
+    "what is compared is told",
+  );
 });
 
 test("CVE-2026-44283: prev_kv and leases require extra permissions, also in a txn", async () => {
@@ -72,15 +76,15 @@ test("CVE-2026-44283: prev_kv and leases require extra permissions, also in a tx
   ] as const) {
     const request_put = { key: Buffer.from("w"), ...fields };
     assert.equal(await ann.put("w", fields), want, JSON.stringify(fields));
-    assert.equal(await ann.ask("KV/Txn", "TxnRequest", { success: [{ request_put }] }), want);
+    assert.equal(await ann.request("KV/Txn", "TxnRequest", { success: [{ request_put }] }), want);
   }
 });
 
 test("CVE-2023-32082: a lease does not reveal the keys of other users", async () => {
-  const ask = (keys: boolean): Promise<string> =>
-    ann.ask("Lease/LeaseTimeToLive", "LeaseTimeToLiveRequest", { ID: 7, keys });
-  assert.deepEqual([await ask(false), await ask(true)], ["ok", denied]);
-  assert.equal(await ann.ask("Lease/LeaseRevoke", "LeaseRevokeRequest", { ID: 7 }), denied);
+  const send = (keys: boolean): Promise<string> =>
+    ann.request("Lease/LeaseTimeToLive", "LeaseTimeToLiveRequest", { ID: 7, keys });
+  assert.deepEqual([await send(false), await send(true)], ["ok", denied]);
+  assert.equal(await ann.request("Lease/LeaseRevoke", "LeaseRevokeRequest", { ID: 7 }), denied);
 });
 
 test("GHSA-xg4h-6gfc-h4m8: permission for one key does not allow watching others", async () => {
@@ -95,18 +99,21 @@ test("GHSA-xg4h-6gfc-h4m8: permission for one key does not allow watching others
 
 test("permissions are checked while an alarm is active", async () => {
   const alarm = { alarm: 1, memberID: 1 };
-  await root.answer("Maintenance/Alarm", "AlarmRequest", { action: 1, ...alarm });
+  await root.requestOk("Maintenance/Alarm", "AlarmRequest", { action: 1, ...alarm });
   const key = Buffer.from("secret");
-  assert.equal(await ann.ask("KV/DeleteRange", "DeleteRangeRequest", { key }), denied);
-  assert.equal(await ann.ask("Maintenance/Alarm", "AlarmRequest", { action: 2, ...alarm }), denied);
-  await root.answer("Maintenance/Alarm", "AlarmRequest", { action: 2, ...alarm });
+  assert.equal(await ann.request("KV/DeleteRange", "DeleteRangeRequest", { key }), denied);
+  assert.equal(
+    await ann.request("Maintenance/Alarm", "AlarmRequest", { action: 2, ...alarm }),
+    denied,
+  );
+  await root.requestOk("Maintenance/Alarm", "AlarmRequest", { action: 2, ...alarm });
 });
 
-test("a watch ends with the right to it, and tells why", async () => {
+test("a watch is cancelled with a reason when its permission is revoked", async () => {
   const stream = ann.watch("a");
   await stream.next();
   const change = { role: "r", key: Buffer.from("a") };
-  await root.answer("Auth/RoleRevokePermission", "AuthRoleRevokePermissionRequest", change);
+  await root.requestOk("Auth/RoleRevokePermission", "AuthRoleRevokePermissionRequest", change);
   await root.put("a");
   const last = await stream.next();
   stream.cancel();
@@ -116,22 +123,22 @@ test("a watch ends with the right to it, and tells why", async () => {
   assert.match(`${cancel_reason}`, /permission denied/);
 });
 
-test("locks are taken in the name of whoever calls", async () => {
+test("lock requests use the permissions of the caller", async () => {
   const request = encodeMessage("LockRequest", { name: Buffer.from("secret") });
-  const token = await anybody.token("ann");
-  const answer = await anybody.client.call("/v3lockpb.Lock/Lock", request, { token });
-  assert.equal(textOf(answer), "2 etcdserver: permission denied");
+  const token = await anonymous.token("ann");
+  const response = await anonymous.client.call("/v3lockpb.Lock/Lock", request, { token });
+  assert.equal(textOf(response), "2 etcdserver: permission denied");
 });
 
-test("a token holds after a restart, until its user gets another password", async () => {
+test("a token stays valid after a restart, until its user's password changes", async () => {
   await member.restart();
   assert.equal(await ann.put("w"), "ok");
   const change = { name: "ann", password: "other" };
-  await root.answer("Auth/UserChangePassword", "AuthUserChangePasswordRequest", change);
+  await root.requestOk("Auth/UserChangePassword", "AuthUserChangePasswordRequest", change);
   assert.equal(await ann.put("w"), "16 etcdserver: invalid auth token");
 });
 
-test("a storm of logins holds up no put", async () => {
+test("a burst of logins does not delay puts", async () => {
   // Each hashes for tens of milliseconds: together they take seconds.
   await using dear = await serveMember(["--bcrypt-cost", "10"]);
   const client = new WireClient(dear.endpoint);
@@ -140,9 +147,9 @@ test("a storm of logins holds up no put", async () => {
   let pending = 120;
   const responses = Array.from({ length: pending }, async (_, number) => {
     const fields = { name: "ann", password: `wrong ${number}` };
-    const answer = await user.ask("Auth/Authenticate", "AuthenticateRequest", fields);
+    const response = await user.request("Auth/Authenticate", "AuthenticateRequest", fields);
     pending--;
-    return answer;
+    return response;
   });
   for (let put = 0; put < 20; put++) assert.equal(await user.put("w"), "ok");
   assert.ok(pending > 0, "puts are done before the logins are");
@@ -152,7 +159,7 @@ test("a storm of logins holds up no put", async () => {
   client.close();
 });
 
-test("a token counts on every member as soon as it is given, also the first behind a switch", async () => {
+test("a new token is valid on every member at once, even just after auth is enabled", async () => {
   await using server = await Server.start({ members: 3 });
   const clients = server.endpoints.map((endpoint) => new WireClient(endpoint));
   const [first] = clients;
@@ -160,22 +167,24 @@ test("a token counts on every member as soon as it is given, also the first behi
   await makeUsers(first);
   for (let round = 0; round < 20; round++) {
     const giver = new User(clients[round % clients.length] ?? first);
-    // Members that have not heard of the switch yet take whoever calls for nobody.
+    // Members that have not yet applied AuthEnable treat every caller as anonymous.
     const root = await giver.logIn("root");
-    await root.answer("Auth/AuthDisable", "AuthDisableRequest", {});
-    await giver.answer("Auth/AuthEnable", "AuthEnableRequest", {});
+    await root.requestOk("Auth/AuthDisable", "AuthDisableRequest", {});
+    await giver.requestOk("Auth/AuthEnable", "AuthEnableRequest", {});
     const token = await giver.token("ann");
     const puts = clients.map((client) => new User(client, token).put("w"));
     assert.deepEqual(await Promise.all(puts), ["ok", "ok", "ok"]);
     const seen = await Promise.all(clients.map((c) => new User(c, token).watch("a").next()));
-    for (const answer of seen) assert.equal(textOf(answer), "ok");
+    for (const response of seen) assert.equal(textOf(response), "ok");
   }
   for (const client of clients) client.close();
 });
 
 const skip = hasOpenssl() ? false : noOpensslReason;
 
-test("a verified certificate names its user to gRPC, and never to JSON", { skip }, async () => {
+test("a client certificate identifies the user over gRPC, but not over JSON", {
+  skip,
+}, async () => {
   using folder = new CertificateFolder();
   const [own, annsPair, strangers] = ["server", "ann", "eve"].map((name) => folder.issue(name));
   assert.ok(own && annsPair && strangers);
@@ -206,8 +215,8 @@ test("a verified certificate names its user to gRPC, and never to JSON", { skip 
   const token = await new User(eves).token("root");
   assert.equal(await new User(anns, token).put("secret"), "ok", "a token goes first");
   const body = JSON.stringify({ key: Buffer.from("w").toString("base64") });
-  const said = await postJson(`https://${secure.endpoint}/v3/kv/put`, body, filesOf(annsPair));
-  assert.match(said, /user name is empty/);
+  const printed = await postJson(`https://${secure.endpoint}/v3/kv/put`, body, filesOf(annsPair));
+  assert.match(printed, /user name is empty/);
   for (const client of [anns, eves]) client.close();
 });
 

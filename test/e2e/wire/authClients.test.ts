@@ -1,4 +1,4 @@
-// Stock clients log in, are allowed and are refused as by a real etcd: the same lines from both.
+// Stock clients log in, and are permitted or denied with the same output as with etcd.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { readFileSync, rmSync } from "node:fs";
@@ -47,10 +47,10 @@ type Lines = readonly string[];
 
 /** What one prints, when the other prints the same. */
 async function sameFromBoth(
-  ask: (endpoint: string) => Promise<Lines>,
+  send: (endpoint: string) => Promise<Lines>,
   both = endpoints(),
 ): Promise<Lines> {
-  const [got, wanted] = await Promise.all(both.map(ask));
+  const [got, wanted] = await Promise.all(both.map(send));
   assert.deepEqual(got, wanted);
   assert.ok(got);
   return got;
@@ -61,7 +61,7 @@ async function linesOf(command: string, args: Lines): Promise<Lines> {
   return stdout.trimEnd().split("\n");
 }
 
-/** As root unless somebody else is named. */
+/** Credentials and command line. */
 const commands: readonly (readonly [string, string])[] = [
   ["ann:ann", "put a 1"],
   ["ann:ann", "get a"],
@@ -99,7 +99,7 @@ const commands: readonly (readonly [string, string])[] = [
 ];
 
 for (const { path, version } of findEtcdctls()) {
-  test(`etcdctl ${version}`, { skip: noEtcd }, async () => {
+  test(`etcdctl ${version} authenticates as it does with etcd`, { skip: noEtcd }, async () => {
     const printed = await sameFromBoth(async (endpoint) => {
       const responses: string[] = [];
       for (const [user, command] of commands) {
@@ -107,8 +107,8 @@ for (const { path, version } of findEtcdctls()) {
         const call = { binary: { path, version }, endpoints: [endpoint], args };
         const { code, stdout, stderr } = await etcdctl(call);
         // The log of the client itself has its time.
-        const said = stderr.split("\n").filter((line) => !line.startsWith("{"));
-        responses.push(`${user} ${command}: ${code} ${stdout}${said.join(" ")}`);
+        const printed = stderr.split("\n").filter((line) => !line.startsWith("{"));
+        responses.push(`${user} ${command}: ${code} ${stdout}${printed.join(" ")}`);
       }
       return responses;
     });
@@ -116,9 +116,10 @@ for (const { path, version } of findEtcdctls()) {
     assert.match(printed[2] ?? "", /permission denied/);
   });
 }
-if (findEtcdctls().length === 0) test("etcdctl", { skip: noEtcdctlReason }, () => {});
+if (findEtcdctls().length === 0)
+  test("etcdctl authenticates as it does with etcd", { skip: noEtcdctlReason }, () => {});
 
-test("the Go client", { skip: noEtcd || noGo }, async () => {
+test("the Go client authenticates as it does with etcd", { skip: noEtcd || noGo }, async () => {
   const command = await goClient(folder);
   const printed = await sameFromBoth((endpoint) => linesOf(command, ["users", endpoint]));
   assert.equal(printed[0], "ann a <nil> <nil> true");
@@ -128,7 +129,7 @@ test("the Go client", { skip: noEtcd || noGo }, async () => {
 // It shows its token over TLS alone.
 const noPython =
   noEtcd || (python ? false : noPythonReason) || (hasOpenssl() ? false : noOpensslReason);
-test("python3-etcd3", { skip: noPython }, async () => {
+test("python3-etcd3 authenticates as it does with etcd", { skip: noPython }, async () => {
   assert.ok(binary);
   using files = new CertificateFolder();
   const { cert, key } = files.issue("localhost");
@@ -136,7 +137,7 @@ test("python3-etcd3", { skip: noPython }, async () => {
   await using ownSecure = await serveMember(flags, "https");
   await using realSecure = await Etcd.start({ binary, flags, scheme: "https" });
   const secure = [ownSecure.endpoint, realSecure.endpoints[0] ?? ""];
-  const ask = async (endpoint: string): Promise<Lines> => {
+  const send = async (endpoint: string): Promise<Lines> => {
     const wire = new WireClient(endpoint, credentials.createSsl(readFileSync(files.ca.cert)));
     await makeUsers(wire);
     wire.close();
@@ -154,12 +155,12 @@ for user, password in [("ann", "ann"), ("root", "root"), ("ann", "wrong")]:
 `;
     return linesOf(python ?? "", ["-c", script]);
   };
-  const printed = await sameFromBoth(ask, secure);
+  const printed = await sameFromBoth(send, secure);
   assert.equal(printed[0], "ann a True b'py'");
   assert.match(printed[1] ?? "", /permission denied/);
 });
 
-test("npm's etcd3", { skip: noEtcd }, async () => {
+test("npm's etcd3 authenticates as it does with etcd", { skip: noEtcd }, async () => {
   const printed = await sameFromBoth(async (endpoint) => {
     const responses: string[] = [];
     for (const [username, password] of [
@@ -185,7 +186,7 @@ test("npm's etcd3", { skip: noEtcd }, async () => {
   assert.match(printed[1] ?? "", /permission denied/);
 });
 
-test("curl", { skip: noEtcd }, async () => {
+test("curl authenticates as it does with etcd", { skip: noEtcd }, async () => {
   const printed = await sameFromBoth(async (endpoint) => {
     const post = async (path: string, body: object, token?: string): Promise<string> => {
       const header = token === undefined ? [] : ["-H", `Authorization: ${token}`];
@@ -206,8 +207,8 @@ test("curl", { skip: noEtcd }, async () => {
       await post("auth/authenticate", { ...ann, password: "x" }),
       await post("auth/user/list", {}, token),
     ];
-    return responses.map((answer) => {
-      const { message, code, kvs } = JSON.parse(answer);
+    return responses.map((response) => {
+      const { message, code, kvs } = JSON.parse(response);
       return JSON.stringify([message, code, kvs?.[0]?.value]);
     });
   });

@@ -1,7 +1,7 @@
-// Users with random roles get the answers of a real etcd.
+// Users with random roles get the responses of a real etcd.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Known, runAuthDifferential } from "../../support/authDifferential.ts";
+import { type KnownDifference, runAuthDifferential } from "../../support/authDifferential.ts";
 import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { scaled } from "../../support/scale.ts";
 import { serveMember } from "../../support/servedMember.ts";
@@ -12,15 +12,15 @@ const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
 const callCount = Number(process.env.QUORLET_DIFF_REQUESTS ?? scaled(1_000));
 
 /** Each stands in src/docs/reference/limits.md. */
-const known: readonly Known[] = [
+const known: readonly KnownDifference[] = [
   {
     reason: "every user may ask for the status",
-    isIt: ({ path }, _caller, wanted, got) =>
+    matches: ({ path }, _caller, wanted, got) =>
       path.endsWith("/Status") && wanted.startsWith("7") && got === "{}",
   },
   {
     reason: "GHSA-xg4h-6gfc-h4m8: the right to one key lets etcd 3.5.30 watch all from it on",
-    isIt: ({ path, fields }, _caller, wanted, got) =>
+    matches: ({ path, fields }, _caller, wanted, got) =>
       path.endsWith("/Watch") &&
       JSON.stringify(fields).includes('"range_end":{"type":"Buffer","data":[0]}') &&
       !wanted.includes("canceled") &&
@@ -28,12 +28,12 @@ const known: readonly Known[] = [
   },
   {
     reason: "etcd lets out what it says to itself",
-    isIt: (_call, _caller, wanted, got) =>
+    matches: (_call, _caller, wanted, got) =>
       /^2 auth: /.test(wanted) && got.replace(/^\d+ etcdserver: /, "2 auth: ") === wanted,
   },
 ];
 
-test("random calls of random users get the answers of a real etcd", { skip }, async (t) => {
+test("random requests by random users get the same responses as from etcd", { skip }, async (t) => {
   assert.ok(binary);
   const cheap = ["--bcrypt-cost", "4"];
   await using oracle = await Etcd.start({ binary, flags: ["--unsafe-no-fsync", ...cheap] });

@@ -14,7 +14,7 @@ const waitMsMax = 30_000;
 
 type Headers = Record<string, string>;
 
-/** @returns an open connection, or the status of the refusal. */
+/** @returns an open connection, or the status of the rejection. */
 function upgrade(url: string, headers: Headers): Promise<WebSocket | number> {
   const socket = new WebSocket(`${url}${peerPath}`, { headers });
   return new Promise((resolve) => {
@@ -36,7 +36,7 @@ function frameOf(header: Uint8Array, claimedBytes = header.length): Uint8Array {
 const packed = (...numbers: readonly unknown[]): Uint8Array => Buffer.from(pack(numbers));
 const message = { append: 1, heartbeat: 3 } as const;
 
-suite("three processes and a bad peer", () => {
+suite("a three-process cluster withstands a bad peer", () => {
   let cluster: MemberProcesses;
   let members: { readonly id: MemberId; readonly url: string }[];
   let clusterId: bigint;
@@ -66,7 +66,7 @@ suite("three processes and a bad peer", () => {
     }
   }
 
-  /** Who heard of a higher term costs a leader its place: a put may have to be asked for again. */
+  /** A higher term makes the leader step down, so a put may need a retry. */
   async function served(client: KvClient, what: string): Promise<void> {
     const endMs = performance.now() + waitMsMax;
     for (;;) {
@@ -79,7 +79,7 @@ suite("three processes and a bad peer", () => {
     }
   }
 
-  /** What the last member answers to a good upgrade of the first that was changed a little. */
+  /** The last member's response to a slightly altered upgrade request from the first. */
   async function assertRejected(headers: Headers, status: number, what: string): Promise<void> {
     const [low, high] = [at(0), at(2)];
     const good = handshakeHeaders({ clusterId, id: low.id }, high.id);
@@ -101,7 +101,7 @@ suite("three processes and a bad peer", () => {
     await allServe("after another cluster");
   });
 
-  test("bad peer: an upgrade that no member would send is refused", async () => {
+  test("bad peer: a malformed upgrade request is rejected", async () => {
     const rows: readonly { what: string; headers: Headers; status: number }[] = [
       { what: "receiver", status: 412, headers: introducedAs(at(0).id, { to: at(1).id }) },
       { what: "stranger", status: 403, headers: introducedAs(MemberId(1n)) },
@@ -165,7 +165,7 @@ suite("three processes and a bad peer", () => {
   });
 
   test("bad peer: a commit past the last index commits nothing", async () => {
-    // Of a term that is above theirs, or nobody would listen.
+    // The term must exceed theirs, or they would ignore the message.
     await forgeEach({
       "a heartbeat": frameOf(packed(message.heartbeat, 1_000, 1e9, 0)),
       "an append": frameOf(packed(message.append, 1_001, 0, 0, 1e9, 0, 0)),
@@ -173,7 +173,7 @@ suite("three processes and a bad peer", () => {
     await allServe("after commits");
   });
 
-  test("bad peer: whoever is let in does not fill the log", async () => {
+  test("bad peer: an accepted peer cannot flood the log", async () => {
     const [low, high] = [at(0), at(2)];
     const name = cluster.names.find((_, i) => cluster.peerUrl(i) === high.url) ?? "";
     const { child } = cluster.member(name);

@@ -51,7 +51,7 @@ try {
 }
 `;
 
-test("a page puts, watches and asks", { skip }, async () => {
+test("a browser page can put, watch and read keys", { skip }, async () => {
   const reports: string[] = [];
   let onReport = (): void => {};
   const server = createServer((request, response) =>
@@ -65,9 +65,9 @@ test("a page puts, watches and asks", { skip }, async () => {
   try {
     await using both = await BothListeners.start(["--cors", origin]);
     await using strict = await BothListeners.start(["--cors", "http://other.example"]);
-    for (const [i, { name, endpoint, caFile }] of both.doors.entries()) {
+    for (const [i, { name, endpoint, caFile }] of both.listeners.entries()) {
       const s = caFile === undefined ? "" : "s";
-      const foreign = strict.doors[i]?.endpoint;
+      const foreign = strict.listeners[i]?.endpoint;
       const urls = [`ws${s}://${endpoint}`, `http${s}://${endpoint}`, `http${s}://${foreign}`];
       const path = "/v3/kv/range";
       const query = urls.map((url, at) => `url=${encodeURIComponent(at > 0 ? url + path : url)}`);
@@ -93,8 +93,8 @@ test("a page puts, watches and asks", { skip }, async () => {
       } finally {
         await child.kill9();
       }
-      const told = `pages of ${origin} may not connect: see --cors of the server`;
-      const wanted = `put page/a=1, put page/b=2, 1, 2, was kept out, ${told}`;
+      const output = `pages of ${origin} may not connect: see --cors of the server`;
+      const wanted = `put page/a=1, put page/b=2, 1, 2, was kept out, ${output}`;
       assert.equal(reports.at(-1), wanted, name);
     }
   } finally {

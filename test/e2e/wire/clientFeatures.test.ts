@@ -23,7 +23,7 @@ const servers = [
   },
 ] as const;
 
-const told = ({ isSnapshot, events }: FollowBatch): string =>
+const describeBatch = ({ isSnapshot, events }: FollowBatch): string =>
   `${isSnapshot ? "all" : "then"}: ${events.map(({ kind, pair }) => `${kind} ${pair.keyText()}=${pair.text()}`).join(", ")}`;
 
 for (const { name, skip, start } of servers) {
@@ -39,7 +39,7 @@ for (const { name, skip, start } of servers) {
       await server[Symbol.asyncDispose]();
     });
 
-    test("a namespace is a key space of its own, for all that a client does", async () => {
+    test("a namespace confines every client operation to its prefix", async () => {
       const team = client.namespace("team/");
       const inner = team.namespace(new TextEncoder().encode("in/"));
       const watch = team.watch({ all: true });
@@ -74,7 +74,7 @@ for (const { name, skip, start } of servers) {
       await assert.rejects(team.put("", "x"), { code: StatusCode.invalidArgument });
     });
 
-    test("pages are of one revision, and each pair comes once", async () => {
+    test("paginated reads use one revision and return each key once", async () => {
       const keys = Array.from({ length: 25 }, (_, i) => `page/${String(i).padStart(2, "0")}`);
       await Promise.all(keys.map((key) => client.put(key, "")));
       const seen: string[] = [];
@@ -88,13 +88,13 @@ for (const { name, skip, start } of servers) {
       await assert.rejects(client.pages("k", { size: 0 }).next(), RangeError);
     });
 
-    test("who follows gets what is there, then what changes, and goes on after a restart", async () => {
+    test("follow yields a snapshot and then changes, and resumes after a restart", async () => {
       const range = { prefix: "follow/" };
       await client.put("follow/a", "1");
       const batches: string[] = [];
       let revision = 0;
       for await (const batch of client.follow(range)) {
-        batches.push(told(batch));
+        batches.push(describeBatch(batch));
         revision = batch.revision;
         if (batches.length === 3) break;
         if (batches.length === 1) await client.put("follow/b", "2");
@@ -107,17 +107,20 @@ for (const { name, skip, start } of servers) {
       ]);
       await client.put("follow/c", "3");
       const next = client.follow(range, { from: revision + 1 });
-      assert.equal(told((await next.next()).value ?? assert.fail()), "then: put follow/c=3");
+      assert.equal(
+        describeBatch((await next.next()).value ?? assert.fail()),
+        "then: put follow/c=3",
+      );
       await next.return();
       const { header } = await client.put("follow/b", "4");
       await client.compact(header.revision);
       const late = client.follow(range, { from: revision + 1 });
       const whole = (await late.next()).value ?? assert.fail();
-      assert.equal(told(whole), "all: put follow/b=4, put follow/c=3");
+      assert.equal(describeBatch(whole), "all: put follow/b=4, put follow/c=3");
       await late.return();
     });
 
-    test("a key is created once, and updated only as it was read", async () => {
+    test("create succeeds only once, and a conditional update only if the key is unchanged", async () => {
       assert.ok(await client.create("once", "1"));
       assert.equal(await client.create("once", "2"), undefined);
       const pair = (await client.get("once")) ?? assert.fail();
@@ -128,7 +131,7 @@ for (const { name, skip, start } of servers) {
       assert.equal((await client.get("once"))?.text(), "3");
     });
 
-    test("a lock that is held is not to be had at once, and nobody is left in line", async () => {
+    test("trying a held lock fails at once and leaves no waiter behind", async () => {
       const lock = (await client.tryLock("try")) ?? assert.fail("it is free");
       assert.equal(await client.tryLock("try"), undefined);
       assert.equal((await client.getAll({ prefix: "try/" })).count, 1);
@@ -138,7 +141,7 @@ for (const { name, skip, start } of servers) {
       assert.ok(again);
     });
 
-    test("leases go by their id: listed, kept by another, ended", async () => {
+    test("a lease can be listed, kept alive by another client and revoked by its ID", async () => {
       const lease = await client.lease({ ttl: 30 });
       lease.letGo();
       assert.ok((await client.leases()).includes(lease.id));
@@ -150,7 +153,7 @@ for (const { name, skip, start } of servers) {
       await assert.rejects(client.keepLease(lease.id), { code: StatusCode.notFound });
     });
 
-    test("operators ask by the same client", async () => {
+    test("the typed client supports administrative requests", async () => {
       const { maintenance } = client;
       assert.deepEqual(await maintenance.alarms(), []);
       await maintenance.defragment();
@@ -171,7 +174,7 @@ for (const { name, skip, start } of servers) {
   });
 }
 
-test("values have a type, and a schema validates them", async () => {
+test("typed values are validated by their schema", async () => {
   await using cluster = await Cluster.start({ members: 1 });
   const client = cluster.client();
   interface Config {
@@ -197,7 +200,7 @@ test("values have a type, and a schema validates them", async () => {
   assert.throws(() => json<unknown>().encode(undefined), TypeError);
 });
 
-test("a pair shows itself as text, and what is no text as base64", async () => {
+test("a key-value is displayed as text, or as base64 if it is binary", async () => {
   await using cluster = await Cluster.start({ members: 1 });
   const client = cluster.client();
   await client.put("k", Uint8Array.of(255, 0));
@@ -214,7 +217,7 @@ test("a pair shows itself as text, and what is no text as base64", async () => {
   assert.match(inspect(pair), /^KeyValue \{\s+key: 'k',\s+valueBase64: '\/wA='/);
 });
 
-test("a program hears of connections, and calls may wait for one", async () => {
+test("the client reports connection events, and calls can wait for a connection", async () => {
   await using cluster = await Cluster.start({ members: 1 });
   const client = connect(cluster.endpoints, { retryForMs: 60_000 });
   const events: ConnectionEvent[] = [];

@@ -47,13 +47,13 @@ const ways = [
 const rejectedWith = (code: number, message: string) => (error: unknown) => {
   assert.ok(error instanceof CallError, `${error}`);
   const { reason, maybeApplied } = error;
-  const told = { code: error.code, message: error.message, reason, maybeApplied };
-  assert.deepEqual(told, { code, message, reason: "refused", maybeApplied: false });
+  const output = { code: error.code, message: error.message, reason, maybeApplied };
+  assert.deepEqual(output, { code, message, reason: "refused", maybeApplied: false });
   return true;
 };
 
 for (const { name, skip, on } of ways) {
-  test(`a client logs in by itself, ${name}`, { skip }, async () => {
+  test(`a client logs in automatically, ${name}`, { skip }, async () => {
     await on(async ({ endpoint, client: clientOf }) => {
       const wire = new WireClient(endpoint);
       const client = clientOf(ann);
@@ -65,9 +65,9 @@ for (const { name, skip, on } of ways) {
       const denied = rejectedWith(7, "etcdserver: permission denied");
       await assert.rejects(client.put("secret", "x"), denied);
       const root = await new User(wire).logIn("root");
-      // The tokens of whoever gets a password are over.
+      // Changing a password invalidates the user's tokens.
       const change = { name: "ann", password: "ann" };
-      await root.answer("Auth/UserChangePassword", "AuthUserChangePasswordRequest", change);
+      await root.requestOk("Auth/UserChangePassword", "AuthUserChangePasswordRequest", change);
       await Promise.all([client.put("a", "2"), client.get("a"), client.put("w", "2")]);
       const late = client.watch("a", { from: 1 });
       for (const events of [watch, late]) {
@@ -76,11 +76,11 @@ for (const { name, skip, on } of ways) {
           if (values.push(pair.text()) && pair.text() === "2") break;
         assert.deepEqual(values.slice(-2), ["1", "2"]);
       }
-      const stranger = clientOf({ user: "ann", password: "wrong" });
+      const outsider = clientOf({ user: "ann", password: "wrong" });
       const text = "etcdserver: authentication failed, invalid user ID or password";
-      await assert.rejects(stranger.put("a", "3"), rejectedWith(3, text));
-      await assert.rejects(stranger.watch("a").ready(), /authentication failed/);
-      for (const one of [client, stranger, wire]) one.close();
+      await assert.rejects(outsider.put("a", "3"), rejectedWith(3, text));
+      await assert.rejects(outsider.watch("a").ready(), /authentication failed/);
+      for (const one of [client, outsider, wire]) one.close();
     });
   });
 }
@@ -100,7 +100,7 @@ test("a client with a signed token follows every change of users and roles", asy
   await client.put("w", "here", { lease: lease.id });
   for (let round = 0; round < 5; round++) {
     const root = await new User(wire).logIn("root");
-    await root.answer("Auth/RoleAdd", "AuthRoleAddRequest", { name: `more${round}` });
+    await root.requestOk("Auth/RoleAdd", "AuthRoleAddRequest", { name: `more${round}` });
     await client.put("a", `${round}`);
   }
   const values: string[] = [];
@@ -112,7 +112,7 @@ test("a client with a signed token follows every change of users and roles", asy
   rmSync(folder, { recursive: true });
 });
 
-test("a cluster with users starts again, and its owner adds and removes members", async () => {
+test("a cluster with auth enabled restarts, and its handle can add and remove members", async () => {
   const dataDir = tempDir();
   {
     await using cluster = await Cluster.start({ members: 1, dataDir, auth });
@@ -127,7 +127,7 @@ test("a cluster with users starts again, and its owner adds and removes members"
   await cluster.client(ann).put("a", "1");
 });
 
-test("a user without a password is a mistake of the program", () => {
+test("a user option without a password is rejected as a usage error", () => {
   for (const options of [{ user: "ann" }, { password: "x" }, { user: "", password: "x" }]) {
     assert.throws(() => connect("127.0.0.1:1", options), /must both be strings/);
   }

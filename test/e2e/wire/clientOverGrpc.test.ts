@@ -44,15 +44,15 @@ const overGrpc = (endpoints: readonly string[]): Client =>
   );
 
 async function take(events: AsyncIterable<WatchEvent>, count: number): Promise<readonly string[]> {
-  const told: string[] = [];
+  const output: string[] = [];
   for await (const { kind, pair } of events) {
-    if (told.push(`${kind} ${pair.keyText()}=${pair.text()}`) === count) break;
+    if (output.push(`${kind} ${pair.keyText()}=${pair.text()}`) === count) break;
   }
-  return told;
+  return output;
 }
 
 for (const { name, skip, start } of servers) {
-  test(`over gRPC ${name} answers calls, watches, leases and locks`, { skip }, async () => {
+  test(`over gRPC, ${name} serves calls, watches, leases and locks`, { skip }, async () => {
     await using server = await start();
     const client = overGrpc(server.endpoints);
     const watch = client.watch({ prefix: "a/" });
@@ -94,7 +94,9 @@ for (const { name, skip, start } of servers) {
     client.close();
   });
 
-  test(`an address without a scheme finds out how ${name} talks`, { skip }, async () => {
+  test(`the client detects the protocol of ${name} from an address without a scheme`, {
+    skip,
+  }, async () => {
     await using server = await start();
     const [endpoint = ""] = server.endpoints;
     const port = endpoint.replace(/.*:/, "");
@@ -107,7 +109,7 @@ for (const { name, skip, start } of servers) {
   });
 }
 
-test("a reader that does not read stops the member, not the other calls", async () => {
+test("a stalled reader applies backpressure to its stream without blocking other calls", async () => {
   await using cluster = await Cluster.start({ members: 1 });
   const client = overGrpc(cluster.endpoints);
   const lazy = client.watch({ prefix: "slow/" }, { bufferBytesMax: 100_000 });
@@ -120,7 +122,7 @@ test("a reader that does not read stops the member, not the other calls", async 
   client.close();
 });
 
-test("a member that is killed costs a read and a watch over gRPC nothing", async () => {
+test("a read and a watch over gRPC survive the kill of their member", async () => {
   await using cluster = await Cluster.start({ members: 3 });
   const client = overGrpc(cluster.endpoints);
   const watch = client.watch("k");
@@ -136,7 +138,7 @@ test("a member that is killed costs a read and a watch over gRPC nothing", async
   client.close();
 });
 
-test("certificates let a client in, and keep out who has none", {
+test("a client with a certificate is accepted, and one without is rejected", {
   skip: !hasOpenssl() && noOpensslReason,
 }, async () => {
   using folder = new CertificateFolder();
@@ -151,7 +153,7 @@ test("certificates let a client in, and keep out who has none", {
   server.on("stream", (stream: ServerHttp2Stream) => {
     stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
     stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": "0" }));
-    // An empty answer to any question.
+    // An empty response to any request.
     stream.end(Buffer.alloc(5));
   });
   server.on("sessionError", () => {});
@@ -162,17 +164,17 @@ test("certificates let a client in, and keep out who has none", {
   await known.put("k", "v");
   known.close();
   for (const tls of [{ ca }, read(folder.issue("other"))]) {
-    const stranger = connect(`127.0.0.1:${port}`, { tls });
-    await assert.rejects(stranger.put("k", "v"), {
+    const outsider = connect(`127.0.0.1:${port}`, { tls });
+    await assert.rejects(outsider.put("k", "v"), {
       reason: "unavailable",
       message: /certificate/,
     });
-    stranger.close();
+    outsider.close();
   }
   await new Promise((resolve) => server.close(resolve));
 });
 
-test("a certificate that is none is told at once", () => {
+test("an invalid certificate is reported immediately", () => {
   assert.throws(
     () => connect("127.0.0.1:1", { tls: { cert: "no certificate" } }),
     /PEM|no start line/,

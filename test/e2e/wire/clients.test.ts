@@ -45,9 +45,9 @@ function hasModule(name: string): string | false {
 }
 
 /** Runs `check` for the plain address and for that with TLS. */
-async function onBoth(check: (door: TestListener) => Promise<void>): Promise<void> {
-  assert.equal(both().doors.length, 2);
-  for (const door of both().doors) await check(door);
+async function onBoth(check: (listener: TestListener) => Promise<void>): Promise<void> {
+  assert.equal(both().listeners.length, 2);
+  for (const listener of both().listeners) await check(listener);
 }
 
 async function lines(command: string, args: readonly string[]): Promise<readonly string[]> {
@@ -57,7 +57,9 @@ async function lines(command: string, args: readonly string[]): Promise<readonly
   return stdout.trimEnd().split("\n");
 }
 
-test("curl speaks JSON over HTTP/1.1 and HTTP/2", { skip: noTls || noCurl }, async () => {
+test("curl can use the JSON gateway over HTTP/1.1 and HTTP/2", {
+  skip: noTls || noCurl,
+}, async () => {
   await onBoth(async ({ name, endpoint, caFile }) => {
     const url = `http${caFile === undefined ? "" : "s"}://${endpoint}`;
     const trust = caFile === undefined ? [] : ["--cacert", caFile];
@@ -93,7 +95,9 @@ test("curl speaks JSON over HTTP/1.1 and HTTP/2", { skip: noTls || noCurl }, asy
   });
 });
 
-test("python3-etcd3gw: keys, leases, locks and watches", { skip: noTls || noGateway }, async () => {
+test("python3-etcd3gw can use keys, leases, locks and watches", {
+  skip: noTls || noGateway,
+}, async () => {
   await onBoth(async ({ port, caFile }) => {
     const secure =
       caFile === undefined ? "" : `, protocol="https", ca_cert=${JSON.stringify(caFile)}`;
@@ -133,7 +137,7 @@ except etcd3gw.exceptions.Etcd3Exception as e: print(type(e).__name__, e.detail_
   });
 });
 
-test("Python's grpcio: keys, watches and leases", { skip: noTls || noGrpcio }, async () => {
+test("Python's grpcio can use keys, watches and leases", { skip: noTls || noGrpcio }, async () => {
   await onBoth(async ({ port, caFile }) => {
     const secure = caFile === undefined ? "" : `, ca_cert=${JSON.stringify(caFile)}`;
     const printed = await lines(python, [
@@ -152,7 +156,7 @@ print([r.TTL for r in lease.refresh()], client.delete("io/a")); lease.revoke()
   });
 });
 
-test("grpc-js: a call, and a refusal", { skip: noTls }, async () => {
+test("grpc-js receives both responses and errors", { skip: noTls }, async () => {
   await onBoth(async ({ name, port, caFile }) => {
     const trust = caFile && credentials.createSsl(readFileSync(caFile));
     // With TLS this client calls no addresses on Node 26.
@@ -168,13 +172,13 @@ test("grpc-js: a call, and a refusal", { skip: noTls }, async () => {
           same,
           Buffer.from(message),
           { deadline },
-          (error, answer) => (error ? reject(error) : resolve(answer ?? Buffer.alloc(0))),
+          (error, response) => (error ? reject(error) : resolve(response ?? Buffer.alloc(0))),
         );
       });
     const key = Buffer.from(`js ${name}`);
     await call("Put", encodeMessage("PutRequest", { key, value: key }));
-    const answer = await call("Range", encodeMessage("RangeRequest", { key }));
-    assert.equal(decodeMessage("RangeResponse", answer).count, "1");
+    const response = await call("Range", encodeMessage("RangeRequest", { key }));
+    assert.equal(decodeMessage("RangeResponse", response).count, "1");
     await assert.rejects(
       call("Put", new Uint8Array(0)),
       /3 INVALID_ARGUMENT: etcdserver: key is not/,
@@ -183,7 +187,9 @@ test("grpc-js: a call, and a refusal", { skip: noTls }, async () => {
   });
 });
 
-test("the Go client: keys, watches, locks, reflection", { skip: noTls || noGo }, async () => {
+test("the Go client can use keys, watches, locks and reflection", {
+  skip: noTls || noGo,
+}, async () => {
   const command = await goClient(both().folder);
   await onBoth(async ({ endpoint, caFile }) => {
     const args = caFile === undefined ? [endpoint] : [`https://${endpoint}`, caFile];

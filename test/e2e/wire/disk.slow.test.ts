@@ -27,7 +27,7 @@ const segmentHeadBytes = 4096;
 /** Of the store. */
 const pageBytes = 4096;
 /** What the victim of the full disk still finds: soon used up. */
-const roomLeftBytes = 256 * 1024;
+const freeBytes = 256 * 1024;
 /** The member whose disk suffers; the others keep the quorum. */
 const victim = "m3";
 const others = ["m1", "m2"];
@@ -78,7 +78,7 @@ function patch(file: string, offset: number, bytes: Uint8Array): void {
   closeSync(fd);
 }
 
-test("a damaged store is set aside and built again from the log", async () => {
+test("a damaged store is set aside and rebuilt from the log", async () => {
   const { cluster, load } = running();
   await writeThrough(load, { cluster, names: cluster.names, count: 150 });
   await cluster.member(victim).child.kill9();
@@ -105,7 +105,7 @@ test("a damaged store is set aside and built again from the log", async () => {
   await cluster.run("m1");
 });
 
-test("a write that was torn by the crash is cut; everything before it is there", async () => {
+test("a write torn by a crash is truncated, and all earlier writes survive", async () => {
   const { cluster, load } = running();
   await writeThrough(load, { cluster, names: cluster.names, count: 150 });
   await cluster.member(victim).child.kill9();
@@ -127,7 +127,7 @@ function lastSector(file: string): { readonly bytes: Buffer; readonly sector: nu
   return { bytes, sector };
 }
 
-test("a bit flipped in the middle of the log: the member says where, and the others refill it", async () => {
+test("a bit flip in the middle of the log is reported with its position and repaired from peers", async () => {
   const { cluster, load } = running();
   await writeThrough(load, { cluster, names: cluster.names, count: 150 });
   const needle = "value of the needle";
@@ -161,13 +161,13 @@ test("a bit flipped in the middle of the log: the member says where, and the oth
   await cluster.run("m1");
 });
 
-test("a last record that the disk lost is brought back by the others", async () => {
+test("a last log record that the disk lost is restored from peers", async () => {
   const { cluster, load } = running();
   await writeThrough(load, { cluster, names: cluster.names, count: 150 });
   await cluster.member(victim).child.kill9();
   const file = logFileOf(cluster);
   patch(file, lastSector(file).sector, Buffer.alloc(sectorBytes));
-  // A store that holds more than the log would tell of the loss: the member would refuse to start.
+  // A store that is ahead of the log would reveal the loss, and the member would not start.
   rmSync(join(dirname(dirname(file)), "store"), { recursive: true });
   await writeThrough(load, { cluster, names: others, count: 150 });
   await cluster.run(victim);
@@ -175,7 +175,7 @@ test("a last record that the disk lost is brought back by the others", async () 
 });
 
 onEachEngine(
-  "members on a full disk read, refuse writes, and take them when there is room",
+  "members on a full disk serve reads, and reject writes until space is freed",
   async (engine, t) => {
     await using cluster = await MemberProcesses.unstarted(3, [engine]);
     if (!mountSmallDisk(cluster.folder, t)) return;
@@ -185,7 +185,7 @@ onEachEngine(
       await writeThrough(load, { cluster, names: cluster.names, count: 200 });
       const filler = join(cluster.folder, "filler");
       const { bavail, bsize } = statfsSync(cluster.folder);
-      writeFileSync(filler, Buffer.alloc(Math.max(0, bavail * bsize - roomLeftBytes)));
+      writeFileSync(filler, Buffer.alloc(Math.max(0, bavail * bsize - freeBytes)));
       const clients = cluster.names.map((name) => new KvClient(cluster.member(name).endpoint));
       for (const client of clients) await writeUntilRejected(client);
       for (const client of clients) {

@@ -66,7 +66,7 @@ test("a follower finishes its open writes before it exits", {
   assert.doesNotMatch(cluster.output, /shutdown timeout/);
 });
 
-test("threads keep their quorum for a slow upload, but do not wait for locks", {
+test("a threaded cluster that shuts down completes a slow upload, but does not wait for locks", {
   timeout: 120_000,
   skip: process.platform === "win32",
 }, async () => {
@@ -165,7 +165,7 @@ async function readGrpc(address: string, end: string, windowBytes: number): Prom
 }
 
 for (const threads of [false, true]) {
-  test(`${threads ? "threads finish" : "a member finishes"} the responses that slow clients are reading`, {
+  test(`on shutdown, ${threads ? "a threaded cluster" : "a member"} finishes responses to slow readers`, {
     timeout: 120_000,
     skip: process.platform === "win32",
   }, async (t) => {

@@ -12,7 +12,7 @@ import { Cluster } from "../../../src/quorlet.ts";
 import { readBolt, statusOf } from "../../support/boltReader.ts";
 import { Etcd, etcdutlOf, findEtcd, noEtcdReason } from "../../support/etcd.ts";
 import { etcdctl, findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
-import { base64, fill, Gateway, toldOf } from "../../support/manifoldState.ts";
+import { base64, dumpState, fill, Gateway } from "../../support/sampleState.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { makeUsers, User } from "../../support/user.ts";
 import { WireClient } from "../../support/wireClient.ts";
@@ -40,7 +40,7 @@ const skip =
     ? noEtcdReason
     : client === undefined && noEtcdctlReason;
 
-test("a snapshot is what etcd's tools take, and a real etcd goes on from it", {
+test("etcd's tools accept a snapshot, and etcd starts from it", {
   skip,
 }, async (t) => {
   assert.ok(etcd && etcdutl);
@@ -62,18 +62,18 @@ test("a snapshot is what etcd's tools take, and a real etcd goes on from it", {
   await using restored = await Etcd.start({ binary: etcd, snapshot: file });
   const theirs = new Gateway(restored.endpoints[0] ?? "");
   t.after(() => theirs.close());
-  assert.deepEqual(await toldOf(theirs, filled), await toldOf(ours, filled));
-  // Versions go on too.
+  assert.deepEqual(await dumpState(theirs, filled), await dumpState(ours, filled));
+  // Key versions continue too.
   for (const side of [ours, theirs]) {
     for (const memberID of ["7", "18446744073709551615"]) {
       const alarm = { action: "DEACTIVATE", alarm: "NOSPACE", memberID };
-      assert.equal((await side.ask("/v3/maintenance/alarm", alarm)).alarms.length, 1);
+      assert.equal((await side.request("/v3/maintenance/alarm", alarm)).alarms.length, 1);
     }
     await side.put("k2", "anew");
   }
   const query = { key: base64("k2") };
   const [mine, yours] = await Promise.all(
-    [ours, theirs].map(async (side) => (await side.ask("/v3/kv/range", query)).kvs),
+    [ours, theirs].map(async (side) => (await side.request("/v3/kv/range", query)).kvs),
   );
   assert.deepEqual(yours, mine);
 
@@ -82,10 +82,10 @@ test("a snapshot is what etcd's tools take, and a real etcd goes on from it", {
   t.after(() => atLearner.close());
   await retryTransient(async () => {
     const read = { ...query, serializable: true };
-    const { header } = await atLearner.ask("/v3/kv/range", read);
+    const { header } = await atLearner.request("/v3/kv/range", read);
     assert.equal(Number(header.revision), filled.revision + 1);
     assert.match(
-      JSON.stringify(await atLearner.ask("/v3/maintenance/status", {})),
+      JSON.stringify(await atLearner.request("/v3/maintenance/status", {})),
       /"isLearner":true/,
     );
   }, "the learner has it all");
@@ -99,7 +99,9 @@ test("a snapshot is what etcd's tools take, and a real etcd goes on from it", {
   }, "callers that left hold no state");
 });
 
-test("users, roles and the switch come along", { skip: noUsers }, async () => {
+test("a snapshot restored by etcd keeps users, roles and the auth setting", {
+  skip: noUsers,
+}, async () => {
   assert.ok(etcd && client);
   const folder = tempDir();
   await using cluster = await Cluster.start({ members: 1, auth: { bcryptCost: 4 } });
@@ -117,18 +119,18 @@ test("users, roles and the switch come along", { skip: noUsers }, async () => {
     ["RoleGet", "AuthRoleGetRequest", { role: "r" }],
     ["AuthStatus", "AuthStatusRequest", {}],
   ];
-  const told: string[] = [];
+  const output: string[] = [];
   for (const server of [wire, copy]) {
     const [root, ann] = [await new User(server).logIn("root"), await new User(server).logIn("ann")];
     const responses = [await ann.put("a"), await ann.put("secret")];
     for (const [method, name, fields] of questions) {
-      const { header, ...answer } = await root.answer(`Auth/${method}`, name, fields);
-      responses.push(JSON.stringify(answer));
+      const { header, ...response } = await root.requestOk(`Auth/${method}`, name, fields);
+      responses.push(JSON.stringify(response));
     }
-    told.push(responses.join("\n"));
+    output.push(responses.join("\n"));
     server.close();
   }
-  assert.equal(told[1], told[0]);
-  assert.match(told[0] ?? "", /^ok\n7 etcdserver: permission denied\n.*ann/);
+  assert.equal(output[1], output[0]);
+  assert.match(output[0] ?? "", /^ok\n7 etcdserver: permission denied\n.*ann/);
   rmSync(folder, { recursive: true });
 });

@@ -1,4 +1,4 @@
-// The stock etcdctl must not see whether Quorlet or etcd answers it, in any format, on any member.
+// The stock etcdctl prints the same for Quorlet as for etcd, in every format and on every member.
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,7 +18,8 @@ function recordPath(binary: EtcdctlBinary): string {
   return join(projectRoot, "test/e2e/wire/expected", `etcdctl-${binary.version}.txt`);
 }
 
-if (binaries.length === 0) test("etcdctl against Quorlet", { skip: noEtcdctlReason });
+if (binaries.length === 0)
+  test("etcdctl prints the same output as with etcd", { skip: noEtcdctlReason });
 
 for (const binary of binaries) {
   const path = recordPath(binary);
@@ -38,16 +39,18 @@ for (const binary of binaries) {
   }
 
   const skip = existsSync(path) ? false : `no record of etcdctl ${binary.version}`;
-  test(`etcdctl ${binary.version}: Quorlet answers as recorded`, { skip }, async () => {
+  test(`etcdctl ${binary.version} prints the output that was recorded with etcd`, {
+    skip,
+  }, async () => {
     await using server = await Server.start({ members: 3 });
     const { endpoints } = server;
-    // Members answer an older client as they do the newest.
+    // Members respond to an older client as to the newest.
     const transcript = await runScript({ binary, endpoints, everyMember: binary === newest });
     assertSame(transcript, readFileSync(path, "utf8"));
   });
 }
 
-/** Fails with the first few commands whose output differs; the record may go on behind what was asked. */
+/** Fails with the first few commands whose output differs. The recording may contain more commands. */
 function assertSame(got: string, want: string): void {
   const shownMax = 5;
   const [gotSections, wantSections] = [got, want].map((text) =>

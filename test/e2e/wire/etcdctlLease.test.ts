@@ -14,7 +14,8 @@ import { type RunningCluster, Server } from "../../support/server.ts";
 const binary = findEtcd();
 const clients = findEtcdctls();
 
-if (clients.length === 0) test("etcdctl lease", { skip: noEtcdctlReason });
+if (clients.length === 0)
+  test("etcdctl lease prints the same output as with etcd", { skip: noEtcdctlReason });
 
 /** LEASE stands for the id of the one lease with keys, as etcdctl takes it. */
 const steps: readonly (readonly string[])[] = [
@@ -41,8 +42,8 @@ const steps: readonly (readonly string[])[] = [
   ["lease", "grant"],
 ];
 
-/** The first steps, which nothing refuses. */
-const answeredCount = 8;
+/** The first steps, which all succeed. */
+const successfulStepCount = 8;
 
 /** With their own TTL, and revoked at once: a list shows no lease of another format. */
 const grants = ["500", "1", "0", "-3", "9000000000"];
@@ -52,30 +53,30 @@ async function run(client: EtcdctlBinary, cluster: RunningCluster): Promise<stri
   for (const [i, format] of ["simple", "json", "fields"].entries()) {
     const endpoints = [cluster.endpoints[i % cluster.endpoints.length] ?? ""];
     let lease = "";
-    const ask = async (args: readonly string[]): Promise<string> => {
+    const send = async (args: readonly string[]): Promise<string> => {
       const filled = args.map((arg) => arg.replace("LEASE", lease));
       const all = args[0] === "lease" ? [...filled, "-w", format] : filled;
-      const answer = await etcdctl({ binary: client, endpoints, args: all });
-      const text = `$ ${args.join(" ")} -w ${format}\n${answer.stdout}${plainError(answer.stderr)}`;
-      transcript.push(`${hide(text, lease)}exit ${answer.code}`);
-      return answer.stdout;
+      const response = await etcdctl({ binary: client, endpoints, args: all });
+      const text = `$ ${args.join(" ")} -w ${format}\n${response.stdout}${plainError(response.stderr)}`;
+      transcript.push(`${hide(text, lease)}exit ${response.code}`);
+      return response.stdout;
     };
     for (const ttl of i === 0 ? grants : []) {
       lease = "none";
-      const said = await etcdctl({
+      const printed = await etcdctl({
         binary: client,
         endpoints,
         args: ["lease", "grant", "--", ttl],
       });
-      lease = /lease (\w+)/.exec(said.stdout)?.[1] ?? "none";
-      transcript.push(hide(said.stdout, lease));
-      await ask(["lease", "revoke", "LEASE"]);
+      lease = /lease (\w+)/.exec(printed.stdout)?.[1] ?? "none";
+      transcript.push(hide(printed.stdout, lease));
+      await send(["lease", "revoke", "LEASE"]);
     }
     const granted = await etcdctl({ binary: client, endpoints, args: ["lease", "grant", "500"] });
     lease = /lease (\w+)/.exec(granted.stdout)?.[1] ?? "none";
-    // What is refused looks the same in every format.
-    for (const step of i === 0 ? steps : steps.slice(0, answeredCount)) await ask(step);
-    if (i > 0) await ask(["lease", "revoke", "LEASE"]);
+    // Errors look the same in every format.
+    for (const step of i === 0 ? steps : steps.slice(0, successfulStepCount)) await send(step);
+    if (i > 0) await send(["lease", "revoke", "LEASE"]);
   }
   return transcript.join("\n");
 }
@@ -116,7 +117,9 @@ after(async () => {
 });
 
 for (const client of clients) {
-  test(`etcdctl ${client.version} lease: as beside a real etcd`, { skip }, async () => {
+  test(`etcdctl ${client.version} lease prints the same output as with etcd`, {
+    skip,
+  }, async () => {
     const { oracle, subject } = kept;
     assert.ok(oracle && subject);
     const [want, got] = await Promise.all([run(client, oracle), run(client, subject)]);

@@ -26,7 +26,7 @@ interface Case {
   /** Seen before the commands of `writes` run, one after the other. */
   readonly first: RegExp;
   readonly writes: readonly (readonly string[])[];
-  /** Seen at the end; undefined: the client ends by itself. */
+  /** The last expected output; undefined if the client exits on its own. */
   readonly last: RegExp | undefined;
 }
 
@@ -45,7 +45,7 @@ const cases: readonly Case[] = [
     last: /PUT\nfood\nend\n/,
   },
   {
-    name: "a range with previous pairs",
+    name: "a range with previous values",
     args: ["watch", "bar", "foo1", "--rev=4", "--prev-kv"],
     first: /DELETE\nfoo\n2\nfoo\n/,
     writes: [["put", "bar", "2"], ["txn"], ["put", "c", "end"]],
@@ -69,7 +69,7 @@ const cases: readonly Case[] = [
     name: "interactive",
     args: ["watch", "-i"],
     input: "watch foo --rev=2\nbogus\nwatch foo2 --rev=2\n",
-    // A refusal, three events of one watch and one of the other, whose lines etcdctl mixes as they come.
+    // An error, three events of one watch and one of the other. etcdctl interleaves their lines.
     first: /^(\n*[^\n]+\n){12}/,
     writes: [["put", "foo2", "end"]],
     last: /^(\n*[^\n]+\n){15}/,
@@ -83,7 +83,7 @@ const cases: readonly Case[] = [
   },
 ];
 
-class Watching {
+class WatchProcess {
   output = "";
   exit: number | null | undefined;
   readonly #child: ChildProcess;
@@ -106,7 +106,7 @@ class Watching {
     this.#child.stdin?.write(input);
   }
 
-  async see(pattern: RegExp | undefined): Promise<void> {
+  async awaitOutput(pattern: RegExp | undefined): Promise<void> {
     const late = AbortSignal.timeout(waitMsMax);
     while (pattern === undefined ? this.exit === undefined : !pattern.test(this.output)) {
       if (late.aborted) throw new Error(`${pattern} never came in:\n${this.output}`);
@@ -138,16 +138,16 @@ async function writePast(endpoint: string): Promise<void> {
 async function run(client: EtcdctlBinary, cluster: RunningCluster, each: Case): Promise<string> {
   const { endpoints } = cluster;
   await writePast(endpoints[0] ?? "");
-  const ask = async (args: readonly string[], input = ""): Promise<void> => {
-    const answer = await etcdctl({ binary: client, endpoints, args, input });
-    assert.equal(answer.code, 0, `${args.join(" ")}: ${answer.stderr}`);
+  const send = async (args: readonly string[], input = ""): Promise<void> => {
+    const response = await etcdctl({ binary: client, endpoints, args, input });
+    assert.equal(response.code, 0, `${args.join(" ")}: ${response.stderr}`);
   };
-  if (each.last === undefined) await ask(["compact", "4"]);
-  const watching = new Watching(client, endpoints[0] ?? "", each);
+  if (each.last === undefined) await send(["compact", "4"]);
+  const watching = new WatchProcess(client, endpoints[0] ?? "", each);
   try {
-    await watching.see(each.first);
-    for (const args of each.writes) await ask(args, args[0] === "txn" ? txnInput : "");
-    await watching.see(each.last);
+    await watching.awaitOutput(each.first);
+    for (const args of each.writes) await send(args, args[0] === "txn" ? txnInput : "");
+    await watching.awaitOutput(each.last);
     return plain(watching.output, watching.exit);
   } finally {
     await watching.end();
@@ -156,7 +156,7 @@ async function run(client: EtcdctlBinary, cluster: RunningCluster, each: Case): 
 
 const txnInput = "\nput bar 3\nput baz 1\ndel bar2\n\n\n";
 
-/** How often progress is told, ids, terms and the batching of JSON answers are left out. */
+/** Omits the number of progress notifications, IDs, terms and the batching of JSON responses. */
 function plain(output: string, exit: number | null | undefined): string {
   const lines = output
     .replaceAll(/\{"level".*\n/g, "")
@@ -166,8 +166,10 @@ function plain(output: string, exit: number | null | undefined): string {
     if (!line.startsWith('{"Header"')) return [line];
     return (JSON.parse(line).Events as unknown[]).map((event) => JSON.stringify(event));
   });
-  const told = events.filter((line, i) => !line.startsWith("progress") || line !== events[i - 1]);
-  return `${told.join("\n")}\nexit ${exit}`;
+  const deduplicated = events.filter(
+    (line, i) => !line.startsWith("progress") || line !== events[i - 1],
+  );
+  return `${deduplicated.join("\n")}\nexit ${exit}`;
 }
 
 for (const [i, each] of cases.entries()) {

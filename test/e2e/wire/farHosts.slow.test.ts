@@ -97,7 +97,7 @@ async function measure(leader: KvClient, name: string): Promise<Medians> {
   return { aloneMs, manyMs: many[Math.floor(many.length / 2)] ?? 0 };
 }
 
-test("a put among far hosts waits for one round trip, alone or among many", async (t) => {
+test("a put between distant hosts takes one round trip, with or without concurrent puts", async (t) => {
   await withFarHosts(async (leader) => {
     for (let attempt = 1; ; attempt++) {
       const { aloneMs, manyMs } = await measure(await leader(), `${attempt}`);

@@ -192,7 +192,7 @@ function post(path: string, body: Buffer | string): GatewayRequest {
   return { method: "POST", path, body };
 }
 
-test("odd requests get etcd's status, code and text", { skip }, async () => {
+test("unusual requests get the same status, code and message as from etcd", { skip }, async () => {
   const differences: string[] = [];
   let compared = 0;
   const [first, ...others] = oddRequests;
@@ -208,7 +208,9 @@ test("odd requests get etcd's status, code and text", { skip }, async () => {
   assert.ok(compared > 100);
 });
 
-test(`random requests get etcd's answers, seed ${seed}`, { skip }, async () => {
+test(`random JSON requests get the same responses as from etcd, seed ${seed}`, {
+  skip,
+}, async () => {
   const generator = new GatewayGenerator(new Prng(seed));
   const kinds = new Map<string, number>();
   for (let i = 0; i < randomRequests; i++) {
@@ -218,12 +220,12 @@ test(`random requests get etcd's answers, seed ${seed}`, { skip }, async () => {
     );
     assert.equal(difference, undefined, `request ${i} of seed ${seed}`);
   }
-  // Not everything may be refused, and not everything accepted.
+  // Some requests must be rejected, and some accepted.
   assert.ok((kinds.get("200") ?? 0) > randomRequests / 4, JSON.stringify([...kinds]));
   assert.ok((kinds.get("400") ?? 0) > randomRequests / 10, JSON.stringify([...kinds]));
 });
 
-test("watches give etcd's lines", { skip }, async () => {
+test("JSON watches stream the same lines as etcd", { skip }, async () => {
   const { oracle, subject } = pair();
   for (const client of [oracle, subject]) {
     await client.post("/v3/kv/put", { key: "d2F0Y2g=", value: "MQ==" });
@@ -254,10 +256,10 @@ async function differenceOf(
   count: (kind: string) => void = () => {},
 ): Promise<string | undefined> {
   const { oracle, subject } = pair();
-  const [wanted, got] = await Promise.all([oracle.ask(request), subject.ask(request)]);
+  const [wanted, got] = await Promise.all([oracle.request(request), subject.request(request)]);
   count(`${wanted.status}`);
   const [want, have] = [canonical(wanted), canonical(got)];
-  // Debian's etcd takes a name that no enum has for the first one; official builds refuse it, and so do we.
+  // Debian's etcd reads an unknown enum name as the first value. Official builds and Quorlet reject it.
   if (want === have || /^400 .*unknown value .* for enum /.test(have)) return undefined;
   const body = `${request.body ?? ""}`.slice(0, 120);
   return `${request.method} ${request.path} ${body}\n  etcd: ${want}\n  ours: ${have}`;

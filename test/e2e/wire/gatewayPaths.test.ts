@@ -16,7 +16,7 @@ const snapshot = "/v3/maintenance/snapshot";
  * No row can be right where there is but one member, for which test/e2e/wire/membership.slow.test.ts stands, and
  * none where there are no users and roles, nor can be.
  */
-const onlyWrong = [
+const errorOnlyPaths = [
   "/v3/cluster/member/promote",
   ...["enable", "authenticate"].map((name) => `/v3/auth/${name}`),
   ...["add", "get", "delete", "changepw", "grant", "revoke"].map((name) => `/v3/auth/user/${name}`),
@@ -24,18 +24,18 @@ const onlyWrong = [
 ];
 
 /** What one side learnt on its way: ids are each cluster's own. */
-interface Known {
+interface KnownIds {
   self: string;
   added: string;
   leader: object;
 }
 
-type Body = string | ((known: Known) => object);
+type Body = string | ((known: KnownIds) => object);
 /** A number: of a stream, so many lines are read. */
 type Row = readonly [path: string, body: Body, lines?: number];
 
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
-const leader = ({ leader }: Known): object => ({ leader });
+const leader = ({ leader }: KnownIds): object => ({ leader });
 const electionKey = (name: string): object => ({
   name: base64(name),
   key: base64(name),
@@ -79,7 +79,7 @@ function alarms(alarm: string): readonly Row[] {
   ];
 }
 
-const story: readonly Row[] = [
+const steps: readonly Row[] = [
   ["/v3/kv/put", '{"key":"YQ==","value":"MQ=="}'],
   ["/v3/kv/put", "{}"],
   ["/v3/kv/range", '{"key":"YQ=="}'],
@@ -245,45 +245,46 @@ const story: readonly Row[] = [
   ["/v3/auth/status", "{}"],
 ];
 
-/** One cluster, and what it answers. */
+/** One cluster and its responses. */
 class Side {
   readonly name: string;
   readonly #client: GatewayClient;
-  readonly #known: Known = { self: "", added: "", leader: {} };
+  readonly #known: KnownIds = { self: "", added: "", leader: {} };
 
   constructor({ name, endpoints: [endpoint = ""] }: RunningCluster) {
     this.name = name;
     this.#client = new GatewayClient(endpoint);
   }
 
-  async tell([path, asked, lines]: Row): Promise<{ isRight: boolean; text: string }> {
-    const body = typeof asked === "string" ? asked : JSON.stringify(asked(this.#known));
+  async runStep([path, requestBody, lines]: Row): Promise<{ isSuccess: boolean; text: string }> {
+    const body =
+      typeof requestBody === "string" ? requestBody : JSON.stringify(requestBody(this.#known));
     const request = { method: "POST", path, body };
     if (lines !== undefined) {
       const got = (await this.#client.lines(request, lines)).map(canonicalText).map(withoutState);
-      return { isRight: got.every(isRightLine), text: got.join("\n") };
+      return { isSuccess: got.every(isSuccessLine), text: got.join("\n") };
     }
-    const answer = await this.#client.ask(request);
-    if (path === snapshot && answer.text.startsWith('{"result"')) {
-      return { isRight: true, text: shapeOfSnapshot(answer) };
+    const response = await this.#client.request(request);
+    if (path === snapshot && response.text.startsWith('{"result"')) {
+      return { isSuccess: true, text: shapeOfSnapshot(response) };
     }
-    if (answer.status === 200) this.#learn(JSON.parse(answer.text));
-    return { isRight: answer.status === 200, text: withoutState(canonical(answer)) };
+    if (response.status === 200) this.#recordIds(JSON.parse(response.text));
+    return { isSuccess: response.status === 200, text: withoutState(canonical(response)) };
   }
 
   close(): void {
     this.#client.close();
   }
 
-  #learn(answer: {
+  #recordIds(response: {
     header?: { member_id: string };
     member?: { ID: string };
     leader?: unknown;
   }): void {
-    this.#known.self = answer.header?.member_id ?? this.#known.self;
-    this.#known.added = answer.member?.ID ?? this.#known.added;
-    // Also the answer of a status has one.
-    if (typeof answer.leader === "object") this.#known.leader = answer.leader ?? {};
+    this.#known.self = response.header?.member_id ?? this.#known.self;
+    this.#known.added = response.member?.ID ?? this.#known.added;
+    // Also the response of a status has one.
+    if (typeof response.leader === "object") this.#known.leader = response.leader ?? {};
   }
 }
 
@@ -313,20 +314,20 @@ function shapeOfSnapshot({ contentType, text }: GatewayResponse): string {
   return [contentType, ...fields].join(", ");
 }
 
-/** A watch may be refused, a lease be unknown. */
-function isRightLine(line: string): boolean {
+/** A watch may be rejected, a lease be unknown. */
+function isSuccessLine(line: string): boolean {
   if (!line.startsWith('{"result"') || line.includes('"canceled":true')) return false;
   return !line.includes('"ID"') || line.includes('"TTL"');
 }
 
 /** @throws with what it waited for. */
-async function within<T>(what: string, answer: Promise<T>): Promise<T> {
+async function within<T>(what: string, response: Promise<T>): Promise<T> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(new Error("late")), waitMsMax);
   });
   try {
-    return await Promise.race([answer, late]);
+    return await Promise.race([response, late]);
   } catch (error) {
     throw new Error(`no answer to ${what}`, { cause: error });
   } finally {
@@ -335,8 +336,8 @@ async function within<T>(what: string, answer: Promise<T>): Promise<T> {
 }
 
 /**
- * Sizes and positions in the log are each server's own, and of a lease some time may have passed. Ours has
- * the newer field of HashKV, and says of a learner that was moved that it still is one.
+ * Sizes, log positions and remaining TTLs differ between servers. Quorlet also has the newer HashKV
+ * field, and reports that an updated learner is still a learner.
  */
 function withoutState(text: string): string {
   const own = /"(dbSize|dbSizeInUse|raftIndex|raftTerm|raftAppliedIndex|leader|hash)":("?)\d+\2/g;
@@ -347,7 +348,7 @@ function withoutState(text: string): string {
     .replace(/"isLearner":true,/g, "");
 }
 
-test("each path answers as etcd's, right and wrong", {
+test("every gateway path responds to valid and invalid requests as etcd does", {
   skip: binary === undefined ? noEtcdReason : false,
 }, async () => {
   assert.ok(binary);
@@ -356,16 +357,16 @@ test("each path answers as etcd's, right and wrong", {
   const sides = [etcd, server].map((cluster) => new Side(cluster));
   const seen = new Set<string>();
   const differences: string[] = [];
-  for (const row of story) {
+  for (const row of steps) {
     const [wanted, got] = await Promise.all(
-      sides.map((side) => within(`${row[0]} ${row[1]} of ${side.name}`, side.tell(row))),
+      sides.map((side) => within(`${row[0]} ${row[1]} of ${side.name}`, side.runStep(row))),
     );
     assert.ok(wanted && got);
     // etcd responds to a membership change before Raft counts it as applied, and until then drops the
     // next one. Listing the alarms goes through the log, so it completes only afterwards.
     if (row[0].startsWith("/v3/cluster/member/"))
-      await Promise.all(sides.map((side) => side.tell(["/v3/maintenance/alarm", "{}"])));
-    seen.add(`${row[0]} ${wanted.isRight ? "right" : "wrong"}`);
+      await Promise.all(sides.map((side) => side.runStep(["/v3/maintenance/alarm", "{}"])));
+    seen.add(`${row[0]} ${wanted.isSuccess ? "right" : "wrong"}`);
     if (wanted.text === got.text) continue;
     differences.push(`${row[0]} ${row[1]}\n  etcd: ${wanted.text}\n  ours: ${got.text}`);
   }
@@ -373,7 +374,7 @@ test("each path answers as etcd's, right and wrong", {
   assert.equal(differences.join("\n"), "");
   const lacking = [...gatewayPaths.keys()]
     .flatMap((path) =>
-      onlyWrong.includes(path) ? [`${path} wrong`] : [`${path} right`, `${path} wrong`],
+      errorOnlyPaths.includes(path) ? [`${path} wrong`] : [`${path} right`, `${path} wrong`],
     )
     .filter((kind) => !seen.has(kind));
   assert.deepEqual(lacking, []);

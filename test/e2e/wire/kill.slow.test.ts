@@ -18,13 +18,13 @@ const ackedBeforeKillSpread = 1000;
 /** Of the server's output, in a failure. */
 const shownLinesMax = 30;
 
-/** Two lives by each package: what one wrote when it was killed is found by itself, then by the other. */
-const flagsOf = (life: number): readonly string[] => [
+/** Each build runs twice: the data of a killed process is read by the same build, then by the other. */
+const flagsOf = (incarnation: number): readonly string[] => [
   "--store-engine",
-  engines[Math.floor(life / 2) % engines.length] ?? "auto",
+  engines[Math.floor(incarnation / 2) % engines.length] ?? "auto",
 ];
 
-test("acknowledged writes outlive kill -9", async (t) => {
+test("acknowledged writes survive kill -9", async (t) => {
   t.diagnostic(`seed ${seed}, ${rounds} rounds`);
   const random = new Prng(seed);
   const load = new AckedLoad();
@@ -58,7 +58,7 @@ test("acknowledged writes outlive kill -9", async (t) => {
   }
 });
 
-test("the judge notices a key that went away, and a value that nobody sent", async () => {
+test("the checker detects a lost key and a value that was never written", async () => {
   await using server = await Server.start({ members: 1 });
   const rows = [
     { harm: (client: KvClient) => client.remove("w0k0"), want: /w0k0 is gone/ },

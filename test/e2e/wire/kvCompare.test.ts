@@ -21,7 +21,7 @@ const [a, b, c] = ["a", "b", "c"].map((key) => ({
   lease: 7,
 }));
 
-test("answers that differ in one field differ", () => {
+test("the comparison detects responses that differ in one field", () => {
   const rows: readonly { method: KvMethod; one: object; two: object; reason: string }[] = [
     {
       method: "Put",
@@ -62,7 +62,7 @@ test("answers that differ in one field differ", () => {
   );
 });
 
-test("errors differ by code and by text", () => {
+test("the comparison detects errors that differ in code or message", () => {
   const request = requestOf("Put", {});
   const error = { kind: "error", code: 3, text: "etcdserver: key is not provided" } as const;
   const others: readonly WireResponse[] = [
@@ -75,7 +75,7 @@ test("errors differ by code and by text", () => {
   }
 });
 
-test("ties of a sort may come in any order, other pairs may not", () => {
+test("the comparison ignores the order of sort ties, but not of other keys", () => {
   const late = { ...c, mod_revision: 8 };
   const byMod = requestOf("Range", { sort_target: 3 });
   const same = (one: object, two: object) =>
@@ -91,7 +91,7 @@ test("ties of a sort may come in any order, other pairs may not", () => {
   );
 });
 
-test("zeros on the wire are a fault of the encoding", () => {
+test("explicitly encoded zero values are reported as an encoding error", () => {
   const message = Buffer.concat([
     encodeMessage("DeleteRangeResponse", { header }),
     Buffer.from([16, 0]),
@@ -103,7 +103,7 @@ test("zeros on the wire are a fault of the encoding", () => {
   );
 });
 
-test("one seed gives the same requests, another seed others", () => {
+test("the same seed generates the same requests, and another seed different ones", () => {
   const requests = (seed: number) => {
     const generator = new KvGenerator(seed, ["7"]);
     return Array.from({ length: 200 }, () => generator.next({ revision: 50, compacted: 9 }).bytes);

@@ -49,10 +49,10 @@ function follower(): string {
   return found.endpoint;
 }
 
-test("gRPC: by a follower, and no longer than was allowed", async () => {
+test("a follower accepts a large gRPC request up to the limit, and rejects a larger one", async () => {
   const client = new WireClient(follower());
-  const answer = await client.call("/etcdserverpb.KV/Put", putOf("grpc", value));
-  assert.equal(answer.kind, "ok", JSON.stringify(answer).slice(0, 500));
+  const response = await client.call("/etcdserverpb.KV/Put", putOf("grpc", value));
+  assert.equal(response.kind, "ok", JSON.stringify(response).slice(0, 500));
   const longer = Buffer.alloc(valueBytes + 2_048);
   assert.deepEqual(await client.call("/etcdserverpb.KV/Put", putOf("grpc", longer)), {
     kind: "error",
@@ -62,11 +62,11 @@ test("gRPC: by a follower, and no longer than was allowed", async () => {
   client.close();
 });
 
-test("JSON: written by one member, read from another", async () => {
+test("a large JSON value written to one member is readable from another", async () => {
   const client = new GatewayClient(follower());
   const key = Buffer.from("json").toString("base64");
   const body = `{"key":"${key}","value":"${value.toString("base64")}"}`;
-  const put = await client.ask({ method: "POST", path: "/v3/kv/put", body });
+  const put = await client.request({ method: "POST", path: "/v3/kv/put", body });
   assert.equal(put.status, 200, put.text.slice(0, 500));
   client.close();
   const reader = connect(
@@ -77,7 +77,7 @@ test("JSON: written by one member, read from another", async () => {
   reader.close();
 });
 
-test("WebSocket: as an event, too; what no member takes is refused by name", async () => {
+test("a large value arrives as a WebSocket event, and an oversized request is rejected", async () => {
   const client = connect(
     cluster.endpoints.map((endpoint) => `ws://${endpoint}`),
     { limits },
@@ -94,7 +94,7 @@ test("WebSocket: as an event, too; what no member takes is refused by name", asy
   }
 });
 
-test("a member that starts again has them all", async () => {
+test("large values survive a member restart", async () => {
   const member = cluster.members.find(({ role }) => role === "follower");
   assert.ok(member);
   await member.kill();

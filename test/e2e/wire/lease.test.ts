@@ -39,10 +39,10 @@ type Response =
 
 async function responseOf(client: WireClient, { method, fields }: Call): Promise<Response> {
   const [request = "", response = ""] = types[method] ?? [];
-  const answer = await client.call(`/etcdserverpb.${method}`, encodeMessage(request, fields));
-  return answer.kind === "error"
-    ? { rejection: `${answer.code} ${answer.text}` }
-    : { fields: decodeMessage(response, answer.message) };
+  const reply = await client.call(`/etcdserverpb.${method}`, encodeMessage(request, fields));
+  return reply.kind === "error"
+    ? { rejection: `${reply.code} ${reply.text}` }
+    : { fields: decodeMessage(response, reply.message) };
 }
 
 interface Header {
@@ -50,10 +50,10 @@ interface Header {
   readonly raft_term?: string;
 }
 
-/** The answer as text, without what may differ: ids of the cluster, order of lists. */
-function textOf(answer: Response): string {
-  if ("rejection" in answer) return answer.rejection;
-  const { header, keys, leases, ...rest } = answer.fields;
+/** The response as text, without what may differ: ids of the cluster, order of lists. */
+function textOf(reply: Response): string {
+  if ("rejection" in reply) return reply.rejection;
+  const { header, keys, leases, ...rest } = reply.fields;
   const { revision }: Header = header ?? {};
   const sorted = [keys, leases].map((list) =>
     Array.isArray(list) ? list.map((each) => JSON.stringify(each)).sort() : list,
@@ -65,31 +65,34 @@ function textOf(answer: Response): string {
   return `@${revision} ${plain}`;
 }
 
-const ask = async (client: WireClient, call: Call): Promise<string> =>
+const send = async (client: WireClient, call: Call): Promise<string> =>
   textOf(await responseOf(client, call));
 
 /** A leader that comes gives each lease this much more than it had, at most: both have it from etcd. */
 const leaderExtensionSec = 1;
 
-/** One of two that are compared: how much of a lease is left is judged by its own clock, not the other's. */
+/** One of the two compared servers. Remaining TTLs are checked against its own timing. */
 class Side {
   readonly #grants = new Map<unknown, { readonly sentMs: number; readonly term: unknown }>();
 
-  /** The answer as text, without the seconds that are left, which fit the grant. */
-  async ask(client: WireClient, call: Call): Promise<string> {
+  /** The response as text. The remaining TTL is checked against the grant and omitted. */
+  async send(client: WireClient, call: Call): Promise<string> {
     const sentMs = performance.now();
-    const answer = await responseOf(client, call);
-    if ("rejection" in answer) return textOf(answer);
-    const { header, ID, TTL, grantedTTL } = answer.fields;
+    const reply = await responseOf(client, call);
+    if ("rejection" in reply) return textOf(reply);
+    const { header, ID, TTL, grantedTTL } = reply.fields;
     const { raft_term: term }: Header = header ?? {};
     if (call.method === "Lease/LeaseGrant") this.#grants.set(ID, { sentMs, term });
-    if (call.method !== "Lease/LeaseTimeToLive" || TTL === "-1") return textOf(answer);
+    if (call.method !== "Lease/LeaseTimeToLive" || TTL === "-1") return textOf(reply);
     const grant = this.#grants.get(ID) ?? assert.fail(`lease ${ID} was never granted`);
     const gone = Math.ceil((performance.now() - grant.sentMs) / 1000);
     const most = Number(grantedTTL) + (term === grant.term ? 0 : leaderExtensionSec);
-    const [from, left] = [Number(grantedTTL) - gone, Number(TTL)];
-    assert.ok(left >= from && left <= most, `${TTL} of ${grantedTTL} s, at most ${gone} s later`);
-    return textOf({ fields: { ...answer.fields, TTL: "what is left" } });
+    const [from, timeToLive] = [Number(grantedTTL) - gone, Number(TTL)];
+    assert.ok(
+      timeToLive >= from && timeToLive <= most,
+      `${TTL} of ${grantedTTL} s, at most ${gone} s later`,
+    );
+    return textOf({ fields: { ...reply.fields, TTL: "what is left" } });
   }
 }
 
@@ -98,7 +101,7 @@ const grant = (ID: string | number, TTL: string | number): Call => ({
   fields: { ID, TTL },
 });
 const revoke = (ID: string | number): Call => ({ method: "Lease/LeaseRevoke", fields: { ID } });
-const left = (ID: string | number, keys = false): Call => ({
+const timeToLive = (ID: string | number, keys = false): Call => ({
   method: "Lease/LeaseTimeToLive",
   fields: { ID, keys },
 });
@@ -118,7 +121,7 @@ const everything: Call = {
 
 /** Granted for less than the shortest time: for that, then. */
 const shortIds = [6, 7, 8];
-const odd: readonly Call[] = [
+const unusualCalls: readonly Call[] = [
   grant(5, 100),
   grant(5, 100),
   grant(5, "9000000001"),
@@ -131,10 +134,10 @@ const odd: readonly Call[] = [
   grant(9, int64Max),
   grant(10, "9000000000"),
   grant(11, "9000000001"),
-  left(10),
-  left(0),
-  left(int64Min, true),
-  left("-6", true),
+  timeToLive(10),
+  timeToLive(0),
+  timeToLive(int64Min, true),
+  timeToLive("-6", true),
   revoke(0),
   revoke(-6),
   revoke(int64Min),
@@ -146,12 +149,12 @@ const odd: readonly Call[] = [
   put("c", 0, { ignore_lease: true }),
   put("a", 5, { ignore_lease: true }),
   put("a", 0, { ignore_lease: true }),
-  left(-5, true),
-  left(int64Max, true),
+  timeToLive(-5, true),
+  timeToLive(int64Max, true),
   put("a", 0),
-  left(-5, true),
+  timeToLive(-5, true),
   remove("b"),
-  left(-5, true),
+  timeToLive(-5, true),
   {
     method: "KV/Txn",
     fields: {
@@ -176,7 +179,7 @@ const odd: readonly Call[] = [
   revoke(int64Max),
 ];
 
-/** One of each for all comparisons: who is asked the same goes on alike. */
+/** Shared by all comparisons: both receive the same requests, so their states stay equal. */
 const kept: { oracle?: Etcd; subject?: Server } = {};
 const [wanted, given] = [new Side(), new Side()];
 before(async () => {
@@ -196,14 +199,16 @@ function both(): { readonly oracle: Etcd; readonly subject: Server } {
   return { oracle: kept.oracle ?? assert.fail("it runs"), subject: subjectOf() };
 }
 
-test("odd requests get the answers of a real etcd, on every member", { skip }, async () => {
+test("unusual lease requests get the same responses as from etcd, on every member", {
+  skip,
+}, async () => {
   await compare(
     both(),
-    odd.map((call, i) => ({ call, member: i % 3 })),
+    unusualCalls.map((call, i) => ({ call, member: i % 3 })),
   );
 });
 
-test("random requests get the answers of a real etcd", { skip }, async (t) => {
+test("random lease requests get the same responses as from etcd", { skip }, async (t) => {
   t.diagnostic(`seed ${seed}`);
   const random = new Prng(seed);
   const pick = <T>(...choices: readonly T[]): T =>
@@ -215,7 +220,7 @@ test("random requests get the answers of a real etcd", { skip }, async (t) => {
       () =>
         grant(pick("1", "2", "3", "-4", int64Max, int64Min), pick("1000", "5000", "9000000001")),
       () => revoke(id()),
-      () => left(id(), random.integer(2) === 0),
+      () => timeToLive(id(), random.integer(2) === 0),
       () => list,
       () => put(key(), id(), { ignore_lease: random.integer(5) === 0 }),
       () => put(key(), pick("1", "2", "3")),
@@ -234,7 +239,7 @@ async function untilGone(endpoint: string): Promise<void> {
   const client = new WireClient(endpoint);
   try {
     await retryTransient(async () => {
-      const text = await ask(client, list);
+      const text = await send(client, list);
       assert.ok(!shortIds.some((id) => text.includes(`"${id}\\"`)), text);
     }, "short leases end");
   } finally {
@@ -243,35 +248,36 @@ async function untilGone(endpoint: string): Promise<void> {
 }
 
 /** Time to live shows a member's own revision, which may be behind; a list, its own leases. */
-const isLocal = ({ method }: Call): boolean => method === left(0).method || method === list.method;
+const isLocal = ({ method }: Call): boolean =>
+  method === timeToLive(0).method || method === list.method;
 
-/** Local answers are asked for where the last write was answered. */
+/** Local reads go to the member that acknowledged the last write. */
 async function compare(
   { oracle, subject }: { oracle: RunningCluster; subject: RunningCluster },
   calls: readonly { readonly call: Call; readonly member: number }[],
 ): Promise<void> {
-  const judge = new WireClient(oracle.endpoints[0] ?? "");
+  const oracleClient = new WireClient(oracle.endpoints[0] ?? "");
   const clients = subject.endpoints.map((endpoint) => new WireClient(endpoint));
   try {
     let last = clients[0] ?? assert.fail("the cluster has no members");
-    await ask(last, everything);
+    await send(last, everything);
     for (const [i, { call, member }] of calls.entries()) {
       const client = isLocal(call) ? last : clients[member];
       assert.ok(client);
-      const [want, got] = [await wanted.ask(judge, call), await given.ask(client, call)];
+      const [want, got] = [await wanted.send(oracleClient, call), await given.send(client, call)];
       assert.equal(got, want, `seed ${seed}, request ${i}: ${JSON.stringify(call)}`);
       // A member can reject a request without having caught up.
       if (got.startsWith("@")) last = client;
     }
   } finally {
-    for (const client of [judge, ...clients]) client.close();
+    for (const client of [oracleClient, ...clients]) client.close();
   }
 }
 
 async function keepAlives(endpoint: string): Promise<readonly string[]> {
   const wire = new WireClient(endpoint);
-  await ask(wire, grant(5, 100));
-  await ask(wire, grant(-6, 1));
+  await send(wire, grant(5, 100));
+  await send(wire, grant(-6, 1));
   const streams = [
     new KeepAliveClient(endpoint),
     new KeepAliveClient(endpoint, { hasleader: "true" }),
@@ -282,26 +288,26 @@ async function keepAlives(endpoint: string): Promise<readonly string[]> {
     assert.ok(plain && led);
     for (const id of ["5", "999", "-6", "0", "5"]) {
       plain.send(id);
-      await plain.heard(plain.responses.length + 1);
+      await plain.awaitResponses(plain.responses.length + 1);
     }
     plain.halfClose();
     led.halfClose();
     bad.sendBytes(Buffer.from("0aff", "hex"));
-    const end = (await bad.heard(1))[0] ?? "";
-    return [...(await plain.heard(6)), ...(await led.heard(1)), end.slice(0, 6)];
+    const end = (await bad.awaitResponses(1))[0] ?? "";
+    return [...(await plain.awaitResponses(6)), ...(await led.awaitResponses(1)), end.slice(0, 6)];
   } finally {
     for (const stream of [...streams, bad]) stream.close();
     wire.close();
   }
 }
 
-test("keep-alive streams answer as those of a real etcd, on every member", { skip }, async () => {
+test("keep-alive streams respond as in etcd, on every member", { skip }, async () => {
   const { oracle, subject } = both();
   const want = await keepAlives(oracle.endpoints[0] ?? "");
   for (const endpoint of subject.endpoints) assert.deepEqual(await keepAlives(endpoint), want);
 });
 
-test("a lease that is kept alive lives; its keys go with it, in one revision, and watchers hear", async () => {
+test("keep-alives preserve a lease; on expiry, watchers see its keys deleted in one revision", async () => {
   const subject = subjectOf();
   const [first = "", second = "", third = ""] = subject.endpoints;
   const wire = new WireClient(first);
@@ -309,13 +315,13 @@ test("a lease that is kept alive lives; its keys go with it, in one revision, an
   const stream = new KeepAliveClient(third);
   try {
     // Another test may have left it.
-    await ask(wire, revoke(5));
-    await ask(wire, grant(5, 2));
+    await send(wire, revoke(5));
+    await send(wire, grant(5, 2));
     const prefix = { key: Buffer.from("mine/"), range_end: Buffer.from("mine0") };
-    for (const key of ["mine/b", "mine/a"]) await ask(wire, put(key, 5));
+    for (const key of ["mine/b", "mine/a"]) await send(wire, put(key, 5));
     // A member that has not applied the puts yet would report them to the watcher.
     const reader = new WireClient(second);
-    await ask(reader, everything).finally(() => reader.close());
+    await send(reader, everything).finally(() => reader.close());
     watch.create(prefix);
     await watch.until("the watch", () => watch.responses.length === 1);
     const begunMs = performance.now();
@@ -323,10 +329,10 @@ test("a lease that is kept alive lives; its keys go with it, in one revision, an
     while (renewedMs - begunMs < 4_000) {
       renewedMs = performance.now();
       stream.send("5");
-      const responses = await stream.heard(stream.responses.length + 1);
+      const responses = await stream.awaitResponses(stream.responses.length + 1);
       assert.equal(responses.at(-1), "5 for 2");
     }
-    const events = () => watch.responses.flatMap((answer) => answer.events ?? []);
+    const events = () => watch.responses.flatMap((reply) => reply.events ?? []);
     assert.equal(events().length, 0);
     await watch.until("the end of the lease", () => events().length === 2);
     const livedMs = performance.now() - renewedMs;
@@ -336,7 +342,7 @@ test("a lease that is kept alive lives; its keys go with it, in one revision, an
     const [one, two] = events().map(({ kv }) => kv?.mod_revision);
     assert.equal(one, two, "one revision");
     stream.send("5");
-    assert.equal((await stream.heard(stream.responses.length + 1)).at(-1), "5 for 0");
+    assert.equal((await stream.awaitResponses(stream.responses.length + 1)).at(-1), "5 for 0");
   } finally {
     wire.close();
     watch.close();

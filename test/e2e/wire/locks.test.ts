@@ -35,14 +35,14 @@ const all = { key: name, range_end: Buffer.from("linf") };
 
 type Method = readonly [path: string, request: string, response: string];
 
-async function ask(
+async function send(
   client: WireClient,
   [path, request, response]: Method,
   fields: object,
 ): Promise<string> {
-  const answer = await client.call(path, encodeMessage(request, fields));
-  if (answer.kind === "error") return `${answer.code} ${answer.text}`;
-  const { header, ...rest } = decodeMessage(response, answer.message);
+  const reply = await client.call(path, encodeMessage(request, fields));
+  if (reply.kind === "error") return `${reply.code} ${reply.text}`;
+  const { header, ...rest } = decodeMessage(response, reply.message);
   const { revision } = header as { readonly revision?: string };
   return `@${revision} ${JSON.stringify(rest, bytesAsText)}`;
 }
@@ -52,62 +52,64 @@ function bytesAsText(_key: string, value: unknown): unknown {
   return isBuffer ? Buffer.from(value.data as number[]).toString() : value;
 }
 
-/** Until so many keys stand in the line: whoever wanted to is waiting. */
-async function stand(client: WireClient, count: number): Promise<void> {
+/** Waits until the lock's queue has this many keys. */
+async function awaitWaiters(client: WireClient, count: number): Promise<void> {
   for (;;) {
-    const answer = await ask(client, range, { ...all, count_only: true });
-    if (answer.includes(`"count":"${count}"`)) return;
+    const reply = await send(client, range, { ...all, count_only: true });
+    if (reply.includes(`"count":"${count}"`)) return;
   }
 }
 
-/** What a script of locks and elections is answered. */
+/** The responses to a script of lock and election requests. */
 async function play(cluster: RunningCluster): Promise<readonly string[]> {
   const clients = cluster.endpoints.map((endpoint) => new WireClient(endpoint));
   const [first] = clients;
   const last = clients.at(-1);
   assert.ok(first !== undefined && last !== undefined);
-  const said: string[] = [];
-  const tell = async (answer: Promise<string>): Promise<void> => void said.push(await answer);
-  for (const ID of [16, 32, 48, -5]) await tell(ask(first, grant, { ID, TTL: 500 }));
+  const printed: string[] = [];
+  const record = async (reply: Promise<string>): Promise<void> => void printed.push(await reply);
+  for (const ID of [16, 32, 48, -5]) await record(send(first, grant, { ID, TTL: 500 }));
   const missing = { name, lease: 999, value: Buffer.from("v") };
-  await tell(ask(first, lock("Lock"), missing));
-  await tell(ask(first, election("Campaign"), missing));
-  await tell(ask(first, lock("Unlock"), {}));
-  await tell(ask(first, lock("Unlock"), { key: Buffer.from("none") }));
-  await tell(ask(first, ["/v3electionpb.Election/Leader", "v3electionpb.LeaderRequest", ""], all));
-  for (const verb of ["Proclaim", "Resign"]) await tell(ask(first, election(verb), {}));
+  await record(send(first, lock("Lock"), missing));
+  await record(send(first, election("Campaign"), missing));
+  await record(send(first, lock("Unlock"), {}));
+  await record(send(first, lock("Unlock"), { key: Buffer.from("none") }));
+  await record(
+    send(first, ["/v3electionpb.Election/Leader", "v3electionpb.LeaderRequest", ""], all),
+  );
+  for (const verb of ["Proclaim", "Resign"]) await record(send(first, election(verb), {}));
 
-  await tell(ask(first, lock("Lock"), { name, lease: 16 }));
-  await tell(ask(last, lock("Lock"), { name, lease: 16 }));
-  const second = ask(last, lock("Lock"), { name, lease: 32 });
-  await stand(first, 2);
-  const third = ask(first, lock("Lock"), { name, lease: -5 });
-  await stand(first, 3);
-  await tell(ask(first, lock("Unlock"), { key: Buffer.from("line/10") }));
-  await tell(second);
-  // trap: the lease of one who waits ends; see below for what it is told.
-  await tell(ask(first, revoke, { ID: -5 }));
-  await tell(ask(first, lock("Unlock"), { key: Buffer.from("line/20") }));
-  await tell(third);
+  await record(send(first, lock("Lock"), { name, lease: 16 }));
+  await record(send(last, lock("Lock"), { name, lease: 16 }));
+  const second = send(last, lock("Lock"), { name, lease: 32 });
+  await awaitWaiters(first, 2);
+  const third = send(first, lock("Lock"), { name, lease: -5 });
+  await awaitWaiters(first, 3);
+  await record(send(first, lock("Unlock"), { key: Buffer.from("line/10") }));
+  await record(second);
+  // trap: the lease of a waiter expires; its response is checked below.
+  await record(send(first, revoke, { ID: -5 }));
+  await record(send(first, lock("Unlock"), { key: Buffer.from("line/20") }));
+  await record(third);
 
   const value = Buffer.from("one");
-  await tell(ask(first, election("Campaign"), { name, lease: 16, value }));
-  await tell(ask(last, election("Campaign"), { name, lease: 16, value: Buffer.from("other") }));
+  await record(send(first, election("Campaign"), { name, lease: 16, value }));
+  await record(send(last, election("Campaign"), { name, lease: 16, value: Buffer.from("other") }));
   const leader = election("Leader");
-  await tell(ask(last, [leader[0], leader[1], leader[2]], { name }));
-  const next = ask(last, election("Campaign"), { name, lease: 32, value });
-  await stand(first, 2);
+  await record(send(last, [leader[0], leader[1], leader[2]], { name }));
+  const next = send(last, election("Campaign"), { name, lease: 32, value });
+  await awaitWaiters(first, 2);
   const key = { name, key: Buffer.from("line/10"), lease: 16, rev: 1 };
-  await tell(ask(first, election("Proclaim"), { leader: key, value }));
-  await tell(ask(first, election("Resign"), { leader: key }));
-  await tell(ask(first, lock("Unlock"), { key: Buffer.from("line/10") }));
-  await tell(next);
-  await tell(ask(first, range, all));
+  await record(send(first, election("Proclaim"), { leader: key, value }));
+  await record(send(first, election("Resign"), { leader: key }));
+  await record(send(first, lock("Unlock"), { key: Buffer.from("line/10") }));
+  await record(next);
+  await record(send(first, range, all));
   for (const client of clients) client.close();
-  return said;
+  return printed;
 }
 
-test("locks and elections are answered as by a real etcd", { skip }, async () => {
+test("lock and election requests get the same responses as from etcd", { skip }, async () => {
   assert.ok(binary);
   await using oracle = await Etcd.start({ binary, flags: ["--unsafe-no-fsync"] });
   await using subject = await Server.start({ members: 3 });
@@ -118,22 +120,22 @@ test("locks and elections are answered as by a real etcd", { skip }, async () =>
 test("trap: a lock is not granted to a waiter whose lease has expired (#11456)", async () => {
   await using subject = await Server.start({ members: 1 });
   const client = new WireClient(subject.endpoints[0] ?? "");
-  for (const ID of [1, 2]) await ask(client, grant, { ID, TTL: 500 });
-  await ask(client, lock("Lock"), { name, lease: 1 });
-  const waiting = ask(client, lock("Lock"), { name, lease: 2 });
-  await stand(client, 2);
-  await ask(client, revoke, { ID: 2 });
-  await ask(client, revoke, { ID: 1 });
+  for (const ID of [1, 2]) await send(client, grant, { ID, TTL: 500 });
+  await send(client, lock("Lock"), { name, lease: 1 });
+  const waiting = send(client, lock("Lock"), { name, lease: 2 });
+  await awaitWaiters(client, 2);
+  await send(client, revoke, { ID: 2 });
+  await send(client, revoke, { ID: 1 });
   assert.equal(await waiting, "2 mutex: session is expired");
   client.close();
 });
 
-test("a thousand calls that are cancelled leave the line, and the lock goes on", async () => {
+test("a thousand cancelled lock requests leave the queue, and the lock stays usable", async () => {
   await using subject = await Server.start({ members: 1 });
   const endpoint = subject.endpoints[0] ?? "";
   const client = new WireClient(endpoint);
-  await ask(client, grant, { ID: 1, TTL: 500 });
-  await ask(client, lock("Lock"), { name, lease: 1 });
+  await send(client, grant, { ID: 1, TTL: 500 });
+  await send(client, lock("Lock"), { name, lease: 1 });
   const channel = new Client(endpoint, credentials.createInsecure());
   const [path, request] = lock("Lock");
   const same = (bytes: Buffer): Buffer => bytes;
@@ -141,16 +143,16 @@ test("a thousand calls that are cancelled leave the line, and the lock goes on",
     const body = Buffer.from(encodeMessage(request, { name }));
     return channel.makeUnaryRequest(path, same, same, body, () => {});
   });
-  await stand(client, 1001);
+  await awaitWaiters(client, 1001);
   for (const call of calls) call.cancel();
-  await stand(client, 1);
+  await awaitWaiters(client, 1);
   channel.close();
   client.close();
 });
 
 /** Observe as text, until closed. */
 class Observer {
-  readonly heard: string[] = [];
+  readonly leaders: string[] = [];
   readonly #client: Client;
   readonly #stream: ReturnType<Client["makeServerStreamRequest"]>;
   #wake: () => void = () => {};
@@ -168,13 +170,13 @@ class Observer {
     this.#stream.on("error", () => {});
     this.#stream.on("data", (bytes: Buffer) => {
       const { kv } = decodeMessage("v3electionpb.LeaderResponse", bytes);
-      this.heard.push(JSON.stringify(kv, bytesAsText));
+      this.leaders.push(JSON.stringify(kv, bytesAsText));
       this.#wake();
     });
   }
 
   async count(wanted: number): Promise<void> {
-    while (this.heard.length < wanted) {
+    while (this.leaders.length < wanted) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
@@ -191,7 +193,7 @@ async function observe(cluster: RunningCluster): Promise<readonly string[]> {
   const client = new WireClient(cluster.endpoints[0] ?? "");
   const observer = new Observer(cluster.endpoints.at(-1) ?? "");
   const value = Buffer.from("a");
-  for (const ID of [1, 2]) await ask(client, grant, { ID, TTL: 500 });
+  for (const ID of [1, 2]) await send(client, grant, { ID, TTL: 500 });
   const won = await client.call(
     "/v3electionpb.Election/Campaign",
     encodeMessage("v3electionpb.CampaignRequest", { name, lease: 1, value }),
@@ -200,22 +202,22 @@ async function observe(cluster: RunningCluster): Promise<readonly string[]> {
   const { leader } = decodeMessage("v3electionpb.CampaignResponse", won.message);
   assert.ok(typeof leader === "object" && leader !== null);
   await observer.count(1);
-  await ask(client, election("Proclaim"), { leader, value: Buffer.from("b") });
+  await send(client, election("Proclaim"), { leader, value: Buffer.from("b") });
   await observer.count(2);
-  const next = ask(client, election("Campaign"), { name, lease: 2, value: Buffer.from("c") });
-  await stand(client, 2);
-  await ask(client, election("Resign"), { leader });
+  const next = send(client, election("Campaign"), { name, lease: 2, value: Buffer.from("c") });
+  await awaitWaiters(client, 2);
+  await send(client, election("Resign"), { leader });
   await next;
   await observer.count(3);
-  await ask(client, revoke, { ID: 2 });
-  await ask(client, election("Campaign"), { name, lease: 1, value: Buffer.from("d") });
+  await send(client, revoke, { ID: 2 });
+  await send(client, election("Campaign"), { name, lease: 1, value: Buffer.from("d") });
   await observer.count(4);
   observer.close();
   client.close();
-  return observer.heard;
+  return observer.leaders;
 }
 
-test("an observer hears the leaders that one of a real etcd hears", { skip }, async () => {
+test("an election observer sees the same leaders as with etcd", { skip }, async () => {
   assert.ok(binary);
   await using oracle = await Etcd.start({ binary, flags: ["--unsafe-no-fsync"] });
   await using subject = await Server.start({ members: 3 });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { connect } from "../../../src/client/connect.ts";
 import { Cluster } from "../../../src/cluster/cluster.ts";
 
-test("a member without the majority is alive and not ready, and is both when the others are back", async () => {
+test("a member without quorum is live but not ready, and is ready again when quorum returns", async () => {
   await using cluster = await Cluster.start({ members: 3 });
   const [first, ...others] = cluster.members;
   assert.ok(first);

@@ -17,13 +17,13 @@ import { WatchClient } from "../../support/watchClient.ts";
 
 const keys = 100_000;
 
-test("a start surveys the store, and a watcher gets a long deletion whole", async () => {
+test("a member restarts with a large store, and a watcher receives every event of a large deletion", async () => {
   const dataDir = tempDir();
   {
     await using first = await Server.start({ members: 1, dataDir });
     const filler = await GrpcConnection.open(first.endpoints[0] ?? "");
     await fillKeys([filler], { puts: keys, keys });
-    // A physical compaction is answered when the store has everything, however slow the disk is.
+    // A physical compaction completes when the store has everything, however slow the disk is.
     const messageOf = () => encodeMessage("CompactionRequest", { revision: 2, physical: true });
     await callAll([filler], { path: "/etcdserverpb.KV/Compact", count: 1, messageOf });
     filler.close();

@@ -21,13 +21,13 @@ const newest = findEtcdctls()
   .at(-1);
 const isModern = newest !== undefined && newest.version >= "3.5";
 
-interface Said {
+interface CommandResult {
   readonly ok: boolean;
   /** Ids and URLs are named by kind: those of two clusters differ. */
   readonly text: string;
 }
 
-interface Planned {
+interface PlannedMember {
   readonly name: string;
   readonly peerUrl: string;
   /** Resolves when it serves. */
@@ -38,13 +38,13 @@ interface Planned {
 class Subject {
   readonly #binary: EtcdctlBinary;
   readonly endpoints: readonly string[];
-  /** Who may be added, and how it is started then. */
-  readonly plan: () => Promise<Planned>;
+  /** A member to add, and how to start it. */
+  readonly plan: () => Promise<PlannedMember>;
 
   constructor(
     binary: EtcdctlBinary,
     endpoints: readonly string[],
-    plan: () => Promise<Planned> = () => Promise.reject(new Error("nobody joins")),
+    plan: () => Promise<PlannedMember> = () => Promise.reject(new Error("nobody joins")),
   ) {
     this.#binary = binary;
     this.endpoints = endpoints;
@@ -61,7 +61,7 @@ class Subject {
     }
   }
 
-  async say(...args: readonly string[]): Promise<Said> {
+  async ctl(...args: readonly string[]): Promise<CommandResult> {
     await this.#catchUp();
     const { code, stdout, stderr } = await etcdctl({
       binary: this.#binary,
@@ -73,11 +73,11 @@ class Subject {
   }
 
   /** Says it again while the cluster has not been connected for long enough. */
-  async sayWhenHealthy(...args: readonly string[]): Promise<Said> {
+  async ctlWhenHealthy(...args: readonly string[]): Promise<CommandResult> {
     const endMs = performance.now() + waitMsMax;
     for (;;) {
-      const said = await this.say(...args);
-      if (!/unhealthy cluster/.test(said.text) || performance.now() > endMs) return said;
+      const printed = await this.ctl(...args);
+      if (!/unhealthy cluster/.test(printed.text) || performance.now() > endMs) return printed;
     }
   }
 
@@ -123,32 +123,32 @@ const anonymous = (text: string): string =>
     .replace(/\b[0-9a-f]{12,16}\b/g, "ID")
     .replace(/(\w+=URL,?)+/g, "LIST");
 
-/** What the client is told, step by step; the same commands for both clusters. */
-async function play(subject: Subject): Promise<Readonly<Record<string, Said>>> {
-  const told: Record<string, Said> = {};
+/** The client's output for each step. Both clusters get the same commands. */
+async function play(subject: Subject): Promise<Readonly<Record<string, CommandResult>>> {
+  const output: Record<string, CommandResult> = {};
   const taken = "http://127.0.0.1:39091";
   const [first] = await subject.members();
   assert.ok(first);
-  told["add a bad URL"] = await subject.say("member", "add", "x", "--peer-urls=http://nowhere");
-  told["add a path"] = await subject.say("member", "add", "x", "--peer-urls=http://a:1/b");
-  told["remove a stranger"] = await subject.say("member", "remove", "abcdef");
-  told["update a stranger"] = await subject.say(
+  output["add a bad URL"] = await subject.ctl("member", "add", "x", "--peer-urls=http://nowhere");
+  output["add a path"] = await subject.ctl("member", "add", "x", "--peer-urls=http://a:1/b");
+  output["remove a stranger"] = await subject.ctl("member", "remove", "abcdef");
+  output["update a stranger"] = await subject.ctl(
     "member",
     "update",
     "abcdef",
     `--peer-urls=${taken}`,
   );
-  told["promote a voter"] = await subject.say("member", "promote", first.id);
+  output["promote a voter"] = await subject.ctl("member", "promote", first.id);
   const add = ["member", "add", "l1", `--peer-urls=${taken}`];
-  told["add a learner"] = await subject.sayWhenHealthy(...add, "--learner");
+  output["add a learner"] = await subject.ctlWhenHealthy(...add, "--learner");
   // With another beside it: the same URLs within the same second would have the same id.
-  told["its URL again"] = await subject.sayWhenHealthy(
+  output["its URL again"] = await subject.ctlWhenHealthy(
     "member",
     "add",
     "l1",
     `--peer-urls=${taken},http://127.0.0.1:39094`,
   );
-  told["a second learner"] = await subject.sayWhenHealthy(
+  output["a second learner"] = await subject.ctlWhenHealthy(
     "member",
     "add",
     "l2",
@@ -157,56 +157,56 @@ async function play(subject: Subject): Promise<Readonly<Record<string, Said>>> {
   );
   const learner = (await subject.members()).find((member) => member.learner);
   assert.ok(learner);
-  told["promote too early"] = await subject.say("member", "promote", learner.id);
-  told["move it"] = await subject.say(
+  output["promote too early"] = await subject.ctl("member", "promote", learner.id);
+  output["move it"] = await subject.ctl(
     "member",
     "update",
     learner.id,
     "--peer-urls=http://127.0.0.1:39093",
   );
-  told["move another to its place"] = await subject.say(
+  output["move another to its place"] = await subject.ctl(
     "member",
     "update",
     first.id,
     "--peer-urls=http://127.0.0.1:39093",
   );
-  told["remove it"] = await subject.say("member", "remove", learner.id);
-  told["remove it again"] = await subject.say("member", "remove", learner.id);
-  await promoteOne(subject, told);
+  output["remove it"] = await subject.ctl("member", "remove", learner.id);
+  output["remove it again"] = await subject.ctl("member", "remove", learner.id);
+  await promoteOne(subject, output);
   const leader = await subject.leader();
-  told["lead to a stranger"] = await subject.say("move-leader", "abcdef");
-  told["lead to itself"] = await subject.say("move-leader", leader.id);
-  told["lead to another"] = await subject.say("move-leader", leader.other);
-  told["the list"] = await subject.say("member", "list");
+  output["lead to a stranger"] = await subject.ctl("move-leader", "abcdef");
+  output["lead to itself"] = await subject.ctl("move-leader", leader.id);
+  output["lead to another"] = await subject.ctl("move-leader", leader.other);
+  output["the list"] = await subject.ctl("member", "list");
   for (const args of [
     ["member", "list"],
     ["endpoint", "status", "--cluster"],
   ]) {
     for (const form of ["table", "json"]) {
-      const { ok, text } = await subject.say(...args, "-w", form);
-      told[`${args.join(" ")} as ${form}`] = {
+      const { ok, text } = await subject.ctl(...args, "-w", form);
+      output[`${args.join(" ")} as ${form}`] = {
         ok,
         text: form === "table" ? cells(text) : shape(text),
       };
     }
   }
-  return told;
+  return output;
 }
 
 /** A learner that comes, catches up and becomes a voter. */
-async function promoteOne(subject: Subject, told: Record<string, Said>): Promise<void> {
+async function promoteOne(subject: Subject, output: Record<string, CommandResult>): Promise<void> {
   const { name, peerUrl, run } = await subject.plan();
   const add = ["member", "add", name, `--peer-urls=${peerUrl}`, "--learner"];
-  told["add one that comes"] = await subject.sayWhenHealthy(...add);
+  output["add one that comes"] = await subject.ctlWhenHealthy(...add);
   await run();
   const id = (await subject.members()).find((member) => member.learner)?.id ?? "";
   const endMs = performance.now() + waitMsMax;
-  let said = await subject.say("member", "promote", id);
-  while (/in sync with leader/.test(said.text) && performance.now() < endMs) {
-    said = await subject.say("member", "promote", id);
+  let printed = await subject.ctl("member", "promote", id);
+  while (/in sync with leader/.test(printed.text) && performance.now() < endMs) {
+    printed = await subject.ctl("member", "promote", id);
   }
-  told["promote one that caught up"] = said;
-  told["promote it again"] = await subject.say("member", "promote", id);
+  output["promote one that caught up"] = printed;
+  output["promote it again"] = await subject.ctl("member", "promote", id);
 }
 
 /** Heads as they are; of every row what does not depend on the moment, in order of that. */
@@ -236,9 +236,11 @@ function shape(json: string): string {
   return [...texts].sort().join("\n");
 }
 
-suite("the stock client", { skip: !isModern && noEtcdctlReason }, () => {
+suite("membership changes with etcdctl", { skip: !isModern && noEtcdctlReason }, () => {
   const binary = findEtcd();
-  test("is told what a real etcd tells it", { skip: !binary && noEtcdReason }, async () => {
+  test("member commands print the same output as with etcd", {
+    skip: !binary && noEtcdReason,
+  }, async () => {
     assert.ok(binary && newest);
     await using etcd = await Etcd.start({ binary, members: 3 });
     await using ours = await MemberProcesses.start(3);
@@ -252,10 +254,13 @@ suite("the stock client", { skip: !isModern && noEtcdctlReason }, () => {
         }),
       ),
     ]);
-    for (const [step, said] of Object.entries(want)) {
+    for (const [step, printed] of Object.entries(want)) {
       if (step === "the list") continue;
-      assert.ok(!/^(member list|endpoint status)/.test(step) || said.ok, `${step}: ${said.text}`);
-      assert.deepEqual(got[step], said, step);
+      assert.ok(
+        !/^(member list|endpoint status)/.test(step) || printed.ok,
+        `${step}: ${printed.text}`,
+      );
+      assert.deepEqual(got[step], printed, step);
     }
     assert.equal(
       got["the list"]?.text.split("\n").length,
@@ -263,7 +268,7 @@ suite("the stock client", { skip: !isModern && noEtcdctlReason }, () => {
     );
   });
 
-  test("grows three processes to five and shrinks them, and no acknowledged write is lost", async () => {
+  test("a cluster grows from three to five members and shrinks without losing acknowledged writes", async () => {
     assert.ok(newest);
     await using cluster = await MemberProcesses.start(3);
     const subject = new Subject(newest, [cluster.member("m1").endpoint]);
@@ -272,13 +277,13 @@ suite("the stock client", { skip: !isModern && noEtcdctlReason }, () => {
       (await subject.members()).find((member) => member.name === name)?.id ?? "";
     for (let i = 0; i < 2; i++) {
       const { name, peerUrl } = await cluster.plan();
-      const said = await subject.sayWhenHealthy("member", "add", name, `--peer-urls=${peerUrl}`);
-      assert.ok(said.ok, said.text);
+      const printed = await subject.ctlWhenHealthy("member", "add", name, `--peer-urls=${peerUrl}`);
+      assert.ok(printed.ok, printed.text);
       await cluster.run(name);
     }
     for (const name of ["m2", "m3"]) {
-      const said = await subject.sayWhenHealthy("member", "remove", await idOf(name));
-      assert.ok(said.ok, said.text);
+      const printed = await subject.ctlWhenHealthy("member", "remove", await idOf(name));
+      assert.ok(printed.ok, printed.text);
       const { child } = cluster.member(name);
       await child.line({ pattern: /is no longer in the cluster/, timeoutMs: waitMsMax });
     }
@@ -290,7 +295,7 @@ suite("the stock client", { skip: !isModern && noEtcdctlReason }, () => {
     reader.close();
     const names = (await subject.members()).map(({ name }) => name).sort();
     assert.deepEqual(names, ["m1", "m4", "m5"]);
-    // One that comes back is told so, by whoever it meets.
+    // A removed member that restarts learns of its removal from any peer.
     const again = cluster.spawn({ name: "m2", dataDir: cluster.dataDir("m2") });
     await again.line({ pattern: /m2 was removed from the cluster/, timeoutMs: waitMsMax });
   });
@@ -302,7 +307,7 @@ suite("the stock client", { skip: !isModern && noEtcdctlReason }, () => {
     const subject = new Subject(newest, [cluster.member("m1").endpoint]);
     const endMs = performance.now() + waitMsMax;
     const isKnown = async (): Promise<boolean> =>
-      ((await subject.say("member", "list")).text.match(/URL/g) ?? []).length === 6;
+      ((await subject.ctl("member", "list")).text.match(/URL/g) ?? []).length === 6;
     while (!(await isKnown())) assert.ok(performance.now() < endMs, "all make themselves known");
     await cluster.member("m2").child.kill9();
     rmSync(cluster.dataDir("m2"), { recursive: true });
@@ -314,7 +319,7 @@ suite("the stock client", { skip: !isModern && noEtcdctlReason }, () => {
   });
 });
 
-/** Writes a new key after the other until it is told to end. */
+/** Writes new keys, one at a time, until it is stopped. */
 class Load {
   readonly #acked = new Map<string, string>();
   readonly #done: Promise<void>;
@@ -339,7 +344,7 @@ class Load {
         await client.put(key, value);
         this.#acked.set(key, value);
       } catch {
-        // A change of leaders may cost a write its answer.
+        // A leader change may lose the response to a write.
       }
       // The processes that come and go need the processor as well.
       await wait(thinkMs);

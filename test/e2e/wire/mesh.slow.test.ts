@@ -14,23 +14,23 @@ import { WireClient } from "../../support/wireClient.ts";
 /** Far above two election timeouts, for a loaded machine. */
 const failoverMsMax = 60_000;
 
-async function ask(
+async function send(
   endpoint: string,
   method: string,
   response: string,
 ): Promise<Record<string, unknown>> {
   const client = new WireClient(endpoint);
   const request = method.endsWith("Status") ? "StatusRequest" : "MemberListRequest";
-  const answer = await client.call(`/etcdserverpb.${method}`, encodeMessage(request, {}));
+  const reply = await client.call(`/etcdserverpb.${method}`, encodeMessage(request, {}));
   client.close();
-  assert.ok(answer.kind === "ok", `${method} at ${endpoint}: ${JSON.stringify(answer)}`);
-  return decodeMessage(response, answer.message);
+  assert.ok(reply.kind === "ok", `${method} at ${endpoint}: ${JSON.stringify(reply)}`);
+  return decodeMessage(response, reply.message);
 }
 
-const statusOf = (endpoint: string) => ask(endpoint, "Maintenance/Status", "StatusResponse");
+const statusOf = (endpoint: string) => send(endpoint, "Maintenance/Status", "StatusResponse");
 
 async function membersAt(endpoint: string): Promise<readonly Record<string, unknown>[]> {
-  const { members } = await ask(endpoint, "Cluster/MemberList", "MemberListResponse");
+  const { members } = await send(endpoint, "Cluster/MemberList", "MemberListResponse");
   assert.ok(Array.isArray(members));
   return members;
 }
@@ -53,7 +53,7 @@ async function valueAt(endpoint: string, key: string): Promise<string | undefine
   }
 }
 
-/** Asks again at once until an answer comes: the member refuses while it knows no leader. */
+/** Retries immediately, because the member rejects requests while it has no leader. */
 async function putSoon(endpoint: string, key: string, value: string): Promise<void> {
   const endMs = performance.now() + failoverMsMax;
   for (;;) {
@@ -87,7 +87,7 @@ suite("three members in three processes", () => {
     throw new Error("no member says that it leads");
   }
 
-  test("what is put through one is read through every other", async () => {
+  test("a key written to one member is readable from every other", async () => {
     for (const [i, from] of endpoints().entries()) {
       await put(from, `from${i}`, `value${i}`);
       for (const to of endpoints()) {
@@ -96,7 +96,7 @@ suite("three members in three processes", () => {
     }
   });
 
-  test("every member lists all of them with the client URLs that each made known", async () => {
+  test("every member lists all members with their advertised client URLs", async () => {
     const want = cluster.names.map((name, i) => ({
       name,
       peerURLs: [cluster.peerUrl(i)],
@@ -116,7 +116,7 @@ suite("three members in three processes", () => {
     }
   });
 
-  test("writes go on without the process that led, and it catches up", async () => {
+  test("writes continue after the leader process dies, and it catches up after a restart", async () => {
     const victim = await leaderName();
     await cluster.member(victim).child.kill9();
     const rest = cluster.names.filter((name) => name !== victim);
@@ -132,7 +132,7 @@ suite("three members in three processes", () => {
     assert.equal(await valueAt(one, "back"), victim);
   });
 
-  test("a process with another token is refused and disturbs nobody", async () => {
+  test("a process with another cluster token is rejected and does not disrupt the cluster", async () => {
     const leader = await leaderName();
     const absent = cluster.names.find((name) => name !== leader) ?? "";
     const rest = cluster.names.filter((name) => name !== absent);
@@ -141,20 +141,20 @@ suite("three members in three processes", () => {
     const termBefore = (await statusOf(endpointsLeft[0] ?? "")).raftTerm;
     const dataDir = join(cluster.folder, "stranger");
     const token = "another";
-    const stranger = cluster.spawn({ name: absent, dataDir, token });
-    await stranger.line({ pattern: /cluster ID mismatch/, timeoutMs: 30_000 });
+    const outsider = cluster.spawn({ name: absent, dataDir, token });
+    await outsider.line({ pattern: /cluster ID mismatch/, timeoutMs: 30_000 });
     for (const endpoint of endpointsLeft) await put(endpoint, "stranger", endpoint);
     for (const endpoint of endpointsLeft) {
       assert.equal((await statusOf(endpoint)).raftTerm, termBefore, "no election was held");
     }
-    assert.doesNotMatch(stranger.output, /^ready/m);
-    await stranger.stop();
-    assert.equal(stranger.ending, "ended with 0", "it leaves in order while it waits");
+    assert.doesNotMatch(outsider.output, /^ready/m);
+    await outsider.stop();
+    assert.equal(outsider.ending, "ended with 0", "it leaves in order while it waits");
     const { endpoint } = await cluster.run(absent);
     assert.equal(await valueAt(endpoint, "stranger"), endpointsLeft.at(-1));
   });
 
-  test("SIGTERM ends a member in order, and it comes back with its data", async () => {
+  test("SIGTERM stops a member gracefully, and it restarts with its data", async () => {
     const [name = ""] = cluster.names;
     await put(cluster.member(name).endpoint, "before-stop", "kept");
     const { child } = cluster.member(name);
@@ -164,7 +164,7 @@ suite("three members in three processes", () => {
     assert.equal(await valueAt(endpoint, "before-stop"), "kept");
   });
 
-  test("a member with data goes on whatever its settings say of the cluster, or says who has them", async () => {
+  test("a member with data ignores the initial cluster flags, or reports which process holds its data", async () => {
     const [name = "", other = ""] = cluster.names;
     await cluster.member(name).child.stop();
     const dataDir = cluster.dataDir(name);
@@ -187,7 +187,7 @@ suite("three members in three processes", () => {
   });
 });
 
-test("a port in use is one line, and nothing is made", async (t) => {
+test("a port in use causes a one-line error and creates no data", async (t) => {
   const busy = createServer();
   await new Promise<void>((resolve) => busy.listen(0, "127.0.0.1", resolve));
   t.after(() => busy.close());

@@ -7,16 +7,17 @@ import { type Family, parseMetrics } from "../../support/metricsPage.ts";
 import { Server } from "../../support/server.ts";
 
 /** Parts that are not here, and that etcd's boards do not read. */
-const leftOut: readonly (readonly [names: RegExp, reason: string])[] = [
+const omittedFamilies: readonly (readonly [names: RegExp, reason: string])[] = [
   [/^etcd_grpc_proxy_/, "counts of the proxy, which a server never moves either"],
   [/^etcd_debugging_store_/, "the store of version 2, which etcd itself gave up"],
   [/^go_(memstats_|gc_go|sched_)/, "how Go's runtime keeps its memory"],
 ];
 
 /** Families that etcd has since 3.6 or 3.7. */
-const newer = /_server_((range|request)_duration_seconds|feature_enabled|watch_send_loop_\w+)$/;
+const newerFamilies =
+  /_server_((range|request)_duration_seconds|feature_enabled|watch_send_loop_\w+)$/;
 
-test("families that both have are of one type, with the same labels and bounds", {
+test("metric families shared with etcd have the same type, labels and buckets", {
   skip: findEtcd() === undefined ? noEtcdReason : false,
 }, async () => {
   const binary = findEtcd();
@@ -28,8 +29,8 @@ test("families that both have are of one type, with the same labels and bounds",
       const client = new GatewayClient(endpoints[0] ?? "");
       await client.post("/v3/kv/put", { key: "YQ==" });
       for (const path of ["/health", "/readyz", "/livez"])
-        await client.ask({ method: "GET", path });
-      const { text } = await client.ask({ method: "GET", path: "/metrics" });
+        await client.request({ method: "GET", path });
+      const { text } = await client.request({ method: "GET", path: "/metrics" });
       client.close();
       return parseMetrics(text);
     }),
@@ -42,13 +43,13 @@ test("families that both have are of one type, with the same labels and bounds",
     assert.deepEqual(shapeOf(got.get(name)), shapeOf(wanted.get(name)), `labels of ${name}`);
   }
   const lacking = [...wanted.keys()].filter(
-    (name) => !got.has(name) && !leftOut.some(([names]) => names.test(name)),
+    (name) => !got.has(name) && !omittedFamilies.some(([names]) => names.test(name)),
   );
   assert.deepEqual(lacking, []);
   const ours = [...got.keys()].filter((name) => !wanted.has(name) && !name.startsWith("quorlet_"));
-  // Peers are missing on both; nothing else of ours has a name that etcd does not know.
+  // Neither has peers. Every other family without the Quorlet prefix must exist in etcd.
   assert.deepEqual(
-    ours.filter((name) => !newer.test(name)),
+    ours.filter((name) => !newerFamilies.test(name)),
     [],
   );
 });

@@ -1,5 +1,5 @@
-// Every family on the page of /metrics moves in the life of a cluster: under work, and when members are
-// added, stand still and die. What stays as it is has a reason, in this file or in server/metrics/constantFamilies.ts.
+// Every family in /metrics changes under load, or when members are added, paused or killed. Constant
+// families have a reason here or in server/metrics/constantFamilies.ts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
@@ -16,7 +16,7 @@ import { WatchClient } from "../../support/watchClient.ts";
 const waitMsMax = 60_000;
 
 /** Read by etcd's own alert rules and by its old and new dashboard. */
-const readByBoards = [
+const usedByDashboards = [
   "etcd_network_peer_sent_failures_total",
   "etcd_server_has_leader",
   "etcd_server_leader_changes_seen_total",
@@ -45,7 +45,7 @@ const readByBoards = [
 ];
 
 /** Right as they are: what would move them does not happen here. */
-const fixed: Readonly<Record<string, string>> = {
+const constantReasons: Readonly<Record<string, string>> = {
   ...Object.fromEntries(constantFamilies.map(({ name, reason }) => [name, reason])),
   etcd_cluster_version: "of the release",
   etcd_server_version: "of the release",
@@ -76,16 +76,19 @@ const fixed: Readonly<Record<string, string>> = {
 class Pages {
   readonly #known = new Set<string>();
   readonly #first = new Map<string, string>();
-  readonly moved = new Set<string>();
+  readonly changed = new Set<string>();
   readonly seen = new Set<string>();
 
-  async look(members: readonly MemberHandle[]): Promise<ReadonlyMap<string, Family>[]> {
-    return Promise.all(members.map((member) => this.#lookAt(member)));
+  async sample(members: readonly MemberHandle[]): Promise<ReadonlyMap<string, Family>[]> {
+    return Promise.all(members.map((member) => this.#sampleMember(member)));
   }
 
-  async #lookAt({ name: member, endpoint }: MemberHandle): Promise<ReadonlyMap<string, Family>> {
+  async #sampleMember({
+    name: member,
+    endpoint,
+  }: MemberHandle): Promise<ReadonlyMap<string, Family>> {
     const client = new GatewayClient(endpoint);
-    const { status, contentType, text } = await client.ask({ method: "GET", path: "/metrics" });
+    const { status, contentType, text } = await client.request({ method: "GET", path: "/metrics" });
     client.close();
     assert.equal(status, 200);
     assert.equal(contentType, "text/plain; version=0.0.4; charset=utf-8");
@@ -102,41 +105,45 @@ class Pages {
       const initial = isFirst && !name.includes("snap") ? now : "[]";
       const before = this.#first.get(`${member} ${name}`) ?? initial;
       this.#first.set(`${member} ${name}`, before);
-      if (before !== now) this.moved.add(name);
+      if (before !== now) this.changed.add(name);
     }
     this.#known.add(member);
     return families;
   }
 }
 
-test("each family moves, or there is a reason why not", async () => {
+test("every metric family changes under load, or has a listed reason to stay constant", async () => {
   const dataDir = tempDir();
   const pages = new Pages();
   await using cluster = await Cluster.start({ dataDir, snapshotEntries: 12, catchUpEntries: 2 });
-  await pages.look(cluster.members);
+  await pages.sample(cluster.members);
   const leader = cluster.members.find(({ role }) => role === "leader");
   assert.ok(leader);
-  const ask = new GatewayClient(leader.endpoint);
-  await ask.post("/v3/lease/grant", { ID: 5, TTL: 1 });
-  await everydayWork(ask);
-  await slowWatcher(pages, leader, ask);
+  const gateway = new GatewayClient(leader.endpoint);
+  await gateway.post("/v3/lease/grant", { ID: 5, TTL: 1 });
+  await typicalLoad(gateway);
+  await slowWatcher(pages, leader, gateway);
   cluster.faults.pause(leader.name, 400);
-  await untilMoved(pages, [leader], "etcd_server_heartbeat_send_failures_total");
-  await newMember(pages, cluster, ask);
-  await untilMoved(pages, [leader], "etcd_debugging_server_lease_expired_total");
-  await lostQuorum(pages, cluster, leader, ask);
-  ask.close();
-  await pages.look(cluster.members.filter(({ state }) => state === "serving"));
-  const absent = [...readByBoards, ...Object.keys(fixed)].filter((name) => !pages.seen.has(name));
+  await untilChanged(pages, [leader], "etcd_server_heartbeat_send_failures_total");
+  await newMember(pages, cluster, gateway);
+  await untilChanged(pages, [leader], "etcd_debugging_server_lease_expired_total");
+  await lostQuorum(pages, cluster, leader, gateway);
+  gateway.close();
+  await pages.sample(cluster.members.filter(({ state }) => state === "serving"));
+  const absent = [...usedByDashboards, ...Object.keys(constantReasons)].filter(
+    (name) => !pages.seen.has(name),
+  );
   assert.deepEqual(absent, [], "not on any page");
-  const still = [...pages.seen].filter((name) => !pages.moved.has(name) && !(name in fixed));
+  const still = [...pages.seen].filter(
+    (name) => !pages.changed.has(name) && !(name in constantReasons),
+  );
   assert.deepEqual(still, [], "never moved");
   // Nor may a reason outlive what it is the reason for.
-  const moving = constantFamilies.filter(({ name }) => pages.moved.has(name));
+  const moving = constantFamilies.filter(({ name }) => pages.changed.has(name));
   assert.deepEqual(moving, []);
 });
 
-test("each request counts once, by its type and success", async () => {
+test("each request is counted once, by type and outcome", async () => {
   await using cluster = await Cluster.start({ members: 1 });
   const client = cluster.client();
   await Promise.all([
@@ -148,7 +155,7 @@ test("each request counts once, by its type and success", async () => {
   await client.get("b");
   await assert.rejects(client.get("b", { revision: 99 }));
   await client.txn().then(op.get("b")).commit();
-  const [page = assert.fail()] = await new Pages().look(cluster.members);
+  const [page = assert.fail()] = await new Pages().sample(cluster.members);
   const requests = (type: string, success = "true"): number | undefined =>
     numberOf(page, "etcd_server_request_duration_seconds_count", { type, success });
   assert.deepEqual([requests("Put"), requests("DeleteRange"), requests("Put", "false")], [3, 1, 0]);
@@ -161,7 +168,7 @@ test("each request counts once, by its type and success", async () => {
   }
 });
 
-test("calls are timed when that is asked for", () => {
+test("request durations are recorded when enabled", () => {
   const page = (isTimed: boolean): ReadonlyMap<string, Family> => {
     const stats = new GrpcStats({ isTimed });
     stats.of("/etcdserverpb.KV/Put").handling.observe(0.2);
@@ -176,21 +183,21 @@ test("calls are timed when that is asked for", () => {
   assert.ok(!page(false).has(name));
 });
 
-async function untilMoved(
+async function untilChanged(
   pages: Pages,
   members: readonly MemberHandle[],
   ...names: readonly string[]
 ): Promise<void> {
   for (const endMs = performance.now() + waitMsMax; ; ) {
-    await pages.look(members);
-    const waiting = names.filter((name) => !pages.moved.has(name));
+    await pages.sample(members);
+    const waiting = names.filter((name) => !pages.changed.has(name));
     if (waiting.length === 0) return;
     assert.ok(performance.now() < endMs, `${waiting} did not move`);
   }
 }
 
-async function good(answer: Promise<GatewayResponse>): Promise<string> {
-  const { status, text } = await answer;
+async function good(response: Promise<GatewayResponse>): Promise<string> {
+  const { status, text } = await response;
   assert.equal(status, 200, text);
   return text;
 }
@@ -198,30 +205,35 @@ async function good(answer: Promise<GatewayResponse>): Promise<string> {
 const base64 = (text: string): string => Buffer.from(text).toString("base64");
 const put = (key: string, value = ""): object => ({ key: base64(key), value: base64(value) });
 
-/** Right and refused calls of every kind; also what a kubelet asks. */
-async function everydayWork(ask: GatewayClient): Promise<void> {
+/** Valid and invalid calls of every kind, and a kubelet's probes. */
+async function typicalLoad(gateway: GatewayClient): Promise<void> {
   for (let i = 0; i < 20; i++) {
-    await good(ask.post("/v3/kv/put", put(`k${i}`, "v")));
-    await good(ask.post("/v3/kv/range", { key: base64(`k${i}`) }));
+    await good(gateway.post("/v3/kv/put", put(`k${i}`, "v")));
+    await good(gateway.post("/v3/kv/range", { key: base64(`k${i}`) }));
   }
   const success = [{ request_put: put("a") }, { request_put: put("b") }];
-  await good(ask.post("/v3/kv/txn", { success }));
-  await good(ask.post("/v3/kv/deleterange", { key: base64("k1") }));
-  assert.equal((await ask.post("/v3/kv/put", { ...put("c"), lease: 4711 })).status, 404);
-  assert.equal((await ask.post("/v3/kv/range", {})).status, 400);
-  await good(ask.post("/v3/lease/grant", { ID: 77, TTL: 60 }));
-  await good(ask.post("/v3/lease/keepalive", { ID: 77 }));
-  await good(ask.post("/v3/lease/revoke", { ID: 77 }));
-  const { header } = JSON.parse(await good(ask.post("/v3/maintenance/hashkv", {})));
-  await good(ask.post("/v3/kv/compaction", { revision: header.revision, physical: true }));
-  await good(ask.post("/v3/auth/role/add", { name: "r" }));
-  await good(ask.post("/v3/maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE" }));
-  await good(ask.post("/v3/maintenance/defragment", {}));
-  for (const path of ["/health", "/livez", "/readyz"]) await ask.ask({ method: "GET", path });
+  await good(gateway.post("/v3/kv/txn", { success }));
+  await good(gateway.post("/v3/kv/deleterange", { key: base64("k1") }));
+  assert.equal((await gateway.post("/v3/kv/put", { ...put("c"), lease: 4711 })).status, 404);
+  assert.equal((await gateway.post("/v3/kv/range", {})).status, 400);
+  await good(gateway.post("/v3/lease/grant", { ID: 77, TTL: 60 }));
+  await good(gateway.post("/v3/lease/keepalive", { ID: 77 }));
+  await good(gateway.post("/v3/lease/revoke", { ID: 77 }));
+  const { header } = JSON.parse(await good(gateway.post("/v3/maintenance/hashkv", {})));
+  await good(gateway.post("/v3/kv/compaction", { revision: header.revision, physical: true }));
+  await good(gateway.post("/v3/auth/role/add", { name: "r" }));
+  await good(gateway.post("/v3/maintenance/alarm", { action: "DEACTIVATE", alarm: "NOSPACE" }));
+  await good(gateway.post("/v3/maintenance/defragment", {}));
+  for (const path of ["/health", "/livez", "/readyz"])
+    await gateway.request({ method: "GET", path });
 }
 
 /** One that takes nothing, until its events wait; and one whose request makes no sense. */
-async function slowWatcher(pages: Pages, leader: MemberHandle, ask: GatewayClient): Promise<void> {
+async function slowWatcher(
+  pages: Pages,
+  leader: MemberHandle,
+  gateway: GatewayClient,
+): Promise<void> {
   const watch = new WatchClient(leader.endpoint);
   watch.create({ key: Buffer.from("w") });
   await watch.until("a watcher", () => watch.responses.length === 1);
@@ -233,9 +245,9 @@ async function slowWatcher(pages: Pages, leader: MemberHandle, ask: GatewayClien
     "etcd_debugging_mvcc_pending_events_total",
   ];
   const value = "v".repeat(500_000);
-  for (let i = 0; i < 100 && !names.every((name) => pages.moved.has(name)); i++) {
-    await good(ask.post("/v3/kv/put", put("w", value)));
-    await pages.look([leader]);
+  for (let i = 0; i < 100 && !names.every((name) => pages.changed.has(name)); i++) {
+    await good(gateway.post("/v3/kv/put", put("w", value)));
+    await pages.sample([leader]);
   }
   watch.close();
   const mad = new WatchClient(leader.endpoint);
@@ -245,17 +257,17 @@ async function slowWatcher(pages: Pages, leader: MemberHandle, ask: GatewayClien
 }
 
 /** It is given a snapshot, for the log no longer begins at the beginning, is promoted, and leads. */
-async function newMember(pages: Pages, cluster: Cluster, ask: GatewayClient): Promise<void> {
+async function newMember(pages: Pages, cluster: Cluster, gateway: GatewayClient): Promise<void> {
   const added = await cluster.addMember({ learner: true });
   await retryTransient(async () => {
     const page = parseMetrics(await (await fetch(`http://${added.endpoint}/metrics`)).text());
     assert.equal(numberOf(page, "etcd_server_is_learner"), 1);
   }, "the learner has caught up");
-  await pages.look([added]);
+  await pages.sample([added]);
   const [first] = cluster.members;
   assert.ok(first);
   const promote = (id: bigint): Promise<GatewayResponse> =>
-    ask.post("/v3/cluster/member/promote", { ID: `${id}` });
+    gateway.post("/v3/cluster/member/promote", { ID: `${id}` });
   assert.equal((await promote(first.id)).status, 400);
   for (const endMs = performance.now() + waitMsMax; ; ) {
     const { status, text } = await promote(added.id);
@@ -271,25 +283,25 @@ async function newMember(pages: Pages, cluster: Cluster, ask: GatewayClient): Pr
       client.post("/v3/maintenance/transfer-leadership", { targetID: `${added.id}` }),
     ).finally(() => client.close());
   }, "the new member is the leader");
-  await untilMoved(pages, cluster.members, "etcd_server_leader_changes_seen_total");
+  await untilChanged(pages, cluster.members, "etcd_server_leader_changes_seen_total");
 }
 
-/** Half of the members die: nobody leads, and what is asked fails in the end. */
+/** Half of the members die, so there is no leader and requests eventually fail. */
 async function lostQuorum(
   pages: Pages,
   cluster: Cluster,
   leader: MemberHandle,
-  ask: GatewayClient,
+  gateway: GatewayClient,
 ): Promise<void> {
   const others = cluster.members.filter(({ name }) => name !== leader.name).slice(0, 2);
   await Promise.all(others.map((member) => member.kill()));
   const late = Promise.all([
-    ask.post("/v3/kv/put", put("late")),
-    ask.post("/v3/kv/range", { key: base64("late") }),
+    gateway.post("/v3/kv/put", put("late")),
+    gateway.post("/v3/kv/range", { key: base64("late") }),
   ]);
   const left = cluster.members.filter(({ state }) => state === "serving");
-  await untilMoved(pages, left, "etcd_server_proposals_pending", "quorlet_pending_reads");
+  await untilChanged(pages, left, "etcd_server_proposals_pending", "quorlet_pending_reads");
   for (const { status } of await late) assert.notEqual(status, 200);
-  assert.equal((await ask.ask({ method: "GET", path: "/health" })).status, 503);
-  await pages.look(left);
+  assert.equal((await gateway.request({ method: "GET", path: "/health" })).status, 503);
+  await pages.sample(left);
 }

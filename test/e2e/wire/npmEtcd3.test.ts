@@ -17,7 +17,7 @@ after(async () => {
   await cluster?.close();
 });
 
-test("npm: keys, ranges and transactions", async () => {
+test("npm's etcd3 can use keys, ranges and transactions", async () => {
   await client.put("n/a").value("1");
   await client.put("n/b").value("2");
   assert.equal(await client.get("n/a").string(), "1");
@@ -34,7 +34,7 @@ test("npm: keys, ranges and transactions", async () => {
   assert.equal(deleted.deleted, "2");
 });
 
-test("npm: a watch hears of puts and deletes", async () => {
+test("npm's etcd3 receives put and delete events from a watch", async () => {
   const watcher = await client.watch().prefix("nw/").create();
   const seen: string[] = [];
   watcher.on("put", ({ key }) => seen.push(`put ${key}`));
@@ -46,7 +46,7 @@ test("npm: a watch hears of puts and deletes", async () => {
   await watcher.cancel();
 });
 
-test("npm: a lease is kept alive by its client and takes its keys along", async () => {
+test("npm's etcd3 keeps a lease alive, and revoking it deletes its keys", async () => {
   const lease = client.lease(5);
   await lease.put("nl").value("v");
   const { keys, grantedTTL } = await client.leaseClient.leaseTimeToLive({
@@ -59,14 +59,14 @@ test("npm: a lease is kept alive by its client and takes its keys along", async 
   assert.equal(await client.get("nl").string(), null);
 });
 
-test("npm: a lock is held by one at a time", async () => {
+test("npm's etcd3 locks have one holder at a time", async () => {
   const lock = await client.lock("nd").ttl(30).acquire();
   await assert.rejects(client.lock("nd").acquire(), EtcdLockFailedError);
   await lock.release();
   assert.equal(await client.lock("nd").do(async () => "inside"), "inside");
 });
 
-test("npm: its campaigns and ours stand in one line", async () => {
+test("npm's etcd3 and the typed client take part in the same election", async () => {
   const ours = cluster.client();
   const election = ours.election("election/shared");
   const first = await election.campaign("ours", { ttl: 30 });

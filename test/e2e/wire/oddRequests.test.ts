@@ -14,7 +14,7 @@ interface Row {
   readonly code: number;
   /** Undefined: the wording of the decoder is its own affair. */
   readonly text?: string;
-  /** The release that brought this answer; earlier ones are not asked. */
+  /** The etcd release that introduced this response. Earlier ones are skipped. */
   readonly since?: string;
   /** The release that ended it; that one and later ones are not asked. */
   readonly before?: string;
@@ -109,28 +109,30 @@ const rows: readonly Row[] = [
   },
 ];
 
-test("Quorlet answers odd requests as listed, on every member", async () => {
+test("unusual requests get the listed responses from every member", async () => {
   await using server = await Server.start({ members: 3 });
-  for (const endpoint of server.endpoints) await askAll(server, endpoint, rows);
+  for (const endpoint of server.endpoints) await sendAll(server, endpoint, rows);
 });
 
 const binary = findEtcd();
-test("a real etcd answers them as listed", { skip: binary ? false : noEtcdReason }, async () => {
+test("etcd gives the listed responses to the unusual requests", {
+  skip: binary ? false : noEtcdReason,
+}, async () => {
   assert.ok(binary);
   await using etcd = await Etcd.start({ binary, flags: ["--unsafe-no-fsync"] });
   const { version } = binary;
   const known = rows.filter(
     ({ since = version, before }) => since <= version && (before === undefined || version < before),
   );
-  await askAll(etcd, etcd.endpoints[0] ?? "", known);
+  await sendAll(etcd, etcd.endpoints[0] ?? "", known);
 });
 
-async function askAll(cluster: RunningCluster, endpoint: string, list: readonly Row[]) {
+async function sendAll(cluster: RunningCluster, endpoint: string, list: readonly Row[]) {
   const client = new WireClient(endpoint);
   try {
     for (const { reason, method, bytes, code, text } of list) {
-      const answer = await client.call(method, bytes);
-      const got = answer.kind === "ok" ? { code: 0, text: "" } : answer;
+      const response = await client.call(method, bytes);
+      const got = response.kind === "ok" ? { code: 0, text: "" } : response;
       assert.equal(got.code, code, `${cluster.name}, ${reason}: ${got.text}`);
       if (text !== undefined) assert.equal(got.text, text, `${cluster.name}, ${reason}`);
     }
@@ -147,7 +149,7 @@ function putOf(valueBytes: number): Uint8Array {
   return encodeMessage("PutRequest", { key, value: Buffer.alloc(valueBytes) });
 }
 
-/** Written by hand: builders of messages refuse such depths themselves. */
+/** Written by hand: builders of messages rejecte such depths themselves. */
 function nestedTxn(depth: number): Uint8Array {
   let message: Uint8Array = new Uint8Array(0);
   for (let level = 0; level < depth; level++) message = field(2, field(4, message));

@@ -60,7 +60,7 @@ async function putAndGet(children: readonly Child[]): Promise<void> {
   for (const client of clients) client.close();
 }
 
-test("three processes with certificates, and with self-made ones", { skip }, async (t) => {
+test("three processes form a cluster over peer TLS", { skip }, async (t) => {
   using folder = new CertificateFolder();
   const own = [0, 1, 2].map((i) => {
     const { cert, key } = folder.issue(`m${i}`);
@@ -74,10 +74,10 @@ test("three processes with certificates, and with self-made ones", { skip }, asy
       folder.ca.cert,
     ];
   });
-  await t.test("certificates of one issuer", async (t) => {
+  await t.test("members connect with certificates from one CA", async (t) => {
     await putAndGet(await run(t, own));
   });
-  await t.test("self-made", async (t) => {
+  await t.test("members connect with self-signed certificates", async (t) => {
     await putAndGet(await run(t, [["--peer-auto-tls"], ["--peer-auto-tls"], ["--peer-auto-tls"]]));
   });
 });
@@ -103,7 +103,7 @@ test("bad peer: a member with another issuer's certificate changes nothing", {
   assert.doesNotMatch(children[2]?.output ?? "", /^ready/m);
 });
 
-test("certificates that cannot be used are one line", async (t) => {
+test("unusable certificates cause a one-line error", async (t) => {
   const rows = [
     {
       flags: ["--peer-cert-file", "/none.crt", "--peer-key-file", "/none.key"],

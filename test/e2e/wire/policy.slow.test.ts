@@ -1,5 +1,5 @@
-// What a member's flags say about changes of membership, through processes: learners that become voters by
-// themselves, changes that etcd's strict check would refuse, and the last resort when all others are lost.
+// Membership flags, tested with processes: automatic promotion of learners, changes that etcd's strict
+// check would reject, and forcing a new cluster when all other members are lost.
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
@@ -16,7 +16,7 @@ const binary = findEtcdctls().at(0);
 const names = ["n1", "n2", "n3", "n4"];
 const policy = ["--promote-learners", "--strict-reconfig-check=false", "--max-learners", "2"];
 
-test("learners are promoted by themselves, lax changes made, a lone survivor forced to go on", {
+test("flags enable automatic promotion, non-strict reconfiguration and a forced new cluster", {
   skip: binary === undefined && noEtcdctlReason,
 }, async () => {
   assert.ok(binary);
@@ -57,7 +57,7 @@ test("learners are promoted by themselves, lax changes made, a lone survivor for
     name === "n4"
       ? [peer(name)]
       : ["http://127.0.0.1:1".concat(`${names.indexOf(name)}`), peer(name)];
-  const say = async (name: string, ...args: readonly string[]): Promise<string> => {
+  const ctl = async (name: string, ...args: readonly string[]): Promise<string> => {
     const endpoints = [client(name)];
     const { code, stdout, stderr } = await etcdctl({ binary, endpoints, args });
     assert.equal(code, 0, `${args.join(" ")}: ${stderr}`);
@@ -66,15 +66,15 @@ test("learners are promoted by themselves, lax changes made, a lone survivor for
   try {
     const first = names.slice(0, 3);
     await Promise.all(first.map((name) => start(name, first)));
-    await say("n1", "put", "kept", "yes");
+    await ctl("n1", "put", "kept", "yes");
     await children.get("n3")?.kill9();
-    await retryTransient(() => say("n1", "get", "kept"), "the remaining members have a leader");
-    // With one of three down the strict check refuses even a learner.
-    await say("n1", "member", "add", "n4", "--learner", `--peer-urls=${peer("n4")}`);
+    await retryTransient(() => ctl("n1", "get", "kept"), "the remaining members have a leader");
+    // With one of three down the strict check rejectes even a learner.
+    await ctl("n1", "member", "add", "n4", "--learner", `--peer-urls=${peer("n4")}`);
     await start("n4", names, "--initial-cluster-state", "existing");
     const endMs = performance.now() + waitMsMax;
     for (;;) {
-      const list = await say("n1", "member", "list");
+      const list = await ctl("n1", "member", "list");
       if (/started, n4, .*, false$/m.test(list)) break;
       assert.ok(performance.now() < endMs, list);
     }
@@ -84,11 +84,11 @@ test("learners are promoted by themselves, lax changes made, a lone survivor for
     const pattern = /"msg":"Continuing alone: all other members are removed\."/;
     await survivor.line({ pattern, timeoutMs: waitMsMax });
     assert.doesNotMatch(survivor.output, /must be running/);
-    assert.equal(await say("n1", "get", "kept"), "kept\nyes\n");
-    const left = (await say("n1", "member", "list")).trim().split("\n");
+    assert.equal(await ctl("n1", "get", "kept"), "kept\nyes\n");
+    const left = (await ctl("n1", "member", "list")).trim().split("\n");
     assert.equal(left.length, 1);
     assert.match(left[0] ?? "", /started, n1/);
-    await say("n1", "put", "more", "yes");
+    await ctl("n1", "put", "more", "yes");
   } finally {
     await Promise.all([...children.values()].map((child) => child.kill9()));
     rmSync(folder, { recursive: true, force: true });

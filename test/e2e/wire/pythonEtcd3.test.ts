@@ -15,7 +15,7 @@ after(() => cluster?.close());
 const run = (script: string): Promise<readonly string[]> =>
   runPython(found ?? "", cluster.endpoints[1] ?? "", script);
 
-test("python: keys, prefixes and compare-and-swap", options, async () => {
+test("python3-etcd3 can use keys, prefixes and compare-and-swap", options, async () => {
   const lines = await run(`
 client.put("py/a", "1")
 client.put("py/b", "2")
@@ -28,7 +28,7 @@ print(client.delete_prefix("py/").deleted)
   assert.deepEqual(lines, ["1", "['py/b=2', 'py/a=1']", "True False", "False True None", "1"]);
 });
 
-test("python: transactions take one of two branches", options, async () => {
+test("python3-etcd3 transactions take the success or the failure branch", options, async () => {
   const lines = await run(`
 t = client.transactions
 def swap():
@@ -42,8 +42,11 @@ print(first[0], second[0], second[1][1][0][0].decode())
   assert.deepEqual(lines, ["False True new"]);
 });
 
-test("python: watches call back, iterate, begin in the past and end", options, async () => {
-  const lines = await run(`
+test(
+  "python3-etcd3 watches support callbacks, iteration, past revisions and cancellation",
+  options,
+  async () => {
+    const lines = await run(`
 seen, done = [], threading.Event()
 def heard(response):
     for event in response.events:
@@ -62,15 +65,16 @@ events, cancel = client.watch("w/b", start_revision=1)
 try: next(events)
 except etcd3.exceptions.RevisionCompactedError as e: print("compacted", e.compacted_revision == revision)
 `);
-  assert.deepEqual(lines, [
-    "['PutEvent w/a', 'PutEvent w/b', 'DeleteEvent w/a']",
-    "2",
-    "compacted True",
-  ]);
-});
+    assert.deepEqual(lines, [
+      "['PutEvent w/a', 'PutEvent w/b', 'DeleteEvent w/a']",
+      "2",
+      "compacted True",
+    ]);
+  },
+);
 
 test(
-  "python: a lease is refreshed, tells its time, and takes its keys along",
+  "python3-etcd3 can refresh a lease, read its TTL and revoke it with its keys",
   options,
   async () => {
     const lines = await run(`
@@ -86,7 +90,7 @@ print(client.get("leased")[0])
 );
 
 test(
-  "python: a lock is held by one at a time, and goes over when it is left",
+  "python3-etcd3 locks have one holder at a time, and pass to the next on release",
   options,
   async () => {
     // The waiting of its `acquire` does not fit the tenacity that Debian ships, and throws TypeError.

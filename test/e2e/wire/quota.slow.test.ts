@@ -1,5 +1,5 @@
-// A quota of 64 MiB is filled under load, beside a real etcd: both refuse alike. After a compaction and a delete
-// Quorlet goes on by itself; etcd waits for its operator.
+// A 64 MiB quota is filled under load, and Quorlet rejects writes as etcd does. After a compaction and a
+// delete, Quorlet resumes automatically, while etcd waits for the operator.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
@@ -19,7 +19,7 @@ const binary = findEtcdctls().at(0);
 
 const rejection = "8 etcdserver: mvcc: database space exceeded";
 
-/** Puts over a few keys until each caller was refused. @returns how many were acknowledged. */
+/** Puts over a few keys until each caller was rejected. @returns how many were acknowledged. */
 async function fill(client: Client): Promise<number> {
   let acked = 0;
   const caller = async (id: number): Promise<void> => {
@@ -43,34 +43,37 @@ async function rejectionOf(client: Client, key: string): Promise<string | undefi
   }
 }
 
-/** What operators are told to do: old history and what nobody needs goes. */
+/** The documented remedy: remove old history and unneeded keys. */
 async function makeSpace(client: Client): Promise<void> {
   const { header } = await client.delete({ prefix: "load/" });
   await client.compact(header.revision, { physical: true });
 }
 
-onEachEngine("a full store goes on when there is room again", async (storeEngine) => {
-  const dataDir = tempDir();
-  const quota = { bytes: quotaBytes };
-  await using cluster = await Cluster.start({ members: 1, dataDir, storeEngine, quota });
-  const client = connect(`http://${cluster.endpoints[0]}`);
-  const bytes = (await fill(client)) * value.length;
-  assert.ok(bytes > 0.8 * quotaBytes && bytes <= 1.1 * quotaBytes, `${bytes} bytes`);
-  const alarms = await client.maintenance.alarms();
-  assert.deepEqual(
-    alarms.map(({ kind }) => kind),
-    ["noSpace"],
-  );
-  await makeSpace(client);
-  await retryTransient(
-    async () => assert.deepEqual(await client.maintenance.alarms(), []),
-    "the alarm is cleared",
-  );
-  assert.equal(await rejectionOf(client, "after"), undefined);
-  client.close();
-});
+onEachEngine(
+  "a store over its quota accepts writes again when space is freed",
+  async (storeEngine) => {
+    const dataDir = tempDir();
+    const quota = { bytes: quotaBytes };
+    await using cluster = await Cluster.start({ members: 1, dataDir, storeEngine, quota });
+    const client = connect(`http://${cluster.endpoints[0]}`);
+    const bytes = (await fill(client)) * value.length;
+    assert.ok(bytes > 0.8 * quotaBytes && bytes <= 1.1 * quotaBytes, `${bytes} bytes`);
+    const alarms = await client.maintenance.alarms();
+    assert.deepEqual(
+      alarms.map(({ kind }) => kind),
+      ["noSpace"],
+    );
+    await makeSpace(client);
+    await retryTransient(
+      async () => assert.deepEqual(await client.maintenance.alarms(), []),
+      "the alarm is cleared",
+    );
+    assert.equal(await rejectionOf(client, "after"), undefined);
+    client.close();
+  },
+);
 
-test("etcd refuses alike, and waits for its operator", async (t) => {
+test("etcd also rejects writes over the quota, but needs a manual alarm disarm", async (t) => {
   const etcdBinary = findEtcd();
   if (etcdBinary === undefined) return t.skip(noEtcdReason);
   if (binary === undefined) return t.skip(noEtcdctlReason);
@@ -85,8 +88,8 @@ test("etcd refuses alike, and waits for its operator", async (t) => {
     ["defrag", "--command-timeout=30s"],
     ["alarm", "disarm"],
   ]) {
-    const answer = await etcdctl({ binary, endpoints: etcd.endpoints, args });
-    assert.equal(answer.code, 0, answer.stderr);
+    const response = await etcdctl({ binary, endpoints: etcd.endpoints, args });
+    assert.equal(response.code, 0, response.stderr);
   }
   assert.equal(await rejectionOf(client, "after"), undefined);
   client.close();

@@ -18,7 +18,7 @@ async function fill(client: Client): Promise<void> {
 }
 
 /** Reads all of the range while its keys go, and must not notice. */
-async function scanWhileKeysGo(client: Client): Promise<void> {
+async function scanDuringDeletes(client: Client): Promise<void> {
   await fill(client);
   const keys: string[] = [];
   for await (const pair of client.scan({ prefix: "big/" })) {
@@ -32,16 +32,16 @@ async function scanWhileKeysGo(client: Client): Promise<void> {
   assert.equal((await client.getAll({ prefix: "big/" }, { countOnly: true })).count, 1);
 }
 
-test("a scan shows one revision, over every transport", async () => {
+test("a scan reads one revision on every transport", async () => {
   await using cluster = await Cluster.start({ members: 3 });
-  await scanWhileKeysGo(cluster.client());
-  await scanWhileKeysGo(cluster.client().namespace("mine/"));
+  await scanDuringDeletes(cluster.client());
+  await scanDuringDeletes(cluster.client().namespace("mine/"));
   const remote = connect(cluster.endpoints);
-  await scanWhileKeysGo(remote);
+  await scanDuringDeletes(remote);
   remote.close();
 });
 
-test("a scan goes on at another member when its own dies", async () => {
+test("a scan resumes on another member when its member dies", async () => {
   await using cluster = await Cluster.start({ members: 3 });
   const client = cluster.client();
   await fill(client);
@@ -53,13 +53,13 @@ test("a scan goes on at another member when its own dies", async () => {
   assert.equal(count, keyCount);
 });
 
-test("a scan of an etcd without streams", {
+test("a scan works with an etcd that has no range streams", {
   skip: findEtcd() === undefined && noEtcdReason,
 }, async () => {
   const binary = findEtcd();
   assert.ok(binary);
   await using etcd = await Etcd.start({ binary });
   const client = connect(etcd.endpoints);
-  await scanWhileKeysGo(client);
+  await scanDuringDeletes(client);
   client.close();
 });

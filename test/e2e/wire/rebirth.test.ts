@@ -1,5 +1,5 @@
-// A voter may lose its disk before it has made known with which log it began, and everybody who met it may
-// be restarted before it comes back: it must not vote again all the same.
+// A voter may lose its disk before its log ID is committed, and all its peers may restart before it
+// returns. It still must not vote again.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
@@ -12,12 +12,12 @@ const waitMsMax = 60_000;
 const retryMs = 50;
 const token = "mesh-test";
 
-/** Status of the answer to an upgrade; 101: it was let in. */
+/** The HTTP status of an upgrade request; 101 if it was accepted. */
 async function introduce(url: string, headers: Record<string, string>): Promise<number> {
   const endMs = performance.now() + waitMsMax;
   for (;;) {
     const status = await upgrade(url, headers);
-    // Nobody listens yet, or it is starting.
+    // The member is not listening yet, or is starting.
     if (status !== 0 && status !== 503) return status;
     assert.ok(performance.now() < endMs, `${url} answers`);
     await wait(retryMs);
@@ -46,7 +46,7 @@ test("a voter with a replaced log is detected from the stored log ID", async () 
   const [one, , three] = members;
   assert.ok(one && three);
   const asThree = (logId: number) => handshakeHeaders({ clusterId, id: three.id, logId }, one.id);
-  // Alone of three: nothing can be committed, so no birth is in any log.
+  // One member of three cannot commit, so no log contains a log ID entry.
   const start = () => cluster.spawn({ name: "m1", dataDir: cluster.dataDir("m1"), token });
   const known = 101;
   const url = cluster.peerUrl(0);

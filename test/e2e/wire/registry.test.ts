@@ -18,7 +18,7 @@ const startTimeoutMs = 60_000;
 const folderOf = (token: string): string => `/_etcd/registry/${token}`;
 const never = new AbortController().signal;
 
-interface Entering {
+interface Registration {
   readonly name: string;
   readonly onWaiting?: (awaited: string) => void;
   readonly signal?: AbortSignal;
@@ -26,29 +26,29 @@ interface Entering {
 
 const urlOf = (name: string): string => `http://${name}.test:2380`;
 
-function enter(
+function register(
   endpoints: readonly string[],
   token: string,
-  { name, onWaiting = () => {}, signal = never }: Entering,
+  { name, onWaiting = () => {}, signal = never }: Registration,
 ) {
   const address = { token, endpoints, tls: undefined, credentials: undefined };
   return membersByRegistry(address, { self: { name, peerUrls: [urlOf(name)] }, signal, onWaiting });
 }
 
-test("members wait for one another, and agree on the order in which they came", async () => {
+test("discovery waits for all members, which agree on the registration order", async () => {
   await using registry = await Cluster.start({ members: 1 });
   const client = registry.client();
   await client.put(`${folderOf("t")}/_config/size`, "2");
   const news = new EventEmitter();
   const onWaiting = (awaited: string): boolean => news.emit("waiting", awaited);
-  const first = enter(registry.endpoints, "t", { name: "b", onWaiting });
+  const first = register(registry.endpoints, "t", { name: "b", onWaiting });
   assert.deepEqual(await once(news, "waiting"), ["1 of 2 members are in the registry"]);
   const wanted = ["b", "a"].map((name) => ({ name, peerUrls: [urlOf(name)] }));
-  assert.deepEqual(await enter(registry.endpoints, "t", { name: "a" }), wanted);
+  assert.deepEqual(await register(registry.endpoints, "t", { name: "a" }), wanted);
   assert.deepEqual(await first, wanted);
-  // Whoever is entered may ask again; there is no room for others.
-  assert.deepEqual(await enter(registry.endpoints, "t", { name: "a" }), wanted);
-  await assert.rejects(enter(registry.endpoints, "t", { name: "c" }), {
+  // A registered member may register again, but the registry is full for others.
+  assert.deepEqual(await register(registry.endpoints, "t", { name: "a" }), wanted);
+  await assert.rejects(register(registry.endpoints, "t", { name: "c" }), {
     message: "failed to join discovery cluster (discovery: cluster is full)",
   });
   const entered = await client.getAll({ prefix: `${folderOf("t")}/members/` });
@@ -56,26 +56,26 @@ test("members wait for one another, and agree on the order in which they came", 
   assert.equal(entered.pairs.find((pair) => pair.keyText() === ownKey)?.text(), `a=${urlOf("a")}`);
 });
 
-test("a registry that was not prepared says so, and a signal ends the waiting", async () => {
+test("an unprepared discovery registry is reported, and an abort signal ends the wait", async () => {
   await using registry = await Cluster.start({ members: 1 });
   const { endpoints } = registry;
   const client = registry.client();
-  await assert.rejects(enter(endpoints, "none", { name: "a" }), (error) => {
+  await assert.rejects(register(endpoints, "none", { name: "a" }), (error) => {
     assert.ok(error instanceof StartError);
     assert.match(error.message, /discovery: size key not found/);
     return true;
   });
   for (const size of ["0", "-1", "three", ""]) {
     await client.put(`${folderOf("bad")}/_config/size`, size);
-    await assert.rejects(enter(endpoints, "bad", { name: "a" }), /discovery: size key is bad/);
+    await assert.rejects(register(endpoints, "bad", { name: "a" }), /discovery: size key is bad/);
   }
   await client.put(`${folderOf("odd")}/_config/size`, "2");
   await client.put(`${folderOf("odd")}/members/1`, "no address");
-  await assert.rejects(enter(endpoints, "odd", { name: "a" }), /discovery: invalid peer URL/);
+  await assert.rejects(register(endpoints, "odd", { name: "a" }), /discovery: invalid peer URL/);
 
   await client.put(`${folderOf("long")}/_config/size`, "2");
   const leaving = new AbortController();
-  const waiting = enter(endpoints, "long", {
+  const waiting = register(endpoints, "long", {
     name: "a",
     signal: leaving.signal,
     onWaiting: () => leaving.abort(),
@@ -121,12 +121,12 @@ async function startThree(endpoint: string): Promise<void> {
   }
 }
 
-test("three members find each other by a registry in Quorlet", async () => {
+test("three members discover each other through a Quorlet registry", async () => {
   await using registry = await Cluster.start({ members: 1 });
   await startThree(registry.endpoints[0] ?? "");
 });
 
-test("three members find each other by a registry in etcd", {
+test("three members discover each other through an etcd registry", {
   skip: findEtcd() === undefined && noEtcdReason,
 }, async () => {
   const binary = findEtcd();

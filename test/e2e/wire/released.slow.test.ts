@@ -22,7 +22,10 @@ interface Pair {
   readonly lease?: string | number;
 }
 
-/** What the release told of the directory: pairs, revision, live leases, and an older value of one key. */
+/**
+ * What the release reported for the directory: key-values, revision, live leases, and an old value of
+ * one key.
+ */
 interface Expected {
   readonly pairs: readonly string[];
   readonly revision: string;
@@ -100,7 +103,7 @@ for (const archive of archives) {
     const verb = name.endsWith("serve") ? "serve" : "dev";
     const want = expectedOf(`${name}.expected`);
     // Once as it was left, and once as this build left it.
-    for (let life = 0; life < 2; life++) {
+    for (let incarnation = 0; incarnation < 2; incarnation++) {
       const child = new Child({
         command: process.execPath,
         args: [

@@ -45,7 +45,7 @@ async function valuesOf(client: Client): Promise<Readonly<Record<string, string>
   return values;
 }
 
-function told(change: RevertChange): string {
+function describeChange(change: RevertChange): string {
   const key = Buffer.from(change.key).toString();
   if (change.kind === "delete") return `delete ${key}`;
   const lost = change.kind === "put" && change.lostLease !== undefined ? " without lease" : "";
@@ -53,7 +53,7 @@ function told(change: RevertChange): string {
 }
 
 /** The client, with something around the sending of each transaction. */
-const sendingBy = (
+const withTxnInterceptor = (
   client: Client,
   send: (commit: () => ReturnType<Txn["commit"]>) => ReturnType<Txn["commit"]>,
 ): RevertStore => ({
@@ -69,7 +69,7 @@ const sendingBy = (
 });
 
 for (const { name, skip, start } of servers) {
-  test(`${name}: keys get their old values, and newer keys go`, { skip }, async () => {
+  test(`${name}: revert restores old values and deletes newer keys`, { skip }, async () => {
     await using server = await start();
     const client = connect(server.endpoints);
     const alive = await client.lease({ ttl: 600 });
@@ -103,7 +103,7 @@ for (const { name, skip, start } of servers) {
     for (const dryRun of [true, false]) {
       assert.equal((await client.getAll("other")).header.revision, header.revision);
       const changes: string[] = [];
-      const onChange = (change: RevertChange): void => void changes.push(told(change));
+      const onChange = (change: RevertChange): void => void changes.push(describeChange(change));
       assert.deepEqual(await client.revert(range, { revision, dryRun, onChange }), counts);
       assert.deepEqual(changes, want);
     }
@@ -120,7 +120,7 @@ for (const { name, skip, start } of servers) {
     client.close();
   });
 
-  test(`${name}: what is written after the read stays`, { skip }, async () => {
+  test(`${name}: revert keeps a key that is written after it was read`, { skip }, async () => {
     await using server = await start();
     const client = connect(server.endpoints);
     const lease = await client.lease({ ttl: 600 });
@@ -130,7 +130,7 @@ for (const { name, skip, start } of servers) {
     for (const key of ["a", "b", "c", "d", "leased"]) await client.put(`app/${key}`, "2");
 
     let isFirst = true;
-    const store = sendingBy(client, async (commit) => {
+    const store = withTxnInterceptor(client, async (commit) => {
       if (isFirst) {
         isFirst = false;
         await lease.revoke();
@@ -140,7 +140,7 @@ for (const { name, skip, start } of servers) {
       return await commit();
     });
     const changes: string[] = [];
-    const onChange = (change: RevertChange): void => void changes.push(told(change));
+    const onChange = (change: RevertChange): void => void changes.push(describeChange(change));
     const counts = await revertRange(store, range, { revision, onChange });
     assert.deepEqual(counts, { put: 2, deleted: 1, kept: 2 });
     assert.deepEqual(changes, [
@@ -154,7 +154,7 @@ for (const { name, skip, start } of servers) {
     client.close();
   });
 
-  test(`${name}: writers beside a large revert lose nothing`, { skip }, async () => {
+  test(`${name}: a large revert loses no concurrent writes`, { skip }, async () => {
     await using server = await start();
     const client = connect(server.endpoints);
     const keys = Array.from({ length: 1_050 }, (_, i) => `app/${i}`);
@@ -166,7 +166,7 @@ for (const { name, skip, start } of servers) {
     const written = new Set<string>();
     const writes: Promise<unknown>[] = [];
     let sent = 0;
-    const store = sendingBy(client, async (commit) => {
+    const store = withTxnInterceptor(client, async (commit) => {
       for (let at = sent++; at < keys.length && sent <= 20; at += 97) {
         const key = keys[at] ?? assert.fail("within the keys");
         written.add(key);
@@ -184,7 +184,7 @@ for (const { name, skip, start } of servers) {
     client.close();
   });
 
-  test(`${name}: large values go in several transactions`, { skip }, async () => {
+  test(`${name}: revert splits large values across several transactions`, { skip }, async () => {
     await using server = await start();
     const client = connect(server.endpoints);
     const large = "v".repeat(700_000);
@@ -196,14 +196,16 @@ for (const { name, skip, start } of servers) {
     client.close();
   });
 
-  test(`${name}: a lost answer is no write of somebody else`, { skip }, async () => {
+  test(`${name}: revert does not report its own write as a conflict after a lost response`, {
+    skip,
+  }, async () => {
     await using server = await start();
     const client = connect(server.endpoints);
     const { revision } = (await client.put("app/a", "1")).header;
     await client.put("app/a", "2");
     await client.put("app/b", "2");
     let isFirst = true;
-    const store = sendingBy(client, async (commit) => {
+    const store = withTxnInterceptor(client, async (commit) => {
       const result = await commit();
       if (!isFirst) return result;
       isFirst = false;
@@ -215,7 +217,7 @@ for (const { name, skip, start } of servers) {
     client.close();
   });
 
-  test(`${name}: what cannot be reverted is refused, and nothing is written`, {
+  test(`${name}: an impossible revert is rejected and writes nothing`, {
     skip,
   }, async () => {
     await using server = await start();
@@ -253,7 +255,7 @@ for (const { name, skip, start } of servers) {
   test(`${name}: quorlet revert prints a line for each key`, { skip }, async () => {
     await using server = await start();
     const client = connect(server.endpoints);
-    const ask = (...args: readonly string[]): ReturnType<typeof ownCtl> =>
+    const send = (...args: readonly string[]): ReturnType<typeof ownCtl> =>
       ownCtl({
         tool: "quorlet",
         args: ["revert", `--endpoints=${server.endpoints.join(",")}`, ...args],
@@ -272,25 +274,25 @@ for (const { name, skip, start } of servers) {
       'put "app/c" "\\xff"',
     ];
     const flags = ["--prefix", "app/", "--to-revision", `${revision}`];
-    assert.deepEqual(await ask(...flags, "--dry-run"), {
+    assert.deepEqual(await send(...flags, "--dry-run"), {
       code: 0,
       stdout: `${[...lines, "3 put back, 1 deleted, 0 kept (dry run: nothing was written)"].join("\n")}\n`,
       stderr: "",
     });
-    assert.deepEqual(await ask(...flags, "-w", "json"), {
+    assert.deepEqual(await send(...flags, "-w", "json"), {
       code: 4,
       stdout: "",
       stderr: "Error: json not supported as output format\n",
     });
     assert.equal((await client.getAll(range)).count, 1);
-    assert.deepEqual(await ask(...flags), {
+    assert.deepEqual(await send(...flags), {
       code: 0,
       stdout: `${[...lines, "3 put back, 1 deleted, 0 kept"].join("\n")}\n`,
       stderr: "",
     });
-    assert.equal((await ask(...flags)).stdout, "0 put back, 0 deleted, 0 kept\n");
+    assert.equal((await send(...flags)).stdout, "0 put back, 0 deleted, 0 kept\n");
     await client.compact(revision + 1);
-    const compacted = await ask(...flags);
+    const compacted = await send(...flags);
     assert.equal(compacted.code, 1);
     assert.equal(
       compacted.stderr,
@@ -299,7 +301,7 @@ for (const { name, skip, start } of servers) {
     client.close();
   });
 
-  test(`${name}: a user reverts the keys of a role`, { skip }, async () => {
+  test(`${name}: a user can revert the keys that their role permits`, { skip }, async () => {
     await using server = await start();
     const client = connect(server.endpoints);
     const [alive, ended] = [await client.lease({ ttl: 600 }), await client.lease({ ttl: 600 })];
@@ -309,7 +311,7 @@ for (const { name, skip, start } of servers) {
     await ended.revoke();
     await client.put("app/a", "2");
     await client.put("other", "2");
-    const ask = async (line: string): Promise<string> => {
+    const send = async (line: string): Promise<string> => {
       const args = [...line.split(" "), `--endpoints=${server.endpoints.join(",")}`];
       const { code, stdout, stderr } = await ownCtl({ tool: "quorlet", args });
       return `${stdout}${stderr}${code}`;
@@ -323,22 +325,22 @@ for (const { name, skip, start } of servers) {
       "user grant-role alice app",
       "auth enable",
     ]) {
-      assert.match(await ask(line), /\n0$/, line);
+      assert.match(await send(line), /\n0$/, line);
     }
     const flags = `--to-revision=${revision} --user=alice:a`;
     assert.equal(
-      await ask(`revert --prefix=app/ ${flags}`),
+      await send(`revert --prefix=app/ ${flags}`),
       `put "app/a" "1"\nput "app/b" "1" without lease ${ended.id.toString(16)}, which is gone\n2 put back, 0 deleted, 0 kept\n0`,
     );
     assert.equal(
-      await ask(`revert --prefix=other ${flags}`),
+      await send(`revert --prefix=other ${flags}`),
       "Error: etcdserver: permission denied\n1",
     );
     client.close();
   });
 }
 
-test("quorlet revert finishes its work when nobody reads on, and ends when interrupted", async () => {
+test("quorlet revert completes when its output is closed, and stops when interrupted", async () => {
   await using server = await Cluster.start({ members: 1 });
   const client = connect(server.endpoints);
   const keys = Array.from({ length: 250 }, (_, i) => `app/${i}`);
@@ -363,7 +365,7 @@ test("quorlet revert finishes its work when nobody reads on, and ends when inter
   client.close();
 });
 
-test("quorlet revert tells by its exit code that a key was kept", async (t) => {
+test("quorlet revert reports a skipped key in its exit code", async (t) => {
   await using server = await Cluster.start({ members: 1 });
   const client = connect(server.endpoints);
   const { revision } = (await client.put("app/a", "1")).header;
@@ -390,25 +392,25 @@ test("quorlet revert tells by its exit code that a key was kept", async (t) => {
   client.close();
 });
 
-test("quorlet revert ends with the reason when no member answers", async () => {
+test("quorlet revert fails with the reason when no member responds", async () => {
   const closing = createServer((socket) => socket.destroy());
   closing.listen(0, "127.0.0.1");
   await once(closing, "listening");
   const endpoint = `127.0.0.1:${(closing.address() as AddressInfo).port}`;
   const args = ["revert", "--endpoints", endpoint, "--command-timeout=300ms"];
   try {
-    const answer = await ownCtl({
+    const response = await ownCtl({
       tool: "quorlet",
       args: [...args, "--prefix=app/", "--to-revision=3"],
     });
-    assert.equal(answer.code, 1);
-    assert.match(answer.stderr, /^Error: no response from 127\.0\.0\.1:\d+ within 300ms/);
+    assert.equal(response.code, 1);
+    assert.match(response.stderr, /^Error: no response from 127\.0\.0\.1:\d+ within 300ms/);
   } finally {
     closing.close();
   }
 });
 
-test("quorlet revert refuses a line that does not say what to revert", async () => {
+test("quorlet revert rejects a command line that does not specify what to revert", async () => {
   const rows = [
     { args: [], reason: 'required flag(s) "prefix", "to-revision" not set' },
     { args: ["--to-revision=3"], reason: 'required flag(s) "prefix" not set' },

@@ -42,7 +42,7 @@ function composeArgs(name: string, ports: readonly number[], dataDir: string): r
   ];
 }
 
-test("a compose file of etcd runs with another binary name", {
+test("an etcd compose file works with only the binary name changed", {
   skip: binary === undefined && noEtcdctlReason,
 }, async () => {
   assert.ok(binary);
@@ -74,7 +74,7 @@ test("a compose file of etcd runs with another binary name", {
   }
 });
 
-test("one member by variables alone, with TLS and client certificates", {
+test("environment variables alone configure a member with TLS and client certificates", {
   skip: (binary === undefined && noEtcdctlReason) || (!hasOpenssl() && noOpensslReason),
 }, async () => {
   assert.ok(binary);
@@ -119,7 +119,7 @@ test("one member by variables alone, with TLS and client certificates", {
   }
 });
 
-test("a mistake is one line and etcd's exit code", async () => {
+test("a configuration error prints one line and exits with etcd's code", async () => {
   const url = "https://127.0.0.1:0";
   const secure = ["--listen-client-urls", url, "--advertise-client-urls", url];
   const rows: readonly [args: readonly string[], line: RegExp, code: number][] = [
@@ -139,7 +139,7 @@ test("a mistake is one line and etcd's exit code", async () => {
   }
 });
 
-test("it tells its version as etcd does", async () => {
+test("the version is printed in etcd's format", async () => {
   const child = new Child({ command: process.execPath, args: [serverEntry, "--version"] });
   await child.line({ pattern: /^quorlet Version: \d+\.\d+\.\d+$/, timeoutMs: startTimeoutMs });
   await child.line({ pattern: /^etcd Version: 3\.5\.\d+$/, timeoutMs: startTimeoutMs });

@@ -1,5 +1,5 @@
-// Members on real threads and files whose logs are cut: who was away, or lost its disk, is given the state
-// while writers go on, and ends up with the same.
+// Members on real threads and files, with compacted logs. One that was down or lost its disk receives a
+// snapshot while writes continue, and reaches the same state.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
@@ -19,26 +19,29 @@ const options: ClusterOptions = {
 /** A snapshot of some chunks. */
 const valueBytes = 16_384;
 
-interface Scene {
+interface Fixture {
   readonly cluster: Cluster;
   readonly leader: MemberHandle;
   readonly followers: readonly [MemberHandle, MemberHandle];
 }
 
-async function play(more: ClusterOptions, scene: (cast: Scene) => Promise<void>): Promise<void> {
+async function play(
+  more: ClusterOptions,
+  fixture: (cast: Fixture) => Promise<void>,
+): Promise<void> {
   await using cluster = await Cluster.start({ ...options, ...more });
   const leader = cluster.members.find(({ role }) => role === "leader");
   const [one, two] = cluster.members.filter(({ name }) => name !== leader?.name);
   assert.ok(leader && one && two);
-  await scene({ cluster, leader, followers: [one, two] });
+  await fixture({ cluster, leader, followers: [one, two] });
 }
 
 async function onDisk(
   storeEngine: StoreEngine,
-  scene: (cast: Scene) => Promise<void>,
+  fixture: (cast: Fixture) => Promise<void>,
 ): Promise<void> {
   const dataDir = tempDir();
-  await play({ dataDir, storeEngine }, scene);
+  await play({ dataDir, storeEngine }, fixture);
 }
 
 /** Writes one after the other, far beyond what the logs keep: each is an entry of its own. */
@@ -64,7 +67,7 @@ async function revisionOf(member: MemberHandle): Promise<number> {
 
 /** Runs `act` while acknowledged writes go on through `members`; then all must agree. */
 async function underLoad(
-  { cluster }: Scene,
+  { cluster }: Fixture,
   members: readonly MemberHandle[],
   act: () => Promise<void>,
 ): Promise<void> {
@@ -87,21 +90,21 @@ async function underLoad(
 for (const { where, run } of [
   ...engines.map((engine) => ({
     where: `on disk by ${engine}`,
-    run: (scene: (cast: Scene) => Promise<void>) => onDisk(engine, scene),
+    run: (fixture: (cast: Fixture) => Promise<void>) => onDisk(engine, fixture),
   })),
   {
     where: "in memory, where its store is lost with it",
-    run: (scene: (cast: Scene) => Promise<void>) => play({}, scene),
+    run: (fixture: (cast: Fixture) => Promise<void>) => play({}, fixture),
   },
 ]) {
-  test(`a member that was away for longer than the log catches up under load, ${where}`, () =>
-    run(async (scene) => {
-      const { leader, followers } = scene;
+  test(`a member that is behind the compacted log catches up from a snapshot under load, ${where}`, () =>
+    run(async (fixture) => {
+      const { leader, followers } = fixture;
       const [away, other] = followers;
       await writeEntries(leader, 30);
       await away.kill();
       await writeEntries(leader, 80);
-      await underLoad(scene, [leader, other], async () => {
+      await underLoad(fixture, [leader, other], async () => {
         const revision = await revisionOf(leader);
         await away.restart();
         await untilCaughtUp(away, revision);
@@ -110,10 +113,10 @@ for (const { where, run } of [
 }
 
 onEachEngine(
-  "the leader is killed in the middle of a transfer: the next one sends anew",
+  "a new leader resends a snapshot whose sender was killed during the transfer",
   (engine) =>
-    onDisk(engine, async (scene) => {
-      const { leader, followers } = scene;
+    onDisk(engine, async (fixture) => {
+      const { leader, followers } = fixture;
       const [away, other] = followers;
       await away.kill();
       await writeEntries(leader, 80);
@@ -122,24 +125,26 @@ onEachEngine(
       await leader.kill();
       await untilCaughtUp(away, revision);
       await leader.restart();
-      await underLoad(scene, [other, away], () => untilCaughtUp(leader, revision));
+      await underLoad(fixture, [other, away], () => untilCaughtUp(leader, revision));
     }),
 );
 
-onEachEngine("the receiver is killed again and again while it is sent to", (engine) =>
-  onDisk(engine, async (scene) => {
-    const { leader, followers } = scene;
-    const [away, other] = followers;
-    await away.kill();
-    await writeEntries(leader, 80);
-    const revision = await revisionOf(leader);
-    await underLoad(scene, [leader, other], async () => {
-      for (let i = 0; i < 2; i++) {
+onEachEngine(
+  "a member that is killed repeatedly during snapshot transfers still catches up",
+  (engine) =>
+    onDisk(engine, async (fixture) => {
+      const { leader, followers } = fixture;
+      const [away, other] = followers;
+      await away.kill();
+      await writeEntries(leader, 80);
+      const revision = await revisionOf(leader);
+      await underLoad(fixture, [leader, other], async () => {
+        for (let i = 0; i < 2; i++) {
+          await away.restart();
+          await away.kill();
+        }
         await away.restart();
-        await away.kill();
-      }
-      await away.restart();
-      await untilCaughtUp(away, revision);
-    });
-  }),
+        await untilCaughtUp(away, revision);
+      });
+    }),
 );

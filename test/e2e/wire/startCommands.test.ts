@@ -283,19 +283,19 @@ for (const [name, start] of Object.entries(starts)) {
     if (file !== undefined) writeFileSync(join(folder, "etcd.yml"), fill(file));
     if (args.includes("DIR/pipe")) execFileSync("mkfifo", [join(folder, "pipe")]);
     mkdirSync(join(folder, "wal"));
-    const said = Object.entries(environment).map(([key, text]) => [key, fill(text)]);
+    const printed = Object.entries(environment).map(([key, text]) => [key, fill(text)]);
     const flags = args === "" ? [] : fill(args).split(" ");
     const child = new Child({
       command: process.execPath,
       args: [serverEntry, ...flags],
-      env: Object.fromEntries(said),
+      env: Object.fromEntries(printed),
     });
     t.after(() => child.kill9());
     await child.line({ pattern: /^ready /, timeoutMs: startTimeoutMs });
     const trust = own ? ["--cacert", words.CA ?? "", "--cert", own.cert, "--key", own.key] : [];
     const endpoints = [fill(`${own ? "https" : "http"}://127.0.0.1:CLIENT`)];
-    const answer = await etcdctl({ binary, endpoints, args: [...trust, "put", "k", "v"] });
-    assert.equal(answer.stdout, "OK\n", `${answer.stderr}\n${child.output}`);
+    const response = await etcdctl({ binary, endpoints, args: [...trust, "put", "k", "v"] });
+    assert.equal(response.stdout, "OK\n", `${response.stderr}\n${child.output}`);
     const get = async (url: string, init?: RequestInit): Promise<string> => {
       const response = await fetch(fill(url), init);
       return `${response.status} ${await response.text()}`;

@@ -19,7 +19,7 @@ const options: ClusterOptions = {
   catchUpEntries: 6,
 };
 
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 async function withDataDir(act: (dataDir: string) => Promise<void>): Promise<void> {
   const dataDir = tempDir();
@@ -34,14 +34,15 @@ async function writeEntries(member: MemberHandle, count: number): Promise<void> 
 }
 
 /**
- * Has the member live and end, until its log no longer reaches back to the beginning: `live` writes so many
- * entries, twice as many each time, as a life must be long enough for its store, and returns its id.
+ * Runs and stops the member until its log is compacted. `live` writes the given number of entries and
+ * returns the member ID. The number doubles each time, because a run must be long enough to flush the
+ * store.
  */
-async function untilCut(
+async function untilCompacted(
   dataDir: string,
   live: (count: number) => Promise<bigint>,
 ): Promise<string> {
-  const endMs = performance.now() + patienceMs;
+  const endMs = performance.now() + timeoutMs;
   for (let count = 60; ; count = Math.min(2 * count, 1_000)) {
     const id = await live(count);
     if ((await logBase(dataDir, id)) > 0)
@@ -50,7 +51,7 @@ async function untilCut(
   }
 }
 
-/** A member that is refilled serves nobody until it has all that it may have promised. */
+/** A member under repair serves no clients until it has every entry that it may have acknowledged. */
 async function untilServes(member: MemberHandle): Promise<void> {
   const client = new KvClient(member.endpoint);
   await retryTransient(() => client.revision(), `${member.name} serves`);
@@ -70,7 +71,7 @@ const losses: Readonly<Record<string, (store: string) => void>> = {
 };
 
 for (const [name, lose] of Object.entries(losses)) {
-  onEachEngine(`a store that is ${name} is built again by the others`, (storeEngine) =>
+  onEachEngine(`a store that is ${name} is rebuilt from peers`, (storeEngine) =>
     withDataDir(async (dataDir) => {
       await using cluster = await Cluster.start({ ...options, storeEngine, members: 3, dataDir });
       const { members } = cluster;
@@ -78,8 +79,8 @@ for (const [name, lose] of Object.entries(losses)) {
       const [victim, other] = members.filter((member) => member !== leader);
       assert.ok(victim && other);
       let lives = 0;
-      const folder = await untilCut(dataDir, async (count) => {
-        // What a handle tells of its member is of the time when it was asked for.
+      const folder = await untilCompacted(dataDir, async (count) => {
+        // A handle describes its member at the time when the handle was obtained.
         if (lives++ > 0) await victim.restart();
         await writeEntries(leader, count);
         // The others may have taken them while it was still starting.
@@ -104,11 +105,11 @@ for (const [name, lose] of Object.entries(losses)) {
   );
 
   onEachEngine(
-    `a member alone whose store is ${name} refuses, and says what there is`,
+    `a single member whose store is ${name} fails to start and reports its log range`,
     (storeEngine) =>
       withDataDir(async (dataDir) => {
         const alone = { ...options, storeEngine, members: 1, dataDir };
-        const folder = await untilCut(dataDir, async (count) => {
+        const folder = await untilCompacted(dataDir, async (count) => {
           await using cluster = await Cluster.start(alone);
           await writeEntries(cluster.member(0), count);
           return cluster.member(0).id;

@@ -16,11 +16,11 @@ const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 
 interface Case {
   readonly name: string;
-  /** Each is sent after `answers` to those before it. */
+  /** Each step is sent after the `responses` of the previous ones have arrived. */
   readonly steps: readonly Step[];
 }
 type Step =
-  /** Waits for so many more answers. */
+  /** Waits for this many more responses. */
   | { readonly send: object; readonly responses: number }
   | { readonly raw: string; readonly responses: number }
   | { readonly put: string; readonly value?: string; readonly responses: number }
@@ -37,7 +37,10 @@ const cancel = (watch_id: string | number, responses = 1): Step => ({
 });
 const progress = (responses: number): Step => ({ send: { progress_request: {} }, responses });
 
-/** Each begins with revisions 2 to 6 of "k" and compaction at 4; what gives no answer is followed by a create. */
+/**
+ * Each case starts with revisions 2 to 6 of "k", compacted at 4. A request without a response is
+ * followed by a create.
+ */
 const cases: readonly Case[] = [
   {
     name: "empty ranges",
@@ -52,7 +55,7 @@ const cases: readonly Case[] = [
     steps: [create({}), create({ range_end: bytes("\0") }), { put: "k", responses: 1 }],
   },
   {
-    name: "given, repeated, negative and huge ids",
+    name: "explicit, duplicate, negative and huge watch IDs",
     steps: [
       create({ key: k, watch_id: 1 }),
       create({ key: k, watch_id: 1 }),
@@ -66,16 +69,16 @@ const cases: readonly Case[] = [
     ],
   },
   {
-    name: "cancel of what does not exist",
+    name: "cancelling an unknown watch",
     steps: [cancel(0, 0), cancel(77, 0), create({ key: k })],
   },
   {
-    name: "an id again after its cancel",
+    name: "reusing the ID of a cancelled watch",
     steps: [create({ key: k, watch_id: 9 }), cancel(9), create({ key: k, watch_id: 9 }), cancel(9)],
   },
   { name: "negative starts", steps: [create({ key: k, start_revision: -1 }), create({ key: k })] },
   {
-    name: "starts below, at and above the floor",
+    name: "start revisions below, at and above the compacted revision",
     steps: [
       create({ key: k, start_revision: 1 }, 2),
       create({ key: k, start_revision: 3 }, 2),
@@ -87,7 +90,7 @@ const cases: readonly Case[] = [
     ],
   },
   {
-    name: "previous pairs, gone with the compaction",
+    name: "previous values that were compacted",
     steps: [
       create({ key: k, start_revision: 4, prev_kv: true }, 2),
       { put: "k", value: "new", responses: 1 },
@@ -95,7 +98,7 @@ const cases: readonly Case[] = [
     ],
   },
   {
-    name: "filters, unknown ones too",
+    name: "known and unknown filters",
     steps: [
       create({ key: k, filters: [0] }),
       create({ key: k, filters: [1] }),
@@ -105,7 +108,7 @@ const cases: readonly Case[] = [
     ],
   },
   {
-    name: "progress without watchers, with a future one, with a live one",
+    name: "progress requests with no watcher, a future watcher and a current watcher",
     steps: [
       progress(0),
       create({ key: k, start_revision: 9 }),
@@ -116,11 +119,11 @@ const cases: readonly Case[] = [
     ],
   },
   {
-    name: "nothing set, and unknown fields",
+    name: "an empty request, and unknown fields",
     steps: [{ raw: "", responses: 0 }, { raw: "22020801", responses: 0 }, create({ key: k })],
   },
   {
-    name: "a future start gets nothing older",
+    name: "a future start revision receives no earlier events",
     steps: [
       create({ key: k, start_revision: 9 }),
       { put: "k", value: "7", responses: 0 },
@@ -157,12 +160,12 @@ async function play(cluster: RunningCluster, { steps }: Case): Promise<string[]>
   }
 }
 
-const watchIdOf = (answer: WireWatchResponse): bigint => BigInt(answer.watch_id ?? 0);
+const watchIdOf = (response: WireWatchResponse): bigint => BigInt(response.watch_id ?? 0);
 
 /** Ids of cluster, member and term differ by nature. */
-function show(answer: WireWatchResponse): string {
-  const revision = answer.header?.revision;
-  return JSON.stringify({ ...answer, header: { revision } }, (_, value: unknown) =>
+function show(response: WireWatchResponse): string {
+  const revision = response.header?.revision;
+  return JSON.stringify({ ...response, header: { revision } }, (_, value: unknown) =>
     value instanceof Uint8Array ? Buffer.from(value).toString("latin1") : value,
   );
 }
@@ -186,8 +189,8 @@ async function compact(kv: WireClient, revision: number): Promise<void> {
 }
 
 async function ok(kv: WireClient, method: string, request: Uint8Array): Promise<void> {
-  const answer = await kv.call(`/etcdserverpb.KV/${method}`, request);
-  assert.equal(answer.kind, "ok", `${method}: ${JSON.stringify(answer)}`);
+  const response = await kv.call(`/etcdserverpb.KV/${method}`, request);
+  assert.equal(response.kind, "ok", `${method}: ${JSON.stringify(response)}`);
 }
 
 /** Both with revisions 2 to 6 of "k" and compaction at 4. */
@@ -219,8 +222,8 @@ class Pair implements AsyncDisposable {
   }
 }
 
-suite("as a real etcd", { skip: binary ? false : noEtcdReason }, () => {
-  const judge = async ({ oracle, subject }: Pair, each: Case): Promise<void> => {
+suite("watch streams behave as in etcd", { skip: binary ? false : noEtcdReason }, () => {
+  const check = async ({ oracle, subject }: Pair, each: Case): Promise<void> => {
     const [want, got] = await Promise.all([play(oracle, each), play(subject, each)]);
     assert.deepEqual(got, want);
   };
@@ -233,17 +236,17 @@ suite("as a real etcd", { skip: binary ? false : noEtcdReason }, () => {
   after(() => kept.pair?.[Symbol.asyncDispose]());
 
   for (const each of cases.filter(isReading)) {
-    test(each.name, () => judge(kept.pair ?? assert.fail("it runs"), each));
+    test(each.name, () => check(kept.pair ?? assert.fail("it runs"), each));
   }
   for (const each of cases.filter((one) => !isReading(one))) {
     test(each.name, async () => {
       await using pair = await Pair.start();
-      await judge(pair, each);
+      await check(pair, each);
     });
   }
 });
 
-test("bytes that are no request end the stream, and no other", async () => {
+test("a malformed watch request ends only its own stream", async () => {
   await using server = await Server.start({ members: 1 });
   const endpoint = server.endpoints[0] ?? "";
   const [bad, good] = [new WatchClient(endpoint), new WatchClient(endpoint)];
@@ -257,7 +260,7 @@ test("bytes that are no request end the stream, and no other", async () => {
   for (const each of [bad, good, kv]) each.close();
 });
 
-test("half-close keeps the events coming; the end of the server is Unavailable", async () => {
+test("events continue after a half-close, and server shutdown ends the stream with Unavailable", async () => {
   const server = await Server.start({ members: 1 });
   const stream = new WatchClient(server.endpoints[0] ?? "");
   stream.create({ key: k });
@@ -272,7 +275,7 @@ test("half-close keeps the events coming; the end of the server is Unavailable",
   kv.close();
 });
 
-test("a member that loses its leader ends streams with hasleader, and only those", async () => {
+test("a member that loses its leader ends only the streams that require a leader", async () => {
   const { MemberProcesses } = await import("../../support/memberProcesses.ts");
   await using processes = await MemberProcesses.start(3);
   const [survivor = "", ...others] = processes.names;
@@ -291,7 +294,7 @@ test("a member that loses its leader ends streams with hasleader, and only those
   for (const stream of [led, free, late]) stream.close();
 });
 
-test("10,000 creations in a burst, streams dropped half way: memory and service return", async (t) => {
+test("memory and service recover after a burst of 10,000 watch creations and dropped streams", async (t) => {
   await using server = await Server.start({ members: 1 });
   const endpoint = server.endpoints[0] ?? "";
   const kv = new WireClient(endpoint);
@@ -322,7 +325,7 @@ test("10,000 creations in a burst, streams dropped half way: memory and service 
   kv.close();
 });
 
-test("a client that does not read holds up nobody and costs no memory; it gets everything later", async () => {
+test("a stalled watch client blocks no others, uses bounded memory, and later receives every event", async () => {
   await using server = await Server.start({ members: 1 });
   const endpoint = server.endpoints[0] ?? "";
   const kv = new WireClient(endpoint);

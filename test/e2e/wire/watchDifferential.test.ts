@@ -18,14 +18,14 @@ const flags = ["--unsafe-no-fsync"];
 const keys = ["a", "b", "c", "ca", "cb", "d", "zz"].map((key) => Buffer.from(key));
 const ends = ["", "c", "d", "\0", "cb\0", "z"].map((end) => Buffer.from(end));
 
-/** One server, its writes and two streams; both sides are told the same things in the same order. */
+/** One server with its writes and two streams. Both sides get the same requests in the same order. */
 class Side {
   readonly cluster: RunningCluster;
   readonly kv: WireClient;
   readonly streams: readonly WatchClient[];
   revision = 1;
-  /** Ids of watchers that were told of a compaction and let go. */
-  readonly #gone = new Set<string>();
+  /** IDs of watchers that were cancelled by a compaction. */
+  readonly #compactedIds = new Set<string>();
 
   constructor(cluster: RunningCluster) {
     this.cluster = cluster;
@@ -37,9 +37,9 @@ class Side {
   async call(method: string, fields: object): Promise<string> {
     const request = encodeMessage(`${method}Request`, fields);
     const rpc = method === "Compaction" ? "Compact" : method;
-    const answer = await this.kv.call(`/etcdserverpb.KV/${rpc}`, request);
-    if (answer.kind === "error") return `${answer.code} ${answer.text}`;
-    const fieldsOf = decodeMessage(`${method}Response`, answer.message);
+    const response = await this.kv.call(`/etcdserverpb.KV/${rpc}`, request);
+    if (response.kind === "error") return `${response.code} ${response.text}`;
+    const fieldsOf = decodeMessage(`${method}Response`, response.message);
     const { revision } = fieldsOf.header as { revision?: string };
     this.revision = Number(revision ?? 0);
     return `revision ${revision}`;
@@ -48,20 +48,20 @@ class Side {
   /** Everything up to now has been sent: a progress message says so. */
   async barrier(): Promise<void> {
     for (const stream of this.streams) {
-      // etcd tells no progress either while it keeps the id of a watcher whose history is compacted.
+      // etcd also sends no progress while it keeps the ID of a watcher whose history is compacted.
       const letGo = (): void => {
         for (const { watch_id = "0", compact_revision } of stream.responses) {
-          if (compact_revision === undefined || this.#gone.has(watch_id)) continue;
-          this.#gone.add(watch_id);
+          if (compact_revision === undefined || this.#compactedIds.has(watch_id)) continue;
+          this.#compactedIds.add(watch_id);
           stream.send({ cancel_request: { watch_id } });
         }
       };
       let seen = 0;
       const heard = (): boolean => {
         while (seen < stream.responses.length) {
-          const answer = stream.responses[seen++];
-          const isProgress = answer?.watch_id === "-1" && answer.created !== true;
-          if (isProgress && Number(answer.header?.revision) >= this.revision) return true;
+          const response = stream.responses[seen++];
+          const isProgress = response?.watch_id === "-1" && response.created !== true;
+          if (isProgress && Number(response.header?.revision) >= this.revision) return true;
         }
         return false;
       };
@@ -70,12 +70,12 @@ class Side {
         letGo();
         stream.send({ progress_request: {} });
       };
-      const ask = setInterval(askOnce, 20);
+      const send = setInterval(askOnce, 20);
       askOnce();
       try {
         await stream.until(`progress to ${this.revision} of ${this.cluster.name}`, heard);
       } finally {
-        clearInterval(ask);
+        clearInterval(send);
       }
     }
   }
@@ -86,7 +86,9 @@ class Side {
   }
 }
 
-test("random writes, compactions and watches: the streams of a real etcd", { skip }, async (t) => {
+test("random writes, compactions and watches produce the same streams as in etcd", {
+  skip,
+}, async (t) => {
   assert.ok(binary);
   await using oracle = await Etcd.start({ binary, flags });
   await using subject = await Server.start({ members: 3 });
@@ -94,7 +96,7 @@ test("random writes, compactions and watches: the streams of a real etcd", { ski
   const sides = [new Side(oracle), new Side(subject)] as const;
   try {
     await play(sides, new Prng(seed));
-    const [want, got] = sides.map((side) => side.streams.map(told));
+    const [want, got] = sides.map((side) => side.streams.map(eventsByWatcher));
     let events = 0;
     for (const [s, watchers] of (want ?? []).entries()) {
       for (const [id, lines] of watchers) {
@@ -103,20 +105,20 @@ test("random writes, compactions and watches: the streams of a real etcd", { ski
       }
       assert.deepEqual([...(got?.[s]?.keys() ?? [])].sort(), [...watchers.keys()].sort());
     }
-    for (const side of sides) for (const stream of side.streams) judgeMessages(stream.responses);
+    for (const side of sides) for (const stream of side.streams) checkMessages(stream.responses);
     t.diagnostic(`${actCount} acts, revision ${sides[0].revision}, ${events} lines compared`);
   } finally {
     for (const side of sides) side.close();
   }
 });
 
-/** @param sides are told the same. */
+/** @param sides receive the same requests. */
 async function play(sides: readonly [Side, Side], random: Prng): Promise<void> {
   const both = async (method: string, fields: object): Promise<void> => {
     const [one, two] = await Promise.all(sides.map((side) => side.call(method, fields)));
     assert.equal(two, one, `seed ${seed}: ${method} ${JSON.stringify(fields)}`);
   };
-  // Nothing is told of progress while a watcher of the stream waits for a later revision.
+  // No progress is sent while a watcher of the stream waits for a later revision.
   const settle = async (): Promise<void> => {
     do await both("Put", putOf(0, Buffer.from("zz")));
     while (sides[0].revision < latestStart);
@@ -127,7 +129,7 @@ async function play(sides: readonly [Side, Side], random: Prng): Promise<void> {
   let floor = 0;
   const creations = [1, 1];
   const live: { stream: number; id: number }[] = [];
-  // A watcher that always lives, so that progress is always told.
+  // A permanent watcher, so that progress is always sent.
   for (const stream of sides.flatMap((side) => side.streams)) {
     stream.create({ key: Buffer.from("~") });
     await created(stream, 1);
@@ -152,10 +154,11 @@ async function play(sides: readonly [Side, Side], random: Prng): Promise<void> {
         await created(side.streams[stream], creations[stream] ?? 0);
       }
     } else if (kind < 96 && live.length > 0) {
-      const [gone] = live.splice(random.integer(live.length), 1);
+      const [compactedIds] = live.splice(random.integer(live.length), 1);
       // What is on its way when it is cancelled may or may not arrive.
       await settle();
-      for (const side of sides) await cancelled(side.streams[gone?.stream ?? 0], gone?.id ?? 0);
+      for (const side of sides)
+        await cancelled(side.streams[compactedIds?.stream ?? 0], compactedIds?.id ?? 0);
     } else if (kind >= 96) {
       await settle();
       floor = Math.max(floor, sides[0].revision - random.integer(30));
@@ -198,19 +201,20 @@ function txnOf(act: number, pick: number): object {
   };
 }
 
-/** As many creations were answered as were asked for; the first is that of the idle watcher. */
+/** Every create request has its response. The first belongs to the idle watcher. */
 async function created(stream: WatchClient | undefined, count: number): Promise<void> {
   const done = (): boolean =>
-    (stream?.responses.filter((answer) => answer.created === true).length ?? 0) >= count;
+    (stream?.responses.filter((response) => response.created === true).length ?? 0) >= count;
   await stream?.until(`${count} creations`, done);
 }
 
 /** Cancels a watcher and waits for the word that it is gone, unless it never was. */
 async function cancelled(stream: WatchClient | undefined, id: number): Promise<void> {
-  const own = (answer: WireWatchResponse): boolean => answer.watch_id === String(id);
+  const own = (response: WireWatchResponse): boolean => response.watch_id === String(id);
   if (stream === undefined || !stream.responses.some(own)) return;
   stream.send({ cancel_request: { watch_id: id } });
-  const done = (answer: WireWatchResponse): boolean => own(answer) && answer.canceled === true;
+  const done = (response: WireWatchResponse): boolean =>
+    own(response) && response.canceled === true;
   await stream.until(`the end of watcher ${id}`, () => stream.responses.some(done));
 }
 
@@ -220,20 +224,20 @@ function assertSame(got: readonly string[], want: readonly string[], what: strin
   for (let i = 0; i < length; i++) assert.equal(got[i], want[i], `${what}, line ${i}`);
 }
 
-/** By watcher: what it was told, one line each; how live events are batched is left out. */
-function told(stream: WatchClient): ReadonlyMap<string, string[]> {
+/** One line per event for each watcher, ignoring how live events are batched. */
+function eventsByWatcher(stream: WatchClient): ReadonlyMap<string, string[]> {
   const byId = new Map<string, string[]>();
-  for (const answer of stream.responses) {
-    const { watch_id = "0", created, canceled, header, compact_revision, cancel_reason } = answer;
-    const isProgress = !created && !canceled && (answer.events ?? []).length === 0;
-    // The answer to a cancel may overtake, and be overtaken.
+  for (const response of stream.responses) {
+    const { watch_id = "0", created, canceled, header, compact_revision, cancel_reason } = response;
+    const isProgress = !created && !canceled && (response.events ?? []).length === 0;
+    // The response to a cancel may be reordered with events.
     const isResponse = canceled === true && !created && compact_revision === undefined;
     if (isProgress || isResponse) continue;
     const lines = byId.get(watch_id) ?? [];
     byId.set(watch_id, lines);
     if (created) lines.push(`created at ${header?.revision}`);
     if (canceled) lines.push(`canceled ${compact_revision ?? ""} ${cancel_reason ?? ""}`);
-    for (const event of answer.events ?? []) lines.push(lineOf(event));
+    for (const event of response.events ?? []) lines.push(lineOf(event));
   }
   return byId;
 }
@@ -244,7 +248,7 @@ const lineOf = ({ type, kv, prev_kv }: WireEvent): string =>
   );
 
 /** No watcher gets a revision in two messages, and none out of order. */
-function judgeMessages(responses: readonly WireWatchResponse[]): void {
+function checkMessages(responses: readonly WireWatchResponse[]): void {
   const lasts = new Map<string, number>();
   for (const { watch_id = "0", events = [], header } of responses) {
     if (events.length === 0) continue;

@@ -45,7 +45,7 @@ async function rawSocket({ url = socketUrl(), origin }: { url?: string; origin?:
   return { socket, frames, isClosed: () => closed, end: () => end };
 }
 
-test("calls are pipelined, answered and refused as anywhere else", async () => {
+test("pipelined WebSocket calls get the same responses and errors as on other transports", async () => {
   const keys = Array.from({ length: 300 }, (_, i) => `ws/${i}`);
   await Promise.all(keys.map((key) => client.put(key, key)));
   const responses = await Promise.all(keys.map((key) => client.get(key)));
@@ -63,7 +63,7 @@ test("calls are pipelined, answered and refused as anywhere else", async () => {
   assert.equal(Buffer.compare((await client.get("ws-large"))?.value ?? new Uint8Array(), large), 0);
 });
 
-test("a range over very many keys comes in parts, and is whole", async () => {
+test("a range over many keys arrives complete, in several chunks", async () => {
   const keys = Array.from({ length: 3_000 }, (_, i) => `ws-many/${String(i).padStart(5, "0")}`);
   const value = "v".repeat(200);
   await Promise.all(keys.map((key) => client.put(key, value)));
@@ -74,7 +74,7 @@ test("a range over very many keys comes in parts, and is whole", async () => {
   );
 });
 
-test("a watcher gets a revision that is longer than the overdraft of its stream", async () => {
+test("a watcher receives a revision that exceeds the flow-control window of its stream", async () => {
   const keys = [..."abcdefghijklmnopqrst"].map((letter) => `ws-long/${letter}`);
   for (const key of keys) await client.put(key, key.padEnd(1 << 20));
   const watch = client.watch({ prefix: "ws-long/" }, { previous: true });
@@ -88,7 +88,7 @@ test("a watcher gets a revision that is longer than the overdraft of its stream"
   assert.deepEqual(seen, [...keys, undefined]);
 });
 
-test("a watch goes on when the member behind it is killed, and comes back to it", async () => {
+test("a watch continues when its member is killed, and reconnects to it", async () => {
   const watch = client.watch({ prefix: "ws-watch/" });
   await watch.ready();
   const seen: WatchEvent[] = [];
@@ -126,7 +126,7 @@ test("a watch goes on when the member behind it is killed, and comes back to it"
   await reading;
 });
 
-test("without a member calls fail at once, and say why", async () => {
+test("calls fail immediately with a reason when no member is reachable", async () => {
   const nowhere = connect("ws://127.0.0.1:1");
   await assert.rejects(
     nowhere.put("k", "v"),
@@ -138,7 +138,7 @@ test("without a member calls fail at once, and say why", async () => {
   assert.throws(() => connect("ftp://127.0.0.1"), TypeError);
 });
 
-test("any msgpack library can talk to it", async () => {
+test("the WebSocket protocol works with a generic msgpack library", async () => {
   const { socket, frames } = await rawSocket();
   const [hello] = unpackMultiple(frames[0] ?? Buffer.alloc(0)) as unknown[][];
   assert.deepEqual([hello?.[0], hello?.length], [6, 4]);
@@ -150,9 +150,9 @@ test("any msgpack library can talk to it", async () => {
   const response = (): unknown[] | undefined =>
     frames.flatMap((frame) => unpackMultiple(frame) as unknown[][]).find(([kind]) => kind !== 6);
   await turnsUntil(() => response() !== undefined, "a response");
-  const answer = response();
-  assert.deepEqual([answer?.[0], answer?.[1]], [4, 9]);
-  assert.ok(Buffer.from(answer?.[2] as Uint8Array).includes("ws/0"));
+  const reply = response();
+  assert.deepEqual([reply?.[0], reply?.[1]], [4, 9]);
+  assert.ok(Buffer.from(reply?.[2] as Uint8Array).includes("ws/0"));
   socket.terminate();
 });
 
@@ -192,7 +192,7 @@ test("pages of other origins are refused, the member's own and programs are not"
   }
 });
 
-test("a cluster lets in the pages that it was told of", async () => {
+test("a cluster accepts pages from the configured origins", async () => {
   const origin = "https://app.example";
   await using open = await Cluster.start({ members: 1, cors: [origin] });
   const url = `ws://${open.endpoints[0]}/v1/ws`;
@@ -204,7 +204,7 @@ test("a cluster lets in the pages that it was told of", async () => {
   assert.deepEqual(await Promise.all(ends), ["", "1008"]);
 });
 
-test("a client that stops reading is read no more, and its answers are bounded", async () => {
+test("the member stops reading from a client that does not read, and bounds its pending responses", async () => {
   const value = new Uint8Array(1 << 20);
   await client.put("ws-bulk", value);
   const { socket, frames } = await rawSocket();
@@ -222,7 +222,7 @@ test("a client that stops reading is read no more, and its answers are bounded",
   socket.terminate();
 });
 
-test("it works where there is no Buffer, and a program that is done ends by itself", async () => {
+test("the client works without Buffer, and lets a finished program exit", async () => {
   const href = (path: string): string =>
     JSON.stringify(pathToFileURL(join(projectRoot, path)).href);
   const program = `
@@ -242,7 +242,7 @@ test("it works where there is no Buffer, and a program that is done ends by itse
   `;
   const node = (text: string) =>
     promisify(execFile)(process.execPath, ["--input-type=module", "-e", text], { timeout: 60_000 });
-  // Timers of MessageChannels hold a process of Node, where nobody uses them.
+  // An unused MessageChannel would keep the Node.js process alive.
   const browser = await node(`${program} process.exit(0);`);
   assert.equal(browser.stdout, "browser grüß\n");
   const plain = await node(`

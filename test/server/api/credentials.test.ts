@@ -17,7 +17,7 @@ const watchReason = (response: WireResponse): string =>
     ? `${decodeMessage("WatchResponse", response.message).cancel_reason}`
     : textOf(response);
 const auth = (user: User, method: string, request: object): Promise<string> =>
-  user.ask(`Auth/${method}`, `Auth${method}Request`, request);
+  user.request(`Auth/${method}`, `Auth${method}Request`, request);
 
 /** Queues a user behind a holder. Returns the pending call and a watch of the queue. */
 async function waitForLock(
@@ -49,7 +49,7 @@ for (const [kind, options, rejected] of [
     const token = await anonymous.token("root");
     const root = new User(client, token);
     const logIn = (name: string, password: string): Promise<string> =>
-      anonymous.ask("Auth/Authenticate", "AuthenticateRequest", { name, password });
+      anonymous.request("Auth/Authenticate", "AuthenticateRequest", { name, password });
     const watch = root.watch("a");
     const renewal = encodeMessage("LeaseKeepAliveRequest", { ID: 1 });
     const keepAlive = client.open("/etcdserverpb.Lease/LeaseKeepAlive", renewal, { token });
@@ -76,7 +76,7 @@ for (const [kind, options, rejected] of [
       assert.equal(await auth(root, "UserGrantRole", { user: "bob", role: "root" }), "ok");
       const setPassword = () => auth(root, "UserChangePassword", { name: "bob", password: "bob" });
       await setPassword();
-      await root.answer("Lease/LeaseGrant", "LeaseGrantRequest", { ID: 7, TTL: 600 });
+      await root.requestOk("Lease/LeaseGrant", "LeaseGrantRequest", { ID: 7, TTL: 600 });
       for (const lease of [7, 0]) {
         const { events, result } = await waitForLock(client, `l${lease}`, "bob", lease);
         await setPassword();
@@ -84,7 +84,7 @@ for (const [kind, options, rejected] of [
         await events.next();
         events.cancel();
         const range = { key: Buffer.from(`l${lease}/`), range_end: Buffer.from(`l${lease}0`) };
-        const { count } = await (await anonymous.logIn("root")).answer(
+        const { count } = await (await anonymous.logIn("root")).requestOk(
           "KV/Range",
           "RangeRequest",
           range,
@@ -97,7 +97,7 @@ for (const [kind, options, rejected] of [
       const { events, result } = await waitForLock(client, "m", "root", 0);
       events.cancel();
       assert.equal(await auth(root, "RoleAdd", { name: "other" }), "ok");
-      await (await anonymous.logIn("root")).answer("KV/DeleteRange", "DeleteRangeRequest", {
+      await (await anonymous.logIn("root")).requestOk("KV/DeleteRange", "DeleteRangeRequest", {
         key: Buffer.from("m/holder"),
       });
       assert.match(textOf(await result), kind === "jwt" ? rejected : /^ok$/);

@@ -133,14 +133,14 @@ test("a large response is identical over each HTTP version, and yields between i
     if (!isOver) setImmediate(count);
   };
   count();
-  const response = await client.ask({ method: "POST", path, body: "{}" });
+  const response = await client.request({ method: "POST", path, body: "{}" });
   isOver = true;
   assert.equal(response.status, 200);
   assert.equal(response.headers["transfer-encoding"], "chunked");
   assert.equal(response.text, want);
   assert.ok(turns >= parts.length, `${turns} turns`);
   // The connection remains usable afterwards.
-  assert.equal((await client.ask({ method: "POST", path, body: "{}" })).text, want);
+  assert.equal((await client.request({ method: "POST", path, body: "{}" })).text, want);
   client.close();
   assert.equal(await overHttp2(port), want);
 });
@@ -148,7 +148,7 @@ test("a large response is identical over each HTTP version, and yields between i
 test("a small response is written at once with a Content-Length", async (t) => {
   const port = await serve(t, responseOf([2, 3]));
   const client = new GatewayClient(`127.0.0.1:${port}`);
-  const { headers, text: body } = await client.ask({ method: "POST", path, body: "{}" });
+  const { headers, text: body } = await client.request({ method: "POST", path, body: "{}" });
   assert.equal(Number(headers["content-length"]), Buffer.byteLength(body));
   client.close();
 });

@@ -38,7 +38,7 @@ async function openListener(t: TestContext, access?: AccessRules): Promise<TestL
     client.close();
     await listener.close({ graceMs: 0 });
   });
-  const post = (body: string) => client.ask({ method: "POST", path: "/v3/kv/range", body });
+  const post = (body: string) => client.request({ method: "POST", path: "/v3/kv/range", body });
   return { port, seen, post };
 }
 

@@ -1,5 +1,5 @@
-// Who is a member: all members say the same, and when those that joined have been removed, the cluster is
-// what it was in the beginning. Nobody that was removed comes back, through no crash.
+// All members report the same member list. After the added members are removed, it equals the initial
+// list. A removed member never reappears, even after a crash.
 import { check } from "../../../../src/simulator/violation.ts";
 
 const name = "members";
@@ -12,16 +12,16 @@ export class Members {
 
   /** While some have joined. @throws {Violation} */
   agree(lists: readonly MemberIds[]): void {
-    const told = lists.map((ids) => [...ids].sort().join(" "));
-    check(new Set(told).size <= 1, name, () => `members differ: ${told.join(" | ")}`);
+    const received = lists.map((ids) => [...ids].sort().join(" "));
+    check(new Set(received).size <= 1, name, () => `members differ: ${received.join(" | ")}`);
   }
 
   /** When all that joined are removed. @throws {Violation} */
   settled(lists: readonly MemberIds[]): void {
     this.agree(lists);
     const [ids = []] = lists;
-    const told = [...ids].sort().join(" ");
-    this.#first ??= told;
-    check(told === this.#first, name, () => `${told} where ${this.#first} should be`);
+    const received = [...ids].sort().join(" ");
+    this.#first ??= received;
+    check(received === this.#first, name, () => `${received} where ${this.#first} should be`);
   }
 }

@@ -1,54 +1,60 @@
 // Checks that responses match the state at their revision, that each write is applied once, and
 // that revisions respect real time.
 //
-// When a round is over, the state as of each of its revisions is read back from the members. Revisions
-// order all writes; a read's header names the state that it saw. An answer must fit the state at its
-// revision, and lie above (writes) or at least at (reads) all revisions that anybody had heard of when it
-// was called. Each revision must be explained by exactly one call.
+// After a round, the state at each of its revisions is read back from the members. Revisions order all
+// writes, and the header of a read names the state that it saw. A response must match the state at its
+// revision. That revision must be above (writes) or at least equal to (reads) every revision that any
+// client had seen when the call began. Each revision must be explained by exactly one call.
 import { describeOperation } from "../../../../src/simulator/operation.ts";
 import { check } from "../../../../src/simulator/violation.ts";
-import { type Call, describePair, isSamePair, type KeySpace, type SeenPair } from "../call.ts";
-import type { Past } from "../probe.ts";
+import {
+  type Call,
+  describePair,
+  isSamePair,
+  type KeySpace,
+  type ObservedKeyValue,
+} from "../call.ts";
+import type { History } from "../probe.ts";
 
 const name = "revisions";
 
-type State = ReadonlyMap<string, SeenPair>;
+type State = ReadonlyMap<string, ObservedKeyValue>;
 
 /** @throws {Violation} */
-export function checkRevisions(calls: readonly Call[], space: KeySpace, past: Past): void {
-  const judge = new Judge(calls, space, past);
-  for (const call of calls) if (call.state === "done") judge.answer(call);
-  judge.explainAll();
+export function checkRevisions(calls: readonly Call[], space: KeySpace, history: History): void {
+  const check = new RevisionChecker(calls, space, history);
+  for (const call of calls) if (call.state === "done") check.checkResponse(call);
+  check.explainAll();
 }
 
-class Judge {
+class RevisionChecker {
   readonly #calls: readonly Call[];
   readonly #space: KeySpace;
-  readonly #past: Past;
+  readonly #history: History;
   readonly #byValue = new Map<string, Call>();
   /** Whose revision it is. */
-  readonly #owners = new Map<number, Call>();
-  readonly #happened = new Map<Call, number>();
+  readonly #callByRevision = new Map<number, Call>();
+  readonly #appliedAt = new Map<Call, number>();
 
-  constructor(calls: readonly Call[], space: KeySpace, past: Past) {
+  constructor(calls: readonly Call[], space: KeySpace, history: History) {
     this.#calls = calls;
     this.#space = space;
-    this.#past = past;
+    this.#history = history;
     for (const call of calls)
       if ("value" in call.action) this.#byValue.set(call.action.value, call);
   }
 
-  answer(call: Call): void {
+  checkResponse(call: Call): void {
     const { action, revision } = call;
     switch (action.kind) {
       case "put":
-        this.#wrote(call, [action.key], action.value);
+        this.#checkPut(call, [action.key], action.value);
         break;
       case "pair":
-        this.#wrote(call, action.keys, action.value);
+        this.#checkPut(call, action.keys, action.value);
         break;
       case "delete":
-        this.#deleted(call, action.key);
+        this.#checkDelete(call, action.key);
         break;
       case "swap": {
         const before = this.#at(call.swapped ? revision - 1 : revision, call).get(action.key);
@@ -62,7 +68,7 @@ class Judge {
           name,
           () => `${describeOperation(call)}: the guard decides wrongly at ${revision}`,
         );
-        if (call.swapped) this.#wrote(call, [action.key], action.value);
+        if (call.swapped) this.#checkPut(call, [action.key], action.value);
         else this.#read(call, [action.key], { stale: false });
         break;
       }
@@ -77,7 +83,7 @@ class Judge {
 
   /** Each revision that changed the keys of the round is the doing of one call, done or unanswered. */
   explainAll(): void {
-    const { from, states } = this.#past;
+    const { from, states } = this.#history;
     const deletes = this.#calls.filter(
       ({ action, state }) => action.kind === "delete" && state === "unknown",
     );
@@ -88,7 +94,8 @@ class Judge {
         (key) => !isSamePair(before.get(key), after.get(key)),
       );
       if (changed.length === 0) continue;
-      for (const key of changed) this.#checkLife(revision, key, before.get(key), after.get(key));
+      for (const key of changed)
+        this.#checkGeneration(revision, key, before.get(key), after.get(key));
       this.#explain(revision, changed, after, deletes);
     }
   }
@@ -108,8 +115,9 @@ class Judge {
       check(fits, name, () => `${describeOperation(call)} did ${changed.join()} at ${revision}`);
       return;
     }
-    if (this.#owners.has(revision)) return;
-    // Only answers tell whose a deletion is; unanswered ones may happen late, any that fits is as good.
+    if (this.#callByRevision.has(revision)) return;
+    // Only a response identifies the call behind a deletion. Calls without one may apply late, so any
+    // match will do.
     const at = deletes.findIndex(
       ({ action, floor }) => action.kind === "delete" && action.key === first && floor < revision,
     );
@@ -117,12 +125,12 @@ class Judge {
     deletes.splice(at, 1);
   }
 
-  /** Create revision and version go on while a key lives, and begin anew after its death. */
-  #checkLife(
+  /** Create revision and version continue within a generation of a key, and restart after its deletion. */
+  #checkGeneration(
     revision: number,
     key: string,
-    before: SeenPair | undefined,
-    after: SeenPair | undefined,
+    before: ObservedKeyValue | undefined,
+    after: ObservedKeyValue | undefined,
   ): void {
     if (after === undefined) return;
     const { value } = after;
@@ -135,7 +143,7 @@ class Judge {
     );
   }
 
-  #wrote(call: Call, keys: readonly string[], value: string): void {
+  #checkPut(call: Call, keys: readonly string[], value: string): void {
     const { revision } = call;
     for (const key of keys) {
       const pair = this.#at(revision, call).get(key);
@@ -149,32 +157,32 @@ class Judge {
     this.#claim(call, revision);
   }
 
-  #deleted(call: Call, key: string): void {
-    const { revision, deleted } = call;
+  #checkDelete(call: Call, key: string): void {
+    const { revision, checkDelete } = call;
     const after = this.#at(revision, call).get(key);
     check(
       after === undefined,
       name,
       () => `${describeOperation(call)} leaves ${describePair(after)} at ${revision}`,
     );
-    if (deleted === 0) {
-      this.#fresh(call);
+    if (checkDelete === 0) {
+      this.#checkNotStale(call);
       return;
     }
     const before = this.#at(revision - 1, call).get(key);
     check(
-      deleted === 1 && before !== undefined,
+      checkDelete === 1 && before !== undefined,
       name,
-      () => `${describeOperation(call)} deletes ${deleted} at ${revision}, where nothing was`,
+      () => `${describeOperation(call)} deletes ${checkDelete} at ${revision}, where nothing was`,
     );
     this.#claim(call, revision);
   }
 
   #read(call: Call, keys: readonly string[], { stale }: { stale: boolean }): void {
-    if (!stale) this.#fresh(call);
+    if (!stale) this.#checkNotStale(call);
     // Older than the round: none of its keys was there.
-    const isOld = stale && call.revision < this.#past.from;
-    const state = isOld ? new Map<string, SeenPair>() : this.#at(call.revision, call);
+    const isOld = stale && call.revision < this.#history.from;
+    const state = isOld ? new Map<string, ObservedKeyValue>() : this.#at(call.revision, call);
     for (const key of keys) {
       const [found, want] = [call.pairs?.get(key), state.get(key)];
       check(
@@ -187,13 +195,13 @@ class Judge {
   }
 
   #claim(call: Call, revision: number): void {
-    const before = this.#happened.get(call);
+    const before = this.#appliedAt.get(call);
     check(
       before === undefined || before === revision,
       name,
       () => `${describeOperation(call)} happens at ${before} and at ${revision}`,
     );
-    const owner = this.#owners.get(revision);
+    const owner = this.#callByRevision.get(revision);
     check(
       owner === undefined || owner === call,
       name,
@@ -210,11 +218,11 @@ class Judge {
       name,
       () => `${describeOperation(call)} was never sent and happens at ${revision}`,
     );
-    this.#happened.set(call, revision);
-    this.#owners.set(revision, call);
+    this.#appliedAt.set(call, revision);
+    this.#callByRevision.set(revision, call);
   }
 
-  #fresh(call: Call): void {
+  #checkNotStale(call: Call): void {
     check(
       call.revision >= call.floor,
       name,
@@ -223,7 +231,7 @@ class Judge {
   }
 
   #at(revision: number, call: Call): State {
-    const state = this.#past.states[revision - this.#past.from];
+    const state = this.#history.states[revision - this.#history.from];
     check(
       state !== undefined,
       name,

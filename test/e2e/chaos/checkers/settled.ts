@@ -1,7 +1,13 @@
-// What earlier rounds left behind stays as it is, through every crash since. Only a request that was never
-// answered may still happen.
+// Keys from earlier rounds survive every later crash. Only a request without a response may still change
+// them.
 import { check } from "../../../../src/simulator/violation.ts";
-import { type Call, describePair, isSamePair, type KeySpace, type SeenPair } from "../call.ts";
+import {
+  type Call,
+  describePair,
+  isSamePair,
+  type KeySpace,
+  type ObservedKeyValue,
+} from "../call.ts";
 
 const name = "settled";
 
@@ -10,7 +16,7 @@ const settledRoundsMax = 50;
 
 interface SettledRound {
   readonly space: KeySpace;
-  readonly pairs: ReadonlyMap<string, SeenPair>;
+  readonly pairs: ReadonlyMap<string, ObservedKeyValue>;
   /** Values that may yet be put, and keys that may yet be deleted. */
   readonly lateValues: ReadonlySet<string>;
   readonly lateDeletes: ReadonlySet<string>;
@@ -20,7 +26,7 @@ export class Settled {
   readonly #rounds: SettledRound[] = [];
 
   /** A round is over, and this is what its keys hold. */
-  add(space: KeySpace, pairs: ReadonlyMap<string, SeenPair>, calls: readonly Call[]): void {
+  add(space: KeySpace, pairs: ReadonlyMap<string, ObservedKeyValue>, calls: readonly Call[]): void {
     const unknown = calls.filter(({ state }) => state === "unknown").map(({ action }) => action);
     this.#rounds.push({
       space,
@@ -34,7 +40,7 @@ export class Settled {
   }
 
   /** @param stored all keys. @throws {Violation} */
-  check(stored: ReadonlyMap<string, SeenPair>): void {
+  check(stored: ReadonlyMap<string, ObservedKeyValue>): void {
     for (const { space, pairs, lateValues, lateDeletes } of this.#rounds) {
       for (const key of space.keys) {
         const [found, left] = [stored.get(key), pairs.get(key)];

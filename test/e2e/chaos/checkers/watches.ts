@@ -1,23 +1,23 @@
 // Checks that a watcher received each change once, in revision order. The watcher itself rejects a
 // revision that is split across messages.
 import { Violation } from "../../../../src/simulator/violation.ts";
-import { describePair, isSamePair, type SeenPair } from "../call.ts";
-import type { Past } from "../probe.ts";
+import { describePair, isSamePair, type ObservedKeyValue } from "../call.ts";
+import type { History } from "../probe.ts";
 import type { WatchedEvent, WatchRange } from "../watcher.ts";
 
 const name = "watches";
 
-/** @throws {Violation} for the first event that is wrong, missing, told again or too early. */
+/** @throws {Violation} for the first event that is wrong, missing, repeated or too early. */
 export function checkWatch(
-  told: readonly WatchedEvent[],
+  received: readonly WatchedEvent[],
   range: WatchRange,
-  { keys, past }: { keys: readonly string[]; past: Past },
+  { keys, history }: { keys: readonly string[]; history: History },
 ): void {
   const watched = keys.filter((key) => (range.to === undefined ? key === range.from : true));
-  const wanted = changesOf(watched, past, range.prevKv);
-  // What happens after the round was read back is nobody's to judge.
-  const last = past.from + past.states.length - 1;
-  const heard = inOrder(told.filter(({ revision }) => revision <= last));
+  const wanted = changesOf(watched, history, range.prevKv);
+  // Events after the round was read back cannot be checked.
+  const last = history.from + history.states.length - 1;
+  const heard = inOrder(received.filter(({ revision }) => revision <= last));
   for (let i = 0; i < Math.max(wanted.length, heard.length); i++) {
     const [want, event] = [wanted[i], heard[i]];
     if (want !== undefined && event !== undefined && isSameEvent(want, event)) continue;
@@ -28,11 +28,11 @@ export function checkWatch(
 
 function changesOf(
   keys: readonly string[],
-  { from, states }: Past,
+  { from, states }: History,
   prevKv: boolean,
 ): readonly WatchedEvent[] {
   return states.slice(1).flatMap((after, i) => {
-    const before = states[i] ?? new Map<string, SeenPair>();
+    const before = states[i] ?? new Map<string, ObservedKeyValue>();
     return keys
       .filter((key) => !isSamePair(before.get(key), after.get(key)))
       .map((key) => ({

@@ -4,17 +4,17 @@ import type { EtcdError } from "../../src/base/errors.ts";
 import type { MemberService } from "../../src/member/service.ts";
 import type { BackupRun, BackupSink } from "../../src/member/snapshots/backupRequests.ts";
 
-export class BackupTaker implements BackupSink {
+export class BackupReceiver implements BackupSink {
   readonly #parts: Buffer[] = [];
   readonly #run: BackupRun;
   /** Pieces that are taken before the next `resume`. */
-  room: number;
+  capacity: number;
   fileBytes: number | undefined;
   isEnded = false;
   error: EtcdError | undefined;
 
-  constructor(member: Pick<MemberService, "backups">, room = Number.POSITIVE_INFINITY) {
-    this.room = room;
+  constructor(member: Pick<MemberService, "backups">, capacity = Number.POSITIVE_INFINITY) {
+    this.capacity = capacity;
     this.#run = member.backups.open(this);
   }
 
@@ -22,7 +22,7 @@ export class BackupTaker implements BackupSink {
     return Buffer.concat(this.#parts);
   }
 
-  get pieces(): number {
+  get chunkCount(): number {
     return this.#parts.length;
   }
 
@@ -32,9 +32,9 @@ export class BackupTaker implements BackupSink {
   }
 
   onBytes(bytes: Uint8Array): boolean {
-    assert.ok(this.#isOpen && this.room > 0 && this.fileBytes !== undefined);
+    assert.ok(this.#isOpen && this.capacity > 0 && this.fileBytes !== undefined);
     this.#parts.push(Buffer.from(bytes));
-    return --this.room > 0;
+    return --this.capacity > 0;
   }
 
   onEnd(): void {
@@ -47,8 +47,8 @@ export class BackupTaker implements BackupSink {
     this.error = error;
   }
 
-  resume(room: number): void {
-    this.room = room;
+  resume(capacity: number): void {
+    this.capacity = capacity;
     this.#run.resume();
   }
 
