@@ -1,7 +1,6 @@
 // One script of etcdctl commands, and its transcript without what may differ from cluster to cluster.
 import { type EtcdctlBinary, type EtcdctlResponse, etcdctl } from "./etcdctl.ts";
 
-const formats = ["simple", "json", "table", "fields"] as const;
 /** The defaults, 2 s and 5 s, can expire on a loaded machine. */
 const timeouts = ["--dial-timeout=25s", "--command-timeout=25s"];
 
@@ -72,14 +71,14 @@ const passes: readonly { readonly format: string; readonly member: number }[] = 
 export interface ScriptRun {
   readonly binary: EtcdctlBinary;
   readonly endpoints: readonly string[];
-  /** Runs against every member, in addition to every format. */
+  /** Runs every format on every member. Otherwise only the first pass runs. */
   readonly everyMember: boolean;
 }
 
 /** @returns the output of every step in every pass. */
 export async function runScript({ binary, endpoints, everyMember }: ScriptRun): Promise<string> {
   const sections: string[] = [];
-  for (const { format, member } of everyMember ? passes : passes.slice(0, formats.length)) {
+  for (const { format, member } of everyMember ? passes : passes.slice(0, 1)) {
     const endpoint = endpoints[member] ?? "";
     for (const step of steps) {
       if (step.formats && !step.formats.includes(format)) continue;

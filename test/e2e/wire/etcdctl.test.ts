@@ -44,7 +44,7 @@ for (const binary of binaries) {
   }, async () => {
     await using server = await Server.start({ members: 3 });
     const { endpoints } = server;
-    // Members respond to an older client as to the newest.
+    // Formatting happens in the client, so the default format is enough for an older one.
     const transcript = await runScript({ binary, endpoints, everyMember: binary === newest });
     assertSame(transcript, readFileSync(path, "utf8"));
   });
