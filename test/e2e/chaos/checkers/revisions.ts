@@ -158,22 +158,22 @@ class RevisionChecker {
   }
 
   #checkDelete(call: Call, key: string): void {
-    const { revision, checkDelete } = call;
+    const { revision, deleted } = call;
     const after = this.#at(revision, call).get(key);
     check(
       after === undefined,
       name,
       () => `${describeOperation(call)} leaves ${describePair(after)} at ${revision}`,
     );
-    if (checkDelete === 0) {
+    if (deleted === 0) {
       this.#checkNotStale(call);
       return;
     }
     const before = this.#at(revision - 1, call).get(key);
     check(
-      checkDelete === 1 && before !== undefined,
+      deleted === 1 && before !== undefined,
       name,
-      () => `${describeOperation(call)} deletes ${checkDelete} at ${revision}, where nothing was`,
+      () => `${describeOperation(call)} deletes ${deleted} at ${revision}, where nothing was`,
     );
     this.#claim(call, revision);
   }
