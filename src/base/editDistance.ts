@@ -1,7 +1,7 @@
 // The distance between two words, for suggestions after a typing error.
 
 /** @returns Levenshtein's distance, or `enough` if it is not smaller. */
-export function editsBetween(from: string, to: string, enough: number): number {
+export function editDistance(from: string, to: string, enough: number): number {
   if (Math.abs(from.length - to.length) >= enough) return enough;
   let above = Array.from({ length: to.length + 1 }, (_, i) => i);
   for (let i = 1; i <= from.length; i++) {

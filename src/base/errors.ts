@@ -211,7 +211,7 @@ export const errMutexExpired = statusError(unknown, "mutex: session is expired")
 export const errElectionExpired = statusError(unknown, "election: session is expired");
 export const errNoLeaderKey = statusError(unknown, '"leader" field must be provided');
 /** UNKNOWN with the text of the inner error. */
-export const errInside = (error: EtcdError): EtcdError => statusError(unknown, error.message);
+export const errUnknownFrom = (error: EtcdError): EtcdError => statusError(unknown, error.message);
 
 // Users and roles.
 export const errRootUserNotExist = statusError(
@@ -320,7 +320,7 @@ export const errTooManyAlarms = statusError(resourceExhausted, "etcdserver: too 
  * UNAVAILABLE; the text is ours: the store had to grow, which released the state that was being
  * sent.
  */
-export const errBackupCut = statusError(
+export const errBackupInterrupted = statusError(
   unavailable,
   "etcdserver: snapshot was interrupted, retry the request",
 );

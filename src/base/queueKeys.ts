@@ -18,6 +18,6 @@ export function queueEnd(name: Uint8Array): Uint8Array {
 }
 
 /** A negative lease has its sign before the digits, as in Go. */
-export function placeKey(name: Uint8Array, lease: LeaseId): Uint8Array {
+export function queueKey(name: Uint8Array, lease: LeaseId): Uint8Array {
   return joinBytes([queuePrefix(name), utf8Bytes(lease.toString(16))]);
 }

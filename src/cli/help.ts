@@ -1,5 +1,5 @@
 // Help texts: the list of commands, the flags of each one, and suggestions for misspelled words.
-import { editsBetween } from "../base/editDistance.ts";
+import { editDistance } from "../base/editDistance.ts";
 import type { ClientLine } from "./clientLine.ts";
 import type { CommandTable } from "./command.ts";
 import type { CommandIo } from "./environment.ts";
@@ -75,7 +75,7 @@ function nearWords(typed: string, group: string, table: CommandTable): readonly 
   const word = typed.toLowerCase();
   return [...nextWords(table, group).values()]
     .map(([name = ""]) => name)
-    .filter((name) => name.startsWith(word) || editsBetween(word, name, 3) < 3);
+    .filter((name) => name.startsWith(word) || editDistance(word, name, 3) < 3);
 }
 
 /** Prints the error for an invalid command line. */

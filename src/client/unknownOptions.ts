@@ -1,5 +1,5 @@
 // Reports unknown options. Most cause only a warning, because existing programs may pass them.
-import { editsBetween } from "../base/editDistance.ts";
+import { editDistance } from "../base/editDistance.ts";
 import { describe } from "./numbers.ts";
 
 /** The valid option names. A nested table describes an option whose value has options itself. */
@@ -43,7 +43,7 @@ export function suggestName(name: string, names: readonly string[]): string | un
   let best: string | undefined;
   let least = given.length > 5 ? 3 : 2;
   for (const candidate of names) {
-    const edits = editsBetween(given, normalized(candidate), least);
+    const edits = editDistance(given, normalized(candidate), least);
     if (edits < least) [best, least] = [candidate, edits];
   }
   const isSimilar = (valid: string): boolean =>
@@ -95,7 +95,7 @@ export function checkWriteOptions(method: string, options: unknown, table: Optio
 }
 
 const isNearMiss = (given: string, valid: string): boolean =>
-  editsBetween(given, valid, 3) < 3 ||
+  editDistance(given, valid, 3) < 3 ||
   given.includes(valid) ||
   (given.length > 2 && valid.startsWith(given));
 

@@ -237,7 +237,7 @@ export class Cluster implements AsyncDisposable {
       await this.asOwner((channel) => requestAddMember(channel, { peerUrls, learner })),
     );
     const seed = { name, id, peerUrls, joined: true };
-    await this.#location?.enlist(seed);
+    await this.#location?.addToMarker(seed);
     const supervisor = this.#newSupervisor(seed, 0);
     this.#seeds.set(id, seed);
     this.#supervisors.push(supervisor);

@@ -33,7 +33,7 @@ export interface DataLocation {
    * Adds a member.
    * @throws {DataDirError}
    */
-  enlist(member: MemberSeed): Promise<void>;
+  addToMarker(member: MemberSeed): Promise<void>;
   /**
    * Marks a member as removed.
    * @throws {DataDirError}
@@ -143,8 +143,8 @@ class DiskLocation implements DataLocation {
     };
   }
 
-  enlist(member: MemberSeed): Promise<void> {
-    return this.#directory.enlist(member);
+  addToMarker(member: MemberSeed): Promise<void> {
+    return this.#directory.addToMarker(member);
   }
 
   retire(id: MemberId): Promise<void> {
@@ -181,7 +181,7 @@ class MemoryLocation implements DataLocation {
     };
   }
 
-  enlist(): Promise<void> {
+  addToMarker(): Promise<void> {
     return Promise.resolve();
   }
 

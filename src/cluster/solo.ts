@@ -204,7 +204,7 @@ export class SoloMember {
       ...(storeEngine && { storeEngine }),
       ...(walDir && { logDirectoryOf: () => walDir }),
       layout: "nested",
-      patience: { ms: directoryWaitMsMax, signal: this.#leaving.signal },
+      lockTimeout: { ms: directoryWaitMsMax, signal: this.#leaving.signal },
       log: this.#log,
     });
     await this.#location;

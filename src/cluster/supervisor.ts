@@ -216,7 +216,7 @@ export class Supervisor {
    */
   giveUp(error: unknown): void {
     const message = error instanceof Error ? error.message : String(error);
-    const permanent = !(error instanceof DataDirError && error.trouble.kind === "io");
+    const permanent = !(error instanceof DataDirError && error.failure.kind === "io");
     this.#fault = { message, permanent };
     void this.#thread?.kill();
   }

@@ -1,6 +1,6 @@
 // Requests defragmentations, backups and physical compactions from any member, and checks the results.
 import type { MemberId } from "../base/brand.ts";
-import { errBackupCut, errStopped, errTooManyRequests } from "../base/errors.ts";
+import { errBackupInterrupted, errStopped, errTooManyRequests } from "../base/errors.ts";
 import type { MemberService } from "../member/service.ts";
 import { encodeCompactionRequest } from "../protocol/proto/encodeRequests.ts";
 import { Writer } from "../protocol/proto/writer.ts";
@@ -134,7 +134,11 @@ export class MaintenanceClient {
         end();
         // Only a snapshot may interrupt it, or the recovery from NOSPACE if it stalls.
         const mayBeCut = member.applier !== applier || (stalls && odds.features.quotaBytes > 0);
-        check(error !== errBackupCut || mayBeCut, name, () => `m${member.id} interrupts a backup`);
+        check(
+          error !== errBackupInterrupted || mayBeCut,
+          name,
+          () => `m${member.id} interrupts a backup`,
+        );
       },
     });
   }

@@ -17,8 +17,8 @@ export const tableCount = 6;
 
 /** Whether a write failed because the disk was full, and can be retried. */
 export function isOutOfSpace(error: Error): boolean {
-  const { trouble } = error as { readonly trouble?: { readonly kind?: unknown } };
-  return trouble?.kind === "noSpace";
+  const { failure } = error as { readonly failure?: { readonly kind?: unknown } };
+  return failure?.kind === "noSpace";
 }
 
 export interface EngineRow {

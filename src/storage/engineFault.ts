@@ -36,36 +36,36 @@ export type EngineFailure =
 
 export class EngineFault extends Error {
   override readonly name = "EngineFault";
-  readonly trouble: EngineFailure;
+  readonly failure: EngineFailure;
 
-  constructor(trouble: EngineFailure, options?: ErrorOptions) {
-    super(describeFailure(trouble), options);
-    this.trouble = trouble;
+  constructor(failure: EngineFailure, options?: ErrorOptions) {
+    super(describeFailure(failure), options);
+    this.failure = failure;
   }
 }
 
-function describeFailure(trouble: EngineFailure): string {
-  switch (trouble.kind) {
+function describeFailure(failure: EngineFailure): string {
+  switch (failure.kind) {
     case "damaged": {
-      const key = Buffer.from(trouble.key).toString("hex");
-      return `the store is damaged: table ${tableNames[trouble.table]}, key ${key}`;
+      const key = Buffer.from(failure.key).toString("hex");
+      return `the store is damaged: table ${tableNames[failure.table]}, key ${key}`;
     }
     case "damagedFile": {
-      const { file, page, offset, what } = trouble;
-      return `the store ${file} is damaged at page ${page}, offset ${offset}: ${what}; ${describeSaved(trouble)}`;
+      const { file, page, offset, what } = failure;
+      return `the store ${file} is damaged at page ${page}, offset ${offset}: ${what}; ${describeSaved(failure)}`;
     }
     case "missing":
-      return `the store ${trouble.file} is missing; ${describeSaved(trouble)}`;
+      return `the store ${failure.file} is missing; ${describeSaved(failure)}`;
     case "foreignCluster":
-      return `the store belongs to cluster ${hexOf(trouble.found)}, not to ${hexOf(trouble.want)}`;
+      return `the store belongs to cluster ${hexOf(failure.found)}, not to ${hexOf(failure.want)}`;
     case "foreignMember":
-      return `the store belongs to member ${hexOf(trouble.found)}, not to ${hexOf(trouble.want)}`;
+      return `the store belongs to member ${hexOf(failure.found)}, not to ${hexOf(failure.want)}`;
     case "noEngine":
-      return describeNoEngine(trouble.reason);
+      return describeNoEngine(failure.reason);
     case "noSpace":
-      return describeNoSpace(trouble.room);
+      return describeNoSpace(failure.room);
     case "io":
-      return `the store failed: ${trouble.reason}`;
+      return `the store failed: ${failure.reason}`;
   }
 }
 

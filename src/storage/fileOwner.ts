@@ -3,18 +3,19 @@ import fs from "node:fs";
 import path from "node:path";
 
 /** Gives a file, or a folder with its content, to the owner of `like`. Only root can and need do so. */
-export function giveToOwner({
+export function inheritOwner({
   file,
-  like,
+  reference,
 }: {
   readonly file: string;
-  readonly like: string;
+  readonly reference: string;
 }): void {
   if (process.geteuid?.() !== 0) return;
-  const { uid, gid } = fs.statSync(like);
+  const { uid, gid } = fs.statSync(reference);
   if (uid === 0) return;
   if (fs.lstatSync(file).isDirectory()) {
-    for (const name of fs.readdirSync(file)) giveToOwner({ file: path.join(file, name), like });
+    for (const name of fs.readdirSync(file))
+      inheritOwner({ file: path.join(file, name), reference });
   }
   try {
     fs.lchownSync(file, uid, gid);

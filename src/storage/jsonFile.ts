@@ -1,7 +1,7 @@
 // Small JSON files that are replaced atomically, even in a power cut.
 import fs from "node:fs/promises";
 import path from "node:path";
-import { syncDirectoryAside } from "./syncDirectory.ts";
+import { syncDirectoryAsync } from "./syncDirectory.ts";
 
 /** @returns undefined if the file is missing; {} if it contains no JSON object. */
 export async function readJson(
@@ -46,5 +46,5 @@ export async function writeFileDurably(file: string, text: string): Promise<void
     await handle.close();
   }
   await fs.rename(temporary, file);
-  await syncDirectoryAside(path.dirname(file));
+  await syncDirectoryAsync(path.dirname(file));
 }

@@ -47,7 +47,7 @@ export interface IncomingStore {
   /**
    * Replaces the engine in use, atomically even in a crash, as soon as that one has no batch under
    * way. No turn runs between the swap and `done`, so no caller finds a closed engine. The log must
-   * already begin after this moment, durably; see `incomingFate`.
+   * already begin after this moment, durably; see `incomingOutcome`.
    */
   commit(done: (error: Error | undefined) => void): void;
   /**
@@ -70,7 +70,7 @@ export type IncomingOutcome = "take" | "remove";
  * @param finished the moment in the store's mark; undefined if it was never finished.
  * @param logBase the entry after which the log begins.
  */
-export function incomingFate(
+export function incomingOutcome(
   finished: StoreMoment | undefined,
   logBase: StoreMoment,
 ): IncomingOutcome {

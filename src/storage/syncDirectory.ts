@@ -14,7 +14,7 @@ export function syncDirectory(directory: string, system: System = process): void
 
 /** Windows syncs only files that are open for writing. */
 export const syncFile = (file: string): void => syncPath(file, "r+");
-export const syncFileAside = (file: string): Promise<void> => syncPathAside(file, "r+");
+export const syncFileAsync = (file: string): Promise<void> => syncPathAsync(file, "r+");
 
 /** On Windows, a rename fails while its target is open. */
 export const canReplaceOpenFile = (): boolean => process.platform !== "win32";
@@ -29,11 +29,11 @@ function syncPath(path: string, flags: string): void {
 }
 
 /** Like `syncDirectory`, off the event loop. */
-export async function syncDirectoryAside(
+export async function syncDirectoryAsync(
   directory: string,
   system: System = process,
 ): Promise<void> {
-  if (hasFoldersToSync(system)) await syncPathAside(directory, "r");
+  if (hasFoldersToSync(system)) await syncPathAsync(directory, "r");
 }
 
 /**
@@ -59,7 +59,7 @@ const cannotSync = ["EACCES", "EPERM", "EINVAL", "EROFS", "ENOTSUP"];
 
 /** Makes the name of a file durable, if its directory, which is not ours, allows that. */
 export async function syncParent(file: string): Promise<void> {
-  await syncDirectoryAside(dirname(file)).catch((error: NodeJS.ErrnoException) => {
+  await syncDirectoryAsync(dirname(file)).catch((error: NodeJS.ErrnoException) => {
     if (!cannotSync.includes(error.code ?? "")) throw error;
   });
 }
@@ -78,7 +78,7 @@ async function mkdirCause(directory: string, error: unknown): Promise<unknown> {
   );
 }
 
-async function syncPathAside(path: string, flags: string): Promise<void> {
+async function syncPathAsync(path: string, flags: string): Promise<void> {
   const handle = await open(path, flags);
   try {
     await handle.sync();

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TransportListener } from "../../src/client/connection/transport.ts";
-import { beatMs } from "../../src/protocol/batch/callBatch.ts";
+import { heartbeatMs } from "../../src/protocol/batch/callBatch.ts";
 
 test("a connection ends after three intervals without a heartbeat", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
@@ -12,11 +12,11 @@ test("a connection ends after three intervals without a heartbeat", async (t) =>
   t.after(() => channel.close());
   for (let i = 0; i < 5; i++) {
     listeners[0]?.onActivity();
-    t.mock.timers.tick(beatMs);
+    t.mock.timers.tick(heartbeatMs);
   }
   for (let i = 0; i < 3; i++) {
     assert.equal(listeners[0]?.signal.aborted, false);
-    t.mock.timers.tick(beatMs);
+    t.mock.timers.tick(heartbeatMs);
   }
   assert.equal(channel.errors.get("m1"), "the member stopped responding");
 });

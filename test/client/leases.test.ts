@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId } from "../../src/base/brand.ts";
 import { type EtcdError, StatusCode } from "../../src/base/errors.ts";
-import { placeKey } from "../../src/base/queueKeys.ts";
+import { queueKey } from "../../src/base/queueKeys.ts";
 import type { Client } from "../../src/client/client.ts";
 import { compare, op } from "../../src/client/txn.ts";
 import { withEachServer } from "../support/clientServers.ts";
@@ -85,7 +85,7 @@ withEachServer(({ client, server }) => {
       "the key is checked when the lock is granted",
     );
     while ((await lines()) < 2);
-    await client().delete(placeKey(Buffer.from("line"), LeaseId(lease.id)));
+    await client().delete(queueKey(Buffer.from("line"), LeaseId(lease.id)));
     await first.unlock();
     await third;
     await lease.revoke();

@@ -213,5 +213,5 @@ test("a backup whose snapshot is invalidated restarts or is aborted", () => {
   engine.pins[2]?.close();
   late.resume(1);
   cluster.settle();
-  assert.equal(late.error, errBackupCut);
+  assert.equal(late.error, errBackupInterrupted);
 });

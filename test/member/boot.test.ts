@@ -97,7 +97,7 @@ for (const { compacted, last, applied, reason, lost } of rows) {
     }
     assert.throws(run, (error: unknown) => {
       assert.ok(error instanceof LogFault, "a fault of the disk, not a mistake of ours");
-      assert.equal(error.trouble.kind, "unlikeStore");
+      assert.equal(error.failure.kind, "unlikeStore");
       assert.match(error.message, lost);
       return true;
     });

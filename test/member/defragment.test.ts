@@ -4,7 +4,7 @@ import test from "node:test";
 import type { MemberId } from "../../src/base/brand.ts";
 import {
   type EtcdError,
-  errBackupCut,
+  errBackupInterrupted,
   errStopped,
   errTooManyRequests,
 } from "../../src/base/errors.ts";
@@ -252,7 +252,7 @@ test("a defragmentation interrupts a slow reader after a timeout and does not wa
   assert.equal(again.done, 1);
   run.resume();
   cluster.tick(1);
-  assert.deepEqual(rejected, [errBackupCut]);
+  assert.deepEqual(rejected, [errBackupInterrupted]);
   assertEqualStates(cluster);
 });
 
@@ -471,7 +471,7 @@ test("a stalled backup is interrupted only once the store has grown beyond its q
   assert.deepEqual(errors, [], "the store is within its quota");
   quota.bytes = 1_000;
   cluster.tick(1);
-  assert.deepEqual([errors, leader.internals.numbers().openBackups], [[errBackupCut], 0]);
+  assert.deepEqual([errors, leader.internals.numbers().openBackups], [[errBackupInterrupted], 0]);
 });
 
 test("a physical compaction does not wait for a later compaction", () => {

@@ -149,7 +149,7 @@ test("what is not ours is refused in one line, and not touched", async () => {
     const isDirectory = fs.statSync(directory).isDirectory();
     const before = isDirectory ? treeOf(directory) : {};
     const error = await rejection(claimDataDir(directory, marker));
-    assert.equal(error.trouble.kind, kind, reason);
+    assert.equal(error.failure.kind, kind, reason);
     assert.ok(!error.message.includes("\n"), reason);
     if (says) assert.match(error.message, says, reason);
     if (isDirectory) assert.deepEqual(treeOf(directory), before, reason);
@@ -160,7 +160,7 @@ test("a marker that is no JSON is damage", async () => {
   for (const text of ["", "{", "null", "[]", "7"]) {
     const directory = await claimedOnce();
     fs.writeFileSync(path.join(directory, "quorlet.json"), text);
-    assert.equal((await rejection(inspectDataDir(directory))).trouble.kind, "damaged", text);
+    assert.equal((await rejection(inspectDataDir(directory))).failure.kind, "damaged", text);
   }
 });
 
@@ -262,10 +262,10 @@ test("a lost or damaged identity is not begun anew", async () => {
   const file = path.join(claimed.path, "member-0000000000000001", "identity.json");
   for (const text of ["{}", '{"incarnation":-0.5,"started":true}', ""]) {
     fs.writeFileSync(file, text);
-    assert.equal((await rejection(claimed.boot(firstId))).trouble.kind, "damaged", text);
+    assert.equal((await rejection(claimed.boot(firstId))).failure.kind, "damaged", text);
   }
   fs.rmSync(file);
-  assert.equal((await rejection(claimed.boot(firstId))).trouble.kind, "damaged");
+  assert.equal((await rejection(claimed.boot(firstId))).failure.kind, "damaged");
   await claimed.release();
 });
 
@@ -276,7 +276,7 @@ test("a second claim is refused while the first one holds, by whatever path", as
   fs.symlinkSync(directory, alias);
   for (const way of [directory, alias]) {
     const error = await rejection(claimDataDir(way, marker));
-    assert.equal(error.trouble.kind, "inUse");
+    assert.equal(error.failure.kind, "inUse");
     const who = `m1, m2, process ${process.pid} on ${os.hostname()}`;
     assert.equal(error.message, `${way} is in use by another process: ${who}`);
   }
@@ -303,11 +303,11 @@ for (const kind of ["kernel", "file"] satisfies LockKind[]) {
       stdio: ["ignore", "pipe", "inherit"],
     });
     await once(holder.stdout, "data");
-    assert.equal((await rejection(lockDirectory(directory, { kind }))).trouble.kind, "inUse");
+    assert.equal((await rejection(lockDirectory(directory, { kind }))).failure.kind, "inUse");
     holder.kill("SIGKILL");
     await once(holder, "exit");
     const lock = await lockDirectory(directory, { kind });
-    assert.equal((await rejection(lockDirectory(directory, { kind }))).trouble.kind, "inUse");
+    assert.equal((await rejection(lockDirectory(directory, { kind }))).failure.kind, "inUse");
     await lock.release();
   });
 }
@@ -335,7 +335,7 @@ test("the nested layout keeps all state in member/ and ignores other files", asy
   fs.chmodSync(directory, 0o755);
   const claimed = await claimDataDir(directory, marker, nested);
   for (const locked of [directory, path.join(directory, "member")]) {
-    assert.equal((await rejection(lockDirectory(locked))).trouble.kind, "inUse");
+    assert.equal((await rejection(lockDirectory(locked))).failure.kind, "inUse");
   }
   await claimed.release();
   assert.equal(fs.statSync(directory).mode & 0o777, 0o755);

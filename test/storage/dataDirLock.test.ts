@@ -47,7 +47,7 @@ function inContainer(directory: string, way: "kernel" | "store"): Child {
 function isInUse(by: RegExp): (error: unknown) => boolean {
   return (error) => {
     assert.ok(error instanceof DataDirError, String(error));
-    assert.equal(error.trouble.kind, "inUse");
+    assert.equal(error.failure.kind, "inUse");
     assert.match(error.message, by);
     return true;
   };

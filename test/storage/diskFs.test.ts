@@ -134,7 +134,7 @@ test("a full disk stops the log and loses nothing that was acknowledged", async 
       }
     })().catch((error: unknown) => error);
     assert.ok(failed instanceof LogFault);
-    assert.deepEqual(failed.trouble, { kind: "noSpace", file: "0000000002.log" });
+    assert.deepEqual(failed.failure, { kind: "noSpace", file: "0000000002.log" });
     assert.ok(last > 10, "the first segment was used up");
     log.close();
     assert.ok(lines.length <= 1);

@@ -32,7 +32,7 @@ for (const layout of ["flat", "nested"] as const) {
     const claimed = await claimDataDir(join(root, "existing/new/data"), marker, { layout });
     t.after(() => claimed.release());
     assert.deepEqual(unsynced(), []);
-    await claimed.enlist({ name: "m2", id: MemberId(2n) });
+    await claimed.addToMarker({ name: "m2", id: MemberId(2n) });
     assert.deepEqual(unsynced(), []);
     const boot = await claimed.boot(id, { logDirectory: join(root, "disk1/wal") });
     assert.deepEqual(unsynced(), []);

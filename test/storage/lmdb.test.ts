@@ -142,8 +142,8 @@ onEach(
       () => countOf(engine),
       (error) =>
         error instanceof EngineFault &&
-        error.trouble.kind === "damaged" &&
-        Buffer.from(error.trouble.key).readUInt32BE(4) === 7,
+        error.failure.kind === "damaged" &&
+        Buffer.from(error.failure.key).readUInt32BE(4) === 7,
     );
     await engine.close();
   },
@@ -186,7 +186,7 @@ onEach("a damaged row is a fault that names it, in a get and in a scan", async (
   const [six, seven] = rows(6, 8, 0);
   assert.ok(again.get(Table.key, six?.key ?? assert.fail()));
   const damaged = (error: unknown): boolean =>
-    error instanceof EngineFault && error.trouble.kind === "damaged";
+    error instanceof EngineFault && error.failure.kind === "damaged";
   assert.throws(() => again.get(Table.key, seven?.key ?? assert.fail()), damaged);
   assert.throws(() => countOf(again), damaged);
   assert.throws(() => again.get(Table.key, seven?.key ?? assert.fail()), {
@@ -208,7 +208,7 @@ onEach("a full disk is a fault", async (open, folder, t) => {
     await submit(engine, rows(0, 1000, 300));
     const failed = await submit(engine, rows(1000, 20_000, 300)).catch((error) => error);
     assert.ok(failed instanceof EngineFault);
-    assert.equal(failed.trouble.kind, "noSpace");
+    assert.equal(failed.failure.kind, "noSpace");
     assert.equal(countOf(engine), 1000, "nothing of the batch is there");
     await engine.close();
   } finally {

@@ -44,7 +44,7 @@ async function rejected(run: Promise<unknown>, kind: string): Promise<string> {
     (thrown: unknown) => thrown,
   );
   assert.ok(error instanceof DataDirError, String(error));
-  assert.equal(error.trouble.kind, kind, error.message);
+  assert.equal(error.failure.kind, kind, error.message);
   return error.message;
 }
 

@@ -166,10 +166,10 @@ describe("a failing disk", () => {
       );
       for (const error of errors) {
         assert.ok(error instanceof LogFault);
-        assert.equal(error.trouble.kind, kind);
+        assert.equal(error.failure.kind, kind);
       }
       assert.equal(log.lastIndex(), 2, "what was handed over can still be read");
-      assert.equal(log.fault()?.trouble.kind, kind);
+      assert.equal(log.fault()?.failure.kind, kind);
     });
   }
 
@@ -219,7 +219,7 @@ describe("a failing disk", () => {
       while (log.save({ entries: [entry(index++)] }, true, done));
     });
     assert.ok(error instanceof LogFault);
-    assert.deepEqual(error.trouble, { kind: "noSpace", file: "0000000002.log" });
+    assert.deepEqual(error.failure, { kind: "noSpace", file: "0000000002.log" });
     const again = openRaftLog(options(disk.clone()));
     assert.equal(again.lastIndex(), index - 2, "all that was acknowledged is there");
   });

@@ -28,7 +28,7 @@ function troubleOf(run: () => unknown): LogFailure {
   try {
     run();
   } catch (error) {
-    if (error instanceof LogFault) return error.trouble;
+    if (error instanceof LogFault) return error.failure;
     throw error;
   }
   return assert.fail("the log opened");
@@ -162,18 +162,18 @@ describe("damage", () => {
       const bad = disk.clone();
       bad.flip(first, offset, offset % 8);
       const image = bad.files.get(first)?.current.slice();
-      const trouble = troubleOf(() => open(bad));
+      const failure = troubleOf(() => open(bad));
       const reason = `byte ${offset - write.offset} of the batch`;
-      if (trouble.kind !== "damaged") return assert.fail(`${reason}: ${trouble.kind}`);
-      assert.equal(trouble.file, first, reason);
+      if (failure.kind !== "damaged") return assert.fail(`${reason}: ${failure.kind}`);
+      assert.equal(failure.file, first, reason);
       const inBatch = offset - write.offset - batchHeadBytes;
       const record = Math.max(0, Math.floor(inBatch / recordBytes));
       const recordAt = write.offset + batchHeadBytes + record * recordBytes;
-      assert.equal(trouble.offset, inBatch < 0 ? write.offset : recordAt, reason);
+      assert.equal(failure.offset, inBatch < 0 ? write.offset : recordAt, reason);
       // The head of the batch and the payload leave the entry's identity whole.
       const identityHurt = inBatch >= 0 && inBatch % recordBytes < recordHeadBytes;
-      assert.equal(trouble.index, identityHurt ? undefined : 3 + record, reason);
-      assert.equal(trouble.term, identityHurt ? undefined : 1, reason);
+      assert.equal(failure.index, identityHurt ? undefined : 3 + record, reason);
+      assert.equal(failure.term, identityHurt ? undefined : 1, reason);
       assert.deepEqual(bad.files.get(first)?.current, image, `${reason}: nothing was changed`);
     }
   });
@@ -210,8 +210,8 @@ describe("damage", () => {
     const reader = open(worn, { recentBytesMax: 0 });
     worn.flip(first, write.offset + batchHeadBytes + recordHeadBytes, 0);
     const range = { from: LogIndex(1), to: LogIndex(6), bytesMax: 1e6 };
-    const trouble = troubleOf(() => reader.entries(range));
-    assert.deepEqual(trouble, {
+    const failure = troubleOf(() => reader.entries(range));
+    assert.deepEqual(failure, {
       kind: "damaged",
       file: first,
       offset: write.offset + batchHeadBytes,
@@ -364,8 +364,8 @@ describe("a log is refused", () => {
       const summary = { term: Term(1), vote: noMember, last, isRepairing: false };
       batch.finish({ number: 4, synced: 3, summary });
       odd.patch(first, end.offset + end.bytes, batch.bytes.subarray(0, batch.length));
-      const trouble = troubleOf(() => open(odd));
-      assert.deepEqual(trouble, { kind: want, file: first, index: add.index });
+      const failure = troubleOf(() => open(odd));
+      assert.deepEqual(failure, { kind: want, file: first, index: add.index });
     });
   }
 });

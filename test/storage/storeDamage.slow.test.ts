@@ -179,7 +179,7 @@ function troubleOf(run: () => unknown): EngineFailure & { message: string } {
   try {
     run();
   } catch (error) {
-    if (error instanceof EngineFault) return { ...error.trouble, message: error.message };
+    if (error instanceof EngineFault) return { ...error.failure, message: error.message };
     throw error;
   }
   return assert.fail("the store opened");
@@ -265,13 +265,13 @@ describe("a store is refused that is another's", () => {
     onEachEngine(`another ${says}'s, by its id`, async (engine) => {
       const directory = await lostStore(engine, () => {});
       const before = fs.readFileSync(dataOf(directory));
-      const trouble = troubleOf(() =>
+      const failure = troubleOf(() =>
         openLmdbBackend(backendOptions(directory, { engine, owner })),
       );
-      assert.equal(trouble.kind, kind);
+      assert.equal(failure.kind, kind);
       const found = says === "cluster" ? "00000000000000c1" : "00000000000000a1";
       assert.equal(
-        trouble.message,
+        failure.message,
         `the store belongs to ${says} ${found}, not to 0000000000000001`,
       );
       assert.ok(fs.readFileSync(dataOf(directory)).equals(before), "nothing was changed");

@@ -3,17 +3,17 @@ import assert from "node:assert/strict";
 import { rmdirSync } from "node:fs";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { syncDirectory, syncDirectoryAside } from "../../src/storage/syncDirectory.ts";
+import { syncDirectory, syncDirectoryAsync } from "../../src/storage/syncDirectory.ts";
 
 test("a folder is synced, but on Windows, which opens none", async () => {
   const folder = tempDir();
   syncDirectory(folder);
-  await syncDirectoryAside(folder);
+  await syncDirectoryAsync(folder);
   rmdirSync(folder);
   // One that cannot be opened stands for those of Windows.
   const [linux, windows] = [{ platform: "linux" }, { platform: "win32" }];
   assert.throws(() => syncDirectory(folder, linux), { code: "ENOENT" });
-  await assert.rejects(syncDirectoryAside(folder, linux), { code: "ENOENT" });
+  await assert.rejects(syncDirectoryAsync(folder, linux), { code: "ENOENT" });
   syncDirectory(folder, windows);
-  await syncDirectoryAside(folder, windows);
+  await syncDirectoryAsync(folder, windows);
 });

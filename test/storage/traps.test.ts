@@ -32,7 +32,7 @@ function faultOf(run: () => unknown): LogFault {
   return assert.fail("nothing was found");
 }
 
-const troubleOf = (run: () => unknown): LogFailure => faultOf(run).trouble;
+const troubleOf = (run: () => unknown): LogFailure => faultOf(run).failure;
 
 /** Entries 1 to 9 in three batches, closed. */
 function logOfNine(): FaultyDisk {
@@ -56,7 +56,7 @@ test("trap: bit flip in an acknowledged record: repaired by peers, or rejected w
   const disk = logOfNine();
   disk.flip(first, dataOf(disk, 5) + 7, 2);
   const alone = faultOf(() => open(disk.clone()));
-  assert.equal(alone.trouble.kind, "damaged");
+  assert.equal(alone.failure.kind, "damaged");
   assert.match(alone.message, /entry 5 of term 1\); the entries up to 3 of term 1 are intact$/);
   assert.equal(isPermanent(alone, "start"), true);
   const repaired = open(disk, { mayRepair: true });
@@ -118,8 +118,8 @@ test("trap: misdirected write: a whole record in another's place is found by its
     const strayed = disk.clone();
     strayed.patch(first, places.get(to) ?? 0, sectorAt(disk, places.get(from) ?? 0));
     const reason = `${from} over ${to}`;
-    const trouble = troubleOf(() => open(strayed.clone()));
-    assert.equal(trouble.kind, "damaged", reason);
+    const failure = troubleOf(() => open(strayed.clone()));
+    assert.equal(failure.kind, "damaged", reason);
     const log = open(strayed, { mayRepair: true });
     assert.equal(log.initialState().repair?.index, 9, reason);
     assert.equal(log.lastIndex(), 3 * Math.floor((to - 1) / 3), reason);
@@ -179,8 +179,8 @@ test("trap: misdirected write: an old entry of the same index, found when it is 
   const bytes = disk.files.get(first)?.current.slice(old, old + batchHeadBytes + records);
   disk.patch(first, place + batchHeadBytes, bytes?.subarray(batchHeadBytes) ?? assert.fail());
   const range = { from: LogIndex(1), to: LogIndex(4), bytesMax: 1e6 };
-  const trouble = troubleOf(() => log.entries(range));
-  assert.equal(trouble.kind, "damaged");
+  const failure = troubleOf(() => log.entries(range));
+  assert.equal(failure.kind, "damaged");
 });
 
 for (const code of ["EIO", "ENOSPC"]) {
@@ -244,7 +244,7 @@ onEachEngine("trap: a failed batch of the store stops the member permanently", a
       (reason) => reason,
     );
     assert.ok(error instanceof EngineFault, String(error));
-    assert.equal(error.trouble.kind, "io");
+    assert.equal(error.failure.kind, "io");
     assert.equal(isPermanent(error, "run"), true);
   } finally {
     limitFiles("unlimited");

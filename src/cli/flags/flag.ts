@@ -1,5 +1,5 @@
 // The definition of a flag, from which parsing, help, completion and the reference page derive.
-import { editsBetween } from "../../base/editDistance.ts";
+import { editDistance } from "../../base/editDistance.ts";
 
 export interface Flag {
   /** A `bool` needs no value. A `list` is comma-separated. */
@@ -19,7 +19,7 @@ export type FlagTable = Readonly<Record<string, Flag>>;
 export function nearestFlag(typed: string, flags: FlagTable): string | undefined {
   const limit = Math.min(4, Math.ceil(typed.length / 3) + 1);
   return Object.keys(flags)
-    .map((name) => ({ name, edits: editsBetween(typed, name, limit) }))
+    .map((name) => ({ name, edits: editDistance(typed, name, limit) }))
     .filter(({ edits }) => edits < limit)
     .sort((a, b) => a.edits - b.edits)[0]?.name;
 }

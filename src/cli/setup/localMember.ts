@@ -91,7 +91,7 @@ export class LocalMember {
     await lockWithRetry(directory, {
       who: "",
       isOpen: async () => false,
-      patience: wait && { ms: directoryWaitMsMax, signal: wait.signal },
+      lockTimeout: wait && { ms: directoryWaitMsMax, signal: wait.signal },
       log: { ...silentLog, ...(wait && { warn: wait.onWaiting }) },
     });
     locked.add(directory);

@@ -1,6 +1,6 @@
 // A lock in the cluster. The holder owns the oldest key in the queue of the lock.
 
-import { placeKey } from "../../base/queueKeys.ts";
+import { queueKey } from "../../base/queueKeys.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import {
   pause,
@@ -153,7 +153,7 @@ async function enterUntilAcquired<T>(
       return await acquire(held, ended.signal);
     } catch (error) {
       const reason = reasonOf(error, lease);
-      await leaveQuietly(client, placeKey(nameBytes, lease.id), held);
+      await leaveQuietly(client, queueKey(nameBytes, lease.id), held);
       if (!held.owns || signal?.aborted || !isLeaseGone(reason)) throw reason;
     } finally {
       ended.dispose();

@@ -2,7 +2,7 @@
 // lowest create revision is the first. Clients of Go's concurrency package and of the services
 // v3lock and v3election use the same queue.
 import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
-import { placeKey, queuePrefix } from "../../base/queueKeys.ts";
+import { queueKey, queuePrefix } from "../../base/queueKeys.ts";
 import { retryTransient } from "../connection/retry.ts";
 import type { Bytes } from "../requests.ts";
 import { toBytes } from "../requests.ts";
@@ -30,7 +30,7 @@ export async function enterQueue(
   { name, lease, value }: { readonly name: Bytes; readonly lease: Lease; readonly value: Bytes },
   signal: AbortSignal,
 ): Promise<QueueEntry> {
-  const key = placeKey(toBytes(name), lease.id);
+  const key = queueKey(toBytes(name), lease.id);
   const response = await retryTransient(
     () =>
       client

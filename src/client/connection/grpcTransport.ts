@@ -3,8 +3,8 @@ import type { Socket } from "node:net";
 import { StatusCode } from "../../base/errors.ts";
 import {
   type BatchedCallHead,
-  beatMs,
   type Failure,
+  heartbeatMs,
   messageCostBytes,
   type OpenHead,
   StreamFlag,
@@ -136,7 +136,7 @@ class GrpcTransport implements Transport {
     const call = this.#calls.get(id);
     if (call === undefined) return;
     call.creditBytes += bytes;
-    if (call.creditBytes > 0) call.request.wantMore();
+    if (call.creditBytes > 0) call.request.requestMore();
   }
 
   cancel(id: number): void {
@@ -151,7 +151,7 @@ class GrpcTransport implements Transport {
     this.#pingTimer = quietTimer(() => {
       this.#client.ping();
       this.#schedulePing();
-    }, beatMs);
+    }, heartbeatMs);
   }
 
   /** Complete requests may finish. Watches and keep-alives end, so that they resume elsewhere. */

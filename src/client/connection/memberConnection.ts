@@ -10,8 +10,8 @@ import {
   StatusCode,
 } from "../../base/errors.ts";
 import {
-  beatMs,
   type Failure,
+  heartbeatMs,
   type LeaderChange,
   readResponses,
 } from "../../protocol/batch/callBatch.ts";
@@ -200,7 +200,7 @@ export class MemberConnection implements TransportListener {
       if (progress !== this.#transport?.progress()) this.#missedBeats = 0;
       if (++this.#missedBeats > missedBeatsMax) this.onClose("the member stopped responding");
       else this.expectHeartbeats();
-    }, beatMs);
+    }, heartbeatMs);
   }
 
   header(name: string, value: string): void {

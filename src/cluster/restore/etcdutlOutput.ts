@@ -12,7 +12,7 @@ import { StartError } from "../../base/startError.ts";
 import { Reader } from "../../protocol/proto/reader.ts";
 import { importingName, isInUse, nestedName } from "../../storage/directory/dataDir.ts";
 import { lockDirectory, lockForReading } from "../../storage/directory/dataDirLock.ts";
-import { syncDirectoryAside } from "../../storage/syncDirectory.ts";
+import { syncDirectoryAsync } from "../../storage/syncDirectory.ts";
 import { clusterId, type MemberSeed } from "../identity.ts";
 import { fieldsOf } from "./etcdLog.ts";
 import { EtcdRecordType, etcdRecords } from "./etcdRecords.ts";
@@ -42,7 +42,7 @@ export async function importEtcdutlOutput(options: Options): Promise<boolean> {
     try {
       if (!isStaged()) await stage(member, { ...options, dataDir: staging });
       await fs.rename(path.join(staging, nestedName), member);
-      await syncDirectoryAside(dataDir);
+      await syncDirectoryAsync(dataDir);
       await fs.rm(staging, { recursive: true });
       return true;
     } finally {
@@ -67,7 +67,7 @@ async function stage(member: string, options: Options): Promise<void> {
     let original = `${member}.etcd`;
     for (let n = 2; existsSync(original); n++) original = `${member}.etcd.${n}`;
     await fs.rename(member, original);
-    await syncDirectoryAside(path.dirname(member));
+    await syncDirectoryAsync(path.dirname(member));
   } finally {
     await lock?.release();
   }

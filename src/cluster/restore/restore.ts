@@ -19,14 +19,14 @@ import { lockDirectory, lockName } from "../../storage/directory/dataDirLock.ts"
 import { markerName } from "../../storage/directory/markerFile.ts";
 import type { TableRow } from "../../storage/engine.ts";
 import type { StoreEngine } from "../../storage/engineNames.ts";
-import { giveToOwner } from "../../storage/fileOwner.ts";
+import { inheritOwner } from "../../storage/fileOwner.ts";
 import { dataName } from "../../storage/lmdb/lmdbBoot.ts";
 import { defaultMapBytes, LmdbEngine } from "../../storage/lmdb/lmdbEngine.ts";
 import type { StoreOwner } from "../../storage/lmdb/lmdbOwner.ts";
 import {
   makeDirectoryDurably,
-  syncDirectoryAside,
-  syncFileAside,
+  syncDirectoryAsync,
+  syncFileAsync,
 } from "../../storage/syncDirectory.ts";
 import { FsLogDisk } from "../../storage/wal/diskFs.ts";
 import { firstSegmentBytes } from "../../storage/wal/logFile.ts";
@@ -131,15 +131,15 @@ async function fill(restoration: RestoreOptions, bolt: BoltFile): Promise<number
     await location.release();
   }
   for (const file of [staging, path.join(dataDir, lockName), walDir]) {
-    if (file !== undefined && existsSync(file)) giveToOwner({ file, like: dataDir });
+    if (file !== undefined && existsSync(file)) inheritOwner({ file, reference: dataDir });
   }
   const target = path.join(dataDir, nestedName);
   if (existsSync(target)) {
     // It is a mount point, or contains the log directory.
-    giveToOwner({ file: target, like: dataDir });
+    inheritOwner({ file: target, reference: dataDir });
     await moveFiles(staging, target);
   } else await fs.rename(staging, target);
-  await syncDirectoryAside(dataDir);
+  await syncDirectoryAsync(dataDir);
   return revision;
 }
 
@@ -164,8 +164,8 @@ async function writeStore(
   } finally {
     await engine.close();
   }
-  await syncFileAside(path.join(directory, dataName));
-  await syncDirectoryAside(directory);
+  await syncFileAsync(path.join(directory, dataName));
+  await syncDirectoryAsync(directory);
 }
 
 /** A log without entries, which begins after the restored state. */
@@ -211,8 +211,8 @@ async function moveFiles(staging: string, directory: string): Promise<void> {
   const names = (await fs.readdir(staging)).filter((name) => !name.startsWith(lockName));
   const others = names.filter((name) => name !== markerName);
   for (const name of others) await fs.rename(path.join(staging, name), path.join(directory, name));
-  await syncDirectoryAside(directory);
+  await syncDirectoryAsync(directory);
   await fs.rename(path.join(staging, markerName), path.join(directory, markerName));
-  await syncDirectoryAside(directory);
+  await syncDirectoryAsync(directory);
   await remove(staging);
 }

@@ -3,7 +3,7 @@
 import type { LogIndex } from "../../base/brand.ts";
 import {
   type EtcdError,
-  errBackupCut,
+  errBackupInterrupted,
   errNoLeader,
   errStopped,
   errTimeout,
@@ -100,7 +100,8 @@ export class Backups implements BackupRequests {
     for (const run of this.#runs) {
       if (run.stalledTicks <= ticks || run.rows?.isOpen !== true) continue;
       const { allocatedBytes } = this.#context.ports.backend.engine.size();
-      if (allocatedBytes > Math.max(bytesMax, run.storeBytes)) this.#fail(run, errBackupCut);
+      if (allocatedBytes > Math.max(bytesMax, run.storeBytes))
+        this.#fail(run, errBackupInterrupted);
     }
   }
 
@@ -149,7 +150,7 @@ export class Backups implements BackupRequests {
       if (file.isEnded && this.#close(run)) run.sink.onEnd();
       yield () => !run.isPaused;
     }
-    if (file.fileBytes !== undefined) this.#fail(run, errBackupCut);
+    if (file.fileBytes !== undefined) this.#fail(run, errBackupInterrupted);
   }
 
   #sendChunks(run: Run, file: BackupFile, hasTime: () => boolean): void {

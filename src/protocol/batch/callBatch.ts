@@ -23,7 +23,7 @@ const Kind = {
   define: 1,
   call: 2,
   cancel: 3,
-  answer: 4,
+  response: 4,
   failure: 5,
   leader: 6,
   header: 7,
@@ -35,7 +35,7 @@ const Kind = {
 } as const;
 
 /** Longest interval between two messages of a member to a client behind a socket. */
-export const beatMs = 10_000;
+export const heartbeatMs = 10_000;
 
 /** Flags for opening a stream. Clients of earlier releases take messages only whole. */
 export const StreamFlag = { requiresLeader: 1, takesParts: 2 } as const;
@@ -114,8 +114,8 @@ export class BatchWriter {
     this.#number(id);
   }
 
-  answer(id: number, message: Uint8Array): void {
-    this.#begin(3, Kind.answer, message.length);
+  response(id: number, message: Uint8Array): void {
+    this.#begin(3, Kind.response, message.length);
     this.#number(id);
     this.#binary(message);
   }
@@ -351,7 +351,7 @@ export function readResponses(batch: Uint8Array, visitor: ResponseVisitor): bool
 
 function readResponse(reader: BatchReader, shape: number, visitor: ResponseVisitor): void {
   switch (shape) {
-    case shapeOf(3, Kind.answer): {
+    case shapeOf(3, Kind.response): {
       const id = reader.u32();
       const message = reader.binary();
       if (!reader.failed) visitor.onResponse(id, message);

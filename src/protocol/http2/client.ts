@@ -40,7 +40,7 @@ export interface ClientRequest {
   write(bytes: Uint8Array): void;
   end(): void;
   /** Says that all data so far were read. Until then the server sends at most one window. */
-  wantMore(): void;
+  requestMore(): void;
   cancel(): void;
 }
 
@@ -127,7 +127,7 @@ export class Http2Client {
         if (request.end === "open") request.end = "wanted";
         this.#sendBody(request);
       },
-      wantMore: () => {
+      requestMore: () => {
         if (request.receivedBytes < receiveWindowBytes / 2 || !this.#open.has(request.id)) return;
         this.#send(FrameType.windowUpdate, Flag.none, request.id, uint32(request.receivedBytes));
         request.receivedBytes = 0;

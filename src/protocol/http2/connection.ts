@@ -21,12 +21,12 @@ import {
   Allowance,
   ByteBudget,
   type Http2Limits,
-  promptBytesMax,
+  immediateBytesMax,
   smallResponseBytes,
 } from "./limits.ts";
 import { type ChunkPool, Output } from "./output.ts";
 import { Requests } from "./requests.ts";
-import { ResponseBlocks, type UsualFields } from "./responseBlocks.ts";
+import { type DefaultFields, ResponseBlocks } from "./responseBlocks.ts";
 import { ResponseCapacity } from "./responseCapacity.ts";
 import { Sender } from "./sender.ts";
 import type { RequestHandler } from "./stream.ts";
@@ -36,7 +36,7 @@ import type { Timers } from "./timers.ts";
 export interface ConnectionHost {
   readonly limits: Http2Limits;
   readonly handler: RequestHandler;
-  readonly usual: UsualFields;
+  readonly defaultFields: DefaultFields;
   readonly pool: ChunkPool;
   readonly timers: Timers;
   readonly responses: ResponseCapacity;
@@ -102,7 +102,7 @@ export class Connection {
     this.#responses = new ResponseCapacity(limits.queuedBytesPerConnectionMax, host.responses);
     this.#sender = new Sender({
       out: this.#out,
-      blocks: new ResponseBlocks(host.usual),
+      blocks: new ResponseBlocks(host.defaultFields),
       host: {
         onAnswered: (stream) => this.#requests.onAnswered(stream),
         onOutput: () => this.#markDirty(),
@@ -132,7 +132,7 @@ export class Connection {
 
   /** Whether responses wait for flow control or the socket, or may still be in the kernel. */
   get hasOutputInTransit(): boolean {
-    return this.#responses.bytes > 0 || this.#blocked || this.#unreadBytes > promptBytesMax;
+    return this.#responses.bytes > 0 || this.#blocked || this.#unreadBytes > immediateBytesMax;
   }
 
   /** Starts to serve the socket; `first` was already read from it. */

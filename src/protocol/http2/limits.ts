@@ -113,7 +113,7 @@ export const smallResponseBytes = mib;
  * So much output reaches even a slow client at once. More may wait in the kernel, which discards it
  * if the client sends anything after the socket was closed.
  */
-export const promptBytesMax = 64 * kib;
+export const immediateBytesMax = 64 * kib;
 
 /** A token bucket: `burstMax` at once, `perSecMax` on average. */
 export class Allowance {

@@ -17,7 +17,7 @@ export function storedFields(fields: readonly FieldPair[]): Buffer {
 }
 
 /** The two repeated fields in each of their encodings. Shared by all connections. */
-export class UsualFields {
+export class DefaultFields {
   readonly header: FieldForms;
   readonly trailer: FieldForms;
 
@@ -54,7 +54,7 @@ const nothing = Buffer.alloc(0);
 
 /** Encoder state of one connection. Send the blocks in the order in which they were created. */
 export class ResponseBlocks {
-  readonly #usual: UsualFields;
+  readonly #defaultFields: DefaultFields;
   #tableBytes = headerTableBytes;
   #useTable = true;
   #headerKept = false;
@@ -64,8 +64,8 @@ export class ResponseBlocks {
   // answer on.
   readonly #settledHead = Buffer.concat([statusOkBlock, secondIndex]);
 
-  constructor(usual: UsualFields) {
-    this.#usual = usual;
+  constructor(defaultFields: DefaultFields) {
+    this.#defaultFields = defaultFields;
   }
 
   /** The peer's SETTINGS_HEADER_TABLE_SIZE, effective from the next block on. */
@@ -76,7 +76,7 @@ export class ResponseBlocks {
     this.#tableBytes = bytes;
     // If the table is too small for both fields, stop using it: simple, and no known peer does
     // this.
-    if (bytes < this.#usual.tableBytes) this.#useTable = false;
+    if (bytes < this.#defaultFields.tableBytes) this.#useTable = false;
     this.#update = integer(this.#useTable ? bytes : 0, 0x20, 5);
   }
 
@@ -97,10 +97,10 @@ export class ResponseBlocks {
 
   /** Only the usual trailer. */
   trailers(): Uint8Array {
-    if (!this.#useTable) return this.trailersWith(this.#usual.trailer.literal);
+    if (!this.#useTable) return this.trailersWith(this.#defaultFields.trailer.literal);
     if (this.#trailerKept) return this.trailersWith(newestIndex);
     this.#trailerKept = true;
-    return this.trailersWith(this.#usual.trailer.inserting);
+    return this.trailersWith(this.#defaultFields.trailer.inserting);
   }
 
   /** Trailers from `literalFields`. */
@@ -109,10 +109,10 @@ export class ResponseBlocks {
   }
 
   #header(): Uint8Array {
-    if (!this.#useTable) return this.#usual.header.literal;
+    if (!this.#useTable) return this.#defaultFields.header.literal;
     if (this.#headerKept) return this.#trailerKept ? secondIndex : newestIndex;
     this.#headerKept = true;
-    return this.#usual.header.inserting;
+    return this.#defaultFields.header.inserting;
   }
 
   #takeUpdate(): Buffer {

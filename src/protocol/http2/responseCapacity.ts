@@ -1,7 +1,7 @@
 // Limits the buffered response bytes, per connection and in total.
 
 import { ByteBudget } from "./limits.ts";
-import { type CapacityWaiter, ResponseQueue, takenTimes } from "./responseQueue.ts";
+import { type CapacityWaiter, inFlightFactor, ResponseQueue } from "./responseQueue.ts";
 import type { Http2Stream } from "./stream.ts";
 
 export class ResponseCapacity {
@@ -12,7 +12,7 @@ export class ResponseCapacity {
   /** @param bytesMax waiting bytes above which no read is started. */
   constructor(bytesMax: number, parent?: ResponseCapacity) {
     const ofAll = parent === undefined ? undefined : parent.#budget;
-    this.#budget = new ByteBudget(takenTimes * bytesMax, ofAll);
+    this.#budget = new ByteBudget(inFlightFactor * bytesMax, ofAll);
     this.#parent = parent;
     this.#line = new ResponseQueue(() => this.#budget.bytes, bytesMax);
   }

@@ -3,7 +3,7 @@
 // short ones, which hardly matter.
 
 /** Answers to reads under way may exceed the limit by this factor, so that none is refused. */
-export const takenTimes = 2;
+export const inFlightFactor = 2;
 /** No long answer is started above this share of the limit. */
 const longShare = 1 / 4;
 

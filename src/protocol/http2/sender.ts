@@ -193,7 +193,7 @@ export class Sender {
       const hasMoved = !isStarved || stream.backlogBytes !== stream.starvedBytes;
       stream.starvedMs = hasMoved ? 0 : stream.starvedMs + elapsedMs;
       stream.starvedBytes = stream.backlogBytes;
-      if (nowMs >= stream.readByMs) unread.push({ stream, code: ErrorCode.cancel });
+      if (nowMs >= stream.readDeadlineMs) unread.push({ stream, code: ErrorCode.cancel });
       else {
         const isInTheWay = isCrowded && stream.backlogBytes > smallResponseBytes;
         if (stream.starvedMs > (isInTheWay ? crowdedStallMsMax : responseStallMsMax))

@@ -4,14 +4,14 @@ import { Connection, type ConnectionHost } from "./connection.ts";
 import { HeldPings } from "./heldPings.ts";
 import { ByteBudget, type Http2Limits } from "./limits.ts";
 import { ChunkPool } from "./output.ts";
-import type { UsualFields } from "./responseBlocks.ts";
+import type { DefaultFields } from "./responseBlocks.ts";
 import { ResponseCapacity } from "./responseCapacity.ts";
 import type { RequestHandler } from "./stream.ts";
 import type { Timers } from "./timers.ts";
 
 export interface Http2ServerOptions {
   readonly handler: RequestHandler;
-  readonly usual: UsualFields;
+  readonly defaultFields: DefaultFields;
   readonly limits: Http2Limits;
   readonly timers: Timers;
   /** Asks the owner to call `flush` once, at the end of the turn. */
@@ -35,7 +35,7 @@ export class Http2Server {
     this.#host = {
       limits,
       handler: options.handler,
-      usual: options.usual,
+      defaultFields: options.defaultFields,
       pool: new ChunkPool(),
       timers: options.timers,
       responses: new ResponseCapacity(limits.queuedBytesServerMax),

@@ -45,7 +45,7 @@ export interface StreamReceiver {
 /** Progress of an incomplete message; both values are 0 between messages. */
 export interface Unfinished {
   /** Bytes in memory. */
-  readonly haveBytes: number;
+  readonly receivedBytes: number;
   /** Bytes still to come. */
   readonly missingBytes: number;
 }
@@ -108,7 +108,7 @@ export class Http2Stream {
   starvedMs = 0;
   starvedBytes = 0;
   /** Time by the server's clock when the client gives up. */
-  readByMs = Number.POSITIVE_INFINITY;
+  readDeadlineMs = Number.POSITIVE_INFINITY;
 
   constructor(id: number, host: StreamHost, remoteEnded: boolean) {
     this.id = id;

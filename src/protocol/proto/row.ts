@@ -26,12 +26,12 @@ export const rowFieldBytesMax = 4 * 11 + 2 * 6;
 const loopBytesMax = 48;
 
 /** Positions of a put's key and value. */
-export interface PairSpans {
+export interface KeyValueSpans {
   readonly key: ByteSpan;
   readonly value: ByteSpan;
 }
 
-export const pairOf = (key: Uint8Array, value: Uint8Array): PairSpans => ({
+export const pairOf = (key: Uint8Array, value: Uint8Array): KeyValueSpans => ({
   key: spanOf(key),
   value: spanOf(value),
 });
@@ -52,7 +52,7 @@ export function writeRow(
   target: Buffer,
   offset: number,
   head: RowHead,
-  pair: PairSpans,
+  pair: KeyValueSpans,
   lease: LeaseId,
 ): number {
   let at = writeSpan(target, offset, RowTag.key, pair.key);

@@ -3,7 +3,7 @@
 import { unreachable } from "../../base/assert.ts";
 import type { LeaseId } from "../../base/brand.ts";
 import { emptyBytes } from "../../base/bytes.ts";
-import { type EtcdError, errInside, errStopped, StatusCode } from "../../base/errors.ts";
+import { type EtcdError, errStopped, errUnknownFrom, StatusCode } from "../../base/errors.ts";
 import { defaultRequestLimits, type RequestLimits } from "../../base/requestLimits.ts";
 import type { MemberService, ProposalCompletion } from "../../member/service.ts";
 import { encodeDeleteRangeRequest, encodeTxnRequest } from "../../protocol/proto/encodeRequests.ts";

@@ -28,7 +28,7 @@ import {
   errTimeoutLeaderFail,
   errTooManyRequests,
 } from "../../base/errors.ts";
-import { placeKey, queueEnd, queuePrefix } from "../../base/queueKeys.ts";
+import { queueEnd, queueKey, queuePrefix } from "../../base/queueKeys.ts";
 import type { MemberService } from "../../member/service.ts";
 import type { WatchCalls } from "../../member/watches.ts";
 import { SortOrder, SortTarget } from "../../protocol/proto/kv.ts";

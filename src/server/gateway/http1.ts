@@ -5,7 +5,7 @@ import { Socket } from "node:net";
 import { Duplex, Readable } from "node:stream";
 import { addressOf } from "../../base/addressOf.ts";
 import { errMessageTooLarge } from "../../base/errors.ts";
-import { ByteBudget, promptBytesMax } from "../../protocol/http2/limits.ts";
+import { ByteBudget, immediateBytesMax } from "../../protocol/http2/limits.ts";
 import { badRequest, errBodyBacklog, rejectRequest } from "./errors.ts";
 import {
   type Fields,
@@ -92,7 +92,7 @@ export class Http1Server {
   /** Whether a WebSocket's client may still be reading. It confirms the end by closing. */
   get hasOutputInTransit(): boolean {
     return [...this.#sockets].some(
-      (socket) => this.#upgraded.has(socket) && socket.bytesWritten > promptBytesMax,
+      (socket) => this.#upgraded.has(socket) && socket.bytesWritten > immediateBytesMax,
     );
   }
 

@@ -1,9 +1,9 @@
 // The end of a call on the wire: grpc-status and grpc-message, encoded once per rejection.
 import type { EtcdError } from "../../base/errors.ts";
-import { literalFields, UsualFields } from "../../protocol/http2/responseBlocks.ts";
+import { DefaultFields, literalFields } from "../../protocol/http2/responseBlocks.ts";
 
 /** Header fields of every successful answer. */
-export const usualFields: UsualFields = new UsualFields({
+export const usualFields: DefaultFields = new DefaultFields({
   header: ["content-type", "application/grpc"],
   trailer: ["grpc-status", "0"],
 });

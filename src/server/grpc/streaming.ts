@@ -202,7 +202,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   // Limits how long the backlog waits for the client: until the deadline, when it has given up.
   #limitReading(): void {
     if (this.#stream.closed || this.#deadline === undefined) return;
-    this.#stream.readByMs = this.#call.context.deadlines.dueMs(this.#deadline);
+    this.#stream.readDeadlineMs = this.#call.context.deadlines.dueMs(this.#deadline);
   }
 
   #disarm(): void {

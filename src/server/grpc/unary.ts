@@ -208,7 +208,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     this.#count(StatusCode.ok);
     // Part of the response waits for the client, which gives up at the deadline.
     if (!this.#stream.closed && this.#deadline !== undefined)
-      this.#stream.readByMs = context.deadlines.dueMs(this.#deadline);
+      this.#stream.readDeadlineMs = context.deadlines.dueMs(this.#deadline);
   }
 
   #count(code: StatusCode): void {

@@ -17,7 +17,7 @@ export class LostDataError extends Error {
  * Errors that do not concern this member, such as a port in use or a package that does not load.
  */
 export function isEnvironmentError(error: unknown): boolean {
-  if (error instanceof EngineFault) return error.trouble.kind === "noEngine";
+  if (error instanceof EngineFault) return error.failure.kind === "noEngine";
   return error instanceof BindError;
 }
 

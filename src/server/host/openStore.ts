@@ -3,7 +3,7 @@ import type { Log } from "../../base/ports.ts";
 import type { ThreadGate } from "../../base/threadGate.ts";
 import type { StoreEngine } from "../../storage/engineNames.ts";
 import { openLmdbBackend } from "../../storage/lmdb/lmdbBackend.ts";
-import { settleStore } from "../../storage/lmdb/lmdbBoot.ts";
+import { recoverStoreFiles } from "../../storage/lmdb/lmdbBoot.ts";
 import { defaultMapBytes } from "../../storage/lmdb/lmdbEngine.ts";
 import { faultOf } from "../../storage/lmdb/lmdbFault.ts";
 import type { StoreOwner } from "../../storage/lmdb/lmdbOwner.ts";
@@ -19,7 +19,7 @@ import { surveyedBytesMin } from "./storeSurvey.ts";
  */
 export function largeStoreFile(directory: string, raftLog: RaftLog): string | undefined {
   try {
-    const { file, bytes } = settleStore({ directory, logBase: raftLog.base() });
+    const { file, bytes } = recoverStoreFiles({ directory, logBase: raftLog.base() });
     return bytes >= surveyedBytesMin ? file : undefined;
   } catch (error) {
     throw faultOf(error, directory);

@@ -18,10 +18,10 @@ import { AuthKeyError } from "./authOptions.ts";
 export function isPermanent(error: unknown, phase: "start" | "run"): boolean {
   const operatorErrors = [NotForcedError, AuthKeyError, AccessFileError, DataDifferError];
   if (operatorErrors.some((kind) => error instanceof kind)) return true;
-  if (error instanceof DataDirError) return phase === "start" || error.trouble.kind === "inUse";
+  if (error instanceof DataDirError) return phase === "start" || error.failure.kind === "inUse";
   if (!(error instanceof LogFault) && !(error instanceof EngineFault)) return false;
   if (isOutOfFiles(error.cause)) return false;
-  const { kind } = error.trouble;
+  const { kind } = error.failure;
   return kind !== "noSpace" && (phase === "start" || kind !== "damaged");
 }
 

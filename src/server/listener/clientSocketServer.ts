@@ -10,7 +10,7 @@ import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import { addressOf } from "../../base/addressOf.ts";
-import { beatMs } from "../../protocol/batch/callBatch.ts";
+import { heartbeatMs } from "../../protocol/batch/callBatch.ts";
 import { WebSockets } from "../gateway/webSockets.ts";
 import { defaultSessionLimits, type SessionLimits } from "./session.ts";
 import { postedBytesMax, type SessionPort } from "./sessionPort.ts";

@@ -21,8 +21,8 @@ import {
 } from "../../protocol/batch/callBatch.ts";
 import {
   type CapacityWaiter,
+  inFlightFactor,
   ResponseQueue,
-  takenTimes,
 } from "../../protocol/http2/responseQueue.ts";
 import {
   type MethodTable,
@@ -227,7 +227,7 @@ export class Session implements CallVisitor, CallOwner {
       return;
     }
     this.#requestFlushOnce();
-    this.#responses.answer(id, message);
+    this.#responses.response(id, message);
     this.#postIfLarge();
   }
 
@@ -237,7 +237,7 @@ export class Session implements CallVisitor, CallOwner {
     else if (bytes < singlePartBytesMax) this.onAnswered(id, Buffer.concat(parts));
     else {
       this.#calls.delete(id);
-      this.#sendInParts(id, "answer", parts);
+      this.#sendInParts(id, "response", parts);
     }
   }
 
@@ -336,7 +336,7 @@ export class Session implements CallVisitor, CallOwner {
   }
 
   #isFull(bytes: number): boolean {
-    return this.#waitingBytes + bytes > takenTimes * this.#limits.responseBytesMax;
+    return this.#waitingBytes + bytes > inFlightFactor * this.#limits.responseBytesMax;
   }
 
   #sendInParts(...response: Parameters<LargeResponses["add"]>): void {

@@ -4,8 +4,8 @@ import { type LeaseId, noLease } from "../../base/brand.ts";
 import { type ByteSpan, emptyBytes } from "../../base/bytes.ts";
 import {
   afterVarint,
+  type KeyValueSpans,
   leaseFrom,
-  type PairSpans,
   type RowHead,
   RowTag,
   rowFieldBytesMax,
@@ -65,7 +65,7 @@ export class RowWriter implements RowPlace {
   }
 
   /** Appends a row, which is never changed afterwards. */
-  put(head: RowHead, pair: PairSpans, lease: LeaseId): this {
+  put(head: RowHead, pair: KeyValueSpans, lease: LeaseId): this {
     const { key, value } = pair;
     const from = this.#begin(RowFlag.put, key.to - key.from + value.to - value.from);
     return this.#end(writeRow(this.#slab, from, head, pair, lease));

@@ -5,7 +5,7 @@
 import { assert } from "../../base/assert.ts";
 import { type LeaseId, noLease, Revision } from "../../base/brand.ts";
 import { spanOf } from "../../base/bytes.ts";
-import type { PairSpans } from "../../protocol/proto/row.ts";
+import type { KeyValueSpans } from "../../protocol/proto/row.ts";
 import type { SlotList } from "./deletedKeys.ts";
 import { noKey } from "./keyTable.ts";
 import type { PreviousRows } from "./previousRows.ts";
@@ -61,7 +61,7 @@ export class WriteTxn {
    * @param pair copied; the key must not be empty.
    * @param lease must exist, or be `noLease`.
    */
-  put(pair: PairSpans, lease: LeaseId): void {
+  put(pair: KeyValueSpans, lease: LeaseId): void {
     const state = this.#state;
     const { index, leases } = state;
     const { key, value } = pair;

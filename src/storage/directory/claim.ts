@@ -4,7 +4,7 @@ import os from "node:os";
 import path from "node:path";
 import { type Log, silentLog } from "../../base/ports.ts";
 import { isStoreOpen } from "../lmdb/storeUsers.ts";
-import { makeDirectoryDurably, syncDirectoryAside } from "../syncDirectory.ts";
+import { makeDirectoryDurably, syncDirectoryAsync } from "../syncDirectory.ts";
 import { ClaimedDataDir } from "./claimedDataDir.ts";
 import {
   type DataDirState,
@@ -29,7 +29,7 @@ export interface ClaimOptions {
   /** The wall clock. */
   readonly epochMs?: () => number;
   /** How long to wait for another process to release the directory. Missing: fail at once. */
-  readonly patience?: LockTimeout;
+  readonly lockTimeout?: LockTimeout;
   readonly log?: Log;
 }
 
@@ -42,7 +42,7 @@ export interface ClaimOptions {
 export async function claimDataDir(
   directory: string,
   marker: DataMarker,
-  { epochMs = Date.now, patience, log = silentLog, layout = "flat" }: ClaimOptions = {},
+  { epochMs = Date.now, lockTimeout, log = silentLog, layout = "flat" }: ClaimOptions = {},
 ): Promise<ClaimedDataDir> {
   const absolute = path.resolve(directory);
   const found = (await namesIn(absolute)).find((name) => !isIgnored(name));
@@ -57,13 +57,13 @@ export async function claimDataDir(
   const names = marker.members.map(({ name }) => name).join(", ");
   const who = `${names}, process ${process.pid} on ${os.hostname()}`;
   const acquire = (at: string): Promise<DataDirLock> =>
-    lockWithRetry(at, { who, isOpen: (taken) => hasOpenStore(at, taken), patience, log });
+    lockWithRetry(at, { who, isOpen: (taken) => hasOpenStore(at, taken), lockTimeout, log });
   let lock = await acquire(absolute);
   try {
     const isNewNested = layout === "nested" && !isInUse(absolute);
     const root = isNewNested ? path.join(absolute, nestedName) : stateDirectory(absolute);
     if (isNewNested) await fs.mkdir(root, { recursive: true, mode: 0o700 });
-    if (root !== absolute) await syncDirectoryAside(absolute);
+    if (root !== absolute) await syncDirectoryAsync(absolute);
     // After a rollback, an earlier release uses the inner directory as its data directory.
     if (root !== absolute) lock = bothLocks(lock, await acquire(root));
     // Another process may have claimed it between the check and the lock.

@@ -151,7 +151,7 @@ export class ClaimedDataDir {
   }
 
   /** Adds a member to this directory. */
-  async enlist(member: DataMember): Promise<void> {
+  async addToMarker(member: DataMember): Promise<void> {
     const directory = memberDirectory(this.path, member.id);
     try {
       // As in a new directory, the identity comes first: if it is missing later, it was lost.

@@ -32,11 +32,14 @@ export type DataDirFailure =
 
 export class DataDirError extends Error {
   override readonly name = "DataDirError";
+  readonly failure: DataDirFailure;
+  /** @deprecated Use `failure`. */
   readonly trouble: DataDirFailure;
 
-  constructor(trouble: DataDirFailure, options?: ErrorOptions) {
-    super(describeFailure(trouble), options);
-    this.trouble = trouble;
+  constructor(failure: DataDirFailure, options?: ErrorOptions) {
+    super(describeFailure(failure), options);
+    this.failure = failure;
+    this.trouble = failure;
   }
 
   /** Returns a DataDirError as it is, and wraps any other error as `io`. */
@@ -47,27 +50,27 @@ export class DataDirError extends Error {
   }
 }
 
-function describeFailure(trouble: DataDirFailure): string {
-  switch (trouble.kind) {
+function describeFailure(failure: DataDirFailure): string {
+  switch (failure.kind) {
     case "foreign":
-      return `${trouble.directory} is not a quorlet data directory: it contains ${trouble.found}`;
+      return `${failure.directory} is not a quorlet data directory: it contains ${failure.found}`;
     case "inUse":
-      return `${trouble.directory} is in use by another process${trouble.by ? `: ${trouble.by}` : ""}`;
+      return `${failure.directory} is in use by another process${failure.by ? `: ${failure.by}` : ""}`;
     case "format":
-      return `${trouble.directory} has data format ${trouble.found}; this version reads formats up to ${trouble.want}`;
+      return `${failure.directory} has data format ${failure.found}; this version reads formats up to ${failure.want}`;
     case "otherCluster":
-      return `${trouble.directory} belongs to cluster ${trouble.found}, not to ${trouble.want}`;
+      return `${failure.directory} belongs to cluster ${failure.found}, not to ${failure.want}`;
     case "otherMembers":
-      return `${trouble.directory} belongs to members ${trouble.found}, not to ${trouble.want}`;
+      return `${failure.directory} belongs to members ${failure.found}, not to ${failure.want}`;
     case "noLog":
-      return `the log of ${trouble.member} is missing in ${trouble.directory}: mount its disk, or set --wal-dir to its current location. If it is lost, remove the member from the cluster and add it again`;
+      return `the log of ${failure.member} is missing in ${failure.directory}: mount its disk, or set --wal-dir to its current location. If it is lost, remove the member from the cluster and add it again`;
     case "oldLog":
-      return `${trouble.directory} holds an old copy of the log of ${trouble.member}: set --wal-dir to the directory that the member last used`;
+      return `${failure.directory} holds an old copy of the log of ${failure.member}: set --wal-dir to the directory that the member last used`;
     case "foreignLog":
-      return `${trouble.directory} holds ${trouble.found}: each member needs a separate log directory, and a new member needs an empty one`;
+      return `${failure.directory} holds ${failure.found}: each member needs a separate log directory, and a new member needs an empty one`;
     case "damaged":
-      return `${trouble.file} is damaged`;
+      return `${failure.file} is damaged`;
     case "io":
-      return `${trouble.directory} cannot be used: ${trouble.why}`;
+      return `${failure.directory} cannot be used: ${failure.why}`;
   }
 }

@@ -15,7 +15,7 @@ export interface WaitOptions {
   readonly who: string;
   /** Whether another process uses the directory although the lock was free. */
   readonly isOpen: (lock: DataDirLock) => Promise<boolean>;
-  readonly patience: LockTimeout | undefined;
+  readonly lockTimeout: LockTimeout | undefined;
   readonly log: Log;
 }
 
@@ -24,23 +24,23 @@ const retryMs = 250;
 
 /** @throws {DataDirError} inUse when the time is over; or io. */
 export async function lockWithRetry(directory: string, options: WaitOptions): Promise<DataDirLock> {
-  const { patience, log } = options;
-  const endMs = performance.now() + (patience?.ms ?? 0);
+  const { lockTimeout, log } = options;
+  const endMs = performance.now() + (lockTimeout?.ms ?? 0);
   for (let tries = 0; ; tries++) {
     try {
       return await lockAlone(directory, options);
     } catch (error) {
-      const isInUse = error instanceof DataDirError && error.trouble.kind === "inUse";
-      if (!isInUse || patience === undefined || performance.now() >= endMs) throw error;
+      const isInUse = error instanceof DataDirError && error.failure.kind === "inUse";
+      if (!isInUse || lockTimeout === undefined || performance.now() >= endMs) throw error;
       if (tries === 0) {
-        const secondsMax = patience.ms / 1000;
+        const secondsMax = lockTimeout.ms / 1000;
         log.warn("waiting for another process to release the data directory", {
           why: error.message,
           secondsMax,
         });
       }
-      await pause(retryMs, undefined, { signal: patience.signal }).catch(() => {});
-      if (patience.signal.aborted) throw error;
+      await pause(retryMs, undefined, { signal: lockTimeout.signal }).catch(() => {});
+      if (lockTimeout.signal.aborted) throw error;
     }
   }
 }

@@ -2,7 +2,7 @@
 import fs from "node:fs/promises";
 import path from "node:path";
 import { readJson, writeJsonFile } from "../jsonFile.ts";
-import { syncDirectoryAside } from "../syncDirectory.ts";
+import { syncDirectoryAsync } from "../syncDirectory.ts";
 import { DataDirError } from "./dataDirError.ts";
 
 export const identityName = "identity.json";
@@ -51,7 +51,7 @@ const isIncarnation = (value: unknown): value is number =>
 export async function createMemberDirectory(directory: string): Promise<void> {
   await fs.mkdir(directory, { recursive: true, mode: 0o700 });
   await writeIdentity(directory, initialIdentity);
-  await syncDirectoryAside(path.dirname(directory));
+  await syncDirectoryAsync(path.dirname(directory));
 }
 
 export async function writeIdentity(directory: string, identity: Identity): Promise<void> {

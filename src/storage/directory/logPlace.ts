@@ -10,7 +10,7 @@ import fs from "node:fs/promises";
 import path from "node:path";
 import { MemberId } from "../../base/brand.ts";
 import { readJson, writeJsonFile } from "../jsonFile.ts";
-import { makeDirectoryDurably, syncDirectoryAside, syncFileAside } from "../syncDirectory.ts";
+import { makeDirectoryDurably, syncDirectoryAsync, syncFileAsync } from "../syncDirectory.ts";
 import { DataDirError } from "./dataDirError.ts";
 
 const noteName = "owner.json";
@@ -130,16 +130,16 @@ async function copyLogs(from: string, to: string): Promise<void> {
   for (const name of await logsIn(from)) {
     const copy = path.join(to, name);
     await fs.copyFile(path.join(from, name), copy);
-    await syncFileAside(copy);
+    await syncFileAsync(copy);
   }
-  await syncDirectoryAside(to);
+  await syncDirectoryAsync(to);
 }
 
 /** Remove the note last: it names the owner of the other files. */
 async function removeLogs(directory: string): Promise<void> {
   const names = await logsIn(directory);
   for (const name of names) await fs.rm(path.join(directory, name));
-  if (names.length > 0) await syncDirectoryAside(directory);
+  if (names.length > 0) await syncDirectoryAsync(directory);
   await fs.rm(path.join(directory, noteName), { force: true });
 }
 

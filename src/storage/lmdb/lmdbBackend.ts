@@ -5,7 +5,7 @@
 //   <member>/store.incoming-N/data.mdb, lock.mdb
 //   <member>/store.incoming-N/complete.json      index and term of the moment; written when all rows are
 //
-// A commit or a replacement is one rename of data.mdb. After a crash, `incomingFate` decides what
+// A commit or a replacement is one rename of data.mdb. After a crash, `incomingOutcome` decides what
 // happens to an incoming store.
 import fs from "node:fs";
 import path from "node:path";
@@ -18,8 +18,8 @@ import type { IncomingStore, StoreBackend, StoreMoment } from "../storeBackend.t
 import {
   canReplaceOpenFile,
   syncDirectory,
-  syncDirectoryAside,
-  syncFileAside,
+  syncDirectoryAsync,
+  syncFileAsync,
 } from "../syncDirectory.ts";
 import { chooseAddon } from "./engineChoice.ts";
 import {
@@ -241,10 +241,10 @@ class LmdbIncoming {
     // only refuses the new store, while an error during the swap ends the member.
     this.#oldFile = await fs.promises.open(this.#oldPath, "r");
     if (!canReplaceOpenFile()) await this.#oldFile.close();
-    await syncFileAside(path.join(this.directory, dataName));
+    await syncFileAsync(path.join(this.directory, dataName));
     this.#onStep?.("synced");
     await writeJsonFile(path.join(this.directory, markerName), { index, term });
-    await syncDirectoryAside(path.dirname(this.directory));
+    await syncDirectoryAsync(path.dirname(this.directory));
     this.#onStep?.("finished");
   }
 }

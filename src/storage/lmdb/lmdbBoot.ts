@@ -7,7 +7,7 @@ import path from "node:path";
 import { LogIndex, Term } from "../../base/brand.ts";
 import type { Log, OnProgress } from "../../base/ports.ts";
 import { EngineFault } from "../engineFault.ts";
-import { incomingFate, type StoreMoment } from "../storeBackend.ts";
+import { incomingOutcome, type StoreMoment } from "../storeBackend.ts";
 import { syncDirectory } from "../syncDirectory.ts";
 import { checkLmdbFile } from "./lmdbCheck.ts";
 
@@ -29,14 +29,14 @@ export interface StoreBootOptions {
   readonly log: Log;
   /** Called with the number of checked pages. */
   readonly onCheck?: OnProgress;
-  /** The file that `settleStore` named has passed its check. */
+  /** The file that `recoverStoreFiles` named has passed its check. */
   readonly isIntact?: boolean;
 }
 
 type StoreLocation = Pick<StoreBootOptions, "directory" | "logBase">;
 
 /** Clears up after the last run. @returns the file of the store, and its size: 0 if it is missing. */
-export function settleStore(place: StoreLocation): {
+export function recoverStoreFiles(place: StoreLocation): {
   readonly file: string;
   readonly bytes: number;
 } {
@@ -55,22 +55,22 @@ export function settleStore(place: StoreLocation): {
 export function prepareStore(options: StoreBootOptions): boolean {
   const { directory, logBase, log } = options;
   if (options.isIntact === true) return true;
-  const { file, bytes } = settleStore(options);
+  const { file, bytes } = recoverStoreFiles(options);
   const saved = { from: logBase.index + 1, to: options.lastIndex };
   if (bytes === 0) {
     // LMDB treats an empty file as a new one.
     if (logBase.index === 0) return false;
-    const trouble = new EngineFault({ kind: "missing", file, saved });
-    if (!options.mayRebuild) throw trouble;
-    log.warn("the store is missing: starting with an empty one", { why: trouble.message });
+    const failure = new EngineFault({ kind: "missing", file, saved });
+    if (!options.mayRebuild) throw failure;
+    log.warn("the store is missing: starting with an empty one", { why: failure.message });
     return false;
   }
   const damage = checkLmdbFile(file, options.onCheck);
   if (damage === undefined) return true;
-  const trouble = new EngineFault({ kind: "damagedFile", file, ...damage, saved });
-  if (!options.mayRebuild) throw trouble;
+  const failure = new EngineFault({ kind: "damagedFile", file, ...damage, saved });
+  if (!options.mayRebuild) throw failure;
   const aside = setAside(directory);
-  log.warn("the store is damaged: starting with an empty one", { why: trouble.message, aside });
+  log.warn("the store is damaged: starting with an empty one", { why: failure.message, aside });
   return false;
 }
 
@@ -94,7 +94,7 @@ function settleIncoming({ directory, logBase }: StoreLocation): void {
   for (const incoming of siblings(directory, "incoming")) {
     const isThere = fs.existsSync(path.join(incoming, dataName));
     const finished = isThere ? readMarker(incoming) : undefined;
-    if (incomingFate(finished, logBase) === "take") takePlace(incoming, directory);
+    if (incomingOutcome(finished, logBase) === "take") takePlace(incoming, directory);
     fs.rmSync(incoming, { recursive: true, force: true });
   }
 }

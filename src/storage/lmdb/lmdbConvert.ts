@@ -8,7 +8,7 @@ import path from "node:path";
 import type { Log, OnProgress } from "../../base/ports.ts";
 import { Table } from "../engine.ts";
 import { EngineFault, type MissingSpace } from "../engineFault.ts";
-import { giveToOwner } from "../fileOwner.ts";
+import { inheritOwner } from "../fileOwner.ts";
 import { syncFile } from "../syncDirectory.ts";
 import { rowHeadBytes } from "../tables.ts";
 import type { LmdbAddon, LmdbEnv } from "./lmdbAddon.ts";
@@ -77,7 +77,7 @@ function writeAnew(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOptions):
   const beside = besideOf(directory);
   fs.mkdirSync(beside, { recursive: true, mode: 0o700 });
   // The member must be able to remove what a crash leaves here.
-  giveToOwner({ file: beside, like: directory });
+  inheritOwner({ file: beside, reference: directory });
   const usedBytes = trees.usedBytes();
   const room = {
     folder: path.dirname(directory),
@@ -105,7 +105,7 @@ function writeAnew(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOptions):
       env.close();
     }
     onConvertStep?.("copied");
-    giveToOwner({ file: path.join(beside, dataName), like: directory });
+    inheritOwner({ file: path.join(beside, dataName), reference: directory });
     syncFile(path.join(beside, dataName));
     onConvertStep?.("synced");
   } catch (error) {
@@ -115,7 +115,7 @@ function writeAnew(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOptions):
 }
 
 function withRoom(fault: EngineFault, room: MissingSpace): EngineFault {
-  if (fault.trouble.kind !== "noSpace") return fault;
+  if (fault.failure.kind !== "noSpace") return fault;
   return new EngineFault({ kind: "noSpace", room }, { cause: fault });
 }
 

@@ -276,7 +276,7 @@ export class LmdbEngine implements Engine {
     try {
       if (error instanceof AssertionFailure) throw error;
       const fault = error === null ? undefined : faultOf(error, this.#directory);
-      this.#wasFull = fault?.trouble.kind === "noSpace";
+      this.#wasFull = fault?.failure.kind === "noSpace";
       done(fault);
     } finally {
       this.#tellIdle();

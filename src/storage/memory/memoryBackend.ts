@@ -3,7 +3,7 @@ import { assert } from "../../base/assert.ts";
 import { IncomingSteps } from "../incomingSteps.ts";
 import {
   type IncomingStore,
-  incomingFate,
+  incomingOutcome,
   type StoreBackend,
   type StoreMoment,
 } from "../storeBackend.ts";
@@ -52,7 +52,7 @@ export class MemoryBackend implements StoreBackend {
     this.#incoming?.steps.end();
     const incoming = this.#incoming?.engine.afterCrash();
     const engine = this.#engine.afterCrash();
-    const isTaken = incomingFate(finished, logBase) === "take";
+    const isTaken = incomingOutcome(finished, logBase) === "take";
     return new MemoryBackend(this.#options, isTaken ? incoming : engine);
   }
 

@@ -4,7 +4,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { promisify } from "node:util";
 import type { Log } from "../../base/ports.ts";
-import { syncDirectory, syncDirectoryAside } from "../syncDirectory.ts";
+import { syncDirectory, syncDirectoryAsync } from "../syncDirectory.ts";
 import { DiskQueue, type Finish } from "./diskQueue.ts";
 import { type Check, FsSegmentFile, writeAll, writeAside } from "./fsSegmentFile.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
@@ -169,7 +169,7 @@ export class FsLogDisk implements LogDisk {
       await promisify(fs.fsync)(fd);
       this.#check();
       await fs.promises.rename(temporary, this.#path(file.name));
-      await syncDirectoryAside(this.#directory);
+      await syncDirectoryAsync(this.#directory);
     } catch (error) {
       fs.closeSync(fd);
       await fs.promises.rm(temporary, { force: true });
@@ -182,7 +182,7 @@ export class FsLogDisk implements LogDisk {
     this.#check();
     try {
       await fs.promises.unlink(this.#path(name));
-      await syncDirectoryAside(this.#directory);
+      await syncDirectoryAsync(this.#directory);
     } catch (error) {
       this.#log?.warn("could not remove a log segment", { file: name, why: `${error}` });
     }

@@ -108,40 +108,40 @@ export type LogFailure =
 /** The disk failed, or the log has wrong content. The member must stop. */
 export class LogFault extends Error {
   override readonly name = "LogFault";
-  readonly trouble: LogFailure;
+  readonly failure: LogFailure;
 
-  constructor(trouble: LogFailure, options?: ErrorOptions) {
-    super(describeFailure(trouble), options);
-    this.trouble = trouble;
+  constructor(failure: LogFailure, options?: ErrorOptions) {
+    super(describeFailure(failure), options);
+    this.failure = failure;
   }
 }
 
-function describeFailure(trouble: LogFailure): string {
-  switch (trouble.kind) {
+function describeFailure(failure: LogFailure): string {
+  switch (failure.kind) {
     case "damaged":
-      return `log file ${trouble.file} is damaged at offset ${trouble.offset}${describeDamage(trouble)}`;
+      return `log file ${failure.file} is damaged at offset ${failure.offset}${describeDamage(failure)}`;
     case "foreignCluster":
-      return `log file ${trouble.file} belongs to another cluster`;
+      return `log file ${failure.file} belongs to another cluster`;
     case "foreignMember":
-      return `log file ${trouble.file} belongs to another member`;
+      return `log file ${failure.file} belongs to another member`;
     case "formatVersion":
-      return `log file ${trouble.file} has format ${trouble.version}, which this version cannot read`;
+      return `log file ${failure.file} has format ${failure.version}, which this version cannot read`;
     case "missing":
       return "the log is missing, although this member has run before";
     case "gap":
-      return `the log lacks the entries before index ${trouble.index} (log file ${trouble.file})`;
+      return `the log lacks the entries before index ${failure.index} (log file ${failure.file})`;
     case "termBackwards":
-      return `terms go backwards at index ${trouble.index} of log file ${trouble.file}`;
+      return `terms go backwards at index ${failure.index} of log file ${failure.file}`;
     case "unlikeStore":
-      return trouble.applied > trouble.lastIndex
-        ? `the log has lost entries: it ends at ${trouble.lastIndex}, the store holds entry ${trouble.applied}`
-        : `the store has lost entries: it ends at ${trouble.applied}, the log begins at ${trouble.firstIndex}`;
+      return failure.applied > failure.lastIndex
+        ? `the log has lost entries: it ends at ${failure.lastIndex}, the store holds entry ${failure.applied}`
+        : `the store has lost entries: it ends at ${failure.applied}, the log begins at ${failure.firstIndex}`;
     case "alone":
-      return `the log has lost the entries from ${trouble.lastIndex + 1} to ${trouble.repair.index} of term ${trouble.repair.term}, and no other voter can repair it`;
+      return `the log has lost the entries from ${failure.lastIndex + 1} to ${failure.repair.index} of term ${failure.repair.term}, and no other voter can repair it`;
     case "noSpace":
-      return `no space left on the disk for log file ${trouble.file}`;
+      return `no space left on the disk for log file ${failure.file}`;
     case "io":
-      return `log file ${trouble.file} failed: ${trouble.code}`;
+      return `log file ${failure.file} failed: ${failure.code}`;
   }
 }
 

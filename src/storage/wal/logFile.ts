@@ -286,11 +286,11 @@ export class LogFile {
   // lost. Write nothing after either.
   #fail(error: unknown, file: string = this.#active.file.name): void {
     const code = codeOf(error);
-    const trouble =
+    const failure =
       code === "ENOSPC"
         ? ({ kind: "noSpace", file } as const)
         : ({ kind: "io", file, code } as const);
-    this.#fault ??= new LogFault(trouble, { cause: error });
+    this.#fault ??= new LogFault(failure, { cause: error });
   }
 
   #nextBytes(): number {

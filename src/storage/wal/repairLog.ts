@@ -19,7 +19,7 @@ import type { OpenSegment, Recovered } from "./replay.ts";
 import { segmentHeadBytes } from "./segment.ts";
 
 /** More files set aside than this are removed, lowest names first. */
-const asideFilesMax = 8;
+const damagedCopiesMax = 8;
 const noteName = "refill.note";
 const asideEnding = ".damaged";
 const copyBytes = 1024 * 1024;
@@ -54,10 +54,10 @@ export function repairOf(options: RepairOptions, recovered: Recovered): Recovere
   const found = readNote(disk);
   const isUnfinished = found !== undefined && nextNumber <= found.number;
   if (damage === undefined && !isUnfinished) return recovered;
-  if (damage !== undefined && !mayRepair) throw new LogFault(damage.trouble);
+  if (damage !== undefined && !mayRepair) throw new LogFault(damage.failure);
   const note = isUnfinished ? found : noteOf(recovered);
   if (damage !== undefined) {
-    const reason = new LogFault(damage.trouble).message;
+    const reason = new LogFault(damage.failure).message;
     log.warn("the log is damaged: this member will not vote until a leader has repaired it", {
       why: reason,
     });
@@ -73,7 +73,7 @@ export function repairOf(options: RepairOptions, recovered: Recovered): Recovere
 
 function noteOf({ damage, state, nextNumber }: Recovered): RepairNote {
   const summary = damage?.summary;
-  if (summary === undefined) throw new LogFault(damage?.trouble ?? { kind: "missing" });
+  if (summary === undefined) throw new LogFault(damage?.failure ?? { kind: "missing" });
   const { hardState } = state;
   const { last: floor, isRepairing } = summary;
   const isOlder = summary.term < hardState.term;
@@ -102,7 +102,7 @@ export function setAside(
   }
   if (parts.isNew) keepCopy(options, parts.active.file);
   const aside = disk.list().filter((name) => name.endsWith(asideEnding));
-  for (const name of aside.sort().slice(0, -asideFilesMax)) disk.remove(name);
+  for (const name of aside.sort().slice(0, -damagedCopiesMax)) disk.remove(name);
 }
 
 /** Step 4: the log itself now contains the note's content. */

@@ -76,7 +76,7 @@ export interface Recovered {
 }
 
 export interface Damage {
-  readonly trouble: LogFailure;
+  readonly failure: LogFailure;
   /** How far the log had come; undefined if nothing shows it. */
   readonly summary: LogSummary | undefined;
 }
@@ -141,9 +141,9 @@ class Walk {
   // The first segments are missing: the rest of the log is useless.
   #beginAnew(hole: number): void {
     const first = segmentAt(this.#segments, 0);
-    const trouble = { kind: "gap", file: first.file.name, index: hole } as const;
+    const failure = { kind: "gap", file: first.file.name, index: hole } as const;
     const summary = this.#damage?.summary ?? this.#summary ?? this.#state.summary();
-    this.#damage = { trouble, summary };
+    this.#damage = { failure, summary };
     this.#state.reset(this.#state.base);
     this.#position = 0;
     this.#at = first;
@@ -282,7 +282,7 @@ class Walk {
     // here cannot be torn.
     const neverTorn = this.#expected === undefined && this.#at.sequence > 1;
     if (neverTorn || behind.synced >= expected) {
-      this.#damage = { trouble: this.#describeDamage(), summary: behind.newest?.summary };
+      this.#damage = { failure: this.#describeDamage(), summary: behind.newest?.summary };
       return;
     }
     this.#torn = this.#beginsBatch();

@@ -32,7 +32,7 @@ function recorder(): { readonly seen: unknown[]; readonly visitor: CallVisitor &
     onHalfClose: note("end"),
     onCredit: note("credit"),
     onPart: note("part"),
-    onResponse: note("answer"),
+    onResponse: note("response"),
     onFailure: note("failure"),
     onLeader: note("leader"),
     onEnd: note("end"),
@@ -63,9 +63,9 @@ const calls = [
 const responses = [
   { write: (w: BatchWriter) => w.part(70_000, message), want: [8, 70_000, message], name: "part" },
   {
-    write: (w: BatchWriter) => w.answer(70_000, message),
+    write: (w: BatchWriter) => w.response(70_000, message),
     want: [4, 70_000, message],
-    name: "answer",
+    name: "response",
   },
   {
     write: (w: BatchWriter) => w.failure(1, { code: 14 as StatusCode, message: "gone ✗" }),
@@ -122,10 +122,10 @@ test("a batch of any msgpack library is read", () => {
 test("a large message is carried whole and costs the next batch nothing", () => {
   const writer = new BatchWriter();
   const large = new Uint8Array(3 << 20).fill(7);
-  writer.answer(1, large);
+  writer.response(1, large);
   const { seen, visitor } = recorder();
   assert.ok(readResponses(writer.finish(), visitor));
-  assert.deepEqual(seen, [["answer", 1, Buffer.from(large).toString("hex")]]);
+  assert.deepEqual(seen, [["response", 1, Buffer.from(large).toString("hex")]]);
   writer.end(1);
   assert.equal(writer.finish().buffer.byteLength, 3);
 });

@@ -18,7 +18,7 @@ import {
   setting,
   u32,
 } from "./rawPeer.ts";
-import { openListener, openSharedListener, type TestHttpListener } from "./testDoor.ts";
+import { openListener, openSharedListener, type TestHttpListener } from "./testListener.ts";
 
 const { data, headers, continuation, priority, rstStream, settings, pushPromise, ping, goaway } =
   FrameType;
@@ -52,7 +52,7 @@ after(async () => {
 
 async function assertHealthy(): Promise<void> {
   healthy.call(healthyId, "/test.T/Echo", "still here");
-  const { body, trailers } = await healthy.answer(healthyId);
+  const { body, trailers } = await healthy.response(healthyId);
   assert.deepEqual(body, grpcMessage("still here"));
   assert.equal(trailers.get("grpc-status"), "0");
   healthyId += 2;
@@ -427,7 +427,7 @@ for (const { reason, send, code } of streamRows) {
     peer.send(send);
     assert.equal(await peer.resetOf(1), code);
     peer.call(3, "/test.T/Echo", "same connection");
-    assert.deepEqual((await peer.answer(3)).body, grpcMessage("same connection"));
+    assert.deepEqual((await peer.response(3)).body, grpcMessage("same connection"));
     await assertHealthy();
     peer.destroy();
   });
@@ -443,7 +443,7 @@ test("streams beyond the limit are told so at once, and served again when others
   assert.equal(rejected.get(101)?.get("grpc-status"), "8");
   peer.frame(rstStream, 0, 1, u32(ErrorCode.cancel));
   peer.call(103, "/test.T/Echo", "room");
-  assert.deepEqual((await peer.answer(103)).body, grpcMessage("room"));
+  assert.deepEqual((await peer.response(103)).body, grpcMessage("room"));
   peer.destroy();
 });
 
@@ -467,7 +467,7 @@ test("frames for a stream that we reset are ignored, yet count for window and ta
   ]);
   peer.headers(3, Buffer.concat([block, Buffer.from(integerBytes(62, 0x80, 7))]));
   peer.data(3, grpcMessage("in step"), endStream);
-  assert.deepEqual((await peer.answer(3)).body, grpcMessage("in step"));
+  assert.deepEqual((await peer.response(3)).body, grpcMessage("in step"));
   peer.destroy();
 });
 

@@ -42,7 +42,7 @@ function ask(client: Http2Client, note: string, body = Buffer.alloc(0)) {
     onData: (chunk) => {
       seen.chunks.push(chunk);
       seen.bytes += chunk.length;
-      if (seen.reads) request.wantMore();
+      if (seen.reads) request.requestMore();
     },
     onClose: () => {
       seen.isOver = true;
@@ -84,7 +84,7 @@ test("a stream that is not read gets one window, and holds up no other", async (
   await other.over();
   assert.deepEqual([slow.seen.bytes, other.seen.bytes], [receiveWindowBytes, body.length]);
   slow.seen.reads = true;
-  slow.request.wantMore();
+  slow.request.requestMore();
   await slow.over();
   assert.equal(slow.seen.bytes, body.length);
 });

@@ -14,7 +14,7 @@ import type { Pair } from "./hpackEncoder.ts";
 import { ManualTimers } from "./manualTimers.ts";
 import { connectionHost } from "./memoryHost.ts";
 import { frameBytes, grpcHeaders, grpcMessage, RawPeer, setting, u32 } from "./rawPeer.ts";
-import { openListener, pattern } from "./testDoor.ts";
+import { openListener, pattern } from "./testListener.ts";
 
 const { data, headers, windowUpdate } = FrameType;
 const mib = 1 << 20;
@@ -58,7 +58,7 @@ test("an answer in parts is the same bytes, through windows of any size", async 
   peer.call(3, "/test.T/Parts", "0");
   peer.window(3, 20_000);
   peer.window(0, mib);
-  assert.deepEqual((await peer.answer(3)).body, grpcMessage(""));
+  assert.deepEqual((await peer.response(3)).body, grpcMessage(""));
   peer.destroy();
 });
 
@@ -121,7 +121,7 @@ test("a short answer does not overtake a long one that waits for the connection'
   peer.socket.uncork();
   assert.equal((await peer.next(({ type }) => type === data, "DATA")).streamId, 1);
   peer.window(0, 40_000);
-  assert.deepEqual((await peer.answer(3)).body, grpcMessage(pattern(95)));
+  assert.deepEqual((await peer.response(3)).body, grpcMessage(pattern(95)));
   peer.destroy();
 });
 
@@ -129,7 +129,7 @@ test("the last bytes of the connection's window are not overdrawn", async (t) =>
   const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(mib)]);
   peer.call(1, "/test.T/Big", `${65_535 - 5 - 100}`);
-  await peer.answer(1);
+  await peer.response(1);
   peer.call(3, "/test.T/Echo", pattern(1000));
   assert.equal((await peer.next(({ type }) => type === data, "DATA")).payload.length, 100);
   peer.window(0, 10_000);
@@ -145,7 +145,7 @@ test("a closed stream window blocks only its stream", async (t) => {
   for (let id = 3; id < 41; id += 2) {
     peer.call(id, "/test.T/Echo", "tiny");
     assert.deepEqual(
-      (await peer.answer(id)).body,
+      (await peer.response(id)).body,
       grpcMessage("tiny"),
       `beside a stalled one: ${id}`,
     );
@@ -160,7 +160,7 @@ test("a message of 2 MiB comes in without the client asking, and the windows com
   const message = grpcMessage(pattern(2 * mib));
   for (let id = 1; id < 13; id += 2) {
     await sendWithin(peer, id, message);
-    assert.deepEqual((await peer.answer(id)).body, message, `message ${id}`);
+    assert.deepEqual((await peer.response(id)).body, message, `message ${id}`);
   }
   peer.destroy();
 });
@@ -365,7 +365,7 @@ test("who takes nothing has long for it, and less while others wait for the room
   const echo = async (id: number): Promise<void> => {
     other.call(id, "/test.T/Echo", "");
     other.window(id, 5);
-    await other.answer(id);
+    await other.response(id);
   };
   await small.heads(1);
   deaf.call(1, "/test.T/Read", `${3 * mib}`);
@@ -384,9 +384,9 @@ test("who takes nothing has long for it, and less while others wait for the room
   }
   assert.equal(await deaf.resetOf(1), ErrorCode.enhanceYourCalm);
   other.window(21, 10);
-  assert.equal((await other.answer(21)).body.length, 10);
+  assert.equal((await other.response(21)).body.length, 10);
   small.window(1, 2_000);
-  assert.equal((await small.answer(1)).body.length, 1_005);
+  assert.equal((await small.response(1)).body.length, 1_005);
   for (const peer of [deaf, small, other]) peer.destroy();
 });
 
@@ -406,13 +406,13 @@ test("a client that does not read its socket is no longer read, then closed; oth
   // Time moves with each answer to the healthy peer, until the deaf one is given up.
   while (!seen.events.includes("cancel")) {
     healthy.call(id, "/test.T/Echo", "hello");
-    assert.deepEqual((await healthy.answer(id)).body, grpcMessage("hello"));
+    assert.deepEqual((await healthy.response(id)).body, grpcMessage("hello"));
     id += 2;
     timers.advance(1000);
     assert.ok(id < 10_000, "the deaf client is still there");
   }
   healthy.call(id, "/test.T/Echo", "after");
-  assert.deepEqual((await healthy.answer(id)).body, grpcMessage("after"));
+  assert.deepEqual((await healthy.response(id)).body, grpcMessage("after"));
   deaf.destroy();
   healthy.destroy();
 });

@@ -7,9 +7,9 @@ import { framePayloadBytesMax, Http2FrameReader } from "../../../src/protocol/ht
 import { HpackDecoder } from "../../../src/protocol/http2/hpack.ts";
 import { Allowance, ByteBudget } from "../../../src/protocol/http2/limits.ts";
 import {
+  DefaultFields,
   literalFields,
   ResponseBlocks,
-  UsualFields,
 } from "../../../src/protocol/http2/responseBlocks.ts";
 import { frameBytes } from "./rawPeer.ts";
 
@@ -97,7 +97,7 @@ test("ByteQueue gives back what was put in, in any portions", () => {
   );
 });
 
-const usual = new UsualFields({
+const defaultFields = new DefaultFields({
   header: ["content-type", "application/grpc"],
   trailer: ["grpc-status", "0"],
 });
@@ -124,7 +124,7 @@ class Reader {
 const head = ":status=200 content-type=application/grpc";
 
 test("answers repeat their two fields by index", () => {
-  const blocks = new ResponseBlocks(usual);
+  const blocks = new ResponseBlocks(defaultFields);
   const peer = new Reader();
   assert.equal(peer.read(blocks.headWith(200, failed)), `${head} grpc-status=5 grpc-message=no`);
   assert.equal(peer.read(blocks.head()), head);
@@ -140,19 +140,34 @@ test("answers repeat their two fields by index", () => {
     peer.read(blocks.headWith(415, failed)),
     ":status=415 content-type=application/grpc grpc-status=5 grpc-message=no",
   );
-  assert.equal(peer.tableBytes, usual.tableBytes);
+  assert.equal(peer.tableBytes, defaultFields.tableBytes);
 });
 
 test("a smaller table of the peer is acknowledged and respected", () => {
   const rows = [
-    { sizes: [65_536], tableBytes: usual.tableBytes, first: head, reason: "growth needs no word" },
-    { sizes: [usual.tableBytes], tableBytes: usual.tableBytes, first: head, reason: "just enough" },
-    { sizes: [usual.tableBytes - 1], tableBytes: 0, first: head, reason: "too small for both" },
+    {
+      sizes: [65_536],
+      tableBytes: defaultFields.tableBytes,
+      first: head,
+      reason: "growth needs no word",
+    },
+    {
+      sizes: [defaultFields.tableBytes],
+      tableBytes: defaultFields.tableBytes,
+      first: head,
+      reason: "just enough",
+    },
+    {
+      sizes: [defaultFields.tableBytes - 1],
+      tableBytes: 0,
+      first: head,
+      reason: "too small for both",
+    },
     { sizes: [0, 4096], tableBytes: 0, first: head, reason: "the smallest counts" },
   ];
   for (const { sizes, tableBytes, first, reason } of rows) {
     for (const settled of [false, true]) {
-      const blocks = new ResponseBlocks(usual);
+      const blocks = new ResponseBlocks(defaultFields);
       const peer = new Reader();
       if (settled) for (const block of [blocks.head(), blocks.trailers()]) peer.read(block);
       for (const size of sizes) blocks.onTableSize(size);
@@ -176,7 +191,7 @@ test("the update precedes whichever block comes first", () => {
     (blocks) => blocks.headWith(200, failed),
   ];
   for (const make of makers) {
-    const blocks = new ResponseBlocks(usual);
+    const blocks = new ResponseBlocks(defaultFields);
     blocks.onTableSize(0);
     assert.equal(make(blocks)[0], 0x20);
     assert.notEqual(make(blocks)[0], 0x20);

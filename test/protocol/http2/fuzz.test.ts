@@ -16,7 +16,7 @@ import { GrpcServer } from "../../../src/server/grpc/server.ts";
 import { usualFields } from "../../../src/server/grpc/status.ts";
 import { ManualTimers } from "./manualTimers.ts";
 import { frameBytes, grpcHeaders, grpcMessage, setting, u32 } from "./rawPeer.ts";
-import { pattern } from "./testDoor.ts";
+import { pattern } from "./testListener.ts";
 
 const talk = (call: StreamCall) => ({
   onMessage: (message: Uint8Array) => void call.write(message),
@@ -44,7 +44,7 @@ function testHost(timers: ManualTimers): ConnectionHost {
   return {
     limits: { ...defaultHttp2Limits, lentBytesPerConnectionMax: 100_000 },
     handler,
-    usual: usualFields,
+    defaultFields: usualFields,
     pool: new ChunkPool(),
     timers,
     responses: new ResponseCapacity(100_000),

@@ -29,7 +29,7 @@ function openConnection() {
   };
   const server = new Http2Server({
     handler: { route: () => ({ open }), reject() {} },
-    usual: usualFields,
+    defaultFields: usualFields,
     limits: defaultHttp2Limits,
     timers,
     requestFlush() {},

@@ -16,7 +16,7 @@ import { Listener } from "../../../src/server/listener/listener.ts";
 import { ManualTimers } from "./manualTimers.ts";
 import { connectionHost } from "./memoryHost.ts";
 import { grpcHeaders, grpcMessage, RawPeer, u32 } from "./rawPeer.ts";
-import { openListener, pattern } from "./testDoor.ts";
+import { openListener, pattern } from "./testListener.ts";
 
 const isAck = ({ type, flags }: { type: number; flags: number }): boolean =>
   type === FrameType.settings && flags === Flag.ack;
@@ -62,14 +62,14 @@ test("connections that never get going are ended by deadline", async (t) => {
   await halfway.next(({ type }) => type === FrameType.settings, "SETTINGS");
   // Any answer proves that the acknowledgement before it has been read.
   fine.call(1, "/test.T/Echo", "x");
-  await fine.answer(1);
+  await fine.response(1);
   timers.advance(12_000);
   await silent.closed();
   await undecided.closed();
   assert.equal((await halfway.goaway()).code, ErrorCode.settingsTimeout);
   assert.equal((await mute.goaway()).code, ErrorCode.settingsTimeout);
   fine.call(3, "/test.T/Echo", "y");
-  assert.deepEqual((await fine.answer(3)).body, grpcMessage("y"));
+  assert.deepEqual((await fine.response(3)).body, grpcMessage("y"));
   fine.destroy();
 });
 
@@ -82,7 +82,7 @@ test("a peer that was silent for long is asked, and closed when nobody answers",
   // An answer proves that what was sent before the call has been read.
   const settle = async (id: number): Promise<void> => {
     peer.call(id, "/test.T/Echo", "x");
-    await peer.answer(id);
+    await peer.response(id);
   };
   await settle(1);
   await settle(3);
@@ -137,9 +137,9 @@ test("shutdown: two GOAWAYs, open calls finish, new ones are refused, then the e
   peer.headers(5, grpcHeaders("/test.T/Echo"));
   assert.equal(await peer.resetOf(5), ErrorCode.refusedStream);
   peer.data(3, grpcMessage("three"), Flag.endStream);
-  assert.deepEqual((await peer.answer(3)).body, grpcMessage("three"));
+  assert.deepEqual((await peer.response(3)).body, grpcMessage("three"));
   peer.data(1, grpcMessage("one"), Flag.endStream);
-  assert.deepEqual((await peer.answer(1)).body, grpcMessage("one"));
+  assert.deepEqual((await peer.response(1)).body, grpcMessage("one"));
   await peer.closed();
   await closing;
 });
@@ -181,7 +181,7 @@ test("connections wait from listen to serve, and are closed beyond the limit", a
     stream: new Map(),
   });
   early.call(1, "/t.T/Early", "");
-  assert.deepEqual((await early.answer(1)).body, grpcMessage("worm"));
+  assert.deepEqual((await early.response(1)).body, grpcMessage("worm"));
   early.destroy();
   await listener.close({ graceMs: 0 });
 });
@@ -210,7 +210,7 @@ test("one write per connection and turn", async (t) => {
   for (const call of door.seen.hung) call.respond(Buffer.from("y"));
   assert.equal(flushes, 1, "one request for a flush");
   door.listener.flush();
-  for (let i = 0; i < requests; i++) await peer.answer(2 * i + 1);
+  for (let i = 0; i < requests; i++) await peer.response(2 * i + 1);
   assert.equal(chunks, 1, "one write");
   peer.destroy();
 });
@@ -291,7 +291,7 @@ test("a reset by the client cancels the call", async (t) => {
   peer.headers(1, grpcHeaders("/test.T/Talk"));
   peer.frame(FrameType.rstStream, 0, 1, u32(ErrorCode.cancel));
   peer.call(3, "/test.T/Echo", "x");
-  await peer.answer(3);
+  await peer.response(3);
   assert.deepEqual(door.seen.events, ["cancel"]);
   assert.equal(door.seen.streams[0]?.cancelled, true);
   assert.equal(door.seen.streams[0]?.write(Buffer.from("late")), false);

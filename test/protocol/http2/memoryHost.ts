@@ -4,7 +4,7 @@ import type { ConnectionHost } from "../../../src/protocol/http2/connection.ts";
 import { HeldPings } from "../../../src/protocol/http2/heldPings.ts";
 import { ByteBudget, defaultHttp2Limits } from "../../../src/protocol/http2/limits.ts";
 import { ChunkPool } from "../../../src/protocol/http2/output.ts";
-import { UsualFields } from "../../../src/protocol/http2/responseBlocks.ts";
+import { DefaultFields } from "../../../src/protocol/http2/responseBlocks.ts";
 import { ResponseCapacity } from "../../../src/protocol/http2/responseCapacity.ts";
 import { ManualTimers } from "./manualTimers.ts";
 
@@ -13,7 +13,7 @@ export function connectionHost(): ConnectionHost {
   return {
     limits: defaultHttp2Limits,
     handler: { route: () => ({ open: () => undefined }), reject() {} },
-    usual: new UsualFields({ header: ["a", "b"], trailer: ["c", "d"] }),
+    defaultFields: new DefaultFields({ header: ["a", "b"], trailer: ["c", "d"] }),
     pool: new ChunkPool(),
     timers,
     heldPings: new HeldPings(timers, defaultHttp2Limits.pingHoldMs),

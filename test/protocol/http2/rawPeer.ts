@@ -207,7 +207,7 @@ export class RawPeer {
   }
 
   /** Everything up to the end of one stream; frames of others are dropped. */
-  async answer(id: number): Promise<Response> {
+  async response(id: number): Promise<Response> {
     const blocks: ReadonlyMap<string, string>[] = [];
     const body: Buffer[] = [];
     for (;;) {

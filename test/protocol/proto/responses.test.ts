@@ -43,9 +43,9 @@ import { comparable, withUnknownFields } from "./comparable.ts";
 interface Codec<A> {
   readonly name: string;
   readonly responses: fc.Arbitrary<A>;
-  readonly encode: (writer: Writer, header: ReplyHeader, answer: A) => Uint8Array;
+  readonly encode: (writer: Writer, header: ReplyHeader, response: A) => Uint8Array;
   readonly decode: (bytes: Uint8Array) => unknown;
-  readonly op: (answer: A) => OpReply;
+  readonly op: (response: A) => OpReply;
 }
 
 agrees({
@@ -53,28 +53,28 @@ agrees({
   responses: rangeResponses,
   encode: encodeRangeResponse,
   decode: decodeRangeResponse,
-  op: (answer) => answer,
+  op: (response) => response,
 });
 agrees({
   name: "PutResponse",
   responses: putResponses,
   encode: encodePutResponse,
   decode: decodePutResponse,
-  op: (answer) => answer,
+  op: (response) => response,
 });
 agrees({
   name: "DeleteRangeResponse",
   responses: deleteRangeResponses,
   encode: encodeDeleteRangeResponse,
   decode: decodeDeleteRangeResponse,
-  op: (answer) => answer,
+  op: (response) => response,
 });
 agrees({
   name: "TxnResponse",
   responses: txnResponses,
   encode: encodeTxnResponse,
   decode: decodeTxnResponse,
-  op: (answer) => answer,
+  op: (response) => response,
 });
 
 function agrees<A extends { readonly revision: number }>(codec: Codec<A>): void {
@@ -82,10 +82,10 @@ function agrees<A extends { readonly revision: number }>(codec: Codec<A>): void 
   const writer = new Writer();
 
   test(`${name}: encodes to the bytes of protobufjs`, () => {
-    const property = fc.property(responses, headerIds, (answer, ids) => {
-      const ours = Buffer.from(encode(writer, responseHeader(ids, answer.revision), answer));
-      const header = headerFields(ids, answer.revision);
-      const theirs = Buffer.from(encodeMessage(name, { header, ...bodyFields(op(answer)) }));
+    const property = fc.property(responses, headerIds, (response, ids) => {
+      const ours = Buffer.from(encode(writer, responseHeader(ids, response.revision), response));
+      const header = headerFields(ids, response.revision);
+      const theirs = Buffer.from(encodeMessage(name, { header, ...bodyFields(op(response)) }));
       assert.equal(ours.toString("hex"), theirs.toString("hex"));
     });
     fc.assert(property, { numRuns: 200 });
@@ -93,10 +93,10 @@ function agrees<A extends { readonly revision: number }>(codec: Codec<A>): void 
 
   test(`${name}: decodes what it encodes, between unknown fields too`, () => {
     const stream = fc.infiniteStream(fc.nat(1000));
-    const property = fc.property(responses, headerIds, stream, (answer, ids, numbers) => {
-      const plain = Buffer.from(encode(writer, responseHeader(ids, answer.revision), answer));
-      const header: ResponseHeader = { ...ids, revision: answer.revision };
-      const wanted = comparable(decoded(op(answer), header));
+    const property = fc.property(responses, headerIds, stream, (response, ids, numbers) => {
+      const plain = Buffer.from(encode(writer, responseHeader(ids, response.revision), response));
+      const header: ResponseHeader = { ...ids, revision: response.revision };
+      const wanted = comparable(decoded(op(response), header));
       const pick = (below: number): number => (numbers.next().value ?? 0) % below;
       assert.deepEqual(comparable(decode(plain)), wanted);
       assert.deepEqual(
@@ -130,7 +130,7 @@ test("a txn answer has the bytes of etcd 3.5.30", () => {
     raftTerm: 2,
   };
   const emptyTxn: TxnReply = { kind: "txn", revision: 4, succeeded: true, results: [] };
-  const answer: TxnReply = {
+  const response: TxnReply = {
     kind: "txn",
     revision: 4,
     succeeded: true,
@@ -152,7 +152,7 @@ test("a txn answer has the bytes of etcd 3.5.30", () => {
       emptyTxn,
     ],
   };
-  const bytes = Buffer.from(encodeTxnResponse(new Writer(), header, answer));
+  const bytes = Buffer.from(encodeTxnResponse(new Writer(), header, response));
   assert.equal(bytes.toString("hex"), recorded);
 });
 
@@ -213,20 +213,20 @@ function pairOf(bytes: Uint8Array) {
 const rowFields = (bytes: Uint8Array): object => pairFields(pairOf(bytes));
 
 /** Fields of the message beside its header. */
-function bodyFields(answer: OpReply): object {
-  switch (answer.kind) {
+function bodyFields(response: OpReply): object {
+  switch (response.kind) {
     case "range": {
-      const { rows, more, count } = answer;
+      const { rows, more, count } = response;
       return { kvs: rows.map(rowFields), ...(more && { more }), ...(count > 0 && { count }) };
     }
     case "put":
-      return answer.prevRow === undefined ? {} : { prev_kv: rowFields(answer.prevRow) };
+      return response.prevRow === undefined ? {} : { prev_kv: rowFields(response.prevRow) };
     case "deleteRange": {
-      const { deleted, prevRows } = answer;
+      const { deleted, prevRows } = response;
       return { ...(deleted > 0 && { deleted }), prev_kvs: prevRows.map(rowFields) };
     }
     case "txn": {
-      const { succeeded, results } = answer;
+      const { succeeded, results } = response;
       return { ...(succeeded && { succeeded }), responses: results.map(opFields) };
     }
   }
@@ -240,28 +240,31 @@ const opNames = {
 } as const;
 
 /** Answers within a txn have a header with the revision alone, a nested txn an empty one. */
-function opFields(answer: OpReply): object {
-  const revision = answer.kind === "txn" ? 0 : answer.revision;
+function opFields(response: OpReply): object {
+  const revision = response.kind === "txn" ? 0 : response.revision;
   const header = revision === 0 ? {} : { revision };
-  return { [opNames[answer.kind]]: { header, ...bodyFields(answer) } };
+  return { [opNames[response.kind]]: { header, ...bodyFields(response) } };
 }
 
 /** What a client should see of an answer. */
-function decoded(answer: OpReply, header: ResponseHeader): object {
-  switch (answer.kind) {
+function decoded(response: OpReply, header: ResponseHeader): object {
+  switch (response.kind) {
     case "range":
-      return { header, kvs: answer.rows.map(pairOf), more: answer.more, count: answer.count };
+      return { header, kvs: response.rows.map(pairOf), more: response.more, count: response.count };
     case "put":
-      return { header, prevKv: answer.prevRow === undefined ? undefined : pairOf(answer.prevRow) };
+      return {
+        header,
+        prevKv: response.prevRow === undefined ? undefined : pairOf(response.prevRow),
+      };
     case "deleteRange":
-      return { header, deleted: answer.deleted, prevKvs: answer.prevRows.map(pairOf) };
+      return { header, deleted: response.deleted, prevKvs: response.prevRows.map(pairOf) };
     case "txn":
-      return { header, succeeded: answer.succeeded, responses: answer.results.map(decodedOp) };
+      return { header, succeeded: response.succeeded, responses: response.results.map(decodedOp) };
   }
 }
 
-function decodedOp(answer: OpReply): { kind: ResponseOp["kind"]; response: object } {
-  const revision = answer.kind === "txn" ? 0 : answer.revision;
+function decodedOp(response: OpReply): { kind: ResponseOp["kind"]; response: object } {
+  const revision = response.kind === "txn" ? 0 : response.revision;
   const header = { clusterId: 0n, memberId: 0n, revision, raftTerm: 0 };
-  return { kind: answer.kind, response: decoded(answer, header) };
+  return { kind: response.kind, response: decoded(response, header) };
 }

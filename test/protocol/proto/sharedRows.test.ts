@@ -12,8 +12,8 @@ test("shared rows give the bytes of the whole answer", () => {
   const writer = new Writer();
   const header = { ids: encodeHeaderIds(1n, 2n), revision: 7, raftTerm: 3 };
   const rows = [1, 128, 16_384, 1 << 21].map((length, i) => Buffer.alloc(length, i + 1));
-  const answer = { kind: "range", revision: 7, rows, more: true, count: 9 } as const;
-  const parts = encodeRangeParts(writer, header, { ...answer, parts: shareRows(writer, rows) });
+  const response = { kind: "range", revision: 7, rows, more: true, count: 9 } as const;
+  const parts = encodeRangeParts(writer, header, { ...response, parts: shareRows(writer, rows) });
   assert.ok(rows.every((row) => parts.includes(row)));
-  assert.ok(Buffer.concat(parts).equals(encodeRangeResponse(writer, header, answer)));
+  assert.ok(Buffer.concat(parts).equals(encodeRangeResponse(writer, header, response)));
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId } from "../../../src/base/brand.ts";
 import { type EtcdError, errMutexExpired, errTooManyRequests } from "../../../src/base/errors.ts";
-import { placeKey } from "../../../src/base/queueKeys.ts";
+import { queueKey } from "../../../src/base/queueKeys.ts";
 import type { Member } from "../../../src/member/member.ts";
 import type { MemberService, StateReader } from "../../../src/member/service.ts";
 import { encodePutRequest } from "../../../src/protocol/proto/encodeRequests.ts";
@@ -105,7 +105,7 @@ function revoke(cluster: LocalCluster, lease: number): void {
 function putQueueKey(cluster: LocalCluster, lease: number): void {
   const id = LeaseId(BigInt(lease));
   const request = {
-    key: placeKey(name, id),
+    key: queueKey(name, id),
     value: Buffer.alloc(0),
     lease: id,
     prevKv: false,

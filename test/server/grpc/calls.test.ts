@@ -32,7 +32,7 @@ import {
   openSharedListener,
   pattern,
   type TestHttpListener,
-} from "../../protocol/http2/testDoor.ts";
+} from "../../protocol/http2/testListener.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 let listener: TestHttpListener;
@@ -254,7 +254,7 @@ for (const { reason, body, more, code, message } of requestRows) {
     );
     assert.equal(response.head.get(":status"), "200");
     peer.call(3, "/test.T/Echo", "next");
-    assert.deepEqual((await peer.answer(3)).body, grpcMessage("next"));
+    assert.deepEqual((await peer.response(3)).body, grpcMessage("next"));
     peer.destroy();
   });
 }
@@ -316,7 +316,7 @@ for (const { reason, pairs, http, code } of headRows) {
       ...rest,
     ];
     peer.headers(1, headerBlock(block), Flag.endStream);
-    const { head } = await peer.answer(1);
+    const { head } = await peer.response(1);
     assert.deepEqual([head.get(":status"), head.get("grpc-status")], [http, code]);
     peer.destroy();
   });
@@ -378,7 +378,7 @@ test("content types with a suffix, and a missing te, are served", async () => {
       ]),
     );
     peer.data(id, grpcMessage("x"), Flag.endStream);
-    assert.deepEqual((await peer.answer(id)).body, grpcMessage("x"), type);
+    assert.deepEqual((await peer.response(id)).body, grpcMessage("x"), type);
   }
   peer.destroy();
 });
@@ -389,19 +389,19 @@ test("a body is read correctly when it arrives byte by byte and ends with traile
   peer.headers(1, grpcHeaders("/test.T/Echo"));
   for (const byte of message) peer.data(1, Buffer.from([byte]));
   peer.headers(1, headerBlock([["x-checksum", "1"]]), Flag.endStream);
-  assert.deepEqual((await peer.answer(1)).body, message);
+  assert.deepEqual((await peer.response(1)).body, message);
   peer.headers(3, grpcHeaders("/test.T/Echo"));
   // Padding counts for windows, not for messages.
   for (const byte of message) peer.data(3, Buffer.from([3, byte, 0, 0, 0]), Flag.padded);
   peer.data(3, Buffer.alloc(0), Flag.endStream);
-  assert.deepEqual((await peer.answer(3)).body, message);
+  assert.deepEqual((await peer.response(3)).body, message);
   peer.destroy();
 });
 
 test("a rejection before the end of the request resets the stream with NO_ERROR", async () => {
   const peer = await RawPeer.start(listener.port);
   peer.headers(1, grpcHeaders("/test.T/Nothing"));
-  await peer.answer(1);
+  await peer.response(1);
   assert.equal(await peer.resetOf(1), 0);
   peer.destroy();
 });
@@ -412,7 +412,7 @@ test("an expired deadline fails the call, cancels the handler and drops its late
   const peer = await RawPeer.start(timed.port);
   peer.call(1, "/test.T/Hang", "", [["grpc-timeout", "50m"]]);
   peer.call(3, "/test.T/Echo", "in time", [["grpc-timeout", "50m"]]);
-  assert.deepEqual((await peer.answer(3)).body, grpcMessage("in time"));
+  assert.deepEqual((await peer.response(3)).body, grpcMessage("in time"));
   timers.advance(49);
   assert.equal(timed.seen.hung[0]?.cancelled, false);
   timers.advance(10);
@@ -424,7 +424,7 @@ test("an expired deadline fails the call, cancels the handler and drops its late
   assert.equal(timed.seen.hung[0]?.cancelled, true);
   timed.seen.hung[0]?.respond(Buffer.from("late"));
   peer.call(5, "/test.T/Echo", "next");
-  assert.deepEqual((await peer.answer(5)).body, grpcMessage("next"));
+  assert.deepEqual((await peer.response(5)).body, grpcMessage("next"));
   peer.destroy();
 });
 
@@ -433,7 +433,7 @@ test("a lost connection cancels its calls", async () => {
   const hungBefore = listener.seen.hung.length;
   peer.call(1, "/test.T/Hang", "");
   peer.call(3, "/test.T/Echo", "");
-  await peer.answer(3);
+  await peer.response(3);
   peer.destroy();
   const hung = listener.seen.hung[hungBefore];
   while (hung?.cancelled === false) await call("/test.T/Echo", pattern(1));
@@ -447,7 +447,7 @@ test("a bug in a method is reported, and ends only its call", async () => {
   assert.equal(await peer.resetOf(1), 2);
   assert.match(`${listener.seen.mistakes.pop()}`, /a bug/);
   peer.call(3, "/test.T/Echo", "next");
-  assert.deepEqual((await peer.answer(3)).body, grpcMessage("next"));
+  assert.deepEqual((await peer.response(3)).body, grpcMessage("next"));
   peer.destroy();
 });
 

@@ -5,7 +5,7 @@ import { Client, credentials } from "@grpc/grpc-js";
 import { ErrorCode, Flag, FrameType, Setting } from "../../../src/protocol/http2/frames.ts";
 import { ManualTimers } from "../../protocol/http2/manualTimers.ts";
 import { grpcHeaders, grpcMessage, RawPeer, setting, u32 } from "../../protocol/http2/rawPeer.ts";
-import { openListener, pattern } from "../../protocol/http2/testDoor.ts";
+import { openListener, pattern } from "../../protocol/http2/testListener.ts";
 
 const { data } = FrameType;
 const ended = (response: { trailers: ReadonlyMap<string, string> }): string | undefined =>
@@ -110,7 +110,7 @@ test("an unread stream stays bounded and does not slow other streams", async (t)
   }
   for (let id = 21; id < 61; id += 2) {
     peer.call(id, "/test.T/Echo", "quick");
-    assert.deepEqual((await peer.answer(id)).body, grpcMessage("quick"));
+    assert.deepEqual((await peer.response(id)).body, grpcMessage("quick"));
   }
   for (const stream of listener.seen.streams) assert.ok(stream.backlogBytes < 52_000);
   peer.destroy();
@@ -178,7 +178,7 @@ test("a malformed or reset stream ends with the expected status and handler even
     id += 2;
   }
   peer.headers(id, grpcHeaders("/test.T/Talk"), Flag.endStream);
-  assert.equal(ended(await peer.answer(id)), "0", "ended by its headers");
+  assert.equal(ended(await peer.response(id)), "0", "ended by its headers");
 });
 
 test("an expired deadline ends a stream immediately, even with a backlog", async (t) => {
@@ -204,7 +204,7 @@ test("a bug in a handler is reported, and ends only its stream", async (t) => {
   assert.equal(await peer.resetOf(1), ErrorCode.internalError);
   assert.equal(listener.seen.mistakes.length, 1);
   peer.call(3, "/test.T/Echo", "next");
-  assert.deepEqual((await peer.answer(3)).body, grpcMessage("next"));
+  assert.deepEqual((await peer.response(3)).body, grpcMessage("next"));
   peer.destroy();
 });
 

@@ -18,7 +18,7 @@ export interface Seen {
   /** Streams of Talk and Pour. */
   readonly streams: StreamCall[];
   readonly events: string[];
-  readonly mistakes: unknown[];
+  readonly internalErrors: unknown[];
 }
 
 export interface TestHttpListener {
@@ -40,8 +40,8 @@ export async function openListener(
 
 /** To be closed by the caller. */
 export async function openSharedListener(options: ListenerOptions = {}): Promise<TestHttpListener> {
-  const seen: Seen = { hung: [], streams: [], events: [], mistakes: [] };
-  const onInternalError = (error: unknown): void => void seen.mistakes.push(error);
+  const seen: Seen = { hung: [], streams: [], events: [], internalErrors: [] };
+  const onInternalError = (error: unknown): void => void seen.internalErrors.push(error);
   const listener = new Listener({ onInternalError, ...options });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
   listener.serve(testMethods(seen));
