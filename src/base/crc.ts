@@ -24,11 +24,11 @@ export type NativeCrc32c = (bytes: Uint8Array, seed: number) => number;
 const tableBytesMax = 192;
 
 /** Module state that only affects speed: the results are the same. */
-const quick: { native?: NativeCrc32c } = {};
+const accelerator: { native?: NativeCrc32c } = {};
 
 /** Installs native code, which needs a fifth of the time for long ranges. */
 export function speedUpCrc32c(native: NativeCrc32c): void {
-  quick.native = native;
+  accelerator.native = native;
 }
 
 /**
@@ -37,7 +37,7 @@ export function speedUpCrc32c(native: NativeCrc32c): void {
  * @returns an unsigned 32-bit number.
  */
 export function crc32c(bytes: Uint8Array, from = 0, to: number = bytes.length, seed = 0): number {
-  const { native } = quick;
+  const { native } = accelerator;
   if (native === undefined || to - from <= tableBytesMax) return byTable(bytes, from, to, seed);
   // Costs half as much as Buffer's subarray.
   return native(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from), seed);

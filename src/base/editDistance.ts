@@ -1,8 +1,8 @@
 // The distance between two words, for suggestions after a typing error.
 
 /** @returns Levenshtein's distance, or `enough` if it is not smaller. */
-export function editDistance(from: string, to: string, enough: number): number {
-  if (Math.abs(from.length - to.length) >= enough) return enough;
+export function editDistance(from: string, to: string, limit: number): number {
+  if (Math.abs(from.length - to.length) >= limit) return limit;
   let above = Array.from({ length: to.length + 1 }, (_, i) => i);
   for (let i = 1; i <= from.length; i++) {
     const row = [i];
@@ -12,5 +12,5 @@ export function editDistance(from: string, to: string, enough: number): number {
     }
     above = row;
   }
-  return above[to.length] ?? enough;
+  return above[to.length] ?? limit;
 }

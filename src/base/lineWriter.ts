@@ -1,12 +1,12 @@
 // Writes log lines immediately, and drops those that cannot be written: a reader that has left or
-// is stuck, or a disk full of logs, must not harm the server.
+// is stuck, or a disk full of logs, must not affect the server.
 
 /** Longest wait for a reader. After a dropped line, the following ones do not wait. */
 const readerWaitMsMax = 100;
-const tryEveryMs = 5;
+const retryIntervalMs = 5;
 
 /**
- * @param write returns the number of bytes written, and throws EAGAIN if there is no room now.
+ * @param write returns the number of bytes written, and throws EAGAIN if there is no space now.
  * @returns a function that writes a line and returns whether it succeeded.
  */
 export function lineWriter(
@@ -30,8 +30,8 @@ export function lineWriter(
           isTorn ||= rest.length < whole.length;
           return false;
         }
-        Atomics.wait(bell, 0, 0, tryEveryMs);
-        waitedMs += tryEveryMs;
+        Atomics.wait(bell, 0, 0, retryIntervalMs);
+        waitedMs += retryIntervalMs;
       }
     }
     isTorn = false;

@@ -151,36 +151,36 @@ function balanced<T>(node: Node<T>): Node<T> {
     if (heightOf(right.right) < heightOf(right.left)) node.right = rotatedRight(right);
     return rotatedLeft(node);
   }
-  return measured(node);
+  return updateNode(node);
 }
 
 function rotatedRight<T>(node: Node<T>): Node<T> {
   const top = node.left;
-  if (top === undefined) return measured(node);
+  if (top === undefined) return updateNode(node);
   node.left = top.right;
-  top.right = measured(node);
-  return measured(top);
+  top.right = updateNode(node);
+  return updateNode(top);
 }
 
 function rotatedLeft<T>(node: Node<T>): Node<T> {
   const top = node.right;
-  if (top === undefined) return measured(node);
+  if (top === undefined) return updateNode(node);
   node.right = top.left;
-  top.left = measured(node);
-  return measured(top);
+  top.left = updateNode(node);
+  return updateNode(top);
 }
 
-function measured<T>(node: Node<T>): Node<T> {
+function updateNode<T>(node: Node<T>): Node<T> {
   const { left, right } = node;
   node.height = 1 + Math.max(heightOf(left), heightOf(right));
   let end = node.interval.to;
-  if (left !== undefined) end = later(end, left.end);
-  if (right !== undefined) end = later(end, right.end);
+  if (left !== undefined) end = laterEnd(end, left.end);
+  if (right !== undefined) end = laterEnd(end, right.end);
   node.end = end;
   return node;
 }
 
-function later(a: string | undefined, b: string | undefined): string | undefined {
+function laterEnd(a: string | undefined, b: string | undefined): string | undefined {
   if (a === undefined || b === undefined) return undefined;
   return a < b ? b : a;
 }

@@ -20,9 +20,9 @@ export class RateLimitedLog {
     this.#clock = clock;
   }
 
-  /** @param kind identifies equal warnings: who caused them, and why. */
+  /** @param kind identifies equal warnings: their source and reason. */
   warn(kind: string, message: string, fields: LogFields): void {
-    if (this.#isNews(kind)) this.#log.warn(message, fields);
+    if (this.#shouldLog(kind)) this.#log.warn(message, fields);
     else this.#log.debug(message, fields);
   }
 
@@ -33,7 +33,7 @@ export class RateLimitedLog {
     }
   }
 
-  #isNews(kind: string): boolean {
+  #shouldLog(kind: string): boolean {
     const nowMs = this.#clock.nowMs();
     for (const [known, untilMs] of this.#quietUntilMs) {
       if (untilMs > nowMs) break;
@@ -41,14 +41,14 @@ export class RateLimitedLog {
     }
     if (this.#quietUntilMs.has(kind)) return false;
     if (this.#quietUntilMs.size >= trackedKindsMax) {
-      this.#sayFull(nowMs);
+      this.#warnFull(nowMs);
       return false;
     }
     this.#quietUntilMs.set(kind, nowMs + repeatIntervalMs);
     return true;
   }
 
-  #sayFull(nowMs: number): void {
+  #warnFull(nowMs: number): void {
     if (nowMs < this.#fullUntilMs) return;
     this.#fullUntilMs = nowMs + repeatIntervalMs;
     this.#log.warn("too many kinds of warnings: further ones are logged at level debug", {

@@ -16,7 +16,7 @@ export const defaultRequestLimits: RequestLimits = {
 };
 
 /**
- * Highest configurable size. Messages between members, log and restore always have room for it,
+ * Highest configurable size. Messages between members, log and restore always have space for it,
  * since other members may have a higher limit, and this one may get a lower limit later.
  */
 export const requestBytesCeiling = 128 << 20;

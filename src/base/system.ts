@@ -1,5 +1,5 @@
 // The real clock, random numbers and log. Imported by main, workers, cluster and bench, never by a
-// pure room.
+// pure module.
 import { randomInt } from "node:crypto";
 import { readFileSync, writeSync } from "node:fs";
 import { performance } from "node:perf_hooks";
@@ -117,7 +117,7 @@ function write(logger: Logger, level: Level, message: string, fields: LogFields 
 }
 
 /**
- * Gives threads that start from now on more room before their first full garbage collections. Only
+ * Gives threads that start from now on more heap before their first full garbage collections. Only
  * for processes that are nothing but a server; programs that embed a cluster keep their own
  * settings. Four times these sizes cost up to 30 MiB more a member, and saved no CPU.
  */

@@ -1,8 +1,8 @@
 // A gate between a thread and the code that may terminate it: work that must not be interrupted
 // runs while the gate is held.
 
-/** Values above it count the pieces of work under way. */
-const nothing = 0;
+/** Values above it count the pieces of work in progress. */
+const idle = 0;
 const closed = -1;
 
 export class ThreadGate {
@@ -33,9 +33,9 @@ export class ThreadGate {
 
   /**
    * The other side: prevents new work.
-   * @returns false if work is under way.
+   * @returns false if work is in progress.
    */
   close(): boolean {
-    return Atomics.compareExchange(this.cell, 0, nothing, closed) <= nothing;
+    return Atomics.compareExchange(this.cell, 0, idle, closed) <= idle;
   }
 }

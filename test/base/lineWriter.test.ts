@@ -5,22 +5,22 @@ import { lineWriter } from "../../src/base/lineWriter.ts";
 
 const rejection = (code: string): Error => Object.assign(new Error(code), { code });
 
-test("a line is written whole, in as many pieces as the reader takes", () => {
+test("a line is written completely despite partial writes", () => {
   let taken = "";
   let isFull = false;
   const write = lineWriter((bytes) => {
     isFull = !isFull;
     if (isFull) throw rejection("EAGAIN");
-    const piece = bytes.subarray(0, 4);
-    taken += Buffer.from(piece).toString();
-    return piece.length;
+    const chunk = bytes.subarray(0, 4);
+    taken += Buffer.from(chunk).toString();
+    return chunk.length;
   });
   write("a line\n");
   write("käse\n");
   assert.equal(taken, "a line\nkäse\n");
 });
 
-test("what cannot be written is dropped, and later lines come through again", () => {
+test("a line that cannot be written is dropped, and later lines are written", () => {
   for (const code of ["EPIPE", "ENOSPC", "EBADF", "EAGAIN"]) {
     let tries = 0;
     let isBroken = true;

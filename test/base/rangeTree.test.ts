@@ -26,7 +26,7 @@ const nameOf = ({ from, to }: Interval): string => JSON.stringify([from, to ?? n
 const holds = ({ from, to }: Interval, key: string): boolean =>
   from <= key && (to === undefined || key < to);
 
-test("a tree finds what a list of all intervals finds", () => {
+test("RangeTree finds the same intervals as a linear search", () => {
   fc.assert(
     fc.property(fc.array(actArb, { maxLength: 200 }), (acts) => {
       const tree = new RangeTree<string>();
@@ -49,7 +49,7 @@ test("a tree finds what a list of all intervals finds", () => {
   );
 });
 
-test("intervals that come in order do not make a list: a look-up passes over most of them", () => {
+test("RangeTree stays balanced when intervals are inserted in order", () => {
   const tree = new RangeTree<number>();
   const count = 20_000;
   const at = (i: number): string => String(i).padStart(6, "0");
@@ -70,7 +70,7 @@ test("intervals that come in order do not make a list: a look-up passes over mos
   const listMs = eachTime(count / 100, (key) => {
     assert.equal(list.filter(({ from, to }) => from <= key && key < to).length, 1);
   });
-  // As many look-ups in a list would take a hundred times that.
+  // The same lookups in a list would take a hundred times as long.
   const most = 10 * listMs;
   assert.ok(treeMs < most, `${count} look-ups took ${treeMs} ms, a hundredth in a list ${listMs}`);
   for (let i = 0; i < count; i += 2) tree.delete({ from: at(i), to: `${at(i)}~~` });

@@ -1,4 +1,4 @@
-// Files as editors and shells of several systems save them, read or refused by name.
+// Text files as various editors and shells save them are decoded, or rejected with a reason.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeText, TextEncodingError } from "../../src/base/text.ts";
@@ -6,7 +6,7 @@ import { decodeText, TextEncodingError } from "../../src/base/text.ts";
 const text = "name: käse\r\n# 象\r\n";
 const utf16 = (mark: string): Buffer => Buffer.from(mark + text, "utf16le");
 
-test("UTF-8 and UTF-16 are read, with a byte-order mark and without", () => {
+test("UTF-8 and UTF-16 are decoded with and without a byte-order mark", () => {
   const rows: readonly [what: string, bytes: Uint8Array][] = [
     ["UTF-8", Buffer.from(text)],
     ["UTF-8 with a mark", Buffer.from(`\ufeff${text}`)],
@@ -19,7 +19,7 @@ test("UTF-8 and UTF-16 are read, with a byte-order mark and without", () => {
   assert.equal(decodeText(new Uint8Array(0)), "");
 });
 
-test("letters that would be guesses are refused, with their line", () => {
+test("text in an ambiguous encoding is rejected with its line number", () => {
   const rows: readonly [bytes: Uint8Array, reason: RegExp][] = [
     [Buffer.from("a: ä\nb: 1\n", "latin1"), /^line 1 is not UTF-8/],
     [Buffer.from("a: 1\r\nb: käse", "latin1"), /^line 2 is not UTF-8 .* save the file as UTF-8$/],
@@ -36,7 +36,7 @@ test("letters that would be guesses are refused, with their line", () => {
   }
 });
 
-test("where only ASCII counts, an older code page does no harm", () => {
+test("a legacy code page is accepted where only ASCII is significant", () => {
   const note = Buffer.from("issued by Käse\n-----BEGIN", "latin1");
   assert.equal(decodeText(note, "latin1"), "issued by Käse\n-----BEGIN");
   assert.equal(decodeText(Buffer.from("Käse"), "latin1"), "Käse");

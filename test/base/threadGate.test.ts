@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { Worker } from "node:worker_threads";
 import { ThreadGate } from "../../src/base/threadGate.ts";
 
-test("a gate stays open for the other side only while nothing is under way", () => {
+test("ThreadGate closes only while no critical section is running", () => {
   const gate = new ThreadGate();
   gate.enter();
   assert.equal(gate.close(), false, "something is under way");
@@ -17,7 +17,7 @@ test("a gate stays open for the other side only while nothing is under way", () 
   assert.equal(gate.close(), true, "it stays closed");
 });
 
-test("a thread that comes to a closed gate stands still, and can be ended", async () => {
+test("a thread blocks at a closed ThreadGate and can be terminated", async () => {
   const gate = new ThreadGate();
   assert.equal(gate.close(), true);
   const module = new URL("../../src/base/threadGate", import.meta.url).href;

@@ -275,7 +275,7 @@ export class Http1Server {
     let bytes = 0;
     const rejectBody = (error: Parameters<typeof rejectRequest>[1]): void => {
       incoming.removeAllListeners("data").removeAllListeners("end");
-      this.#held.give(bytes);
+      this.#held.release(bytes);
       bytes = 0;
       // Read and drop the rest of the body, until the time limit of the request.
       incoming.resume();
@@ -295,13 +295,13 @@ export class Http1Server {
       }
     });
     incoming.on("end", () => {
-      this.#held.give(bytes);
+      this.#held.release(bytes);
       bytes = 0;
       onBody(parts === undefined ? body : Buffer.concat(parts));
     });
     // The client may disconnect before the end of the body.
     incoming.on("close", () => {
-      this.#held.give(bytes);
+      this.#held.release(bytes);
       bytes = 0;
     });
   }
