@@ -1,9 +1,9 @@
 // Protocol between clients in other threads or behind a WebSocket and a member: all calls, stream
-// messages and answers of a turn in one batch. A batch is a sequence of records, each a msgpack
+// messages and responses of a turn in one batch. A batch is a sequence of records, each a msgpack
 // array (src/docs/internals/runtime.md):
 //
 //   client to member                          member to client
-//   [1, method, path]                         [4, id, message]       a call is answered
+//   [1, method, path]                         [4, id, message]       response to a call
 //   [2, id, method, timeoutMs, message]       [5, id, code, text]    a call or stream failed
 //   [3, id]             cancel                [6, leader, term, self]  whom to ask; 0: unknown
 //   [7, name, value]    header of all calls   [8, id, bytes]         a part; 4 or 17 brings the end
@@ -56,7 +56,7 @@ export interface BatchedCallHead {
 export interface OpenHead {
   readonly id: number;
   readonly method: number;
-  /** Bytes of unacknowledged answers that are allowed; see `messageCostBytes`. */
+  /** Bytes of unacknowledged responses that are allowed; see `messageCostBytes`. */
   readonly creditBytes: number;
   readonly flags: number;
 }
@@ -64,7 +64,7 @@ export interface OpenHead {
 export interface LeaderChange {
   /** 0: unknown. */
   readonly leader: bigint;
-  /** The news with the higher term is right. */
+  /** The change with the higher term takes precedence. */
   readonly term: number;
   /** The member that sends this; 0 if the client knows it anyway. */
   readonly self: bigint;
@@ -120,7 +120,7 @@ export class BatchWriter {
     this.#binary(message);
   }
 
-  /** Adds a part; `answer` or `message` follows with the rest. */
+  /** Adds a part; `response` or `message` follows with the rest. */
   part(id: number, bytes: Uint8Array): void {
     this.#begin(3, Kind.part, bytes.length);
     this.#number(id);
@@ -258,10 +258,10 @@ export interface CallVisitor {
 export interface ResponseVisitor {
   /** A part; more parts, `onResponse` or `onMessage` follow. */
   onPart(id: number, bytes: Uint8Array): void;
-  /** The answer, or its rest after the parts. */
+  /** The response, or its rest after the parts. */
   onResponse(id: number, message: Uint8Array): void;
   onFailure(id: number, error: Failure): void;
-  onLeader(news: LeaderChange): void;
+  onLeader(change: LeaderChange): void;
   onMessage(id: number, message: Uint8Array): void;
   onEnd(id: number): void;
 }
@@ -338,7 +338,7 @@ function readRareCall(reader: BatchReader, shape: number, visitor: CallVisitor):
 }
 
 /**
- * @returns false if the bytes are not a batch of answers; the records before the fault were
+ * @returns false if the bytes are not a batch of responses; the records before the fault were
  * visited.
  */
 export function readResponses(batch: Uint8Array, visitor: ResponseVisitor): boolean {
@@ -377,8 +377,8 @@ function readResponse(reader: BatchReader, shape: number, visitor: ResponseVisit
       break;
     }
     case shapeOf(4, Kind.leader): {
-      const news = { leader: reader.u64(), term: Number(reader.u64()), self: reader.u64() };
-      if (!reader.failed) visitor.onLeader(news);
+      const change = { leader: reader.u64(), term: Number(reader.u64()), self: reader.u64() };
+      if (!reader.failed) visitor.onLeader(change);
       break;
     }
     case shapeOf(2, Kind.end): {

@@ -3,7 +3,7 @@
 import { asBuffer } from "../../base/bytes.ts";
 
 const segmentBytesMin = 256;
-const segmentBytesUsual = 4096;
+const segmentBytesDefault = 4096;
 
 interface Segment {
   readonly bytes: Buffer;
@@ -11,7 +11,7 @@ interface Segment {
   to: number;
 }
 
-const spent: Segment = { bytes: Buffer.alloc(0), from: 0, to: 0 };
+const emptySegment: Segment = { bytes: Buffer.alloc(0), from: 0, to: 0 };
 
 export class ByteQueue {
   #segments: Segment[] = [];
@@ -25,13 +25,13 @@ export class ByteQueue {
 
   push(bytes: Uint8Array): void {
     const last = this.#segments.at(-1);
-    const room = last === undefined ? 0 : last.bytes.length - last.to;
-    if (last !== undefined && bytes.length <= room) {
+    const freeBytes = last === undefined ? 0 : last.bytes.length - last.to;
+    if (last !== undefined && bytes.length <= freeBytes) {
       last.bytes.set(bytes, last.to);
       last.to += bytes.length;
     } else {
       // Segments grow with the queue: thousands of streams may hold one short message each.
-      const usual = Math.min(segmentBytesUsual, segmentBytesMin + 2 * this.#length);
+      const usual = Math.min(segmentBytesDefault, segmentBytesMin + 2 * this.#length);
       const buffer = Buffer.allocUnsafe(Math.max(usual, bytes.length));
       buffer.set(bytes, 0);
       this.#segments.push({ bytes: buffer, from: 0, to: bytes.length });
@@ -57,7 +57,7 @@ export class ByteQueue {
       segment.from += part;
       moved += part;
       // Release a sent segment at once: it may be large.
-      if (segment.from === segment.to) this.#segments[this.#head++] = spent;
+      if (segment.from === segment.to) this.#segments[this.#head++] = emptySegment;
     }
     this.#length -= moved;
     this.#trim();

@@ -48,7 +48,7 @@ interface RequestState {
   readonly head: Buffer;
   readonly sink: ResponseSink;
   readonly unsent: Uint8Array[];
-  /** 0 until the server has room for another stream. */
+  /** 0 until the server has space for another stream. */
   id: number;
   end: "open" | "wanted" | "sent";
   /** What the server has added to its initial window, less what was sent. */
@@ -139,7 +139,7 @@ export class Http2Client {
     };
   }
 
-  /** The answer shows as data on the socket. */
+  /** The response shows as data on the socket. */
   ping(): void {
     this.#send(FrameType.ping, Flag.none, 0, Buffer.alloc(8));
   }
@@ -301,7 +301,7 @@ export class Http2Client {
     this.#drop(request);
   }
 
-  /** Ends the requests that the server will not answer. */
+  /** Ends the requests that the server will not process. */
   #dropAfter(lastId: number): void {
     this.#isGoingAway = true;
     for (const request of this.#waiting) this.#drop(request);

@@ -18,11 +18,11 @@ import {
 } from "./frames.ts";
 import { HeldPing, type HeldPings } from "./heldPings.ts";
 import {
-  Allowance,
   ByteBudget,
   type Http2Limits,
   immediateBytesMax,
   smallResponseBytes,
+  TokenBucket,
 } from "./limits.ts";
 import { type ChunkPool, Output } from "./output.ts";
 import { Requests } from "./requests.ts";
@@ -65,7 +65,7 @@ export class Connection {
   readonly #responses: ResponseCapacity;
   readonly #sender: Sender;
   readonly #requests: Requests;
-  readonly #idleFrames: Allowance;
+  readonly #idleFrames: TokenBucket;
   // A plain socket has copied the bytes when its write completes; other streams may still use our
   // buffer.
   readonly #socketCopies: boolean;
@@ -83,9 +83,9 @@ export class Connection {
   #unreadBytes = 0;
   readonly #ping = new HeldPing();
   /** Whether data has arrived since the last sweep. */
-  #isHeard = true;
-  #heardMs = 0;
-  #isAsked = false;
+  #hasReceived = true;
+  #lastReceivedMs = 0;
+  #isPingPending = false;
 
   constructor(socket: Duplex, host: ConnectionHost, callerName?: string) {
     const { limits } = host;
@@ -95,7 +95,7 @@ export class Connection {
     this.#sinceMs = host.timers.nowMs();
     this.#socketCopies = socket.constructor === Socket;
     this.#out = new Output(host.pool);
-    this.#idleFrames = new Allowance({
+    this.#idleFrames = new TokenBucket({
       burstMax: limits.idleFramesBurstMax,
       perSecMax: limits.idleFramesPerSecMax,
     });
@@ -104,7 +104,7 @@ export class Connection {
       out: this.#out,
       blocks: new ResponseBlocks(host.defaultFields),
       host: {
-        onAnswered: (stream) => this.#requests.onAnswered(stream),
+        onResponseSent: (stream) => this.#requests.onResponseSent(stream),
         onOutput: () => this.#markDirty(),
       },
       limits,
@@ -150,7 +150,7 @@ export class Connection {
   flush(): void {
     this.#dirty = false;
     if (this.#phase === "closed" || this.#blocked) return;
-    this.#requests.giveWindow();
+    this.#requests.replenishWindow();
     this.#sender.pump();
     this.#respondToPing();
     this.#write();
@@ -158,7 +158,7 @@ export class Connection {
     else if (!this.#blocked && this.#sender.hasWork) this.#markDirty();
   }
 
-  /** Refuses new streams and closes the connection after the open ones have finished. */
+  /** Rejects new streams and closes the connection after the open ones have finished. */
   drain(): void {
     if (this.#phase === "preface" || this.#phase === "settings") {
       this.#goaway(ErrorCode.noError, "shutting down");
@@ -178,7 +178,7 @@ export class Connection {
     this.#close();
   }
 
-  /** Checks time limits and refills allowances; called about once per second. */
+  /** Checks time limits and refills token buckets; called about once per second. */
   sweep(nowMs: number, elapsedMs: number): void {
     this.#idleFrames.refill(elapsedMs);
     this.#requests.resets.refill(elapsedMs);
@@ -194,31 +194,31 @@ export class Connection {
       if (forMs > this.#limits.handshakeMsMax) {
         this.#goaway(ErrorCode.settingsTimeout, "no preface, SETTINGS or acknowledgement in time");
       }
-    } else if (!this.#blocked) this.#askWhoIsSilent(nowMs);
+    } else if (!this.#blocked) this.#pingIfIdle(nowMs);
     else if (forMs > this.#stallMsMax) this.destroy();
   }
 
-  #askWhoIsSilent(nowMs: number): void {
+  #pingIfIdle(nowMs: number): void {
     const { pingAfterMs, pingResponseMsMax } = this.#limits;
-    if (this.#isHeard) {
-      this.#isHeard = false;
-      this.#isAsked = false;
-      this.#heardMs = nowMs;
+    if (this.#hasReceived) {
+      this.#hasReceived = false;
+      this.#isPingPending = false;
+      this.#lastReceivedMs = nowMs;
     }
-    const silentMs = nowMs - this.#heardMs;
+    const silentMs = nowMs - this.#lastReceivedMs;
     if (silentMs < pingAfterMs) return;
-    if (!this.#isAsked) {
-      this.#isAsked = true;
+    if (!this.#isPingPending) {
+      this.#isPingPending = true;
       this.#out.frame(FrameType.ping, 0, 0, aliveProbe);
       this.#markDirty();
     } else if (silentMs >= pingAfterMs + pingResponseMsMax) this.destroy();
   }
 
-  // A client has less time if its unread answers take much of the room for which others wait.
+  // A client has less time if its unread responses take much of the capacity for which others wait.
   get #stallMsMax(): number {
-    const { stallMsMax, crowdedStallMsMax } = this.#limits;
+    const { stallMsMax, contendedStallMsMax } = this.#limits;
     const isHeavy = this.#responses.bytes > smallResponseBytes;
-    return isHeavy && this.#responses.isCrowded ? crowdedStallMsMax : stallMsMax;
+    return isHeavy && this.#responses.isContended ? contendedStallMsMax : stallMsMax;
   }
 
   #sendSettings(): void {
@@ -238,7 +238,7 @@ export class Connection {
 
   #onChunk(chunk: Buffer): void {
     if (this.#phase === "ending" || this.#phase === "closed") return;
-    this.#isHeard = true;
+    this.#hasReceived = true;
     try {
       const from = this.#phase === "preface" ? this.#matchPreface(chunk) : 0;
       if (from < chunk.length) this.#reader.push(chunk, from, this);
@@ -246,7 +246,7 @@ export class Connection {
       if (!(fault instanceof ConnectionFault)) throw fault;
       this.#goaway(fault.code, fault.reason);
     }
-    // Do not read from a client that does not read its answers.
+    // Do not read from a client that does not read its responses.
     if (this.#blocked && this.#out.bytes > this.#limits.outputBytesMax) this.#socket.pause();
   }
 
@@ -356,7 +356,7 @@ export class Connection {
     this.#markDirty();
   }
 
-  // Send the answer after other output of the turn: a separate one would only trigger the next
+  // Send the response after other output of the turn: a separate one would only trigger the next
   // PING.
   #respondToPing(): void {
     if (!this.#ping.holds) return;
@@ -364,7 +364,7 @@ export class Connection {
     else this.#host.heldPings.hold(this.#ping, this);
   }
 
-  /** Called by `HeldPings` when the answer was held long enough. */
+  /** Called by `HeldPings` when the response was held long enough. */
   releasePing(): void {
     this.#writePing();
     this.#markDirty();
@@ -402,7 +402,7 @@ export class Connection {
 
   #write(): void {
     this.#unreadBytes += this.#out.bytes;
-    const chunks = this.#socketCopies ? this.#out.take() : this.#out.takeForGood();
+    const chunks = this.#socketCopies ? this.#out.take() : this.#out.takeOwned();
     if (chunks.length === 0) return;
     const socket = this.#socket;
     const several = chunks.length > 1;

@@ -1,4 +1,4 @@
-// Receive windows: that of the connection, which is refilled in batches, and extra window lent to
+// Receive windows: that of the connection, which is replenished in batches, and extra window lent to
 // long messages.
 import { Fifo } from "./fifo.ts";
 import { initialWindowBytes } from "./frames.ts";
@@ -25,13 +25,13 @@ export class ConnectionWindow {
     return this.#leftBytes >= 0;
   }
 
-  /** Whether half is used, so that the window should be refilled. */
+  /** Whether half is used, so that the window should be replenished. */
   get isLow(): boolean {
     return this.#leftBytes * 2 <= this.#sizeBytes;
   }
 
-  /** @returns the increment to announce; 0 if the window need not be refilled. */
-  giveBack(): number {
+  /** @returns the increment to announce; 0 if the window need not be replenished. */
+  replenish(): number {
     if (!this.isLow) return 0;
     const increment = this.#sizeBytes - this.#leftBytes;
     this.#leftBytes = this.#sizeBytes;
@@ -60,7 +60,7 @@ export class WindowLender {
   }
 
   request(stream: Http2Stream, bytes: number): void {
-    stream.waitsForLoan = true;
+    stream.waitsForWindow = true;
     this.#waiting.push({ stream, bytes });
     this.#serve();
   }
@@ -81,7 +81,7 @@ export class WindowLender {
       const fits = this.#lentBytes === 0 || this.#lentBytes + bytes <= this.#bytesMax;
       if (!stream.closed && !fits) return;
       this.#next = undefined;
-      stream.waitsForLoan = false;
+      stream.waitsForWindow = false;
       if (!stream.closed) this.#lend(stream, bytes);
     }
   }

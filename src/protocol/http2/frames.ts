@@ -62,7 +62,7 @@ export const connectionPreface: Uint8Array = Buffer.from(
   "latin1",
 );
 
-/** A violation by the peer that ends the connection. Thrown and caught only in this room. */
+/** A violation by the peer that ends the connection. Thrown and caught only in this module. */
 export class ConnectionFault {
   readonly code: ErrorCode;
   /** Sent to the peer as debug data of GOAWAY. */

@@ -1,22 +1,22 @@
-// Delays answers to PING until there is other output. Clients such as Go's send a PING for each
-// answer, to measure the path. An immediate reply would cost an extra write and wake-up for every
-// call; here it is sent together with the call's answer (src/docs/internals/runtime.md).
+// Delays responses to PING until there is other output. Clients such as Go's send a PING for each
+// response, to measure the path. An immediate reply would cost an extra write and wake-up for every
+// call; here it is sent together with the call's response (src/docs/internals/runtime.md).
 import type { Timers } from "./timers.ts";
 
 /** A connection as `HeldPings` sees it. */
 export interface PingHolder {
-  /** Sends the held answer with the next flush. */
+  /** Sends the held response with the next flush. */
   releasePing(): void;
 }
 
-/** The held answer of one connection, if any. */
+/** The held response of one connection, if any. */
 export class HeldPing {
   readonly payload = Buffer.alloc(8);
   holds = false;
   /** Beat at which the delay began. */
   since = 0;
   /** Whether the connection is in the list of `HeldPings`. */
-  listed = false;
+  isListed = false;
 
   take(payload: Uint8Array): void {
     this.payload.set(payload);
@@ -30,27 +30,27 @@ interface Held {
   readonly holder: PingHolder;
 }
 
-/** One timer for the held answers of all connections; none runs while nothing is held. */
+/** One timer for the held responses of all connections; none runs while nothing is held. */
 export class HeldPings {
   readonly #timers: Timers;
   readonly #holdMs: number;
   #held: Held[] = [];
-  #beat = 0;
+  #tick = 0;
   #cancel: (() => void) | undefined;
 
-  /** @param holdMs minimum delay of an answer; the maximum is twice that. */
+  /** @param holdMs minimum delay of a response; the maximum is twice that. */
   constructor(timers: Timers, holdMs: number) {
     this.#timers = timers;
     this.#holdMs = holdMs;
   }
 
-  /** Starts the delay, unless the answer is already waiting. */
+  /** Starts the delay, unless the response is already waiting. */
   hold(ping: HeldPing, holder: PingHolder): void {
-    if (ping.since < 0) ping.since = this.#beat;
-    if (ping.listed) return;
-    ping.listed = true;
+    if (ping.since < 0) ping.since = this.#tick;
+    if (ping.isListed) return;
+    ping.isListed = true;
     this.#held.push({ ping, holder });
-    this.#cancel ??= this.#timers.after(this.#holdMs, () => this.#onBeat());
+    this.#cancel ??= this.#timers.after(this.#holdMs, () => this.#onTick());
   }
 
   close(): void {
@@ -59,19 +59,19 @@ export class HeldPings {
     this.#held = [];
   }
 
-  #onBeat(): void {
+  #onTick(): void {
     const held = this.#held;
     this.#held = [];
     for (const each of held) {
       const { ping, holder } = each;
-      if (ping.holds && ping.since === this.#beat) this.#held.push(each);
+      if (ping.holds && ping.since === this.#tick) this.#held.push(each);
       else {
-        ping.listed = false;
+        ping.isListed = false;
         if (ping.holds) holder.releasePing();
       }
     }
-    this.#beat++;
+    this.#tick++;
     this.#cancel =
-      this.#held.length === 0 ? undefined : this.#timers.after(this.#holdMs, () => this.#onBeat());
+      this.#held.length === 0 ? undefined : this.#timers.after(this.#holdMs, () => this.#onTick());
   }
 }

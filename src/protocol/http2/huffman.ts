@@ -96,7 +96,7 @@ function walk(children: readonly number[], state: number, nibble: number): numbe
 }
 
 /** Built for the first header that needs it, since many members never do. */
-const made: { machine?: Machine } = {};
+const cache: { machine?: Machine } = {};
 
 /** A string of n bytes decodes to at most 8n/5 bytes. */
 export const huffmanDecodedBytesMax = (encodedBytes: number): number =>
@@ -112,8 +112,8 @@ export function huffmanDecode(
   to: number,
   target: Uint8Array,
 ): number {
-  made.machine ??= buildMachine();
-  const { steps, mayEnd } = made.machine;
+  cache.machine ??= buildMachine();
+  const { steps, mayEnd } = cache.machine;
   let state = 0;
   let length = 0;
   for (let at = from; at < to; at++) {

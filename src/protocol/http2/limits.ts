@@ -1,16 +1,16 @@
 // All limits of the HTTP/2 server, with their defaults.
 
 export interface Http2Limits {
-  /** Open streams of one connection. Further ones are refused. */
+  /** Open streams of one connection. Further ones are rejected. */
   readonly streamsPerConnectionMax: number;
-  /** Limit of open streams that the peer is told; it delays calls beyond it. 0: tell no limit. */
+  /** Stream limit advertised to the peer, which delays calls beyond it. 0: advertise none. */
   readonly advertisedStreamsMax: number;
   /** Silence before the connection sends a ping, in whole seconds. Infinity: it sends none. */
   readonly pingAfterMs: number;
-  /** Time for the answer to a ping before the connection ends. */
+  /** Time for the response to a ping before the connection ends. */
   readonly pingResponseMsMax: number;
   /**
-   * Size of the decoded header list (RFC 9113, 6.5.2), which the peer is told. A larger one resets
+   * Size of the decoded header list (RFC 9113, 6.5.2), as advertised to the peer. A larger one resets
    * the stream with ENHANCE_YOUR_CALM.
    */
   readonly headerListBytesMax: number;
@@ -35,13 +35,13 @@ export interface Http2Limits {
   /** Above this, the connection is not read until the socket has accepted everything. */
   readonly outputBytesMax: number;
   /**
-   * Bytes of answers that wait for window or the socket. Above this, no read is started; long reads
-   * already stop at a quarter. Answers to reads under way may use up to twice as much, and are
-   * refused beyond.
+   * Bytes of responses that wait for window or the socket. Above this, no read is started; long reads
+   * already stop at a quarter. Responses to reads in progress may use up to twice as much, and are
+   * rejected beyond.
    */
   readonly queuedBytesPerConnectionMax: number;
   readonly queuedBytesServerMax: number;
-  /** Bytes of incomplete request messages. Beyond this, the request is refused. */
+  /** Bytes of incomplete request messages. Beyond this, the request is rejected. */
   readonly heldBytesPerConnectionMax: number;
   readonly heldBytesServerMax: number;
   /**
@@ -55,22 +55,22 @@ export interface Http2Limits {
    */
   readonly connectionWindowBytes: number;
   /**
-   * Time from accepting a connection to the peer's preface, SETTINGS and acknowledgement of ours.
+   * Time from accepting a connection to the peer's preface, SETTINGS and SETTINGS acknowledgement.
    */
   readonly handshakeMsMax: number;
-  /** Minimum delay of an answer to PING while calls are open; the maximum is twice that. */
+  /** Minimum delay of a response to PING while calls are open; the maximum is twice that. */
   readonly pingHoldMs: number;
   /** Time without progress of a socket that has bytes to send. */
   readonly stallMsMax: number;
   /**
-   * Time without window for a complete answer. Its client does not read it, so the stream is reset.
+   * Time without window for a complete response. Its client does not read it, so the stream is reset.
    */
   readonly responseStallMsMax: number;
   /**
    * Replaces the last two limits for clients with more than `smallAnswerBytes` unread, while other
-   * connections wait for room.
+   * connections wait for capacity.
    */
-  readonly crowdedStallMsMax: number;
+  readonly contendedStallMsMax: number;
   /** Time from our last frame to the end of the socket. */
   readonly lingerMsMax: number;
 }
@@ -102,11 +102,11 @@ export const defaultHttp2Limits: Http2Limits = {
   pingHoldMs: 25,
   stallMsMax: 600_000,
   responseStallMsMax: 600_000,
-  crowdedStallMsMax: 60_000,
+  contendedStallMsMax: 60_000,
   lingerMsMax: 1_000,
 };
 
-/** Answers up to this size take too little room to matter. */
+/** Responses up to this size take too little memory to matter. */
 export const smallResponseBytes = mib;
 
 /**
@@ -116,7 +116,7 @@ export const smallResponseBytes = mib;
 export const immediateBytesMax = 64 * kib;
 
 /** A token bucket: `burstMax` at once, `perSecMax` on average. */
-export class Allowance {
+export class TokenBucket {
   readonly #burstMax: number;
   readonly #perSecMax: number;
   #left: number;
@@ -134,12 +134,12 @@ export class Allowance {
   }
 
   /** Adds tokens for useful work of the peer. */
-  earn(tokens: number): void {
+  addTokens(tokens: number): void {
     this.#left = Math.min(this.#burstMax, this.#left + tokens);
   }
 
   refill(elapsedMs: number): void {
-    this.earn((this.#perSecMax * elapsedMs) / 1000);
+    this.addTokens((this.#perSecMax * elapsedMs) / 1000);
   }
 }
 
@@ -166,8 +166,8 @@ export class ByteBudget {
     return true;
   }
 
-  give(bytes: number): void {
+  release(bytes: number): void {
     this.#bytes -= bytes;
-    this.#parent?.give(bytes);
+    this.#parent?.release(bytes);
   }
 }

@@ -16,7 +16,7 @@ export class ChunkPool {
   }
 
   /** @param part a view from the start of a chunk of this pool. */
-  give(part: Buffer): void {
+  release(part: Buffer): void {
     if (this.#spare.length >= spareChunksMax) return;
     this.#spare.push(Buffer.from(part.buffer, 0, chunkBytes));
   }
@@ -95,7 +95,7 @@ export class Output {
   }
 
   /** Like `take`, for a receiver that keeps the bytes. A few bytes do not cost it a whole chunk. */
-  takeForGood(): Buffer[] {
+  takeOwned(): Buffer[] {
     const isShort = this.bytes <= chunkBytes / 4;
     const chunks = this.take();
     if (!isShort) return chunks;
@@ -106,7 +106,7 @@ export class Output {
 
   /** Returns chunks from `take` to the pool; their bytes must no longer be needed. */
   giveBack(chunks: readonly Buffer[]): void {
-    for (const chunk of chunks) this.#pool.give(chunk);
+    for (const chunk of chunks) this.#pool.release(chunk);
   }
 
   #next(): void {

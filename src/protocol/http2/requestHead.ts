@@ -26,7 +26,7 @@ export class RequestHead {
   }
 
   /** @returns true if the head was built from exactly these fields. */
-  isOf(fields: readonly HeaderField[], count: number): boolean {
+  matches(fields: readonly HeaderField[], count: number): boolean {
     if (this.#fields.length !== count) return false;
     for (let i = 0; i < count; i++) if (this.#fields[i] !== fields[i]) return false;
     return true;

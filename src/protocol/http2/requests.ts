@@ -13,7 +13,7 @@ import {
 } from "./frames.ts";
 import { type Fragment, HeaderAssembly, stripPadding } from "./headerAssembly.ts";
 import { HpackDecoder } from "./hpack.ts";
-import { Allowance, type ByteBudget, type Http2Limits } from "./limits.ts";
+import { type ByteBudget, type Http2Limits, TokenBucket } from "./limits.ts";
 import type { Output } from "./output.ts";
 import { RequestHead, trailersFault } from "./requestHead.ts";
 import type { ResponseCapacity } from "./responseCapacity.ts";
@@ -23,10 +23,10 @@ import {
   type ConnectionCaller,
   type Ending,
   Http2Stream,
+  type PartialMessage,
   type RequestHandler,
   type Route,
   type StreamHost,
-  type Unfinished,
 } from "./stream.ts";
 import { ClosedBy, StreamTable } from "./streamTable.ts";
 
@@ -39,7 +39,7 @@ export interface RequestsParts {
   readonly limits: Http2Limits;
   readonly held: ByteBudget;
   readonly responses: ResponseCapacity;
-  readonly idleFrames: Allowance;
+  readonly idleFrames: TokenBucket;
   readonly onOutput: () => void;
 }
 
@@ -47,7 +47,7 @@ export interface RequestsParts {
 const tokensPerRequest = 8;
 const recentRequestsMax = 4;
 /** A longer header list counts as held until its stream closes, and is not cached. */
-const usualHeadBytesMax = 16_384;
+const typicalHeadBytesMax = 16_384;
 
 interface RoutedRequest {
   readonly head: RequestHead;
@@ -65,8 +65,8 @@ export class Requests implements StreamHost {
   readonly #window: ConnectionWindow;
   readonly #lender: WindowLender;
   readonly #fragment: Fragment = { from: 0, to: 0 };
-  /** Limits streams that end before their answer because of the peer. */
-  readonly resets: Allowance;
+  /** Limits streams that end before their response because of the peer. */
+  readonly resets: TokenBucket;
   readonly #recent: RoutedRequest[] = [];
   #recentNext = 0;
   #request = noRequest;
@@ -81,7 +81,7 @@ export class Requests implements StreamHost {
     this.#lender = new WindowLender(limits.lentBytesPerConnectionMax, (stream, bytes) =>
       this.#announce(stream.id, bytes),
     );
-    this.resets = new Allowance({
+    this.resets = new TokenBucket({
       burstMax: limits.resetsBurstMax,
       perSecMax: limits.resetsPerSecMax,
     });
@@ -105,7 +105,7 @@ export class Requests implements StreamHost {
     if (bytes > 0) this.#announce(0, bytes);
   }
 
-  /** Refuses new streams from now on. */
+  /** Rejects new streams from now on. */
   rejectNew(): void {
     this.#rejecting = true;
   }
@@ -158,9 +158,9 @@ export class Requests implements StreamHost {
     if (this.#window.isLow) this.#parts.onOutput();
   }
 
-  /** Refills the connection's window, once per turn. */
-  giveWindow(): void {
-    const increment = this.#window.giveBack();
+  /** Replenishes the connection's window, once per turn. */
+  replenishWindow(): void {
+    const increment = this.#window.replenish();
     if (increment > 0) this.#parts.out.windowUpdate(0, increment);
   }
 
@@ -176,9 +176,9 @@ export class Requests implements StreamHost {
     }
     const stream = this.#streams.get(streamId);
     if (stream === undefined) this.#requireUsed(streamId, "WINDOW_UPDATE");
-    else if (increment === 0) this.#breach(stream, ErrorCode.protocolError);
+    else if (increment === 0) this.#violation(stream, ErrorCode.protocolError);
     else if (!this.#parts.sender.onStreamWindow(stream, increment)) {
-      this.#breach(stream, ErrorCode.flowControlError);
+      this.#violation(stream, ErrorCode.flowControlError);
     }
   }
 
@@ -201,15 +201,15 @@ export class Requests implements StreamHost {
     if (frame.to - frame.from === 5) return;
     const stream = this.#streams.get(frame.streamId);
     if (stream === undefined) throw sizeFault("PRIORITY is not 5 bytes long");
-    this.#breach(stream, ErrorCode.frameSizeError);
+    this.#violation(stream, ErrorCode.frameSizeError);
   }
 
   onInitialWindow(bytes: number): void {
     this.#parts.sender.onInitialWindow(bytes, this.#streams.all());
   }
 
-  /** The answer is complete. If the request is still being sent, stop it with NO_ERROR. */
-  onAnswered(stream: Http2Stream): void {
+  /** The response is complete. If the request is still being sent, stop it with NO_ERROR. */
+  onResponseSent(stream: Http2Stream): void {
     if (stream.remoteEnded) {
       this.#close(stream, ClosedBy.ends);
     } else {
@@ -218,7 +218,7 @@ export class Requests implements StreamHost {
     }
   }
 
-  /** Releases answers that are not read; called about once per second. */
+  /** Releases responses that are not read; called about once per second. */
   dropUnread(nowMs: number, elapsedMs: number): void {
     for (const { stream, code } of this.#parts.sender.unread(nowMs, elapsedMs)) {
       this.#sendReset(stream.id, code);
@@ -259,7 +259,7 @@ export class Requests implements StreamHost {
     this.#parts.sender.discard(stream);
   }
 
-  expect(stream: Http2Stream, { receivedBytes, missingBytes }: Unfinished): void {
+  expect(stream: Http2Stream, { receivedBytes, missingBytes }: PartialMessage): void {
     if (stream.remoteEnded) return;
     // Without a loan, stored bytes and remaining window together stay within the initial window.
     const increment = Math.max(0, initialWindowBytes - receivedBytes) - stream.receiveWindow;
@@ -268,13 +268,13 @@ export class Requests implements StreamHost {
       this.#announce(stream.id, increment);
     }
     const lacking = missingBytes - stream.receiveWindow;
-    if (lacking > 0 && !stream.waitsForLoan) this.#lender.request(stream, lacking);
+    if (lacking > 0 && !stream.waitsForWindow) this.#lender.request(stream, lacking);
   }
 
   settle(stream: Http2Stream): void {
     if (stream.lentBytes > 0) this.#lender.release(stream);
     if (stream.heldBytes === 0) return;
-    this.#parts.held.give(stream.heldBytes);
+    this.#parts.held.release(stream.heldBytes);
     stream.heldBytes = 0;
   }
 
@@ -285,8 +285,8 @@ export class Requests implements StreamHost {
   }
 
   mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean {
-    stream.waitsForRoom = this.#parts.responses.mustWait(stream, isLong, read);
-    return stream.waitsForRoom;
+    stream.waitsForCapacity = this.#parts.responses.mustWait(stream, isLong, read);
+    return stream.waitsForCapacity;
   }
 
   #onBlock(id: number, inList: boolean, ended: boolean): void {
@@ -308,7 +308,7 @@ export class Requests implements StreamHost {
       this.#streams.close(id, ClosedBy.ourReset);
       return;
     }
-    this.#parts.idleFrames.earn(tokensPerRequest);
+    this.#parts.idleFrames.addTokens(tokensPerRequest);
     const stream = new Http2Stream(id, this, ended);
     stream.headBytes = this.#headBytes;
     if (this.#streams.size >= this.#parts.limits.streamsPerConnectionMax) {
@@ -323,23 +323,23 @@ export class Requests implements StreamHost {
   /** Size of the last header block if it is unusually long, else 0. */
   get #headBytes(): number {
     const { listBytes } = this.#decoder;
-    return listBytes > usualHeadBytesMax ? listBytes : 0;
+    return listBytes > typicalHeadBytesMax ? listBytes : 0;
   }
 
-  // Sets `#request` for the decoded block, unless it is refused.
+  // Sets `#request` for the decoded block, unless it is rejected.
   #rejectionOf(inList: boolean): ErrorCode | undefined {
     if (this.#rejecting) return ErrorCode.refusedStream;
     if (!inList) return ErrorCode.enhanceYourCalm;
-    this.#request = this.#knownRequest() ?? this.#newRequest();
+    this.#request = this.#cachedRequest() ?? this.#newRequest();
     if (this.#request.head.fault !== undefined) return ErrorCode.protocolError;
     return this.#parts.held.take(this.#headBytes) ? undefined : ErrorCode.enhanceYourCalm;
   }
 
   // Clients repeat a few header lists: reuse head and route of the last requests.
-  #knownRequest(): RoutedRequest | undefined {
+  #cachedRequest(): RoutedRequest | undefined {
     const { fields, count } = this.#decoder;
-    if (this.#request.head.isOf(fields, count)) return this.#request;
-    return this.#recent.find(({ head }) => head.isOf(fields, count));
+    if (this.#request.head.matches(fields, count)) return this.#request;
+    return this.#recent.find(({ head }) => head.matches(fields, count));
   }
 
   #newRequest(): RoutedRequest {
@@ -356,16 +356,16 @@ export class Requests implements StreamHost {
   }
 
   #onTrailers(stream: Http2Stream, inList: boolean, ended: boolean): void {
-    const breach = this.#trailersBreach(stream, inList, ended);
-    if (breach !== undefined) {
-      this.#breach(stream, breach);
+    const violation = this.#trailersViolation(stream, inList, ended);
+    if (violation !== undefined) {
+      this.#violation(stream, violation);
       return;
     }
     stream.remoteEnded = true;
     stream.receiver?.onData(noBytes, 0, 0, true);
   }
 
-  #trailersBreach(stream: Http2Stream, inList: boolean, ended: boolean): ErrorCode | undefined {
+  #trailersViolation(stream: Http2Stream, inList: boolean, ended: boolean): ErrorCode | undefined {
     if (stream.remoteEnded) return ErrorCode.streamClosed;
     if (!inList) return ErrorCode.enhanceYourCalm;
     const fault = trailersFault(this.#decoder.fields, this.#decoder.count);
@@ -376,7 +376,7 @@ export class Requests implements StreamHost {
     stream.receiveWindow -= length;
     if (stream.remoteEnded || stream.receiveWindow < 0) {
       const { streamClosed, flowControlError } = ErrorCode;
-      this.#breach(stream, stream.remoteEnded ? streamClosed : flowControlError);
+      this.#violation(stream, stream.remoteEnded ? streamClosed : flowControlError);
       return;
     }
     if (ended) stream.remoteEnded = true;
@@ -405,7 +405,7 @@ export class Requests implements StreamHost {
   }
 
   // The peer violated a rule on one stream: reset only that stream.
-  #breach(stream: Http2Stream, code: ErrorCode): void {
+  #violation(stream: Http2Stream, code: ErrorCode): void {
     this.#countReset();
     this.#sendReset(stream.id, code);
     this.#abort(stream, ClosedBy.ourReset);
@@ -422,9 +422,9 @@ export class Requests implements StreamHost {
     stream.receiver = undefined;
     this.#streams.close(stream.id, by);
     this.settle(stream);
-    this.#parts.held.give(stream.headBytes);
-    if (stream.waitsForLoan) this.#lender.release(stream);
-    if (stream.waitsForRoom) this.#parts.responses.leave(stream);
+    this.#parts.held.release(stream.headBytes);
+    if (stream.waitsForWindow) this.#lender.release(stream);
+    if (stream.waitsForCapacity) this.#parts.responses.leave(stream);
     this.#parts.sender.discard(stream);
     // After its last stream, a draining connection closes in the flush that this requests.
     if (this.#rejecting) this.#parts.onOutput();

@@ -1,4 +1,4 @@
-// HPACK encoder for answers. Two fields that every answer repeats (one header, one trailer) are
+// HPACK encoder for responses. Two fields that every response repeats (one header, one trailer) are
 // added to the peer's dynamic table once, and then cost one byte each. Nothing else is ever added.
 import { headerTableBytes, staticTable } from "./hpackTable.ts";
 
@@ -57,12 +57,12 @@ export class ResponseBlocks {
   readonly #defaultFields: DefaultFields;
   #tableBytes = headerTableBytes;
   #useTable = true;
-  #headerKept = false;
-  #trailerKept = false;
+  #isHeaderIndexed = false;
+  #isTrailerIndexed = false;
   #update: Buffer = nothing;
   // The usual head once both fields are in the peer's table, as on most connections from the second
-  // answer on.
-  readonly #settledHead = Buffer.concat([statusOkBlock, secondIndex]);
+  // response on.
+  readonly #indexedHead = Buffer.concat([statusOkBlock, secondIndex]);
 
   constructor(defaultFields: DefaultFields) {
     this.#defaultFields = defaultFields;
@@ -82,8 +82,8 @@ export class ResponseBlocks {
 
   /** `:status 200` and the usual header. */
   head(): Uint8Array {
-    const settled = this.#trailerKept && this.#useTable && this.#update.length === 0;
-    if (settled) return this.#settledHead;
+    const settled = this.#isTrailerIndexed && this.#useTable && this.#update.length === 0;
+    if (settled) return this.#indexedHead;
     return Buffer.concat([this.#takeUpdate(), statusOkBlock, this.#header()]);
   }
 
@@ -95,11 +95,11 @@ export class ResponseBlocks {
     return Buffer.concat([this.#takeUpdate(), statusBlock, this.#header(), fields]);
   }
 
-  /** Only the usual trailer. */
+  /** Only the default trailer. */
   trailers(): Uint8Array {
     if (!this.#useTable) return this.trailersWith(this.#defaultFields.trailer.literal);
-    if (this.#trailerKept) return this.trailersWith(newestIndex);
-    this.#trailerKept = true;
+    if (this.#isTrailerIndexed) return this.trailersWith(newestIndex);
+    this.#isTrailerIndexed = true;
     return this.trailersWith(this.#defaultFields.trailer.inserting);
   }
 
@@ -110,8 +110,8 @@ export class ResponseBlocks {
 
   #header(): Uint8Array {
     if (!this.#useTable) return this.#defaultFields.header.literal;
-    if (this.#headerKept) return this.#trailerKept ? secondIndex : newestIndex;
-    this.#headerKept = true;
+    if (this.#isHeaderIndexed) return this.#isTrailerIndexed ? secondIndex : newestIndex;
+    this.#isHeaderIndexed = true;
     return this.#defaultFields.header.inserting;
   }
 

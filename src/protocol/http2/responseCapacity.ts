@@ -7,34 +7,34 @@ import type { Http2Stream } from "./stream.ts";
 export class ResponseCapacity {
   readonly #budget: ByteBudget;
   readonly #parent: ResponseCapacity | undefined;
-  readonly #line: ResponseQueue<Http2Stream>;
+  readonly #waiters: ResponseQueue<Http2Stream>;
 
   /** @param bytesMax waiting bytes above which no read is started. */
   constructor(bytesMax: number, parent?: ResponseCapacity) {
     const ofAll = parent === undefined ? undefined : parent.#budget;
     this.#budget = new ByteBudget(inFlightFactor * bytesMax, ofAll);
     this.#parent = parent;
-    this.#line = new ResponseQueue(() => this.#budget.bytes, bytesMax);
+    this.#waiters = new ResponseQueue(() => this.#budget.bytes, bytesMax);
   }
 
   get bytes(): number {
     return this.#budget.bytes;
   }
 
-  /** Whether other connections wait for room. A client with unread answers alone does not count. */
-  get isCrowded(): boolean {
-    return this.#parent !== undefined && this.#parent.#line.length > 0;
+  /** Whether other connections wait for capacity. A client with unread responses alone does not count. */
+  get isContended(): boolean {
+    return this.#parent !== undefined && this.#parent.#waiters.length > 0;
   }
 
   /** Like `UnaryCall.mustWait`. */
   mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean {
-    const waits = this.#line.join(stream, isLong, read);
+    const waits = this.#waiters.join(stream, isLong, read);
     return waits || this.#parent?.mustWait(stream, isLong, read) === true;
   }
 
   /** Call it when a stream closes: its read no longer waits. */
   leave(stream: Http2Stream): void {
-    this.#line.leave(stream);
+    this.#waiters.leave(stream);
     this.#parent?.leave(stream);
   }
 
@@ -42,13 +42,13 @@ export class ResponseCapacity {
     return this.#budget.take(bytes);
   }
 
-  give(bytes: number): void {
-    this.#budget.give(bytes);
+  release(bytes: number): void {
+    this.#budget.release(bytes);
     this.#onTaken();
   }
 
   #onTaken(): void {
-    this.#line.onTaken();
+    this.#waiters.onTaken();
     if (this.#parent !== undefined) this.#parent.#onTaken();
   }
 }

@@ -1,15 +1,15 @@
-// Delays reads while too many answers wait for their clients. So no answer is refused for lack of
-// room, and nothing is read that could not be sent soon. Long answers wait at a lower limit than
+// Delays reads while too many responses wait for their clients. So no response is rejected for lack of
+// space, and nothing is read that could not be sent soon. Long responses wait at a lower limit than
 // short ones, which hardly matter.
 
-/** Answers to reads under way may exceed the limit by this factor, so that none is refused. */
+/** Responses to reads in progress may exceed the limit by this factor, so that none is rejected. */
 export const inFlightFactor = 2;
-/** No long answer is started above this share of the limit. */
-const longShare = 1 / 4;
+/** No long response is started above this share of the limit. */
+const largeResponseShare = 1 / 4;
 
-/** A read that waits for room. */
+/** A read that waits for capacity. */
 export interface CapacityWaiter {
-  /** The read may ask for room again. */
+  /** The read may ask for capacity again. */
   onCapacity(): void;
 }
 
@@ -27,12 +27,12 @@ export class ResponseQueue<Key> {
 
   /**
    * @param bytes that wait for clients at the moment.
-   * @param bytesMax limit above which no answer is started.
+   * @param bytesMax limit above which no response is started.
    */
   constructor(bytes: () => number, bytesMax: number) {
     this.#bytes = bytes;
     this.#short = { bytesMax, reads: new Map() };
-    this.#long = { bytesMax: bytesMax * longShare, reads: new Map() };
+    this.#long = { bytesMax: bytesMax * largeResponseShare, reads: new Map() };
   }
 
   get length(): number {
@@ -66,7 +66,7 @@ export class ResponseQueue<Key> {
   }
 
   #wake({ bytesMax, reads }: Waiting<Key>): void {
-    // A read that finds no room again moves to the end, and is not asked twice.
+    // A read that finds no capacity again moves to the end, and is not asked twice.
     for (const [call, read] of [...reads]) {
       if (this.#bytes() >= bytesMax) return;
       if (reads.delete(call)) read.onCapacity();

@@ -1,4 +1,4 @@
-// The sending half of a connection: frames answers as far as the peer's windows and the socket
+// The sending half of a connection: frames responses as far as the peer's windows and the socket
 // allow. The rest is queued by stream, and the streams take turns.
 import { totalBytes } from "../../base/bytes.ts";
 import { ByteQueue } from "./byteQueue.ts";
@@ -13,26 +13,26 @@ import {
   initialWindowBytes,
   windowBytesMax,
 } from "./frames.ts";
-import { type Allowance, type Http2Limits, smallResponseBytes } from "./limits.ts";
+import { type Http2Limits, smallResponseBytes, type TokenBucket } from "./limits.ts";
 import { type Output, writeFrameHeader } from "./output.ts";
 import type { ResponseBlocks } from "./responseBlocks.ts";
 import type { ResponseCapacity } from "./responseCapacity.ts";
 import { type Ending, type Http2Stream, Schedule } from "./stream.ts";
 
 /**
- * Idle-frame tokens for each DATA frame, since the peer may answer it with window updates and a
+ * Idle-frame tokens for each DATA frame, since the peer may respond to it with window updates and a
  * ping.
  */
 const tokensPerDataFrame = 4;
 
 export interface SenderHost {
-  /** The answer's last frame is in the output. */
-  onAnswered(stream: Http2Stream): void;
+  /** The response's last frame is in the output. */
+  onResponseSent(stream: Http2Stream): void;
   /** There is output, or data that may now be framed. */
   onOutput(): void;
 }
 
-/** An answer to drop because its client does not read it. */
+/** A response to drop because its client does not read it. */
 export interface Unread {
   readonly stream: Http2Stream;
   readonly code: ErrorCode;
@@ -44,7 +44,7 @@ export class Sender {
   readonly #host: SenderHost;
   readonly #limits: Http2Limits;
   readonly #responses: ResponseCapacity;
-  readonly #idleFrames: Allowance;
+  readonly #idleFrames: TokenBucket;
   readonly #ready = new Fifo<Http2Stream>();
   readonly #parked = new Set<Http2Stream>();
   #drained: Http2Stream[] = [];
@@ -61,7 +61,7 @@ export class Sender {
     readonly host: SenderHost;
     readonly limits: Http2Limits;
     readonly responses: ResponseCapacity;
-    readonly idleFrames: Allowance;
+    readonly idleFrames: TokenBucket;
   }) {
     this.#out = parts.out;
     this.#blocks = parts.blocks;
@@ -77,16 +77,16 @@ export class Sender {
   }
 
   respond(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean {
-    if (!stream.headSent && this.#mayGoAtOnce(stream, prefix.length + body.length)) {
-      this.#respondAtOnce(stream, prefix, body);
+    if (!stream.headSent && this.#canSendImmediately(stream, prefix.length + body.length)) {
+      this.#respondImmediately(stream, prefix, body);
       return true;
     }
     if (!this.write(stream, prefix, body)) return false;
-    this.end(stream, { kind: "usual" });
+    this.end(stream, { kind: "default" });
     return true;
   }
 
-  /** Always queued: the answer is too long for one turn. */
+  /** Always queued: the response is too long for one turn. */
   writeInParts(stream: Http2Stream, prefix: Uint8Array, parts: readonly Uint8Array[]): boolean {
     const length = prefix.length + totalBytes(parts);
     if (!this.#responses.take(length)) return false;
@@ -101,7 +101,7 @@ export class Sender {
 
   write(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean {
     const length = prefix.length + body.length;
-    if (this.#mayGoAtOnce(stream, length)) {
+    if (this.#canSendImmediately(stream, length)) {
       this.#sendHead(stream);
       const at = this.#out.begin(FrameType.data, 0, stream.id, length);
       this.#out.chunk.set(prefix, at);
@@ -133,7 +133,7 @@ export class Sender {
   /** Drops the queue of a stream, which must then be ended or closed. */
   discard(stream: Http2Stream): void {
     if (stream.queue === undefined) return;
-    this.#responses.give(stream.queue.length);
+    this.#responses.release(stream.queue.length);
     stream.queue.clear();
     this.#parked.delete(stream);
   }
@@ -178,25 +178,25 @@ export class Sender {
       if (stream === undefined) break;
       if (!stream.closed) this.#sendPart(stream);
     }
-    if (this.#drained.length > 0) this.#tellDrained();
+    if (this.#drained.length > 0) this.#notifyDrained();
   }
 
   /**
-   * Complete answers that their clients did not read in time, or that got no window for too long.
+   * Complete responses that their clients did not read in time, or that got no window for too long.
    */
   unread(nowMs: number, elapsedMs: number): readonly Unread[] {
     const unread: Unread[] = [];
-    const { isCrowded } = this.#responses;
-    const { responseStallMsMax, crowdedStallMsMax } = this.#limits;
+    const { isContended } = this.#responses;
+    const { responseStallMsMax, contendedStallMsMax } = this.#limits;
     const look = (stream: Http2Stream, isStarved: boolean): void => {
       if (stream.closed || stream.ending === undefined) return;
-      const hasMoved = !isStarved || stream.backlogBytes !== stream.starvedBytes;
-      stream.starvedMs = hasMoved ? 0 : stream.starvedMs + elapsedMs;
-      stream.starvedBytes = stream.backlogBytes;
+      const hasMoved = !isStarved || stream.backlogBytes !== stream.stalledBytes;
+      stream.stalledMs = hasMoved ? 0 : stream.stalledMs + elapsedMs;
+      stream.stalledBytes = stream.backlogBytes;
       if (nowMs >= stream.readDeadlineMs) unread.push({ stream, code: ErrorCode.cancel });
       else {
-        const isInTheWay = isCrowded && stream.backlogBytes > smallResponseBytes;
-        if (stream.starvedMs > (isInTheWay ? crowdedStallMsMax : responseStallMsMax))
+        const isInTheWay = isContended && stream.backlogBytes > smallResponseBytes;
+        if (stream.stalledMs > (isInTheWay ? contendedStallMsMax : responseStallMsMax))
           unread.push({ stream, code: ErrorCode.enhanceYourCalm });
       }
     };
@@ -206,7 +206,7 @@ export class Sender {
     return unread;
   }
 
-  #mayGoAtOnce(stream: Http2Stream, length: number): boolean {
+  #canSendImmediately(stream: Http2Stream, length: number): boolean {
     return (
       length <= framePayloadBytesMax &&
       length <= this.#window &&
@@ -219,7 +219,7 @@ export class Sender {
   }
 
   // The common case: three frames with one reservation.
-  #respondAtOnce(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): void {
+  #respondImmediately(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): void {
     const { id } = stream;
     const head = this.#blocks.head();
     const trailers = this.#blocks.trailers();
@@ -235,7 +235,7 @@ export class Sender {
     at = writeFrameHeader(chunk, at + length, FrameType.headers, lastFlags, id, trailers.length);
     chunk.set(trailers, at);
     this.#spend(stream, length);
-    this.#host.onAnswered(stream);
+    this.#host.onResponseSent(stream);
     this.#host.onOutput();
   }
 
@@ -248,7 +248,7 @@ export class Sender {
   #spend(stream: Http2Stream, length: number): void {
     this.#window -= length;
     stream.sendCredit -= length;
-    this.#idleFrames.earn(tokensPerDataFrame);
+    this.#idleFrames.addTokens(tokensPerDataFrame);
   }
 
   #enqueue(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): void {
@@ -289,7 +289,7 @@ export class Sender {
     if (length > 0) {
       const at = this.#out.begin(FrameType.data, 0, stream.id, length);
       queue.moveTo(this.#out.chunk, at, length);
-      this.#responses.give(length);
+      this.#responses.release(length);
       this.#spend(stream, length);
     }
     if (queue.length <= stream.notifyAtBytes) this.#drained.push(stream);
@@ -300,14 +300,14 @@ export class Sender {
   #finish(stream: Http2Stream, ending: Ending): void {
     if (ending.kind === "plain") {
       this.#out.begin(FrameType.data, Flag.endStream, stream.id, 0);
-      this.#host.onAnswered(stream);
+      this.#host.onResponseSent(stream);
       return;
     }
-    const usual = ending.kind === "usual";
-    if (usual) this.#sendHead(stream);
-    const block = usual ? this.#blocks.trailers() : this.#lastBlock(stream, ending);
+    const isDefault = ending.kind === "default";
+    if (isDefault) this.#sendHead(stream);
+    const block = isDefault ? this.#blocks.trailers() : this.#lastBlock(stream, ending);
     this.#out.frame(FrameType.headers, lastFlags, stream.id, block);
-    this.#host.onAnswered(stream);
+    this.#host.onResponseSent(stream);
   }
 
   #lastBlock(stream: Http2Stream, ending: Ending & { readonly kind: "fields" }): Uint8Array {
@@ -317,7 +317,7 @@ export class Sender {
   }
 
   // Call `onDrain` after the loop, since the receiver may write again.
-  #tellDrained(): void {
+  #notifyDrained(): void {
     const drained = this.#drained;
     this.#drained = [];
     for (const stream of drained) {

@@ -1,4 +1,4 @@
-// One HTTP/2 stream as the layer above sees it: it writes an answer and requests window. Fields
+// One HTTP/2 stream as the layer above sees it: it writes a response and requests window. Fields
 // without a doc comment belong to connection.ts and sender.ts.
 
 import type { ByteQueue } from "./byteQueue.ts";
@@ -17,19 +17,19 @@ export interface ConnectionCaller {
 export interface RequestHandler {
   /** @param isSecure whether the connection uses TLS. */
   route(head: RequestHead, isSecure: boolean, caller: ConnectionCaller): Route;
-  /** Answers a request at once that exceeds the limit of streams. */
+  /** Responds immediately to a request that exceeds the stream limit. */
   reject(head: RequestHead, stream: Http2Stream): void;
 }
 
 export interface Route {
   /**
    * Starts a request; `ended` if it has no body.
-   * @returns undefined only if the stream was answered.
+   * @returns undefined only if a response was sent.
    */
   open(stream: Http2Stream, ended: boolean): StreamReceiver | undefined;
 }
 
-/** The layer above, for one stream. No method is called after the answer is complete. */
+/** The layer above, for one stream. No method is called after the response is complete. */
 export interface StreamReceiver {
   /**
    * Delivers body bytes `bytes[from, to)`, possibly none, valid only during the call. If `ended`,
@@ -43,7 +43,7 @@ export interface StreamReceiver {
 }
 
 /** Progress of an incomplete message; both values are 0 between messages. */
-export interface Unfinished {
+export interface PartialMessage {
   /** Bytes in memory. */
   readonly receivedBytes: number;
   /** Bytes still to come. */
@@ -52,7 +52,7 @@ export interface Unfinished {
 
 /** The connection as its streams see it. */
 export interface StreamHost {
-  /** Limit for a queued answer. */
+  /** Limit for a queued response. */
   readonly responseBytesMax: number;
   respond(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean;
   writeInParts(stream: Http2Stream, prefix: Uint8Array, parts: readonly Uint8Array[]): boolean;
@@ -61,22 +61,22 @@ export interface StreamHost {
   end(stream: Http2Stream, ending: Ending): void;
   reset(stream: Http2Stream, code: ErrorCode): void;
   discardBacklog(stream: Http2Stream): void;
-  expect(stream: Http2Stream, unfinished: Unfinished): void;
+  expect(stream: Http2Stream, unfinished: PartialMessage): void;
   hold(stream: Http2Stream, bytes: number): boolean;
   settle(stream: Http2Stream): void;
   mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean;
 }
 
 /**
- * How an answer ends: "usual" with the usual trailer; "plain" without anything after the body;
+ * How a response ends: "default" with the default trailer; "plain" without anything after the body;
  * "fields" with literal fields, and `status` if no head was sent.
  */
 export type Ending =
-  | { readonly kind: "usual" }
+  | { readonly kind: "default" }
   | { readonly kind: "plain" }
   | { readonly kind: "fields"; readonly status: number; readonly fields: Uint8Array };
 
-const usualEnding: Ending = { kind: "usual" };
+const defaultEnding: Ending = { kind: "default" };
 const plainEnding: Ending = { kind: "plain" };
 
 export const Schedule = { none: 0, ready: 1, parked: 2 } as const;
@@ -93,8 +93,8 @@ export class Http2Stream {
   heldBytes = 0;
   /** Size of its headers if they are unusually long, else 0. */
   headBytes = 0;
-  waitsForLoan = false;
-  waitsForRoom = false;
+  waitsForWindow = false;
+  waitsForCapacity = false;
 
   /** Window relative to the peer's initial window, which may change while the stream is open. */
   sendCredit = 0;
@@ -104,9 +104,9 @@ export class Http2Stream {
   schedule: Schedule = Schedule.none;
   notifyAtBytes = -1;
   closed = false;
-  /** For a complete answer: time without window, and the bytes that were left. */
-  starvedMs = 0;
-  starvedBytes = 0;
+  /** For a complete response: time without window, and the bytes that were left. */
+  stalledMs = 0;
+  stalledBytes = 0;
   /** Time by the server's clock when the client gives up. */
   readDeadlineMs = Number.POSITIVE_INFINITY;
 
@@ -126,7 +126,7 @@ export class Http2Stream {
   }
 
   /**
-   * Sends a complete answer: status 200, a body of `prefix` and `body`, and the usual trailer.
+   * Sends a complete response: status 200, a body of `prefix` and `body`, and the default trailer.
    * Copies the bytes.
    * @returns false, without sending anything, if the limit of queued bytes is reached.
    */
@@ -149,13 +149,13 @@ export class Http2Stream {
     return this.closed || this.#host.writeInParts(this, prefix, parts);
   }
 
-  /** @returns true if the read must wait until clients have received more of their answers. */
+  /** @returns true if the read must wait until clients have received more of their responses. */
   mustWait(isLong: boolean, read: CapacityWaiter): boolean {
     return !this.closed && this.#host.mustWait(this, isLong, read);
   }
 
   /**
-   * Sends a part of the answer; copies the bytes.
+   * Sends a part of the response; copies the bytes.
    * @returns false as `respond` does.
    */
   write(prefix: Uint8Array, body: Uint8Array): boolean {
@@ -170,14 +170,14 @@ export class Http2Stream {
     if (!this.closed) this.#host.begin(this, fields);
   }
 
-  /** Ends an answer that has a custom head, after queued data and without trailers. */
+  /** Ends a response that has a custom head, after queued data and without trailers. */
   finish(): void {
     if (!this.closed) this.#host.end(this, plainEnding);
   }
 
-  /** Ends with the usual trailer, after queued data. */
+  /** Ends with the default trailer, after queued data. */
   end(): void {
-    if (!this.closed) this.#host.end(this, usualEnding);
+    if (!this.closed) this.#host.end(this, defaultEnding);
   }
 
   /** Ends with `fields` (see `literalFields`). `status` is used only if nothing was sent before. */
@@ -200,7 +200,7 @@ export class Http2Stream {
   }
 
   /** Enlarges the window as far as the present message needs. */
-  expect(unfinished: Unfinished): void {
+  expect(unfinished: PartialMessage): void {
     if (!this.closed) this.#host.expect(this, unfinished);
   }
 

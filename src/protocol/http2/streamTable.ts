@@ -13,12 +13,12 @@ export const ClosedBy = {
 } as const;
 export type ClosedBy = (typeof ClosedBy)[keyof typeof ClosedBy];
 
-const remembered = 1024;
+const closedStreamsMax = 1024;
 
 export class StreamTable {
   readonly #open = new Map<number, Http2Stream>();
-  readonly #closedIds = new Uint32Array(remembered);
-  readonly #closedBy = new Uint8Array(remembered);
+  readonly #closedIds = new Uint32Array(closedStreamsMax);
+  readonly #closedBy = new Uint8Array(closedStreamsMax);
   #closedNext = 0;
   /** Highest id that the peer has used. */
   lastId = 0;
@@ -44,7 +44,7 @@ export class StreamTable {
     const slot = this.#closedNext;
     this.#closedIds[slot] = id;
     this.#closedBy[slot] = by;
-    this.#closedNext = (slot + 1) % remembered;
+    this.#closedNext = (slot + 1) % closedStreamsMax;
   }
 
   /** For an id up to `lastId` whose stream is not open. */

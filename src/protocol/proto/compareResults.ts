@@ -1,6 +1,6 @@
 // What a member found out about the compares of a txn before it proposed it (src/docs/internals/background-work.md). The
 // findings are the only field of an operation that is appended to the failure branch. Every release
-// refuses such an empty operation from a client, and ignores it in the log.
+// rejects such an empty operation from a client, and ignores it in the log.
 //
 //   RequestOp { Findings findings = 15; }
 //   Findings  { int64 revision = 1; repeated Finding compares = 2; }
@@ -25,7 +25,7 @@ export interface CompareResults {
 export const compareResultsTag = 0x7a;
 const failureTag = 0x1a;
 
-/** A command may exceed the limit of requests by this; frames between members have room for it. */
+/** A command may exceed the limit of requests by this; frames between members have space for it. */
 export const compareResultsBytesMax = 262_144;
 /** Most bytes of a finding without its keys, and of a key's tag and length. */
 const fieldBytesMax = 8;
@@ -36,7 +36,7 @@ export function withCompareResults(
   { revision, compares }: CompareResults,
 ): Uint8Array {
   const writer = new Writer();
-  for (const { failed, isComplete } of fitting(compares).toReversed()) {
+  for (const { failed, isComplete } of withinSizeLimit(compares).toReversed()) {
     const mark = writer.mark();
     writer.bool(0x10, isComplete);
     for (const key of failed) writer.bytesPresent(0x0a, key);
@@ -48,7 +48,7 @@ export function withCompareResults(
   return joinBytes([request, writer.finish()]);
 }
 
-function fitting(compares: readonly CompareResult[]): readonly CompareResult[] {
+function withinSizeLimit(compares: readonly CompareResult[]): readonly CompareResult[] {
   let bytes = 0;
   return compares.filter(({ failed }) => {
     bytes += failed.reduce((sum, key) => sum + fieldBytesMax + key.length, fieldBytesMax);
@@ -63,13 +63,13 @@ export function decodeCompareResults(bytes: Uint8Array): CompareResults | undefi
   let revision = 0;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x08) revision = reader.uint64();
-    else if (tag === 0x12) compares.push(readFinding(reader));
+    else if (tag === 0x12) compares.push(readCompareResult(reader));
     else return undefined;
   }
   return reader.fault === undefined ? { revision, compares } : undefined;
 }
 
-function readFinding(reader: Reader): CompareResult {
+function readCompareResult(reader: Reader): CompareResult {
   const outer = reader.enter();
   const failed: Uint8Array[] = [];
   let isComplete = false;

@@ -1,4 +1,4 @@
-// Decoders of the KV answers, for clients. Byte strings are views into the input.
+// Decoders of the KV responses, for clients. Byte strings are views into the input.
 import { readKeyValue } from "./keyValue.ts";
 import type { KeyValue } from "./kv.ts";
 import { type Malformed, Reader } from "./reader.ts";
@@ -32,14 +32,14 @@ export function decodeDeleteRangeResponse(bytes: Uint8Array): DeleteRangeRespons
   return reader.fault ?? response;
 }
 
-/** Returns `nestedTooDeep` itself for an answer with too many levels. */
+/** Returns `nestedTooDeep` itself for a response with too many levels. */
 export function decodeTxnResponse(bytes: Uint8Array): TxnResponse | Malformed {
   const reader = new Reader(bytes);
   const response = readTxn(reader);
   return reader.fault ?? response;
 }
 
-/** Also decodes all other answers that consist of a header. */
+/** Also decodes all other responses that consist of a header. */
 export function decodeCompactionResponse(bytes: Uint8Array): CompactionResponse | Malformed {
   const reader = new Reader(bytes);
   let header = noHeader;

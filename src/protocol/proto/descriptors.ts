@@ -145,11 +145,11 @@ class Raw {
   }
 }
 
-const kept: { catalogue?: Catalogue } = {};
+const cache: { catalogue?: Catalogue } = {};
 
 function catalogue(): Catalogue {
-  kept.catalogue ??= readAll();
-  return kept.catalogue;
+  cache.catalogue ??= readAll();
+  return cache.catalogue;
 }
 
 function readAll(): Catalogue {

@@ -1,4 +1,4 @@
-// Encoders of the KV answers, for the server. Each returns a view into the writer, valid until the
+// Encoders of the KV responses, for the server. Each returns a view into the writer, valid until the
 // writer is used again. Fields are written from the last to the first: see writer.ts.
 import type {
   DeleteRangeReply,
@@ -22,7 +22,7 @@ export function encodeHeaderIds(clusterId: bigint, memberId: bigint): Uint8Array
   return Uint8Array.from(writer.finish());
 }
 
-/** Writes field 1 of every answer, even if it is empty. */
+/** Writes field 1 of every response, even if it is empty. */
 export function writeHeader(writer: Writer, header: ReplyHeader): void {
   const mark = writer.mark();
   writer.integer(0x20, header.raftTerm);
@@ -34,9 +34,9 @@ export function writeHeader(writer: Writer, header: ReplyHeader): void {
 export function encodeRangeResponse(
   writer: Writer,
   header: ReplyHeader,
-  answer: RangeReply,
+  reply: RangeReply,
 ): Uint8Array {
-  writeRangeBody(writer, answer);
+  writeRangeBody(writer, reply);
   writeHeader(writer, header);
   return writer.finish();
 }
@@ -63,9 +63,9 @@ export function encodeRangeStreamResponse(
 export function encodePutResponse(
   writer: Writer,
   header: ReplyHeader,
-  answer: PutReply,
+  reply: PutReply,
 ): Uint8Array {
-  writePutBody(writer, answer);
+  writePutBody(writer, reply);
   writeHeader(writer, header);
   return writer.finish();
 }
@@ -73,9 +73,9 @@ export function encodePutResponse(
 export function encodeDeleteRangeResponse(
   writer: Writer,
   header: ReplyHeader,
-  answer: DeleteRangeReply,
+  reply: DeleteRangeReply,
 ): Uint8Array {
-  writeDeleteRangeBody(writer, answer);
+  writeDeleteRangeBody(writer, reply);
   writeHeader(writer, header);
   return writer.finish();
 }
@@ -83,43 +83,43 @@ export function encodeDeleteRangeResponse(
 export function encodeTxnResponse(
   writer: Writer,
   header: ReplyHeader,
-  answer: TxnReply,
+  reply: TxnReply,
 ): Uint8Array {
-  writeTxnBody(writer, answer);
+  writeTxnBody(writer, reply);
   writeHeader(writer, header);
   return writer.finish();
 }
 
-/** Also encodes all other answers that consist of a header. */
+/** Also encodes all other responses that consist of a header. */
 export function encodeCompactionResponse(writer: Writer, header: ReplyHeader): Uint8Array {
   writeHeader(writer, header);
   return writer.finish();
 }
 
-function writeRangeBody(writer: Writer, answer: Pick<RangeReply, "rows" | "more" | "count">): void {
-  writer.integer(0x20, answer.count);
-  writer.bool(0x18, answer.more);
-  writeRows(writer, 0x12, answer.rows);
+function writeRangeBody(writer: Writer, reply: Pick<RangeReply, "rows" | "more" | "count">): void {
+  writer.integer(0x20, reply.count);
+  writer.bool(0x18, reply.more);
+  writeRows(writer, 0x12, reply.rows);
 }
 
-function writePutBody(writer: Writer, answer: PutReply): void {
-  if (answer.prevRow !== undefined) writer.bytesPresent(0x12, answer.prevRow);
+function writePutBody(writer: Writer, reply: PutReply): void {
+  if (reply.prevRow !== undefined) writer.bytesPresent(0x12, reply.prevRow);
 }
 
-function writeDeleteRangeBody(writer: Writer, answer: DeleteRangeReply): void {
-  writeRows(writer, 0x1a, answer.prevRows);
-  writer.integer(0x10, answer.deleted);
+function writeDeleteRangeBody(writer: Writer, reply: DeleteRangeReply): void {
+  writeRows(writer, 0x1a, reply.prevRows);
+  writer.integer(0x10, reply.deleted);
 }
 
-function writeTxnBody(writer: Writer, answer: TxnReply): void {
-  for (let i = answer.results.length - 1; i >= 0; i--) {
-    const result = answer.results[i];
+function writeTxnBody(writer: Writer, reply: TxnReply): void {
+  for (let i = reply.results.length - 1; i >= 0; i--) {
+    const result = reply.results[i];
     if (result === undefined) continue;
     const mark = writer.mark();
     writeOp(writer, result);
     writer.message(0x1a, mark);
   }
-  writer.bool(0x10, answer.succeeded);
+  writer.bool(0x10, reply.succeeded);
 }
 
 function writeRows(writer: Writer, tag: number, rows: readonly Uint8Array[]): void {
@@ -129,26 +129,26 @@ function writeRows(writer: Writer, tag: number, rows: readonly Uint8Array[]): vo
   }
 }
 
-export function writeOp(writer: Writer, answer: OpReply): void {
+export function writeOp(writer: Writer, reply: OpReply): void {
   const mark = writer.mark();
-  switch (answer.kind) {
+  switch (reply.kind) {
     case "range":
-      writeRangeBody(writer, answer);
-      writeNestedHeader(writer, answer.revision);
+      writeRangeBody(writer, reply);
+      writeNestedHeader(writer, reply.revision);
       writer.message(0x0a, mark);
       break;
     case "put":
-      writePutBody(writer, answer);
-      writeNestedHeader(writer, answer.revision);
+      writePutBody(writer, reply);
+      writeNestedHeader(writer, reply.revision);
       writer.message(0x12, mark);
       break;
     case "deleteRange":
-      writeDeleteRangeBody(writer, answer);
-      writeNestedHeader(writer, answer.revision);
+      writeDeleteRangeBody(writer, reply);
+      writeNestedHeader(writer, reply.revision);
       writer.message(0x1a, mark);
       break;
     case "txn":
-      writeTxnBody(writer, answer);
+      writeTxnBody(writer, reply);
       // As in etcd, the header of a nested txn is present but empty.
       writeNestedHeader(writer, 0);
       writer.message(0x22, mark);

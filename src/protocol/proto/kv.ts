@@ -21,7 +21,7 @@ export interface RangeRequest {
   readonly revision: number;
   /** Any number is possible; those outside of SortOrder mean no order. */
   readonly sortOrder: number;
-  /** Any number is possible; validation refuses those outside of SortTarget. */
+  /** Any number is possible; validation rejects those outside of SortTarget. */
   readonly sortTarget: number;
   readonly serializable: boolean;
   readonly keysOnly: boolean;
@@ -52,7 +52,7 @@ export type RequestOp =
   | { readonly kind: "put"; readonly request: PutRequest }
   | { readonly kind: "deleteRange"; readonly request: DeleteRangeRequest }
   | { readonly kind: "txn"; readonly request: TxnRequest }
-  /** No member of the oneof was set. For `findings` see findings.ts. */
+  /** No member of the oneof was set. For `findings` see compareResults.ts. */
   | { readonly kind: "none"; readonly findings?: Uint8Array };
 
 export const CompareResult = { equal: 0, greater: 1, less: 2, notEqual: 3 } as const;

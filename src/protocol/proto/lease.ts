@@ -24,7 +24,7 @@ export interface LeaseTimeToLiveRequest {
 /** LeaseGrantResponse and LeaseKeepAliveResponse, which have the same field numbers. */
 export interface LeaseTtlReply {
   readonly id: LeaseId;
-  /** 0 in the answer to a keep-alive for an unknown lease. */
+  /** 0 in the response to a keep-alive for an unknown lease. */
   readonly ttlSec: number;
 }
 

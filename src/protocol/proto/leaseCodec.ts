@@ -1,4 +1,4 @@
-// Codec of the Lease messages, for both sides. The answer to a revoke consists of a header (see
+// Codec of the Lease messages, for both sides. The response to a revoke consists of a header (see
 // encodeCompactionResponse). All encoders return a view into the writer; decoded byte strings are
 // views into the input.
 import { type LeaseId, noLease } from "../../base/brand.ts";
@@ -77,10 +77,10 @@ export function encodeLeaseTimeToLiveRequest(
 export function encodeLeaseTtlResponse(
   writer: Writer,
   header: ReplyHeader,
-  answer: LeaseTtlReply,
+  reply: LeaseTtlReply,
 ): Uint8Array {
-  writer.integer(0x18, answer.ttlSec);
-  writer.id(0x10, answer.id);
+  writer.integer(0x18, reply.ttlSec);
+  writer.id(0x10, reply.id);
   writeHeader(writer, header);
   return writer.finish();
 }
@@ -103,17 +103,17 @@ export function decodeLeaseTtlResponse(bytes: Uint8Array): LeaseTtlResponse | Ma
 export function encodeLeaseTimeToLiveResponse(
   writer: Writer,
   header: ReplyHeader,
-  answer: LeaseTimeToLiveReply,
+  reply: LeaseTimeToLiveReply,
 ): Uint8Array {
-  writeKeys(writer, answer.keys);
-  writer.integer(0x20, answer.grantedTtlSec);
-  writer.integer(0x18, answer.ttlSec);
-  writer.id(0x10, answer.id);
+  writeKeys(writer, reply.keys);
+  writer.integer(0x20, reply.grantedTtlSec);
+  writer.integer(0x18, reply.ttlSec);
+  writer.id(0x10, reply.id);
   writeHeader(writer, header);
   return writer.finish();
 }
 
-/** Encodes some of the keys in an answer. */
+/** Encodes some of the keys in a response. */
 export function encodeLeaseKeys(writer: Writer, keys: readonly Uint8Array[]): Uint8Array {
   writeKeys(writer, keys);
   return writer.finish();
@@ -156,7 +156,7 @@ export function encodeLeaseLeasesResponse(
   return writer.finish();
 }
 
-/** Encodes some of the leases in an answer. */
+/** Encodes some of the leases in a response. */
 export function encodeLeases(writer: Writer, leases: readonly LeaseId[]): Uint8Array {
   writeLeases(writer, leases);
   return writer.finish();

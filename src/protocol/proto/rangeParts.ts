@@ -1,8 +1,8 @@
-// The answer to a range with very many keys, in parts that are encoded while the rows are read:
+// The response to a range with very many keys, in parts that are encoded while the rows are read:
 //
 //   head: header | rows | rows | … | tail: more, count
 //
-// In the answer to a txn, each range starts a part of its own:
+// In the response to a txn, each range starts a part of its own:
 //
 //   header, succeeded | lengths, header | rows | … | more, count | lengths, header | rows | …
 import { allocateBytes, copyBytes, totalBytes } from "../../base/bytes.ts";
@@ -24,7 +24,7 @@ const deletedRowTag = 0x1a;
 /** A part ends with the row that reaches this size. */
 export const partBytesMin = 524_288;
 
-/** Encodes rows as in the answer to a range or put; the result owns its memory. */
+/** Encodes rows as in the response to a range or put; the result owns its memory. */
 export function encodeRows(rows: readonly Uint8Array[], tag = rowTag): Uint8Array {
   let length = 0;
   for (const row of rows) length += 1 + varintBytes(row.length, 0) + row.length;
@@ -41,7 +41,7 @@ export function encodeRows(rows: readonly Uint8Array[], tag = rowTag): Uint8Arra
   return part;
 }
 
-/** From this size on, sending a row as it lies is cheaper than copying it into the answer. */
+/** From this size on, sending a row as it lies is cheaper than copying it into the response. */
 export const sharedRowBytesMin = 32_768;
 
 /** Like `encodeRows`, without a copy: each row is a part, behind a part with its tag and length. */
@@ -52,7 +52,7 @@ export function shareRows(writer: Writer, rows: readonly Uint8Array[]): readonly
   });
 }
 
-/** Encodes rows as in the answer to a deletion. */
+/** Encodes rows as in the response to a deletion. */
 export const encodeDeletedRows = (rows: readonly Uint8Array[]): Uint8Array =>
   encodeRows(rows, deletedRowTag);
 
@@ -63,11 +63,11 @@ export const encodeDeletedRows = (rows: readonly Uint8Array[]): Uint8Array =>
 export function encodeRangeParts(
   writer: Writer,
   header: ReplyHeader,
-  answer: RangePartsReply,
+  reply: RangePartsReply,
 ): readonly Uint8Array[] {
   writeHeader(writer, header);
   const head = copyBytes(writer.finish());
-  return withinSendLimit([head, ...answer.parts, tailOf(writer, answer)]);
+  return withinSendLimit([head, ...reply.parts, tailOf(writer, reply)]);
 }
 
 /** Like `encodeRangeParts`, for a txn of ranges. */
@@ -89,10 +89,10 @@ export type RowParts = ReadonlyMap<OpReply, readonly Uint8Array[]>;
 export function encodeWriteParts(
   writer: Writer,
   header: ReplyHeader,
-  answer: DeleteRangeReply | TxnReply,
+  reply: DeleteRangeReply | TxnReply,
   rows: RowParts,
 ): readonly Uint8Array[] {
-  const rest = beginWrite(writer, answer, rows);
+  const rest = beginWrite(writer, reply, rows);
   writeHeader(writer, header);
   return withinSendLimit([copyBytes(writer.finish()), ...rest]);
 }
@@ -100,46 +100,46 @@ export function encodeWriteParts(
 /** Writes the field after the header. @returns the parts that follow it. */
 function beginWrite(
   writer: Writer,
-  answer: DeleteRangeReply | TxnReply,
+  reply: DeleteRangeReply | TxnReply,
   rows: RowParts,
 ): readonly Uint8Array[] {
-  if (answer.kind === "deleteRange") {
-    writer.integer(0x10, answer.deleted);
-    return rows.get(answer) ?? [encodeDeletedRows(answer.prevRows)];
+  if (reply.kind === "deleteRange") {
+    writer.integer(0x10, reply.deleted);
+    return rows.get(reply) ?? [encodeDeletedRows(reply.prevRows)];
   }
-  const rest = answer.results.flatMap((result) => opWithin(writer, result, rows));
-  writer.bool(0x10, answer.succeeded);
+  const rest = reply.results.flatMap((result) => opWithin(writer, result, rows));
+  writer.bool(0x10, reply.succeeded);
   return rest;
 }
 
-function opWithin(writer: Writer, answer: OpReply, rows: RowParts): readonly Uint8Array[] {
-  switch (answer.kind) {
+function opWithin(writer: Writer, reply: OpReply, rows: RowParts): readonly Uint8Array[] {
+  switch (reply.kind) {
     case "put": {
-      const previous = rows.get(answer);
-      if (previous) return within(writer, { tag: 0x12, revision: answer.revision }, previous);
-      writeOp(writer, answer);
+      const previous = rows.get(reply);
+      if (previous) return within(writer, { tag: 0x12, revision: reply.revision }, previous);
+      writeOp(writer, reply);
       writer.message(opTag, 0);
       return [copyBytes(writer.finish())];
     }
     case "range": {
-      const { revision, more, count } = answer;
-      const parts = rows.get(answer) ?? [encodeRows(answer.rows)];
+      const { revision, more, count } = reply;
+      const parts = rows.get(reply) ?? [encodeRows(reply.rows)];
       return rangeWithin(writer, { revision, more, count, parts });
     }
     case "deleteRange":
       return within(
         writer,
-        { tag: 0x1a, revision: answer.revision },
-        beginWrite(writer, answer, rows),
+        { tag: 0x1a, revision: reply.revision },
+        beginWrite(writer, reply, rows),
       );
     case "txn":
-      return within(writer, { tag: 0x22, revision: 0 }, beginWrite(writer, answer, rows));
+      return within(writer, { tag: 0x22, revision: 0 }, beginWrite(writer, reply, rows));
   }
 }
 
-function rangeWithin(writer: Writer, answer: RangePartsReply): readonly Uint8Array[] {
-  const rest = [...answer.parts, tailOf(writer, answer)];
-  return within(writer, { tag: 0x0a, revision: answer.revision }, rest);
+function rangeWithin(writer: Writer, reply: RangePartsReply): readonly Uint8Array[] {
+  const rest = [...reply.parts, tailOf(writer, reply)];
+  return within(writer, { tag: 0x0a, revision: reply.revision }, rest);
 }
 
 function tailOf(writer: Writer, { more, count }: RangePartsReply): Uint8Array {

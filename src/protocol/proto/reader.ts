@@ -96,7 +96,7 @@ export class Reader {
    * Skips the value of an unknown field.
    *
    * @param knownMax the message defines all fields from 1 to this one. If such a field is skipped,
-   * it has the wrong wire type, which etcd refuses.
+   * it has the wrong wire type, which etcd rejects.
    */
   skip(tag: number, knownMax: number): void {
     if (tag >>> 3 <= knownMax) this.#fail(wrongWireType);

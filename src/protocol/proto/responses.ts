@@ -1,7 +1,7 @@
-// The KV answers: as the server passes them to the encoders, and as clients receive them.
+// The KV responses: as the server passes them to the encoders, and as clients receive them.
 import type { KeyValue } from "./kv.ts";
 
-/** Header of an answer, as encoders expect it. */
+/** Header of a response, as encoders expect it. */
 export interface ReplyHeader {
   /** Encoded fields 1 and 2 (cluster id, member id), which never change: see `encodeHeaderIds`. */
   readonly ids: Uint8Array;
@@ -25,7 +25,7 @@ export interface RangeStreamEnd {
   readonly count: number;
 }
 
-/** Each part contains consecutive rows, encoded as in the answer. */
+/** Each part contains consecutive rows, encoded as in the response. */
 export interface RangePartsReply {
   readonly revision: number;
   readonly parts: readonly Uint8Array[];
@@ -61,7 +61,7 @@ export interface TxnReply {
 
 export type OpReply = RangeReply | PutReply | DeleteRangeReply | TxnReply;
 
-/** Header of an answer, as clients receive it. */
+/** Header of a response, as clients receive it. */
 export interface ResponseHeader {
   readonly clusterId: bigint;
   readonly memberId: bigint;

@@ -1,5 +1,5 @@
 // A row: the encoded mvccpb.KeyValue of a pair. It is encoded once, when the pair is put, and then
-// copied into every answer. Single fields can be read without decoding the others.
+// copied into every response. Single fields can be read without decoding the others.
 //
 //   | key 0x0a | create 0x10 | mod 0x18 | version 0x20 | value 0x2a | lease 0x30 |
 //
@@ -45,7 +45,7 @@ export interface RowHead {
 }
 
 /**
- * Writes the row of a put. `target` must have room for `rowFieldBytesMax`, key and value.
+ * Writes the row of a put. `target` must have space for `rowFieldBytesMax`, key and value.
  * @returns the offset after the row.
  */
 export function writeRow(

@@ -29,7 +29,7 @@ export type WatchRequest =
   /** No member of the oneof was set. */
   | { readonly kind: "none" };
 
-/** All fields of an answer except header and events. */
+/** All fields of a response except header and events. */
 export interface WatchHead {
   readonly watchId: WatchId;
   readonly created: boolean;
@@ -37,7 +37,7 @@ export interface WatchHead {
   /** 0 is left out on the wire. */
   readonly compactRevision: number;
   readonly cancelReason: string;
-  /** More fragments of the same answer follow. */
+  /** More fragments of the same response follow. */
   readonly fragment: boolean;
 }
 
@@ -49,7 +49,7 @@ export interface WatchEventMessage {
   readonly prevKv: KeyValue | undefined;
 }
 
-/** An answer as clients receive it. */
+/** A response as clients receive it. */
 export interface WatchResponse extends WatchHead {
   readonly header: ResponseHeader;
   readonly events: readonly WatchEventMessage[];

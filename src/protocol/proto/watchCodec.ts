@@ -1,5 +1,5 @@
 // Codec of WatchRequest and WatchResponse. The server encodes each event once, with `encodeEvent`,
-// and copies it into every answer. An answer to many watchers has one body, with a separate head
+// and copies it into every response. A response to many watchers has one body, with a separate head
 // for each.
 import { emptyBytes } from "../../base/bytes.ts";
 import { readHeader } from "./decodeResponses.ts";

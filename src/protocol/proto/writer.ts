@@ -15,7 +15,7 @@ const two32 = 0x1_0000_0000;
 export const sendBytesMax = 0x7fff_ffff;
 const capacityMin = 4096;
 /**
- * Larger buffers are released after their message, so that one huge answer does not keep memory.
+ * Larger buffers are released after their message, so that one huge response does not keep memory.
  */
 const keptBytesMax = 1_048_576;
 // Up to this length, a loop is faster than a call into the engine.
@@ -180,7 +180,7 @@ export class Writer {
       throw errResponseTooLarge(needed, this.#messageBytesMax);
     }
     const capacity = Math.min(this.#buffer.length * 2, this.#messageBytesMax);
-    // Tags and a header follow a large value; without room for them it would be copied again.
+    // Tags and a header follow a large value; without space for them it would be copied again.
     const roomy = Math.min(needed + capacityMin, this.#messageBytesMax);
     const larger = allocateBytes(Math.max(capacity, roomy));
     larger.set(viewOf(this.#buffer, this.#offset, used), larger.length - used);

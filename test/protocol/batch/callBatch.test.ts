@@ -1,4 +1,4 @@
-// Batches of calls and answers: plain msgpack, and nothing else is taken.
+// Batches of calls and responses are plain msgpack; anything else is rejected.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -91,7 +91,7 @@ const plain = (values: unknown): unknown => {
   return typeof values === "bigint" && values < 2n ** 53n ? Number(values) : values;
 };
 
-test("any msgpack library reads a batch", () => {
+test("a standard msgpack library decodes a batch", () => {
   for (const rows of [calls, responses]) {
     const writer = new BatchWriter();
     for (const { write } of rows) write(writer);
@@ -100,7 +100,7 @@ test("any msgpack library reads a batch", () => {
   }
 });
 
-test("a batch of any msgpack library is read", () => {
+test("a batch encoded by a standard msgpack library is decoded", () => {
   for (const [rows, read] of [
     [calls, readCalls],
     [responses, readResponses],
@@ -119,7 +119,7 @@ test("a batch of any msgpack library is read", () => {
   }
 });
 
-test("a large message is carried whole and costs the next batch nothing", () => {
+test("a large message is transferred intact and does not enlarge the next batch", () => {
   const writer = new BatchWriter();
   const large = new Uint8Array(3 << 20).fill(7);
   writer.response(1, large);
@@ -130,7 +130,7 @@ test("a large message is carried whole and costs the next batch nothing", () => 
   assert.equal(writer.finish().buffer.byteLength, 3);
 });
 
-test("what is no batch is refused, without reading past its end or taking what it claims", () => {
+test("a malformed batch is rejected without reading past its end or allocating its claimed size", () => {
   const rows = [
     { hex: "c1", reason: "a byte that msgpack does not use" },
     { hex: "94", reason: "nothing after the head" },
@@ -158,7 +158,7 @@ test("what is no batch is refused, without reading past its end or taking what i
   }
 });
 
-test("random bytes do no harm", () => {
+test("the batch readers tolerate random bytes", () => {
   const check = (bytes: Uint8Array): void => {
     for (const read of [readCalls, readResponses]) {
       const { seen, visitor } = recorder();

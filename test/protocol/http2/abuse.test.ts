@@ -1,4 +1,4 @@
-// What hostile or broken peers send, and how each of them ends while another is served as before.
+// Hostile or broken peers are disconnected while a healthy peer is still served.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import {
@@ -27,12 +27,12 @@ const { endHeaders, endStream, padded } = Flag;
 const { protocolError, flowControlError, frameSizeError, enhanceYourCalm } = ErrorCode;
 const { streamClosed, compressionError } = ErrorCode;
 
-let door: TestHttpListener;
+let server: TestHttpListener;
 let healthy: RawPeer;
 let healthyId = 1;
 
 before(async () => {
-  door = await openSharedListener({
+  server = await openSharedListener({
     http2: {
       streamsPerConnectionMax: 50,
       resetsBurstMax: 100,
@@ -42,12 +42,12 @@ before(async () => {
       lentBytesPerConnectionMax: 100_000,
     },
   });
-  healthy = await RawPeer.start(door.port);
+  healthy = await RawPeer.start(server.port);
 });
 
 after(async () => {
   healthy.destroy();
-  await door.close();
+  await server.close();
 });
 
 async function assertHealthy(): Promise<void> {
@@ -188,7 +188,7 @@ const connectionRows: readonly {
     code: protocolError,
   },
   {
-    reason: "CONTINUATION out of the blue",
+    reason: "CONTINUATION without HEADERS",
     send: frameBytes(continuation, endHeaders, 1, zeros(0)),
     code: protocolError,
   },
@@ -294,7 +294,7 @@ const connectionRows: readonly {
     code: enhanceYourCalm,
   },
   {
-    reason: "rapid refusals",
+    reason: "rapidly rejected streams",
     send: Buffer.concat(
       Array.from({ length: 120 }, (_, i) =>
         frameBytes(headers, endHeaders, 2 * i + 1, headerBlock([["X", ""]])),
@@ -305,8 +305,8 @@ const connectionRows: readonly {
 ];
 
 for (const { reason, send, code } of connectionRows) {
-  test(`the connection ends: ${reason}`, async () => {
-    const peer = await RawPeer.start(door.port);
+  test(`a protocol violation closes the connection: ${reason}`, async () => {
+    const peer = await RawPeer.start(server.port);
     peer.send(send);
     assert.equal((await peer.goaway()).code, code);
     await peer.closed();
@@ -410,7 +410,7 @@ const streamRows: readonly {
     code: protocolError,
   },
   {
-    reason: "a pseudo-header behind a header",
+    reason: "a pseudo-header after a regular header",
     send: malformed([["a", "b"], ...good]),
     code: protocolError,
   },
@@ -422,8 +422,8 @@ const streamRows: readonly {
 ];
 
 for (const { reason, send, code } of streamRows) {
-  test(`only the stream ends: ${reason}`, async () => {
-    const peer = await RawPeer.start(door.port);
+  test(`a stream error resets only that stream: ${reason}`, async () => {
+    const peer = await RawPeer.start(server.port);
     peer.send(send);
     assert.equal(await peer.resetOf(1), code);
     peer.call(3, "/test.T/Echo", "same connection");
@@ -433,11 +433,11 @@ for (const { reason, send, code } of streamRows) {
   });
 }
 
-test("streams beyond the limit are told so at once, and served again when others end", async () => {
-  const peer = await RawPeer.start(door.port);
-  const told = await peer.next(({ type }) => type === settings, "SETTINGS");
-  assert.equal(told.payload.readUInt16BE(0), Setting.maxHeaderListSize, "no bound to wait at");
-  assert.equal(told.payload.length, 6);
+test("streams above the limit are rejected immediately, and accepted again when others end", async () => {
+  const peer = await RawPeer.start(server.port);
+  const reported = await peer.next(({ type }) => type === settings, "SETTINGS");
+  assert.equal(reported.payload.readUInt16BE(0), Setting.maxHeaderListSize, "no bound to wait at");
+  assert.equal(reported.payload.length, 6);
   for (let i = 0; i < 51; i++) peer.headers(2 * i + 1, hang);
   const rejected = await peer.heads(101);
   assert.equal(rejected.get(101)?.get("grpc-status"), "8");
@@ -447,8 +447,8 @@ test("streams beyond the limit are told so at once, and served again when others
   peer.destroy();
 });
 
-test("frames for a stream that we reset are ignored, yet count for window and table", async () => {
-  const peer = await RawPeer.start(door.port);
+test("frames for a reset stream are ignored but still update the window and the HPACK table", async () => {
+  const peer = await RawPeer.start(server.port);
   peer.headers(1, hang);
   peer.window(1, 0);
   assert.equal(await peer.resetOf(1), protocolError);
@@ -471,8 +471,8 @@ test("frames for a stream that we reset are ignored, yet count for window and ta
   peer.destroy();
 });
 
-test("DATA beyond the stream's window: only the stream pays", async () => {
-  const peer = await RawPeer.start(door.port);
+test("DATA beyond the stream's window resets only that stream", async () => {
+  const peer = await RawPeer.start(server.port);
   // The first message borrows all that may be lent; the second one has to wait with 65,535 bytes.
   const claim = Buffer.concat([Buffer.from([0]), u32(2_000_000)]);
   peer.headers(1, hang);
@@ -500,7 +500,7 @@ test("DATA beyond the connection's window ends the connection", async (t) => {
   assert.equal((await peer.goaway()).code, flowControlError);
 });
 
-test("a wrong preface and a missing SETTINGS", async () => {
+test("an invalid preface or a missing SETTINGS frame closes the connection", async () => {
   const rows = [
     {
       reason: "HTTP/2 only by its first bytes",
@@ -516,7 +516,7 @@ test("a wrong preface and a missing SETTINGS", async () => {
     },
   ];
   for (const { reason, send } of rows) {
-    const peer = await RawPeer.open(door.port);
+    const peer = await RawPeer.open(server.port);
     peer.acknowledges = false;
     peer.send(send);
     assert.equal((await peer.goaway()).code, protocolError, reason);

@@ -32,7 +32,7 @@ async function clientOf(t: TestContext, serve: Serve, options: ServerOptions = {
   });
 }
 
-function ask(client: Http2Client, note: string, body = Buffer.alloc(0)) {
+function sendRequest(client: Http2Client, note: string, body = Buffer.alloc(0)) {
   const seen = { note: "", chunks: [] as Buffer[], bytes: 0, isOver: false, reads: true };
   const head = { ":method": "POST", ":scheme": "http", ":authority": "a", ":path": "/", note };
   const request = client.request(Object.entries(head), {
@@ -58,13 +58,13 @@ const echo: Serve = (stream, note) => {
   stream.pipe(stream);
 };
 
-test("long heads and bodies pass small windows, few streams and padding", async (t) => {
+test("the client transfers large headers and bodies with small windows, few streams and padding", async (t) => {
   const settings = { initialWindowSize: 5_000, maxConcurrentStreams: 2, headerTableSize: 0 };
   const paddingStrategy = constants.PADDING_STRATEGY_MAX;
   const client = await clientOf(t, echo, { settings, paddingStrategy });
   const calls = [0, 1, 16_384, 70_000, 300_000].map((bytes) => {
     const [note, body] = ["n".repeat(bytes / 10), randomBytes(bytes)];
-    return { note, body, call: ask(client, note, body) };
+    return { note, body, call: sendRequest(client, note, body) };
   });
   for (const { note, body, call } of calls) {
     await call.over();
@@ -73,14 +73,14 @@ test("long heads and bodies pass small windows, few streams and padding", async 
   }
 });
 
-test("a stream that is not read gets one window, and holds up no other", async (t) => {
+test("an unread stream receives at most one window and does not block other streams", async (t) => {
   const body = Buffer.alloc(2 * receiveWindowBytes);
   const serve: Serve = (stream) => void stream.end(body);
   const client = await clientOf(t, serve, { maxSessionMemory: 100 });
-  const slow = ask(client, "");
+  const slow = sendRequest(client, "");
   slow.seen.reads = false;
   await turnsUntil(() => slow.seen.bytes >= receiveWindowBytes, "the window is full");
-  const other = ask(client, "");
+  const other = sendRequest(client, "");
   await other.over();
   assert.deepEqual([slow.seen.bytes, other.seen.bytes], [receiveWindowBytes, body.length]);
   slow.seen.reads = true;
@@ -89,7 +89,7 @@ test("a stream that is not read gets one window, and holds up no other", async (
   assert.equal(slow.seen.bytes, body.length);
 });
 
-test("a reset ends one stream, and a server that leaves answers what it has taken", async (t) => {
+test("a reset ends one stream, and a server that shuts down completes accepted requests", async (t) => {
   const client = await clientOf(t, (stream, note) => {
     if (note === "reset") stream.close(constants.NGHTTP2_INTERNAL_ERROR);
     else {
@@ -99,18 +99,18 @@ test("a reset ends one stream, and a server that leaves answers what it has take
       });
     }
   });
-  await ask(client, "reset").over();
-  const last = ask(client, "last");
+  await sendRequest(client, "reset").over();
+  const last = sendRequest(client, "last");
   await last.over();
   assert.deepEqual([last.seen.note, client.isOpen], ["last", false]);
-  assert.ok(ask(client, "late").seen.isOver);
+  assert.ok(sendRequest(client, "late").seen.isOver);
 });
 
-test("bytes of another protocol and short frames end the connection with a reason", async () => {
+test("non-HTTP/2 bytes and truncated frames close the connection with a reason", async () => {
   const short = ["04", "07", "08"].map((type) => Buffer.from(`000001${type}000000000000`, "hex"));
   for (const bytes of [Buffer.from("HTTP/1.1 400 Bad Request\r\n"), ...short]) {
     const socket = new Duplex({ read() {}, write: (_bytes, _encoding, done) => done() });
-    const call = ask(new Http2Client(socket, () => {}), "");
+    const call = sendRequest(new Http2Client(socket, () => {}), "");
     socket.push(bytes);
     assert.match(`${await once(socket, "error")}`, /invalid HTTP\/2/);
     await call.over();

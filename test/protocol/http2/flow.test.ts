@@ -21,8 +21,8 @@ const mib = 1 << 20;
 
 const initialWindow = (bytes: number): Buffer => setting(Setting.initialWindowSize, bytes);
 
-/** Reads one answer, giving back `stepBytes` on stream and connection for each DATA frame. */
-async function drink(
+/** Reads one response, granting `stepBytes` of stream and connection window per DATA frame. */
+async function readResponse(
   peer: RawPeer,
   id: number,
   stepBytes: (frame: number) => number,
@@ -40,20 +40,20 @@ async function drink(
   }
 }
 
-test("an answer of 1 MiB fits through a window of 7 bytes, later of 5,000", async (t) => {
+test("a 1 MiB response is delivered through a window of 7 bytes that grows to 5,000", async (t) => {
   const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(7)]);
   peer.call(1, "/test.T/Big", `${mib}`);
-  const body = await drink(peer, 1, (frame) => (frame < 50 ? 7 : 5000));
+  const body = await readResponse(peer, 1, (frame) => (frame < 50 ? 7 : 5000));
   assert.deepEqual(body, grpcMessage(pattern(mib)));
   peer.destroy();
 });
 
-test("an answer in parts is the same bytes, through windows of any size", async (t) => {
+test("a response sent in parts has the same bytes at any window size", async (t) => {
   const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(7)]);
   peer.call(1, "/test.T/Parts", `${mib}`);
-  const body = await drink(peer, 1, (frame) => (frame < 50 ? 7 : 5000));
+  const body = await readResponse(peer, 1, (frame) => (frame < 50 ? 7 : 5000));
   assert.deepEqual(body, grpcMessage(pattern(mib)));
   peer.call(3, "/test.T/Parts", "0");
   peer.window(3, 20_000);
@@ -91,7 +91,7 @@ test("an initial window that pushes an open window beyond 2^31-1 ends the connec
   assert.equal((await peer.goaway()).code, ErrorCode.flowControlError);
 });
 
-test("the connection's window is shared in turns", async (t) => {
+test("streams share the connection's window in round-robin order", async (t) => {
   const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(mib)]);
   peer.call(1, "/test.T/Big", "200000");
@@ -107,7 +107,7 @@ test("the connection's window is shared in turns", async (t) => {
   peer.destroy();
 });
 
-test("a short answer does not overtake a long one that waits for the connection's window", async (t) => {
+test("a small response does not overtake a large one that waits for the connection's window", async (t) => {
   const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(mib)]);
   peer.call(1, "/test.T/Big", "200000");
@@ -125,7 +125,7 @@ test("a short answer does not overtake a long one that waits for the connection'
   peer.destroy();
 });
 
-test("the last bytes of the connection's window are not overdrawn", async (t) => {
+test("the sender never exceeds the remaining connection window", async (t) => {
   const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(mib)]);
   peer.call(1, "/test.T/Big", `${65_535 - 5 - 100}`);
@@ -153,7 +153,7 @@ test("a closed stream window blocks only its stream", async (t) => {
   peer.destroy();
 });
 
-test("a message of 2 MiB comes in without the client asking, and the windows come back", async (t) => {
+test("a 2 MiB request is granted window automatically, and the windows are restored", async (t) => {
   const { port } = await openListener(t);
   const peer = await RawPeer.start(port, [initialWindow(4 * mib)]);
   peer.window(0, 64 * mib);
@@ -165,7 +165,7 @@ test("a message of 2 MiB comes in without the client asking, and the windows com
   peer.destroy();
 });
 
-/** Sends one Echo request as fast as the door's windows allow. */
+/** Sends one Echo request as fast as the server's windows allow. */
 async function sendWithin(peer: RawPeer, id: number, message: Buffer): Promise<void> {
   peer.headers(id, grpcHeaders("/test.T/Echo"));
   let streamWindow = 65_535;
@@ -184,7 +184,7 @@ async function sendWithin(peer: RawPeer, id: number, message: Buffer): Promise<v
   }
 }
 
-test("long messages beyond what may be lent wait for each other, and all arrive", async (t) => {
+test("large requests above the window lending limit wait in turn, and all arrive", async (t) => {
   const { port } = await openListener(t, { http2: { lentBytesPerConnectionMax: 300_000 } });
   const peer = await RawPeer.start(port, [initialWindow(4 * mib)]);
   peer.window(0, 64 * mib);
@@ -216,7 +216,7 @@ test("long messages beyond what may be lent wait for each other, and all arrive"
   peer.destroy();
 });
 
-test("a stream that goes away while it waits for a loan lets the next one have it", async (t) => {
+test("a stream that closes while waiting for extra window passes its turn to the next", async (t) => {
   const { port } = await openListener(t, { http2: { lentBytesPerConnectionMax: 1_000_000 } });
   const peer = await RawPeer.start(port);
   const claim = (id: number, bytes: number): void => {
@@ -236,21 +236,21 @@ test("a stream that goes away while it waits for a loan lets the next one have i
   peer.destroy();
 });
 
-test("unfinished messages are bounded by refusal", async (t) => {
+test("incomplete requests above the memory limit are rejected", async (t) => {
   const { port } = await openListener(t, { http2: { heldBytesPerConnectionMax: 100_000 } });
   const peer = await RawPeer.start(port);
   for (let id = 1; id < 15; id += 2) {
     peer.headers(id, grpcHeaders("/test.T/Echo"));
     peer.data(id, Buffer.concat([Buffer.from([0]), u32(60_000), Buffer.alloc(16_000)]));
   }
-  // Without a bound nothing is said on 13: what is asked behind it is answered in any case.
+  // Without a limit, stream 13 gets no response; the request after it always gets one.
   peer.call(15, "/test.T/Echo", "behind");
   assert.equal((await peer.heads(15)).get(13)?.get("grpc-status"), "8");
   peer.destroy();
 });
 
 for (const path of ["/test.T/Big", "/test.T/Parts"]) {
-  test(`answers that nobody gives window for are bounded by refusal, and the room comes back: ${path}`, async (t) => {
+  test(`unread responses above the memory limit are rejected, and their memory is released: ${path}`, async (t) => {
     const { port } = await openListener(t, { http2: { queuedBytesPerConnectionMax: mib } });
     const peer = await RawPeer.start(port, [initialWindow(0)]);
     peer.window(0, 64 * mib);
@@ -265,7 +265,7 @@ for (const path of ["/test.T/Big", "/test.T/Parts"]) {
   });
 }
 
-/** A door whose time the test moves, and a peer with two answers of a mebibyte queued, no more fit. */
+/** A server with a manual clock, and a peer whose two queued 1 MiB responses fill the limit. */
 async function unread(
   t: TestContext,
   more: readonly Pair[] = [],
@@ -284,7 +284,7 @@ async function unread(
   return { peer, timers };
 }
 
-test("an answer that is not read by the deadline of its call is dropped, and the room comes back", async (t) => {
+test("a response that is unread at its call's deadline is dropped, and its memory is released", async (t) => {
   const { peer, timers } = await unread(t, [["grpc-timeout", "5S"]]);
   timers.advance(4_000);
   peer.call(7, "/test.T/Big", `${mib - 5}`);
@@ -305,10 +305,10 @@ test("an answer that is not read by the deadline of its call is dropped, and the
   peer.destroy();
 });
 
-test("an answer without a deadline is dropped when its reader gives no window for long", async (t) => {
+test("a response without a deadline is dropped when the client grants no window for too long", async (t) => {
   const { peer, timers } = await unread(t);
   const dropped: number[] = [];
-  // The reader of 3 is slow, that of 1 is gone. Echoes are answered in any case.
+  // Stream 3 is read slowly, and stream 1 not at all. Echo calls always get a response.
   for (let id = 7; id < 19; id += 2) {
     timers.advance(5_000);
     peer.window(3, 1_000);
@@ -327,7 +327,7 @@ test("an answer without a deadline is dropped when its reader gives no window fo
   peer.destroy();
 });
 
-test("reads wait for their turn until their clients have taken what was read before", async (t) => {
+test("reads are delayed until clients have received the earlier responses", async (t) => {
   const http2 = { queuedBytesPerConnectionMax: 8 * mib };
   const { port, seen } = await openListener(t, { http2 });
   const peer = await RawPeer.start(port, [initialWindow(0)]);
@@ -336,7 +336,7 @@ test("reads wait for their turn until their clients have taken what was read bef
   peer.call(41, "/test.T/Echo", "behind");
   await peer.heads(41);
   assert.deepEqual(seen.events, ["read", "read"], "a quarter of the room");
-  // One that nobody waits for any more has no turn.
+  // A canceled read loses its turn.
   peer.frame(FrameType.rstStream, 0, 5, u32(ErrorCode.cancel));
   peer.window(0, 64 * mib);
   for (const id of ids) if (id !== 5) peer.window(id, mib);
@@ -353,14 +353,14 @@ test("reads wait for their turn until their clients have taken what was read bef
   peer.destroy();
 });
 
-test("who takes nothing has long for it, and less while others wait for the room", async (t) => {
+test("the timeout of a stalled client is shorter while other clients wait for capacity", async (t) => {
   const timers = new ManualTimers();
   const http2 = { queuedBytesServerMax: 8 * mib };
   const { port, seen } = await openListener(t, { timers, http2 });
-  const [deaf, small, other] = await Promise.all(
+  const [stalled, small, other] = await Promise.all(
     [1, 2, 3].map(() => RawPeer.start(port, [initialWindow(0)])),
   );
-  assert.ok(deaf && small && other);
+  assert.ok(stalled && small && other);
   small.call(1, "/test.T/Read", "1000");
   const echo = async (id: number): Promise<void> => {
     other.call(id, "/test.T/Echo", "");
@@ -368,8 +368,8 @@ test("who takes nothing has long for it, and less while others wait for the room
     await other.response(id);
   };
   await small.heads(1);
-  deaf.call(1, "/test.T/Read", `${3 * mib}`);
-  await deaf.heads(1);
+  stalled.call(1, "/test.T/Read", `${3 * mib}`);
+  await stalled.heads(1);
   for (let id = 1; id < 21; id += 2) {
     timers.advance(50_000);
     await echo(id);
@@ -382,28 +382,28 @@ test("who takes nothing has long for it, and less while others wait for the room
     timers.advance(31_000);
     await echo(id);
   }
-  assert.equal(await deaf.resetOf(1), ErrorCode.enhanceYourCalm);
+  assert.equal(await stalled.resetOf(1), ErrorCode.enhanceYourCalm);
   other.window(21, 10);
   assert.equal((await other.response(21)).body.length, 10);
   small.window(1, 2_000);
   assert.equal((await small.response(1)).body.length, 1_005);
-  for (const peer of [deaf, small, other]) peer.destroy();
+  for (const peer of [stalled, small, other]) peer.destroy();
 });
 
-test("a client that does not read its socket is no longer read, then closed; others are served", async (t) => {
+test("a client that does not read its socket is paused and then closed, while others are served", async (t) => {
   const timers = new ManualTimers();
   const limits = { outputBytesHigh: 64_000, outputBytesMax: 128_000, stallMsMax: 5000 };
   const { port, seen } = await openListener(t, { timers, http2: limits });
-  const deaf = await RawPeer.start(port, [initialWindow(0x7fff_ffff)]);
-  await deaf.next(({ type, flags }) => type === FrameType.settings && flags === Flag.ack, "ack");
-  deaf.socket.pause();
-  deaf.window(0, 0x7000_0000);
+  const stalled = await RawPeer.start(port, [initialWindow(0x7fff_ffff)]);
+  await stalled.next(({ type, flags }) => type === FrameType.settings && flags === Flag.ack, "ack");
+  stalled.socket.pause();
+  stalled.window(0, 0x7000_0000);
   const healthy = await RawPeer.start(port);
   // Large enough for any socket buffers in between.
-  for (let id = 1; id < 81; id += 2) deaf.call(id, "/test.T/Big", `${mib}`);
-  deaf.headers(81, grpcHeaders("/test.T/Talk"));
+  for (let id = 1; id < 81; id += 2) stalled.call(id, "/test.T/Big", `${mib}`);
+  stalled.headers(81, grpcHeaders("/test.T/Talk"));
   let id = 1;
-  // Time moves with each answer to the healthy peer, until the deaf one is given up.
+  // Time advances with each response to the healthy peer, until the stalled one is closed.
   while (!seen.events.includes("cancel")) {
     healthy.call(id, "/test.T/Echo", "hello");
     assert.deepEqual((await healthy.response(id)).body, grpcMessage("hello"));
@@ -413,11 +413,11 @@ test("a client that does not read its socket is no longer read, then closed; oth
   }
   healthy.call(id, "/test.T/Echo", "after");
   assert.deepEqual((await healthy.response(id)).body, grpcMessage("after"));
-  deaf.destroy();
+  stalled.destroy();
   healthy.destroy();
 });
 
-test("a connection whose socket takes nothing is not read until it has taken all", async () => {
+test("reading from a connection pauses until its blocked socket has drained", async () => {
   const taken: (() => void)[] = [];
   const socket = new Duplex({
     read() {},
@@ -443,7 +443,7 @@ test("a connection whose socket takes nothing is not read until it has taken all
   connection.destroy();
 });
 
-test("a client that reads slowly gets all of it, framed in bounded portions", async (t) => {
+test("a slow client receives the complete response in frames of bounded size", async (t) => {
   const { port } = await openListener(t, { http2: { outputBytesHigh: 32_768 } });
   const peer = await RawPeer.start(port, [initialWindow(0x7fff_ffff)]);
   peer.window(0, 0x7000_0000);

@@ -1,11 +1,11 @@
-// Cutting bytes into frames, and the encoder of answers.
+// Cutting bytes into frames, and the encoder of responses.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { ByteQueue } from "../../../src/protocol/http2/byteQueue.ts";
 import { framePayloadBytesMax, Http2FrameReader } from "../../../src/protocol/http2/frames.ts";
 import { HpackDecoder } from "../../../src/protocol/http2/hpack.ts";
-import { Allowance, ByteBudget } from "../../../src/protocol/http2/limits.ts";
+import { ByteBudget, TokenBucket } from "../../../src/protocol/http2/limits.ts";
 import {
   DefaultFields,
   literalFields,
@@ -13,14 +13,14 @@ import {
 } from "../../../src/protocol/http2/responseBlocks.ts";
 import { frameBytes } from "./rawPeer.ts";
 
-interface Piece {
+interface Chunk {
   readonly type: number;
   readonly streamId: number;
   readonly payload: Buffer;
 }
 
-function readAll(chunks: readonly Buffer[]): Piece[] {
-  const pieces: Piece[] = [];
+function readAll(chunks: readonly Buffer[]): Chunk[] {
+  const pieces: Chunk[] = [];
   const reader = new Http2FrameReader();
   const onFrame = (frame: {
     type: number;
@@ -45,13 +45,13 @@ function readAll(chunks: readonly Buffer[]): Piece[] {
   return pieces;
 }
 
-test("frames come out whole however the bytes are cut", () => {
-  const piece = fc
+test("frames are reassembled wherever the input is split", () => {
+  const chunk = fc
     .tuple(fc.nat(12), fc.nat(0x7fff_ffff), fc.uint8Array({ maxLength: 40 }))
-    .map(([type, streamId, bytes]): Piece => ({ type, streamId, payload: Buffer.from(bytes) }));
+    .map(([type, streamId, bytes]): Chunk => ({ type, streamId, payload: Buffer.from(bytes) }));
   fc.assert(
     fc.property(
-      fc.array(piece, { maxLength: 8 }),
+      fc.array(chunk, { maxLength: 8 }),
       fc.array(fc.nat(30), { maxLength: 60 }),
       (pieces, cuts) => {
         const whole = Buffer.concat(
@@ -70,14 +70,14 @@ test("frames come out whole however the bytes are cut", () => {
   );
 });
 
-test("the largest frame, byte by byte", () => {
+test("a frame of the maximum size is reassembled from single bytes", () => {
   const payload = Buffer.alloc(framePayloadBytesMax, 7);
   const bytes = frameBytes(0, 0, 1, payload);
   const chunks = Array.from(bytes, (byte) => Buffer.from([byte]));
   assert.deepEqual(readAll(chunks), [{ type: 0, streamId: 1, payload }]);
 });
 
-test("ByteQueue gives back what was put in, in any portions", () => {
+test("ByteQueue returns its input unchanged at any chunk size", () => {
   const bytes = fc.uint8Array({ maxLength: 600 });
   fc.assert(
     fc.property(fc.array(fc.tuple(bytes, fc.nat(700)), { maxLength: 40 }), (steps) => {
@@ -123,7 +123,7 @@ class Reader {
 
 const head = ":status=200 content-type=application/grpc";
 
-test("answers repeat their two fields by index", () => {
+test("later responses encode their two default fields by HPACK index", () => {
   const blocks = new ResponseBlocks(defaultFields);
   const peer = new Reader();
   assert.equal(peer.read(blocks.headWith(200, failed)), `${head} grpc-status=5 grpc-message=no`);
@@ -143,7 +143,7 @@ test("answers repeat their two fields by index", () => {
   assert.equal(peer.tableBytes, defaultFields.tableBytes);
 });
 
-test("a smaller table of the peer is acknowledged and respected", () => {
+test("a peer's smaller HPACK table size is acknowledged and respected", () => {
   const rows = [
     {
       sizes: [65_536],
@@ -184,7 +184,7 @@ test("a smaller table of the peer is acknowledged and respected", () => {
   }
 });
 
-test("the update precedes whichever block comes first", () => {
+test("an HPACK table size update precedes the next header block", () => {
   const makers: readonly ((blocks: ResponseBlocks) => Uint8Array)[] = [
     (blocks) => blocks.trailers(),
     (blocks) => blocks.trailersWith(failed),
@@ -198,16 +198,16 @@ test("the update precedes whichever block comes first", () => {
   }
 });
 
-test("Allowance: a burst, then the rate, never more than the burst", () => {
-  const allowance = new Allowance({ burstMax: 10, perSecMax: 2 });
+test("TokenBucket allows a burst, then refills at its rate up to the burst size", () => {
+  const allowance = new TokenBucket({ burstMax: 10, perSecMax: 2 });
   for (let i = 0; i < 10; i++) assert.ok(allowance.take(1));
   allowance.refill(1000);
   assert.deepEqual([allowance.take(1), allowance.take(1), allowance.take(1)], [true, true, false]);
-  allowance.earn(1000);
+  allowance.addTokens(1000);
   assert.deepEqual([allowance.take(10), allowance.take(1)], [true, false]);
 });
 
-test("ByteBudget counts in its parent, and refuses without counting", () => {
+test("ByteBudget charges its parent, and a rejected request is not charged", () => {
   const parent = new ByteBudget(100);
   const one = new ByteBudget(80, parent);
   const other = new ByteBudget(80, parent);
@@ -215,6 +215,6 @@ test("ByteBudget counts in its parent, and refuses without counting", () => {
   assert.ok(!one.take(1), "own maximum");
   assert.ok(!other.take(21), "the parent's maximum");
   assert.ok(other.take(20));
-  one.give(80);
+  one.release(80);
   assert.deepEqual([one.bytes, other.bytes, parent.bytes], [0, 20, 20]);
 });

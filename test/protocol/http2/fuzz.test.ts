@@ -1,4 +1,4 @@
-// Random frames in random pieces: a connection answers or ends, and gives back all it has counted.
+// Random frames in random chunks: a connection responds or closes, and releases its memory.
 import assert from "node:assert/strict";
 import { Duplex } from "node:stream";
 import { test } from "node:test";
@@ -55,7 +55,7 @@ function testHost(timers: ManualTimers): ConnectionHost {
   };
 }
 
-// Mostly sensible frames, so that many states are reached; now and then something wild.
+// Mostly valid frames, so that many states are reached, and occasionally an arbitrary one.
 class FrameMaker {
   readonly #random: Prng;
   #lastId = -1;
@@ -66,7 +66,7 @@ class FrameMaker {
 
   next(): Buffer {
     const random = this.#random;
-    if (random.oneIn(60)) return this.#wild();
+    if (random.oneIn(60)) return this.#arbitraryFrame();
     const id = Math.max(1, this.#lastId - 2 * random.integer(8));
     switch (random.integer(8)) {
       case 0:
@@ -119,7 +119,7 @@ class FrameMaker {
     return random.oneIn(3) ? head : Buffer.concat([head, body]);
   }
 
-  #wild(): Buffer {
+  #arbitraryFrame(): Buffer {
     const random = this.#random;
     const noise = Buffer.from(
       Array.from({ length: random.integer(30) }, () => random.integer(256)),
@@ -171,7 +171,7 @@ function play(seed: number): { readonly written: number } {
   return { written };
 }
 
-test("random frames", () => {
+test("a connection that receives random frames responds or closes, and releases its memory", () => {
   let written = 0;
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 31 }), (seed) => {

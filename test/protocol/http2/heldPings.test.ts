@@ -1,4 +1,4 @@
-// When a PING is answered: with the answer to an open call, or without it in time.
+// A PING is acknowledged together with the response to an open call, or after the hold time.
 import assert from "node:assert/strict";
 import { Duplex } from "node:stream";
 import { test } from "node:test";
@@ -71,9 +71,9 @@ const ping = (first: number): Uint8Array =>
 const call = (id: number): Uint8Array =>
   frameBytes(FrameType.headers, Flag.endHeaders | Flag.endStream, id, grpcHeaders("/a/B"));
 const { headers, data } = FrameType;
-const answerFrames = [`${headers}`, `${data}`, `${headers}`];
+const responseFrames = [`${headers}`, `${data}`, `${headers}`];
 
-test("without an open call a PING is answered in its turn", () => {
+test("a PING is acknowledged in the same turn when no call is open", () => {
   const { turn, timers } = openConnection();
   const before = timers.pending;
   assert.deepEqual(turn(ping(1)), ["ping 1"]);
@@ -81,29 +81,29 @@ test("without an open call a PING is answered in its turn", () => {
   assert.equal(timers.pending, before);
 });
 
-test("the answer to a PING goes out behind the answer to the call", () => {
+test("a PING acknowledgement is sent after the response to an open call", () => {
   const { turn, calls, timers } = openConnection();
   const before = timers.pending;
   assert.deepEqual(turn(ping(1), call(1)), []);
   calls[0]?.respond(none, Buffer.from("x"));
-  assert.deepEqual(turn(), [...answerFrames, "ping 1"]);
+  assert.deepEqual(turn(), [...responseFrames, "ping 1"]);
   timers.advance(3 * pingHoldMs);
   assert.deepEqual(turn(), [], "once");
   assert.equal(timers.pending, before, "no clock runs for nothing");
 });
 
-test("a PING whose call takes longer is answered without it, in time", () => {
+test("a PING is acknowledged after the hold time if the open call is slow", () => {
   const { turn, calls, timers } = openConnection();
   turn(call(1), ping(1));
   timers.advance(pingHoldMs);
   assert.deepEqual(turn(), [], "held for a whole beat");
   timers.advance(pingHoldMs);
   assert.deepEqual(turn(), ["ping 1"]);
-  // A later one has its own time, whatever the beat.
+  // A later PING gets its full hold time, regardless of the timer's phase.
   turn(ping(2));
   timers.advance(pingHoldMs - 1);
   calls[0]?.respond(none, Buffer.from("x"));
-  assert.deepEqual(turn(), [...answerFrames, "ping 2"]);
+  assert.deepEqual(turn(), [...responseFrames, "ping 2"]);
   turn(call(3), ping(3));
   timers.advance(pingHoldMs);
   assert.deepEqual(turn(), [], "the beat of the one before is not this one's");
@@ -111,7 +111,7 @@ test("a PING whose call takes longer is answered without it, in time", () => {
   assert.deepEqual(turn(), ["ping 3"]);
 });
 
-test("each of several PINGs is answered, in order, and at the end of the connection nothing is left", () => {
+test("several PINGs are acknowledged in order, and none is held after the connection closes", () => {
   const { turn, timers, socket } = openConnection();
   assert.deepEqual(turn(call(1), ping(1), ping(2)), ["ping 1", "ping 2"]);
   turn(ping(3));

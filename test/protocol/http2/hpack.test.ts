@@ -102,7 +102,7 @@ const examples = [
 ] as const;
 
 for (const { section, blocks } of examples) {
-  test(`RFC 7541, ${section}`, () => {
+  test(`HPACK decodes the examples of RFC 7541, ${section}`, () => {
     const decoder = new HpackDecoder({ listBytesMax });
     for (const [block, want, tableBytes] of blocks) {
       assert.deepEqual(decode(decoder, hex(block)), pairs(want));
@@ -111,7 +111,7 @@ for (const { section, blocks } of examples) {
   });
 }
 
-test("any list in any representation decodes to itself, and the tables agree", () => {
+test("any header list round-trips in any HPACK representation, and the tables agree", () => {
   const name = fc.stringMatching(/^[a-z][a-z0-9-]{0,12}$/);
   const value = fc.string({
     unit: fc.integer({ min: 0, max: 255 }).map((c) => String.fromCharCode(c)),
@@ -132,7 +132,7 @@ test("any list in any representation decodes to itself, and the tables agree", (
   );
 });
 
-test("Huffman: every octet, alone and beside others", () => {
+test("Huffman decoding handles every octet, alone and in sequences", () => {
   for (let char = 0; char < 256; char++) {
     const text = `a${String.fromCharCode(char)}~`;
     const coded = Uint8Array.from(huffmanBytes(text));
@@ -142,7 +142,7 @@ test("Huffman: every octet, alone and beside others", () => {
   }
 });
 
-test("broken blocks end in COMPRESSION_ERROR", () => {
+test("malformed header blocks cause COMPRESSION_ERROR", () => {
   const rows = [
     { block: [0x80], reason: "index 0" },
     { block: [0xbe], reason: "index behind the tables" },
@@ -169,7 +169,7 @@ test("broken blocks end in COMPRESSION_ERROR", () => {
   }
 });
 
-test("random bytes decode or fault, and never do anything else", () => {
+test("random bytes either decode or cause a connection error", () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 80 }), { maxLength: 8 }), (blocks) => {
       const decoder = new HpackDecoder({ listBytesMax });
@@ -186,7 +186,7 @@ test("random bytes decode or fault, and never do anything else", () => {
   );
 });
 
-test("a list beyond its bound is not collected, yet the table stays exact", () => {
+test("a header list above the limit is discarded, and the HPACK table stays correct", () => {
   const decoder = new HpackDecoder({ listBytesMax: 200 });
   const bomb = [0x40, ...textBytes("a", false), ...textBytes("b".repeat(100), false)];
   const block = Buffer.from([
@@ -213,7 +213,7 @@ test("an entry larger than the table empties it", () => {
   assert.equal(decoder.tableBytes, 0);
 });
 
-test("fields keep no hold on the block they came from", () => {
+test("decoded fields do not reference the input buffer", () => {
   const decoder = new HpackDecoder({ listBytesMax });
   const block = Buffer.from([0x40, ...textBytes("name", false), ...textBytes("value", true)]);
   decode(decoder, block);

@@ -21,8 +21,8 @@ import { openListener, pattern } from "./testListener.ts";
 const isAck = ({ type, flags }: { type: number; flags: number }): boolean =>
   type === FrameType.settings && flags === Flag.ack;
 
-test("HTTP/1 is told so, garbage is closed, and both take no more than their bytes", async (t) => {
-  const door = await openListener(t);
+test("an HTTP/1 client gets an error response, and other invalid input closes the connection", async (t) => {
+  const server = await openListener(t);
   const rows = [
     { send: "GET /health HTTP/1.1\r\n\r\n", want: /^HTTP\/1\.1 505 .*gRPC only\n$/s },
     { send: "POST / HTTP/1.1\r\n\r\n", want: /^HTTP\/1\.1 505 / },
@@ -34,9 +34,9 @@ test("HTTP/1 is told so, garbage is closed, and both take no more than their byt
   ];
   for (const { send, want } of rows) {
     for (const cut of [send.length, 1, 2]) {
-      const peer = await RawPeer.open(door.port);
+      const peer = await RawPeer.open(server.port);
       peer.send(Buffer.from(send.slice(0, cut), "latin1"));
-      // Past the end of a decided connection writing is vain, not wrong.
+      // Writes may fail once the server has closed the connection.
       if (cut < send.length) setImmediate(() => peer.send(Buffer.from(send.slice(cut), "latin1")));
       await peer.closed();
       assert.match(peer.text, want, JSON.stringify(send));
@@ -44,23 +44,23 @@ test("HTTP/1 is told so, garbage is closed, and both take no more than their byt
   }
 });
 
-test("connections that never get going are ended by deadline", async (t) => {
+test("a connection that does not complete its handshake is closed at the deadline", async (t) => {
   const timers = new ManualTimers();
-  const door = await openListener(t, { timers });
-  const silent = await RawPeer.open(door.port);
-  const undecided = await RawPeer.open(door.port);
+  const server = await openListener(t, { timers });
+  const silent = await RawPeer.open(server.port);
+  const undecided = await RawPeer.open(server.port);
   undecided.send(Buffer.from("P"));
-  const halfway = await RawPeer.open(door.port);
+  const halfway = await RawPeer.open(server.port);
   halfway.acknowledges = false;
   halfway.send(connectionPreface.subarray(0, 20));
-  const mute = await RawPeer.open(door.port);
+  const mute = await RawPeer.open(server.port);
   mute.acknowledges = false;
   mute.send(connectionPreface);
   mute.frame(FrameType.settings, 0, 0);
-  const fine = await RawPeer.start(door.port);
+  const fine = await RawPeer.start(server.port);
   for (const peer of [mute, fine]) await peer.next(isAck, "our acknowledgement");
   await halfway.next(({ type }) => type === FrameType.settings, "SETTINGS");
-  // Any answer proves that the acknowledgement before it has been read.
+  // Any response proves that the acknowledgement before it has been read.
   fine.call(1, "/test.T/Echo", "x");
   await fine.response(1);
   timers.advance(12_000);
@@ -73,13 +73,13 @@ test("connections that never get going are ended by deadline", async (t) => {
   fine.destroy();
 });
 
-test("a peer that was silent for long is asked, and closed when nobody answers", async (t) => {
+test("an idle peer is pinged, and disconnected if it does not respond", async (t) => {
   const timers = new ManualTimers();
   const http2 = { pingAfterMs: 30_000, pingResponseMsMax: 5_000 };
-  const door = await openListener(t, { timers, http2 });
-  const peer = await RawPeer.start(door.port);
+  const server = await openListener(t, { timers, http2 });
+  const peer = await RawPeer.start(server.port);
   const isPing = ({ type }: { type: number }): boolean => type === FrameType.ping;
-  // An answer proves that what was sent before the call has been read.
+  // A response proves that what was sent before the call has been read.
   const settle = async (id: number): Promise<void> => {
     peer.call(id, "/test.T/Echo", "x");
     await peer.response(id);
@@ -96,11 +96,11 @@ test("a peer that was silent for long is asked, and closed when nobody answers",
   await peer.closed();
 });
 
-test("a client is told how many calls it may make at a time, if that is wanted", async (t) => {
+test("the concurrent stream limit is advertised only if configured", async (t) => {
   const isSettings = ({ type }: { type: number }): boolean => type === FrameType.settings;
   const settingsOf = async (http2: object): Promise<readonly number[]> => {
-    const door = await openListener(t, { http2 });
-    const peer = await RawPeer.start(door.port);
+    const server = await openListener(t, { http2 });
+    const peer = await RawPeer.start(server.port);
     const { payload } = await peer.next(isSettings, "SETTINGS");
     peer.destroy();
     return Array.from({ length: payload.length / 6 }, (_, i) => payload.readUInt16BE(6 * i));
@@ -109,10 +109,10 @@ test("a client is told how many calls it may make at a time, if that is wanted",
   assert.deepEqual(await settingsOf({ advertisedStreamsMax: 100 }), [6, 3]);
 });
 
-test("a faulty peer that does not close is closed after a while", async (t) => {
+test("a faulty peer that does not close its connection is disconnected after a timeout", async (t) => {
   const timers = new ManualTimers();
-  const door = await openListener(t, { timers });
-  const peer = await RawPeer.start(door.port);
+  const server = await openListener(t, { timers });
+  const peer = await RawPeer.start(server.port);
   await peer.next(isAck, "our acknowledgement");
   peer.socket.removeAllListeners("end");
   peer.frame(FrameType.ping, 0, 1, Buffer.alloc(8));
@@ -121,12 +121,12 @@ test("a faulty peer that does not close is closed after a while", async (t) => {
   await peer.closed();
 });
 
-test("shutdown: two GOAWAYs, open calls finish, new ones are refused, then the end", async (t) => {
-  const door = await openListener(t);
-  const peer = await RawPeer.start(door.port);
+test("shutdown sends two GOAWAYs, completes open calls, rejects new ones and closes", async (t) => {
+  const server = await openListener(t);
+  const peer = await RawPeer.start(server.port);
   peer.headers(1, grpcHeaders("/test.T/Echo"));
   await peer.next(isAck, "our acknowledgement");
-  const closing = door.listener.close({ graceMs: 60_000 });
+  const closing = server.listener.close({ graceMs: 60_000 });
   const first = await peer.goaway();
   assert.deepEqual([first.code, first.lastId], [ErrorCode.noError, 0x7fff_ffff]);
   const probe = await peer.next(({ type }) => type === FrameType.ping, "PING");
@@ -144,31 +144,31 @@ test("shutdown: two GOAWAYs, open calls finish, new ones are refused, then the e
   await closing;
 });
 
-test("shutdown does not wait for ever, and tells those who hang", async (t) => {
+test("shutdown aborts calls that are still open at its timeout", async (t) => {
   const timers = new ManualTimers();
-  const door = await openListener(t, { timers });
-  const peer = await RawPeer.start(door.port);
+  const server = await openListener(t, { timers });
+  const peer = await RawPeer.start(server.port);
   peer.headers(1, grpcHeaders("/test.T/Talk"));
   peer.data(1, grpcMessage("hello"));
   await peer.next(({ type }) => type === FrameType.data, "an answer");
-  const closing = door.listener.close({ graceMs: 3000 });
+  const closing = server.listener.close({ graceMs: 3000 });
   timers.advance(3000);
   await closing;
   await peer.closed();
-  assert.deepEqual(door.seen.events, ["cancel"]);
+  assert.deepEqual(server.seen.events, ["cancel"]);
   assert.equal(timers.pending, 0, "alarms left");
 });
 
-test("a port in use is an error, before anything else happens", async (t) => {
-  const door = await openListener(t);
+test("listening on a port in use fails immediately", async (t) => {
+  const server = await openListener(t);
   const second = new Listener();
-  await assert.rejects(second.listen({ host: "127.0.0.1", port: door.port }), {
+  await assert.rejects(second.listen({ host: "127.0.0.1", port: server.port }), {
     code: "EADDRINUSE",
   });
   await second.close({ graceMs: 0 });
 });
 
-test("connections wait from listen to serve, and are closed beyond the limit", async () => {
+test("connections are queued between listen and serve, and closed above the limit", async () => {
   const warnings: string[] = [];
   const log = { ...silentLog, warn: (message: string) => void warnings.push(message) };
   const listener = new Listener({ connectionsMax: 1, log });
@@ -186,7 +186,7 @@ test("connections wait from listen to serve, and are closed beyond the limit", a
   await listener.close({ graceMs: 0 });
 });
 
-test("close before serve leaves nothing open", async () => {
+test("closing before serve leaves no connection open", async () => {
   const listener = new Listener();
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
   const peer = await RawPeer.start(port);
@@ -194,28 +194,28 @@ test("close before serve leaves nothing open", async () => {
   await peer.closed();
 });
 
-test("one write per connection and turn", async (t) => {
+test("a connection writes to its socket once per event loop turn", async (t) => {
   let flushes = 0;
-  const door = await openListener(t, { requestFlush: () => void flushes++ });
-  const peer = await RawPeer.start(door.port);
+  const server = await openListener(t, { requestFlush: () => void flushes++ });
+  const peer = await RawPeer.start(server.port);
   const requests = 40;
   for (let i = 0; i < requests; i++) peer.headers(2 * i + 1, grpcHeaders("/test.T/Hang"));
   for (let i = 0; i < requests; i++) peer.data(2 * i + 1, grpcMessage("x"), Flag.endStream);
-  while (door.seen.hung.length < requests) await new Promise((resolve) => setImmediate(resolve));
-  door.listener.flush();
+  while (server.seen.hung.length < requests) await new Promise((resolve) => setImmediate(resolve));
+  server.listener.flush();
   await peer.next(isAck, "our acknowledgement");
   flushes = 0;
   let chunks = 0;
   peer.socket.on("data", () => chunks++);
-  for (const call of door.seen.hung) call.respond(Buffer.from("y"));
+  for (const call of server.seen.hung) call.respond(Buffer.from("y"));
   assert.equal(flushes, 1, "one request for a flush");
-  door.listener.flush();
+  server.listener.flush();
   for (let i = 0; i < requests; i++) await peer.response(2 * i + 1);
   assert.equal(chunks, 1, "one write");
   peer.destroy();
 });
 
-test("bytes of a socket that may keep our buffers are not overwritten", async () => {
+test("output buffers are not reused when the socket may retain them", async () => {
   // An in-memory stream hands our buffer on; the reader looks at it only after the next turn.
   const kept: Buffer[] = [];
   const socket = new Duplex({
@@ -257,8 +257,8 @@ async function nodeCall(
   return { body: Buffer.concat(parts), status };
 }
 
-test("node:http2 as client: many calls at once, in any settings", async (t) => {
-  const door = await openListener(t);
+test("a node:http2 client completes many concurrent calls with various settings", async (t) => {
+  const server = await openListener(t);
   const rows = [
     {},
     { settings: { headerTableSize: 0 } },
@@ -267,7 +267,7 @@ test("node:http2 as client: many calls at once, in any settings", async (t) => {
     { settings: { maxFrameSize: 1 << 20, initialWindowSize: 1 << 20 } },
   ];
   for (const options of rows) {
-    const session = connectHttp2(`http://127.0.0.1:${door.port}`, options);
+    const session = connectHttp2(`http://127.0.0.1:${server.port}`, options);
     for (let round = 0; round < 3; round++) {
       const calls = Array.from({ length: 50 }, (_, i) =>
         nodeCall(session, "/test.T/Echo", pattern(i * 97)),
@@ -286,14 +286,14 @@ test("node:http2 as client: many calls at once, in any settings", async (t) => {
 });
 
 test("a reset by the client cancels the call", async (t) => {
-  const door = await openListener(t);
-  const peer = await RawPeer.start(door.port);
+  const server = await openListener(t);
+  const peer = await RawPeer.start(server.port);
   peer.headers(1, grpcHeaders("/test.T/Talk"));
   peer.frame(FrameType.rstStream, 0, 1, u32(ErrorCode.cancel));
   peer.call(3, "/test.T/Echo", "x");
   await peer.response(3);
-  assert.deepEqual(door.seen.events, ["cancel"]);
-  assert.equal(door.seen.streams[0]?.cancelled, true);
-  assert.equal(door.seen.streams[0]?.write(Buffer.from("late")), false);
+  assert.deepEqual(server.seen.events, ["cancel"]);
+  assert.equal(server.seen.streams[0]?.cancelled, true);
+  assert.equal(server.seen.streams[0]?.write(Buffer.from("late")), false);
   peer.destroy();
 });

@@ -23,7 +23,7 @@ export interface ReadFrame {
   readonly fields: ReadonlyMap<string, string> | undefined;
 }
 
-/** What a call came to. */
+/** The result of a call. */
 export interface Response {
   readonly head: ReadonlyMap<string, string>;
   readonly body: Buffer;
@@ -73,11 +73,11 @@ export class RawPeer {
   readonly #frames: ReadFrame[] = [];
   #wake: () => void = () => {};
   #closed = false;
-  /** The first bytes that came, for peers that are not answered in frames. */
+  /** The first bytes received, for peers that get a non-HTTP/2 response. */
   text = "";
   /** What the peer lets us send on the connection; the sender takes off what it sends. */
   connectionWindow = initialWindowBytes;
-  /** Acknowledges SETTINGS and answers nothing else by itself. */
+  /** Acknowledges SETTINGS, and sends nothing else automatically. */
   acknowledges = true;
 
   private constructor(socket: Socket) {

@@ -13,7 +13,7 @@ const errRejected = new EtcdError(StatusCode.notFound, "test: 100 % refusé");
 
 /** What the methods saw; tests read it. */
 export interface Seen {
-  /** Calls of Hang, never answered. */
+  /** Calls of Hang, which never get a response. */
   readonly hung: UnaryCall[];
   /** Streams of Talk and Pour. */
   readonly streams: StreamCall[];
@@ -33,9 +33,9 @@ export async function openListener(
   t: TestContext,
   options: ListenerOptions = {},
 ): Promise<TestHttpListener> {
-  const door = await openSharedListener(options);
-  t.after(() => door.close());
-  return door;
+  const server = await openSharedListener(options);
+  t.after(() => server.close());
+  return server;
 }
 
 /** To be closed by the caller. */
@@ -48,7 +48,7 @@ export async function openSharedListener(options: ListenerOptions = {}): Promise
   return { port, listener, seen, close: () => listener.close({ graceMs: 0 }) };
 }
 
-/** Byte `i` of every large answer. */
+/** Byte `i` of every large response. */
 const patternByte = (i: number): number => (i * 7 + (i >> 8)) & 0xff;
 
 export function pattern(length: number): Buffer {

@@ -43,7 +43,7 @@ test("a silent first address is closed when the second one connects", async (t) 
   assert.equal(attempts.get("::1")?.destroyed, true);
 });
 
-test("failed addresses are followed at once, in alternating families, and all are reported", async (t) => {
+test("a failed address is followed immediately by one of the other family, and all errors are reported", async (t) => {
   const { attempts, result } = await start(t, ["127.0.0.1", "127.0.0.2", "127.0.0.1", "::1"]);
   const message = Array(3).fill("connect ECONNREFUSED").join("; ");
   const rejected = assert.rejects(result, { code: "ECONNREFUSED", message });

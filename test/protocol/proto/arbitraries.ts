@@ -145,7 +145,7 @@ export const headerIds = fc.record({
   raftTerm: counter,
 });
 
-/** Fields without the zero ones, which proto3 leaves away. */
+/** Omits fields with zero values, as proto3 does. */
 function fields(all: Fields): Fields {
   return Object.fromEntries(Object.entries(all).filter(([, value]) => !isZero(value)));
 }

@@ -1,4 +1,4 @@
-// Forms of messages that deepEqual can compare, and ways to spoil encoded ones.
+// Forms of messages that deepEqual can compare, and ways to alter encoded ones.
 import protobuf, { type Type } from "protobufjs";
 
 /** Bytes as hex, whatever their class; everything else as it is. */

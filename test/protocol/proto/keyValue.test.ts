@@ -18,7 +18,7 @@ import { encodeKeyValue } from "../../support/rows.ts";
 import { pairFields, pairs } from "./arbitraries.ts";
 import { comparable } from "./comparable.ts";
 
-test("a row has the bytes of protobufjs, and decodes to the pair", () => {
+test("a row encodes to the same bytes as protobufjs, and decodes to its key-value", () => {
   const property = fc.property(pairs, (pair) => {
     const row = encodeKeyValue(pair);
     const theirs = Buffer.from(encodeMessage("mvccpb.KeyValue", pairFields(pair)));
@@ -48,7 +48,7 @@ test("fields read in place equal the decoded ones", () => {
   fc.assert(property, { numRuns: 500 });
 });
 
-test("withoutValue keeps all but the value", () => {
+test("withoutValue keeps every field except the value", () => {
   const property = fc.property(pairs, (pair) => {
     const row = encodeKeyValue(pair);
     const before = row.toString("hex");
@@ -81,7 +81,7 @@ test("views of a row share its memory", () => {
   assert.equal(rowKey(row).buffer, row.buffer);
 });
 
-test("a row cut in the middle of a value is a mistake, not a wrong answer", () => {
+test("a row truncated inside a value throws instead of returning a wrong result", () => {
   const row = encodeKeyValue({
     key: Buffer.from("key"),
     createRevision: 2,

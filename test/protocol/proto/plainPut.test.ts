@@ -1,4 +1,4 @@
-// The short cut for plain puts sees the same put as the decoder, or leaves it to the decoder.
+// The fast path for plain puts agrees with the decoder, or leaves the put to it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -33,7 +33,7 @@ function readWithin(message: Uint8Array, before: Uint8Array): boolean {
 
 const bytes = (minLength: number, maxLength: number) => fc.uint8Array({ minLength, maxLength });
 
-test("a put of nothing but key and value is read, whatever its lengths", () => {
+test("the fast path reads a put with only a key and a value, at any length", () => {
   const lengths = fc.constantFrom(1, 2, 127, 128, 129, 300, 16_383, 16_384, 20_000);
   fc.assert(
     fc.property(lengths, lengths, bytes(0, 9), (keyBytes, valueBytes, before) => {
@@ -47,7 +47,7 @@ test("a put of nothing but key and value is read, whatever its lengths", () => {
   );
 });
 
-test("every other put is left to the decoder", () => {
+test("the fast path leaves puts with other fields to the decoder", () => {
   const put = { ...usual, key: Buffer.from("k"), value: Buffer.from("v") };
   const rows = [
     { change: { lease: LeaseId(7n) } },
@@ -68,11 +68,11 @@ test("every other put is left to the decoder", () => {
   }
 });
 
-test("bytes of any kind are read as the decoder reads them, or not at all", () => {
-  const piece = fc.constantFrom("0a", "12", "01", "00", "03", "80", "81", "ff", "6b", "18");
+test("the fast path agrees with the decoder on arbitrary bytes, or declines them", () => {
+  const chunk = fc.constantFrom("0a", "12", "01", "00", "03", "80", "81", "ff", "6b", "18");
   fc.assert(
-    fc.property(fc.array(piece, { maxLength: 14 }), bytes(0, 4), (pieces, before) => {
-      readWithin(Buffer.from(pieces.join(""), "hex"), before);
+    fc.property(fc.array(chunk, { maxLength: 14 }), bytes(0, 4), (chunks, before) => {
+      readWithin(Buffer.from(chunks.join(""), "hex"), before);
     }),
     { numRuns: 5_000 },
   );

@@ -1,4 +1,4 @@
-// What the reader takes and what it refuses, byte by byte.
+// Which byte sequences the reader accepts and rejects.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -12,7 +12,7 @@ import { Malformed, nestedTooDeep, Reader } from "../../../src/protocol/proto/re
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(" ", ""), "hex");
 const tenBytes = "ffffffffffffffffff";
 
-test("malformed puts are refused as etcd refuses them", () => {
+test("malformed puts are rejected as in etcd", () => {
   const rows = [
     { input: "18 ffffffffffffffffffff 01", reason: "a varint of eleven bytes" },
     { input: "0a 05 61", reason: "a string longer than what is left" },
@@ -40,7 +40,7 @@ test("malformed puts are refused as etcd refuses them", () => {
   }
 });
 
-test("odd puts are taken as etcd takes them", () => {
+test("unusually encoded puts are accepted as in etcd", () => {
   const rows = [
     { input: "", want: { key: "", lease: 0n, prevKv: false }, reason: "an empty message" },
     {
@@ -51,7 +51,7 @@ test("odd puts are taken as etcd takes them", () => {
     {
       input: "0a 8100 61",
       want: { key: "61", lease: 0n, prevKv: false },
-      reason: "a length in two",
+      reason: "a length in two bytes",
     },
     {
       input: "7b 08 01 83 01 84 01 7c 0a0161",
@@ -128,13 +128,13 @@ test("64-bit counters are clamped to the safe integers", () => {
   }
 });
 
-test("a nested message does not read on into its parent", () => {
+test("a nested message cannot read past its own length", () => {
   // success { op { put { key: 5 bytes, of which 1 is within } } } and then bytes of the txn itself.
   const decoded = decodeTxnRequest(hex("12 05 12 03 0a 05 61 1a 04 1a 02 0a 00"));
   assert.ok(decoded instanceof Malformed);
 });
 
-test("nesting has a bound, and reaching it is told apart", () => {
+test("exceeding the nesting limit gives a distinct error", () => {
   for (const depth of [1, 129, 151]) {
     assert.ok(!(decodeTxnRequest(nestedTxn(depth)) instanceof Malformed), `depth ${depth}`);
   }
@@ -151,7 +151,7 @@ test("strings must be UTF-8", () => {
   }
 });
 
-test("after a fault every read gives zero and no message goes on", () => {
+test("after a decoding error, every read returns zero and every message ends", () => {
   const reader = new Reader(hex("0a 05 61 10 01"));
   assert.equal(reader.tag(), 0x0a);
   assert.equal(reader.bytes().length, 0);

@@ -88,7 +88,7 @@ function agrees<T>({ name, requests, fields, encode, decode }: Codec<T>): void {
     fc.assert(property, { numRuns: 300 });
   });
 
-  test(`${name}: decodes what protobufjs encodes, between unknown fields too`, () => {
+  test(`${name}: decodes the output of protobufjs, with and without unknown fields`, () => {
     const property = fc.property(requests, fc.infiniteStream(fc.nat(1000)), (request, stream) => {
       const plain = encodeMessage(name, fields(request));
       const pick = (below: number): number => (stream.next().value ?? 0) % below;
@@ -99,7 +99,7 @@ function agrees<T>({ name, requests, fields, encode, decode }: Codec<T>): void {
     fc.assert(property, { numRuns: 300 });
   });
 
-  test(`${name}: a cut message is malformed or a smaller one, never an accident`, () => {
+  test(`${name}: a truncated message decodes to Malformed or a shorter message, and never throws`, () => {
     const property = fc.property(requests, (request) => {
       const whole = Buffer.from(encode(writer, request));
       for (let length = 0; length < whole.length; length++) {

@@ -1,4 +1,4 @@
-// The hand-written answer codecs against protobufjs, and against bytes recorded from etcd 3.5.30.
+// The hand-written response codecs against protobufjs, and against bytes recorded from etcd 3.5.30.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
@@ -91,7 +91,7 @@ function agrees<A extends { readonly revision: number }>(codec: Codec<A>): void 
     fc.assert(property, { numRuns: 200 });
   });
 
-  test(`${name}: decodes what it encodes, between unknown fields too`, () => {
+  test(`${name}: round-trips with and without unknown fields`, () => {
     const stream = fc.infiniteStream(fc.nat(1000));
     const property = fc.property(responses, headerIds, stream, (response, ids, numbers) => {
       const plain = Buffer.from(encode(writer, responseHeader(ids, response.revision), response));
@@ -109,7 +109,7 @@ function agrees<A extends { readonly revision: number }>(codec: Codec<A>): void 
   });
 }
 
-test("an answer of nothing but a header", () => {
+test("a header-only response is encoded and decoded", () => {
   const header = { ids: encodeHeaderIds(2n ** 64n - 1n, 7n), revision: 5, raftTerm: 2 };
   const bytes = Buffer.from(encodeCompactionResponse(new Writer(), header));
   assert.deepEqual(decodeCompactionResponse(bytes), {
@@ -117,7 +117,7 @@ test("an answer of nothing but a header", () => {
   });
 });
 
-test("a txn answer has the bytes of etcd 3.5.30", () => {
+test("a txn response encodes to the same bytes as in etcd 3.5.30", () => {
   // Recorded: txn { range a, put b, range b, delete nope, txn { put c, range c, txn {} }, txn {} }.
   const recorded =
     "0a1908e0e7cef4aa9baea8dc0110c8a5a0dcd782a0bc661804200210011a160a140a021803120c0a016110021803" +
@@ -239,14 +239,14 @@ const opNames = {
   txn: "response_txn",
 } as const;
 
-/** Answers within a txn have a header with the revision alone, a nested txn an empty one. */
+/** Responses within a txn have a header with the revision alone, a nested txn an empty one. */
 function opFields(response: OpReply): object {
   const revision = response.kind === "txn" ? 0 : response.revision;
   const header = revision === 0 ? {} : { revision };
   return { [opNames[response.kind]]: { header, ...bodyFields(response) } };
 }
 
-/** What a client should see of an answer. */
+/** What a client should see of a response. */
 function decoded(response: OpReply, header: ResponseHeader): object {
   switch (response.kind) {
     case "range":

@@ -13,7 +13,7 @@ import { Writer } from "../../../src/protocol/proto/writer.ts";
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(" ", ""), "hex");
 
-test("stored users and roles keep their bytes", () => {
+test("the encoding of stored users and roles is unchanged", () => {
   for (const [bytes, user] of [
     [
       "0a0161 120168 1a0172 1a00",

@@ -1,4 +1,4 @@
-// An answer whose large rows are shared, not copied.
+// A response whose large rows are shared, not copied.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -8,7 +8,7 @@ import {
 import { encodeRangeParts, shareRows } from "../../../src/protocol/proto/rangeParts.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 
-test("shared rows give the bytes of the whole answer", () => {
+test("a response with shared rows has the same bytes as one with copied rows", () => {
   const writer = new Writer();
   const header = { ids: encodeHeaderIds(1n, 2n), revision: 7, raftTerm: 3 };
   const rows = [1, 128, 16_384, 1 << 21].map((length, i) => Buffer.alloc(length, i + 1));

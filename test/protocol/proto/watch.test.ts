@@ -33,7 +33,7 @@ const createArb = fc.record({
   fragment: fc.boolean(),
 });
 
-test("requests: what protobufjs writes is read, and what clients write protobufjs reads", () => {
+test("watch requests round-trip through protobufjs in both directions", () => {
   fc.assert(
     fc.property(createArb, (fields) => {
       const create: WatchCreateRequest = { ...fields, watchId: idOf(fields.watchId) };
@@ -69,7 +69,7 @@ test("requests: what protobufjs writes is read, and what clients write protobufj
   );
 });
 
-test("requests by their bytes", () => {
+test("watch requests decode correctly from hand-written bytes", () => {
   const empty = { kind: "create", create: { ...noCreate } };
   const rows: readonly { hex: string; want: unknown; reason: string }[] = [
     { hex: "", want: { kind: "none" }, reason: "nothing is set" },
@@ -104,7 +104,7 @@ test("requests by their bytes", () => {
   }
 });
 
-test("a million repeated filters keep no memory", () => {
+test("a million repeated watch filters retain no memory", () => {
   const filters = Buffer.alloc(1_000_000, 1);
   const packed = Buffer.concat([Buffer.from([0x2a]), varint(filters.length), filters]);
   const request = decodeWatchRequest(
@@ -114,7 +114,7 @@ test("a million repeated filters keep no memory", () => {
   assert.deepEqual(request.create.filters, [1]);
 });
 
-test("answers: head and shared events read as one message, whatever stood there before", () => {
+test("a watch response head and shared events decode as one message, also in a reused buffer", () => {
   const pair = (value: string) => ({
     key: Buffer.from("k"),
     createRevision: 3,
@@ -157,7 +157,7 @@ test("answers: head and shared events read as one message, whatever stood there 
   }
 });
 
-test("answers without events by their bytes", () => {
+test("watch responses without events encode to the expected bytes", () => {
   const header = { ids: encodeHeaderIds(1n, 2n), revision: 9, raftTerm: 3 };
   const nine = "0a080801100218092003";
   const rows = [

@@ -5,7 +5,7 @@ import { EtcdError, StatusCode } from "../../../src/base/errors.ts";
 import { Reader } from "../../../src/protocol/proto/reader.ts";
 import { varintBytes, Writer } from "../../../src/protocol/proto/writer.ts";
 
-test("a message larger than the buffer comes out whole, and the next one clean", () => {
+test("a message larger than the buffer is encoded completely and does not affect the next one", () => {
   const writer = new Writer();
   for (const length of [10, 4096, 100_000, 3_000_000, 5]) {
     const value = Buffer.alloc(length, length % 251);
@@ -30,7 +30,7 @@ test("finish gives a view of the buffer, which the next message overwrites", () 
   assert.equal(Buffer.from(first).toString("latin1"), "\n\u0005other");
 });
 
-test("the buffer of a huge message is given up", () => {
+test("the writer releases its buffer after a very large message", () => {
   const writer = new Writer();
   writer.bytes(0x0a, Buffer.alloc(2_000_000));
   const huge = writer.finish();
@@ -40,7 +40,7 @@ test("the buffer of a huge message is given up", () => {
   assert.ok(small.buffer.byteLength < 10_000);
 });
 
-test("a message above the limit is refused, and the writer goes on", () => {
+test("a message above the limit is rejected, and the writer remains usable", () => {
   const writer = new Writer(10_000);
   writer.bytes(0x0a, Buffer.alloc(6_000));
   assert.throws(
@@ -67,7 +67,7 @@ test("varintBytes is ⌈bits / 7⌉", () => {
   assert.equal(varintBytes(0, 0), 1);
 });
 
-test("64-bit numbers come back as they were", () => {
+test("64-bit integers round-trip exactly", () => {
   const writer = new Writer();
   const numbers = [1, 127, 128, 2 ** 31, 2 ** 32, 2 ** 35, Number.MAX_SAFE_INTEGER];
   for (const number of [...numbers, ...numbers.map((each) => -each)]) {
