@@ -65,11 +65,11 @@ export interface Engine {
     visit: (key: Uint8Array, value: Uint8Array) => boolean,
   ): void;
   /**
-   * Starts to write; only one batch may be under way. `done` is called in a later turn. Without an
+   * Starts to write; only one batch may be in progress. `done` is called in a later turn. Without an
    * error, the batch is durable and visible to `get` and `scan`; a power cut may undo the last
    * batches, but only whole ones. After an error the member must stop,
    * unless the disk was full: then nothing was written, and the batch may be submitted again.
-   * @throws {AssertionFailure} while another batch is under way.
+   * @throws {AssertionFailure} while another batch is in progress.
    */
   submit(batch: EngineBatch, done: (error: Error | undefined) => void): void;
   size(): EngineSize;
@@ -83,7 +83,7 @@ export interface Engine {
    * @returns whether it did.
    */
   trim?(): boolean;
-  /** Waits for a batch under way, then releases everything, pins included. */
+  /** Waits for a batch in progress, then releases everything, pins included. */
   close(): Promise<void>;
 }
 

@@ -23,15 +23,15 @@ export type EngineFailure =
       readonly kind: "damagedFile";
       readonly page: number;
       readonly offset: number;
-      readonly what: string;
+      readonly reason: string;
     } & LostStore)
   /** The log continues a store that is missing. */
   | ({ readonly kind: "missing" } & LostStore)
-  | { readonly kind: "foreignCluster"; readonly found: bigint; readonly want: bigint }
-  | { readonly kind: "foreignMember"; readonly found: bigint; readonly want: bigint }
+  | { readonly kind: "foreignCluster"; readonly found: bigint; readonly expected: bigint }
+  | { readonly kind: "foreignMember"; readonly found: bigint; readonly expected: bigint }
   /** No LMDB package can be loaded; `why` has the reason for each one. */
   | { readonly kind: "noEngine"; readonly reason: string }
-  | { readonly kind: "noSpace"; readonly room?: MissingSpace }
+  | { readonly kind: "noSpace"; readonly space?: MissingSpace }
   | { readonly kind: "io"; readonly reason: string };
 
 export class EngineFault extends Error {
@@ -51,30 +51,30 @@ function describeFailure(failure: EngineFailure): string {
       return `the store is damaged: table ${tableNames[failure.table]}, key ${key}`;
     }
     case "damagedFile": {
-      const { file, page, offset, what } = failure;
-      return `the store ${file} is damaged at page ${page}, offset ${offset}: ${what}; ${describeSaved(failure)}`;
+      const { file, page, offset, reason } = failure;
+      return `the store ${file} is damaged at page ${page}, offset ${offset}: ${reason}; ${describeSaved(failure)}`;
     }
     case "missing":
       return `the store ${failure.file} is missing; ${describeSaved(failure)}`;
     case "foreignCluster":
-      return `the store belongs to cluster ${hexOf(failure.found)}, not to ${hexOf(failure.want)}`;
+      return `the store belongs to cluster ${hexOf(failure.found)}, not to ${hexOf(failure.expected)}`;
     case "foreignMember":
-      return `the store belongs to member ${hexOf(failure.found)}, not to ${hexOf(failure.want)}`;
+      return `the store belongs to member ${hexOf(failure.found)}, not to ${hexOf(failure.expected)}`;
     case "noEngine":
       return describeNoEngine(failure.reason);
     case "noSpace":
-      return describeNoSpace(failure.room);
+      return describeNoSpace(failure.space);
     case "io":
       return `the store failed: ${failure.reason}`;
   }
 }
 
-function describeNoSpace(room: MissingSpace | undefined): string {
-  const what = "no space left on the disk for the store";
-  if (room === undefined) return what;
-  const { folder, needBytes, freeBytes } = room;
+function describeNoSpace(space: MissingSpace | undefined): string {
+  const reason = "no space left on the disk for the store";
+  if (space === undefined) return reason;
+  const { folder, needBytes, freeBytes } = space;
   return [
-    `${what}: converting it for another engine takes ${mebibytes(needBytes)} in ${folder}, beside the old store, and only ${mebibytes(freeBytes)} are free`,
+    `${reason}: converting it for another engine takes ${mebibytes(needBytes)} in ${folder}, beside the old store, and only ${mebibytes(freeBytes)} are free`,
     "Free some space, or keep using the engine that wrote the store (--store-engine).",
   ].join("\n");
 }

@@ -2,7 +2,7 @@
 import fs from "node:fs";
 import path from "node:path";
 
-/** Gives a file, or a folder with its content, to the owner of `like`. Only root can and need do so. */
+/** Gives a file, or a directory with its content, to the owner of `like`. Only root can and need do so. */
 export function inheritOwner({
   file,
   reference,

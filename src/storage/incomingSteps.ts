@@ -1,7 +1,7 @@
 // Enforces the order of steps that the `IncomingStore` contract demands, for every kind of store.
 import { assert } from "../base/assert.ts";
 import type { EngineBatch, TableRow } from "./engine.ts";
-import type { IncomingStore, StoreMoment } from "./storeBackend.ts";
+import type { IncomingStore, StorePosition } from "./storeBackend.ts";
 
 type Done = (error: Error | undefined) => void;
 /**
@@ -13,7 +13,7 @@ export type SwapKind = "commit" | "replace";
 /** The actions behind the steps; each calls `done` in a later turn. */
 export interface IncomingActions {
   submit(batch: EngineBatch, done: Done): void;
-  finish(at: StoreMoment, done: Done): void;
+  finish(at: StorePosition, done: Done): void;
   swap(kind: SwapKind, done: Done): void;
   abandon(): void;
 }
@@ -21,14 +21,14 @@ export interface IncomingActions {
 export class IncomingSteps implements IncomingStore {
   readonly #actions: IncomingActions;
   #step: "open" | "busy" | "finished" | "committing" | "gone" = "open";
-  #finished: StoreMoment | undefined;
+  #finished: StorePosition | undefined;
 
   constructor(actions: IncomingActions) {
     this.#actions = actions;
   }
 
   /** The moment that the rows represent; set once the store is complete. */
-  get finished(): StoreMoment | undefined {
+  get finished(): StorePosition | undefined {
     return this.#finished;
   }
 
@@ -45,7 +45,7 @@ export class IncomingSteps implements IncomingStore {
     });
   }
 
-  finish(at: StoreMoment, done: Done): void {
+  finish(at: StorePosition, done: Done): void {
     this.#begin();
     this.#actions.finish(at, (error) => {
       if (this.#step === "gone") return;

@@ -4,7 +4,7 @@ import type { LogIndex, Term } from "../base/brand.ts";
 import type { Engine, EngineBatch, TableRow } from "./engine.ts";
 
 /** The state up to and including this entry. */
-export interface StoreMoment {
+export interface StorePosition {
   readonly index: LogIndex;
   readonly term: Term;
 }
@@ -21,7 +21,7 @@ export interface StoreBackend {
    */
   begin(): IncomingStore;
   /**
-   * Waits for work under way, then releases everything. An incoming store stays for the next start.
+   * Waits for work in progress, then releases everything. An incoming store stays for the next start.
    */
   close(): Promise<void>;
 }
@@ -43,7 +43,7 @@ export interface IncomingStore {
    * All rows are written: makes them durable and marks the store with its moment. It is not used
    * yet.
    */
-  finish(at: StoreMoment, done: (error: Error | undefined) => void): void;
+  finish(at: StorePosition, done: (error: Error | undefined) => void): void;
   /**
    * Replaces the engine in use, atomically even in a crash, as soon as that one has no batch under
    * way. No turn runs between the swap and `done`, so no caller finds a closed engine. The log must
@@ -71,8 +71,8 @@ export type IncomingOutcome = "take" | "remove";
  * @param logBase the entry after which the log begins.
  */
 export function incomingOutcome(
-  finished: StoreMoment | undefined,
-  logBase: StoreMoment,
+  finished: StorePosition | undefined,
+  logBase: StorePosition,
 ): IncomingOutcome {
   const isOurs = finished?.index === logBase.index && finished.term === logBase.term;
   return isOurs && logBase.index > 0 ? "take" : "remove";

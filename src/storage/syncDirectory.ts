@@ -9,7 +9,7 @@ interface System {
 
 /** Makes the names in a directory durable, after files were created, renamed or removed. */
 export function syncDirectory(directory: string, system: System = process): void {
-  if (hasFoldersToSync(system)) syncPath(directory, "r");
+  if (canSyncDirectories(system)) syncPath(directory, "r");
 }
 
 /** Windows syncs only files that are open for writing. */
@@ -33,19 +33,19 @@ export async function syncDirectoryAsync(
   directory: string,
   system: System = process,
 ): Promise<void> {
-  if (hasFoldersToSync(system)) await syncPathAsync(directory, "r");
+  if (canSyncDirectories(system)) await syncPathAsync(directory, "r");
 }
 
 /**
  * Creates a private directory if it is missing, and makes its whole path durable. An existing path
- * is synced too, because whoever created it may not have done so.
+ * is synced too, because its creator may not have done so.
  */
 export async function makeDirectoryDurably(directory: string): Promise<void> {
   await mkdir(directory, { recursive: true, mode: 0o700 }).catch(async (error: unknown) => {
     throw await mkdirCause(directory, error);
   });
   // Some Windows volumes, such as RAM disks, cannot resolve paths.
-  if (!hasFoldersToSync(process)) return;
+  if (!canSyncDirectories(process)) return;
   let child = await realpath(directory);
   const { dev } = await stat(child);
   while (child !== dirname(child) && (await stat(dirname(child))).dev === dev) {
@@ -87,5 +87,5 @@ async function syncPathAsync(path: string, flags: string): Promise<void> {
   }
 }
 
-/** Windows cannot open a folder like a file; NTFS keeps names in its own journal. */
-const hasFoldersToSync = ({ platform }: System): boolean => platform !== "win32";
+/** Windows cannot open a directory like a file; NTFS keeps names in its own journal. */
+const canSyncDirectories = ({ platform }: System): boolean => platform !== "win32";

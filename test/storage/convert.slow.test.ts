@@ -1,5 +1,5 @@
-// A store that one package wrote and another one opens: its rows are written anew, and a process that dies at any
-// step of it leaves a whole store, for whichever package opens it next.
+// Conversion of a store between LMDB packages. A process that is killed at any step leaves an
+// intact store for whichever package opens it next.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
@@ -55,7 +55,7 @@ function rowsOf(engine: Engine): readonly string[] {
 }
 
 for (const [from, to] of ways) {
-  test(`what ${from} wrote is opened by ${to}, and goes on there`, both, async () => {
+  test(`a store written by ${from} is converted by ${to} and remains writable`, both, async () => {
     const directory = path.join(folder, `${from}-${to}`, "store");
     const file = dataOf(directory);
     const rows = await makeStore(directory, from, numbered(0, 6, 3_000_000));
@@ -66,7 +66,7 @@ for (const [from, to] of ways) {
       owner: { clusterId: 1n, memberId: 2n },
     });
     assert.throws(() => openLmdbBackend(foreign), EngineFault);
-    assert.equal(dataVersionOf(file), versions[from], "another's store stays as it is");
+    assert.equal(dataVersionOf(file), versions[from], "a foreign store is left unchanged");
 
     const backend = openLmdbBackend(backendOptions(directory, { engine: to, mayRebuild: false }));
     assert.equal(dataVersionOf(file), versions[to]);
@@ -83,7 +83,7 @@ for (const [from, to] of ways) {
     assert.throws(
       () => openLmdbBackend({ ...foreign, engine: "auto" }),
       EngineFault,
-      "it is signed",
+      "the converted store records its owner",
     );
   });
 }
@@ -91,41 +91,45 @@ for (const [from, to] of ways) {
 const steps: readonly ConvertStep[] = ["copying", "copied", "synced", "replaced", "cleared"];
 
 for (const [from, to] of ways) {
-  test(`killed at each step from ${from} to ${to}: nothing is lost`, both, async () => {
-    const first = path.join(folder, `killed-${from}`, "store");
-    const rows = await makeStore(first, from);
-    for (const step of steps) {
-      const directory = path.join(folder, `killed-${from}-${step}`, "store");
-      fs.cpSync(first, directory, { recursive: true });
-      const child = new Child({
-        command: process.execPath,
-        args: [...crashing, directory, to, step],
-      });
-      assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with SIGKILL", child.output);
-      const isReplaced = step === "replaced" || step === "cleared";
-      assert.equal(dataVersionOf(dataOf(directory)), versions[isReplaced ? to : from], step);
-      // By the package of the file, then by the other one.
-      for (const engine of ["auto", from, to] as const) {
-        const backend = openLmdbBackend(backendOptions(directory, { engine, mayRebuild: false }));
-        assert.deepEqual(rowsOf(backend.engine), rows, `${step}, then ${engine}`);
-        await backend.close();
-        assert.deepEqual(fs.readdirSync(path.dirname(directory)), ["store"]);
+  test(
+    `a conversion from ${from} to ${to} loses nothing when killed at any step`,
+    both,
+    async () => {
+      const first = path.join(folder, `killed-${from}`, "store");
+      const rows = await makeStore(first, from);
+      for (const step of steps) {
+        const directory = path.join(folder, `killed-${from}-${step}`, "store");
+        fs.cpSync(first, directory, { recursive: true });
+        const child = new Child({
+          command: process.execPath,
+          args: [...crashing, directory, to, step],
+        });
+        assert.equal(await child.ended({ timeoutMs: 60_000 }), "ended with SIGKILL", child.output);
+        const isReplaced = step === "replaced" || step === "cleared";
+        assert.equal(dataVersionOf(dataOf(directory)), versions[isReplaced ? to : from], step);
+        // By the package of the file, then by the other one.
+        for (const engine of ["auto", from, to] as const) {
+          const backend = openLmdbBackend(backendOptions(directory, { engine, mayRebuild: false }));
+          assert.deepEqual(rowsOf(backend.engine), rows, `${step}, then ${engine}`);
+          await backend.close();
+          assert.deepEqual(fs.readdirSync(path.dirname(directory)), ["store"]);
+        }
+        fs.rmSync(path.dirname(directory), { recursive: true });
       }
-      fs.rmSync(path.dirname(directory), { recursive: true });
-    }
-  });
+    },
+  );
 }
 
-test("who waits for a large store sees how far it is", both, async () => {
+test("converting a large store reports progress", both, async () => {
   const directory = path.join(folder, "large", "store");
   await makeStore(directory, "node-lmdb", numbered(0, 6, 3_000_000));
-  const told: unknown[] = [];
-  const log: Log = { ...silentLog, info: (_, fields) => void told.push(fields) };
+  const reported: unknown[] = [];
+  const log: Log = { ...silentLog, info: (_, fields) => void reported.push(fields) };
   const done: number[] = [];
   const onConvert = (mebibytes: number): unknown => done.push(mebibytes);
   const options = { engine: "lmdb", log, onConvert } as const;
   await openLmdbBackend(backendOptions(directory, options)).close();
-  assert.deepEqual(told, [{ engine: "lmdb", MiB: 17 }]);
+  assert.deepEqual(reported, [{ engine: "lmdb", MiB: 17 }]);
   assert.ok(done.length >= 7, `${done}`);
   assert.equal(done.at(-1), 17);
 });

@@ -1,5 +1,5 @@
-// A process that opens a store by another package than the one that wrote it, and kills itself at the step that
-// it is told.
+// A process that converts a store to another LMDB package, and kills itself at the step given
+// on its command line.
 //   convertChild.ts DIRECTORY PACKAGE STEP
 import { storeEngineOf } from "../../src/storage/engineNames.ts";
 import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";

@@ -1,5 +1,5 @@
-// Random damage to random logs: an opening never gives a log in which something acknowledged is missing
-// in silence. It is whole, or says with a floor how far it may have promised, or is refused.
+// Random damage to random logs never silently loses an acknowledged entry: the log opens intact,
+// opens with a repair floor that covers everything acknowledged, or is rejected.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex } from "../../src/base/brand.ts";
@@ -15,8 +15,8 @@ import { entries, hardState, membership, options } from "./logFixture.ts";
 const seed = Number(process.env.QUORLET_SEED ?? 1);
 const runs = scaled(600);
 
-/** A log that was closed, and what it had promised by then. */
-interface Past {
+/** A closed log, and what it had acknowledged. */
+interface LogHistory {
   readonly disk: FaultyDisk;
   readonly first: number;
   /** Acknowledged, by index. */
@@ -32,7 +32,7 @@ function open(disk: FaultyDisk, mayRepair: boolean, mayCreate = false): DiskRaft
   return openRaftLog(options(disk, { ...small, mayCreate, mayRepair }));
 }
 
-function makePast(random: Prng): Past {
+function makeHistory(random: Prng): LogHistory {
   const disk = new FaultyDisk();
   const log = open(disk, false, true);
   const kept = new Map<number, Entry>();
@@ -73,7 +73,7 @@ function makePast(random: Prng): Past {
   return { disk, first, entries: kept, lastIndex, term, vote };
 }
 
-type Harm = (disk: FaultyDisk, random: Prng) => string;
+type Fault = (disk: FaultyDisk, random: Prng) => string;
 
 /** A file, and a place in it that was written to, most of the time. */
 function placeIn(disk: FaultyDisk, random: Prng): { name: string; offset: number } {
@@ -86,7 +86,7 @@ function placeIn(disk: FaultyDisk, random: Prng): { name: string; offset: number
 
 const sectorOf = (offset: number): number => offset - (offset % sector);
 
-const harms: Readonly<Record<string, Harm>> = {
+const faults: Readonly<Record<string, Fault>> = {
   flip: (disk, random) => {
     const { name, offset } = placeIn(disk, random);
     disk.flip(name, offset, random.integer(8));
@@ -94,7 +94,7 @@ const harms: Readonly<Record<string, Harm>> = {
   },
   "lost sectors": (disk, random) => {
     const { name, offset } = placeIn(disk, random);
-    // Were the last batch lost with its seal, nothing would tell: src/docs/internals/consensus.md, Log repair.
+    // Losing the last batch with its seal is undetectable: src/docs/internals/consensus.md, Log repair.
     const { current } = disk.files.get(name) ?? assert.fail();
     const seal = sectorOf(current.findLastIndex((byte) => byte !== 0));
     const at = Math.min(sectorOf(offset), seal);
@@ -108,7 +108,7 @@ const harms: Readonly<Record<string, Harm>> = {
     disk.patch(name, sectorOf(offset), bytes);
     return `${name} at ${sectorOf(offset)}`;
   },
-  "a sector that strayed": (disk, random) => {
+  "a misdirected sector": (disk, random) => {
     const [from, to] = [placeIn(disk, random), placeIn(disk, random)];
     const { current } = disk.files.get(from.name) ?? assert.fail();
     const at = sectorOf(from.offset);
@@ -116,7 +116,7 @@ const harms: Readonly<Record<string, Harm>> = {
     return `${from.name} at ${at} to ${to.name} at ${sectorOf(to.offset)}`;
   },
   "a lost file": (disk, random) => {
-    // For want of the newest one nothing would tell either.
+    // Losing the newest file would be undetectable too.
     const names = disk.list().toSorted().slice(0, -1);
     const name = names[random.integer(Math.max(1, names.length))];
     if (name !== undefined) disk.remove(name);
@@ -124,32 +124,32 @@ const harms: Readonly<Record<string, Harm>> = {
   },
 };
 
-/** How an opening ended, checked against what had been promised. */
-function judge(past: Past, log: DiskRaftLog): "whole" | "floor" {
+/** The outcome of opening the log, checked against what had been acknowledged. */
+function checkOutcome(history: LogHistory, log: DiskRaftLog): "whole" | "floor" {
   const { repair, hardState: state } = log.initialState();
-  const vouchedFor = repair === undefined ? past.lastIndex : log.lastIndex();
-  for (let index = log.firstIndex(); index <= Math.min(vouchedFor, past.lastIndex); index++) {
-    const want = past.entries.get(index);
+  const vouchedFor = repair === undefined ? history.lastIndex : log.lastIndex();
+  for (let index = log.firstIndex(); index <= Math.min(vouchedFor, history.lastIndex); index++) {
+    const want = history.entries.get(index);
     const [found] = log.entries({
       from: LogIndex(index),
       to: LogIndex(index + 1),
       bytesMax: 1e9,
     });
-    // What the log cut and a refill has yet to bring may end in entries that were replaced.
+    // The truncated part, which a repair has yet to restore, may end in entries that were replaced.
     if (want === undefined || found === undefined) continue;
     if (repair === undefined || found.term === want.term) {
       assert.deepEqual([found.term, Buffer.from(found.data)], [want.term, Buffer.from(want.data)]);
     }
   }
   const promise = `${state.vote} in term ${state.term}`;
-  const isKept = state.term > past.term || promise === `${past.vote} in term ${past.term}`;
-  assert.ok(isKept, `voted ${past.vote} in term ${past.term}, knows ${promise}`);
+  const isKept = state.term > history.term || promise === `${history.vote} in term ${history.term}`;
+  assert.ok(isKept, `voted ${history.vote} in term ${history.term}, knows ${promise}`);
   if (repair === undefined) {
-    assert.equal(log.lastIndex(), past.lastIndex, "an end that was cut in silence");
-    assert.ok(log.firstIndex() <= past.first, "a beginning that was cut in silence");
+    assert.equal(log.lastIndex(), history.lastIndex, "an end that was cut in silence");
+    assert.ok(log.firstIndex() <= history.first, "a beginning that was cut in silence");
     return "whole";
   }
-  assert.ok(repair.index >= past.lastIndex || repair.term > past.term, "a floor too low");
+  assert.ok(repair.index >= history.lastIndex || repair.term > history.term, "a floor too low");
   return "floor";
 }
 
@@ -162,24 +162,24 @@ function openOrReject(disk: FaultyDisk, mayRepair: boolean): DiskRaftLog | undef
   }
 }
 
-for (const [name, harm] of Object.entries(harms)) {
-  test(`nothing acknowledged is missing in silence: ${name}`, () => {
+for (const [name, fault] of Object.entries(faults)) {
+  test(`log damage never silently loses an acknowledged entry: ${name}`, () => {
     const random = new Prng(seed);
     const counts = { whole: 0, floor: 0, rejected: 0 };
-    let past = makePast(random);
+    let history = makeHistory(random);
     for (let run = 0; run < runs / 5; run++) {
-      if (run % 5 === 0) past = makePast(random);
-      const disk = past.disk.clone();
-      const what = harm(disk, random);
+      if (run % 5 === 0) history = makeHistory(random);
+      const disk = history.disk.clone();
+      const what = fault(disk, random);
       try {
         const alone = openOrReject(disk.clone(), false);
-        if (alone !== undefined) assert.equal(judge(past, alone), "whole", "alone");
+        if (alone !== undefined) assert.equal(checkOutcome(history, alone), "whole", "alone");
         const log = openOrReject(disk, true);
-        counts[log === undefined ? "rejected" : judge(past, log)]++;
+        counts[log === undefined ? "rejected" : checkOutcome(history, log)]++;
         // And once more, as the next start finds it.
         if (log !== undefined)
-          judge(
-            past,
+          checkOutcome(
+            history,
             open(
               disk.crash(() => false),
               true,

@@ -1,4 +1,4 @@
-// Data directories: whose they are, who has them now, and how often a member booted.
+// Data directories: ownership, locking and incarnations.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -56,13 +56,13 @@ async function rejection(run: Promise<unknown>): Promise<DataDirError> {
   return assert.fail("the directory was taken");
 }
 
-test("looking changes nothing", async () => {
+test("inspecting a data directory does not modify it", async () => {
   const directory = freshPath();
   assert.deepEqual(await inspectDataDir(directory), { kind: "empty" });
   assert.equal(fs.existsSync(directory), false);
 });
 
-test("a claim makes the directory for its owner alone", async () => {
+test("a claim creates the directory with owner-only permissions", async () => {
   const directory = path.join(freshPath(), "deep", "down");
   const claimed = await claimDataDir(directory, marker);
   assert.equal(claimed.isNew, true);
@@ -77,7 +77,7 @@ test("a claim makes the directory for its owner alone", async () => {
   await again.release();
 });
 
-test("what is nobody's data does not stand in the way of a new directory", async () => {
+test("ignorable files do not prevent initializing a data directory", async () => {
   const directory = freshPath();
   fs.mkdirSync(path.join(directory, "lost+found"), { recursive: true });
   fs.mkdirSync(path.join(directory, ".snapshot"));
@@ -88,7 +88,7 @@ test("what is nobody's data does not stand in the way of a new directory", async
   assert.equal(fs.readFileSync(path.join(directory, "member_id"), "utf8"), "member_id");
 });
 
-test("an empty directory is restricted, neither order nor names of the members matter", async () => {
+test("a claim restricts an empty directory's permissions, and ignores member order and names", async () => {
   const directory = freshPath();
   fs.mkdirSync(directory, { mode: 0o755 });
   await (await claimDataDir(directory, marker)).release();
@@ -99,10 +99,10 @@ test("an empty directory is restricted, neither order nor names of the members m
   await claimed.release();
 });
 
-test("what is not ours is refused in one line, and not touched", async () => {
+test("a foreign directory is rejected with a one-line error and left unchanged", async () => {
   const rows = [
     {
-      reason: "somebody's files",
+      reason: "unrelated files",
       make: () => {
         const directory = freshPath();
         fs.mkdirSync(directory);
@@ -156,7 +156,7 @@ test("what is not ours is refused in one line, and not touched", async () => {
   }
 });
 
-test("a marker that is no JSON is damage", async () => {
+test("a marker that is not valid JSON is reported as damaged", async () => {
   for (const text of ["", "{", "null", "[]", "7"]) {
     const directory = await claimedOnce();
     fs.writeFileSync(path.join(directory, "quorlet.json"), text);
@@ -164,7 +164,7 @@ test("a marker that is no JSON is damage", async () => {
   }
 });
 
-test("a claim that was cut short is finished by the next one", async () => {
+test("an interrupted claim is completed by the next one", async () => {
   const directory = await claimedOnce();
   const file = path.join(directory, "quorlet.json");
   const json = JSON.parse(fs.readFileSync(file, "utf8"));
@@ -181,12 +181,16 @@ test("a claim that was cut short is finished by the next one", async () => {
   await (await claimDataDir(cut, marker, { epochMs: atZero })).release();
 });
 
-test("each boot of a member has its own number", async () => {
+test("each boot of a member gets a new incarnation", async () => {
   const directory = await claimedOnce();
-  for (let life = 1; life <= 3; life++) {
+  for (let incarnation = 1; incarnation <= 3; incarnation++) {
     const claimed = await claimDataDir(directory, marker, { epochMs: atZero });
-    assert.equal((await claimed.boot(firstId)).incarnation, 2 * life - 1);
-    assert.equal((await claimed.boot(firstId)).incarnation, 2 * life, "restarted in this process");
+    assert.equal((await claimed.boot(firstId)).incarnation, 2 * incarnation - 1);
+    assert.equal(
+      (await claimed.boot(firstId)).incarnation,
+      2 * incarnation,
+      "restarted in this process",
+    );
     await claimed.release();
   }
   const claimed = await claimDataDir(directory, marker, { epochMs: atZero });
@@ -194,7 +198,7 @@ test("each boot of a member has its own number", async () => {
   await claimed.release();
 });
 
-test("a life in a directory made anew is above those in the one that was lost", async () => {
+test("incarnations in a recreated directory exceed those in the lost one", async () => {
   let nowMs = Date.UTC(2026, 0, 1);
   const directory = freshPath();
   const bootOnce = async (): Promise<number> => {
@@ -203,16 +207,16 @@ test("a life in a directory made anew is above those in the one that was lost", 
     await claimed.release();
     return incarnation;
   };
-  const lives = [await bootOnce(), await bootOnce()];
+  const incarnations = [await bootOnce(), await bootOnce()];
   nowMs += 50;
   fs.rmSync(directory, { recursive: true });
-  lives.push(await bootOnce());
+  incarnations.push(await bootOnce());
   nowMs -= 60_000;
-  lives.push(await bootOnce());
-  for (let i = 1; i < lives.length; i++) {
-    assert.ok((lives[i] ?? 0) > (lives[i - 1] ?? 0), `${lives}`);
+  incarnations.push(await bootOnce());
+  for (let i = 1; i < incarnations.length; i++) {
+    assert.ok((incarnations[i] ?? 0) > (incarnations[i - 1] ?? 0), `${incarnations}`);
   }
-  assert.ok(lives.every((life) => life < 2 ** 48));
+  assert.ok(incarnations.every((incarnation) => incarnation < 2 ** 48));
 });
 
 test("directories created at the same clock time get different log IDs, and keep them", async () => {
@@ -227,7 +231,7 @@ test("directories created at the same clock time get different log IDs, and keep
   assert.notEqual(logIds[0], logIds[1]);
 });
 
-test("no boot is counted twice by a life that marks its start late", async () => {
+test("marking a start late does not cause an incarnation to be reused", async () => {
   const claimed = await claimDataDir(freshPath(), marker, { epochMs: atZero });
   const first = await claimed.boot(firstId);
   const second = await claimed.boot(firstId);
@@ -257,7 +261,7 @@ test("a member may create its log until it has started once", async () => {
   await claimed.release();
 });
 
-test("a lost or damaged identity is not begun anew", async () => {
+test("a missing or damaged identity file is not recreated", async () => {
   const claimed = await claimDataDir(freshPath(), marker);
   const file = path.join(claimed.path, "member-0000000000000001", "identity.json");
   for (const text of ["{}", '{"incarnation":-0.5,"started":true}', ""]) {
@@ -269,7 +273,7 @@ test("a lost or damaged identity is not begun anew", async () => {
   await claimed.release();
 });
 
-test("a second claim is refused while the first one holds, by whatever path", async () => {
+test("a second claim is rejected while the first is held, through any path", async () => {
   const directory = freshPath();
   const claimed = await claimDataDir(directory, marker);
   const alias = freshPath();
@@ -277,14 +281,14 @@ test("a second claim is refused while the first one holds, by whatever path", as
   for (const way of [directory, alias]) {
     const error = await rejection(claimDataDir(way, marker));
     assert.equal(error.failure.kind, "inUse");
-    const who = `m1, m2, process ${process.pid} on ${os.hostname()}`;
-    assert.equal(error.message, `${way} is in use by another process: ${who}`);
+    const holder = `m1, m2, process ${process.pid} on ${os.hostname()}`;
+    assert.equal(error.message, `${way} is in use by another process: ${holder}`);
   }
   await claimed.release();
   await (await claimDataDir(alias, marker)).release();
 });
 
-test("of many claims at once one succeeds", async () => {
+test("exactly one of many concurrent claims succeeds", async () => {
   const directory = freshPath();
   const claims = Array.from({ length: 20 }, () => claimDataDir(directory, marker));
   const settled = await Promise.allSettled(claims);
@@ -296,7 +300,7 @@ test("of many claims at once one succeeds", async () => {
 const child = nodeArgs(new URL("./lockChild.ts", import.meta.url));
 
 for (const kind of ["kernel", "file"] satisfies LockKind[]) {
-  test(`another process keeps it until it is killed: ${kind}`, async () => {
+  test(`another process holds the lock until it is killed: ${kind}`, async () => {
     const directory = freshPath();
     fs.mkdirSync(directory);
     const holder = spawn(process.execPath, [...child, directory, kind], {
@@ -312,7 +316,7 @@ for (const kind of ["kernel", "file"] satisfies LockKind[]) {
   });
 }
 
-test("of many who find a stale lock file one takes it", async () => {
+test("exactly one of many concurrent claims takes over a stale lock file", async () => {
   const directory = freshPath();
   fs.mkdirSync(directory);
   for (let round = 0; round < 20; round++) {

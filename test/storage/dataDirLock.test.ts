@@ -17,20 +17,20 @@ import { engines } from "./storeFixture.ts";
 const lineMsMax = 30_000;
 const folder = tempDir();
 let folders = 0;
-function freshFolder(): string {
+function freshDirectory(): string {
   const directory = path.join(folder, `${++folders}`);
   fs.mkdirSync(directory);
   return directory;
 }
 
 /** As a container has them: mounts, network, processes and host name. */
-const apart = ["--mount", "--net", "--pid", "--uts", "--fork", "--kill-child"];
+const unshareFlags = ["--mount", "--net", "--pid", "--uts", "--fork", "--kill-child"];
 
-/** Why there are no containers here; false: there are. */
+/** The reason why containers are unavailable, or false. */
 function noContainers(): string | false {
   if (process.platform !== "linux") return "namespaces are Linux's";
   try {
-    execFileSync("unshare", [...apart, "true"], { stdio: "pipe" });
+    execFileSync("unshare", [...unshareFlags, "true"], { stdio: "pipe" });
     return false;
   } catch (error) {
     return `namespaces cannot be made here: ${String(error).split("\n")[0]}`;
@@ -40,7 +40,7 @@ function noContainers(): string | false {
 /** A process in a container of its own that has the directory. */
 function inContainer(directory: string, way: "kernel" | "store"): Child {
   const child = nodeArgs(new URL("./lockChild.ts", import.meta.url));
-  const args = [...apart, process.execPath, ...child, directory, way];
+  const args = [...unshareFlags, process.execPath, ...child, directory, way];
   return new Child({ command: "unshare", args });
 }
 
@@ -54,8 +54,8 @@ function isInUse(by: RegExp): (error: unknown) => boolean {
 }
 
 suite("containers with one volume", { skip: noContainers() }, () => {
-  test("the first one keeps it until it is killed, and the others hear who it is", async () => {
-    const directory = freshFolder();
+  test("the first container holds the lock until it is killed, and others see the holder's name", async () => {
+    const directory = freshDirectory();
     const first = inContainer(directory, "kernel");
     try {
       await first.line({ pattern: /^locked$/, timeoutMs: lineMsMax });
@@ -66,7 +66,7 @@ suite("containers with one volume", { skip: noContainers() }, () => {
     } finally {
       await first.kill9();
     }
-    const lock = await lockDirectory(directory, { who: "the test" });
+    const lock = await lockDirectory(directory, { holder: "the test" });
     const third = inContainer(directory, "kernel");
     await third.ended({ timeoutMs: lineMsMax });
     assert.match(third.output, /is in use by another process: the test/);
@@ -74,8 +74,8 @@ suite("containers with one volume", { skip: noContainers() }, () => {
   });
 
   const withoutNodeLmdb = engines.includes("node-lmdb") ? {} : { skip: "node-lmdb does not load" };
-  test("an earlier release is noticed by the store that it has open", withoutNodeLmdb, async () => {
-    const directory = freshFolder();
+  test("a running earlier release is detected by its open store", withoutNodeLmdb, async () => {
+    const directory = freshDirectory();
     const id = MemberId(1n);
     const marker = { clusterId: 1n, members: [{ name: "m1", id }] };
     const made = await claimDataDir(directory, marker);
@@ -97,8 +97,8 @@ suite("containers with one volume", { skip: noContainers() }, () => {
 });
 
 suite("locks of the kernel", { skip: process.platform !== "linux" && "they are Linux's" }, () => {
-  test("a release that knows only the abstract name is heeded, and heeds this one", async () => {
-    const directory = freshFolder();
+  test("the lock is mutually exclusive with a release that locks only the abstract socket name", async () => {
+    const directory = freshDirectory();
     const { dev, ino } = fs.statSync(directory, { bigint: true });
     const listen = (): Promise<net.Server> =>
       new Promise((resolve, reject) => {
@@ -114,20 +114,20 @@ suite("locks of the kernel", { skip: process.platform !== "linux" && "they are L
     await lock.release();
   });
 
-  test("without the program that locks, processes of one network are still kept apart", async () => {
-    const directory = freshFolder();
+  test("without flock, processes in one network namespace still exclude each other", async () => {
+    const directory = freshDirectory();
     const { PATH } = process.env;
     process.env.PATH = folder;
     try {
       const lock = await lockDirectory(directory);
-      assert.equal(lock.isSeenByAll, false);
+      assert.equal(lock.isVisibleToAll, false);
       await assert.rejects(lockDirectory(directory), isInUse(/in use by another process$/));
       await lock.release();
     } finally {
       process.env.PATH = PATH;
     }
     const lock = await lockDirectory(directory);
-    assert.equal(lock.isSeenByAll, true);
+    assert.equal(lock.isVisibleToAll, true);
     await lock.release();
   });
 });
@@ -135,7 +135,7 @@ suite("locks of the kernel", { skip: process.platform !== "linux" && "they are L
 test("a lock file is stale if its process ID was reused", {
   skip: !fs.existsSync("/bin/ps") && "no ps",
 }, async () => {
-  const directory = freshFolder();
+  const directory = freshDirectory();
   fs.writeFileSync(
     path.join(directory, ".quorlet.lock"),
     `${process.pid}.00.Mon Jan  1 00:00:00 2001`,

@@ -10,7 +10,7 @@ import { silentLog } from "../../src/base/ports.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 import { LogFault } from "../../src/storage/wal/log.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
-import { entries, entry, options, pictureOf, recordingLog } from "./logFixture.ts";
+import { contentsOf, entries, entry, options, recordingLog } from "./logFixture.ts";
 
 const folder = tempDir();
 let folders = 0;
@@ -31,7 +31,7 @@ const spares = (directory: string): string[] =>
 const prepared = (disk: FsLogDisk, bytes: number): Promise<Error | undefined> =>
   new Promise((resolve) => disk.prepare(bytes, resolve));
 
-test("the directory is made for its owner, leftovers are removed", () => {
+test("the log directory is created with owner-only permissions, and leftover files are removed", () => {
   const directory = path.join(freshPath(), "log");
   new FsLogDisk(directory).close();
   assert.equal(fs.statSync(directory).mode & 0o777, 0o700);
@@ -42,7 +42,7 @@ test("the directory is made for its owner, leftovers are removed", () => {
   assert.deepEqual(fs.readdirSync(directory), ["0000000001.log"]);
 });
 
-test("a file is all zeros behind its head, from scratch and from the spare", async () => {
+test("a new segment is zero-filled after its header, with or without a spare file", async () => {
   const directory = freshPath();
   const disk = new FsLogDisk(directory);
   const head = Buffer.from("head");
@@ -60,7 +60,7 @@ test("a file is all zeros behind its head, from scratch and from the spare", asy
   disk.close();
 });
 
-test("a spare of another length is kept for later, and removed at the end", async () => {
+test("a spare file of a different size is kept for later, and removed on close", async () => {
   const directory = freshPath();
   const disk = new FsLogDisk(directory);
   await prepared(disk, mebibyte);
@@ -74,7 +74,7 @@ test("a spare of another length is kept for later, and removed at the end", asyn
   assert.deepEqual(fs.readdirSync(directory).toSorted(), ["fitting", "other"]);
 });
 
-test("a spare that is still being made when the disk closes is dropped", async () => {
+test("a spare file that is still being prepared is discarded on close", async () => {
   const directory = freshPath();
   const disk = new FsLogDisk(directory);
   const made = prepared(disk, 8 * mebibyte);
@@ -83,7 +83,7 @@ test("a spare that is still being made when the disk closes is dropped", async (
   assert.deepEqual(fs.readdirSync(directory), []);
 });
 
-test("a file is closed behind a sync under way", async () => {
+test("closing a file waits for the sync in progress", async () => {
   const directory = freshPath();
   const disk = new FsLogDisk(directory);
   const file = disk.create("a", new Uint8Array(1), mebibyte);
@@ -95,7 +95,7 @@ test("a file is closed behind a sync under way", async () => {
   assert.throws(() => file.syncNow(), { code: "EBADF" });
 });
 
-test("a log walks through growing segments and comes back", async () => {
+test("a log that spans segments of increasing size is recovered on reopening", async () => {
   const directory = freshPath();
   const sizes = { segmentBytesMax: 16 * mebibyte, recentBytesMax: mebibyte };
   const log = openRaftLog(options(new FsLogDisk(directory), { ...sizes, sync: "auto" }));
@@ -106,10 +106,10 @@ test("a log walks through growing segments and comes back", async () => {
     .toSorted()
     .map((name) => fs.statSync(path.join(directory, name)).size / mebibyte);
   assert.deepEqual(lengths, [4, 8, 16]);
-  const picture = pictureOf(log);
+  const picture = contentsOf(log);
   log.close();
   const again = openRaftLog(options(new FsLogDisk(directory), { ...sizes, mayCreate: false }));
-  assert.deepEqual(pictureOf(again), picture);
+  assert.deepEqual(contentsOf(again), picture);
   again.close();
 });
 
@@ -168,21 +168,21 @@ test("in the background, saving, rotating and compacting never block", async (t)
     (name) => t.mock.method(fs, name),
   );
   const saves = Array.from({ length: 60 }, (_, i) => save(log, i + 1, i + 2, 5_000));
-  const queued = pictureOf(log);
+  const queued = contentsOf(log);
   await Promise.all(saves);
-  assert.deepEqual(pictureOf(log), queued, "entries can be read before they are written");
+  assert.deepEqual(contentsOf(log), queued, "entries can be read before they are written");
   for (let index = 61; index <= 100; index++) await save(log, index, index + 1, 5_000);
   const hardState = { ...log.initialState().hardState, term: Term(1), commit: LogIndex(50) };
   await new Promise((resolve) => log.save({ entries: [], hardState }, true, resolve));
   const [oldest = ""] = disk.list().toSorted();
   log.compact(LogIndex(50), log.base().membership);
-  const expected = pictureOf(log);
+  const expected = contentsOf(log);
   log.close();
   await disk.settled();
   for (const { mock } of blocking) assert.equal(mock.callCount(), 0);
   assert.ok(!disk.list().includes(oldest));
   const reopened = openRaftLog(options(new FsLogDisk(directory)));
-  assert.deepEqual(pictureOf(reopened), expected);
+  assert.deepEqual(contentsOf(reopened), expected);
   reopened.close();
 });
 

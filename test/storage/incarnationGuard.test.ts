@@ -1,4 +1,4 @@
-// Two processes on one log in spite of all locks: the first one answers for nothing that the second cannot know.
+// If two processes open one log despite the locks, the first acknowledges nothing that the second may miss.
 import assert from "node:assert/strict";
 import path from "node:path";
 import { test } from "node:test";
@@ -10,7 +10,7 @@ import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 
 const folder = tempDir();
 
-test("a log takes and promises nothing more once another life has begun", async () => {
+test("a log rejects entries and votes once a newer incarnation has started", async () => {
   const id = MemberId(1n);
   const marker = { clusterId: 1n, members: [{ name: "m1", id }] };
   const first = await claimDataDir(folder, marker);

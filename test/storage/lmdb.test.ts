@@ -19,7 +19,7 @@ const folder = tempDir();
 
 type Open = (name: string, options?: Partial<LmdbOptions>) => LmdbEngine;
 
-/** One test for each package that binds LMDB; its stores lie in a folder of their own. */
+/** One test for each package that binds LMDB; its stores lie in a directory of their own. */
 function onEach(
   title: string,
   run: (open: Open, folder: string, t: TestContext) => Promise<void>,
@@ -38,7 +38,7 @@ function submit(engine: Engine, puts: EngineBatch["puts"]): Promise<void> {
   });
 }
 
-/** Rows with keys of 8 bytes in [from, to), and values that tell them apart. */
+/** Rows with 8-byte keys in [from, to) and distinct values. */
 const rows = (from: number, to: number, valueBytes: number): EngineBatch["puts"] =>
   Array.from({ length: to - from }, (_, i) => {
     const key = Buffer.alloc(8);
@@ -52,7 +52,7 @@ const countOf = (engine: Engine): number => {
   return count;
 };
 
-onEach("rows are there after a restart, with a smaller map than they need", async (open) => {
+onEach("rows survive a restart with a map that is too small for them", async (open) => {
   const engine = open("restart");
   await submit(engine, rows(0, 5000, 300));
   await engine.close();
@@ -86,47 +86,41 @@ function textsOf(engine: Engine, to?: Uint8Array): string[] {
   return found;
 }
 
-onEach(
-  "a whole table read by pages is what the cursor reads, at any size of a row",
-  async (open) => {
-    const engine = open("pages");
-    const last = Buffer.alloc(9, 255);
-    // Within a page, at its edge, one overflow page, several, and beyond what is read at once.
-    const sizes = [1, 300, 1990, 2100, 4067, 4068, 9000, 300_000];
-    for (const [i, size] of sizes.entries()) {
-      const count = size > 100_000 ? 3 : 400;
-      await submit(engine, rows(i * 1000, i * 1000 + count, size));
-      const byCursor = textsOf(engine, last);
-      assert.equal(byCursor.length, i * 400 + count);
-      assert.deepEqual(textsOf(engine), byCursor, `rows of ${size} bytes`);
-    }
-    const deletes = rows(0, 3000, 0).filter((_, i) => i % 3 > 0);
-    await new Promise<void>((resolve, reject) => {
-      engine.submit({ puts: rows(1, 2, 77), deletes }, (error) =>
-        error ? reject(error) : resolve(),
-      );
-    });
-    assert.deepEqual(textsOf(engine), textsOf(engine, last), "after deletions");
-    let visits = 0;
-    engine.scan({ table: Table.key, from: Buffer.alloc(1) }, () => ++visits < 5);
-    assert.equal(visits, 5, "stops when told to");
-    await engine.close();
-  },
-);
+onEach("a page scan returns the same rows as a cursor, at any row size", async (open) => {
+  const engine = open("pages");
+  const last = Buffer.alloc(9, 255);
+  // Within a page, at its edge, one overflow page, several, and beyond what is read at once.
+  const sizes = [1, 300, 1990, 2100, 4067, 4068, 9000, 300_000];
+  for (const [i, size] of sizes.entries()) {
+    const count = size > 100_000 ? 3 : 400;
+    await submit(engine, rows(i * 1000, i * 1000 + count, size));
+    const byCursor = textsOf(engine, last);
+    assert.equal(byCursor.length, i * 400 + count);
+    assert.deepEqual(textsOf(engine), byCursor, `rows of ${size} bytes`);
+  }
+  const deletes = rows(0, 3000, 0).filter((_, i) => i % 3 > 0);
+  await new Promise<void>((resolve, reject) => {
+    engine.submit({ puts: rows(1, 2, 77), deletes }, (error) =>
+      error ? reject(error) : resolve(),
+    );
+  });
+  assert.deepEqual(textsOf(engine), textsOf(engine, last), "after deletions");
+  let visits = 0;
+  engine.scan({ table: Table.key, from: Buffer.alloc(1) }, () => ++visits < 5);
+  assert.equal(visits, 5, "stops when told to");
+  await engine.close();
+});
 
-onEach(
-  "a whole table is read as of the last completed batch while another is under way",
-  async (open) => {
-    const engine = open("busy");
-    await submit(engine, rows(0, pagedRowsMin, 100));
-    const writing = submit(engine, rows(pagedRowsMin, 3 * pagedRowsMin, 100));
-    // Blocks the thread for long enough for the pool to get ahead of it.
-    for (let i = 0; i < 50; i++) assert.equal(countOf(engine), pagedRowsMin);
-    await writing;
-    assert.equal(countOf(engine), 3 * pagedRowsMin);
-    await engine.close();
-  },
-);
+onEach("a table scan sees the last completed batch while another is in progress", async (open) => {
+  const engine = open("busy");
+  await submit(engine, rows(0, pagedRowsMin, 100));
+  const writing = submit(engine, rows(pagedRowsMin, 3 * pagedRowsMin, 100));
+  // Blocks the thread for long enough for the pool to get ahead of it.
+  for (let i = 0; i < 50; i++) assert.equal(countOf(engine), pagedRowsMin);
+  await writing;
+  assert.equal(countOf(engine), 3 * pagedRowsMin);
+  await engine.close();
+});
 
 onEach(
   "a row that is damaged while the store is open is named by a scan of pages",
@@ -172,7 +166,7 @@ onEach(
   },
 );
 
-onEach("a damaged row is a fault that names it, in a get and in a scan", async (open, folder) => {
+onEach("get and scan throw an EngineFault that names a damaged row", async (open, folder) => {
   const engine = open("damage");
   await submit(engine, rows(0, 10, 100));
   await engine.close();
@@ -195,7 +189,7 @@ onEach("a damaged row is a fault that names it, in a get and in a scan", async (
   await again.close();
 });
 
-onEach("a full disk is a fault", async (open, folder, t) => {
+onEach("a full disk causes an EngineFault", async (open, folder, t) => {
   const mount = path.join(folder, "full");
   fs.mkdirSync(mount, { recursive: true });
   try {
@@ -216,25 +210,22 @@ onEach("a full disk is a fault", async (open, folder, t) => {
   }
 });
 
-onEach(
-  "whoever would terminate its thread is kept waiting while a batch is under way",
-  async (open) => {
-    const gate = new ThreadGate();
-    const engine = open("gate", { mapBytes: 1 << 26, gate });
-    const written = submit(engine, rows(0, 200, 1000));
-    assert.equal(gate.close(), false);
-    await written;
-    assert.equal(gate.close(), true);
-    await engine.close();
-  },
-);
+onEach("thread termination waits for the batch in progress", async (open) => {
+  const gate = new ThreadGate();
+  const engine = open("gate", { mapBytes: 1 << 26, gate });
+  const written = submit(engine, rows(0, 200, 1000));
+  assert.equal(gate.close(), false);
+  await written;
+  assert.equal(gate.close(), true);
+  await engine.close();
+});
 
 // The addon would hand the ended thread's environment out again, with its reader, which would keep
 // every page that was ever freed.
 onEach("a thread that ended without closing leaves nothing behind", async (open, folder) => {
   const directory = path.join(folder, "thread");
   const engineName = path.basename(folder);
-  for (let life = 0; life < 2; life++) {
+  for (let incarnation = 0; incarnation < 2; incarnation++) {
     const url = runnable(new URL("./engineWorker.mjs", import.meta.url));
     const worker = new Worker(url, { execArgv: [], workerData: { directory, engine: engineName } });
     const [message] = await once(worker, "message");
@@ -262,7 +253,7 @@ function failOnce(method: "batchWrite" | "resize", instead: () => never): void {
 
 const withoutNodeLmdb = engines.includes("node-lmdb") ? {} : { skip: "node-lmdb does not load" };
 test(
-  "a batch that cannot even begin is told as one that failed, and the engine ends",
+  "a batch that fails to start is reported as failed, and the engine closes",
   withoutNodeLmdb,
   async () => {
     const gate = new ThreadGate();

@@ -8,7 +8,7 @@ const [, , directory = "", way] = process.argv;
 if (way === "store") {
   new LmdbEngine({ engine: "node-lmdb", directory, mapBytes: defaultMapBytes });
 } else {
-  await lockDirectory(directory, { who: "the child", kind: way === "file" ? "file" : "kernel" });
+  await lockDirectory(directory, { holder: "the child", kind: way === "file" ? "file" : "kernel" });
 }
 process.stdout.write("locked\n");
 setInterval(() => {}, 60_000);

@@ -14,7 +14,7 @@ export const membership: Membership = {
   learners: [MemberId(0xa4n)],
 };
 
-/** An entry whose data is told from every other's. */
+/** An entry with unique data. */
 export function entry(index: number, term = 1, bytes = 20): Entry {
   const data = new Uint8Array(bytes);
   for (let i = 0; i < bytes; i++) data[i] = (index * 31 + term * 7 + i) & 255;
@@ -53,7 +53,7 @@ export function options(disk: LogDisk, changed: Partial<RaftLogOptions> = {}): R
   };
 }
 
-export interface Picture {
+export interface LogContents {
   readonly state: HardState;
   readonly members: Membership;
   readonly base: readonly number[];
@@ -61,7 +61,7 @@ export interface Picture {
 }
 
 /** Everything that a restart has to bring back, as plain values. */
-export function pictureOf(log: RaftLog): Picture {
+export function contentsOf(log: RaftLog): LogContents {
   const { hardState: state, membership: members } = log.initialState();
   const all = log.entries({
     from: log.firstIndex(),

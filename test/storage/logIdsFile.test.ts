@@ -15,7 +15,7 @@ function within(act: (directory: string) => void): void {
   act(directory);
 }
 
-test("what a peer told is known in every later life", () => {
+test("a peer's log ID persists across restarts", () => {
   within((directory) => {
     const peerLogIds = new LogIdsFile(directory);
     assert.equal(peerLogIds.get(one), undefined);
@@ -26,7 +26,7 @@ test("what a peer told is known in every later life", () => {
   });
 });
 
-test("a damaged file is told of, not taken for an empty one", () => {
+test("a damaged log ID file is reported instead of being treated as empty", () => {
   for (const text of ["", "{", "[1", "null", '{"1":"x"}', '{"g":1}']) {
     within((directory) => {
       writeFileSync(join(directory, logIdsFileName), text);
@@ -35,7 +35,7 @@ test("a damaged file is told of, not taken for an empty one", () => {
   }
 });
 
-test("what cannot be written is not remembered either", () => {
+test("a log ID that cannot be written is not kept in memory", () => {
   within((directory) => {
     const peerLogIds = new LogIdsFile(directory);
     peerLogIds.set(one, 1);

@@ -1,4 +1,4 @@
-// Logs on a disk of their own: found again, moved whole, and never begun anew in place of one that is missing.
+// Logs on a separate disk are found and moved, and a missing one is never replaced by a new one.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
@@ -18,7 +18,7 @@ const id = MemberId(1n);
 const markerOf = (name: string): DataMarker => ({ clusterId: 7n, members: [{ name, id }] });
 const segment = "0000000001.log";
 
-/** One life of m1: finds what the life before wrote to its log, and writes its own text. */
+/** One incarnation of m1: reads what the previous one wrote to its log, and writes its own text. */
 async function live(
   dataDir: string,
   { logDirectory, text }: { logDirectory?: string; text: string },
@@ -48,7 +48,7 @@ async function rejected(run: Promise<unknown>, kind: string): Promise<string> {
   return error.message;
 }
 
-test("the directory remembers where the log is", async () => {
+test("the data directory records the location of the log", async () => {
   const [dataDir, fast] = [freshPath(), path.join(freshPath(), "fast", "wal")];
   assert.deepEqual(await live(dataDir, { logDirectory: fast, text: "one" }), {
     found: "",
@@ -68,8 +68,8 @@ test("a log moves to another disk and back, and leaves nothing behind", async ()
   let last = "one";
   for (const [i, logDirectory] of places.entries()) {
     const text = `life ${i}`;
-    const life = await live(dataDir, { logDirectory, text });
-    assert.deepEqual(life, { found: last, at: logDirectory });
+    const incarnation = await live(dataDir, { logDirectory, text });
+    assert.deepEqual(incarnation, { found: last, at: logDirectory });
     for (const other of [backend, fast, faster]) {
       const left = fs.existsSync(other) ? fs.readdirSync(other) : [];
       const logs = left.filter((name) => !name.startsWith("."));
@@ -79,13 +79,13 @@ test("a log moves to another disk and back, and leaves nothing behind", async ()
   }
 });
 
-test("a disk that is not mounted is named, and no log is begun in its place", async () => {
+test("an unmounted log disk is reported, and no new log is created in its place", async () => {
   const [dataDir, fast, away] = [freshPath(), freshPath(), freshPath()];
   await live(dataDir, { logDirectory: fast, text: "one" });
   fs.renameSync(fast, away);
   for (const logDirectory of [undefined, fast, freshPath()]) {
-    const wish = { text: "lost", ...(logDirectory && { logDirectory }) };
-    const reason = await rejected(live(dataDir, wish), "noLog");
+    const preference = { text: "lost", ...(logDirectory && { logDirectory }) };
+    const reason = await rejected(live(dataDir, preference), "noLog");
     assert.match(reason, new RegExp(`log of m1 is missing in ${fast}`));
   }
   fs.mkdirSync(fast);
@@ -95,7 +95,7 @@ test("a disk that is not mounted is named, and no log is begun in its place", as
   assert.equal((await live(dataDir, { text: "two" })).found, "one");
 });
 
-test("a folder that was moved by hand is taken, an old copy of it is not", async () => {
+test("a manually moved log directory is accepted, and an outdated copy is rejected", async () => {
   const [dataDir, fast, moved, copy] = [freshPath(), freshPath(), freshPath(), freshPath()];
   await live(dataDir, { logDirectory: fast, text: "one" });
   fs.cpSync(fast, copy, { recursive: true });
@@ -105,7 +105,7 @@ test("a folder that was moved by hand is taken, an old copy of it is not", async
   assert.match(reason, /old copy of the log of m1/);
 });
 
-test("each member has a folder of its own", async () => {
+test("each member has its own log directory", async () => {
   const [one, two, fast] = [freshPath(), freshPath(), freshPath()];
   const second = { clusterId: 7n, members: [{ name: "m2", id: MemberId(2n) }] };
   const boot = (claimed: ClaimedDataDir) => claimed.boot(MemberId(2n), { logDirectory: fast });
@@ -121,21 +121,21 @@ test("each member has a folder of its own", async () => {
   await rejected(live(freshPath(), { logDirectory: fast, text: "lost" }), "foreignLog");
 });
 
-test("a folder with other files is refused with the name of one", async () => {
+test("a log directory with unrelated files is rejected, and the error names one", async () => {
   const [dataDir, photos] = [freshPath(), freshPath()];
   fs.mkdirSync(path.join(photos, "lost+found"), { recursive: true });
   fs.writeFileSync(path.join(photos, "sea.png"), "");
-  const wish = { logDirectory: photos, text: "one" };
-  assert.match(await rejected(live(dataDir, wish), "foreignLog"), /holds sea.png/);
+  const preference = { logDirectory: photos, text: "one" };
+  assert.match(await rejected(live(dataDir, preference), "foreignLog"), /holds sea.png/);
   await rejected(live(dataDir, { logDirectory: dataDir, text: "one" }), "foreignLog");
   fs.rmSync(path.join(photos, "sea.png"));
-  assert.equal((await live(dataDir, wish)).at, photos);
+  assert.equal((await live(dataDir, preference)).at, photos);
 });
 
-test("a move that was cut off begins again, and is never taken for a log", async () => {
+test("an interrupted log move restarts, and the partial copy is never used", async () => {
   const [dataDir, fast] = [freshPath(), freshPath()];
   const { at: backend } = await live(dataDir, { text: "one" });
-  // A folder where a segment should be: copying fails when half is done.
+  // A directory where a segment should be: copying fails when half is done.
   const obstacle = path.join(backend, "0000000002.log");
   fs.mkdirSync(obstacle);
   await rejected(live(dataDir, { logDirectory: fast, text: "lost" }), "io");

@@ -34,7 +34,7 @@ describe("pooled syncs", () => {
     assert.equal(disk.syncs.length, 0);
   });
 
-  test("a save from within a completion waits for its turn", () => {
+  test("a save issued from a completion callback completes in order", () => {
     const { disk, log } = pooled();
     const done: string[] = [];
     log.save({ entries: [entry(1)] }, true, () => {
@@ -49,7 +49,7 @@ describe("pooled syncs", () => {
     assert.deepEqual(done, ["1", "2", "3"]);
   });
 
-  test("a commit alone waits for what was handed over before it, and writes nothing", () => {
+  test("a commit-only save waits for earlier saves and writes nothing", () => {
     const { disk, log } = pooled();
     const done: string[] = [];
     log.save({ entries: [entry(1)] }, true, () => done.push("entry"));
@@ -96,10 +96,10 @@ describe("pooled syncs", () => {
 });
 
 describe("a slow disk", () => {
-  test("moves syncs to the pool, a fast one back", () => {
+  test("moves syncs to the thread pool, and a fast disk moves them back", () => {
     const disk = new FaultyDisk();
     let nowMs = 0;
-    // Each look at the clock costs half of what a sync takes at the moment.
+    // Each clock reading advances time by half of the current sync duration.
     let syncMs = 0.1;
     const clock = { nowMs: () => (nowMs += syncMs) };
     const log = openRaftLog(options(disk, { sync: "auto", clock }));
@@ -187,7 +187,7 @@ describe("a failing disk", () => {
     });
   }
 
-  test("a failed pooled sync fails all who wait, in order", () => {
+  test("a failed pooled sync fails all waiting saves in order", () => {
     const { disk, log } = pooled();
     const failed: number[] = [];
     for (const i of [1, 2, 3]) {
@@ -198,7 +198,7 @@ describe("a failing disk", () => {
     assert.deepEqual(failed, [1, 2, 3]);
   });
 
-  test("a full disk is noticed before the segment is full, and stops the log when it is", async () => {
+  test("a full disk is detected early, and stops the log once the segment is full", async () => {
     const disk = new FaultyDisk();
     const { log: notes, lines } = recordingLog();
     const segmentBytesMax = segmentHeadBytes + 32 * sector;
@@ -224,7 +224,7 @@ describe("a failing disk", () => {
     assert.equal(again.lastIndex(), index - 2, "all that was acknowledged is there");
   });
 
-  test("a log on a full disk keeps the rest of its segment, and looks for room", () => {
+  test("a log on a full disk reserves the rest of its segment and checks for free space", () => {
     const disk = new FaultyDisk();
     const segmentBytesMax = 1024 * 1024;
     const log = openRaftLog(options(disk, { segmentBytesMax }));
@@ -252,7 +252,7 @@ describe("a failing disk", () => {
     assert.equal(disk.prepared.length, 3, "nothing to look for");
   });
 
-  test("a new log on a full disk is refused", () => {
+  test("creating a log on a full disk fails", () => {
     const disk = new FaultyDisk();
     disk.faults.create = "ENOSPC";
     assert.throws(() => openRaftLog(options(disk)), {
@@ -264,7 +264,7 @@ describe("a failing disk", () => {
     assert.equal(disk.closedFiles, 1);
   });
 
-  test("a segment that cannot be removed is left, and the log goes on", () => {
+  test("a failure to remove a segment does not stop the log", () => {
     const disk = new FaultyDisk();
     const { log: notes, lines } = recordingLog();
     const segmentBytesMax = segmentHeadBytes + 4 * sector;

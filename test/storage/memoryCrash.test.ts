@@ -5,7 +5,7 @@ import { LogIndex } from "../../src/base/brand.ts";
 import { Table } from "../../src/storage/engine.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
 import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
-import { entries, entry, hardState, membership, never, pictureOf } from "./logFixture.ts";
+import { contentsOf, entries, entry, hardState, membership, never } from "./logFixture.ts";
 
 /** Completions wait here for the test to run them. */
 function delayedLog(): { log: MemoryLog; waiting: (() => void)[] } {
@@ -13,22 +13,22 @@ function delayedLog(): { log: MemoryLog; waiting: (() => void)[] } {
   return { log: new MemoryLog({ membership, delay: (run) => waiting.push(run) }), waiting };
 }
 
-test("a log forgets the saves that were not completed, or keeps the first of them", () => {
+test("a crash of the memory log discards all incomplete saves, or keeps a prefix of them", () => {
   const { log, waiting } = delayedLog();
   log.save({ entries: entries(1, 4) }, true, () => {});
   waiting.shift()?.();
-  const states = [pictureOf(log)];
+  const states = [contentsOf(log)];
   log.save({ hardState: hardState(2, 1n, 0), entries: [entry(2, 2)] }, true, () => {});
-  states.push(pictureOf(log));
+  states.push(contentsOf(log));
   log.save({ entries: entries(3, 6, 2) }, true, () => {});
-  states.push(pictureOf(log));
+  states.push(contentsOf(log));
   assert.equal(log.pendingCount, 2);
   for (const [kept, want] of states.entries()) {
-    assert.deepEqual(pictureOf(log.afterCrash(kept)), want, `${kept} of the unsynced were kept`);
+    assert.deepEqual(contentsOf(log.afterCrash(kept)), want, `${kept} of the unsynced were kept`);
   }
 });
 
-test("a log that crashed completes nothing and takes nothing", () => {
+test("a crashed memory log neither completes nor accepts saves", () => {
   const { log, waiting } = delayedLog();
   log.save({ entries: [entry(1)] }, true, never);
   const after = log.afterCrash();
@@ -37,7 +37,7 @@ test("a log that crashed completes nothing and takes nothing", () => {
   assert.throws(() => log.save({ entries: [] }, true, never));
 });
 
-test("a commit that moved alone is lost by a crash, and cut to what is there", () => {
+test("a crash loses a commit-only save, and the commit index is clamped to the log", () => {
   const { log, waiting } = delayedLog();
   log.save({ entries: [entry(1)] }, true, () => {});
   waiting.shift()?.();
@@ -49,7 +49,7 @@ test("a commit that moved alone is lost by a crash, and cut to what is there", (
   assert.equal(ahead.log.afterCrash(1).initialState().hardState.commit, 2);
 });
 
-test("a compaction is durable at once, completions still come one by one", () => {
+test("a compaction is durable immediately, and completions are still delivered in order", () => {
   const { log, waiting } = delayedLog();
   const done: number[] = [];
   log.save({ entries: entries(1, 4) }, true, () => done.push(1));
@@ -62,7 +62,7 @@ test("a compaction is durable at once, completions still come one by one", () =>
   assert.equal(after.lastIndex(), 4);
 });
 
-test("an engine forgets the batch under way", () => {
+test("a crash of the memory engine discards the batch in progress", () => {
   const waiting: (() => void)[] = [];
   const engine = new MemoryEngine({ defer: (run) => waiting.push(run) });
   const key = Uint8Array.of(1);

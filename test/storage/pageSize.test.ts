@@ -1,5 +1,5 @@
 // LMDB makes a file of the system's pages: 4 KiB on most machines, 16 KiB on Apple chips and on a Raspberry
-// Pi 5. It goes on with the pages that it finds, so an empty file of larger ones stands for such a machine.
+// Pi 5. It keeps the page size that it finds, so an empty file with larger pages simulates such a machine.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
@@ -14,7 +14,7 @@ import {
   metaMagic,
   PageFlag,
   type PageLayout,
-  pageForms,
+  pageLayouts,
 } from "../../src/storage/lmdb/lmdbPages.ts";
 import { backendOptions, engines, numbered, submit } from "./storeFixture.ts";
 
@@ -42,10 +42,10 @@ function emptyStore(pageBytes: number, form: PageLayout): Buffer {
 const cases = engines.flatMap((engine) =>
   [4096, 16_384, 32_768].map((pageBytes) => ({ engine, pageBytes })),
 );
-const formOf = (engine: EngineName): PageLayout => pageForms[engine === "lmdb" ? 1 : 0];
+const formOf = (engine: EngineName): PageLayout => pageLayouts[engine === "lmdb" ? 1 : 0];
 
 for (const { engine, pageBytes } of cases) {
-  test(`${engine}: a store with pages of ${pageBytes} bytes tells its size, grows and is checked`, async () => {
+  test(`${engine}: a store with ${pageBytes}-byte pages reports its size, grows and passes the check`, async () => {
     const directory = path.join(folder, engine, String(pageBytes), "store");
     const file = path.join(directory, "data.mdb");
     fs.mkdirSync(directory, { recursive: true });

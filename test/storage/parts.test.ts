@@ -23,7 +23,7 @@ test("crc32c gives the published values", () => {
   for (const { bytes, want } of rows) assert.equal(crc32c(bytes), want);
 });
 
-test("crc32c is the same by table and by native code, whole and in parts", () => {
+test("table-based and native crc32c agree, in one call and incrementally", () => {
   assertChecksums();
   useNativeCrc();
   assertChecksums();
@@ -49,7 +49,7 @@ function assertChecksums(): void {
   );
 }
 
-test("SyncMode stays where it is forced to", () => {
+test("SyncMode never leaves a forced mode", () => {
   for (const where of ["inline", "pooled"] as const) {
     const mode = new SyncMode(where);
     for (let i = 0; i < 3000; i++) {
@@ -59,7 +59,7 @@ test("SyncMode stays where it is forced to", () => {
   }
 });
 
-test("SyncMode takes one stall for a stall", () => {
+test("SyncMode does not mistake a single stall for a slow disk", () => {
   const mode = new SyncMode("auto");
   for (let i = 0; i < 100; i++) mode.measured(0.1);
   mode.measured(5000);
@@ -77,7 +77,7 @@ function run(mode: SyncMode, syncs: number, inlineMs: (inline: number) => number
   return inline;
 }
 
-test("SyncMode keeps to the pool on a disk of medium speed, and probes seldom", () => {
+test("SyncMode stays pooled on a medium-speed disk, and rarely probes", () => {
   const mode = new SyncMode("auto");
   run(mode, 100, () => 3);
   const probes = run(mode, 10_000, () => 1);
@@ -91,7 +91,7 @@ test("SyncMode stays inline on a fast disk behind busy processors, unless syncs 
   assert.ok(inlineOf(12) < 20);
 });
 
-test("SyncMode is not drawn back by one fast probe, but by several", () => {
+test("SyncMode returns to inline syncs after several fast probes, but not after one", () => {
   const mode = new SyncMode("auto");
   run(mode, 100, () => 3);
   const mixed = run(mode, 10_000, (inline) => (inline % 3 === 0 ? 0.1 : 3));
@@ -149,7 +149,7 @@ test("EntryIndex agrees with a plain list", () => {
   );
 });
 
-test("RecentEntries keeps the newest within its bound", () => {
+test("RecentEntries keeps the newest entries within its size limit", () => {
   const recent = new RecentEntries(10 * (128 + 100));
   for (let i = 1; i <= 1000; i++) recent.push(entry(i, 1, 100));
   assert.equal(recent.get(990), undefined);
@@ -168,7 +168,7 @@ test("RecentEntries keeps the newest within its bound", () => {
   assert.equal(recent.get(996), undefined);
 });
 
-test("RecentEntries gives the objects that were put in", () => {
+test("RecentEntries returns the same objects that were added", () => {
   const recent = new RecentEntries(1000);
   const given = entry(5);
   recent.push(given);

@@ -16,7 +16,7 @@ const rows: readonly { error: Error; start: boolean; run: boolean }[] = [
   { error: new EngineFault({ kind: "io", reason: "EIO" }), start: true, run: true },
   { error: new LogFault({ kind: "noSpace", file }), start: false, run: false },
   { error: new EngineFault({ kind: "noSpace" }), start: false, run: false },
-  // The next start looks at everything and has it refilled; if it cannot, it says so for good.
+  // The next start checks the entire log and repairs it, or fails permanently.
   { error: new LogFault({ kind: "damaged", file, offset: 1 }), start: true, run: false },
   { error: new EngineFault({ kind: "damaged", table: Table.key, key }), start: true, run: false },
   { error: new EngineFault({ kind: "missing", ...lost }), start: true, run: true },
@@ -30,7 +30,7 @@ const rows: readonly { error: Error; start: boolean; run: boolean }[] = [
 ];
 
 for (const { error, start, run } of rows) {
-  test(`${error.name}, ${error.message}: at the start ${start}, later ${run}`, () => {
+  test(`${error.name}, ${error.message}: isPermanent is ${start} at startup and ${run} at run time`, () => {
     assert.equal(isPermanent(error, "start"), start);
     assert.equal(isPermanent(error, "run"), run);
   });

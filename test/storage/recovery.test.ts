@@ -8,14 +8,14 @@ import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts"
 import { batchHeadBytes, RecordBuilder, recordHeadBytes } from "../../src/storage/wal/record.ts";
 import { segmentHeadBytes, segmentSeed } from "../../src/storage/wal/segment.ts";
 import {
+  contentsOf,
   entries,
   entry,
   hardState,
+  type LogContents,
   membership,
   never,
   options,
-  type Picture,
-  pictureOf,
 } from "./logFixture.ts";
 
 const first = "0000000001.log";
@@ -24,7 +24,7 @@ function open(disk: FaultyDisk, changed = {}): DiskRaftLog {
   return openRaftLog(options(disk, { mayCreate: false, ...changed }));
 }
 
-function troubleOf(run: () => unknown): LogFailure {
+function failureOf(run: () => unknown): LogFailure {
   try {
     run();
   } catch (error) {
@@ -50,38 +50,38 @@ describe("a torn tail", () => {
     [4, 6],
   ]);
   const before = disk.clone();
-  const pictureBefore = pictureOf(log);
+  const pictureBefore = contentsOf(log);
   log.save({ hardState: hardState(2, 0xa2n, 3), entries: entries(6, 26, 2, 40) }, true, never);
-  const pictureAfter = pictureOf(log);
+  const pictureAfter = contentsOf(log);
   // The vote is written once more, behind the batch.
   const last = disk.writes.at(-2) ?? assert.fail();
   const written = disk.files.get(first)?.current.slice(last.offset, last.offset + last.bytes);
   const whole = batchHeadBytes + (recordHeadBytes + 8) + 20 * (recordHeadBytes + 40);
 
-  // A vote that was on its way is kept as soon as the head that tells of it has landed.
+  // An unsynced vote is kept once the batch header that records it is on disk.
   const pictureVoted = {
     ...pictureBefore,
     state: { ...pictureBefore.state, term: Term(2), vote: MemberId(0xa2n) },
   };
 
-  test("is cut wherever the write ended", () => {
+  test("is truncated wherever the write ended", () => {
     assert.ok(written && written.length > 2 * sector);
     for (let length = 0; length <= written.length; length++) {
       const torn = before.clone();
       torn.patch(first, last.offset, written.subarray(0, length));
       const recovered = open(torn);
-      // Whatever ends in zeros is whole before its end: a head, the last data byte, the padding.
+      // Data that ends in zeros is complete early: a header, the last data byte, the padding.
       const zerosUpTo = (to: number): boolean =>
         written.subarray(length, Math.max(length, to)).every((byte: number) => byte === 0);
       const complete = zerosUpTo(whole);
       const cut = zerosUpTo(batchHeadBytes) ? pictureVoted : pictureBefore;
-      const want: Picture = complete ? pictureAfter : cut;
-      assert.deepEqual(pictureOf(recovered), want, `${length} bytes of ${whole} landed`);
+      const want: LogContents = complete ? pictureAfter : cut;
+      assert.deepEqual(contentsOf(recovered), want, `${length} bytes of ${whole} landed`);
       if (length > 0 && length < whole - 40) assert.ok(recovered.tornTail, `at ${length}`);
     }
   });
 
-  test("is cut whichever sectors landed", () => {
+  test("is truncated whichever sectors reached the disk", () => {
     const sectors = last.bytes / sector;
     for (let subset = 0; subset < 2 ** sectors; subset++) {
       const torn = before.clone();
@@ -96,11 +96,11 @@ describe("a torn tail", () => {
       }
       const cut = (subset & 1) === 1 ? pictureVoted : pictureBefore;
       const want = subset === 2 ** sectors - 1 ? pictureAfter : cut;
-      assert.deepEqual(pictureOf(open(torn)), want, `sectors ${subset.toString(2)}`);
+      assert.deepEqual(contentsOf(open(torn)), want, `sectors ${subset.toString(2)}`);
     }
   });
 
-  test("leaves nothing that could come back", () => {
+  test("leaves no data that a later recovery could restore", () => {
     const torn = before.clone();
     torn.patch(first, last.offset + sector, written?.subarray(sector) ?? assert.fail());
     open(torn);
@@ -116,24 +116,24 @@ describe("several unsynced batches", () => {
     const log = openRaftLog(options(disk, { sync: "pooled" }));
     log.save({ entries: entries(1, 3) }, true, () => {});
     disk.completeSync();
-    const acknowledged = pictureOf(log);
+    const acknowledged = contentsOf(log);
     for (let i = 3; i < 8; i++) log.save({ entries: [entry(i)] }, true, () => {});
     return { disk, acknowledged };
   }
 
-  test("a missing first one is cut, whatever landed behind it", () => {
+  test("are all truncated if the first one is missing", () => {
     const { disk, acknowledged } = inFlight();
     const log = open(disk.crash((write) => write > 0));
-    assert.deepEqual(pictureOf(log), acknowledged);
+    assert.deepEqual(contentsOf(log), acknowledged);
   });
 
-  test("the whole ones before the first missing one stay", () => {
+  test("are kept up to the first missing one", () => {
     const { disk } = inFlight();
     assert.equal(open(disk.crash((write) => write !== 2)).lastIndex(), 4);
     assert.equal(open(disk.crash(() => true)).lastIndex(), 7);
   });
 
-  test("a batch that was cut does not follow a new one of the same length", () => {
+  test("do not reappear after a new batch of the same length replaces a truncated one", () => {
     const { disk } = inFlight();
     const after = disk.crash((write) => write > 0);
     const log = open(after);
@@ -145,7 +145,7 @@ describe("several unsynced batches", () => {
   });
 });
 
-describe("damage", () => {
+describe("log damage", () => {
   const disk = new FaultyDisk();
   const log = logOf(disk, [
     [1, 3],
@@ -156,13 +156,13 @@ describe("damage", () => {
   log.close();
   const recordBytes = recordHeadBytes + 24;
 
-  test("of any byte of a synced batch is reported, never repaired", () => {
+  test("in any byte of a synced batch is reported instead of truncated", () => {
     const to = write.offset + batchHeadBytes + 3 * recordBytes;
     for (let offset = write.offset; offset < to; offset++) {
       const bad = disk.clone();
       bad.flip(first, offset, offset % 8);
       const image = bad.files.get(first)?.current.slice();
-      const failure = troubleOf(() => open(bad));
+      const failure = failureOf(() => open(bad));
       const reason = `byte ${offset - write.offset} of the batch`;
       if (failure.kind !== "damaged") return assert.fail(`${reason}: ${failure.kind}`);
       assert.equal(failure.file, first, reason);
@@ -178,11 +178,11 @@ describe("damage", () => {
     }
   });
 
-  test("of the last batch is told from a torn write once the log was closed or opened", () => {
+  test("in the last batch is distinguished from a torn write once the log was closed or reopened", () => {
     const last = disk.writes.at(-2) ?? assert.fail();
     const closed = disk.clone();
     closed.flip(first, last.offset - sector + batchHeadBytes + 40, 3);
-    assert.equal(troubleOf(() => open(closed)).kind, "damaged", "closed");
+    assert.equal(failureOf(() => open(closed)).kind, "damaged", "closed");
 
     const crashed = new FaultyDisk();
     logOf(crashed, [[1, 3]]);
@@ -191,10 +191,10 @@ describe("damage", () => {
     open(opened);
     const before = opened.clone();
     before.flip(first, offset + batchHeadBytes + 40, 3);
-    assert.equal(troubleOf(() => open(before)).kind, "damaged", "opened after a crash");
+    assert.equal(failureOf(() => open(before)).kind, "damaged", "opened after a crash");
   });
 
-  test("says in one line what and where", () => {
+  test("is reported in one line with its cause and location", () => {
     const bad = disk.clone();
     bad.flip(first, write.offset + batchHeadBytes + recordHeadBytes, 0);
     const at = write.offset + batchHeadBytes;
@@ -205,12 +205,12 @@ describe("damage", () => {
     });
   });
 
-  test("found while reading an old entry is a fault", () => {
+  test("found while reading an old entry throws a LogFault", () => {
     const worn = disk.clone();
     const reader = open(worn, { recentBytesMax: 0 });
     worn.flip(first, write.offset + batchHeadBytes + recordHeadBytes, 0);
     const range = { from: LogIndex(1), to: LogIndex(6), bytesMax: 1e6 };
-    const failure = troubleOf(() => reader.entries(range));
+    const failure = failureOf(() => reader.entries(range));
     assert.deepEqual(failure, {
       kind: "damaged",
       file: first,
@@ -221,7 +221,7 @@ describe("damage", () => {
   });
 });
 
-describe("segments", () => {
+describe("log segments", () => {
   // Small segments, so that twenty saves fill several.
   function several(): FaultyDisk {
     const disk = new FaultyDisk();
@@ -231,42 +231,42 @@ describe("segments", () => {
   }
   const names = several().list();
 
-  test("are walked in order", () => {
+  test("are replayed in order", () => {
     assert.ok(names.length > 2);
     assert.equal(open(several()).lastIndex(), 20);
   });
 
-  test("the last batch of an older one is proven by the next one", () => {
+  test("damage to the last batch of an older segment is detected through the next segment", () => {
     const disk = several();
     const inFirst = disk.writes.filter((write) => write.name === first);
     disk.flip(first, (inFirst.at(-1)?.offset ?? 0) + 4, 0);
-    assert.equal(troubleOf(() => open(disk)).kind, "damaged");
+    assert.equal(failureOf(() => open(disk)).kind, "damaged");
   });
 
-  test("a lost file is a gap", () => {
+  test("a missing segment file is reported as a gap", () => {
     const disk = several();
     disk.remove(names[1] ?? "");
-    assert.equal(troubleOf(() => open(disk)).kind, "gap");
+    assert.equal(failureOf(() => open(disk)).kind, "gap");
   });
 
-  test("a lost first batch of the oldest file is damage, though nothing follows", () => {
+  test("a lost first batch of the oldest segment is reported as damage, even if nothing follows", () => {
     const disk = several();
     const log = open(disk);
     log.compact(LogIndex(20), membership);
     assert.equal(disk.list().length, 1);
     const [name = ""] = disk.list();
     disk.patch(name, segmentHeadBytes, new Uint8Array(8 * sector));
-    assert.equal(troubleOf(() => open(disk)).kind, "damaged");
+    assert.equal(failureOf(() => open(disk)).kind, "damaged");
   });
 
-  test("files that a crash brought back after a compaction are removed", () => {
+  test("compacted segments that reappear after a crash are removed", () => {
     const disk = several();
     const old = disk.clone();
     const log = open(disk);
     log.compact(LogIndex(18), membership);
     const kept = [...disk.list()];
-    const ghost = old.files.get(first) ?? assert.fail();
-    disk.files.set(first, ghost);
+    const stale = old.files.get(first) ?? assert.fail();
+    disk.files.set(first, stale);
     const again = open(disk);
     assert.equal(again.firstIndex(), 19);
     assert.equal(again.lastIndex(), 20);
@@ -278,10 +278,10 @@ describe("segments", () => {
     const log = open(disk);
     assert.ok(log.save({ entries: [entry(21, 1, 100_000)] }, true, never));
     assert.ok(log.save({ entries: [entry(22)] }, true, never));
-    assert.deepEqual(pictureOf(open(disk.clone())), pictureOf(log));
+    assert.deepEqual(contentsOf(open(disk.clone())), contentsOf(log));
   });
 
-  test("one that was made but never written to is taken back", () => {
+  test("a segment that was created but never written is discarded", () => {
     const disk = new FaultyDisk();
     const small = { segmentBytesMax: segmentHeadBytes + 2 * sector };
     const log = openRaftLog(options(disk, small));
@@ -297,54 +297,54 @@ describe("segments", () => {
   });
 });
 
-describe("a log is refused", () => {
+describe("a log is rejected", () => {
   const disk = new FaultyDisk();
   logOf(disk, [[1, 4]]).close();
   const head = disk.files.get(first)?.current.slice(0, segmentHeadBytes) ?? assert.fail();
 
   const headOffsets = [0, 2048];
 
-  test("that is another's", () => {
+  test("if it belongs to another member or cluster", () => {
     const owner = { clusterId: 0xc1n, memberId: 0xa1n };
     const rows = [
       { owner: { ...owner, clusterId: 1n }, want: "foreignCluster" },
       { owner: { ...owner, memberId: 1n }, want: "foreignMember" },
     ];
     for (const { owner, want } of rows) {
-      assert.equal(troubleOf(() => open(disk.clone(), { owner })).kind, want);
+      assert.equal(failureOf(() => open(disk.clone(), { owner })).kind, want);
     }
   });
 
-  test("of another format", () => {
+  test("if it has an unknown format version", () => {
     const other = disk.clone();
     for (const offset of headOffsets) other.patch(first, offset + 8, Uint8Array.of(1));
     assert.deepEqual(
-      troubleOf(() => open(other)),
+      failureOf(() => open(other)),
       { kind: "formatVersion", file: first, version: 1 },
     );
   });
 
-  test("whose head is damaged, with its copy", () => {
+  test("if both copies of its header are damaged", () => {
     for (const offset of [0, 7, 12, 16, 24, 32, 40, 63]) {
       const bad = disk.clone();
       bad.flip(first, offset, 1);
       assert.equal(open(bad.clone()).lastIndex(), 3, "the copy stands in for it");
       bad.flip(first, 2048 + ((offset + 9) % 64), 1);
-      assert.equal(troubleOf(() => open(bad)).kind, "damaged", `at ${offset}`);
+      assert.equal(failureOf(() => open(bad)).kind, "damaged", `at ${offset}`);
     }
   });
 
-  test("that is missing, unless it may be made", () => {
+  test("if it is missing and creation is not allowed", () => {
     assert.deepEqual(
-      troubleOf(() => open(new FaultyDisk())),
+      failureOf(() => open(new FaultyDisk())),
       { kind: "missing" },
     );
   });
 
-  test("that was made but never begun, unless it may be made", () => {
+  test("if it was never initialized and creation is not allowed", () => {
     const begun = new FaultyDisk();
     begun.create(first, head, 65536);
-    assert.equal(troubleOf(() => open(begun)).kind, "damaged");
+    assert.equal(failureOf(() => open(begun)).kind, "damaged");
     assert.equal(openRaftLog(options(begun)).lastIndex(), 0);
   });
 
@@ -354,7 +354,7 @@ describe("a log is refused", () => {
     { add: entry(4, 0), want: "termBackwards", reason: "3 was of term 1" },
   ] as const;
   for (const { add, want, reason } of rows) {
-    test(`whose entries contradict each other: ${reason}`, () => {
+    test(`if its entries are inconsistent: ${reason}`, () => {
       const odd = disk.clone();
       const end = disk.writes.at(-1) ?? assert.fail();
       const batch = new RecordBuilder();
@@ -364,7 +364,7 @@ describe("a log is refused", () => {
       const summary = { term: Term(1), vote: noMember, last, isRepairing: false };
       batch.finish({ number: 4, synced: 3, summary });
       odd.patch(first, end.offset + end.bytes, batch.bytes.subarray(0, batch.length));
-      const failure = troubleOf(() => open(odd));
+      const failure = failureOf(() => open(odd));
       assert.deepEqual(failure, { kind: want, file: first, index: add.index });
     });
   }

@@ -8,7 +8,7 @@ import { Prng } from "../../src/base/prng.ts";
 import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 import { segmentHeadBytes } from "../../src/storage/wal/segment.ts";
-import { entries, hardState, membership, options, pictureOf } from "./logFixture.ts";
+import { contentsOf, entries, hardState, membership, options } from "./logFixture.ts";
 
 type Step =
   | {
@@ -22,7 +22,7 @@ type Step =
   | { readonly kind: "snapshot"; readonly ahead: number }
   | { readonly kind: "compact"; readonly back: number }
   | { readonly kind: "completeSync" }
-  | { readonly kind: "crash"; readonly seed: number; readonly lostOneIn: number };
+  | { readonly kind: "crash"; readonly seed: number; readonly lossOneIn: number };
 
 const step: fc.Arbitrary<Step> = fc.oneof(
   {
@@ -56,12 +56,12 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     arbitrary: fc.record({
       kind: fc.constant("crash" as const),
       seed: fc.nat(),
-      lostOneIn: fc.constantFrom(1, 2, 10),
+      lossOneIn: fc.constantFrom(1, 2, 10),
     }),
   },
 );
 
-interface Picture {
+interface LogContents {
   readonly log: string;
   readonly vote: string;
 }
@@ -73,7 +73,7 @@ class Run {
   #term = 1;
   #saves = 0;
   /** States after each save since the last acknowledged one, which is first. */
-  #states: { readonly id: number; readonly picture: Picture }[];
+  #states: { readonly id: number; readonly picture: LogContents }[];
   readonly #sync: "inline" | "pooled";
 
   constructor(sync: "inline" | "pooled") {
@@ -115,7 +115,7 @@ class Run {
         this.#disk.completeSync();
         break;
       case "crash":
-        this.#crash(step.seed, step.lostOneIn);
+        this.#crash(step.seed, step.lossOneIn);
         break;
     }
   }
@@ -138,12 +138,12 @@ class Run {
     this.#states = [{ id: this.#saves, picture: this.#picture() }];
   }
 
-  #crash(seed: number, lostOneIn: number): void {
+  #crash(seed: number, lossOneIn: number): void {
     const random = new Prng(seed);
-    this.#disk = this.#disk.crash(() => !random.oneIn(lostOneIn));
+    this.#disk = this.#disk.crash(() => !random.oneIn(lossOneIn));
     this.#log = this.#open(false);
     const found = this.#picture();
-    // A vote may come back that was on its way behind the entries that do.
+    // An unsynced vote that follows the recovered entries may be recovered too.
     const at = this.#states.findIndex(({ picture }) => picture.log === found.log);
     const allowed = this.#states.map(({ picture }) => `${picture.log} ${picture.vote}`);
     const reason = `came back as\n${found.log} ${found.vote}\nnot one of\n${allowed.join("\n")}`;
@@ -162,8 +162,8 @@ class Run {
   }
 
   // Without the commit, which a restart may move within its bounds.
-  #picture(): Picture {
-    const { state, ...log } = pictureOf(this.#log);
+  #picture(): LogContents {
+    const { state, ...log } = contentsOf(this.#log);
     const text = JSON.stringify(log, (_, value) =>
       typeof value === "bigint" ? `${value}` : value,
     );
@@ -177,7 +177,7 @@ for (const sync of ["inline", "pooled"] as const) {
       fc.property(fc.array(step, { minLength: 1, maxLength: 60 }), (steps) => {
         const run = new Run(sync);
         for (const next of steps) run.take(next);
-        run.take({ kind: "crash", seed: 1, lostOneIn: 2 });
+        run.take({ kind: "crash", seed: 1, lossOneIn: 2 });
       }),
       { numRuns: 1000 },
     );

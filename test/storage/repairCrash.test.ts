@@ -1,5 +1,5 @@
 // The power is cut between any two steps of setting a damaged log aside, also several times in a row: the
-// next start still knows how far the member may have promised, and for whom it voted.
+// next start still knows the member's repair floor and vote.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
@@ -32,7 +32,7 @@ function damaged(): FaultyDisk {
   return disk;
 }
 
-function judge(log: DiskRaftLog, reason: string): void {
+function checkOutcome(log: DiskRaftLog, reason: string): void {
   const { repair, hardState: state } = log.initialState();
   assert.deepEqual(repair, { index: lastIndex, term: 1 }, reason);
   assert.deepEqual([state.term, state.vote], [5, MemberId(0xa3n)], reason);
@@ -43,7 +43,7 @@ function judge(log: DiskRaftLog, reason: string): void {
 function cutAfter(steps: number, disk: FaultyDisk, random: Prng): FaultyDisk | undefined {
   disk.stepsLeft = steps;
   try {
-    judge(open(disk), "not cut");
+    checkOutcome(open(disk), "not cut");
     if (disk.stepsLeft > 0) return undefined;
   } catch (error) {
     if (disk.stepsLeft > 0) throw error;
@@ -51,20 +51,20 @@ function cutAfter(steps: number, disk: FaultyDisk, random: Prng): FaultyDisk | u
   return disk.crash(() => !random.oneIn(3));
 }
 
-test("the power is cut after each step", () => {
+test("the repair floor and vote survive a power failure after any step of starting a repair", () => {
   let steps = 0;
   for (; ; steps++) {
     const random = new Prng(seed * 1000 + steps);
     const after = cutAfter(steps, damaged(), random);
     if (after === undefined) break;
     const reason = `seed ${seed}, after ${steps} steps`;
-    judge(open(after), reason);
-    judge(open(after.crash(() => true)), `${reason}, and once more`);
+    checkOutcome(open(after), reason);
+    checkOutcome(open(after.crash(() => true)), `${reason}, and once more`);
   }
   assert.ok(steps > 12, `${steps} steps`);
 });
 
-test("the power is cut again and again", () => {
+test("the repair floor and vote survive repeated power failures", () => {
   for (let run = 0; run < 200; run++) {
     const random = new Prng(seed * 1000 + run);
     let disk = damaged();
@@ -73,7 +73,7 @@ test("the power is cut again and again", () => {
       cuts.push(random.integer(20));
       disk = cutAfter(cuts.at(-1) ?? 0, disk, random) ?? disk.crash(() => true);
     }
-    judge(open(disk), `seed ${seed}, run ${run}, cut after ${cuts}`);
+    checkOutcome(open(disk), `seed ${seed}, run ${run}, cut after ${cuts}`);
   }
 });
 

@@ -1,4 +1,4 @@
-// A store that is built anew while it is written to: the same rows, on a smaller file.
+// Defragmenting a store during writes gives the same rows in a smaller file.
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
@@ -43,11 +43,11 @@ function watched(incoming: IncomingStore): { incoming: IncomingStore; settled():
   };
   return {
     incoming: {
-      add: (rows, done) => begin((told) => incoming.add(rows, told), done),
-      change: (batch, done) => begin((told) => incoming.change(batch, told), done),
-      finish: (at, done) => begin((told) => incoming.finish(at, told), done),
-      commit: (done) => begin((told) => incoming.commit(told), done),
-      replace: (done) => begin((told) => incoming.replace(told), done),
+      add: (rows, done) => begin((reported) => incoming.add(rows, reported), done),
+      change: (batch, done) => begin((reported) => incoming.change(batch, reported), done),
+      finish: (at, done) => begin((reported) => incoming.finish(at, reported), done),
+      commit: (done) => begin((reported) => incoming.commit(reported), done),
+      replace: (done) => begin((reported) => incoming.replace(reported), done),
       abandon: () => incoming.abandon(),
     },
     settled: () => pending,
@@ -98,7 +98,7 @@ async function copied(
 }
 
 onEachEngine(
-  "scattered rows come together, the file shrinks, and a start finds it whole",
+  "defragmentation shrinks the file, and the store is intact after a restart",
   async (engine) => {
     const directory = path.join(folder, engine, "1", "store");
     const file = path.join(directory, "data.mdb");
@@ -128,51 +128,54 @@ onEachEngine(
 );
 
 for (const seed of [1, 2, 3]) {
-  onEachEngine(`what is written meanwhile is in the new store, seed ${seed}`, async (engine) => {
-    const random = new Prng(seed);
-    const backend = openLmdbBackend(
-      backendOptions(path.join(folder, engine, `random${seed}`, "store"), { engine }),
-    );
-    const model = new Map<string, string>();
-    const tell = ({ puts, deletes }: EngineBatch): EngineBatch => {
-      const nameOf = (row: { table: Table; key: Uint8Array }): string =>
-        `${row.table}/${Buffer.from(row.key).toString("hex")}`;
-      for (const row of puts) model.set(nameOf(row), Buffer.from(row.value).toString("latin1"));
-      for (const row of deletes) model.delete(nameOf(row));
-      return { puts, deletes };
-    };
-    const first = numbered(0, 6_000, 20);
-    await submit(backend.engine, tell({ puts: first, deletes: [] }));
-    await submit(backend.engine, tell({ puts: numbered(0, 50, 9, Table.lease), deletes: [] }));
-    let appended = 6_000;
-    let batches = 0;
-    await copied(backend, () => {
-      // As a member does: history grows at its end, is removed anywhere; other tables change anywhere.
-      const grown = random.integer(3 * copyRowsMax);
-      const puts = [
-        ...numbered(appended, appended + grown, random.integer(90)),
-        ...numbered(random.integer(50), 60, 1 + random.integer(90), Table.lease),
-        ...numbered(0, 1, batches, Table.meta),
-      ];
-      appended += grown;
-      batches++;
-      const deletes = [
-        ...Array.from({ length: random.integer(400) }, () => random.integer(appended)).flatMap(
-          (at) => numbered(at, at + 1, 0),
-        ),
-        ...numbered(random.integer(60), 60, 0, Table.lease).slice(0, 3),
-      ];
-      return tell({ puts, deletes });
-    });
-    assert.ok(batches > 3, `${batches} batches`);
-    const want = [...model].map(([name, value]) => `${name}=${value}`).sort();
-    assert.deepEqual(rowsOf(backend.engine).sort(), want);
-    await backend.close();
-  });
+  onEachEngine(
+    `writes during defragmentation reach the new store, seed ${seed}`,
+    async (engine) => {
+      const random = new Prng(seed);
+      const backend = openLmdbBackend(
+        backendOptions(path.join(folder, engine, `random${seed}`, "store"), { engine }),
+      );
+      const model = new Map<string, string>();
+      const notify = ({ puts, deletes }: EngineBatch): EngineBatch => {
+        const nameOf = (row: { table: Table; key: Uint8Array }): string =>
+          `${row.table}/${Buffer.from(row.key).toString("hex")}`;
+        for (const row of puts) model.set(nameOf(row), Buffer.from(row.value).toString("latin1"));
+        for (const row of deletes) model.delete(nameOf(row));
+        return { puts, deletes };
+      };
+      const first = numbered(0, 6_000, 20);
+      await submit(backend.engine, notify({ puts: first, deletes: [] }));
+      await submit(backend.engine, notify({ puts: numbered(0, 50, 9, Table.lease), deletes: [] }));
+      let appended = 6_000;
+      let batches = 0;
+      await copied(backend, () => {
+        // As a member does: history grows at its end, is removed anywhere; other tables change anywhere.
+        const grown = random.integer(3 * copyRowsMax);
+        const puts = [
+          ...numbered(appended, appended + grown, random.integer(90)),
+          ...numbered(random.integer(50), 60, 1 + random.integer(90), Table.lease),
+          ...numbered(0, 1, batches, Table.meta),
+        ];
+        appended += grown;
+        batches++;
+        const deletes = [
+          ...Array.from({ length: random.integer(400) }, () => random.integer(appended)).flatMap(
+            (at) => numbered(at, at + 1, 0),
+          ),
+          ...numbered(random.integer(60), 60, 0, Table.lease).slice(0, 3),
+        ];
+        return notify({ puts, deletes });
+      });
+      assert.ok(batches > 3, `${batches} batches`);
+      const want = [...model].map(([name, value]) => `${name}=${value}`).sort();
+      assert.deepEqual(rowsOf(backend.engine).sort(), want);
+      await backend.close();
+    },
+  );
 }
 
 onEachEngine(
-  "a file that cannot be opened refuses it, and what cannot be removed is left to the next start",
+  "defragmentation fails if its file cannot be opened, and the next start removes leftovers",
   async (engine, t) => {
     const directory = path.join(folder, engine, "faults", "store");
     const file = path.join(directory, "data.mdb");
@@ -218,7 +221,7 @@ onEachEngine(
   },
 );
 
-onEachEngine("an empty store", async (engine) => {
+onEachEngine("an empty store can be defragmented", async (engine) => {
   const backend = openLmdbBackend(
     backendOptions(path.join(folder, engine, "empty", "store"), { engine }),
   );

@@ -1,6 +1,6 @@
-// A process that puts a snapshot, or a store built anew, in place of its own, and kills itself at the step
-// that it is told.
-//   storeCrashChild.ts DIRECTORY ENGINE STEP [anew]
+// A process that replaces its store with a snapshot or a defragmented copy, and kills itself at
+// the given step.
+//   storeCrashChild.ts DIRECTORY ENGINE STEP [defragment]
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { Table, type TableRow } from "../../src/storage/engine.ts";
 import { storeEngineOf } from "../../src/storage/engineNames.ts";
@@ -28,6 +28,6 @@ await finished((done) => backend.engine.submit({ puts: rows("old."), deletes: []
 const incoming = backend.begin();
 await finished((done) => incoming.add(rows("new."), done));
 await finished((done) => incoming.finish({ index: LogIndex(9), term: Term(1) }, done));
-await finished((done) => (what === "anew" ? incoming.replace(done) : incoming.commit(done)));
+await finished((done) => (what === "defragment" ? incoming.replace(done) : incoming.commit(done)));
 await backend.close();
 process.stdout.write("done\n");

@@ -1,5 +1,5 @@
-// A store that is lost, damaged or another's: found before it is opened, set aside where the state can be
-// had again, and refused with all that a person needs where it cannot.
+// A lost, damaged or foreign store is detected before it is opened. It is set aside if its state
+// can be recovered, and otherwise rejected with an actionable error.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import fs from "node:fs";
@@ -12,7 +12,7 @@ import { type Engine, Table } from "../../src/storage/engine.ts";
 import { type EngineFailure, EngineFault } from "../../src/storage/engineFault.ts";
 import type { EngineName } from "../../src/storage/engineNames.ts";
 import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
-import { asideStoresMax } from "../../src/storage/lmdb/lmdbBoot.ts";
+import { damagedStoresMax } from "../../src/storage/lmdb/lmdbBoot.ts";
 import { checkLmdbFile } from "../../src/storage/lmdb/lmdbCheck.ts";
 import { recordingLog } from "./logFixture.ts";
 import { backendOptions, numbered, onEachEngine, storeOwner, submit } from "./storeFixture.ts";
@@ -24,7 +24,7 @@ const dataOf = (directory: string): string => path.join(directory, "data.mdb");
 
 const seed = Number(process.env.QUORLET_SEED ?? 1);
 
-/** How many rows, and what they come to. */
+/** The row count and a digest of the rows. */
 function rowsOf(engine: Engine): string {
   const digest = createHash("sha1");
   let count = 0;
@@ -37,7 +37,7 @@ function rowsOf(engine: Engine): string {
   return count === 0 ? "none" : `${count}: ${digest.digest("hex")}`;
 }
 
-/** A store with a past: tables, deletions, values of several pages, free pages. */
+/** A store with a history: tables, deletions, values of several pages, free pages. */
 async function makeStore(
   directory: string,
   { engine, random, batches = 12 }: { engine: EngineName; random: Prng; batches?: number },
@@ -60,7 +60,7 @@ async function makeStore(
   return rows;
 }
 
-onEachEngine("a whole store passes, whatever its past", async (engine) => {
+onEachEngine("an intact store passes the check after any history of writes", async (engine) => {
   for (let round = 0; round < 8; round++) {
     const directory = freshDirectory();
     const random = new Prng(seed * 100 + round);
@@ -72,9 +72,9 @@ onEachEngine("a whole store passes, whatever its past", async (engine) => {
   assert.equal(checkLmdbFile(dataOf(empty)), undefined, "without rows");
 });
 
-type Harm = (image: Buffer, random: Prng) => Buffer;
+type Fault = (image: Buffer, random: Prng) => Buffer;
 
-const harms: Readonly<Record<string, Harm>> = {
+const faults: Readonly<Record<string, Fault>> = {
   "a flipped bit": (image, random) => {
     const at = random.integer(image.length);
     image[at] = (image[at] ?? 0) ^ (1 << random.integer(8));
@@ -95,7 +95,7 @@ const harms: Readonly<Record<string, Harm>> = {
     const at = 4096 * random.integer(image.length / 4096);
     return image.fill(0, at, at + 4096);
   },
-  "a page in another's place": (image, random) => {
+  "a misdirected page": (image, random) => {
     const [from, to] = [random.integer(image.length / 4096), random.integer(image.length / 4096)];
     image.copyWithin(to * 4096, from * 4096, from * 4096 + 4096);
     return image;
@@ -105,20 +105,20 @@ const harms: Readonly<Record<string, Harm>> = {
 
 // An undamaged rest may be damage to free pages; then every row must be as it was. What passed and is
 // not whole would be followed by LMDB out of its map, and end this process.
-for (const [name, harm] of Object.entries(harms)) {
+for (const [name, fault] of Object.entries(faults)) {
   onEachEngine(`damage is found or harmless: ${name}`, async (engine) => {
     const random = new Prng(seed);
     let found = 0;
     for (let round = 0; round < 60; round++) {
       const reason = `seed ${seed}, round ${round}`;
       const directory = freshDirectory();
-      // One past for several harms.
+      // One store image is reused for several faults.
       if (round % 20 === 0) {
         origin.rows = await makeStore(directory, { engine, random });
         origin.image = fs.readFileSync(dataOf(directory));
       }
       fs.mkdirSync(directory, { recursive: true });
-      fs.writeFileSync(dataOf(directory), harm(Buffer.from(origin.image), random));
+      fs.writeFileSync(dataOf(directory), fault(Buffer.from(origin.image), random));
       const { size } = fs.statSync(dataOf(directory));
       if (size === 0 || checkLmdbFile(dataOf(directory)) !== undefined) {
         found++;
@@ -136,7 +136,7 @@ for (const [name, harm] of Object.entries(harms)) {
 
 const origin = { rows: "", image: Buffer.alloc(0) };
 
-/** What becomes of a store before the next start. */
+/** Ways to lose a store before the next start. */
 const losses: Readonly<Record<string, (directory: string) => void>> = {
   "a missing directory": (directory) => fs.rmSync(directory, { recursive: true }),
   "a missing file": (directory) => fs.rmSync(dataOf(directory)),
@@ -175,7 +175,7 @@ function treeOf(directory: string): Record<string, string> {
   return tree;
 }
 
-function troubleOf(run: () => unknown): EngineFailure & { message: string } {
+function failureOf(run: () => unknown): EngineFailure & { message: string } {
   try {
     run();
   } catch (error) {
@@ -187,7 +187,7 @@ function troubleOf(run: () => unknown): EngineFailure & { message: string } {
 
 describe("a lost store", () => {
   for (const [name, lose] of Object.entries(losses)) {
-    onEachEngine(`begins anew where the state can be had again: ${name}`, async (engine) => {
+    onEachEngine(`is recreated if its state can be recovered: ${name}`, async (engine) => {
       const directory = await lostStore(engine, lose);
       const { log, lines } = recordingLog();
       const backend = openLmdbBackend(backendOptions(directory, { engine, logBase: image, log }));
@@ -198,7 +198,7 @@ describe("a lost store", () => {
       const isThere = !/missing|empty/.test(name);
       assert.deepEqual(asides, isThere ? ["store.damaged-1"] : []);
       assert.equal(lines.length, 1);
-      // And is then a store as any other.
+      // Afterwards the store works normally.
       const again = openLmdbBackend(
         backendOptions(directory, { engine, logBase: image, mayRebuild: false }),
       );
@@ -212,7 +212,7 @@ describe("a lost store", () => {
         const directory = await lostStore(engine, lose);
         const before = treeOf(directory);
         const options = backendOptions(directory, { engine, logBase: image, mayRebuild: false });
-        const { kind, message } = troubleOf(() => openLmdbBackend(options));
+        const { kind, message } = failureOf(() => openLmdbBackend(options));
         assert.equal(kind, /missing|empty/.test(name) ? "missing" : "damagedFile");
         assert.ok(message.includes(dataOf(directory)), message);
         assert.match(message, /the log is complete from entry 10 to 20$/);
@@ -222,25 +222,25 @@ describe("a lost store", () => {
     );
   }
 
-  onEachEngine("is no loss before anything was compacted: the log has it all", async (engine) => {
+  onEachEngine("is rebuilt from the log if nothing was compacted", async (engine) => {
     const directory = await lostStore(engine, losses["a missing file"] ?? assert.fail());
     const { log, lines } = recordingLog();
     await openLmdbBackend(backendOptions(directory, { engine, mayRebuild: false, log })).close();
     assert.deepEqual(lines, [], "a first start looks the same");
   });
 
-  onEachEngine("does not fill the disk with what was set aside", async (engine) => {
+  onEachEngine("keeps only a limited number of damaged copies", async (engine) => {
     const directory = await lostStore(engine, losses.garbage ?? assert.fail());
     for (let round = 1; round <= 3; round++) {
       await openLmdbBackend(backendOptions(directory, { engine })).close();
       const asides = fs.readdirSync(path.dirname(directory)).filter((each) => each !== "store");
       assert.deepEqual(asides, [`store.damaged-${round}`]);
-      assert.equal(asides.length, asideStoresMax);
+      assert.equal(asides.length, damagedStoresMax);
       losses.garbage?.(directory);
     }
   });
 
-  onEachEngine("is replaced by an image that was complete", async (engine) => {
+  onEachEngine("is replaced by a completely received snapshot", async (engine) => {
     const directory = await lostStore(engine, () => {});
     const backend = openLmdbBackend(backendOptions(directory, { engine }));
     const incoming = backend.begin();
@@ -256,16 +256,16 @@ describe("a lost store", () => {
   });
 });
 
-describe("a store is refused that is another's", () => {
+describe("a foreign store", () => {
   const rows = [
     { owner: { ...storeOwner, clusterId: 1n }, kind: "foreignCluster", says: "cluster" },
     { owner: { ...storeOwner, memberId: 1n }, kind: "foreignMember", says: "member" },
   ] as const;
   for (const { owner, kind, says } of rows) {
-    onEachEngine(`another ${says}'s, by its id`, async (engine) => {
+    onEachEngine(`is rejected if its ${says} ID differs`, async (engine) => {
       const directory = await lostStore(engine, () => {});
       const before = fs.readFileSync(dataOf(directory));
-      const failure = troubleOf(() =>
+      const failure = failureOf(() =>
         openLmdbBackend(backendOptions(directory, { engine, owner })),
       );
       assert.equal(failure.kind, kind);
@@ -279,7 +279,7 @@ describe("a store is refused that is another's", () => {
     });
   }
 
-  onEachEngine("an image is signed by who receives it", async (engine) => {
+  onEachEngine("a received snapshot records the receiving member as its owner", async (engine) => {
     const directory = freshDirectory();
     const backend = openLmdbBackend(backendOptions(directory, { engine }));
     const incoming = backend.begin();
@@ -289,7 +289,7 @@ describe("a store is refused that is another's", () => {
     await backend.close();
     const owner = { ...storeOwner, memberId: 1n };
     assert.equal(
-      troubleOf(() => openLmdbBackend(backendOptions(directory, { engine, owner }))).kind,
+      failureOf(() => openLmdbBackend(backendOptions(directory, { engine, owner }))).kind,
       "foreignMember",
     );
   });

@@ -6,7 +6,7 @@ import { type Engine, type EngineBatch, Table } from "../../src/storage/engine.t
 import { type EngineName, engineNames } from "../../src/storage/engineNames.ts";
 import { loadAddon } from "../../src/storage/lmdb/engineChoice.ts";
 import type { LmdbBackendOptions } from "../../src/storage/lmdb/lmdbBackend.ts";
-import type { StoreMoment } from "../../src/storage/storeBackend.ts";
+import type { StorePosition } from "../../src/storage/storeBackend.ts";
 
 /** The packages that bind LMDB and load here. Neither is there for every Node and system. */
 export const engines: readonly EngineName[] = engineNames.filter((name) => {
@@ -31,8 +31,8 @@ export const oneEngineReason =
   engines.length < engineNames.length && "only one package that binds LMDB loads";
 
 export const storeOwner = { clusterId: 0xc1n, memberId: 0xa1n };
-/** What a log begins behind that was never compacted. */
-export const beginning: StoreMoment = { index: LogIndex(0), term: Term(0) };
+/** The base of a log that was never compacted. */
+export const initialBase: StorePosition = { index: LogIndex(0), term: Term(0) };
 
 export function backendOptions(
   directory: string,
@@ -42,7 +42,7 @@ export function backendOptions(
     directory,
     // Small, so that every test passes through its growth.
     mapBytes: 1 << 19,
-    logBase: beginning,
+    logBase: initialBase,
     lastIndex: LogIndex(20),
     mayRebuild: true,
     owner: storeOwner,
@@ -60,7 +60,7 @@ export function finished(start: (done: (error: Error | undefined) => void) => vo
 export const submit = (engine: Engine, batch: Partial<EngineBatch>): Promise<void> =>
   finished((done) => engine.submit({ puts: [], deletes: [], ...batch }, done));
 
-/** Rows with keys of 8 bytes in [from, to), and values that tell them apart. */
+/** Rows with 8-byte keys in [from, to) and distinct values. */
 export const numbered = (
   from: number,
   to: number,

@@ -1,11 +1,11 @@
-// Folders are synced where the system has them as files.
+// Directories are synced where the system has them as files.
 import assert from "node:assert/strict";
 import { rmdirSync } from "node:fs";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { syncDirectory, syncDirectoryAsync } from "../../src/storage/syncDirectory.ts";
 
-test("a folder is synced, but on Windows, which opens none", async () => {
+test("directories are synced on every platform except Windows", async () => {
   const folder = tempDir();
   syncDirectory(folder);
   await syncDirectoryAsync(folder);

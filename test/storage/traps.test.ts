@@ -13,7 +13,7 @@ import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { type LogFailure, LogFault } from "../../src/storage/wal/log.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 import { batchHeadBytes, recordHeadBytes } from "../../src/storage/wal/record.ts";
-import { entries, entry, hardState, never, options, pictureOf } from "./logFixture.ts";
+import { contentsOf, entries, entry, hardState, never, options } from "./logFixture.ts";
 import { numbered, onEachEngine, submit } from "./storeFixture.ts";
 
 const first = "0000000001.log";
@@ -32,7 +32,7 @@ function faultOf(run: () => unknown): LogFault {
   return assert.fail("nothing was found");
 }
 
-const troubleOf = (run: () => unknown): LogFailure => faultOf(run).failure;
+const failureOf = (run: () => unknown): LogFailure => faultOf(run).failure;
 
 /** Entries 1 to 9 in three batches, closed. */
 function logOfNine(): FaultyDisk {
@@ -69,10 +69,10 @@ test("trap: only a torn write at the end is truncated", () => {
   const log = openRaftLog(options(disk, { sync: "pooled" }));
   log.save({ entries: entries(1, 4, 1, 400) }, true, () => {});
   disk.completeSync();
-  const acknowledged = pictureOf(log);
+  const acknowledged = contentsOf(log);
   log.save({ entries: entries(4, 9, 1, 400) }, true, () => {});
   const after = open(disk.crash((_, sectorNumber) => sectorNumber % 2 === 0));
-  assert.deepEqual(pictureOf(after), acknowledged);
+  assert.deepEqual(contentsOf(after), acknowledged);
   assert.equal(after.tornTail, true);
 });
 
@@ -80,7 +80,7 @@ test("trap: a lost write in the middle is not mistaken for a torn tail", () => {
   const disk = logOfNine();
   const { offset, bytes } = disk.writes.at(-3) ?? assert.fail();
   disk.patch(first, offset, new Uint8Array(bytes));
-  const { kind } = troubleOf(() => open(disk.clone()));
+  const { kind } = failureOf(() => open(disk.clone()));
   assert.equal(kind, "damaged");
   const log = open(disk, { mayRepair: true });
   assert.equal(log.initialState().repair?.index, 9);
@@ -105,7 +105,7 @@ function logOfSectors(): { disk: FaultyDisk; places: Map<number, number> } {
 const sectorAt = (disk: FaultyDisk, offset: number): Uint8Array =>
   disk.files.get(first)?.current.slice(offset, offset + sector) ?? assert.fail();
 
-test("trap: misdirected write: a whole record in another's place is found by its identity", () => {
+test("trap: misdirected write: a record at the wrong offset is detected by its index and term", () => {
   const { disk, places } = logOfSectors();
   for (const [from, to] of [
     [2, 5],
@@ -118,7 +118,7 @@ test("trap: misdirected write: a whole record in another's place is found by its
     const strayed = disk.clone();
     strayed.patch(first, places.get(to) ?? 0, sectorAt(disk, places.get(from) ?? 0));
     const reason = `${from} over ${to}`;
-    const failure = troubleOf(() => open(strayed.clone()));
+    const failure = failureOf(() => open(strayed.clone()));
     assert.equal(failure.kind, "damaged", reason);
     const log = open(strayed, { mayRepair: true });
     assert.equal(log.initialState().repair?.index, 9, reason);
@@ -126,7 +126,7 @@ test("trap: misdirected write: a whole record in another's place is found by its
   }
 });
 
-test("trap: misdirected write: a batch of one entry over another one", () => {
+test("trap: misdirected write: a one-entry batch that overwrites another is detected", () => {
   const disk = new FaultyDisk();
   const log = openRaftLog(options(disk));
   const places: number[] = [0];
@@ -144,16 +144,16 @@ test("trap: misdirected write: a batch of one entry over another one", () => {
   ] as const) {
     const strayed = disk.clone();
     strayed.patch(first, places[to] ?? 0, sectorAt(disk, places[from] ?? 0));
-    assert.equal(troubleOf(() => open(strayed.clone())).kind, "damaged", `batch ${from} at ${to}`);
+    assert.equal(failureOf(() => open(strayed.clone())).kind, "damaged", `batch ${from} at ${to}`);
     // Without its head, the record alone.
     const bare = disk.clone();
     const record = sectorAt(disk, places[from] ?? 0).subarray(batchHeadBytes);
     bare.patch(first, (places[to] ?? 0) + batchHeadBytes, record);
-    assert.equal(troubleOf(() => open(bare)).kind, "damaged", `record ${from} at ${to}`);
+    assert.equal(failureOf(() => open(bare)).kind, "damaged", `record ${from} at ${to}`);
   }
 });
 
-test("trap: misdirected write: a batch of another segment never passes", () => {
+test("trap: misdirected write: a batch from another segment fails its checksum", () => {
   const disk = new FaultyDisk();
   const small = { segmentBytesMax: 4096 + 6 * sector };
   const log = openRaftLog(options(disk, small));
@@ -164,10 +164,10 @@ test("trap: misdirected write: a batch of another segment never passes", () => {
   const second = "0000000002.log";
   const strayed = disk.files.get(second)?.current.slice(4096, 4096 + sector) ?? assert.fail();
   disk.patch(first, 4096 + 2 * sector, strayed);
-  assert.equal(troubleOf(() => open(disk, small)).kind, "damaged");
+  assert.equal(failureOf(() => open(disk, small)).kind, "damaged");
 });
 
-test("trap: misdirected write: an old entry of the same index, found when it is read", () => {
+test("trap: misdirected write: a stale entry with the same index is detected on read", () => {
   const disk = new FaultyDisk();
   const log = openRaftLog(options(disk, { recentBytesMax: 0 }));
   log.save({ entries: entries(1, 4, 1, 100) }, true, never);
@@ -179,12 +179,12 @@ test("trap: misdirected write: an old entry of the same index, found when it is 
   const bytes = disk.files.get(first)?.current.slice(old, old + batchHeadBytes + records);
   disk.patch(first, place + batchHeadBytes, bytes?.subarray(batchHeadBytes) ?? assert.fail());
   const range = { from: LogIndex(1), to: LogIndex(4), bytesMax: 1e6 };
-  const failure = troubleOf(() => log.entries(range));
+  const failure = failureOf(() => log.entries(range));
   assert.equal(failure.kind, "damaged");
 });
 
 for (const code of ["EIO", "ENOSPC"]) {
-  test(`trap: ${code} on a write of the log stops the member${code === "EIO" ? " for good" : ""}`, async () => {
+  test(`trap: ${code} on a write of the log stops the member${code === "EIO" ? " permanently" : ""}`, async () => {
     const disk = new FaultyDisk();
     const log = openRaftLog(options(disk));
     disk.faults.write = code;
@@ -220,7 +220,7 @@ test("trap: failed fsync stops the member permanently: the page cache cannot be 
   }
 });
 
-/** Files of this process may not grow beyond `bytes`. @returns false where that cannot be said. */
+/** Limits this process's file size to `bytes`. @returns false where that is unsupported. */
 function limitFiles(bytes: number | "unlimited"): boolean {
   try {
     const args = ["--pid", `${process.pid}`, `--fsize=${bytes}:`];
@@ -257,7 +257,7 @@ onEachEngine("trap: a failed batch of the store stops the member permanently", a
   await engine.close();
 });
 
-test("trap: damage that a read finds while running: the next start refills", () => {
+test("trap: damage found by a read at run time is repaired at the next start", () => {
   const disk = logOfNine();
   const log = open(disk, { recentBytesMax: 0, mayRepair: true });
   disk.flip(first, dataOf(disk, 5) + 7, 2);
@@ -272,7 +272,7 @@ test("trap: damage that a read finds while running: the next start refills", () 
   assert.deepEqual(next.initialState().repair, { index: 9, term: 1 });
 });
 
-test("trap: a promise in the damaged part is kept", () => {
+test("trap: a vote in the damaged part of the log is preserved", () => {
   const disk = new FaultyDisk();
   const log = openRaftLog(options(disk));
   log.save({ entries: entries(1, 4, 1, 400) }, true, never);

@@ -14,7 +14,7 @@ const rowOf = (key: string) => ({
 });
 
 for (const name of engines) {
-  test(`${name}: once, and never under a batch or a pin`, async (t) => {
+  test(`${name}: trim releases the map once, and never during a batch or while pinned`, async (t) => {
     const directory = tempDir();
     const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes });
     t.after(() => engine.close().then(() => rmSync(directory, { recursive: true })));

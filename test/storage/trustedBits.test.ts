@@ -37,8 +37,8 @@ async function testBits(engine: EngineName): Promise<void> {
   const { form } = readMeta(whole) ?? assert.fail("no meta page");
   const pages = Array.from({ length: whole.length / pageBytes }, (_, i) => i * pageBytes);
 
-  /** Whether the bytes from `at` on, changed so, are found to be damage. */
-  function isFound(at: number, bytes: Buffer): boolean {
+  /** Whether the check detects these bytes, written at `at`, as damage. */
+  function isDetected(at: number, bytes: Buffer): boolean {
     const fd = fs.openSync(file, "r+");
     try {
       fs.writeSync(fd, bytes, 0, bytes.length, at);
@@ -55,7 +55,7 @@ async function testBits(engine: EngineName): Promise<void> {
     for (let bit = 0; bit < 8 * count; bit++) {
       const byte = at + (bit >>> 3);
       const flipped = Buffer.of((whole[byte] ?? 0) ^ (1 << (bit & 7)));
-      if (!isFound(byte, flipped)) missed.push(`bit ${bit & 7} of byte ${byte}`);
+      if (!isDetected(byte, flipped)) missed.push(`bit ${bit & 7} of byte ${byte}`);
     }
     return missed;
   }
@@ -80,7 +80,7 @@ async function testBits(engine: EngineName): Promise<void> {
   const isName = (node: number): boolean => u16(node + 4) === 2;
   const namesPage = leaves.find((page) => nodesOf(page).some(isName)) ?? 0;
 
-  test(`${engine}: the kind of a page, in all of its bits`, () => {
+  test(`${engine}: the check detects any flipped bit in a page's flags`, () => {
     assert.equal(checkLmdbFile(file), undefined);
     for (const each of Object.values(kind)) {
       const those = used.filter((page) => kindOf(page) === each);
@@ -89,7 +89,7 @@ async function testBits(engine: EngineName): Promise<void> {
     }
   });
 
-  test(`${engine}: the kind of a row, in all of its bits`, () => {
+  test(`${engine}: the check detects any flipped bit in a row's flags`, () => {
     const flags = new Set<number>();
     // Of a full page, the ends.
     const nodes = leaves.flatMap((page) => [
@@ -103,36 +103,36 @@ async function testBits(engine: EngineName): Promise<void> {
     assert.deepEqual([...flags].sort(), [0, 1, 2], "rows, long rows, tables");
   });
 
-  test(`${engine}: who reads by pages finds the kinds that went bad since`, () => {
+  test(`${engine}: a page scan detects flags that were damaged after the check`, () => {
     const rows = leaves.filter((page) => nodesOf(page).length > 8);
     assert.ok(rows.length > 0);
     for (const at of rows.flatMap((page) => [page + form.flagsAt, (nodesOf(page)[0] ?? 0) + 4])) {
       for (let bit = 0; bit < 16; bit++) {
-        const harmed = path.join(folder, "harmed");
+        const damaged = path.join(folder, "harmed");
         const image = Buffer.from(whole);
         image.writeUInt16LE(u16(at) ^ (1 << bit), at);
-        fs.writeFileSync(harmed, image);
-        const read = () => scanLmdbFile(harmed, { table: Table.key, isChecked: true }, () => true);
+        fs.writeFileSync(damaged, image);
+        const read = () => scanLmdbFile(damaged, { table: Table.key, isChecked: true }, () => true);
         assert.throws(read, EngineFault, `bit ${bit} from byte ${at}`);
       }
     }
   });
 
-  test(`${engine}: the name of a table`, () => {
+  test(`${engine}: the check detects a damaged table name`, () => {
     const names = nodesOf(namesPage);
     assert.equal(names.length, Object.keys(tableNames).length + 1);
     for (const node of names) assert.deepEqual(unnoticed(node + 8, u16(node + 6)), []);
   });
 
-  test(`${engine}: the number of a state: its turn, and that it is one`, () => {
+  test(`${engine}: the check detects a transaction ID that is too large or in the wrong meta page`, () => {
     for (const at of [0, pageBytes].map((page) => page + form.headBytes + 128)) {
       const missed = unnoticed(at, 8).map((bit) => Number(bit.split(" ").at(-1)) - at);
       assert.ok(!missed.includes(7), "more than a number counts");
-      assert.ok(isFound(at, Buffer.of((whole[at] ?? 0) ^ 1)), "out of turn");
+      assert.ok(isDetected(at, Buffer.of((whole[at] ?? 0) ^ 1)), "out of turn");
     }
   });
 
-  test(`${engine}: a table's record beyond the end of its page`, () => {
+  test(`${engine}: the check detects a table record that extends beyond its page`, () => {
     const page = Buffer.from(whole.subarray(namesPage, namesPage + pageBytes));
     const upperAt = form.flagsAt + 4;
     const [nodes, from] = [nodesOf(namesPage), u16(namesPage + upperAt) + form.offsetsFrom];
@@ -146,7 +146,7 @@ async function testBits(engine: EngineName): Promise<void> {
       const at = node - namesPage + less - form.offsetsFrom;
       page.writeUInt16LE(at, form.headBytes + 2 * i);
     }
-    assert.ok(isFound(namesPage, page));
+    assert.ok(isDetected(namesPage, page));
   });
 
   /** A store with these tables, made one after another; `withRow` has one row. */
@@ -167,7 +167,7 @@ async function testBits(engine: EngineName): Promise<void> {
 
   const all = Object.values(tableNames);
 
-  test(`${engine}: a store that a crash left with some of its tables opens`, async () => {
+  test(`${engine}: a store opens after a crash during table creation`, async () => {
     for (let count = 0; count <= all.length; count++) {
       const store = makeTables(all.slice(0, count));
       const opened = openLmdbBackend(backendOptions(store, { engine, mayRebuild: false }));
@@ -176,7 +176,7 @@ async function testBits(engine: EngineName): Promise<void> {
     }
   });
 
-  test(`${engine}: a store in which a table is missing is damaged, once it has been made`, () => {
+  test(`${engine}: an initialized store with a missing table is reported as damaged`, () => {
     const what = (names: readonly string[], withRow?: string): string | undefined =>
       checkLmdbFile(path.join(makeTables(names, withRow), "data.mdb"))?.what;
     const fewer = all.filter((name) => name !== "lease");

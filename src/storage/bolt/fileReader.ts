@@ -157,8 +157,8 @@ function pageSizes(): readonly number[] {
 function readMeta(meta: Buffer, at: number): Meta | undefined {
   if (meta.length < metaBytes || meta.readUInt32LE(0) !== boltMetaMagic) return undefined;
   const pageBytes = meta.readUInt32LE(8);
-  const isWhole = fnv1a(meta.subarray(0, 56)) === meta.readBigUInt64LE(56);
-  if (meta.readUInt32LE(4) !== metaVersion || !isWhole) return undefined;
+  const isIntact = fnv1a(meta.subarray(0, 56)) === meta.readBigUInt64LE(56);
+  if (meta.readUInt32LE(4) !== metaVersion || !isIntact) return undefined;
   if (at !== 0 && at !== pageBytes) return undefined;
   return {
     pageBytes,

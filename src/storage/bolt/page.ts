@@ -122,7 +122,7 @@ export class PageDraft {
   }
 
   /**
-   * Makes room for an entry and its data.
+   * Makes space for an entry and its data.
    * @returns the position of the entry.
    */
   #addEntry(dataBytes: number): number {

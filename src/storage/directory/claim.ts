@@ -55,9 +55,9 @@ export async function claimDataDir(
     throw DataDirError.from(absolute, error);
   });
   const names = marker.members.map(({ name }) => name).join(", ");
-  const who = `${names}, process ${process.pid} on ${os.hostname()}`;
+  const holder = `${names}, process ${process.pid} on ${os.hostname()}`;
   const acquire = (at: string): Promise<DataDirLock> =>
-    lockWithRetry(at, { who, isOpen: (taken) => hasOpenStore(at, taken), lockTimeout, log });
+    lockWithRetry(at, { holder, isOpen: (taken) => hasOpenStore(at, taken), lockTimeout, log });
   let lock = await acquire(absolute);
   try {
     const isNewNested = layout === "nested" && !isInUse(absolute);
@@ -72,7 +72,7 @@ export async function claimDataDir(
     await makePrivate(root);
     // A directory with other files keeps its permissions.
     if (found === undefined) await makePrivate(absolute);
-    const parts = { top: absolute, lock, epochMs };
+    const parts = { rootPath: absolute, lock, epochMs };
     if (state.kind === "ours" && state.complete) {
       return new ClaimedDataDir(root, { ...parts, marker: state.marker, isNew: false });
     }
@@ -85,7 +85,7 @@ export async function claimDataDir(
 }
 
 const bothLocks = (outer: DataDirLock, inner: DataDirLock): DataDirLock => ({
-  isSeenByAll: inner.isSeenByAll,
+  isVisibleToAll: inner.isVisibleToAll,
   release: () => inner.release().finally(() => outer.release()),
 });
 
@@ -93,14 +93,14 @@ const bothLocks = (outer: DataDirLock, inner: DataDirLock): DataDirLock => ({
  * An earlier release in another container neither sees this lock nor holds one that we see, but its
  * stores are open.
  */
-async function hasOpenStore(directory: string, { isSeenByAll }: DataDirLock): Promise<boolean> {
+async function hasOpenStore(directory: string, { isVisibleToAll }: DataDirLock): Promise<boolean> {
   const state = await inspectDataDir(directory);
   if (state.kind === "empty" || !state.complete) return false;
   for (const { id } of state.marker.members) {
     const member = memberDirectory(stateDirectory(directory), id);
-    // A member without its identity is refused later, in `boot`.
+    // A member without its identity is rejected later, in `boot`.
     const { locked } = await readIdentity(member).catch(() => initialIdentity);
-    const isExcluded = isSeenByAll && locked;
+    const isExcluded = isVisibleToAll && locked;
     if (!isExcluded && isStoreOpen(storeIn(member))) return true;
   }
   return false;
@@ -137,7 +137,7 @@ const describeMembers = (members: readonly DataMember[]): string =>
     .sort()
     .join(",");
 
-// A mounted volume may belong to another user; the members' folders inside are 0700 anyway.
+// A mounted volume may belong to another user; the members' directories inside are 0700 anyway.
 async function makePrivate(directory: string): Promise<void> {
   try {
     await fs.chmod(directory, 0o700);

@@ -40,7 +40,7 @@ export interface MemberBoot {
   readonly storeDirectory: string;
   /** False once `markStarted` was ever called: a missing log has then been lost. */
   readonly mayCreate: boolean;
-  /** Call it when log and store are open, before the member answers anybody. */
+  /** Call it when log and store are open, before the member sends any response. */
   markStarted(): Promise<void>;
 }
 
@@ -52,10 +52,10 @@ export class ClaimedDataDir {
   readonly isNew: boolean;
   #marker: DataMarker;
   /** The directory that the user named: `path` or its parent. */
-  readonly #top: string;
+  readonly #rootPath: string;
   readonly #lock: DataDirLock;
   readonly #epochMs: () => number;
-  /** Locks of logs outside the data directory, by folder. */
+  /** Locks of logs outside the data directory, by directory. */
   readonly #logLocks = new Map<string, DataDirLock>();
   /** The last change of each member's identity; the next one waits for it. */
   readonly #changes = new Map<MemberId, Promise<unknown>>();
@@ -65,7 +65,7 @@ export class ClaimedDataDir {
   constructor(
     directory: string,
     parts: {
-      top: string;
+      rootPath: string;
       marker: DataMarker;
       isNew: boolean;
       lock: DataDirLock;
@@ -73,7 +73,7 @@ export class ClaimedDataDir {
     },
   ) {
     this.path = directory;
-    this.#top = parts.top;
+    this.#rootPath = parts.rootPath;
     this.#marker = parts.marker;
     this.isNew = parts.isNew;
     this.#lock = parts.lock;
@@ -88,7 +88,7 @@ export class ClaimedDataDir {
     const identity = await this.#change(id, (before) => {
       lastIncarnation = before.incarnation;
       const next = Math.max(before.incarnation + 1, nowMs);
-      const locked = this.#lock.isSeenByAll;
+      const locked = this.#lock.isVisibleToAll;
       // The member record stores a log ID in 48 bits, and 0 means none.
       const birth = before.birth || randomInt(1, 2 ** 48);
       return { ...before, incarnation: next, birth, locked };
@@ -110,7 +110,7 @@ export class ClaimedDataDir {
     return this.#marker;
   }
 
-  /** @returns the folder of the log. */
+  /** @returns the directory of the log. */
   async #placeLog(
     id: MemberId,
     { identity, lastIncarnation, wanted }: LogPlacement,
@@ -137,16 +137,16 @@ export class ClaimedDataDir {
     }
   }
 
-  /** Relative for folders inside the data directory, so that it can be moved as a whole. */
+  /** Relative for directories inside the data directory, so that it can be moved as a whole. */
   #storedPath(directory: string): string {
-    const within = path.relative(this.#top, directory);
+    const within = path.relative(this.#rootPath, directory);
     return within.startsWith("..") || path.isAbsolute(within)
       ? directory
       : path.relative(this.path, directory);
   }
 
   async #lockLog(directory: string): Promise<void> {
-    if ([this.path, this.#top].includes(directory) || this.#logLocks.has(directory)) return;
+    if ([this.path, this.#rootPath].includes(directory) || this.#logLocks.has(directory)) return;
     this.#logLocks.set(directory, await lockDirectory(directory));
   }
 
@@ -214,7 +214,7 @@ export class ClaimedDataDir {
   }
 }
 
-/** Whether two paths name the same folder. */
+/** Whether two paths name the same directory. */
 async function isSameDirectory(a: string, b: string): Promise<boolean> {
   const [one, other] = await Promise.all([a, b].map((each) => fs.realpath(each).catch(() => each)));
   return one === other;

@@ -96,7 +96,7 @@ export async function namesIn(directory: string): Promise<readonly string[]> {
   }
 }
 
-/** The folder with a member's files. */
+/** The directory with a member's files. */
 export const memberDirectory = (directory: string, id: MemberId): string =>
   path.join(directory, `member-${formatId(id)}`);
 

@@ -22,9 +22,9 @@ export type DataDirFailure =
       readonly found: string;
       readonly want: string;
     }
-  /** The folder of a member's log is missing or empty. */
+  /** The directory of a member's log is missing or empty. */
   | { readonly kind: "noLog"; readonly directory: string; readonly member: string }
-  /** The folder does not hold the member's latest log. */
+  /** The directory does not hold the member's latest log. */
   | { readonly kind: "oldLog"; readonly directory: string; readonly member: string }
   | { readonly kind: "foreignLog"; readonly directory: string; readonly found: string }
   | { readonly kind: "damaged"; readonly file: string }

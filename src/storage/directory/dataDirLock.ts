@@ -17,7 +17,7 @@ import { DataDirError } from "./dataDirError.ts";
 
 export interface DataDirLock {
   /** Whether every process that can open the directory sees the lock, except earlier releases. */
-  readonly isSeenByAll: boolean;
+  readonly isVisibleToAll: boolean;
   release(): Promise<void>;
 }
 
@@ -25,7 +25,7 @@ export type LockKind = "kernel" | "file";
 
 export interface LockOptions {
   /** Shown to other processes that want the directory. */
-  readonly who?: string;
+  readonly holder?: string;
   readonly kind?: LockKind;
 }
 
@@ -38,12 +38,12 @@ const hasKernelLocks = process.platform === "linux" || process.platform === "win
  */
 export async function lockDirectory(
   directory: string,
-  { who = "", kind = hasKernelLocks ? "kernel" : "file" }: LockOptions = {},
+  { holder = "", kind = hasKernelLocks ? "kernel" : "file" }: LockOptions = {},
 ): Promise<DataDirLock> {
   try {
     if (kind === "file") return await lockByFile(directory);
     if (process.platform === "win32") return await lockByName(directory);
-    return await lockByKernel(directory, who);
+    return await lockByKernel(directory, holder);
   } catch (error) {
     throw DataDirError.from(directory, error);
   }
@@ -85,7 +85,7 @@ function openWithSharedLock(file: string): Pick<DataDirLock, "release"> | undefi
   }
 }
 
-async function lockByKernel(directory: string, who: string): Promise<DataDirLock> {
+async function lockByKernel(directory: string, holder: string): Promise<DataDirLock> {
   const file = path.join(directory, lockName);
   // Keep the number, not a handle object: garbage collection would close that, and release the
   // lock.
@@ -99,9 +99,9 @@ async function lockByKernel(directory: string, who: string): Promise<DataDirLock
     const name = await lockByName(directory);
     // Closed at once, since other machines can only then read it. This is information only, so
     // errors are ignored.
-    await fs.writeFile(file, who).catch(() => {});
+    await fs.writeFile(file, holder).catch(() => {});
     return {
-      isSeenByAll: outcome === "locked",
+      isVisibleToAll: outcome === "locked",
       release: async () => {
         await name.release();
         closeSync(fd);
@@ -124,16 +124,16 @@ async function flock(
   fd: number,
   mode: "-x" | "-s" = "-x",
 ): Promise<"locked" | "taken" | "missing"> {
-  let complaint = "";
+  let errorText = "";
   try {
     const child = spawn("flock", [mode, "-n", "3"], { stdio: ["ignore", "ignore", "pipe", fd] });
     child.stderr?.on("data", (text: Buffer) => {
-      complaint += text.toString();
+      errorText += text.toString();
     });
     const [code, signal] = await once(child, "close");
     if (signal !== null) throw new Error(`flock was ended by ${signal}`);
     if (code === 0) return "locked";
-    return code === 1 && complaint === "" ? "taken" : "missing";
+    return code === 1 && errorText === "" ? "taken" : "missing";
   } catch (error) {
     const reason = error instanceof Error && "code" in error ? error.code : undefined;
     // ERR_ACCESS_DENIED is Node's own, if its permissions forbid other programs.
@@ -158,7 +158,7 @@ async function lockByName(directory: string): Promise<DataDirLock> {
   // The lock must not keep the process alive.
   server.unref();
   return {
-    isSeenByAll: true,
+    isVisibleToAll: true,
     release: () => new Promise((resolve) => server.close(() => resolve())),
   };
 }
@@ -183,7 +183,7 @@ async function lockByFile(directory: string): Promise<DataDirLock> {
     await fs.rm(own, { force: true });
   }
   return {
-    isSeenByAll: true,
+    isVisibleToAll: true,
     release: () => fs.rm(lock, { force: true }),
   };
 }

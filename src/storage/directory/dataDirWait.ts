@@ -12,7 +12,7 @@ export interface LockTimeout {
 
 export interface WaitOptions {
   /** Shown to other processes that want the directory. */
-  readonly who: string;
+  readonly holder: string;
   /** Whether another process uses the directory although the lock was free. */
   readonly isOpen: (lock: DataDirLock) => Promise<boolean>;
   readonly lockTimeout: LockTimeout | undefined;
@@ -28,7 +28,7 @@ export async function lockWithRetry(directory: string, options: WaitOptions): Pr
   const endMs = performance.now() + (lockTimeout?.ms ?? 0);
   for (let tries = 0; ; tries++) {
     try {
-      return await lockAlone(directory, options);
+      return await lockExclusively(directory, options);
     } catch (error) {
       const isInUse = error instanceof DataDirError && error.failure.kind === "inUse";
       if (!isInUse || lockTimeout === undefined || performance.now() >= endMs) throw error;
@@ -45,15 +45,15 @@ export async function lockWithRetry(directory: string, options: WaitOptions): Pr
   }
 }
 
-async function lockAlone(directory: string, options: WaitOptions): Promise<DataDirLock> {
-  const lock = await lockDirectory(directory, { who: options.who });
+async function lockExclusively(directory: string, options: WaitOptions): Promise<DataDirLock> {
+  const lock = await lockDirectory(directory, { holder: options.holder });
   try {
     if (await options.isOpen(lock)) throw new DataDirError({ kind: "inUse", directory });
   } catch (error) {
     await lock.release();
     throw error;
   }
-  if (!lock.isSeenByAll) {
+  if (!lock.isVisibleToAll) {
     options.log.warn(
       "the lock on the data directory does not exclude processes in other containers",
       {

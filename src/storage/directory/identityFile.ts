@@ -31,7 +31,7 @@ export const initialIdentity: Identity = {
 export async function readIdentity(directory: string): Promise<Identity> {
   const file = path.join(directory, identityName);
   const json = await readJson(file);
-  // Earlier releases write neither birth nor lock.
+  // Earlier releases write neither `birth` (the log ID) nor `locked`.
   const { incarnation, birth = 0, started, locked = false, log } = json ?? {};
   if (!isIncarnation(incarnation) || !isIncarnation(birth) || typeof started !== "boolean") {
     throw new DataDirError({ kind: "damaged", file });

@@ -1,7 +1,7 @@
 // Protects the log if no lock does: an earlier release in another container, or a file system
 // without locks. Each start of a member rewrites its identity before it reads the log. Whatever was
 // durable while the identity was still ours is therefore found by the other process; afterwards
-// this process must neither write nor answer.
+// this process must neither write nor respond.
 import fs from "node:fs";
 import path from "node:path";
 import { DataDirError } from "./dataDirError.ts";
@@ -14,7 +14,7 @@ export class IncarnationGuard {
   /** The file as it was last read. It is replaced, never changed in place. */
   #seen = { ino: 0, mtimeMs: 0 };
 
-  /** @param directory the member's folder. */
+  /** @param directory the member's directory. */
   constructor(directory: string, incarnation: number) {
     this.#directory = directory;
     this.#file = path.join(directory, identityName);

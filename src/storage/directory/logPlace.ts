@@ -1,9 +1,9 @@
-// A member's log on a separate disk. The data directory names its folder; a note in that folder
-// names the member and the last incarnation that used it. A folder that is not mounted, belongs to
-// another member or holds an old copy is therefore refused, and never replaced by an empty log.
+// A member's log on a separate disk. The data directory names its directory; a note in that directory
+// names the member and the last incarnation that used it. A directory that is not mounted, belongs to
+// another member or holds an old copy is therefore rejected, and never replaced by an empty log.
 //
-//   <folder>
-//     owner.json           member, birth and incarnation
+//   <directory>
+//     owner.json           member, log ID (`birth`) and incarnation
 //     0000000001.log ...   see raftLog.ts
 import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
@@ -13,13 +13,13 @@ import { readJson, writeJsonFile } from "../jsonFile.ts";
 import { makeDirectoryDurably, syncDirectoryAsync, syncFileAsync } from "../syncDirectory.ts";
 import { DataDirError } from "./dataDirError.ts";
 
-const noteName = "owner.json";
+const ownerFileName = "owner.json";
 
 /** The owner of a log, and the incarnation that starts now. */
 export interface LogOwnership {
   readonly name: string;
   readonly id: MemberId;
-  /** Birth of the data directory to which the log belongs. */
+  /** Log ID of the data directory to which the log belongs. */
   readonly birth: number;
   readonly incarnation: number;
 }
@@ -27,9 +27,9 @@ export interface LogOwnership {
 export interface LogMove {
   /** Folder of the log according to the data directory. */
   readonly from: string;
-  /** Wanted folder; equal to `from` if the log stays in place. */
+  /** Wanted directory; equal to `from` if the log stays in place. */
   readonly to: string;
-  /** Default folder within the data directory; it needs neither note nor lock. */
+  /** Default directory within the data directory; it needs neither note nor lock. */
   readonly backend: string;
   readonly owner: LogOwnership;
   /** Of the previous start. */
@@ -37,7 +37,7 @@ export interface LogMove {
   /** False if no log was ever used, so that none can be missing. */
   readonly isStarted: boolean;
   /**
-   * Locks a folder for this process.
+   * Locks a directory for this process.
    * @throws {DataDirError} inUse.
    */
   readonly lock: (directory: string) => Promise<void>;
@@ -56,8 +56,8 @@ export async function placeLog(move: LogMove): Promise<() => Promise<void>> {
   const isThere = isStarted && (await hasLog(from, move));
   if (isStarted && !isThere) await adoptMoved(move);
   else if (from !== to) await moveLogs(move, { isThere });
-  else if (!isStarted) await makeSpace(move);
-  if (to !== backend) await writeNote(to, owner);
+  else if (!isStarted) await prepareTarget(move);
+  if (to !== backend) await writeOwnerFile(to, owner);
   return async () => {
     // Also removes what an earlier move left behind when it was interrupted.
     if (to !== backend) await removeLogs(backend);
@@ -69,13 +69,13 @@ async function hasLog(directory: string, { backend, owner, lock }: LogMove): Pro
   if ((await logsIn(directory)).length === 0) return false;
   if (directory === backend) return true;
   await lock(directory);
-  const note = await readNote(directory);
-  if (!isOwn(note, owner)) throw foreign(directory, note);
+  const note = await readOwnerFile(directory);
+  if (!isOwn(note, owner)) throw foreignLogError(directory, note);
   return true;
 }
 
 /**
- * The folder was moved, or its disk is mounted elsewhere: accept it only if the last start used it.
+ * The directory was moved, or its disk is mounted elsewhere: accept it only if the last start used it.
  */
 async function adoptMoved({
   from,
@@ -86,7 +86,7 @@ async function adoptMoved({
   lock,
 }: LogMove): Promise<void> {
   const { name } = owner;
-  const note = to === backend || from === to ? undefined : await readNote(to);
+  const note = to === backend || from === to ? undefined : await readOwnerFile(to);
   if (!isOwn(note, owner)) throw new DataDirError({ kind: "noLog", directory: from, member: name });
   if (note?.incarnation !== lastIncarnation) {
     throw new DataDirError({ kind: "oldLog", directory: to, member: name });
@@ -96,22 +96,22 @@ async function adoptMoved({
 
 async function moveLogs(move: LogMove, { isThere }: { readonly isThere: boolean }): Promise<void> {
   const { from, to, backend, owner } = move;
-  await makeSpace(move);
+  await prepareTarget(move);
   await removeLogs(to);
   if (!isThere) return;
   // Incarnation 0 marks the copy as incomplete, so that no start accepts it.
-  if (to !== backend) await writeNote(to, { ...owner, incarnation: 0 });
+  if (to !== backend) await writeOwnerFile(to, { ...owner, incarnation: 0 });
   await copyLogs(from, to);
 }
 
 /** Files of an earlier attempt by the same member, or a note without a log, may be overwritten. */
-async function makeSpace({ to, backend, owner, lock }: LogMove): Promise<void> {
+async function prepareTarget({ to, backend, owner, lock }: LogMove): Promise<void> {
   await makeDirectoryDurably(to);
   if (to === backend) return;
   await lock(to);
-  const note = await readNote(to);
+  const note = await readOwnerFile(to);
   const [found] = await logsIn(to);
-  if (found !== undefined && !isOwn(note, owner)) throw foreign(to, note ?? found);
+  if (found !== undefined && !isOwn(note, owner)) throw foreignLogError(to, note ?? found);
 }
 
 const isOwn = (note: LogOwnership | undefined, { id, birth }: LogOwnership): boolean =>
@@ -120,7 +120,7 @@ const isOwn = (note: LogOwnership | undefined, { id, birth }: LogOwnership): boo
 /** All files except the note and those that some file systems have in their root. */
 async function logsIn(directory: string): Promise<readonly string[]> {
   const isIgnored = (name: string): boolean =>
-    name === noteName || name === "lost+found" || name.startsWith(".");
+    name === ownerFileName || name === "lost+found" || name.startsWith(".");
   return existsSync(directory)
     ? (await fs.readdir(directory)).filter((name) => !isIgnored(name))
     : [];
@@ -140,12 +140,12 @@ async function removeLogs(directory: string): Promise<void> {
   const names = await logsIn(directory);
   for (const name of names) await fs.rm(path.join(directory, name));
   if (names.length > 0) await syncDirectoryAsync(directory);
-  await fs.rm(path.join(directory, noteName), { force: true });
+  await fs.rm(path.join(directory, ownerFileName), { force: true });
 }
 
 /** @throws {DataDirError} for a damaged note. */
-async function readNote(directory: string): Promise<LogOwnership | undefined> {
-  const file = path.join(directory, noteName);
+async function readOwnerFile(directory: string): Promise<LogOwnership | undefined> {
+  const file = path.join(directory, ownerFileName);
   const json = await readJson(file);
   if (json === undefined) return undefined;
   const { name, id, birth, incarnation } = json;
@@ -161,11 +161,14 @@ async function readNote(directory: string): Promise<LogOwnership | undefined> {
   return { name, id: MemberId(BigInt(`0x${id}`)), birth, incarnation };
 }
 
-async function writeNote(directory: string, owner: LogOwnership): Promise<void> {
-  await writeJsonFile(path.join(directory, noteName), { ...owner, id: owner.id.toString(16) });
+async function writeOwnerFile(directory: string, owner: LogOwnership): Promise<void> {
+  await writeJsonFile(path.join(directory, ownerFileName), { ...owner, id: owner.id.toString(16) });
 }
 
-function foreign(directory: string, found: LogOwnership | string | undefined): DataDirError {
+function foreignLogError(
+  directory: string,
+  found: LogOwnership | string | undefined,
+): DataDirError {
   const what = typeof found === "object" ? `the log of member ${found.name}` : (found ?? "files");
   return new DataDirError({ kind: "foreignLog", directory, found: what });
 }

@@ -6,7 +6,7 @@ import { DataDirError } from "./dataDirError.ts";
 
 /**
  * Every release reads format 1. Format 2 means that stores may have LMDB's data version 2: releases
- * that know only version 1 refuse the directory instead of taking the stores for damaged.
+ * that know only version 1 reject the directory instead of taking the stores for damaged.
  */
 export type DataFormat = 1 | 2;
 const dataFormats: readonly DataFormat[] = [1, 2];

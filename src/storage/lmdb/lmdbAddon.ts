@@ -11,8 +11,8 @@ export interface LmdbAddon {
   readonly name: EngineName;
   /** Data version that it writes; it can read no other. */
   readonly dataVersion: DataVersion;
-  /** Whether the map grows by itself, also during a batch, without ending readers. */
-  readonly growsAlone: boolean;
+  /** Whether the map grows automatically, also during a batch, without ending readers. */
+  readonly growsAutomatically: boolean;
   /** @throws LMDB's error. */
   open(options: { readonly directory: string; readonly mapBytes: number }): LmdbEnv;
 }
@@ -34,13 +34,13 @@ export interface LmdbEnv {
   write(fill: (rows: LmdbWriter) => void, done: (error: Error | null) => void): void;
   /** Writes at once, on this thread; nothing is written if `fill` throws. */
   writeNow(fill: (put: LmdbWriter["put"]) => void): void;
-  /** Only without readers and transactions, and only if `growsAlone` is false. */
+  /** Only without readers and transactions, and only if `growsAutomatically` is false. */
   resize(mapBytes: number): void;
   /** Pages of the file, including free ones. */
   pageCount(): number;
   /** Size of a page; a file keeps the page size of the system that created it. */
   pageBytes(): number;
-  /** Only without a transaction under way; it ends all readers. */
+  /** Only without a transaction in progress; it ends all readers. */
   close(): void;
 }
 

@@ -14,7 +14,7 @@ import type { ThreadGate } from "../../base/threadGate.ts";
 import type { EngineName, StoreEngine } from "../engineNames.ts";
 import { IncomingSteps, type SwapKind } from "../incomingSteps.ts";
 import { writeJsonFile } from "../jsonFile.ts";
-import type { IncomingStore, StoreBackend, StoreMoment } from "../storeBackend.ts";
+import type { IncomingStore, StoreBackend, StorePosition } from "../storeBackend.ts";
 import {
   canReplaceOpenFile,
   syncDirectory,
@@ -26,8 +26,8 @@ import {
   dataName,
   markerName,
   prepareStore,
+  replaceStoreFile,
   type StoreBootOptions,
-  takePlace,
 } from "./lmdbBoot.ts";
 import { type ConvertOptions, clearConverted, convertStore } from "./lmdbConvert.ts";
 import { LmdbEngine } from "./lmdbEngine.ts";
@@ -91,7 +91,7 @@ export class LmdbBackend implements StoreBackend {
   #nextNumber = 1;
   #dead = false;
   /** Unfinished removals of abandoned stores and replaced files, on libuv's pool. */
-  readonly #endings = new Set<Promise<void>>();
+  readonly #pendingRemovals = new Set<Promise<void>>();
 
   /** Use `openLmdbBackend`. */
   constructor(options: ChosenOptions, engine: LmdbEngine) {
@@ -127,7 +127,7 @@ export class LmdbBackend implements StoreBackend {
     this.#dead = true;
     await this.#incoming?.close();
     await this.#engine.close();
-    await Promise.all(this.#endings);
+    await Promise.all(this.#pendingRemovals);
   }
 
   #swap(incoming: LmdbIncoming, kind: SwapKind, done: Done): void {
@@ -140,7 +140,7 @@ export class LmdbBackend implements StoreBackend {
     const { directory, onStep } = this.#options;
     const rename = (): void => {
       onStep?.("closed");
-      takePlace(incoming.directory, directory);
+      replaceStoreFile(incoming.directory, directory);
       onStep?.("renamed");
     };
     try {
@@ -165,9 +165,9 @@ export class LmdbBackend implements StoreBackend {
 
   // The next start removes what cannot be removed now.
   #await(ending: Promise<void>): void {
-    const forget = (): void => void this.#endings.delete(ended);
+    const forget = (): void => void this.#pendingRemovals.delete(ended);
     const ended: Promise<void> = ending.then(forget, forget);
-    this.#endings.add(ended);
+    this.#pendingRemovals.add(ended);
   }
 }
 
@@ -225,20 +225,20 @@ class LmdbIncoming {
     await fs.promises.rm(this.directory, { recursive: true, force: true });
   }
 
-  #finish(at: StoreMoment, done: Done): void {
+  #finish(at: StorePosition, done: Done): void {
     // Leave the promise first: an error thrown by `done` must reach the thread like any other
     // mistake.
-    const tell = (error?: Error): void => void setImmediate(() => done(error));
+    const notify = (error?: Error): void => void setImmediate(() => done(error));
     this.#finishing = this.#makeDurable(at).then(
-      () => tell(),
-      (error: unknown) => tell(faultOf(error, this.directory)),
+      () => notify(),
+      (error: unknown) => notify(faultOf(error, this.directory)),
     );
   }
 
   // With noMetaSync, the last meta page waits for the next sync: sync it here.
-  async #makeDurable({ index, term }: StoreMoment): Promise<void> {
+  async #makeDurable({ index, term }: StorePosition): Promise<void> {
     // An open old file is not deleted within the rename, which could take long. Also, an error here
-    // only refuses the new store, while an error during the swap ends the member.
+    // only rejects the new store, while an error during the swap ends the member.
     this.#oldFile = await fs.promises.open(this.#oldPath, "r");
     if (!canReplaceOpenFile()) await this.#oldFile.close();
     await syncFileAsync(path.join(this.directory, dataName));

@@ -7,7 +7,7 @@ import path from "node:path";
 import { LogIndex, Term } from "../../base/brand.ts";
 import type { Log, OnProgress } from "../../base/ports.ts";
 import { EngineFault } from "../engineFault.ts";
-import { incomingOutcome, type StoreMoment } from "../storeBackend.ts";
+import { incomingOutcome, type StorePosition } from "../storeBackend.ts";
 import { syncDirectory } from "../syncDirectory.ts";
 import { checkLmdbFile } from "./lmdbCheck.ts";
 
@@ -16,13 +16,13 @@ export const markerName = "complete.json";
 /** An earlier release leaves its index of keys here. */
 const savedIndexName = "keys.cache";
 /** Older stores set aside beyond this number are removed: each may be as large as half the disk. */
-export const asideStoresMax = 1;
+export const damagedStoresMax = 1;
 
 export interface StoreBootOptions {
   /** Folder of the store in use; the others are beside it. */
   readonly directory: string;
   /** Where the log begins and ends. */
-  readonly logBase: StoreMoment;
+  readonly logBase: StorePosition;
   readonly lastIndex: LogIndex;
   /** Whether the member can rebuild the state from its own log or from another voter. */
   readonly mayRebuild: boolean;
@@ -35,7 +35,7 @@ export interface StoreBootOptions {
 
 type StoreLocation = Pick<StoreBootOptions, "directory" | "logBase">;
 
-/** Clears up after the last run. @returns the file of the store, and its size: 0 if it is missing. */
+/** Cleans up after the last run. @returns the file of the store, and its size: 0 if it is missing. */
 export function recoverStoreFiles(place: StoreLocation): {
   readonly file: string;
   readonly bytes: number;
@@ -83,7 +83,7 @@ function setAside(directory: string): string {
   const aside = `${directory}.damaged-${number}`;
   fs.renameSync(directory, aside);
   syncDirectory(path.dirname(directory));
-  for (const old of [...earlier, aside].slice(0, -asideStoresMax)) {
+  for (const old of [...earlier, aside].slice(0, -damagedStoresMax)) {
     fs.rmSync(old, { recursive: true, force: true });
   }
   return aside;
@@ -94,13 +94,13 @@ function settleIncoming({ directory, logBase }: StoreLocation): void {
   for (const incoming of siblings(directory, "incoming")) {
     const isThere = fs.existsSync(path.join(incoming, dataName));
     const finished = isThere ? readMarker(incoming) : undefined;
-    if (incomingOutcome(finished, logBase) === "take") takePlace(incoming, directory);
+    if (incomingOutcome(finished, logBase) === "take") replaceStoreFile(incoming, directory);
     fs.rmSync(incoming, { recursive: true, force: true });
   }
 }
 
 /** Atomic, so a crash leaves the old store or the new one. */
-export function takePlace(incoming: string, directory: string): void {
+export function replaceStoreFile(incoming: string, directory: string): void {
   const created = fs.mkdirSync(directory, { recursive: true, mode: 0o700 });
   if (created !== undefined) syncDirectory(path.dirname(directory));
   fs.renameSync(path.join(incoming, dataName), path.join(directory, dataName));
@@ -108,7 +108,7 @@ export function takePlace(incoming: string, directory: string): void {
   syncDirectory(incoming);
 }
 
-/** Folders beside the store's, in ascending order of their numbers. */
+/** Directories beside the store's, in ascending order of their numbers. */
 function siblings(directory: string, kind: "incoming" | "damaged"): readonly string[] {
   const prefix = `${path.basename(directory)}.${kind}-`;
   const parent = path.dirname(directory);
@@ -123,7 +123,7 @@ function siblings(directory: string, kind: "incoming" | "damaged"): readonly str
 const numberOf = (name: string): number => Number(/\d+$/.exec(name)?.[0] ?? 0);
 
 /** @returns undefined if the store was never finished. */
-function readMarker(incoming: string): StoreMoment | undefined {
+function readMarker(incoming: string): StorePosition | undefined {
   try {
     const json: unknown = JSON.parse(fs.readFileSync(path.join(incoming, markerName), "utf8"));
     if (typeof json !== "object" || json === null) return undefined;

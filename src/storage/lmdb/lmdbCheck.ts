@@ -33,7 +33,7 @@ const freePages = "free pages";
 export interface StoreDamage {
   readonly page: number;
   readonly offset: number;
-  readonly what: string;
+  readonly reason: string;
 }
 
 export interface RowSink {
@@ -67,7 +67,7 @@ class Damage extends Error {
   readonly found: StoreDamage;
 
   constructor(found: StoreDamage) {
-    super(found.what);
+    super(found.reason);
     this.found = found;
   }
 }
@@ -155,8 +155,11 @@ class Check {
   #checkNames(tables: readonly NamedTable[]): void {
     const page = this.#meta.names.root;
     const known = Object.values(tableNames);
-    const stranger = tables.find(({ name }) => name !== ownerTableName && !known.includes(name));
-    if (stranger !== undefined) this.#fail(page, `unknown table ${JSON.stringify(stranger.name)}`);
+    const unknownTable = tables.find(
+      ({ name }) => name !== ownerTableName && !known.includes(name),
+    );
+    if (unknownTable !== undefined)
+      this.#fail(page, `unknown table ${JSON.stringify(unknownTable.name)}`);
     const missing = known.find((name) => tables.every((table) => table.name !== name));
     const isMade = tables.some(({ name, record }) => name === ownerTableName || record.rows > 0);
     if (missing !== undefined && isMade) this.#fail(page, `table ${missing} is missing`);
@@ -279,7 +282,7 @@ class Check {
   }
 
   #checkRows(page: NodePage, sink: RowSink | undefined): void {
-    if (!this.#passesAtOnce(page)) {
+    if (!this.#passesFastCheck(page)) {
       for (const node of page.nodes()) {
         const data = this.#checkedRow(node, page);
         sink?.addWithin(data, rowHeadBytes, rowHeadBytes + node.key.length, data.length);
@@ -294,7 +297,7 @@ class Check {
   }
 
   /** @returns false if a row is damaged, or has pages of its own. */
-  #passesAtOnce(page: NodePage): boolean {
+  #passesFastCheck(page: NodePage): boolean {
     this.#checksums.begin(page.bytes);
     for (let i = 0; i < page.count; i++) {
       if (!page.isPlainRow(i)) return false;
@@ -306,7 +309,7 @@ class Check {
 
   #checkedRow(node: Node, page: NodePage): Buffer {
     const data = this.#dataOf(node, page);
-    if (isWholeRow(node.key, data)) return data;
+    if (isIntactRow(node.key, data)) return data;
     const key = node.key.subarray(0, 32).toString("hex");
     this.#fail(page.number, `row ${key} fails its checksum`);
   }
@@ -381,13 +384,13 @@ class Check {
     this.#free[at] = free | bit;
   }
 
-  #fail(page: number, what: string): never {
-    throw new Damage({ page, offset: page * this.#pageBytes, what });
+  #fail(page: number, reason: string): never {
+    throw new Damage({ page, offset: page * this.#pageBytes, reason });
   }
 }
 
 /** Whether the bytes frame a row with this key and a correct checksum. */
-function isWholeRow(key: Buffer, bytes: Buffer): boolean {
+function isIntactRow(key: Buffer, bytes: Buffer): boolean {
   if (bytes.length < rowHeadBytes + key.length || bytes.readUInt16LE(4) !== key.length)
     return false;
   for (let i = 0; i < key.length; i++) if (bytes[rowHeadBytes + i] !== key[i]) return false;

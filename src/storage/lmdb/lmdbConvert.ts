@@ -12,9 +12,9 @@ import { inheritOwner } from "../fileOwner.ts";
 import { syncFile } from "../syncDirectory.ts";
 import { rowHeadBytes } from "../tables.ts";
 import type { LmdbAddon, LmdbEnv } from "./lmdbAddon.ts";
-import { dataName, takePlace } from "./lmdbBoot.ts";
+import { dataName, replaceStoreFile } from "./lmdbBoot.ts";
 import { faultOf, freeBytes } from "./lmdbFault.ts";
-import { checkOwner, checkSigned, type StoreOwner } from "./lmdbOwner.ts";
+import { checkOwner, checkOwnerRow, type StoreOwner } from "./lmdbOwner.ts";
 import { RowFramer } from "./lmdbRows.ts";
 import { openTables } from "./lmdbTables.ts";
 import { LmdbTrees } from "./lmdbTree.ts";
@@ -47,12 +47,12 @@ export function convertStore(addon: LmdbAddon, options: ConvertOptions): void {
   try {
     const fd = fs.openSync(path.join(directory, dataName), "r");
     try {
-      writeAnew(new LmdbTrees(fd), addon, options);
+      writeConverted(new LmdbTrees(fd), addon, options);
     } finally {
       // Windows cannot replace an open file.
       fs.closeSync(fd);
     }
-    takePlace(besideOf(directory), directory);
+    replaceStoreFile(convertedPathOf(directory), directory);
     onConvertStep?.("replaced");
   } finally {
     clearConverted(directory);
@@ -62,29 +62,29 @@ export function convertStore(addon: LmdbAddon, options: ConvertOptions): void {
 
 /** Removes what an interrupted conversion left behind. */
 export function clearConverted(directory: string): void {
-  fs.rmSync(besideOf(directory), { recursive: true, force: true });
+  fs.rmSync(convertedPathOf(directory), { recursive: true, force: true });
 }
 
-const besideOf = (directory: string): string => `${directory}.converted`;
+const convertedPathOf = (directory: string): string => `${directory}.converted`;
 
 /** Writes the new file beside the old one; durable on return. */
-function writeAnew(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOptions): void {
+function writeConverted(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOptions): void {
   const { directory, owner, onConvertStep } = options;
   trees.ownerRows().next((key, value) => {
-    checkSigned(key, value, owner);
+    checkOwnerRow(key, value, owner);
     return true;
   });
-  const beside = besideOf(directory);
+  const beside = convertedPathOf(directory);
   fs.mkdirSync(beside, { recursive: true, mode: 0o700 });
   // The member must be able to remove what a crash leaves here.
   inheritOwner({ file: beside, reference: directory });
   const usedBytes = trees.usedBytes();
-  const room = {
+  const space = {
     folder: path.dirname(directory),
     needBytes: usedBytes,
     freeBytes: freeBytes(beside),
   };
-  if (room.freeBytes < usedBytes) throw new EngineFault({ kind: "noSpace", room });
+  if (space.freeBytes < usedBytes) throw new EngineFault({ kind: "noSpace", space });
   options.log.info("converting the store for another engine", {
     engine: addon.name,
     MiB: mebibytes(usedBytes),
@@ -110,13 +110,13 @@ function writeAnew(trees: LmdbTrees, addon: LmdbAddon, options: ConvertOptions):
     onConvertStep?.("synced");
   } catch (error) {
     // Check the free space before removing the new file; afterwards the disk would not look full.
-    throw withRoom(faultOf(error, beside), room);
+    throw withSpaceDetails(faultOf(error, beside), space);
   }
 }
 
-function withRoom(fault: EngineFault, room: MissingSpace): EngineFault {
+function withSpaceDetails(fault: EngineFault, space: MissingSpace): EngineFault {
   if (fault.failure.kind !== "noSpace") return fault;
-  return new EngineFault({ kind: "noSpace", room }, { cause: fault });
+  return new EngineFault({ kind: "noSpace", space }, { cause: fault });
 }
 
 /** @param onStep called with the bytes of each transaction. */

@@ -1,6 +1,6 @@
 // Engine over LMDB, with either package (lmdbAddon.ts). Batches and their sync run on libuv's pool.
 //
-// One thread owns the environment, and must not end while a batch is under way: with node-lmdb,
+// One thread owns the environment, and must not end while a batch is in progress: with node-lmdb,
 // Node would abort the whole process ("uv_loop_close() while having open handles"). A member thread
 // therefore always closes its engine and waits for it before it ends. Code that wants to terminate
 // the thread must close its gate first.
@@ -40,7 +40,7 @@ export interface LmdbOptions {
   readonly owner?: StoreOwner;
   /** Each row of the file was just checked, so the first scan of a table skips the checksums. */
   readonly isChecked?: boolean;
-  /** Closed while a batch is under way: the thread must not be terminated then (src/docs/internals/runtime.md). */
+  /** Closed while a batch is in progress: the thread must not be terminated then (src/docs/internals/runtime.md). */
   readonly gate?: ThreadGate;
 }
 
@@ -48,12 +48,12 @@ export const defaultMapBytes = 1024 * 1024 * 1024;
 /** Reserve for free lists and branches when a batch is compared with the map's size. */
 const mapSlackBytes = 1024 * 1024;
 /** Free address space for a new pin: after this much is written, the pin may be lost. */
-const pinRoomBytes = 4 * 1024 * 1024 * 1024;
+const pinHeadroomBytes = 4 * 1024 * 1024 * 1024;
 
 /** From this number of rows on, a whole table is read page by page from the file. */
 export const pagedRowsMin = 1_000;
 
-/** Rows that must have been deleted before `trim` maps the file anew. */
+/** Rows that must have been deleted before `trim` remaps the file. */
 export const trimmedRowsMin = 10_000;
 
 type Done = (error: Error | undefined) => void;
@@ -119,7 +119,7 @@ export class LmdbEngine implements Engine {
   ): void {
     const { table, from, to } = range;
     const isChecked = this.#checked.delete(table);
-    if (to === undefined && this.#isWorthPages(table) && this.#isWhole(table, from)) {
+    if (to === undefined && this.#shouldScanPages(table) && this.#coversTable(table, from)) {
       scanLmdbFile(this.#file, { table, isChecked }, visit);
       return;
     }
@@ -136,7 +136,7 @@ export class LmdbEngine implements Engine {
   }
 
   submit(batch: EngineBatch, done: Done): void {
-    assert(!this.#busy, "one batch at a time");
+    assert(!this.#busy, "a second concurrent batch is rejected");
     this.#checked.clear();
     checkBatch(batch);
     this.#deletedRows += batch.deletes.length;
@@ -158,8 +158,8 @@ export class LmdbEngine implements Engine {
   }
 
   pin(): PinnedRows {
-    // Growing the map ends all pins, so make room first.
-    if (!this.#busy) this.#growFor(pinRoomBytes);
+    // Growing the map ends all pins, so make space first.
+    if (!this.#busy) this.#growFor(pinHeadroomBytes);
     const pin = new LmdbPin({
       reader: this.#env.read(),
       file: this.#busy ? undefined : this.#file,
@@ -182,13 +182,13 @@ export class LmdbEngine implements Engine {
     return true;
   }
 
-  /** Calls `run` as soon as no batch is under way, at once if possible. */
+  /** Calls `run` as soon as no batch is in progress, at once if possible. */
   whenIdle(run: () => void): void {
     if (this.#busy) this.#waiting.push(run);
     else run();
   }
 
-  /** @throws {AssertionFailure} while a batch is under way. */
+  /** @throws {AssertionFailure} while a batch is in progress. */
   closeNow(): void {
     assert(!this.#busy, "no batch is under way");
     if (this.#closed) return;
@@ -202,7 +202,7 @@ export class LmdbEngine implements Engine {
   /**
    * Closes the file, lets `between` replace it by another one with the same rows, and opens that.
    *
-   * @throws {AssertionFailure} while a batch is under way.
+   * @throws {AssertionFailure} while a batch is in progress.
    * @throws {EngineFault} or the error of `between`; the engine is closed then.
    */
   reopen(between: () => void): void {
@@ -279,18 +279,18 @@ export class LmdbEngine implements Engine {
       this.#wasFull = fault?.failure.kind === "noSpace";
       done(fault);
     } finally {
-      this.#tellIdle();
+      this.#notifyIdle();
     }
   }
 
   // A callback may start another batch; the remaining ones then wait for that, too.
-  #tellIdle(): void {
+  #notifyIdle(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const run of waiting) this.whenIdle(run);
   }
 
-  /** LMDB may refuse all writes after ENOSPC. @throws {EngineFault} while the disk is full. */
+  /** LMDB may reject all writes after ENOSPC. @throws {EngineFault} while the disk is full. */
   #recover(bytes: number): void {
     if (freeBytes(this.#directory) < bytes + fullBelowBytes)
       throw new EngineFault({ kind: "noSpace" });
@@ -303,7 +303,7 @@ export class LmdbEngine implements Engine {
   }
 
   #growFor(moreBytes: number): void {
-    if (this.#addon.growsAlone) return;
+    if (this.#addon.growsAutomatically) return;
     const usedBytes = this.#allocatedBytes();
     let mapBytes = this.#mapBytes;
     while (usedBytes + moreBytes > mapBytes) mapBytes *= 2;
@@ -324,7 +324,7 @@ export class LmdbEngine implements Engine {
     for (const pin of [...this.#pins]) pin.close();
   }
 
-  // Call it only without a batch under way. The map moves, so all readers must be closed first.
+  // Call it only without a batch in progress. The map moves, so all readers must be closed first.
   #resize(mapBytes: number): void {
     this.#closePins();
     this.#endReader();
@@ -336,11 +336,11 @@ export class LmdbEngine implements Engine {
   }
 
   #cursorAt(table: Table, from: Uint8Array): LmdbCursor {
-    return this.#reader.cursor(table, this.#isWhole(table, from) ? undefined : from);
+    return this.#reader.cursor(table, this.#coversTable(table, from) ? undefined : from);
   }
 
   /** Whether `from` is at or below the table's first row. */
-  #isWhole(table: Table, from: Uint8Array): boolean {
+  #coversTable(table: Table, from: Uint8Array): boolean {
     const cursor = this.#reader.cursor(table);
     const first = cursor.next();
     cursor.close();
@@ -348,7 +348,7 @@ export class LmdbEngine implements Engine {
   }
 
   /** Not during a batch, which may overwrite pages that the newest state still uses. */
-  #isWorthPages(table: Table): boolean {
+  #shouldScanPages(table: Table): boolean {
     return !this.#busy && this.rowCount(table) >= pagedRowsMin;
   }
 

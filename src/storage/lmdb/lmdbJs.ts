@@ -68,7 +68,7 @@ export function lmdbJsAddon(): LmdbAddon {
   return {
     name: "lmdb",
     dataVersion: 2,
-    growsAlone: true,
+    growsAutomatically: true,
     open: (options) => new LmdbJsEnv(lmdb, options),
   };
 }
@@ -114,7 +114,7 @@ class LmdbJsEnv implements LmdbEnv {
   }
 
   write(fill: (rows: LmdbWriter) => void, done: (error: Error | null) => void): void {
-    // After some failures the package never answers again.
+    // After some failures the package never calls back again.
     if (this.#failure !== undefined) throw this.#failure;
     const written = this.#root.batch(() =>
       fill({
@@ -216,12 +216,12 @@ class LmdbJsReader implements LmdbReader {
 
 /** The error of a rejected batch only refers to its cause, which a promise provides. */
 async function causeOf(error: unknown): Promise<Error> {
-  const told = error instanceof Error ? error : new Error(String(error));
-  if (!("commitError" in told)) return told;
+  const reported = error instanceof Error ? error : new Error(String(error));
+  if (!("commitError" in reported)) return reported;
   try {
-    await told.commitError;
-    return told;
+    await reported.commitError;
+    return reported;
   } catch (cause) {
-    return cause instanceof Error ? cause : told;
+    return cause instanceof Error ? cause : reported;
   }
 }

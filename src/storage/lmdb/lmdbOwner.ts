@@ -12,7 +12,7 @@ export interface StoreOwner {
 }
 
 const key = Buffer.from("owner", "latin1");
-const signedBytes = 16;
+const ownerBytes = 16;
 
 /**
  * Writes the owner into a store that has none, else compares it.
@@ -25,11 +25,11 @@ export function checkOwner(env: LmdbEnv, owner: StoreOwner): void {
   const signed = reader.get(table, key);
   reader.close();
   if (signed === undefined) env.writeNow((put) => put(table, key, frameOf(owner)));
-  else checkSigned(key, unframeValue(Table.meta, key, signed), owner);
+  else checkOwnerRow(key, unframeValue(Table.meta, key, signed), owner);
 }
 
 function frameOf({ clusterId, memberId }: StoreOwner): Buffer {
-  const value = Buffer.alloc(signedBytes);
+  const value = Buffer.alloc(ownerBytes);
   value.writeBigUInt64LE(clusterId);
   value.writeBigUInt64LE(memberId, 8);
   const framer = new RowFramer();
@@ -41,20 +41,20 @@ function frameOf({ clusterId, memberId }: StoreOwner): Buffer {
  * @param row key of a row in the owner's table.
  * @throws {EngineFault} foreign or damaged.
  */
-export function checkSigned(
+export function checkOwnerRow(
   row: Uint8Array,
   signed: Uint8Array,
   { clusterId, memberId }: StoreOwner,
 ): void {
-  if (!equalBytes(row, key) || signed.length !== signedBytes) {
+  if (!equalBytes(row, key) || signed.length !== ownerBytes) {
     throw new EngineFault({ kind: "damaged", table: Table.meta, key: copyBytes(row) });
   }
   const value = asBuffer(signed);
   const [cluster, member] = [value.readBigUInt64LE(), value.readBigUInt64LE(8)];
   if (cluster !== clusterId) {
-    throw new EngineFault({ kind: "foreignCluster", found: cluster, want: clusterId });
+    throw new EngineFault({ kind: "foreignCluster", found: cluster, expected: clusterId });
   }
   if (member !== memberId) {
-    throw new EngineFault({ kind: "foreignMember", found: member, want: memberId });
+    throw new EngineFault({ kind: "foreignMember", found: member, expected: memberId });
   }
 }

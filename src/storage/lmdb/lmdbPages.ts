@@ -47,7 +47,7 @@ export interface PageLayout {
 }
 
 /** Of version 1 and 2. */
-export const pageForms: readonly [PageLayout, PageLayout] = [
+export const pageLayouts: readonly [PageLayout, PageLayout] = [
   { version: 1, headBytes: 16, flagsAt: 10, offsetsFrom: 0, longBytes: 8 },
   { version: 2, headBytes: 24, flagsAt: 18, offsetsFrom: 24, longBytes: 24 },
 ];
@@ -96,7 +96,7 @@ export function readDatabase(bytes: Buffer, at: number): Database {
 
 /** @returns undefined if the bytes are not a meta page. */
 export function readMeta(bytes: Buffer): Meta | undefined {
-  for (const form of pageForms) {
+  for (const form of pageLayouts) {
     const at = form.headBytes;
     if (bytes.length < at + metaBytes || bytes.readUInt16LE(form.flagsAt) !== PageFlag.meta)
       continue;

@@ -1,4 +1,4 @@
-// Reads all rows of a table from the file. This is safe while no batch is under way, since the
+// Reads all rows of a table from the file. This is safe while no batch is in progress, since the
 // pages of the newest state then stay unchanged. The start has checked all pages (lmdbCheck.ts), so
 // any damage found here is new.
 import fs from "node:fs";

@@ -236,7 +236,7 @@ export class TreeRows {
   #data = Buffer.alloc(0);
   #count = 0;
   /** The bytes of the last row and their memory, since asking for that calls the runtime. */
-  #viewed: Buffer = this.#data;
+  #viewedData: Buffer = this.#data;
   #memory: ArrayBufferLike = this.#data.buffer;
 
   constructor(parts: TreeParts) {
@@ -301,8 +301,8 @@ export class TreeRows {
     if (keyTo > to || !passes) {
       this.#nodes.fail(bytes.subarray(keyFrom, Math.min(keyFrom + 16, to)));
     }
-    if (bytes !== this.#viewed) {
-      this.#viewed = bytes;
+    if (bytes !== this.#viewedData) {
+      this.#viewedData = bytes;
       this.#memory = bytes.buffer;
     }
     // Pages and long data start their memory. These views cost half as much as Buffer's subarray.

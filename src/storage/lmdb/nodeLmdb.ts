@@ -95,7 +95,7 @@ export function nodeLmdbAddon(): LmdbAddon {
   return {
     name: "node-lmdb",
     dataVersion: 1,
-    growsAlone: false,
+    growsAutomatically: false,
     open: (options) => new NodeLmdbEnv(lmdb, options),
   };
 }
@@ -130,7 +130,7 @@ class NodeLmdbEnv implements LmdbEnv {
     this.#env = new lmdb.Env();
     try {
       this.#env.open({
-        path: freshSpelling(options.directory),
+        path: uniquePathAlias(options.directory),
         mapSize: options.mapBytes,
         maxDbs: tablesMax,
         noMetaSync: true,
@@ -273,7 +273,7 @@ function closeQuietly(env: Env): void {
 
 // The addon caches open environments by path for the whole process, and returns one even if its
 // thread has ended without closing it. A new spelling of the same path avoids the cache.
-function freshSpelling(directory: string): string {
+function uniquePathAlias(directory: string): string {
   const bits = randomBytes(4).readUInt32BE(0).toString(2);
   return directory + bits.replaceAll("0", "/").replaceAll("1", "/.");
 }

@@ -14,8 +14,8 @@ import { countReaders } from "./nodeLmdb.ts";
  */
 export function isStoreOpen(directory: string): boolean {
   try {
-    const isAsked = dataVersionOf(path.join(directory, "data.mdb")) === 1;
-    return isAsked && countReaders(directory) > 0;
+    const canQuery = dataVersionOf(path.join(directory, "data.mdb")) === 1;
+    return canQuery && countReaders(directory) > 0;
   } catch {
     return false;
   }

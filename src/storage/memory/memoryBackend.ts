@@ -5,7 +5,7 @@ import {
   type IncomingStore,
   incomingOutcome,
   type StoreBackend,
-  type StoreMoment,
+  type StorePosition,
 } from "../storeBackend.ts";
 import { MemoryEngine, type MemoryEngineOptions } from "./memoryEngine.ts";
 
@@ -15,7 +15,7 @@ export class MemoryBackend implements StoreBackend {
   readonly #options: MemoryEngineOptions;
   #engine: MemoryEngine;
   #incoming: { readonly engine: MemoryEngine; readonly steps: IncomingSteps } | undefined;
-  #dead = false;
+  #hasCrashed = false;
 
   constructor(options: MemoryEngineOptions, engine: MemoryEngine = new MemoryEngine(options)) {
     this.#options = options;
@@ -46,8 +46,8 @@ export class MemoryBackend implements StoreBackend {
   }
 
   /** The home after a crash and restart. This one is dead from then on. */
-  afterCrash(logBase: StoreMoment): MemoryBackend {
-    this.#dead = true;
+  afterCrash(logBase: StorePosition): MemoryBackend {
+    this.#hasCrashed = true;
     const finished = this.#incoming?.steps.finished;
     this.#incoming?.steps.end();
     const incoming = this.#incoming?.engine.afterCrash();
@@ -57,7 +57,7 @@ export class MemoryBackend implements StoreBackend {
   }
 
   close(): Promise<void> {
-    this.#dead = true;
+    this.#hasCrashed = true;
     this.#incoming?.steps.end();
     return this.#engine.close();
   }
@@ -65,7 +65,7 @@ export class MemoryBackend implements StoreBackend {
   #whenIdle(act: () => void, done: Done): void {
     this.#options.defer(() => {
       this.#engine.whenIdle(() => {
-        if (this.#dead) return;
+        if (this.#hasCrashed) return;
         act();
         this.#incoming = undefined;
         done(undefined);

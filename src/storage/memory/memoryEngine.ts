@@ -1,4 +1,4 @@
-// The Engine port in memory: rows in sorted chunks. A crash loses the batch under way.
+// The Engine port in memory: rows in sorted chunks. A crash loses the batch in progress.
 import { assert } from "../../base/assert.ts";
 import { compareBytes, copyBytes } from "../../base/bytes.ts";
 import {
@@ -26,7 +26,7 @@ export class MemoryEngine implements Engine {
   readonly #options: MemoryEngineOptions;
   #tables: readonly SortedRows[];
   #busy = false;
-  #dead = false;
+  #hasCrashed = false;
   #closed = false;
   #waiting: (() => void)[] = [];
   readonly #pins = new Set<MemoryPin>();
@@ -42,7 +42,7 @@ export class MemoryEngine implements Engine {
    * on.
    */
   afterCrash(): MemoryEngine {
-    this.#dead = true;
+    this.#hasCrashed = true;
     const engine = new MemoryEngine(this.#options, this.#tables);
     engine.#inUseBytes = this.#inUseBytes;
     return engine;
@@ -69,16 +69,16 @@ export class MemoryEngine implements Engine {
   }
 
   submit(batch: EngineBatch, done: (error: Error | undefined) => void): void {
-    assert(!this.#busy, "one batch at a time");
+    assert(!this.#busy, "a second concurrent batch is rejected");
     assert(!this.#closed, "an open engine");
     checkBatch(batch);
     this.#busy = true;
     this.#options.defer(() => {
-      if (this.#dead) return;
+      if (this.#hasCrashed) return;
       this.#apply(batch);
       this.#busy = false;
       done(undefined);
-      this.#tellIdle();
+      this.#notifyIdle();
     });
   }
 
@@ -89,20 +89,20 @@ export class MemoryEngine implements Engine {
   pin(): PinnedRows {
     assert(!this.#closed, "an open engine");
     const pin = new MemoryPin(
-      this.#tables.map((rows) => rows.frozen()),
+      this.#tables.map((rows) => rows.snapshot()),
       (closed) => this.#pins.delete(closed),
     );
     this.#pins.add(pin);
     return pin;
   }
 
-  /** Calls `run` as soon as no batch is under way, at once if possible. */
+  /** Calls `run` as soon as no batch is in progress, at once if possible. */
   whenIdle(run: () => void): void {
     if (this.#busy) this.#waiting.push(run);
     else run();
   }
 
-  /** @throws {AssertionFailure} while a batch is under way. */
+  /** @throws {AssertionFailure} while a batch is in progress. */
   closeNow(): void {
     assert(!this.#busy, "no batch is under way");
     this.#closed = true;
@@ -128,7 +128,7 @@ export class MemoryEngine implements Engine {
   }
 
   // A callback may start another batch; the remaining ones then wait for that, too.
-  #tellIdle(): void {
+  #notifyIdle(): void {
     const waiting = this.#waiting;
     this.#waiting = [];
     for (const run of waiting) this.whenIdle(run);

@@ -67,7 +67,7 @@ export class SortedRows {
   }
 
   /** The present rows, in chunks; later changes do not affect them. */
-  frozen(): readonly (readonly EngineRow[])[] {
+  snapshot(): readonly (readonly EngineRow[])[] {
     this.#shared = new Set(this.#chunks);
     return [...this.#chunks];
   }

@@ -6,7 +6,7 @@ import { promisify } from "node:util";
 import type { Log } from "../../base/ports.ts";
 import { syncDirectory, syncDirectoryAsync } from "../syncDirectory.ts";
 import { DiskQueue, type Finish } from "./diskQueue.ts";
-import { type Check, FsSegmentFile, writeAll, writeAside } from "./fsSegmentFile.ts";
+import { type Check, FsSegmentFile, writeAll, writeAsync } from "./fsSegmentFile.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
 import { useNativeCrc } from "./nativeCrc.ts";
 
@@ -14,10 +14,10 @@ import { useNativeCrc } from "./nativeCrc.ts";
  * Zeros are written in pieces and synced regularly, so that other syncs do not wait for all of
  * them.
  */
-const pieceBytes = 1024 * 1024;
-const piecesPerSync = 4;
-const unfinished = ".tmp";
-const zeros = Buffer.alloc(pieceBytes);
+const chunkBytes = 1024 * 1024;
+const chunksPerSync = 4;
+const temporarySuffix = ".tmp";
+const zeros = Buffer.alloc(chunkBytes);
 
 interface Spare {
   readonly fd: number;
@@ -31,7 +31,7 @@ export class FsLogDisk implements LogDisk {
    * Random, since another FsLogDisk may open the directory before this one has removed its spare
    * file.
    */
-  readonly #spareName = `spare-${randomBytes(4).toString("hex")}${unfinished}`;
+  readonly #spareName = `spare-${randomBytes(4).toString("hex")}${temporarySuffix}`;
   readonly #queue = new DiskQueue();
   #log: Log | undefined;
   #spare: Spare | undefined;
@@ -51,7 +51,7 @@ export class FsLogDisk implements LogDisk {
     if (fs.mkdirSync(directory, { recursive: true, mode: 0o700 }))
       syncDirectory(path.dirname(directory));
     for (const name of fs.readdirSync(directory)) {
-      if (name.endsWith(unfinished)) fs.unlinkSync(this.#path(name));
+      if (name.endsWith(temporarySuffix)) fs.unlinkSync(this.#path(name));
     }
     // The last process may have been killed between renaming a segment and syncing its name.
     syncDirectory(directory);
@@ -73,7 +73,7 @@ export class FsLogDisk implements LogDisk {
   }
 
   list(): readonly string[] {
-    return fs.readdirSync(this.#directory).filter((name) => !name.endsWith(unfinished));
+    return fs.readdirSync(this.#directory).filter((name) => !name.endsWith(temporarySuffix));
   }
 
   open(name: string): SegmentFile {
@@ -86,10 +86,10 @@ export class FsLogDisk implements LogDisk {
     const spare = this.#takeSpare(bytes);
     if (this.isBackground) {
       const file = this.#file(name, -1, bytes);
-      this.#enqueue(() => this.#createAside(file, head, spare));
+      this.#enqueue(() => this.#createAsync(file, head, spare));
       return file;
     }
-    const temporary = this.#path(spare ? this.#spareName : name + unfinished);
+    const temporary = this.#path(spare ? this.#spareName : name + temporarySuffix);
     const fd = spare ? spare.fd : fs.openSync(temporary, "w+", 0o600);
     try {
       if (!spare) fillNow(fd, bytes);
@@ -112,8 +112,8 @@ export class FsLogDisk implements LogDisk {
     }
     this.#preparing = true;
     // A file that grows until the disk is full would make other writers fail too.
-    fs.statfs(this.#directory, (failed, room) => {
-      if (failed === null && room.bavail * room.bsize < bytes) {
+    fs.statfs(this.#directory, (failed, space) => {
+      if (failed === null && space.bavail * space.bsize < bytes) {
         const error = Object.assign(new Error("ENOSPC: not enough space for a log segment"), {
           code: "ENOSPC",
         });
@@ -133,7 +133,7 @@ export class FsLogDisk implements LogDisk {
 
   remove(name: string): void {
     if (this.isBackground) {
-      this.#enqueue(() => this.#removeAside(name));
+      this.#enqueue(() => this.#removeAsync(name));
       return;
     }
     this.#check();
@@ -155,17 +155,17 @@ export class FsLogDisk implements LogDisk {
     this.#queue.add({ run: (finish) => void operation().then(() => finish(), finish) });
   }
 
-  async #createAside(
+  async #createAsync(
     file: FsSegmentFile,
     head: Uint8Array,
     spare: Spare | undefined,
   ): Promise<void> {
-    const temporary = this.#path(spare ? this.#spareName : file.name + unfinished);
+    const temporary = this.#path(spare ? this.#spareName : file.name + temporarySuffix);
     const fd = spare?.fd ?? (await promisify(fs.open)(temporary, "w+", 0o600));
     try {
       if (!spare)
         await promisify((done: Finish) => new Fill(fd, file.bytes, done).step(() => false))();
-      await promisify(writeAside)(fd, head, 0);
+      await promisify(writeAsync)(fd, head, 0);
       await promisify(fs.fsync)(fd);
       this.#check();
       await fs.promises.rename(temporary, this.#path(file.name));
@@ -178,7 +178,7 @@ export class FsLogDisk implements LogDisk {
     file.fd = fd;
   }
 
-  async #removeAside(name: string): Promise<void> {
+  async #removeAsync(name: string): Promise<void> {
     this.#check();
     try {
       await fs.promises.unlink(this.#path(name));
@@ -236,7 +236,7 @@ class Fill {
   readonly #bytes: number;
   readonly #done: (error: Error | undefined) => void;
   #written = 0;
-  #pieces = 0;
+  #chunks = 0;
 
   constructor(fd: number, bytes: number, done: (error: Error | undefined) => void) {
     this.#fd = fd;
@@ -253,17 +253,17 @@ class Fill {
       this.#sync(() => this.#done(undefined));
       return;
     }
-    const count = Math.min(pieceBytes, this.#bytes - this.#written);
+    const count = Math.min(chunkBytes, this.#bytes - this.#written);
     fs.write(this.#fd, zeros, 0, count, this.#written, (error, written) => {
       if (error) {
         this.#done(error);
         return;
       }
       this.#written += written;
-      this.#pieces++;
-      const goOn = (): void => this.step(isStopped);
-      if (this.#pieces % piecesPerSync === 0) this.#sync(goOn);
-      else goOn();
+      this.#chunks++;
+      const resume = (): void => this.step(isStopped);
+      if (this.#chunks % chunksPerSync === 0) this.#sync(resume);
+      else resume();
     });
   }
 
@@ -276,7 +276,7 @@ class Fill {
 }
 
 function fillNow(fd: number, bytes: number): void {
-  for (let offset = 0; offset < bytes; offset += pieceBytes) {
-    writeAll(fd, zeros, Math.min(pieceBytes, bytes - offset), offset);
+  for (let offset = 0; offset < bytes; offset += chunkBytes) {
+    writeAll(fd, zeros, Math.min(chunkBytes, bytes - offset), offset);
   }
 }

@@ -25,7 +25,7 @@ export class DiskQueue {
   }
 
   /** Whether all steps have finished without an error. */
-  get isClear(): boolean {
+  get isIdle(): boolean {
     return this.#steps.length === 0 && this.#failure === undefined;
   }
 

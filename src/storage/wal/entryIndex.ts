@@ -81,7 +81,7 @@ export class EntryIndex {
 
   /** Adds the entry with index `next`. */
   push(term: number, place: EntryLocation): void {
-    if (this.#head + this.#count === this.#slots.length) this.#makeSpace();
+    if (this.#head + this.#count === this.#slots.length) this.#prepareTarget();
     this.#slots[this.#head + this.#count] = place.offset / 8;
     this.#terms.push(this.next, term);
     this.#sequences.push(this.next, place.sequence);
@@ -136,7 +136,7 @@ export class EntryIndex {
 
   // Moves the used slots to the front: of this array if more than half of it is unused, else of one
   // twice as long.
-  #makeSpace(): void {
+  #prepareTarget(): void {
     const live = this.#slots.subarray(this.#head, this.#head + this.#count);
     const length = this.#slots.length;
     if (this.#head > length / 2) {

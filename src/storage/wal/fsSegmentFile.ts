@@ -58,8 +58,7 @@ export class FsSegmentFile implements SegmentFile {
   }
 
   write(from: Uint8Array, count: number, offset: number): void {
-    const mayBlock =
-      !this.#queue.isBackground || (this.#queue.isClear && this.#isResponsive(count));
+    const mayBlock = !this.#queue.isBackground || (this.#queue.isIdle && this.#isResponsive(count));
     if (!mayBlock) this.#enqueue(Buffer.from(from.subarray(0, count)), offset);
     else {
       this.#check();
@@ -128,7 +127,7 @@ export class FsSegmentFile implements SegmentFile {
       };
       const lost = failureOf(this.#check);
       if (lost !== undefined) done(lost);
-      else if (!this.#isResponsive(bytes.length)) writeAside(this.fd, bytes, offset, done);
+      else if (!this.#isResponsive(bytes.length)) writeAsync(this.fd, bytes, offset, done);
       else done(failureOf(() => writeAll(this.fd, bytes, bytes.length, offset)));
     };
     const write = { offset, end: offset + part.length, parts, run };
@@ -154,9 +153,9 @@ export function writeAll(fd: number, from: Uint8Array, count: number, offset: nu
 }
 
 /** The same, off the event loop. */
-export function writeAside(fd: number, bytes: Uint8Array, offset: number, finish: Finish): void {
+export function writeAsync(fd: number, bytes: Uint8Array, offset: number, finish: Finish): void {
   fs.write(fd, bytes, 0, bytes.length, offset, (error, written) => {
     if (error || written === bytes.length) finish(error);
-    else writeAside(fd, bytes.subarray(written), offset + written, finish);
+    else writeAsync(fd, bytes.subarray(written), offset + written, finish);
   });
 }

@@ -38,7 +38,7 @@ export interface RaftLog extends LogReader {
    *
    * @param mustSync false if only `commit` moved: a crash may undo that.
    * @param done called in a later turn, in the order of the saves, when this save and all earlier
-   * ones are durable. After an error the log has failed for good, and the member stops.
+   * ones are durable. After an error the log has failed permanently, and the member stops.
    * @returns true if everything is durable already; `done` is then not called.
    * @throws {AssertionFailure} for entries that leave a gap, repeat an index or have a lower term.
    */
@@ -54,11 +54,11 @@ export interface RaftLog extends LogReader {
    * Replaces the log with an empty one after `base`, because its entries do not match the store.
    * Term and vote stay, the commit index becomes the base's; durable on return.
    *
-   * @param floor of the repair that starts now. It is merged with one that is already under way.
+   * @param floor of the repair that starts now. It is merged with one that is already in progress.
    */
   restart(base: SnapshotMeta, floor: RepairFloor): void;
   /**
-   * The disk has no room for the next segment. What is left of the present one is for votes and for what is on its
+   * The disk has no space for the next segment. What is left of the present one is for votes and for what is on its
    * way; without it the log would fail.
    */
   readonly isOutOfSpace: boolean;
@@ -66,7 +66,7 @@ export interface RaftLog extends LogReader {
   hasSpace(bytes: number): boolean;
   /** After ENOSPC, checks in the background whether space is available again. */
   checkSpace(): void;
-  /** Writes held-back changes, then releases everything. A save under way still gets its `done`. */
+  /** Writes held-back changes, then releases everything. A save in progress still gets its `done`. */
   close(): void;
 }
 

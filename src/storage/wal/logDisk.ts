@@ -52,6 +52,6 @@ export interface SegmentFile {
   syncNow(): void;
   /** Makes all writes so far durable; `done` is called in a later turn. */
   sync(done: (error: Error | undefined) => void): void;
-  /** Finishes a sync under way first, in the background. */
+  /** Finishes a sync in progress first, in the background. */
   close(): void;
 }

@@ -55,7 +55,7 @@ export class LogFile {
   /** Highest batch number known to be synced; each batch records it, see replay.ts. */
   #synced: number;
   #waiters: { readonly number: number; readonly done: Done }[] = [];
-  /** A sync on the pool is under way, or its callbacks are running. */
+  /** A sync on the pool is in progress, or its callbacks are running. */
   #busy = false;
   /** Segment after which the next one was last prepared: one attempt for each. */
   #preparedAfter = 0;
@@ -130,7 +130,7 @@ export class LogFile {
   }
 
   /**
-   * Starts a new segment with room for `bytes` after its head. The old one is synced first:
+   * Starts a new segment with space for `bytes` after its head. The old one is synced first:
    * recovery relies on it, and only one file at a time then has unsynced data.
    * @returns false if the disk failed.
    */
@@ -199,11 +199,11 @@ export class LogFile {
     return false;
   }
 
-  /** Removes the oldest segments as long as `isSpent` is true, but never the active one. */
-  dropOldest(isSpent: (sequence: number) => boolean): void {
+  /** Removes the oldest segments as long as `isObsolete` is true, but never the active one. */
+  dropOldest(isObsolete: (sequence: number) => boolean): void {
     const dropped: OpenSegment[] = [];
     for (const segment of this.#segments) {
-      if (segment === this.#active || !isSpent(segment.sequence)) break;
+      if (segment === this.#active || !isObsolete(segment.sequence)) break;
       dropped.push(segment);
     }
     this.#segments.splice(0, dropped.length);
@@ -276,7 +276,7 @@ export class LogFile {
 
   #reject(done: Done): false {
     const fault = this.#fault;
-    // Keep the order: waiters of the sync under way fail first, when it ends.
+    // Keep the order: waiters of the sync in progress fail first, when it ends.
     if (this.#busy) this.#wait(done);
     else this.#options.defer(() => done(fault));
     return false;

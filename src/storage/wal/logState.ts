@@ -83,12 +83,12 @@ export class LogState {
   }
 
   /** First index of the entries if they do not follow the base; undefined if they do. */
-  hole(): number | undefined {
+  gapIndex(): number | undefined {
     return this.entries.first > this.base.index + 1 ? this.entries.first : undefined;
   }
 
   /** Whether the segment holds no entry after the base. */
-  isSpent(sequence: number): boolean {
+  isObsolete(sequence: number): boolean {
     return (this.#indexMax.get(sequence) ?? 0) <= this.base.index;
   }
 

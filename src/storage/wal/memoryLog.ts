@@ -48,7 +48,7 @@ export class MemoryLog implements RaftLog {
   /** State after a crash; the same object if completions are never delayed. */
   #durable: Contents;
   #pending: PendingSave[] = [];
-  #dead = false;
+  #hasCrashed = false;
 
   hasSpace(): boolean {
     return true;
@@ -68,7 +68,7 @@ export class MemoryLog implements RaftLog {
    * other saves. This log is dead from then on and completes nothing more.
    */
   afterCrash(unsyncedKept = 0): MemoryLog {
-    this.#dead = true;
+    this.#hasCrashed = true;
     const contents = copyOf(this.#durable);
     for (const { write } of this.#pending.slice(0, unsyncedKept)) apply(contents, write);
     const { base, entries, hardState, repair } = contents;
@@ -125,7 +125,7 @@ export class MemoryLog implements RaftLog {
   }
 
   save(write: LogWrite, mustSync: boolean, done: Done): boolean {
-    assert(!this.#dead, "a save after the crash");
+    assert(!this.#hasCrashed, "a save after the crash");
     checkEntries(write, this);
     const { delay } = this.#options;
     const needsSync = mustSync || !onlyCommitMoves(write, this.#now.hardState);
@@ -169,7 +169,7 @@ export class MemoryLog implements RaftLog {
 
   #complete(): void {
     const save = this.#pending[0];
-    if (this.#dead || save === undefined) return;
+    if (this.#hasCrashed || save === undefined) return;
     this.#pending.shift();
     apply(this.#durable, save.write);
     save.done();

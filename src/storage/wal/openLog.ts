@@ -12,7 +12,7 @@ import { type OpenSegment, type Recovered, replay } from "./replay.ts";
 import {
   checkSegmentHead,
   encodeSegmentHead,
-  mendSegmentHead,
+  repairSegmentHead,
   segmentHeadBytes,
   segmentName,
   segmentSeed,
@@ -24,7 +24,7 @@ export interface RaftLogOptions extends LogFileOptions {
   readonly membership: Membership;
   /** False for a member that ran before: a missing log is then a fault. */
   readonly mayCreate: boolean;
-  /** Whether another voter could replace what this log lost. If not, a damaged log is refused. */
+  /** Whether another voter could replace what this log lost. If not, a damaged log is rejected. */
   readonly mayRepair: boolean;
   /** Limit for entries kept in memory. */
   readonly recentBytesMax: number;
@@ -81,7 +81,7 @@ function openSegment(options: RaftLogOptions, sequence: number): OpenSegment {
   try {
     const head = new Uint8Array(segmentHeadBytes);
     const got = file.read(head, 0);
-    if (mendSegmentHead(head)) {
+    if (repairSegmentHead(head)) {
       options.log.warn("repaired the damaged header of a log segment from its copy", {
         file: name,
       });

@@ -124,7 +124,7 @@ export class DiskRaftLog implements RaftLog {
     if (!mustSync && onlyCommitMoves(write, this.#state.hardState)) return this.#hold(write, done);
     this.#append(write);
     // Remove the segments that the snapshot replaces only once it is durable.
-    if (write.snapshot && this.#file.syncNow()) this.#dropSpent();
+    if (write.snapshot && this.#file.syncNow()) this.#dropObsolete();
     return this.#file.sync(done);
   }
 
@@ -140,7 +140,7 @@ export class DiskRaftLog implements RaftLog {
     this.#heldHardState = false;
     this.#state.trim(base);
     this.#recent.dropBefore(index + 1);
-    if (this.#file.syncNow()) this.#dropSpent();
+    if (this.#file.syncNow()) this.#dropObsolete();
   }
 
   restart(base: SnapshotMeta, floor: RepairFloor): void {
@@ -154,7 +154,7 @@ export class DiskRaftLog implements RaftLog {
     this.#batch.addRepair(this.#state.repair);
     this.#file.write(this.#batch, this.#state.summary());
     this.#heldHardState = false;
-    if (this.#file.syncNow()) this.#dropSpent();
+    if (this.#file.syncNow()) this.#dropObsolete();
   }
 
   get isOutOfSpace(): boolean {
@@ -254,7 +254,7 @@ export class DiskRaftLog implements RaftLog {
     this.#recent.clear();
   }
 
-  // Opens a batch in a segment with enough room. A new segment starts with a checkpoint, so that
+  // Opens a batch in a segment with enough space. A new segment starts with a checkpoint, so that
   // older ones can be removed.
   #begin(bytes: number): void {
     if (!this.#file.fits(batchHeadBytes + bytes)) {
@@ -287,9 +287,9 @@ export class DiskRaftLog implements RaftLog {
     this.#file.syncNow();
   }
 
-  #dropSpent(): void {
+  #dropObsolete(): void {
     this.#file.dropOldest((sequence) => {
-      const spent = this.#state.isSpent(sequence);
+      const spent = this.#state.isObsolete(sequence);
       if (spent) this.#state.forgetSegment(sequence);
       return spent;
     });

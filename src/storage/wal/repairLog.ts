@@ -21,7 +21,7 @@ import { segmentHeadBytes } from "./segment.ts";
 /** More files set aside than this are removed, lowest names first. */
 const damagedCopiesMax = 8;
 const noteName = "refill.note";
-const asideEnding = ".damaged";
+const damagedSuffix = ".damaged";
 const copyBytes = 1024 * 1024;
 
 /** What the log may have acknowledged, to be stored in the batch `number`. */
@@ -98,10 +98,10 @@ export function setAside(
   if (parts.isNew) writeNote(disk, parts.note);
   for (const { file } of parts.rest.toReversed()) {
     file.close();
-    disk.rename(file.name, file.name + asideEnding);
+    disk.rename(file.name, file.name + damagedSuffix);
   }
   if (parts.isNew) keepCopy(options, parts.active.file);
-  const aside = disk.list().filter((name) => name.endsWith(asideEnding));
+  const aside = disk.list().filter((name) => name.endsWith(damagedSuffix));
   for (const name of aside.sort().slice(0, -damagedCopiesMax)) disk.remove(name);
 }
 
@@ -115,7 +115,7 @@ function keepCopy({ disk, log }: LogFileOptions, file: SegmentFile): void {
   const block = new Uint8Array(copyBytes);
   try {
     const head = block.subarray(0, file.read(block.subarray(0, segmentHeadBytes), 0));
-    const copy = disk.create(file.name + asideEnding, head, file.bytes);
+    const copy = disk.create(file.name + damagedSuffix, head, file.bytes);
     for (let offset = head.length; offset < file.bytes; offset += copyBytes) {
       const count = file.read(block.subarray(0, Math.min(copyBytes, file.bytes - offset)), offset);
       copy.write(block, count, offset);
@@ -156,8 +156,8 @@ function readNote(disk: LogDisk): RepairNote | undefined {
   for (const offset of [0, sectorBytes]) {
     const copy = bytes.subarray(offset, Math.min(got, offset + sectorBytes));
     const view = dataViewOf(copy);
-    const isWhole = copy.length === sectorBytes && magic.equals(copy.subarray(0, 8));
-    if (!isWhole || view.getUint32(12, true) !== crc32c(copy, 16, 56)) continue;
+    const isIntact = copy.length === sectorBytes && magic.equals(copy.subarray(0, 8));
+    if (!isIntact || view.getUint32(12, true) !== crc32c(copy, 16, 56)) continue;
     const { index: number, term } = readFloor(view, 16);
     const vote = MemberId(view.getBigUint64(32, true));
     return { number, term, vote, floor: readFloor(view, 40) };

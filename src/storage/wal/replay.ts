@@ -121,12 +121,12 @@ class Walk {
       if (this.#takeBatch()) continue;
       onRead(this.#position);
       if (this.#nextSegmentContinues()) continue;
-      this.#judgeTail();
+      this.#classifyTail();
       break;
     }
-    const hole = this.#state.hole() ?? this.#missingEnd();
-    if (hole !== undefined) this.#beginAnew(hole);
-    this.#clipCommit();
+    const gapIndex = this.#state.gapIndex() ?? this.#missingEnd();
+    if (gapIndex !== undefined) this.#resetState(gapIndex);
+    this.#clampCommit();
   }
 
   /** The newest segments may contain no entry although their heads show that there were some. */
@@ -139,9 +139,9 @@ class Walk {
   }
 
   // The first segments are missing: the rest of the log is useless.
-  #beginAnew(hole: number): void {
+  #resetState(gapIndex: number): void {
     const first = segmentAt(this.#segments, 0);
-    const failure = { kind: "gap", file: first.file.name, index: hole } as const;
+    const failure = { kind: "gap", file: first.file.name, index: gapIndex } as const;
     const summary = this.#damage?.summary ?? this.#summary ?? this.#state.summary();
     this.#damage = { failure, summary };
     this.#state.reset(this.#state.base);
@@ -198,12 +198,12 @@ class Walk {
     for (let i = 0; i < head.recordCount; i++) {
       const record = readRecordHead(bytes, view, at - offset, seed);
       if (record === undefined || !payloadPasses(bytes, at - offset, record, seed)) return at;
-      if (!belongs(record, last, head)) return at;
+      if (!belongsToBatch(record, last, head)) return at;
       if (record.type === RecordType.entry) last = record;
       at += recordHeadBytes + padTo8(record.payloadBytes);
       if (at > to) return at;
     }
-    return last === undefined || endsAsSaid(last, head) ? undefined : start + batchHeadBytes;
+    return last === undefined || matchesSummary(last, head) ? undefined : start + batchHeadBytes;
   }
 
   #applyBatch(head: BatchHead): void {
@@ -269,15 +269,15 @@ class Walk {
     if (head === undefined || head.number !== this.#expected) return false;
     this.#position++;
     this.#at = next;
-    this.#window.turnTo(next.file);
+    this.#window.switchTo(next.file);
     this.#offset = segmentHeadBytes;
     return true;
   }
 
   // Applies the rule at the top of this file.
-  #judgeTail(): void {
+  #classifyTail(): void {
     const expected = this.#expected ?? 1;
-    const behind = this.#lookBehind();
+    const behind = this.#scanRemainder();
     // Older segments are removed only after a batch in a newer one was synced, so the first batch
     // here cannot be torn.
     const neverTorn = this.#expected === undefined && this.#at.sequence > 1;
@@ -287,12 +287,12 @@ class Walk {
     }
     this.#torn = this.#beginsBatch();
     if (behind.newest !== undefined && behind.newest.number >= expected) {
-      this.#keepPromise(behind.newest.summary);
+      this.#preserveVote(behind.newest.summary);
     }
   }
 
-  // Keeping an unanswered vote does no harm; losing an answered one would.
-  #keepPromise({ term, vote }: LogSummary): void {
+  // Keeping a vote that was never sent is safe; losing one that was sent is not.
+  #preserveVote({ term, vote }: LogSummary): void {
     const { hardState } = this.#state;
     const isNewer =
       term > hardState.term || (term === hardState.term && hardState.vote === noMember);
@@ -300,13 +300,13 @@ class Walk {
   }
 
   /** Reads all heads from here on, whether their batches are intact or not. */
-  #lookBehind(): Behind {
-    const behind: Behind = { synced: 0, newest: undefined };
+  #scanRemainder(): Remainder {
+    const behind: Remainder = { synced: 0, newest: undefined };
     for (let i = this.#position; i < this.#segments.length; i++) {
       const segment = segmentAt(this.#segments, i);
       const from = i === this.#position ? this.#offset : segmentHeadBytes;
       const window = i === this.#position ? this.#window : new SegmentWindow(segment.file);
-      lookThrough(segment, window, from, behind);
+      scanSegment(segment, window, from, behind);
     }
     return behind;
   }
@@ -347,7 +347,7 @@ class Walk {
 
   // The saved commit index may lie beyond entries that the crash took; the base is always
   // committed.
-  #clipCommit(): void {
+  #clampCommit(): void {
     const { hardState, base, lastIndex } = this.#state;
     const commit = LogIndex(Math.max(base.index, Math.min(hardState.commit, lastIndex)));
     this.#state.hardState = { ...hardState, commit };
@@ -356,7 +356,11 @@ class Walk {
 
 // A misplaced write leaves valid records from another place in the segment. The summary in the
 // batch's head exposes all of them.
-function belongs(record: RecordHead, last: RecordHead | undefined, head: BatchHead): boolean {
+function belongsToBatch(
+  record: RecordHead,
+  last: RecordHead | undefined,
+  head: BatchHead,
+): boolean {
   switch (record.type) {
     case RecordType.entry:
       return last === undefined || record.index === last.index + 1;
@@ -367,23 +371,23 @@ function belongs(record: RecordHead, last: RecordHead | undefined, head: BatchHe
   }
 }
 
-function endsAsSaid({ index, term }: RecordHead, { summary }: BatchHead): boolean {
+function matchesSummary({ index, term }: RecordHead, { summary }: BatchHead): boolean {
   const { last, isRepairing } = summary;
   // During a repair the floor may be higher than the last entry, but an entry above it is wrong.
   return isRepairing ? index <= last.index : index === last.index && term === last.term;
 }
 
-interface Behind {
+interface Remainder {
   /** Highest batch number that any head records as synced. */
   synced: number;
   newest: BatchHead | undefined;
 }
 
-function lookThrough(
+function scanSegment(
   segment: OpenSegment,
   window: SegmentWindow,
   from: number,
-  behind: Behind,
+  behind: Remainder,
 ): void {
   if (segment.isNew === true) return;
   const last = segment.file.bytes - batchHeadBytes;

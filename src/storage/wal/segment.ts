@@ -66,14 +66,14 @@ export function segmentSeed(head: Uint8Array): number {
  * Replaces damaged fields by their copy.
  * @returns true if `head` was changed.
  */
-export function mendSegmentHead(head: Uint8Array): boolean {
+export function repairSegmentHead(head: Uint8Array): boolean {
   const copy = head.subarray(copyOffset, copyOffset + fieldsBytes);
-  if (isWhole(head.subarray(0, fieldsBytes)) || !isWhole(copy)) return false;
+  if (isIntact(head.subarray(0, fieldsBytes)) || !isIntact(copy)) return false;
   head.set(copy);
   return true;
 }
 
-function isWhole(fields: Uint8Array): boolean {
+function isIntact(fields: Uint8Array): boolean {
   if (fields.length < fieldsBytes || !magic.equals(fields.subarray(0, 8))) return false;
   const view = dataViewOf(fields);
   const crc = crc32c(fields, 16, fieldsBytes);
@@ -83,9 +83,9 @@ function isWhole(fields: Uint8Array): boolean {
 /** @throws {LogFault} unless `bytes` are the head of this owner's segment with this sequence. */
 export function checkSegmentHead(
   bytes: Uint8Array,
-  want: { readonly name: string; readonly owner: LogOwner; readonly sequence: number },
+  expected: { readonly name: string; readonly owner: LogOwner; readonly sequence: number },
 ): void {
-  const file = want.name;
+  const file = expected.name;
   const view = dataViewOf(bytes);
   const whole = bytes.length === segmentHeadBytes && magic.equals(bytes.subarray(0, 8));
   if (!whole) throw new LogFault({ kind: "damaged", file, offset: 0 });
@@ -94,11 +94,11 @@ export function checkSegmentHead(
   // Check the version first: another one may store its checksum elsewhere.
   if (version !== logFormatVersion) throw new LogFault({ kind: "formatVersion", file, version });
   if (!passes) throw new LogFault({ kind: "damaged", file, offset: 12 });
-  const { clusterId, memberId } = want.owner;
+  const { clusterId, memberId } = expected.owner;
   if (view.getBigUint64(24, true) !== clusterId)
     throw new LogFault({ kind: "foreignCluster", file });
   if (view.getBigUint64(32, true) !== memberId) throw new LogFault({ kind: "foreignMember", file });
-  if (view.getBigUint64(40, true) !== BigInt(want.sequence)) {
+  if (view.getBigUint64(40, true) !== BigInt(expected.sequence)) {
     throw new LogFault({ kind: "damaged", file, offset: 40 });
   }
 }

@@ -18,7 +18,7 @@ export class SegmentWindow {
   }
 
   /** Switches to another file and discards the content. */
-  turnTo(file: SegmentFile): void {
+  switchTo(file: SegmentFile): void {
     this.#file = file;
     this.bytes = this.#buffer.subarray(0, 0);
     this.view = dataViewOf(this.bytes);

@@ -43,7 +43,7 @@ const rowsOf = (count: number, valueBytes: number): Rows =>
     return [`${i}`.padStart(8, "0"), Buffer.alloc(valueBytes, i)] as const;
   });
 
-test("what goes in comes out, and the tree is as high as it must be", () => {
+test("rows round-trip through a bolt file, and the tree has the expected height", () => {
   const cases = [
     { rows: rowsOf(0, 0), levels: 0, reason: "no row" },
     { rows: rowsOf(1, 0), levels: 0, reason: "an empty value" },
@@ -67,14 +67,14 @@ test("what goes in comes out, and the tree is as high as it must be", () => {
   }
 });
 
-test("buckets come in any order, and so many that their root is a tree", () => {
+test("buckets can be written in any order, and in numbers that need a multi-level root", () => {
   const names = Array.from({ length: 300 }, (_, i) => `b${(i * 7) % 300}`);
   const buckets = Object.fromEntries(names.map((name, i) => [name, rowsOf(i % 40, i)]));
   assertHolds(fileOf(buckets), buckets);
   assertHolds(fileOf({}), {});
 });
 
-test("any rows", () => {
+test("random rows round-trip through a bolt file", () => {
   const bytes = fc.oneof(
     { weight: 8, arbitrary: fc.integer({ min: 0, max: 300 }) },
     { weight: 1, arbitrary: fc.integer({ min: 3_900, max: 4_200 }) },
@@ -97,7 +97,7 @@ test("any rows", () => {
   );
 });
 
-test("keys that do not ascend, or cannot be, are mistakes", () => {
+test("unsorted or invalid keys fail an assertion", () => {
   const value = Buffer.alloc(1);
   for (const keys of [["b", "a"], ["a", "a"], [""], ["k".repeat(32_769)]]) {
     const rows = keys.map((key) => [key, value] as const);

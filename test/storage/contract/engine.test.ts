@@ -76,7 +76,7 @@ onEach("a new engine is empty", (engine) => {
   assert.deepEqual(rowsOf(engine), []);
 });
 
-onEach("rows may be read during a scan", async (engine) => {
+onEach("rows can be read during a scan", async (engine) => {
   await submit(engine, { puts: [put("a", "c"), put("b", "a"), put("c", "b")] });
   const seen: string[] = [];
   engine.scan({ table: Table.key, from: bytes("b") }, (key, value) => {
@@ -94,7 +94,7 @@ onEach("a batch is visible when it is done, not before", async (engine) => {
   assert.equal(text(engine.get(Table.key, bytes("a"))), "1");
 });
 
-onEach("done never comes within submit", async (engine) => {
+onEach("submit never calls its callback synchronously", async (engine) => {
   let within = true;
   const written = new Promise<boolean>((resolve) => {
     engine.submit({ puts: [], deletes: [] }, () => resolve(within));
@@ -114,7 +114,7 @@ onEach("puts replace, deletes come after the puts, absent keys may be deleted", 
   assert.equal(engine.rowCount(Table.lease), 0);
 });
 
-onEach("tables are apart", async (engine) => {
+onEach("tables are independent of each other", async (engine) => {
   const all = Object.values(Table);
   await submit(engine, { puts: all.map((table) => put("k", `${table}`, table)) });
   await submit(engine, { deletes: [del("k", Table.lease)] });
@@ -161,7 +161,7 @@ onEach("bytes that were read belong to the caller", async (engine) => {
   assert.equal(text(engine.get(Table.key, bytes("a"))), "value");
 });
 
-onEach("bytes that were written are the caller's again when done", async (engine) => {
+onEach("the caller may reuse written buffers once the batch completes", async (engine) => {
   const row = put("a", "value");
   await submit(engine, { puts: [row] });
   row.key.fill(120);
@@ -169,7 +169,7 @@ onEach("bytes that were written are the caller's again when done", async (engine
   assert.deepEqual(rowsOf(engine), ["a=value"]);
 });
 
-onEach("keys of 1 to 511 bytes, values of any length", async (engine) => {
+onEach("keys of 1 to 511 bytes and values of any length are stored", async (engine) => {
   const long = "k".repeat(511);
   const large = "v".repeat(100_000);
   await submit(engine, { puts: [put("k", ""), put(long, large)] });
@@ -188,13 +188,13 @@ onEach("keys of 1 to 511 bytes, values of any length", async (engine) => {
   await submit(engine, {});
 });
 
-onEach("one batch at a time", async (engine) => {
+onEach("a second concurrent batch is rejected", async (engine) => {
   const written = submit(engine, { puts: [put("a", "1")] });
   assert.throws(() => engine.submit({ puts: [], deletes: [] }, () => {}), AssertionFailure);
   await written;
 });
 
-onEach("close waits for the batch under way", async (_engine, make) => {
+onEach("close waits for the batch in progress", async (_engine, make) => {
   const other = make();
   let done = false;
   other.submit({ puts: [put("a", "1")], deletes: [] }, () => {
@@ -217,7 +217,7 @@ function pinnedRows(pin: PinnedRows, perCall: number): string[] {
   return rows;
 }
 
-onEach("a pin shows one moment of all tables, however much is written later", async (engine) => {
+onEach("a pin is a snapshot of all tables that later writes do not change", async (engine) => {
   const puts = Array.from({ length: 700 }, (_, i) => put(`k${1000 + i}`, "old"));
   await submit(engine, { puts: [...puts, put("m", "1", Table.meta), put("l", "1", Table.lease)] });
   const pin = engine.pin();
@@ -236,7 +236,7 @@ onEach("a pin shows one moment of all tables, however much is written later", as
   assert.equal(pin.isOpen, false);
 });
 
-onEach("a pin is read while batches change what lies before it", async (engine) => {
+onEach("a pin can be read while batches change its unread rows", async (engine) => {
   const puts = Array.from({ length: 1000 }, (_, i) => put(`k${1000 + i}`, "old"));
   await submit(engine, { puts });
   const pin = engine.pin();
@@ -257,7 +257,7 @@ onEach("a pin is read while batches change what lies before it", async (engine) 
   pin.close();
 });
 
-onEach("a pin gives values of all lengths while others take their place", async (engine) => {
+onEach("a pin returns values of any length while they are overwritten", async (engine) => {
   const lengths = [0, 1, 300, 1_900, 2_100, 4_080, 5_000, 31_000, 33_000, 70_000, 300_000];
   const filled = (letter: string, i: number) =>
     `${letter}${i}`.padEnd(lengths[i % lengths.length] ?? 0, ".");
@@ -275,7 +275,7 @@ onEach("a pin gives values of all lengths while others take their place", async 
 });
 
 for (const name of engines) {
-  test(`${name}: a map that grows far may take the pins with it, and says so`, async () => {
+  test(`${name}: a pin that is invalidated by map growth reports an error`, async () => {
     const directory = path.join(folder, `${++folders}`);
     const engine = new LmdbEngine({ engine: name, directory, mapBytes: 1 << 19 });
     await submit(engine, { puts: [put("a", "1")] });
@@ -298,7 +298,7 @@ for (const name of engines) {
   });
 }
 
-onEach("the size follows what is stored", async (engine) => {
+onEach("the reported size tracks the stored data", async (engine) => {
   const empty = engine.size();
   const puts = Array.from({ length: 200 }, (_, i) => put(`k${i}`, "v".repeat(1000)));
   await submit(engine, { puts });

@@ -10,7 +10,7 @@ import { FsLogDisk } from "../../../src/storage/wal/diskFs.ts";
 import type { RaftLog } from "../../../src/storage/wal/log.ts";
 import { MemoryLog } from "../../../src/storage/wal/memoryLog.ts";
 import { openRaftLog } from "../../../src/storage/wal/raftLog.ts";
-import { entries, entry, hardState, membership, options, pictureOf } from "../logFixture.ts";
+import { contentsOf, entries, entry, hardState, membership, options } from "../logFixture.ts";
 
 interface Subject {
   readonly name: string;
@@ -95,33 +95,36 @@ onEach("a saved repair floor survives a restart", async ({ log, reopen }) => {
   again.close();
 });
 
-onEach("what was saved is read at once and after a restart", async ({ log, reopen }) => {
+onEach("saved entries are readable immediately and after a restart", async ({ log, reopen }) => {
   await save(log, { hardState: hardState(2, 0xa2n, 0), entries: entries(1, 4) });
   await save(log, { entries: [entry(4, 2, 0), entry(5, 2, 3000)] });
   await save(log, { hardState: hardState(3, 0xffffffffffffffffn, 4), entries: [] });
-  const picture = pictureOf(log);
+  const picture = contentsOf(log);
   assert.equal(log.term(LogIndex(3)), 1);
   assert.equal(log.term(LogIndex(4)), 2);
   assert.equal(log.term(LogIndex(6)), undefined);
   log.close();
   const again = reopen();
-  assert.deepEqual(pictureOf(again), picture);
+  assert.deepEqual(contentsOf(again), picture);
   assert.equal(again.initialState().hardState.vote, MemberId(0xffffffffffffffffn));
   again.close();
 });
 
-onEach("entries replace what is at or after the first one's index", async ({ log, reopen }) => {
-  await save(log, { entries: entries(1, 10) });
-  await save(log, { entries: [entry(4, 2), entry(5, 2)] });
-  assert.equal(log.lastIndex(), 5);
-  assert.equal(log.term(LogIndex(4)), 2);
-  await save(log, { entries: [entry(6, 3)] });
-  const picture = pictureOf(log);
-  log.close();
-  const again = reopen();
-  assert.deepEqual(pictureOf(again), picture);
-  again.close();
-});
+onEach(
+  "saved entries replace existing entries from their first index on",
+  async ({ log, reopen }) => {
+    await save(log, { entries: entries(1, 10) });
+    await save(log, { entries: [entry(4, 2), entry(5, 2)] });
+    assert.equal(log.lastIndex(), 5);
+    assert.equal(log.term(LogIndex(4)), 2);
+    await save(log, { entries: [entry(6, 3)] });
+    const picture = contentsOf(log);
+    log.close();
+    const again = reopen();
+    assert.deepEqual(contentsOf(again), picture);
+    again.close();
+  },
+);
 
 onEach("reads stop at the byte limit, but give one entry at least", async ({ log }) => {
   await save(log, { entries: entries(1, 11, 1, 100) });
@@ -146,7 +149,7 @@ onEach("reads stop at the byte limit, but give one entry at least", async ({ log
   log.close();
 });
 
-onEach("entries that do not follow are a mistake", async ({ log }) => {
+onEach("non-contiguous entries fail an assertion", async ({ log }) => {
   await save(log, { entries: entries(1, 4, 2) });
   const rows = [
     { add: [entry(5, 2)], reason: "a gap" },
@@ -162,7 +165,7 @@ onEach("entries that do not follow are a mistake", async ({ log }) => {
   log.close();
 });
 
-onEach("a snapshot takes the place of the log", async ({ log, reopen }) => {
+onEach("a snapshot replaces the log", async ({ log, reopen }) => {
   await save(log, { hardState: hardState(1, 0n, 3), entries: entries(1, 6) });
   const members = { ...membership, outgoing: [MemberId(9n)] };
   const snapshot = { index: LogIndex(100), term: Term(4), membership: members };
@@ -171,15 +174,15 @@ onEach("a snapshot takes the place of the log", async ({ log, reopen }) => {
   assert.equal(log.lastIndex(), 101);
   assert.equal(log.term(LogIndex(100)), 4);
   assert.equal(log.term(LogIndex(99)), undefined);
-  const picture = pictureOf(log);
+  const picture = contentsOf(log);
   log.close();
   const again = reopen();
-  assert.deepEqual(pictureOf(again), picture);
+  assert.deepEqual(contentsOf(again), picture);
   assert.deepEqual(again.initialState().membership, members);
   again.close();
 });
 
-onEach("compaction forgets the front and keeps the rest", async ({ log, reopen }) => {
+onEach("compaction removes the oldest entries and keeps the rest", async ({ log, reopen }) => {
   for (let i = 1; i < 60; i++) await save(log, { entries: [entry(i, 1, 400)] });
   await save(log, { hardState: hardState(1, 0n, 59), entries: [] });
   log.compact(LogIndex(40), { voters: [MemberId(7n)], outgoing: [], learners: [] });
@@ -190,10 +193,10 @@ onEach("compaction forgets the front and keeps the rest", async ({ log, reopen }
   log.compact(LogIndex(10), membership);
   assert.equal(log.firstIndex(), 41, "a second, lower compaction changes nothing");
   assert.throws(() => log.compact(LogIndex(60), membership), AssertionFailure);
-  const picture = pictureOf(log);
+  const picture = contentsOf(log);
   log.close();
   const again = reopen();
-  assert.deepEqual(pictureOf(again), picture);
+  assert.deepEqual(contentsOf(again), picture);
   await save(again, { entries: [entry(60)] });
   again.compact(LogIndex(60), membership);
   assert.equal(again.firstIndex(), 61);
@@ -201,25 +204,22 @@ onEach("compaction forgets the front and keeps the rest", async ({ log, reopen }
   again.close();
 });
 
-onEach(
-  "completions come in the order of the saves, not before all before them",
-  async ({ log }) => {
-    const finished: number[] = [];
-    const saves = [1, 2, 3, 4, 5, 6].map((i) => {
-      // The fourth only moves the commit: it may be lost, but it must not overtake.
-      const commitOnly = i === 4;
-      const write = commitOnly
-        ? { hardState: hardState(0, 0n, 2), entries: [] }
-        : { entries: [entry(i < 4 ? i : i - 1)] };
-      return save(log, write, !commitOnly).then(() => finished.push(i));
-    });
-    await Promise.all(saves);
-    assert.deepEqual(finished, [1, 2, 3, 4, 5, 6]);
-    log.close();
-  },
-);
+onEach("saves complete in the order in which they were issued", async ({ log }) => {
+  const finished: number[] = [];
+  const saves = [1, 2, 3, 4, 5, 6].map((i) => {
+    // The fourth only moves the commit: it may be lost, but it must not overtake.
+    const commitOnly = i === 4;
+    const write = commitOnly
+      ? { hardState: hardState(0, 0n, 2), entries: [] }
+      : { entries: [entry(i < 4 ? i : i - 1)] };
+    return save(log, write, !commitOnly).then(() => finished.push(i));
+  });
+  await Promise.all(saves);
+  assert.deepEqual(finished, [1, 2, 3, 4, 5, 6]);
+  log.close();
+});
 
-onEach("a commit that moved alone survives a clean close", async ({ log, reopen }) => {
+onEach("a commit-only save survives a clean close", async ({ log, reopen }) => {
   await save(log, { hardState: hardState(1, 0n, 0), entries: entries(1, 4) });
   await save(log, { hardState: hardState(1, 0n, 3), entries: [] }, false);
   assert.equal(log.initialState().hardState.commit, 3);
@@ -241,7 +241,7 @@ onEach(
 );
 
 for (const { name, make } of subjects) {
-  test(`${name}: sizes of entries are told in order, also behind a compaction and after a start`, async () => {
+  test(`${name}: entry sizes are visited in order, also after compaction and restart`, async () => {
     const { log, reopen } = make();
     for (let index = 1; index <= 40; index++) {
       const one = entry(index, 1, index % 2 ? 100 : 2000);

@@ -11,23 +11,23 @@ import { MemoryBackend } from "../../../src/storage/memory/memoryBackend.ts";
 import type {
   IncomingStore,
   StoreBackend,
-  StoreMoment,
+  StorePosition,
 } from "../../../src/storage/storeBackend.ts";
 import {
   backendOptions,
   engines,
   finished,
-  beginning as nothing,
+  initialBase as nothing,
   submit,
 } from "../storeFixture.ts";
 
-/** A home, and what the next start finds after this one died as it stands. */
-interface Made {
+/** A backend, and the backend that a restart would open if it crashed now. */
+interface Fixture {
   readonly backend: StoreBackend;
-  restart(logBase: StoreMoment): Promise<StoreBackend>;
+  restart(logBase: StorePosition): Promise<StoreBackend>;
 }
 
-const moment = (index: number, term = 1): StoreMoment => ({
+const positionAt = (index: number, term = 1): StorePosition => ({
   index: LogIndex(index),
   term: Term(term),
 });
@@ -35,17 +35,17 @@ const moment = (index: number, term = 1): StoreMoment => ({
 const folder = tempDir();
 let folders = 0;
 
-const makers: readonly { readonly name: string; make(): Made }[] = [
+const makers: readonly { readonly name: string; make(): Fixture }[] = [
   ...engines.map((engine) => ({
     name: engine,
-    make: (): Made => {
+    make: (): Fixture => {
       const directory = path.join(folder, `${++folders}`, "store");
-      const open = (logBase: StoreMoment): StoreBackend =>
+      const open = (logBase: StorePosition): StoreBackend =>
         // A small map, so that snapshots pass through its growth.
         openLmdbBackend(backendOptions(directory, { engine, logBase }));
       const backend = open(nothing);
       // The files as they are now; storage/storeCrash.slow.test.ts kills a process.
-      const restart = async (logBase: StoreMoment): Promise<StoreBackend> => {
+      const restart = async (logBase: StorePosition): Promise<StoreBackend> => {
         await backend.close();
         return open(logBase);
       };
@@ -83,8 +83,8 @@ function rowsOf(engine: Engine): string[] {
   return rows;
 }
 
-/** One test per home. */
-function onEach(title: string, run: (made: Made) => unknown): void {
+/** One test per backend. */
+function onEach(title: string, run: (made: Fixture) => unknown): void {
   for (const { name, make } of makers) {
     test(`${name}: ${title}`, async () => {
       const made = make();
@@ -94,13 +94,13 @@ function onEach(title: string, run: (made: Made) => unknown): void {
   }
 }
 
-onEach("an incoming store takes the place of the one in use", async ({ backend }) => {
+onEach("an incoming store replaces the current one", async ({ backend }) => {
   await submit(backend.engine, { puts: [row("a", "old"), row("b", "old")] });
   const old = backend.engine;
   const incoming = await incomingOf(backend, row("m", "1", Table.meta), row("a", "new"));
   await finished((done) => incoming.add([row("c", "new")], done));
   assert.deepEqual(rowsOf(backend.engine), ["1/a=old", "1/b=old"], "not in use yet");
-  await finished((done) => incoming.finish(moment(9), done));
+  await finished((done) => incoming.finish(positionAt(9), done));
   assert.equal(backend.engine, old);
   await finished((done) => incoming.commit(done));
   assert.notEqual(backend.engine, old);
@@ -109,56 +109,59 @@ onEach("an incoming store takes the place of the one in use", async ({ backend }
   assert.deepEqual(rowsOf(backend.engine), ["0/m=1", "1/a=new", "1/c=new", "1/d=later"]);
 });
 
-onEach("the swap waits for the batch under way, and nobody sees a closed engine", async (made) => {
-  const { backend } = made;
-  const incoming = await incomingOf(backend, row("a", "new"));
-  await finished((done) => incoming.finish(moment(9), done));
-  const order: string[] = [];
-  const old = backend.engine;
-  old.submit({ puts: [row("x", "1")], deletes: [] }, () => {
-    order.push("first batch");
-    // A member that rests its writer does not do this; the home waits all the same.
-    old.submit({ puts: [row("x", "2")], deletes: [] }, () => order.push("second batch"));
-  });
-  let isDone = false;
-  const committed = finished((done) =>
-    incoming.commit((error) => {
-      isDone = true;
-      order.push("commit");
-      done(error);
-    }),
-  );
-  assert.equal(isDone, false, "done never comes within commit");
-  // Every turn until then reads from an engine that answers.
-  while (!isDone) {
-    backend.engine.get(Table.key, Buffer.from("x"));
-    backend.engine.size();
-    await new Promise(setImmediate);
-  }
-  await committed;
-  assert.deepEqual(order, ["first batch", "second batch", "commit"]);
-  assert.deepEqual(rowsOf(backend.engine), ["1/a=new"]);
-});
+onEach(
+  "the swap waits for the batch in progress, and readers never see a closed engine",
+  async (made) => {
+    const { backend } = made;
+    const incoming = await incomingOf(backend, row("a", "new"));
+    await finished((done) => incoming.finish(positionAt(9), done));
+    const order: string[] = [];
+    const old = backend.engine;
+    old.submit({ puts: [row("x", "1")], deletes: [] }, () => {
+      order.push("first batch");
+      // A member pauses its writer first, but the backend waits in any case.
+      old.submit({ puts: [row("x", "2")], deletes: [] }, () => order.push("second batch"));
+    });
+    let isDone = false;
+    const committed = finished((done) =>
+      incoming.commit((error) => {
+        isDone = true;
+        order.push("commit");
+        done(error);
+      }),
+    );
+    assert.equal(isDone, false, "done never comes within commit");
+    // Until then, the engine is readable in every turn.
+    while (!isDone) {
+      backend.engine.get(Table.key, Buffer.from("x"));
+      backend.engine.size();
+      await new Promise(setImmediate);
+    }
+    await committed;
+    assert.deepEqual(order, ["first batch", "second batch", "commit"]);
+    assert.deepEqual(rowsOf(backend.engine), ["1/a=new"]);
+  },
+);
 
-onEach("what is pinned in the old store is let go by the swap", async ({ backend }) => {
+onEach("the swap releases pins of the old store", async ({ backend }) => {
   await submit(backend.engine, { puts: [row("a", "old")] });
   const pin = backend.engine.pin();
   const incoming = await incomingOf(backend, row("a", "new"));
-  await finished((done) => incoming.finish(moment(9), done));
+  await finished((done) => incoming.finish(positionAt(9), done));
   assert.equal(pin.isOpen, true);
   await finished((done) => incoming.commit(done));
   assert.equal(pin.isOpen, false);
   pin.close();
 });
 
-onEach("a snapshot larger than any map so far", async ({ backend }) => {
+onEach("a snapshot larger than the current map is installed", async ({ backend }) => {
   const incoming = backend.begin();
   const value = "v".repeat(900);
   const many = Array.from({ length: 2000 }, (_, i) => row(`k${10_000 + i}`, value));
   for (let i = 0; i < many.length; i += 250) {
     await finished((done) => incoming.add(many.slice(i, i + 250), done));
   }
-  await finished((done) => incoming.finish(moment(9), done));
+  await finished((done) => incoming.finish(positionAt(9), done));
   await finished((done) => incoming.commit(done));
   assert.equal(rowsOf(backend.engine).length, 2000);
   assert.ok(backend.engine.size().inUseBytes > 2000 * 900);
@@ -173,62 +176,62 @@ onEach("an abandoned store leaves nothing, and another one may begin", async ({ 
   first.abandon();
   first.abandon();
   const second = await incomingOf(backend, row("c", "second"));
-  await finished((done) => second.finish(moment(9), done));
+  await finished((done) => second.finish(positionAt(9), done));
   second.abandon();
   assert.deepEqual(rowsOf(backend.engine), ["1/a=old"]);
   const third = await incomingOf(backend, row("d", "third"));
-  await finished((done) => third.finish(moment(9), done));
+  await finished((done) => third.finish(positionAt(9), done));
   await finished((done) => third.commit(done));
   assert.deepEqual(rowsOf(backend.engine), ["1/d=third"]);
   await incomingOf(backend);
 });
 
-onEach("an abandoned store calls back no more", async ({ backend }) => {
+onEach("an abandoned store invokes no further callbacks", async ({ backend }) => {
   for (const step of ["add", "finish"]) {
     const incoming = backend.begin();
     const called = (): never => assert.fail("abandoned");
     if (step === "add") incoming.add([row("a", "1")], called);
-    else incoming.finish(moment(1), called);
+    else incoming.finish(positionAt(1), called);
     incoming.abandon();
     await submit(backend.engine, { puts: [row("x", step)] });
     await submit(backend.engine, { puts: [row("y", step)] });
   }
 });
 
-onEach("steps out of order are mistakes", async ({ backend }) => {
+onEach("calling the steps out of order fails an assertion", async ({ backend }) => {
   const nop = (): void => {};
   const incoming = backend.begin();
   assert.throws(() => incoming.commit(nop), AssertionFailure);
   const added = finished((done) => incoming.add([row("a", "1")], done));
   assert.throws(() => incoming.add([], nop), AssertionFailure);
-  assert.throws(() => incoming.finish(moment(1), nop), AssertionFailure);
+  assert.throws(() => incoming.finish(positionAt(1), nop), AssertionFailure);
   await added;
-  await finished((done) => incoming.finish(moment(1), done));
+  await finished((done) => incoming.finish(positionAt(1), done));
   assert.throws(() => incoming.add([], nop), AssertionFailure);
   const committed = finished((done) => incoming.commit(done));
   assert.throws(() => incoming.abandon(), AssertionFailure);
   await committed;
 });
 
-onEach("rows change once more before the store is whole", async ({ backend }) => {
+onEach("rows of an incoming store can change until it is finished", async ({ backend }) => {
   const incoming = await incomingOf(backend, row("a", "1"), row("b", "1"), row("c", "1"));
   const change = {
     puts: [row("b", "2"), row("d", "2")],
     deletes: [row("a", ""), row("none", "")],
   };
   await finished((done) => incoming.change(change, done));
-  await finished((done) => incoming.finish(moment(9), done));
+  await finished((done) => incoming.finish(positionAt(9), done));
   await finished((done) => incoming.commit(done));
   assert.deepEqual(rowsOf(backend.engine), ["1/b=2", "1/c=1", "1/d=2"]);
 });
 
-onEach("a store that replaces the one in use is found by who holds that", async ({ backend }) => {
+onEach("holders of the current store see its replacement", async ({ backend }) => {
   const rows = [row("m", "1", Table.meta), row("a", "1"), row("b", "1")];
   await submit(backend.engine, { puts: rows });
   const { engine } = backend;
   const pin = engine.pin();
   const incoming = await incomingOf(backend, ...rows);
-  await finished((done) => incoming.finish(moment(9), done));
+  await finished((done) => incoming.finish(positionAt(9), done));
   let isDone = false;
   engine.submit({ puts: [row("a", "late")], deletes: [] }, () => {});
   const replaced = finished((done) =>
@@ -238,7 +241,7 @@ onEach("a store that replaces the one in use is found by who holds that", async 
     }),
   );
   assert.equal(isDone, false, "done never comes within replace");
-  // Every turn until then reads from an engine that answers.
+  // Until then, the engine is readable in every turn.
   while (!isDone) {
     assert.ok(engine.get(Table.key, Buffer.from("b")));
     await new Promise(setImmediate);
@@ -253,20 +256,20 @@ onEach("a store that replaces the one in use is found by who holds that", async 
   other.abandon();
 });
 
-/** How far an incoming store comes before the member dies. */
-const deaths: readonly { at: string; base: StoreMoment; want: "old" | "new" }[] = [
+/** How far an incoming store progresses before the member crashes. */
+const crashCases: readonly { at: string; base: StorePosition; want: "old" | "new" }[] = [
   { at: "begun", base: nothing, want: "old" },
-  { at: "begun", base: moment(9), want: "old" },
-  { at: "adding", base: moment(9), want: "old" },
-  { at: "added", base: moment(9), want: "old" },
+  { at: "begun", base: positionAt(9), want: "old" },
+  { at: "adding", base: positionAt(9), want: "old" },
+  { at: "added", base: positionAt(9), want: "old" },
   { at: "finishing", base: nothing, want: "old" },
   { at: "finished", base: nothing, want: "old" },
-  { at: "finished", base: moment(8), want: "old" },
-  { at: "finished", base: moment(9, 2), want: "old" },
-  { at: "finished", base: moment(9), want: "new" },
-  { at: "committing", base: moment(9), want: "new" },
-  { at: "committed", base: moment(9), want: "new" },
-  { at: "committed", base: moment(12), want: "new" },
+  { at: "finished", base: positionAt(8), want: "old" },
+  { at: "finished", base: positionAt(9, 2), want: "old" },
+  { at: "finished", base: positionAt(9), want: "new" },
+  { at: "committing", base: positionAt(9), want: "new" },
+  { at: "committed", base: positionAt(9), want: "new" },
+  { at: "committed", base: positionAt(12), want: "new" },
 ];
 
 async function advance(backend: StoreBackend, at: string): Promise<void> {
@@ -278,7 +281,7 @@ async function advance(backend: StoreBackend, at: string): Promise<void> {
   if (reach < 2) return;
   await added;
   if (reach < 3) return;
-  const isFinished = finished((done) => incoming.finish(moment(9), done));
+  const isFinished = finished((done) => incoming.finish(positionAt(9), done));
   if (reach < 4) return;
   await isFinished;
   if (reach < 5) return;
@@ -286,15 +289,18 @@ async function advance(backend: StoreBackend, at: string): Promise<void> {
   if (reach === 6) await isCommitted;
 }
 
-for (const { at, base, want } of deaths) {
-  onEach(`dead while ${at}, log behind ${base.index}/${base.term}: ${want}`, async (made) => {
-    await submit(made.backend.engine, { puts: [row("a", "old")] });
-    await advance(made.backend, at);
-    const next = await made.restart(base);
-    assert.deepEqual(rowsOf(next.engine), [`1/a=${want}`]);
-    // And once more: what was decided stays decided.
-    const incoming = await incomingOf(next, row("a", "newer"));
-    incoming.abandon();
-    await next.close();
-  });
+for (const { at, base, want } of crashCases) {
+  onEach(
+    `recovery from a crash at step ${at} with log base ${base.index}/${base.term} finds: ${want}`,
+    async (made) => {
+      await submit(made.backend.engine, { puts: [row("a", "old")] });
+      await advance(made.backend, at);
+      const next = await made.restart(base);
+      assert.deepEqual(rowsOf(next.engine), [`1/a=${want}`]);
+      // A second restart gives the same result.
+      const incoming = await incomingOf(next, row("a", "newer"));
+      incoming.abandon();
+      await next.close();
+    },
+  );
 }
