@@ -2,7 +2,12 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
-import { errBackupCut, errStopped, errTimeout, errTooManyRequests } from "../../src/base/errors.ts";
+import {
+  errBackupInterrupted,
+  errStopped,
+  errTimeout,
+  errTooManyRequests,
+} from "../../src/base/errors.ts";
 import { chunkBytes } from "../../src/member/snapshots/backupFile.ts";
 import {
   backupChunksMax,

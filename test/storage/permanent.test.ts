@@ -22,7 +22,7 @@ const rows: readonly { error: Error; start: boolean; run: boolean }[] = [
   { error: new EngineFault({ kind: "missing", ...lost }), start: true, run: true },
   { error: new LogFault({ kind: "foreignCluster", file }), start: true, run: true },
   {
-    error: new EngineFault({ kind: "foreignMember", found: 1n, want: 2n }),
+    error: new EngineFault({ kind: "foreignMember", found: 1n, expected: 2n }),
     start: true,
     run: true,
   },

@@ -178,7 +178,7 @@ async function testBits(engine: EngineName): Promise<void> {
 
   test(`${engine}: an initialized store with a missing table is reported as damaged`, () => {
     const what = (names: readonly string[], withRow?: string): string | undefined =>
-      checkLmdbFile(path.join(makeTables(names, withRow), "data.mdb"))?.what;
+      checkLmdbFile(path.join(makeTables(names, withRow), "data.mdb"))?.reason;
     const fewer = all.filter((name) => name !== "lease");
     assert.equal(what(fewer, "meta"), "table lease is missing");
     assert.equal(what([...fewer, ownerTableName]), "table lease is missing");

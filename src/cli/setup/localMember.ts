@@ -89,7 +89,7 @@ export class LocalMember {
     if (locked.has(directory)) return;
     await makeDirectoryDurably(directory);
     await lockWithRetry(directory, {
-      who: "",
+      holder: "",
       isOpen: async () => false,
       lockTimeout: wait && { ms: directoryWaitMsMax, signal: wait.signal },
       log: { ...silentLog, ...(wait && { warn: wait.onWaiting }) },

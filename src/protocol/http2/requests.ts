@@ -259,10 +259,10 @@ export class Requests implements StreamHost {
     this.#parts.sender.discard(stream);
   }
 
-  expect(stream: Http2Stream, { receivedBytes, missingBytes }: PartialMessage): void {
+  expect(stream: Http2Stream, { bufferedBytes, missingBytes }: PartialMessage): void {
     if (stream.remoteEnded) return;
     // Without a loan, stored bytes and remaining window together stay within the initial window.
-    const increment = Math.max(0, initialWindowBytes - receivedBytes) - stream.receiveWindow;
+    const increment = Math.max(0, initialWindowBytes - bufferedBytes) - stream.receiveWindow;
     if (increment * 2 >= initialWindowBytes) {
       stream.receiveWindow += increment;
       this.#announce(stream.id, increment);

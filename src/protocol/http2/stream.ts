@@ -45,7 +45,7 @@ export interface StreamReceiver {
 /** Progress of an incomplete message; both values are 0 between messages. */
 export interface PartialMessage {
   /** Bytes in memory. */
-  readonly receivedBytes: number;
+  readonly bufferedBytes: number;
   /** Bytes still to come. */
   readonly missingBytes: number;
 }

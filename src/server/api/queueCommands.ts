@@ -156,7 +156,7 @@ function isOutcome<Kind extends Outcome["kind"]>(
  * that clients try another member.
  */
 export function toClientError(error: EtcdError): EtcdError {
-  return error === errStopped || error.code === StatusCode.unknown ? error : errInside(error);
+  return error === errStopped || error.code === StatusCode.unknown ? error : errUnknownFrom(error);
 }
 
 const putOf = ({ key, value, lease }: PutFields): RequestOp => ({

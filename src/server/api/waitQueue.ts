@@ -350,7 +350,7 @@ class Waiter {
 
   #enqueue(): void {
     const { name, value = emptyBytes } = this.#spec;
-    const key = placeKey(name, this.#lease);
+    const key = queueKey(name, this.#lease);
     this.#queue.commands.enqueue(
       { key, value, lease: this.#lease },
       {

@@ -93,7 +93,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
       if (to > from) this.#consumer.onPart(Buffer.from(bytes.subarray(from, to)), false);
     } else if (this.#consumer.kind === "buffered") this.#take(bytes.subarray(from, to));
     if (ended) this.#onEnd();
-    else if (!this.#stream.closed) this.#stream.expect({ receivedBytes: 0, missingBytes: 1 });
+    else if (!this.#stream.closed) this.#stream.expect({ bufferedBytes: 0, missingBytes: 1 });
   }
 
   onDrain(): void {

@@ -148,7 +148,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   #admitMore(): void {
     if (this.#ended || this.#backlogged) return;
     const { bufferedBytes, missingBytes } = this.#reader;
-    this.#stream.expect({ haveBytes: bufferedBytes, missingBytes });
+    this.#stream.expect({ bufferedBytes, missingBytes });
   }
 
   // Ends the call on behalf of the method. It is notified in a microtask, not in the middle of

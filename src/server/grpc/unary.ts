@@ -152,7 +152,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
       this.#onLast(this.#reader.idle);
     } else {
       const bufferedBytes = this.#reader.bufferedBytes + (this.#waiting?.length ?? 0);
-      this.#stream.expect({ haveBytes: bufferedBytes, missingBytes: this.#reader.missingBytes });
+      this.#stream.expect({ bufferedBytes, missingBytes: this.#reader.missingBytes });
     }
   }
 

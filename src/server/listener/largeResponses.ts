@@ -3,7 +3,7 @@
 import { emptyBytes, totalBytes } from "../../base/bytes.ts";
 
 /** The record that completes something: a response, a message of a stream, or the stream itself. */
-type LastKind = "answer" | "message" | "end";
+type LastKind = "response" | "message" | "end";
 
 interface LargeResponse {
   /** Unsent parts, in reverse order. */

@@ -190,7 +190,7 @@ export class Listener {
     });
     this.#http2 = new Http2Server({
       handler: http === undefined ? grpc : grpcOrGateway(grpc, http.gateway),
-      usual: usualFields,
+      defaultFields: usualFields,
       limits: this.#http2Limits,
       timers,
       requestFlush: this.#options.requestFlush ?? (() => setImmediate(() => this.flush())),

@@ -247,7 +247,7 @@ for (const { reason, body, more, code, message } of requestRows) {
     peer.headers(1, grpcHeaders("/test.T/Echo", more));
     for (const part of body) peer.data(1, part);
     peer.data(1, Buffer.alloc(0), Flag.endStream);
-    const response = await peer.answer(1);
+    const response = await peer.response(1);
     assert.deepEqual(
       [response.trailers.get("grpc-status"), decodeMessage(response)],
       [`${code}`, message],
@@ -416,7 +416,7 @@ test("an expired deadline fails the call, cancels the handler and drops its late
   timers.advance(49);
   assert.equal(timed.seen.hung[0]?.cancelled, false);
   timers.advance(10);
-  const response = await peer.answer(1);
+  const response = await peer.response(1);
   assert.deepEqual(
     [response.trailers.get("grpc-status"), decodeMessage(response)],
     ["4", "context deadline exceeded"],
@@ -445,7 +445,7 @@ test("a bug in a method is reported, and ends only its call", async () => {
   const peer = await RawPeer.start(listener.port);
   peer.call(1, "/test.T/Throw", "");
   assert.equal(await peer.resetOf(1), 2);
-  assert.match(`${listener.seen.mistakes.pop()}`, /a bug/);
+  assert.match(`${listener.seen.internalErrors.pop()}`, /a bug/);
   peer.call(3, "/test.T/Echo", "next");
   assert.deepEqual((await peer.response(3)).body, grpcMessage("next"));
   peer.destroy();
@@ -456,7 +456,7 @@ test("responding twice is an internal error", async () => {
   const hungBefore = listener.seen.hung.length;
   peer.call(1, "/test.T/Hang", "");
   peer.call(3, "/test.T/Echo", "");
-  await peer.answer(3);
+  await peer.response(3);
   const hung = listener.seen.hung[hungBefore];
   hung?.respond(Buffer.from("once"));
   assert.throws(() => hung?.respond(Buffer.from("twice")), /answered once/);

@@ -39,7 +39,7 @@ test("messages split at any byte are delivered one by one", async (t) => {
     peer.headers(id, grpcHeaders("/test.T/Talk"));
     for (let at = 0; at < bytes.length; at += step) peer.data(id, bytes.subarray(at, at + step));
     peer.data(id, Buffer.alloc(0), Flag.endStream);
-    const response = await peer.answer(id);
+    const response = await peer.response(id);
     assert.deepEqual([response.body, ended(response)], [bytes, "0"], `by ${step}`);
   }
   peer.destroy();
@@ -173,7 +173,7 @@ test("a malformed or reset stream ends with the expected status and handler even
     listener.seen.events.length = 0;
     peer.headers(id, grpcHeaders("/test.T/Talk"));
     peer.data(id, body, flags);
-    assert.equal(ended(await peer.answer(id)), status, reason);
+    assert.equal(ended(await peer.response(id)), status, reason);
     assert.deepEqual(listener.seen.events, events, reason);
     id += 2;
   }
@@ -202,7 +202,7 @@ test("a bug in a handler is reported, and ends only its stream", async (t) => {
   peer.headers(1, grpcHeaders("/test.T/Trip"));
   peer.data(1, Buffer.concat([grpcMessage("x"), grpcMessage("y")]));
   assert.equal(await peer.resetOf(1), ErrorCode.internalError);
-  assert.equal(listener.seen.mistakes.length, 1);
+  assert.equal(listener.seen.internalErrors.length, 1);
   peer.call(3, "/test.T/Echo", "next");
   assert.deepEqual((await peer.response(3)).body, grpcMessage("next"));
   peer.destroy();
