@@ -60,18 +60,28 @@ export class JoinController {
       throw new EnrollmentError(Status.idUsed, "the member ID has been used before");
     }
     const obsolete = members.filter((one) => one.id !== id && isSuperseded(one, candidate));
-    for (const one of obsolete) {
-      const responds = await this.#exchange.until((ids) => ids.has(one.id));
-      if (responds || this.#member.service.status().leader === one.id) {
-        throw conflict(
-          `member ${label(one)} is still running: stop it, or run quorlet leave there`,
-        );
-      }
-    }
+    for (const one of obsolete) await this.#checkStopped(one);
     for (const one of obsolete) await this.#change({ kind: "remove", id: one.id });
     if (earlier === undefined) await this.#change({ kind: "addLearner", id, peerUrls });
     else if (earlier.peerUrls.join() !== peerUrls.join()) {
       await this.#change({ kind: "update", id, peerUrls });
+    }
+  }
+
+  /** Removes a member that does not respond. */
+  async removeStopped(id: MemberId): Promise<void> {
+    const member = this.#member.service.members().find((one) => one.id === id);
+    if (member === undefined) return;
+    await this.#checkStopped(member);
+    await this.#change({ kind: "remove", id });
+  }
+
+  async #checkStopped(member: MemberInfo): Promise<void> {
+    const responds = await this.#exchange.until((ids) => ids.has(member.id));
+    if (responds || this.#member.service.status().leader === member.id) {
+      throw conflict(
+        `member ${label(member)} is still running: stop it, or run quorlet leave there`,
+      );
     }
   }
 

@@ -16,6 +16,7 @@ export type Operation =
   | "members"
   | "health"
   | "leave"
+  | "remove-stopped"
   | "token-create"
   | "token-list"
   | "token-revoke";

@@ -151,6 +151,9 @@ export class EnrollmentService {
       case "leave":
         await this.#joinController.leave();
         return {};
+      case "remove-stopped":
+        await this.#joinController.removeStopped(idField(body, "id"));
+        return {};
       case "token-create":
         await this.#createToken(body);
         return this.#members();
