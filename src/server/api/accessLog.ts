@@ -68,8 +68,8 @@ export function withAccessLog(methods: MethodTable, log: AccessLog, nameOf: Name
   const stream = new Map(methods.stream);
   for (const [path, method] of methods.unary) {
     const isRead = reads.has(path) || pageReads.test(path);
-    const isTold = !unloggedPaths.test(path) && (log.hasReads || !isRead);
-    if (isTold) unary.set(path, loggedUnary(new MethodLogger(path, log, nameOf), method));
+    const isLogged = !unloggedPaths.test(path) && (log.hasReads || !isRead);
+    if (isLogged) unary.set(path, loggedUnary(new MethodLogger(path, log, nameOf), method));
   }
   for (const [path, method] of methods.stream) {
     if (log.hasReads && !unloggedPaths.test(path)) {
@@ -85,11 +85,11 @@ const loggedUnary =
     method(new LoggedCall(call, logger.begin(call, message)), message);
 
 function loggedStream(logger: MethodLogger, path: string, method: StreamMethod): StreamMethod {
-  const tellingOf = path.endsWith("/Watch") ? watchLogger : plainStreamLogger;
+  const streamLoggerOf = path.endsWith("/Watch") ? watchLogger : plainStreamLogger;
   return (call) =>
     new LoggedStream(
       call,
-      tellingOf((message) => logger.begin(call, message)),
+      streamLoggerOf((message) => logger.begin(call, message)),
     ).start(method);
 }
 
@@ -118,8 +118,8 @@ class MethodLogger {
   #logFieldsOf(message: Uint8Array): LogFields {
     if (this.#request !== undefined) return logFieldsOf(message, this.#request);
     // The requests of the dashboard are JSON. A search may hold a part of a value.
-    const isTold = /^Inspect\/(?!Search)/.test(this.#method) && message.length > 0;
-    return isTold ? { json: utf8Text(message.subarray(0, keyBytesMax)) } : {};
+    const isLogged = /^Inspect\/(?!Search)/.test(this.#method) && message.length > 0;
+    return isLogged ? { json: utf8Text(message.subarray(0, keyBytesMax)) } : {};
   }
 
   logResult({ call, request, user }: RequestInfo, response: ResultFields): void {

@@ -222,7 +222,7 @@ export class AuthService {
     else this.#read(call, responseOf);
   }
 
-  /** Answers from a state that is at least as new as the call. */
+  /** Responds from a state that is at least as new as the call. */
   #read(call: UnaryCall, responseOf: () => Uint8Array | EtcdError): void {
     this.#member.readIndex({
       onReady: () => {

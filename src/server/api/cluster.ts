@@ -29,7 +29,7 @@ export class ClusterService {
     this.#writer = writer;
   }
 
-  /** Answers from the local state, unless the caller requests a linearizable list. */
+  /** Responds from the local state, unless the caller requests a linearizable list. */
   readonly memberList: UnaryMethod = (call, message) => {
     const request = decodeMemberListRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));

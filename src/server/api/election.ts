@@ -42,7 +42,7 @@ export class ElectionService {
     this.#writer = writer;
   }
 
-  /** Answers when the caller is the leader. */
+  /** Responds when the caller is the leader. */
   readonly campaign: UnaryMethod = (call, message) => {
     // Copy the request, since name and value are needed while the call waits.
     const request = decodeCampaignRequest(Buffer.from(message));

@@ -1,4 +1,4 @@
-// Headers of answers, with the member, its revision and its term.
+// Headers of responses, with the member, its revision and its term.
 
 import type { MemberService } from "../../member/service.ts";
 import { encodeHeaderIds } from "../../protocol/proto/encodeResponses.ts";

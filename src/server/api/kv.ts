@@ -166,7 +166,7 @@ class Proposal implements ProposalCompletion {
 }
 
 /**
- * Answers when the store has deleted the compacted rows, even if the compaction was made earlier.
+ * Responds when the store has deleted the compacted rows, even if the compaction was made earlier.
  */
 class PhysicalCompaction implements ProposalCompletion {
   readonly #whenSettled: (done: () => void) => void;
@@ -194,7 +194,7 @@ class PhysicalCompaction implements ProposalCompletion {
   }
 }
 
-/** Encodes the outcomes of commands as answers. */
+/** Encodes the outcomes of commands as responses. */
 class ResponseEncoder {
   readonly #member: MemberService;
   readonly #headers: Headers;

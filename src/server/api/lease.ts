@@ -87,7 +87,7 @@ export class LeaseService {
     else leases.timeToLive(id, { keys }, { onResponse, onRejected });
   };
 
-  /** Answers from the local state even without a leader, as etcd does. */
+  /** Responds from the local state even without a leader, as etcd does. */
   readonly leases: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
     if (fault !== undefined) return call.fail(errMalformed(fault.reason));

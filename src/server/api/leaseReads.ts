@@ -1,4 +1,4 @@
-// Answers that list very many leases, or very many keys of a lease. They are checked, sorted and
+// Responses that list very many leases, or very many keys of a lease. They are checked, sorted and
 // encoded in steps.
 
 import type { LeaseId } from "../../base/brand.ts";

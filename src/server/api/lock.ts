@@ -25,7 +25,7 @@ export class LockService {
   }
 
   /**
-   * Answers when the caller has the lock. The header's revision increases from holder to holder, so
+   * Responds when the caller has the lock. The header's revision increases from holder to holder, so
    * it can be used for fencing.
    */
   readonly lock: UnaryMethod = (call, message) => {

@@ -54,7 +54,7 @@ export class MaintenanceService {
     this.#writer = writer;
   }
 
-  /** Answers from the local state, even without a leader. */
+  /** Responds from the local state, even without a leader. */
   readonly status: UnaryMethod = (call, message) => {
     const fault = decodeEmptyRequest(message);
     if (fault !== undefined) return call.fail(errMalformed(fault.reason));
@@ -132,7 +132,7 @@ export class MaintenanceService {
     this.#hash(call, 0, ({ hash }) => ({ hash, compactRevision: 0, hashRevision: 0 }));
   };
 
-  /** Answers from the local state, even without a leader or on a learner. */
+  /** Responds from the local state, even without a leader or on a learner. */
   readonly snapshot: StreamMethod = (call) =>
     new SnapshotCall(this.#member.backups, call, this.#writer);
 

@@ -17,9 +17,9 @@ interface QueueNode {
  * - `first`: the key is the first in the queue
  * - `waits`: there are other keys before it
  * - `later`: the view does not contain its revision yet
- * - `gone`: the key was deleted
+ * - `deleted`: the key was deleted
  */
-export type QueuePosition = "first" | "waits" | "later" | "gone";
+export type QueuePosition = "first" | "waits" | "later" | "deleted";
 
 export class QueueView<Waiter> {
   readonly #nodes = new Map<string, QueueNode>();
@@ -81,7 +81,7 @@ export class QueueView<Waiter> {
     if (node?.createRevision === createRevision) {
       return node.before === undefined ? "first" : "waits";
     }
-    return this.#seenRevision >= createRevision ? "gone" : "later";
+    return this.#seenRevision >= createRevision ? "deleted" : "later";
   }
 
   join(key: Uint8Array, waiter: Waiter): void {

@@ -145,7 +145,7 @@ export class WaitQueue implements WatchSink {
       const { rows, revision } = this.#rowsOf(waiter.name);
       const at = rows.findIndex((row) => isPlace(row, place));
       // The usual case: the caller does not have to wait, so it needs no view.
-      if (at <= 0) return at === 0 ? "first" : "gone";
+      if (at <= 0) return at === 0 ? "first" : "deleted";
       found = this.#open(waiter.name, { rows, revision });
       if (found === undefined) return undefined;
     }
@@ -181,9 +181,9 @@ export class WaitQueue implements WatchSink {
       if (isTransient(error)) again();
       else if (error !== errTooManyRequests && error !== errNoLeader) onDone();
       // The member is overloaded or has no connection. Try again after a quorum round.
-      else this.member.readIndex({ waitsForLeader: true, onReady: again, onRejected: onUnheard });
+      else this.member.readIndex({ waitsForLeader: true, onReady: again, onRejected: onReadRejected });
     };
-    const onUnheard = (error: EtcdError): void => (isTransient(error) ? again() : onDone());
+    const onReadRejected = (error: EtcdError): void => (isTransient(error) ? again() : onDone());
     again();
   }
 
@@ -334,10 +334,10 @@ class Waiter {
 
   /** @throws {EtcdError} if the caller may not read the queue's keys. */
   #checkPlace(place: QueuePlace): void {
-    const positionOf = this.#queue.positionOf(this, place);
-    if (positionOf === undefined) this.#reject(errTooManyRequests);
-    else if (positionOf === "gone") this.#reject(this.#spec.errExpired);
-    else if (positionOf !== "first") this.#hasWaited = true;
+    const position = this.#queue.positionOf(this, place);
+    if (position === undefined) this.#reject(errTooManyRequests);
+    else if (position === "deleted") this.#reject(this.#spec.errExpired);
+    else if (position !== "first") this.#hasWaited = true;
     else if (this.#hasWaited) this.#confirm(place);
     else this.#take(place);
   }

@@ -160,15 +160,15 @@ export class Http1Server {
     const mayNot = this.#gateway.hasDisallowedHost(httpRequest) || this.#pagesOnly.has(socket);
     const isWebSocket = request.headers.upgrade?.toLowerCase() === "websocket";
     const handler = mayNot || !isWebSocket ? undefined : this.#upgradeOf(httpRequest);
-    const gone = (): void => void socket.destroy();
-    socket.on("error", gone);
+    const destroySocket = (): void => void socket.destroy();
+    socket.on("error", destroySocket);
     this.#afterPendingResponses(socket, () => {
       if (handler !== undefined) {
         this.#upgraded.add(socket);
         handler(request, socket, head);
         return;
       }
-      socket.off("error", gone);
+      socket.off("error", destroySocket);
       this.#passToHttpServer(socket, Buffer.concat([headWithoutUpgrade(request), head]));
     });
   }

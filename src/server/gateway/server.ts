@@ -1,4 +1,4 @@
-// The gateway: answers every request that is not gRPC, on any kind of connection.
+// The gateway: responses every request that is not gRPC, on any kind of connection.
 
 import { unreachable } from "../../base/assert.ts";
 import { errDeadlineExceeded, errUnknownMethod } from "../../base/errors.ts";
@@ -108,8 +108,8 @@ export class Gateway {
    * @returns what to do with the body.
    */
   handle(request: HttpRequest, reply: HttpReply): BodyConsumer {
-    const strange = this.#access.disallowedHost(request);
-    if (strange !== undefined) reply.respond(421, plainType, `${disallowedHostText(strange)}\n`);
+    const disallowedHost = this.#access.disallowedHost(request);
+    if (disallowedHost !== undefined) reply.respond(421, plainType, `${disallowedHostText(disallowedHost)}\n`);
     else if (request.path === "") reply.respond(400, plainType, "400 Bad Request");
     else if (request.method === "OPTIONS") reply.respond(200, [], "");
     else if (request.path === "*") reply.respond(400, [], "");

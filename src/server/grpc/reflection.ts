@@ -66,7 +66,7 @@ class ReflectionService {
       call.fail(errMalformed(request.reason));
       return;
     }
-    // Ignore the backlog: answers are small, and a client that reads none gets no window for more
+    // Ignore the backlog: responses are small, and a client that reads none gets no window for more
     // questions.
     call.write(this.#encode(request, sent));
   }

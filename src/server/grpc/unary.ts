@@ -31,7 +31,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
   // A complete message that still lacks END_STREAM.
   #waiting: Buffer | undefined;
   #deadline: Deadline | undefined;
-  #answered = false;
+  #hasResponded = false;
   #cancelled = false;
   #onCancel: (() => void) | undefined;
   readonly #startMs: number;
@@ -61,7 +61,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
   }
 
   onCancel(listener: () => void): void {
-    if (!this.#answered && !this.#cancelled) this.#onCancel = listener;
+    if (!this.#hasResponded && !this.#cancelled) this.#onCancel = listener;
   }
 
   metadata(name: string): string | undefined {
@@ -120,7 +120,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     } else {
       this.fail(errRequestBacklog);
     }
-    return !this.#answered;
+    return !this.#hasResponded;
   }
 
   onDrain(): void {
@@ -128,15 +128,15 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
   }
 
   onAborted(): void {
-    if (!this.#answered) this.#count(StatusCode.canceled);
+    if (!this.#hasResponded) this.#count(StatusCode.canceled);
     this.#cancelled = true;
     this.#disarm();
-    if (!this.#answered) this.#onCancel?.();
+    if (!this.#hasResponded) this.#onCancel?.();
   }
 
   onDeadline(): void {
     this.#deadline = undefined;
-    if (this.#answered || this.#cancelled) return;
+    if (this.#hasResponded || this.#cancelled) return;
     this.#cancelled = true;
     this.#endWith(errDeadlineExceeded);
     this.#onCancel?.();
@@ -145,7 +145,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
   #onPart(bytes: Buffer, from: number, to: number, ended: boolean): void {
     this.#reader ??= new MessageReader(this.#call.context.limits, this.#call.isGzip);
     const rejection = this.#reader.push(bytes, from, to, { stream: this.#stream, sink: this });
-    if (this.#answered) return;
+    if (this.#hasResponded) return;
     if (rejection !== undefined) {
       this.fail(rejection);
     } else if (ended) {
@@ -178,11 +178,11 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
 
   #onThrown(thrown: unknown): void {
     const rejection = rejectionIn(thrown);
-    if (rejection !== undefined && !this.#answered) {
+    if (rejection !== undefined && !this.#hasResponded) {
       this.fail(rejection);
       return;
     }
-    this.#answered = true;
+    this.#hasResponded = true;
     this.#disarm();
     this.#stream.reset(ErrorCode.internalError);
     this.#call.context.onInternalError(thrown);
@@ -191,8 +191,8 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
   // @returns false if the call has already ended by cancellation or deadline.
   #claimResponse(): boolean {
     if (this.#cancelled) return false;
-    assert(!this.#answered, "a unary call is answered once");
-    this.#answered = true;
+    assert(!this.#hasResponded, "a unary call is answered once");
+    this.#hasResponded = true;
     this.#disarm();
     return true;
   }

@@ -53,8 +53,8 @@ export interface SessionLimits {
    */
   readonly overdraftBytesMax: number;
   /**
-   * Unsent answers for one client. Above this, no read is started for it; long reads already stop
-   * at a quarter. Answers to reads under way may use up to twice as much, and fail beyond.
+   * Unsent responses for one client. Above this, no read is started for it; long reads already stop
+   * at a quarter. Responses to reads under way may use up to twice as much, and fail beyond.
    */
   readonly responseBytesMax: number;
   /** A batch of this size is sent before the turn ends. */
@@ -220,7 +220,7 @@ export class Session implements CallVisitor, CallOwner {
     stream?.cancel();
   }
 
-  onAnswered(id: number, message: Uint8Array): void {
+  onResponse(id: number, message: Uint8Array): void {
     this.#calls.delete(id);
     if (this.#isFull(message.length)) {
       this.onFailed(id, errResponseBacklog);
@@ -234,7 +234,7 @@ export class Session implements CallVisitor, CallOwner {
   onResponseInParts(id: number, parts: readonly Uint8Array[]): void {
     const bytes = totalBytes(parts);
     if (this.#isFull(bytes)) this.onFailed(id, errResponseBacklog);
-    else if (bytes < singlePartBytesMax) this.onAnswered(id, Buffer.concat(parts));
+    else if (bytes < singlePartBytesMax) this.onResponse(id, Buffer.concat(parts));
     else {
       this.#calls.delete(id);
       this.#sendInParts(id, "response", parts);

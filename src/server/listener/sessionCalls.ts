@@ -16,7 +16,7 @@ export interface CallOwner {
   mustWait(id: number, isLong: boolean, read: CapacityWaiter): boolean;
   nowMs(): number;
   header(name: string): string | undefined;
-  onAnswered(id: number, message: Uint8Array): void;
+  onResponse(id: number, message: Uint8Array): void;
   onResponseInParts(id: number, parts: readonly Uint8Array[]): void;
   onFailed(id: number, error: EtcdError): void;
   onStreamMessage(id: number, message: Uint8Array): void;
@@ -75,7 +75,7 @@ export class SessionCall implements UnaryCall {
   respond(message: Uint8Array): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#owner.onAnswered(this.#id, message);
+    this.#owner.onResponse(this.#id, message);
   }
 
   respondInParts(parts: readonly Uint8Array[]): void {
@@ -110,7 +110,7 @@ export class SessionStream implements StreamCall {
   readonly #creditBytesMax: number;
   #handler: StreamHandler | undefined;
   #creditBytes: number;
-  /** Of messages in parts since there was credit. The limit of answers bounds them, not the overdraft. */
+  /** Of messages in parts since there was credit. The limit of responses bounds them, not the overdraft. */
   #partsBytes = 0;
   #stalled = false;
   #ended = false;

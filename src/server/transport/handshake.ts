@@ -19,7 +19,7 @@ const header = {
   to: "x-quorlet-to",
   logId: "x-quorlet-birth",
   peerUrl: "x-quorlet-peer-url",
-  lane: "x-quorlet-lane",
+  connectionKind: "x-quorlet-lane",
 } as const;
 /** Header that carries the reason for a rejection. */
 export const rejectionHeader = "x-quorlet-refused";
@@ -80,7 +80,7 @@ export type HandshakeResult =
   | {
       readonly kind: "accepted";
       readonly from: MemberId;
-      readonly lane: PeerConnectionKind;
+      readonly connectionKind: PeerConnectionKind;
       /** Protocol version: the highest that both support. */
       readonly version: number;
     }
@@ -89,7 +89,7 @@ export type HandshakeResult =
 export function handshakeHeaders(
   self: PeerIdentity,
   to: MemberId,
-  lane: PeerConnectionKind = "main",
+  connectionKind: PeerConnectionKind = "main",
 ): Record<string, string> {
   const urls = self.peerUrls?.join() ?? "";
   return {
@@ -97,7 +97,7 @@ export function handshakeHeaders(
     [header.cluster]: self.clusterId.toString(16),
     [header.from]: self.id.toString(16),
     [header.to]: to.toString(16),
-    ...(lane === "main" ? {} : { [header.lane]: lane }),
+    ...(connectionKind === "main" ? {} : { [header.connectionKind]: connectionKind }),
     ...(self.logId === undefined ? {} : { [header.logId]: self.logId.toString(16) }),
     ...(urls === "" ? {} : { [header.peerUrl]: urls }),
   };
@@ -125,12 +125,12 @@ export function checkHandshake(
   if (status === "unknown") return rejected(403, "the sender is not a member");
   const version = versionWith(headers, self) ?? 0;
   if (version === 1 && from > self.id) return rejected(403, wrongDialler);
-  const lane = connectionKindIn(headers);
-  if (lane === undefined) return rejected(400, "unknown lane");
-  return { kind: "accepted", from, lane, version };
+  const connectionKind = connectionKindIn(headers);
+  if (connectionKind === undefined) return rejected(400, "unknown lane");
+  return { kind: "accepted", from, connectionKind, version };
 }
 
-/** @param told what the member says about itself. */
+/** @param reported what the member reports about itself. */
 export type PeerStatusOf = (
   id: MemberId,
   reported: { readonly logId: number; readonly peerUrls: readonly string[] },
@@ -144,7 +144,7 @@ function logIdIn(headers: IncomingHttpHeaders): number {
 
 /** @returns undefined for a connection kind that this release does not know. */
 function connectionKindIn(headers: IncomingHttpHeaders): PeerConnectionKind | undefined {
-  const text = headers[header.lane] ?? "main";
+  const text = headers[header.connectionKind] ?? "main";
   return text === "main" || text === "bulk" ? text : undefined;
 }
 

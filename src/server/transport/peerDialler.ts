@@ -38,7 +38,7 @@ export interface DialTarget {
 }
 
 export interface DialOptions {
-  readonly lane: PeerConnectionKind;
+  readonly connectionKind: PeerConnectionKind;
   /** If false, dialling stops until it is requested again. */
   readonly isWanted: () => boolean;
   /** Takes ownership of an open connection. */
@@ -89,7 +89,7 @@ export class PeerDialler {
     this.#attempt = new AbortController();
     const { signal } = this.#attempt;
     const socket = new WebSocket(url, {
-      headers: handshakeHeaders(self, peer, this.#options.lane),
+      headers: handshakeHeaders(self, peer, this.#options.connectionKind),
       handshakeTimeout: timeoutMs,
       maxPayload: this.#limits.frameBytesMax,
       perMessageDeflate: false,
@@ -137,9 +137,9 @@ export class PeerDialler {
   /** Resets the backoff once a connection has opened, in either direction. */
   onConnected(): void {
     const { log, peer } = this.#target;
-    const { lane } = this.#options;
+    const { connectionKind } = this.#options;
     // Entry scripts for etcd wait for this message.
-    log.info("established TCP streaming connection with remote peer", { peer, lane });
+    log.info("established TCP streaming connection with remote peer", { peer, lane: connectionKind });
     this.#failures = 0;
     this.#rejections = 0;
     this.#reasons.clear();
@@ -154,14 +154,14 @@ export class PeerDialler {
   #onFailure(address: string, reason: string): void {
     this.#at++;
     const { log, peer } = this.#target;
-    const { lane } = this.#options;
+    const { connectionKind } = this.#options;
     // Log each address once for each reason, not once for each attempt: a peer may be down for
     // days.
     const level = reason === this.#reasons.get(address) ? "debug" : "warn";
     log[level]("could not connect to a peer", {
       peer,
       address,
-      lane,
+      lane: connectionKind,
       why: reason,
       ...outgoingHint(address, reason),
       failures: this.#failures,

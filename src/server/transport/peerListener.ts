@@ -163,7 +163,7 @@ function reportTlsHandshakes(server: Server, link: PeerAcceptor): void {
     const { remoteAddress = "unknown" } = socket;
     if (error.rawPacket?.[0] === tlsHandshakeRecord) {
       const why = "received a TLS handshake on a port without TLS";
-      link.onMisconfigured?.({ who: remoteAddress, reason: why, remoteAddress });
+      link.onMisconfigured?.({ sender: remoteAddress, reason: why, remoteAddress });
     }
     if (socket.writable)
       reject(socket, { status: 400, reason: "invalid or incomplete HTTP request" });
@@ -191,8 +191,8 @@ function respond(link: PeerAcceptor, request: IncomingMessage, response: ServerR
   const isMemberList = request.method === "GET" && request.url === membersPath;
   // Refuse pages in browsers.
   if (!isMemberList || request.headers.origin !== undefined) {
-    const [who, { remoteAddress }] = [senderIn(request.headers), request.socket];
-    if (who !== "") link.onMisconfigured?.({ who, reason: notAnUpgrade, remoteAddress });
+    const [sender, { remoteAddress }] = [senderIn(request.headers), request.socket];
+    if (sender !== "") link.onMisconfigured?.({ sender, reason: notAnUpgrade, remoteAddress });
     response.setHeader(rejectionHeader, notAnUpgrade);
     response.writeHead(426, { upgrade: "websocket", connection: "Upgrade, close" }).end();
     return;

@@ -6,7 +6,7 @@ import { steadyClock } from "./steadyClock.ts";
 
 export interface Rejected {
   /** The id that the sender claims, or its address. */
-  readonly who: string;
+  readonly sender: string;
   readonly reason: string;
   readonly remoteAddress?: string | undefined;
 }
@@ -21,16 +21,16 @@ export class RejectionLog {
   }
 
   /** @param expected whether this rejection is part of normal operation. */
-  note({ who, reason, remoteAddress }: Rejected, expected: boolean): void {
+  note({ sender, reason, remoteAddress }: Rejected, expected: boolean): void {
     const message = "refused a peer connection";
-    const fields = { who, why: reason, ...(remoteAddress && { "remote-addr": remoteAddress }) };
+    const fields = { who: sender, why: reason, ...(remoteAddress && { "remote-addr": remoteAddress }) };
     if (expected) this.#log.debug(message, fields);
     else
-      this.#rateLimited.warn(`${who} ${reason}`, message, { ...fields, ...incomingHint(reason) });
+      this.#rateLimited.warn(`${sender} ${reason}`, message, { ...fields, ...incomingHint(reason) });
   }
 
   /** The sender was accepted: log its next rejection again. */
-  forget(who: string): void {
-    this.#rateLimited.forget(`${who} `);
+  forget(sender: string): void {
+    this.#rateLimited.forget(`${sender} `);
   }
 }

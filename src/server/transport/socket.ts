@@ -173,15 +173,15 @@ export class SocketLink implements PeerLink {
     if (verdict.kind === "refused") {
       this.#rejectedHandshakes++;
       const { remoteAddress = "unknown" } = request.socket;
-      const who = senderIn(request.headers) || remoteAddress;
+      const sender = senderIn(request.headers) || remoteAddress;
       this.#rejections.note(
-        { who, reason: verdict.reason, remoteAddress },
+        { sender, reason: verdict.reason, remoteAddress },
         isRoutine(verdict.reason),
       );
       reject(stream, verdict, responseHeaders(self, request.headers));
     } else if (peer === undefined || this.#closed) {
       stream.destroy();
-    } else if (peer.rejectsIncoming(verdict.lane)) {
+    } else if (peer.rejectsIncoming(verdict.connectionKind)) {
       reject(
         stream,
         { status: 403, reason: duplicateConnection },
@@ -191,7 +191,7 @@ export class SocketLink implements PeerLink {
       const { version } = verdict;
       this.#rejections.forget(senderIn(request.headers));
       this.#server.handleUpgrade(request, stream, head, (socket) =>
-        peer.adopt(verdict.lane, { socket, stream: request.socket, version, isOutgoing: false }),
+        peer.adopt(verdict.connectionKind, { socket, stream: request.socket, version, isOutgoing: false }),
       );
     }
   }

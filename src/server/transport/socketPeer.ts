@@ -77,22 +77,22 @@ export class SocketPeer {
 
   /** Takes ownership of an open connection. */
   adopt(name: PeerConnectionKind, connection: Connection): void {
-    const lane = this[name];
-    const older = lane.connection;
-    this.#listen(lane, connection);
+    const slot = this[name];
+    const older = slot.connection;
+    this.#listen(slot, connection);
     // The side that dialled has abandoned its older connection.
     if (older?.isOutgoing === connection.isOutgoing) older.socket.terminate();
     else if (older !== undefined) {
       const wins = connection.isOutgoing === this.#hasLowerId;
-      this.#retire(lane, (wins ? older : connection).socket);
+      this.#retire(slot, (wins ? older : connection).socket);
       if (!wins) return;
     }
-    lane.connection = connection;
-    lane.number = ++connectionCount;
-    lane.missedHeartbeats = 0;
-    lane.dialler.onConnected();
+    slot.connection = connection;
+    slot.number = ++connectionCount;
+    slot.missedHeartbeats = 0;
+    slot.dialler.onConnected();
     this.version = connection.version;
-    if (lane !== this.main) return;
+    if (slot !== this.main) return;
     this.#endSuspicion();
     if (connection.isOutgoing) this.bulk.dialler.dial();
     else this.bulk.dialler.dialLater();
@@ -100,34 +100,34 @@ export class SocketPeer {
 
   /** Pings connections without traffic in both directions, and closes those that stay silent. */
   heartbeat(): void {
-    for (const lane of [this.main, this.bulk]) {
-      if (lane.connection === undefined) continue;
-      const { socket, stream } = lane.connection;
-      if (stream.bytesRead !== lane.bytesRead) lane.missedHeartbeats = 0;
-      lane.bytesRead = stream.bytesRead;
-      if (lane.missedHeartbeats++ >= this.#limits.missedHeartbeatsMax) socket.terminate();
+    for (const slot of [this.main, this.bulk]) {
+      if (slot.connection === undefined) continue;
+      const { socket, stream } = slot.connection;
+      if (stream.bytesRead !== slot.bytesRead) slot.missedHeartbeats = 0;
+      slot.bytesRead = stream.bytesRead;
+      if (slot.missedHeartbeats++ >= this.#limits.missedHeartbeatsMax) socket.terminate();
       // Part of a long frame is not enough: the peer's pings wait behind it, so this member must ping.
-      else if (!lane.hasReceived || stream.bytesWritten === lane.bytesWritten) socket.ping();
-      lane.bytesWritten = stream.bytesWritten;
-      lane.hasReceived = false;
+      else if (!slot.hasReceived || stream.bytesWritten === slot.bytesWritten) socket.ping();
+      slot.bytesWritten = stream.bytesWritten;
+      slot.hasReceived = false;
     }
   }
 
   /** @param how "close" still delivers the frames that were sent. */
   close(how: "close" | "terminate"): void {
     this.#endSuspicion();
-    for (const lane of [this.main, this.bulk]) {
-      lane.dialler.close();
-      lane.retired?.terminate();
-      lane.connection?.socket[how]();
-      lane.retired = undefined;
-      lane.connection = undefined;
+    for (const slot of [this.main, this.bulk]) {
+      slot.dialler.close();
+      slot.retired?.terminate();
+      slot.connection?.socket[how]();
+      slot.retired = undefined;
+      slot.connection = undefined;
     }
   }
 
   #newSlot(name: PeerConnectionKind, target: DialTarget): ConnectionSlot {
     const dialler = new PeerDialler(target, this.#limits, {
-      lane: name,
+      connectionKind: name,
       isWanted: () =>
         target.addresses.length > 0 &&
         this[name].connection === undefined &&
@@ -150,35 +150,35 @@ export class SocketPeer {
     };
   }
 
-  #listen(lane: ConnectionSlot, connection: Connection): void {
+  #listen(slot: ConnectionSlot, connection: Connection): void {
     const { socket } = connection;
     const openedMs = performance.now();
     socket.on("message", (data: Buffer, isBinary: boolean) => {
-      if (lane.connection === connection || lane.retired === socket) {
-        lane.hasReceived = true;
+      if (slot.connection === connection || slot.retired === socket) {
+        slot.hasReceived = true;
         this.#events.onMessage(socket, data, isBinary);
       }
     });
     socket.on("ping", () => {
-      lane.hasReceived = true;
+      slot.hasReceived = true;
     });
     socket.on("error", (error) => this.#events.onError(error));
     socket.on("close", () => {
-      if (lane.retired === socket) lane.retired = undefined;
-      if (lane.connection !== connection) return;
-      lane.connection = undefined;
+      if (slot.retired === socket) slot.retired = undefined;
+      if (slot.connection !== connection) return;
+      slot.connection = undefined;
       this.#events.onDisconnected();
-      if (lane === this.main) this.#isSuspect = true;
+      if (slot === this.main) this.#isSuspect = true;
       // A peer that closes every connection immediately must not cause a busy loop.
       const wasStable = performance.now() - openedMs > this.#limits.redialMsMin;
-      if (lane === this.main && wasStable) lane.dialler.dial();
-      else lane.dialler.dialLater();
+      if (slot === this.main && wasStable) slot.dialler.dial();
+      else slot.dialler.dialLater();
     });
   }
 
-  #retire(lane: ConnectionSlot, socket: WebSocket): void {
-    lane.retired?.terminate();
-    lane.retired = socket;
+  #retire(slot: ConnectionSlot, socket: WebSocket): void {
+    slot.retired?.terminate();
+    slot.retired = socket;
     // The lower ID is the last to see its own connection open, so both sides have switched by now.
     if (this.#hasLowerId) socket.close();
   }

@@ -40,7 +40,7 @@ const setUp = (callerOf: () => TokenLookup) => {
 };
 
 for (const [name, early] of [
-  ["that this member has not heard of", "later"],
+  ["that this member does not know yet", "later"],
   ["that is signed", { user: "ann", authRevision: 3 }],
 ] as const) {
   test(`a token ${name} is validated after a quorum read`, () => {

@@ -40,7 +40,7 @@ for (const [kind, options, rejected] of [
   ["simple", "", /invalid auth token/],
   ["jwt", `,sign-method=HS256,priv-key=${import.meta.filename}`, /revision of auth store is old/],
 ] as const) {
-  test(`credentials with ${kind} tokens`, async (t) => {
+  test(`password and role changes take effect with ${kind} tokens`, async (t) => {
     await using member = await serveMember(["--bcrypt-cost=4", `--auth-token=${kind}${options}`]);
     const client = new WireClient(member.endpoint);
     t.after(() => client.close());

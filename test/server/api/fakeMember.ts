@@ -77,12 +77,12 @@ export class FakeMember implements MemberService {
 
   /** The clock's time, and the reported slow reads. */
   clockMs = 0;
-  readonly told: (RequestDetails & { readonly tookMs: number })[] = [];
+  readonly slowReads: (RequestDetails & { readonly tookMs: number })[] = [];
   readonly times: ReadTimes = {
     nowMs: () => this.clockMs,
     slowMsMin: 100,
     requests: new RequestCounters(),
-    logSlow: (tookMs, facts) => void this.told.push({ tookMs, ...facts() }),
+    logSlow: (tookMs, facts) => void this.slowReads.push({ tookMs, ...facts() }),
   };
 
   /** A test that watches gives it a hub. */
@@ -251,7 +251,7 @@ export class FakeCall implements UnaryCall {
   cancelled = false;
   #onCancel: (() => void) | undefined;
   readonly headers: Readonly<Record<string, string>>;
-  /** Answers and rejections, in order; a method must give exactly one. */
+  /** Responses and rejections, in order; a method must give exactly one. */
   readonly responses: (Buffer | EtcdError)[] = [];
   /** Of a response in parts: the longest. */
   partBytesMax = 0;

@@ -348,7 +348,7 @@ test("a read that waits long for a quorum is reported as slow, whether it succee
     member.clockMs += waitMs;
     const [read] = member.reads;
     if (read !== undefined) end(read);
-    assert.deepEqual(member.told, want);
+    assert.deepEqual(member.slowReads, want);
   }
 });
 

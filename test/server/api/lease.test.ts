@@ -1,4 +1,4 @@
-// The Lease service: requests become calls of the member, and its words become answers.
+// The Lease service: requests become calls of the member, and its words become responses.
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
 import { LeaseId, Revision } from "../../../src/base/brand.ts";
@@ -49,21 +49,21 @@ beforeEach(() => {
 class FakeStream implements StreamCall {
   cancelled = false;
   backlogBytes = 0;
-  readonly said: string[] = [];
+  readonly messages: string[] = [];
   metadata(): string | undefined {
     return undefined;
   }
   write(message: Uint8Array): boolean {
     const { ID = "0", TTL = "0", header } = decodeMessage("LeaseKeepAliveResponse", message);
     const { revision } = header as { revision: string };
-    this.said.push(`${ID} for ${TTL} @${revision}`);
+    this.messages.push(`${ID} for ${TTL} @${revision}`);
     return true;
   }
   end(): void {
-    this.said.push("end");
+    this.messages.push("end");
   }
   fail(error: EtcdError): void {
-    this.said.push(error.message);
+    this.messages.push(error.message);
   }
 }
 
@@ -226,19 +226,19 @@ test("keep-alive: each request gets a response, with TTL 0 for an unknown lease"
   for (const { id, sink } of renewals) {
     sink.onRenewed(id, { ttlSec: id === 6n ? 0 : 10, revision: Revision(4) });
   }
-  assert.deepEqual(stream.said, ["5 for 10 @4", "6 for 0 @4", "-1 for 10 @4"]);
+  assert.deepEqual(stream.messages, ["5 for 10 @4", "6 for 0 @4", "-1 for 10 @4"]);
 });
 
 test("keep-alive: a half-closed stream ends after its last response", () => {
   const { stream, handler } = opened();
   handler.onMessage(keepAlive(5));
   handler.onHalfClose();
-  assert.deepEqual(stream.said, []);
+  assert.deepEqual(stream.messages, []);
   renewals[0]?.sink.onRenewed(LeaseId(5n), { ttlSec: 10, revision: Revision(4) });
-  assert.deepEqual(stream.said, ["5 for 10 @4", "end"]);
+  assert.deepEqual(stream.messages, ["5 for 10 @4", "end"]);
   const idle = opened();
   idle.handler.onHalfClose();
-  assert.deepEqual(idle.stream.said, ["end"]);
+  assert.deepEqual(idle.stream.messages, ["end"]);
 });
 
 test("keep-alive: a rejection ends the stream once, and later results are dropped", () => {
@@ -248,7 +248,7 @@ test("keep-alive: a rejection ends the stream once, and later results are droppe
   renewals[1]?.sink.onRejected(errTooManyRequests);
   renewals[2]?.sink.onRenewed(LeaseId(7n), { ttlSec: 10, revision: Revision(4) });
   handler.onMessage(keepAlive(8));
-  assert.deepEqual(stream.said, [errTooManyRequests.message]);
+  assert.deepEqual(stream.messages, [errTooManyRequests.message]);
   assert.equal(renewals.length, 3);
 });
 
@@ -257,13 +257,13 @@ test("keep-alive: a cancelled stream gets no response, and a malformed request e
   gone.handler.onMessage(keepAlive(5));
   gone.handler.onCancel();
   renewals[0]?.sink.onRenewed(LeaseId(5n), { ttlSec: 10, revision: Revision(4) });
-  assert.deepEqual(gone.stream.said, []);
+  assert.deepEqual(gone.stream.messages, []);
   const bad = opened();
   bad.handler.onMessage(Buffer.from("0aff", "hex"));
-  assert.match(bad.stream.said[0] ?? "", /unmarshalling/);
+  assert.match(bad.stream.messages[0] ?? "", /unmarshalling/);
 });
 
 test("a learner rejects keep-alive requests", () => {
   member.isLearner = true;
-  assert.deepEqual(opened().stream.said, [errLearnerRejects.message]);
+  assert.deepEqual(opened().stream.messages, [errLearnerRejects.message]);
 });

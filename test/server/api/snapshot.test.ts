@@ -34,7 +34,7 @@ class FakeCall implements StreamCall {
 
 /** Its file is the test's to give. */
 class FakeSnapshots implements BackupRequests {
-  readonly heard: string[] = [];
+  readonly received: string[] = [];
   sink: BackupSink | undefined;
 
   get isAsked(): boolean {
@@ -44,8 +44,8 @@ class FakeSnapshots implements BackupRequests {
   open(sink: BackupSink) {
     this.sink = sink;
     return {
-      resume: () => void this.heard.push("resume"),
-      cancel: () => void this.heard.push("cancel"),
+      resume: () => void this.received.push("resume"),
+      cancel: () => void this.received.push("cancel"),
     };
   }
 }
@@ -85,7 +85,7 @@ test("a snapshot stream notifies the member when it drains or is cancelled", () 
   const { snapshots, handler } = opened();
   handler.onDrain();
   handler.onCancel();
-  assert.deepEqual(snapshots.heard, ["resume", "cancel"]);
+  assert.deepEqual(snapshots.received, ["resume", "cancel"]);
 });
 
 test("a snapshot call fails if the request is malformed or the member rejects it", () => {

@@ -27,7 +27,7 @@ const name = Buffer.from("queue");
 const ttlSec = 500;
 
 class Call {
-  said = "waits";
+  status = "waits";
   place: QueuePlace | undefined;
   cancel: () => void = () => {};
 }
@@ -65,11 +65,11 @@ function enter(queue: WaitQueue, lease: number): Call {
     { ...spec, errExpired: errMutexExpired },
     {
       onFirst: (place) => {
-        call.said = "ours";
+        call.status = "ours";
         call.place = place;
       },
       onRejected: (error) => {
-        call.said = error.message;
+        call.status = error.message;
       },
     },
   );
@@ -166,8 +166,8 @@ test("a thousand lock waiters each read the queue once, and then track only thei
   assert.equal(queue.waitingCalls, count - 1);
   assert.equal(watchersOf(cluster.leader()), 1, "one watcher serves them all");
   for (const [i, call] of calls.entries()) {
-    assert.equal(call.said, "ours", `number ${i}`);
-    assert.equal(calls[i + 1]?.said ?? "waits", "waits", `behind ${i}`);
+    assert.equal(call.status, "ours", `number ${i}`);
+    assert.equal(calls[i + 1]?.status ?? "waits", "waits", `behind ${i}`);
     revoke(cluster, i + 1);
     await settle(cluster);
   }
@@ -189,7 +189,7 @@ test("Lock calls on two members and client-side lock waiters share one queue ord
   await settle(cluster, 3);
   const fifth = enter(two, 5);
   await settle(cluster, 3);
-  const messages = (): string => [second, fourth, fifth].map((call) => call.said).join();
+  const messages = (): string => [second, fourth, fifth].map((call) => call.status).join();
   assert.equal(messages(), "waits,waits,waits");
   revoke(cluster, 3);
   await settle(cluster, 3);
@@ -215,15 +215,15 @@ test("a lock survives a leader failure, and passes to the next waiter after its 
   cluster.crash(leader.id);
   await settle(cluster, 60);
   assert.notEqual(cluster.leader().id, leader.id);
-  assert.deepEqual([holder.said, waiter.said], ["ours", "waits"]);
+  assert.deepEqual([holder.status, waiter.status], ["ours", "waits"]);
   await settle(cluster, (ttlSec - 100) * 10);
-  assert.equal(waiter.said, "waits", "the lease of the holder lives");
+  assert.equal(waiter.status, "waits", "the lease of the holder lives");
   // Both were promised the same time; the waiter's is renewed.
   cluster
     .member(queue.member.id)
     .service.leases.renew(LeaseId(2n), { onRenewed() {}, onRejected() {} });
   await settle(cluster, 150 * 10);
-  assert.equal(waiter.said, "ours");
+  assert.equal(waiter.status, "ours");
 });
 
 test("lock calls above the waiter limit are rejected until a waiter leaves", async () => {
@@ -231,17 +231,17 @@ test("lock calls above the waiter limit are rejected until a waiter leaves", asy
   const queue = queueOf(cluster.leader().service, { waitingMax: 3 });
   grant(cluster, 1, 2, 3, 4, 5);
   const calls = [1, 2, 3].map((lease) => enter(queue, lease));
-  assert.equal(enter(queue, 4).said, errTooManyRequests.message);
+  assert.equal(enter(queue, 4).status, errTooManyRequests.message);
   await settle(cluster);
   // The first one is through.
   const fifth = enter(queue, 5);
   await settle(cluster);
-  assert.deepEqual([calls[0]?.said, fifth.said, queue.waitingCalls], ["ours", "waits", 3]);
-  assert.equal(enter(queue, 4).said, errTooManyRequests.message);
+  assert.deepEqual([calls[0]?.status, fifth.status, queue.waitingCalls], ["ours", "waits", 3]);
+  assert.equal(enter(queue, 4).status, errTooManyRequests.message);
   calls[1]?.cancel();
-  assert.equal(enter(queue, 4).said, errTooManyRequests.message, "its place is not given up yet");
+  assert.equal(enter(queue, 4).status, errTooManyRequests.message, "its place is not given up yet");
   await settle(cluster);
-  assert.equal(enter(queue, 4).said, "waits");
+  assert.equal(enter(queue, 4).status, "waits");
 });
 
 test("a waiter cancelled without a leader is removed from the queue after the next election", async () => {
@@ -262,7 +262,7 @@ test("a waiter cancelled without a leader is removed from the queue after the ne
   assert.equal(queue.waitingCalls, 1, "it is out of the queue");
   revoke(cluster, 1);
   await settle(cluster, 5);
-  assert.deepEqual([holder.said, cancelled.said, last.said], ["ours", "waits", "ours"]);
+  assert.deepEqual([holder.status, cancelled.status, last.status], ["ours", "waits", "ours"]);
 });
 
 test("a waiter acquires the lock after its member installs a snapshot", async () => {
@@ -281,13 +281,13 @@ test("a waiter acquires the lock after its member installs a snapshot", async ()
   cluster.tick(1);
   compact(cluster.leader(), cluster.leader().service.state.revision);
   await settle(cluster, 5);
-  assert.deepEqual([second.said, third.said], ["waits", "waits"]);
+  assert.deepEqual([second.status, third.status], ["waits", "waits"]);
   cluster.cut.clear();
   await settle(cluster, 20);
-  assert.deepEqual([second.said, third.said], ["ours", "waits"]);
+  assert.deepEqual([second.status, third.status], ["ours", "waits"]);
   revoke(cluster, 2);
   await settle(cluster, 5);
-  assert.equal(third.said, "ours");
+  assert.equal(third.status, "ours");
   assert.equal(watchersOf(away), 0);
 });
 
@@ -308,7 +308,7 @@ test("a queue view identifies the first waiter after any removal", () => {
     [at("a", 2), at("b", 3), at("c", 4), at("d", 5), at("d", 6)].map((place) =>
       view.positionOf(place),
     ),
-    ["first", "waits", "gone", "gone", "later"],
+    ["first", "waits", "deleted", "deleted", "later"],
   );
   view.remove(Buffer.from("b"));
   assert.deepEqual(moved.splice(0), ["b"], "c still waits");
@@ -323,6 +323,6 @@ test("a queue view identifies the first waiter after any removal", () => {
   // A new generation of the same key, which is now last.
   view.add(Buffer.from("c"), 8);
   assert.deepEqual(moved.splice(0), ["c", "d", "c"]);
-  assert.deepEqual([view.positionOf(at("c", 5)), view.positionOf(at("c", 8))], ["gone", "waits"]);
+  assert.deepEqual([view.positionOf(at("c", 5)), view.positionOf(at("c", 8))], ["deleted", "waits"]);
   assert.equal(view.length, 2);
 });

@@ -48,7 +48,7 @@ async function openListener(
   };
   const methods: MethodTable = {
     unary: new Map<string, (call: UnaryCall, message: Uint8Array) => void>([
-      // Answers with the message that it got: its fields are those of a PutResponse by number.
+      // Responds with the message that it got: its fields are those of a PutResponse by number.
       [
         "/etcdserverpb.KV/Put",
         (call) => {
@@ -239,11 +239,11 @@ test("a WebSocket upgrade is routed to the handler for its path", async (t) => {
     upgrades,
     access: { cors: ["*"], hostWhitelist: ["good.example"] },
   });
-  const strange = new Raw(strict.port);
-  strange.send(
+  const unlisted = new Raw(strict.port);
+  unlisted.send(
     "GET /v1/ws HTTP/1.1\r\nhost: evil.example\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n",
   );
-  await strange.until(/^HTTP\/1\.1 421 /);
+  await unlisted.until(/^HTTP\/1\.1 421 /);
   for (const { path, want } of rows) {
     const raw = new Raw(port);
     raw.send(

@@ -58,7 +58,7 @@ async function openListener(
 /** A client and the messages that it receives. */
 class SocketClient {
   readonly socket: WebSocket;
-  readonly heard: string[] = [];
+  readonly received: string[] = [];
   /** Status of a rejection, or code of the end. */
   end: number | undefined;
 
@@ -66,7 +66,7 @@ class SocketClient {
     this.socket = new WebSocket(url, protocols, options);
     this.socket.on("message", (data: Buffer, isBinary) => {
       assert.equal(isBinary, false);
-      this.heard.push(data.toString());
+      this.received.push(data.toString());
     });
     this.socket.on("unexpected-response", (_request, response) => {
       this.end = response.statusCode ?? 0;
@@ -96,11 +96,11 @@ test("a WebSocket carries one message per frame in both directions", async (t) =
   const { url, streams, events } = await openListener(t);
   const talk = new SocketClient(`${url}/v3/watch`);
   talk.say('{"create_request":{}}', '{"create_request":{"watch_id":"7"}}');
-  await turnsUntil(() => talk.heard.length === 2, "two answers");
+  await turnsUntil(() => talk.received.length === 2, "two answers");
   streams[0]?.write(encodeMessage("WatchResponse", { cancel_reason: "a\nb" }));
   talk.say('{"create_request":{}}{"create_request":{}}');
-  await turnsUntil(() => talk.heard.length === 5, "all answers");
-  assert.deepEqual(talk.heard, [
+  await turnsUntil(() => talk.received.length === 5, "all answers");
+  assert.deepEqual(talk.received, [
     '{"result":{"watch_id":"1","created":true}}',
     '{"result":{"watch_id":"2","created":true}}',
     '{"result":{"cancel_reason":"a\\nb"}}',
@@ -124,7 +124,7 @@ test("a token is accepted as the subprotocol after Bearer, and headers apply as 
   for (const { protocols, headers, spoken, want } of rows) {
     const talk = new SocketClient(`${url}/v3beta/watch`, protocols, { headers });
     talk.say('{"create_request":{}}');
-    await turnsUntil(() => talk.heard.length === 1, "an answer");
+    await turnsUntil(() => talk.received.length === 1, "an answer");
     assert.equal(talk.socket.protocol, spoken);
     assert.equal(streams.pop()?.metadata("authorization"), want);
     talk.socket.terminate();
@@ -135,17 +135,17 @@ test("a WebSocket closes after an error or a unary response", async (t) => {
   const { url } = await openListener(t);
   const late = new SocketClient(`${url}/v3/watch`, [], { headers: { "grpc-timeout": "50m" } });
   assert.equal(await late.ended(), 1000);
-  assert.match(late.heard.join(), /^{"error":{"grpc_code":4,"http_code":504,[^}]*}}$/);
+  assert.match(late.received.join(), /^{"error":{"grpc_code":4,"http_code":504,[^}]*}}$/);
   const unreadable = new SocketClient(`${url}/v3/watch`);
   unreadable.say("{]");
   assert.equal(await unreadable.ended(), 1000);
-  assert.match(unreadable.heard.join(), /^{"error":"invalid character [^}]*"code":3}$/);
+  assert.match(unreadable.received.join(), /^{"error":"invalid character [^}]*"code":3}$/);
   // A long response is one message, though it is written and sent in parts.
   const single = new SocketClient(`${url}/v3/kv/range`);
   single.say('{"limit":100}', '{"limit":100}');
   assert.equal(await single.ended(), 1000);
-  assert.equal(single.heard.length, 1);
-  const response: { kvs: { value: string }[] } = JSON.parse(single.heard[0] ?? "");
+  assert.equal(single.received.length, 1);
+  const response: { kvs: { value: string }[] } = JSON.parse(single.received[0] ?? "");
   assert.equal(response.kvs.length, 100);
   assert.equal(Buffer.from(response.kvs[99]?.value ?? "", "base64").length, 100_000);
 });
@@ -165,7 +165,7 @@ test("upgrades with an unknown origin, host or path are rejected", async (t) => 
   for (const origin of ["https://a.example", url.replace("ws", "http")]) {
     const talk = new SocketClient(`${url}/v3/watch`, [], { origin });
     talk.say('{"create_request":{}}');
-    await turnsUntil(() => talk.heard.length === 1, "an answer");
+    await turnsUntil(() => talk.received.length === 1, "an answer");
     talk.socket.terminate();
   }
   const everybody = await openListener(t);
@@ -173,7 +173,7 @@ test("upgrades with an unknown origin, host or path are rejected", async (t) => 
     origin: "https://evil.example",
   });
   talk.say('{"create_request":{}}');
-  await turnsUntil(() => talk.heard.length === 1, "without rules all may ask, as over HTTP");
+  await turnsUntil(() => talk.received.length === 1, "without rules all may ask, as over HTTP");
 });
 
 test("a slow reader receives all watch events, and is notified when the member stops", async (t) => {
@@ -182,7 +182,7 @@ test("a slow reader receives all watch events, and is notified when the member s
   });
   const talk = new SocketClient(`${url}/v3/watch`);
   talk.say('{"create_request":{}}');
-  await turnsUntil(() => talk.heard.length === 1, "it is created");
+  await turnsUntil(() => talk.received.length === 1, "it is created");
   talk.socket.pause();
   const message = encodeMessage("WatchResponse", { cancel_reason: "x".repeat(50_000) });
   let written = 1;
@@ -193,7 +193,7 @@ test("a slow reader receives all watch events, and is notified when the member s
   assert.ok(written < 1_000, "it says when to stop");
   talk.socket.resume();
   await turnsUntil(() => events.includes("drain"), "there is room again");
-  await turnsUntil(() => talk.heard.length === written + 1, "all of it");
+  await turnsUntil(() => talk.received.length === written + 1, "all of it");
   const closed = listener.close({ graceMs: 10_000 });
   assert.equal(await talk.ended(), 1001);
   await closed;

@@ -121,14 +121,14 @@ test("unauthenticated dashboard calls return no data", async () => {
 test("a user sees no keys outside its permissions", async () => {
   await sampleOf(ann);
   const seen: string[] = [];
-  const heard = sampleOf(ann, ({ changes }) => {
+  const received = sampleOf(ann, ({ changes }) => {
     seen.push(...changes.map(({ key }) => key));
     return seen.includes("app/c/1");
   });
   const { users: known } = await inspect(ann, "Users", {});
   assert.deepEqual(known, [{ name: "ann", roles: ["ann"] }]);
   for (const key of ["app/a/1", "app/b/1", "app/c/1"]) await client.put(key, "needle");
-  assert.equal((await heard).isRoot, false);
+  assert.equal((await received).isRoot, false);
   assert.deepEqual(seen, ["app/a/1", "app/c/1"]);
 
   const listed = await inspect(ann, "List", {

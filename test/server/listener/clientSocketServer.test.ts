@@ -60,13 +60,13 @@ test("a client that reads a response slowly does not time out", async (t) => {
 test("a client that stops sending or reading is disconnected", async (t) => {
   const { ports, dial } = await openListener(t, { stallMsMax: 50 });
   await once(await dial({ autoPong: false }), "close");
-  const deaf = await dial();
-  deaf.pause();
+  const unresponsive = await dial();
+  unresponsive.pause();
   let isClosed = false;
   ports[1]?.onClose(() => {
     isClosed = true;
   });
   ports[1]?.post(Buffer.alloc(longBytes));
   await turnsUntil(() => isClosed, "the member gives it up");
-  deaf.terminate();
+  unresponsive.terminate();
 });

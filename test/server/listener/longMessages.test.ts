@@ -89,9 +89,9 @@ test("JSON: a failure within a message aborts the response, and an oversized mes
 });
 
 async function recordsOf(flags: number, limits: Partial<SessionLimits>): Promise<string> {
-  let heard = "";
+  let received = "";
   const hear = (letter: string) => (): void => {
-    heard += letter;
+    received += letter;
   };
   const visitor = {
     onPart: hear("p"),
@@ -118,8 +118,8 @@ async function recordsOf(flags: number, limits: Partial<SessionLimits>): Promise
     close() {},
   });
   listener.serve(methodsOf(sendAndEnd));
-  await turnsUntil(() => /[.!]/.test(heard), "the stream ends");
-  return heard;
+  await turnsUntil(() => /[.!]/.test(received), "the stream ends");
+  return received;
 }
 
 test("batches contain message parts only if the client supports them, up to the response limit", async () => {

@@ -1,4 +1,4 @@
-// Long answers of a client that talks in batches: as fast as it takes them, and no more than it may have.
+// Long responses of a client that talks in batches: as fast as it takes them, and no more than it may have.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -16,16 +16,16 @@ const bytesAll = 500_000;
 
 /** A client whose port takes what the test lets it; every call is answered with `parts`. */
 function opened(responseBytesMax = defaultSessionLimits.responseBytesMax) {
-  const heard: string[] = [];
+  const received: string[] = [];
   const chunks: Uint8Array[] = [];
   const hear = (line: string, bytes: Uint8Array): void => {
-    heard.push(line);
+    received.push(line);
     chunks.push(bytes);
   };
   const visitor: ResponseVisitor = {
     onPart: (id, bytes) => hear(`part of ${id}`, bytes),
     onResponse: (id, bytes) => hear(`end of ${id}`, bytes),
-    onFailure: (id, { code }) => void heard.push(`${id} failed: ${code}`),
+    onFailure: (id, { code }) => void received.push(`${id} failed: ${code}`),
     onLeader: () => {},
     onMessage: () => {},
     onEnd: () => {},
@@ -64,7 +64,7 @@ function opened(responseBytesMax = defaultSessionLimits.responseBytesMax) {
     writer.cancel(id);
     deliver(writer.finish());
   };
-  return { heard, chunks, port, ask, cancel };
+  return { received, chunks, port, ask, cancel };
 }
 
 async function turns(count: number): Promise<void> {
@@ -72,14 +72,14 @@ async function turns(count: number): Promise<void> {
 }
 
 test("the parts of two responses are interleaved, one per turn", async () => {
-  const { heard, chunks, ask } = opened();
+  const { received, chunks, ask } = opened();
   ask(1, 2);
   await turns(6);
-  assert.ok(heard.length < 8, `${heard.length} parts in 6 turns`);
+  assert.ok(received.length < 8, `${received.length} parts in 6 turns`);
   await turns(40);
   const each = (id: number): string[] => [...Array(9).fill(`part of ${id}`), `end of ${id}`];
   assert.deepEqual(
-    heard,
+    received,
     each(1).flatMap((line, i) => [line, each(2)[i]]),
   );
   const first = chunks.filter((_, i) => i % 2 === 0);
@@ -87,33 +87,33 @@ test("the parts of two responses are interleaved, one per turn", async () => {
 });
 
 test("a session stops sending until a stalled client has buffer space", async () => {
-  const { heard, port, ask } = opened();
+  const { received, port, ask } = opened();
   port.backlogBytes = postedBytesMax + 1;
   ask(1);
   await turns(20);
-  assert.deepEqual(heard, []);
+  assert.deepEqual(received, []);
   port.backlogBytes = 0;
   port.hasSpace();
   await turns(3);
   port.backlogBytes = postedBytesMax + 1;
   await turns(20);
-  const { length } = heard;
+  const { length } = received;
   assert.ok(length > 0 && length < 6, `${length} parts`);
   port.backlogBytes = 0;
   port.hasSpace();
   await turns(40);
-  assert.equal(heard.at(-1), "end of 1");
+  assert.equal(received.at(-1), "end of 1");
 });
 
 test("queued responses count towards the backlog, and cancelled ones do not", async () => {
-  const { heard, ask, cancel } = opened(bytesAll + 1_000);
+  const { received, ask, cancel } = opened(bytesAll + 1_000);
   ask(1, 2, 3);
   cancel(1);
   ask(4);
   await turns(60);
-  const ends = heard.filter((line) => !line.startsWith("part"));
+  const ends = received.filter((line) => !line.startsWith("part"));
   assert.deepEqual(ends, ["3 failed: 8", "end of 2", "end of 4"]);
-  assert.ok(heard.filter((line) => line === "part of 1").length === 0);
+  assert.ok(received.filter((line) => line === "part of 1").length === 0);
 });
 
 test("a client that grants more than the maximum stream credit is disconnected", () => {

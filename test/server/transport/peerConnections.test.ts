@@ -127,7 +127,7 @@ test("long frames keep their order, and a heartbeat overtakes them", async (t) =
   link.setPeer(two, url);
   await turnsUntil(() => lanes.size === 2, "both lanes open");
   const got: number[] = [];
-  for (const lane of lanes.values()) lane.on("message", (frame: Buffer) => got.push(frame.length));
+  for (const socket of lanes.values()) socket.on("message", (frame: Buffer) => got.push(frame.length));
   lanes.get("bulk")?.pause();
   await turnsUntil(() => link.sendBulk(two, new Uint8Array(1)), "the lane is known to be open");
   // More than the kernel takes of what is not read.
@@ -294,8 +294,8 @@ test("bad peer: a rejection is logged as a warning once per sender, reason and i
   const lines: Line[] = [];
   let nowMs = 0;
   const rejections = new RejectionLog(recordingLogger(lines), { nowMs: () => nowMs });
-  const levelOf = (who: string, reason: string, expected = false): string | undefined => {
-    rejections.note({ who, reason }, expected);
+  const levelOf = (sender: string, reason: string, expected = false): string | undefined => {
+    rejections.note({ sender, reason }, expected);
     return lines.at(-1)?.level;
   };
   const loud = (): number => lines.filter(({ level }) => level === "warn").length;

@@ -92,14 +92,14 @@ test("a frame is transferred instead of copied only if it is large and fills its
 
 test("frames to a muted peer are dropped on every port, and frames from it are still received", async (t) => {
   const [link, port] = linkAndPort(t);
-  const heard: number[] = [];
-  link.onFrame = (_from, frame) => heard.push(frame[0] ?? -1);
+  const received: number[] = [];
+  link.onFrame = (_from, frame) => received.push(frame[0] ?? -1);
   const arrived: unknown[] = [];
   port.on("message", (message) => arrived.push(message));
   link.mute(new Set([peer]));
   for (let i = 0; i < 5; i++) link.send(peer, Uint8Array.of(i));
   port.postMessage(Uint8Array.of(7));
-  await turnsUntil(() => heard.length === 1, "the frame of the peer arrives");
+  await turnsUntil(() => received.length === 1, "the frame of the peer arrives");
   assert.equal(link.counters.droppedFrames, 5);
   link.mute(new Set([MemberId(3n)]));
   link.send(peer, Uint8Array.of(9));
