@@ -107,3 +107,11 @@ export interface MethodTable {
   readonly unary: ReadonlyMap<string, UnaryMethod>;
   readonly stream: ReadonlyMap<string, StreamMethod>;
 }
+
+/** For a stream that has already ended. */
+export const noopStreamHandler: StreamHandler = {
+  onMessage() {},
+  onHalfClose() {},
+  onDrain() {},
+  onCancel() {},
+};

@@ -23,7 +23,13 @@ import {
 import { encodeCompactionResponse as encodeHeaderOnly } from "../../protocol/proto/encodeResponses.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
-import type { StreamHandler, StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
+import {
+  noopStreamHandler,
+  type StreamHandler,
+  type StreamMethod,
+  type UnaryCall,
+  type UnaryMethod,
+} from "./call.ts";
 import type { Headers } from "./header.ts";
 import { firstOf, ObserveCall } from "./observe.ts";
 import { type KeyGeneration, toClientError } from "./queueCommands.ts";
@@ -112,7 +118,7 @@ export class ElectionService {
       );
     }
     call.fail(errLearnerRejects);
-    return deaf;
+    return noopStreamHandler;
   };
 
   #proclaim(call: UnaryCall, leader: LeaderKey, value: Uint8Array): void {
@@ -147,8 +153,6 @@ export class ElectionService {
     call.respond(encodeHeaderOnly(this.#writer, this.#headers.at(revision)));
   }
 }
-
-const deaf: StreamHandler = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };
 
 const generationOf = ({ key, revision }: LeaderKey): KeyGeneration => ({
   key,

@@ -22,7 +22,14 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
-import type { StreamCall, StreamHandler, StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
+import {
+  noopStreamHandler,
+  type StreamCall,
+  type StreamHandler,
+  type StreamMethod,
+  type UnaryCall,
+  type UnaryMethod,
+} from "./call.ts";
 import type { Headers } from "./header.ts";
 import { LeaseKeysRead, LeaseListRead, rejectBeforeRead } from "./leaseReads.ts";
 import { type ReadContext, readNow } from "./read.ts";
@@ -108,7 +115,7 @@ export class LeaseService {
     if (!this.#member.rejectsClients)
       return new KeepAliveCall(call, this.#member, this.#respondToRenewal);
     call.fail(errLearnerRejects);
-    return deaf;
+    return noopStreamHandler;
   };
 
   readonly #respondToRenewal: EncodeRenewal = (id, { ttlSec, revision }) =>
@@ -146,8 +153,6 @@ function respond(call: UnaryCall, encode: () => Uint8Array): void {
     call.fail(error);
   }
 }
-
-const deaf: StreamHandler = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };
 
 /**
  * Renewals of one stream. The responses keep the order of the requests, except for leases that are

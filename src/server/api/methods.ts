@@ -8,7 +8,13 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { AuthAction } from "../../state/auth/changes.ts";
 import { type AccessLog, withAccessLog } from "./accessLog.ts";
 import { type AuthParts, AuthService } from "./auth.ts";
-import type { MethodTable, StreamHandler, StreamMethod, UnaryMethod } from "./call.ts";
+import {
+  type MethodTable,
+  noopStreamHandler,
+  type StreamHandler,
+  type StreamMethod,
+  type UnaryMethod,
+} from "./call.ts";
 import { Callers } from "./callers.ts";
 import { ClusterService } from "./cluster.ts";
 import { ElectionService } from "./election.ts";
@@ -228,16 +234,16 @@ function forRoot(member: MemberService, method: StreamMethod): StreamMethod {
     const rejection = member.access.root();
     if (rejection !== undefined) {
       call.fail(rejection);
-      return deaf;
+      return noopStreamHandler;
     }
     let handler = method(call);
     return {
       // The request can arrive long after the stream was opened.
       onMessage: (message) => {
-        const error = handler === deaf ? undefined : member.access.root();
+        const error = handler === noopStreamHandler ? undefined : member.access.root();
         if (error === undefined) return handler.onMessage(message);
         handler.onCancel();
-        handler = deaf;
+        handler = noopStreamHandler;
         call.fail(error);
       },
       onHalfClose: () => handler.onHalfClose(),
@@ -246,5 +252,3 @@ function forRoot(member: MemberService, method: StreamMethod): StreamMethod {
     };
   };
 }
-
-const deaf: StreamHandler = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };

@@ -3,18 +3,22 @@
 import { noMember } from "../../base/brand.ts";
 import { type EtcdError, errNoLeader } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
-import { type StreamCall, type StreamHandler, type StreamMethod, writeParts } from "./call.ts";
+import {
+  noopStreamHandler,
+  type StreamCall,
+  type StreamHandler,
+  type StreamMethod,
+  writeParts,
+} from "./call.ts";
 
 export function leaderBoundStream(member: MemberService, method: StreamMethod): StreamMethod {
   return (call) => {
     if (call.metadata("hasleader") !== "true") return method(call);
     if (member.status().leader !== noMember) return new LeaderBoundStream(member, call, method);
     call.fail(errNoLeader);
-    return deaf;
+    return noopStreamHandler;
   };
 }
-
-const deaf: StreamHandler = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };
 
 /** Connects the call with its method, so that both can end the stream. */
 class LeaderBoundStream implements StreamCall, StreamHandler {

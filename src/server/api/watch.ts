@@ -35,6 +35,7 @@ import type { WatchFlags } from "../../state/watch/flags.ts";
 import type { EventMessage } from "../../state/watch/message.ts";
 import type { CreateRejection, WatchSink } from "../../state/watch/stream.ts";
 import {
+  noopStreamHandler,
   type StreamCall,
   type StreamHandler,
   type StreamMethod,
@@ -74,11 +75,9 @@ export class WatchService {
   readonly watch: StreamMethod = (call) => {
     if (!this.#member.rejectsClients) return new WatchCall(this.#member, this.#responses, call);
     call.fail(errLearnerRejects);
-    return deaf;
+    return noopStreamHandler;
   };
 }
-
-const deaf: StreamHandler = { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel() {} };
 
 class WatchCall implements StreamHandler, WatchSink {
   readonly #responses: WatchResponses;
