@@ -181,7 +181,8 @@ export class WaitQueue implements WatchSink {
       if (isTransient(error)) again();
       else if (error !== errTooManyRequests && error !== errNoLeader) onDone();
       // The member is overloaded or has no connection. Try again after a quorum round.
-      else this.member.readIndex({ waitsForLeader: true, onReady: again, onRejected: onReadRejected });
+      else
+        this.member.readIndex({ waitsForLeader: true, onReady: again, onRejected: onReadRejected });
     };
     const onReadRejected = (error: EtcdError): void => (isTransient(error) ? again() : onDone());
     again();

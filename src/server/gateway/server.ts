@@ -109,7 +109,8 @@ export class Gateway {
    */
   handle(request: HttpRequest, reply: HttpReply): BodyConsumer {
     const disallowedHost = this.#access.disallowedHost(request);
-    if (disallowedHost !== undefined) reply.respond(421, plainType, `${disallowedHostText(disallowedHost)}\n`);
+    if (disallowedHost !== undefined)
+      reply.respond(421, plainType, `${disallowedHostText(disallowedHost)}\n`);
     else if (request.path === "") reply.respond(400, plainType, "400 Bad Request");
     else if (request.method === "OPTIONS") reply.respond(200, [], "");
     else if (request.path === "*") reply.respond(400, [], "");

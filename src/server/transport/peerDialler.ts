@@ -139,7 +139,10 @@ export class PeerDialler {
     const { log, peer } = this.#target;
     const { connectionKind } = this.#options;
     // Entry scripts for etcd wait for this message.
-    log.info("established TCP streaming connection with remote peer", { peer, lane: connectionKind });
+    log.info("established TCP streaming connection with remote peer", {
+      peer,
+      lane: connectionKind,
+    });
     this.#failures = 0;
     this.#rejections = 0;
     this.#reasons.clear();

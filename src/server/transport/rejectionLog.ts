@@ -23,10 +23,17 @@ export class RejectionLog {
   /** @param expected whether this rejection is part of normal operation. */
   note({ sender, reason, remoteAddress }: Rejected, expected: boolean): void {
     const message = "refused a peer connection";
-    const fields = { who: sender, why: reason, ...(remoteAddress && { "remote-addr": remoteAddress }) };
+    const fields = {
+      who: sender,
+      why: reason,
+      ...(remoteAddress && { "remote-addr": remoteAddress }),
+    };
     if (expected) this.#log.debug(message, fields);
     else
-      this.#rateLimited.warn(`${sender} ${reason}`, message, { ...fields, ...incomingHint(reason) });
+      this.#rateLimited.warn(`${sender} ${reason}`, message, {
+        ...fields,
+        ...incomingHint(reason),
+      });
   }
 
   /** The sender was accepted: log its next rejection again. */

@@ -191,7 +191,12 @@ export class SocketLink implements PeerLink {
       const { version } = verdict;
       this.#rejections.forget(senderIn(request.headers));
       this.#server.handleUpgrade(request, stream, head, (socket) =>
-        peer.adopt(verdict.connectionKind, { socket, stream: request.socket, version, isOutgoing: false }),
+        peer.adopt(verdict.connectionKind, {
+          socket,
+          stream: request.socket,
+          version,
+          isOutgoing: false,
+        }),
       );
     }
   }

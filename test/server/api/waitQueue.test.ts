@@ -323,6 +323,9 @@ test("a queue view identifies the first waiter after any removal", () => {
   // A new generation of the same key, which is now last.
   view.add(Buffer.from("c"), 8);
   assert.deepEqual(moved.splice(0), ["c", "d", "c"]);
-  assert.deepEqual([view.positionOf(at("c", 5)), view.positionOf(at("c", 8))], ["deleted", "waits"]);
+  assert.deepEqual(
+    [view.positionOf(at("c", 5)), view.positionOf(at("c", 8))],
+    ["deleted", "waits"],
+  );
   assert.equal(view.length, 2);
 });

@@ -127,7 +127,8 @@ test("long frames keep their order, and a heartbeat overtakes them", async (t) =
   link.setPeer(two, url);
   await turnsUntil(() => lanes.size === 2, "both lanes open");
   const got: number[] = [];
-  for (const socket of lanes.values()) socket.on("message", (frame: Buffer) => got.push(frame.length));
+  for (const socket of lanes.values())
+    socket.on("message", (frame: Buffer) => got.push(frame.length));
   lanes.get("bulk")?.pause();
   await turnsUntil(() => link.sendBulk(two, new Uint8Array(1)), "the lane is known to be open");
   // More than the kernel takes of what is not read.
