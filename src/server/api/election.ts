@@ -23,13 +23,7 @@ import {
 import { encodeCompactionResponse as encodeHeaderOnly } from "../../protocol/proto/encodeResponses.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
-import {
-  noopStreamHandler,
-  type StreamHandler,
-  type StreamMethod,
-  type UnaryCall,
-  type UnaryMethod,
-} from "./call.ts";
+import { noopStreamHandler, type StreamMethod, type UnaryCall, type UnaryMethod } from "./call.ts";
 import type { Headers } from "./header.ts";
 import { firstOf, ObserveCall } from "./observe.ts";
 import { type KeyGeneration, toClientError } from "./queueCommands.ts";

@@ -8,13 +8,7 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { AuthAction } from "../../state/auth/changes.ts";
 import { type AccessLog, withAccessLog } from "./accessLog.ts";
 import { type AuthParts, AuthService } from "./auth.ts";
-import {
-  type MethodTable,
-  noopStreamHandler,
-  type StreamHandler,
-  type StreamMethod,
-  type UnaryMethod,
-} from "./call.ts";
+import { type MethodTable, noopStreamHandler, type StreamMethod, type UnaryMethod } from "./call.ts";
 import { Callers } from "./callers.ts";
 import { ClusterService } from "./cluster.ts";
 import { ElectionService } from "./election.ts";
