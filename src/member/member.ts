@@ -109,7 +109,7 @@ export class Member {
   #collectProposals(): void {
     const { settings, ports, raft, leases, reads, membership } = this.#components;
     // 1. Give Raft the time before it checks its lease: a blocked thread has counted too few ticks.
-    if (settings.leaseReads) raft.timeIs(ports.clock.nowMs() / settings.timing.tickMs);
+    if (settings.leaseReads) raft.setTime(ports.clock.nowMs() / settings.timing.tickMs);
     // 2. Add the proposals and confirmation requests of all components, so that they share one round.
     leases.turn();
     reads.startRound();

@@ -1,4 +1,4 @@
-// Configuration of a raft node. Every bound of this module has its name here.
+// Configuration of a raft node. All limits of this module are defined here.
 import { assert } from "../base/assert.ts";
 import { type LogIndex, type MemberId, noMember } from "../base/brand.ts";
 import type { Configuration } from "./types.ts";
@@ -11,13 +11,13 @@ export interface RaftConfig {
   readonly heartbeatTicks: number;
   /** Data bytes of one append. A larger entry is sent alone. */
   readonly maxAppendBytes: number;
-  /** Most unanswered appends to one peer. */
+  /** Maximum number of unacknowledged appends to one peer. */
   readonly inflightMax: number;
-  /** Most unanswered data bytes to one peer; the last append may exceed it. */
+  /** Maximum unacknowledged data bytes to one peer; the last append may exceed it. */
   readonly inflightBytesMax: number;
-  /** Data bytes of uncommitted proposals from which on a new one is "overloaded". */
+  /** New proposals are rejected as "overloaded" once uncommitted data reaches this size. */
   readonly uncommittedBytesMax: number;
-  /** Data bytes of `committed` in one Ready, but at least one entry. Default 4 MiB. */
+  /** Data bytes of `committed` in one Ready, but at least one entry. Default 1 MiB. */
   readonly committedBytesMax?: number;
   /** Run a pre-vote before raising the term (thesis 9.6). */
   readonly preVote: boolean;
@@ -36,21 +36,24 @@ export interface RaftConfig {
 
 export const committedBytesMaxDefault = 1024 * 1024;
 
-/** Most reads, of all members together, that wait for a quorum round; a further one is lost. */
+/** Maximum reads, from all members, that wait for a quorum round. Further reads are lost. */
 export const readsPendingMax = 16_384;
 
-/** Most reads that a follower has forwarded to its leader; a further one evicts the oldest. */
+/** Maximum pending reads that a follower forwards. A further read evicts the oldest. */
 export const readsForwardedMax = 1_024;
 
-/** Highest term accepted from a peer: far beyond any real cluster, with room left to count on. */
+/** Highest term accepted from a peer: far above real use, and safe to increment. */
 export const termMax = 2 ** 52;
 
-/** @throws {AssertionFailure} if a value makes no sense. */
+/** @throws {AssertionFailure} if a value is invalid. */
 export function checkConfig(config: RaftConfig): void {
   assert(config.id !== noMember, "a member ID must not be 0");
   assert(config.electionTicksMin >= 3, "electionTicksMin is at least 3");
   assert(config.heartbeatTicks >= 1, "heartbeatTicks is at least 1");
-  assert(config.heartbeatTicks < config.electionTicksMin, "heartbeats outpace elections");
+  assert(
+    config.heartbeatTicks < config.electionTicksMin,
+    "heartbeatTicks is below electionTicksMin",
+  );
   assert(config.maxAppendBytes > 0, "maxAppendBytes is positive");
   assert(config.inflightMax > 0 && config.inflightBytesMax > 0, "the window is positive");
   assert(config.uncommittedBytesMax > 0, "uncommittedBytesMax is positive");

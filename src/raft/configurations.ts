@@ -2,7 +2,7 @@
 import { assert } from "../base/assert.ts";
 import type { LogIndex } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
-import { changed, decodeChange } from "./membership.ts";
+import { applyChange, decodeChange } from "./membership.ts";
 import { type Configuration, type Entry, EntryKind, type Membership } from "./types.ts";
 
 /** A configuration with the context that its proposer attached. */
@@ -12,8 +12,8 @@ export interface ChangedConfiguration extends Configuration {
 }
 
 /**
- * A member uses a configuration as soon as it appends the entry, so no election waits for news of a
- * commit. Cutting the log takes back the changes that were cut.
+ * A member uses a configuration as soon as it appends the entry, so no election waits to learn of a
+ * commit. Truncating the log reverts the truncated changes.
  */
 export class Configurations {
   /** Ascending. The first is committed; at most one of the others is not. */
@@ -35,7 +35,7 @@ export class Configurations {
     return this.#last.membership;
   }
 
-  /** Index of the entry that made the latest configuration. */
+  /** Index of the entry that created the latest configuration. */
   get latestIndex(): LogIndex {
     return this.#last.index;
   }
@@ -45,8 +45,8 @@ export class Configurations {
     return this.#history.findLast((one) => one.index <= index)?.membership;
   }
 
-  /** The configuration that the entry at `index` made; undefined if it changed nothing. */
-  madeBy(index: LogIndex): ChangedConfiguration | undefined {
+  /** The configuration that the entry at `index` created; undefined if it changed nothing. */
+  createdBy(index: LogIndex): ChangedConfiguration | undefined {
     return this.#history.find((one) => one.index === index);
   }
 
@@ -59,14 +59,14 @@ export class Configurations {
   append({ index, kind, data }: Entry): boolean {
     if (kind !== EntryKind.membership) return false;
     const decoded = decodeChange(data);
-    const membership = decoded ? changed(this.latest, decoded.change) : "unknown";
+    const membership = decoded ? applyChange(this.latest, decoded.change) : "unknown";
     if (decoded === undefined || typeof membership === "string") return false;
     this.#history.push({ index, membership, context: decoded.context });
     return true;
   }
 
-  /** Takes back the changes after `last`, the new end of the log. */
-  cut(last: LogIndex): void {
+  /** Reverts the changes after `last`, the new end of the log. */
+  truncate(last: LogIndex): void {
     while (this.#history.length > 1 && this.#last.index > last) this.#history.pop();
   }
 

@@ -17,7 +17,7 @@ const lagShare = 0.75;
 /** ... or for this many election timeouts. */
 const lagTimeoutsMax = 3;
 
-/** What the next Ready hands out. */
+/** Output collected for the next Ready. */
 export class RaftOutbox {
   messages: Message[] = [];
   afterPersist: Message[] = [];
@@ -39,7 +39,7 @@ export interface LeaderState {
   readonly peers: Map<MemberId, Progress>;
   /** Last durable index of each member, the leader's own included. */
   readonly acked: Map<MemberId, LogIndex>;
-  /** Newest read round that each member answered. */
+  /** Newest read round that each member acknowledged. */
   readonly readAcked: Map<MemberId, number>;
   /** The barrier of this term. Until it is committed, `commit` may lag behind the cluster's. */
   readonly barrierIndex: LogIndex;
@@ -56,9 +56,9 @@ export interface LeaderState {
   /** Successor of a leadership transfer (thesis 3.10); `noMember` without one. */
   transferee: MemberId;
   /**
-   * Set once a successor was told to campaign: a lease proves nothing for the rest of this term.
+   * Set once timeoutNow was sent: the lease is invalid for the rest of this term.
    */
-  leaseBroken: boolean;
+  isLeaseRevoked: boolean;
   /** Tick at which the newest confirmed read round was sent. */
   leaseTick: number;
 }
@@ -91,12 +91,11 @@ export class Core {
   /**
    * This member may have granted a leader's lease before it restarted; not so on its first start.
    */
-  readonly promisedAtBoot: boolean;
+  readonly mayHoldLeaseAtBoot: boolean;
   /** Ticks since boot. */
   now = 0;
   /**
-   * Time by the owner's clock, in ticks, if it tells it: a thread that was blocked counts too few
-   * ticks.
+   * The caller's clock in ticks, if provided. A blocked thread counts too few ticks.
    */
   time: number | undefined;
   electionElapsed = 0;
@@ -128,7 +127,7 @@ export class Core {
       term: hardState.term,
       vote: hardState.vote,
     });
-    this.promisedAtBoot = config.readMode === "lease" && hardState.term > 0;
+    this.mayHoldLeaseAtBoot = config.readMode === "lease" && hardState.term > 0;
     this.drawElectionTicks();
   }
 
@@ -138,7 +137,7 @@ export class Core {
   }
 
   /**
-   * Whether this member may lead. Learners, strangers and members that lack a part of their state
+   * Whether this member may lead. Learners, non-members and members that lack a part of their state
    * may not. A member whose removal is not known to be committed may: the others could need its
    * longer log (thesis 4.2.2).
    */

@@ -20,11 +20,11 @@ export function noteClients(core: Core, id: MemberId): void {
   const peer = leadership?.peers.get(id);
   if (leadership === undefined || peer === undefined) return;
   if (leadership.isDeferring && !hasClients(core, peer)) leadership.appendsDue = true;
-  peer.clientsTick = core.now;
+  peer.lastClientTick = core.now;
 }
 
 const hasClients = (core: Core, peer: Progress): boolean =>
-  core.now - peer.clientsTick <= core.config.electionTicksMin;
+  core.now - peer.lastClientTick <= core.config.electionTicksMin;
 
 /** A leader defers only if it is itself part of the quorum, and expects to remain so. */
 function mayDefer(core: Core, leadership: LeaderState): boolean {

@@ -7,7 +7,7 @@ interface Write {
   readonly vote: MemberId;
   /** Tick at which the write began. */
   readonly tick: number;
-  /** Last index that this write makes durable; lowered when the log is cut below it. */
+  /** Last index that this write makes durable; lowered when the log is truncated below it. */
   index: LogIndex;
   /** Tick at which other members were first seen to have committed entries that wait for it. */
   overtakenTick: number | undefined;
@@ -16,16 +16,16 @@ interface Write {
 /**
  * Writes are numbered from 1 and complete in order: a completion covers all writes before it.
  *
- * Index and term cannot identify a write: a follower may write entries 5..9, cut them at 7, write
- * another leader's 7..9, and then learn that "9" is on disk. The number tells the two writes apart.
- * The cut also lowered the first write's index to 6, so that its completion claims no more than is
- * true.
+ * Index and term cannot identify a write: a follower may write entries 5..9, truncate them at 7,
+ * write another leader's 7..9, and then learn that "9" is on disk. The number distinguishes the two
+ * writes. The truncation also lowered the first write's index to 6, so that its completion claims
+ * no more than is true.
  */
 export class Durability {
   #outstanding: Write[] = [];
   #lastNumber = 0;
-  #doneNumber = 0;
-  #lastTicks = 0;
+  #completedNumber = 0;
+  #lastWriteTicks = 0;
   #index: LogIndex;
   #term: Term;
   #vote: MemberId;
@@ -50,8 +50,8 @@ export class Durability {
   }
 
   /** Number of the newest completed write; 0 before the first. */
-  get doneNumber(): number {
-    return this.#doneNumber;
+  get completedNumber(): number {
+    return this.#completedNumber;
   }
 
   get settled(): boolean {
@@ -81,7 +81,7 @@ export class Durability {
 
   /** Whether the current or the previous write has taken more than a whole tick. */
   isSlow(now: number): boolean {
-    return this.#lastTicks > 1 || this.waitedTicks(now) > 1;
+    return this.#lastWriteTicks > 1 || this.waitedTicks(now) > 1;
   }
 
   /** @returns the number of the write, to pass to `complete`. */
@@ -101,8 +101,8 @@ export class Durability {
 
   /** @returns false for a number that is unknown or already completed. */
   complete(number: number, now: number): boolean {
-    if (!(number > this.#doneNumber && number <= this.#lastNumber)) return false;
-    this.#lastTicks = this.waitedTicks(now);
+    if (!(number > this.#completedNumber && number <= this.#lastNumber)) return false;
+    this.#lastWriteTicks = this.waitedTicks(now);
     let done = 0;
     for (const write of this.#outstanding) {
       if (write.number > number) break;
@@ -113,14 +113,15 @@ export class Durability {
     }
     if (done === this.#outstanding.length) this.#outstanding = [];
     else this.#outstanding.splice(0, done);
-    this.#doneNumber = number;
+    this.#completedNumber = number;
     return true;
   }
 
   /**
-   * The log was cut after `last`: later entries no longer count, on disk or in unfinished writes.
+   * The log was truncated after `last`: later entries no longer count, on disk or in unfinished
+   * writes.
    */
-  cut(last: LogIndex): void {
+  truncate(last: LogIndex): void {
     this.#index = LogIndex(Math.min(this.#index, last));
     for (const write of this.#outstanding) write.index = LogIndex(Math.min(write.index, last));
   }

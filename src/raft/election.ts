@@ -40,7 +40,7 @@ function beginFailover(core: Core): void {
 
 function campaignIfDue(core: Core): void {
   if (core.electionElapsed < core.electionTicks) return;
-  // A member that may not campaign still forgets the leader; otherwise it would refuse its vote to
+  // A member that may not campaign still forgets the leader; otherwise it would deny its vote to
   // others.
   if (mayCampaign(core)) campaign(core);
   else core.setLeader(noMember);
@@ -126,7 +126,7 @@ function decide(core: Core): void {
  */
 export function holdsLease(core: Core): boolean {
   if (!core.config.checkQuorum) return false;
-  if (core.promisedAtBoot && core.now < core.config.electionTicksMin) return true;
+  if (core.mayHoldLeaseAtBoot && core.now < core.config.electionTicksMin) return true;
   if (core.leader === noMember) return false;
   return core.role === "leader" || core.electionElapsed < core.config.electionTicksMin;
 }
@@ -137,22 +137,20 @@ export function onVote(core: Core, message: VoteMessage): void {
   const free = core.vote === noMember && core.leader === noMember;
   // Do not check that the candidate is a voter: its log may hold a newer membership than ours.
   const mayVote = core.vote === from || free || (pre && message.term > core.term);
-  // A log that lost its end cannot tell whether the candidate's log is newer.
-  const hasWholeLog = core.repair === undefined;
-  const granted = hasWholeLog && mayVote && core.log.isUpToDate({ lastIndex, lastTerm });
+  // A log that lost its end cannot determine whether the candidate's log is newer.
+  const hasCompleteLog = core.repair === undefined;
+  const granted = hasCompleteLog && mayVote && core.log.isUpToDate({ lastIndex, lastTerm });
   if (granted && !pre) {
     core.vote = from;
     core.resetElectionTimer();
   } else if (granted) yieldTo(core, message);
   else if (pre) advanceRank(core);
-  // A refusal carries our own term, so that a candidate that lags behind can catch up.
+  // A rejection carries our own term, so that a candidate that lags behind can catch up.
   const term = granted ? message.term : core.term;
   core.sendAfterPersist({ kind: "voteReply", from: core.id, to: from, term, pre, granted });
 }
 
-/**
- * Tells a candidate of an older term the present one; without an answer it could stay locked out.
- */
+/** Sends the current term to a stale candidate, which could otherwise stay locked out. */
 export function rejectStaleVote(core: Core, { from, pre }: VoteMessage): void {
   core.sendAfterPersist({
     kind: "voteReply",
@@ -165,8 +163,8 @@ export function rejectStaleVote(core: Core, { from, pre }: VoteMessage): void {
 }
 
 export function onVoteReply(core: Core, message: VoteReplyMessage): void {
-  const asked = message.pre ? "preCandidate" : "candidate";
-  if (core.role !== asked || core.votes.has(message.from)) return;
+  const expectedRole = message.pre ? "preCandidate" : "candidate";
+  if (core.role !== expectedRole || core.votes.has(message.from)) return;
   // A granted pre-vote carries the term of the vote to come.
   if (message.term !== (message.pre && message.granted ? core.term + 1 : core.term)) return;
   core.votes.set(message.from, message.granted);

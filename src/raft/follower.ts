@@ -1,7 +1,7 @@
 // The follower's part: appends, heartbeats and snapshots of the leader (thesis 3.5, 5).
 import { LogIndex, type MemberId, noMember, Term } from "../base/brand.ts";
 import type { Core } from "./core.ts";
-import { detectRollback, heedCommit } from "./logRepair.ts";
+import { commitVerifiedPrefix, detectRollback } from "./logRepair.ts";
 import type { AppendMessage, HeartbeatMessage, SnapshotMessage } from "./message.ts";
 import { type Entry, EntryKind } from "./types.ts";
 
@@ -34,9 +34,9 @@ export function onAppend(core: Core, message: AppendMessage): void {
   merge(core, message.entries, known);
   const last = LogIndex(message.prevIndex + message.entries.length);
   const moved = log.commitTo(LogIndex(Math.min(message.commit, last)));
-  // An empty append that told a new commit index needs no answer if these entries were
-  // acknowledged. If that acknowledgement is lost, the leader asks again after a heartbeat, with
-  // the same commit index, and gets an answer.
+  // An empty append that only advances the commit index needs no reply if these entries were
+  // acknowledged. If that acknowledgement is lost, the leader repeats the append after a heartbeat,
+  // with the same commit index, and gets a reply.
   if (moved && message.entries.length === 0 && last <= core.acceptedIndex) return;
   accept(core, message.from, last);
 }
@@ -67,8 +67,8 @@ function merge(core: Core, entries: readonly Entry[], known: number): void {
   if (first === undefined) return;
   const fresh = same === 0 ? entries : entries.slice(same);
   if (first.index <= log.last) {
-    core.durability.cut(LogIndex(first.index - 1));
-    core.configurations.cut(LogIndex(first.index - 1));
+    core.durability.truncate(LogIndex(first.index - 1));
+    core.configurations.truncate(LogIndex(first.index - 1));
   }
   log.replaceFrom(fresh);
   for (const entry of fresh) core.configurations.append(entry);
@@ -119,7 +119,7 @@ export function onHeartbeat(core: Core, { from, commit, readId }: HeartbeatMessa
   detectRollback(core, commit);
   // A log that ends in an entry of this term is a prefix of the leader's.
   if (core.repair === undefined && core.log.lastTerm === core.term) core.log.commitTo(commit);
-  else heedCommit(core, from, commit);
+  else commitVerifiedPrefix(core, from, commit);
   // A member under repair may have forgotten a later term, so it confirms no leadership.
   const confirmed = core.repair === undefined ? readId : 0;
   core.send({
@@ -140,17 +140,14 @@ export function onSnapshot(core: Core, { from, meta }: SnapshotMessage): void {
   const { log } = core;
   if (meta.index > log.commit && log.matches(meta)) log.commitTo(meta.index);
   if (meta.index > log.commit) {
-    core.durability.cut(log.commit);
+    core.durability.truncate(log.commit);
     log.restore(meta);
     core.configurations.restore(meta);
   }
   accept(core, from, log.commit);
 }
 
-/**
- * Tells a leader of an older term the present one. Without the answer, this member might ignore
- * that leader for ever.
- */
+/** Sends the current term to a stale leader, which this member might otherwise ignore forever. */
 export function rejectStaleLeader(core: Core, from: MemberId): void {
   core.sendAfterPersist({
     kind: "appendReply",

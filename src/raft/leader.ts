@@ -11,7 +11,7 @@ import { Progress } from "./progress.ts";
 import { jointIndex, jointVote } from "./quorum.ts";
 import { confirmReads, openReadRound } from "./readIndex.ts";
 import type { ProposeResult } from "./ready.ts";
-import { abandonTransferTo, abdicate, continueTransfer } from "./transfer.ts";
+import { abandonTransferTo, continueTransfer, sendTimeoutNow } from "./transfer.ts";
 import { type Entry, EntryKind } from "./types.ts";
 
 export function becomeLeader(core: Core): void {
@@ -34,7 +34,7 @@ export function becomeLeader(core: Core): void {
     heartbeatDue: false,
     isDeferring: false,
     transferee: noMember,
-    leaseBroken: false,
+    isLeaseRevoked: false,
     leaseTick: Number.NEGATIVE_INFINITY,
   };
   addPeers(core, core.leadership, { next: barrierIndex });
@@ -87,7 +87,9 @@ export function proposeAsLeader(
   return "accepted";
 }
 
-/** Committed entries no longer count in `uncommittedBytes`, which makes room for new proposals. */
+/**
+ * Committed entries no longer count in `uncommittedBytes`, which frees capacity for new proposals.
+ */
 export function releaseUncommitted(leadership: LeaderState, committed: readonly Entry[]): void {
   if (leadership.uncommittedBytes === 0) return;
   const bytes = leadership.uncommittedBytes - dataBytes(committed);
@@ -126,7 +128,7 @@ export function tickLeader(core: Core, leadership: LeaderState): void {
   if (core.heartbeatElapsed >= core.config.heartbeatTicks) {
     core.heartbeatElapsed = 0;
     leadership.heartbeatDue = true;
-    for (const peer of leadership.peers.values()) peer.beat();
+    for (const peer of leadership.peers.values()) peer.allowRetry();
   }
 }
 
@@ -137,7 +139,7 @@ export function tickLeader(core: Core, leadership: LeaderState): void {
 export function resign(core: Core, leadership: LeaderState, to?: MemberId): void {
   const voters = [...leadership.peers.values()].filter(({ id }) => isVoter(core.membership, id));
   const best = voters.find(({ id }) => id === to) ?? voters.sort((a, b) => b.match - a.match)[0];
-  if (best !== undefined) abdicate(core, leadership, best);
+  if (best !== undefined) sendTimeoutNow(core, leadership, best);
   core.becomeFollower(core.term, noMember);
 }
 
@@ -146,14 +148,14 @@ export function resign(core: Core, leadership: LeaderState, to?: MemberId): void
  * @returns false if they are no quorum and this member stepped down (thesis 6.2).
  */
 function checkQuorum(core: Core, { peers }: LeaderState): boolean {
-  const heard = new Map<MemberId, boolean>([[core.id, true]]);
+  const activity = new Map<MemberId, boolean>([[core.id, true]]);
   for (const peer of peers.values()) {
-    heard.set(peer.id, peer.active);
+    activity.set(peer.id, peer.active);
     // The snapshot may have been lost on the way; probing finds out and requests another.
     if (peer.state === "snapshot" && peer.active) peer.snapshotEnded({ ok: false });
     peer.active = false;
   }
-  if (!core.config.checkQuorum || jointVote(heard, core.membership) === "won") return true;
+  if (!core.config.checkQuorum || jointVote(activity, core.membership) === "won") return true;
   core.becomeFollower(core.term, noMember);
   return false;
 }
@@ -177,10 +179,10 @@ function broadcastHeartbeat(core: Core, leadership: LeaderState): void {
 function sendHeartbeat(core: Core, peer: Progress, match: LogIndex, readId: number): void {
   const commit = LogIndex(Math.min(core.log.commit, match));
   core.send({ kind: "heartbeat", from: core.id, to: peer.id, term: core.term, commit, readId });
-  peer.told(commit);
+  peer.noteCommitSent(commit);
 }
 
-/** Sends entries as far as the peer's window allows; without any, tells it a new commit index. */
+/** Sends entries as far as the peer's window allows; without any, sends a new commit index. */
 function replicate(core: Core, peer: Progress, due: Due): void {
   if (due === "nothing") return;
   const { log } = core;
@@ -193,7 +195,7 @@ function replicate(core: Core, peer: Progress, due: Due): void {
   if (!sent && peer.state === "replicate" && peer.commitSent < log.commit) sendEmpty(core, peer);
 }
 
-/** An append without entries: tells `commit`, and finds out whether earlier appends arrived. */
+/** An append without entries: carries `commit`, and checks whether earlier appends arrived. */
 function sendEmpty(core: Core, peer: Progress): void {
   sendAppend(core, peer, { to: peer.next });
 }
@@ -231,7 +233,7 @@ function sendSnapshot(core: Core, peer: Progress): void {
   const index = log.applied;
   const membership = core.configurations.at(index);
   const term = log.term(index);
-  // A snapshot for a silent peer would only block its bulk lane.
+  // A snapshot for a silent peer would only block its bulk connection.
   if (!peer.active || term === undefined || membership === undefined) return;
   const meta = { index, term, membership };
   core.send({ kind: "snapshot", from: core.id, to: peer.id, term: core.term, meta });
@@ -244,17 +246,17 @@ export function onAppendReply(
   message: AppendReplyMessage,
 ): void {
   const peer = leadership.peers.get(message.from);
-  // No member can hold more than this log: the answer belongs to another leadership.
+  // No member can hold more than this log: the reply belongs to another leadership.
   if (peer === undefined || message.index > core.log.last) return;
-  peer.heard(core.now);
+  peer.markActive(core.now);
   if (message.rejected) onRejected(core, leadership, peer, message);
   else onAccepted(core, leadership, peer, message.index);
 }
 
 function onAccepted(core: Core, leadership: LeaderState, peer: Progress, index: LogIndex): void {
   const { log } = core;
-  const news = peer.accepted(index, log.first);
-  if (news) {
+  const isNew = peer.accepted(index, log.first);
+  if (isNew) {
     leadership.acked.set(peer.id, index);
     if (index > log.commit) advanceCommit(core, leadership);
     continueTransfer(core, leadership, peer);
@@ -285,9 +287,9 @@ export function onHeartbeatReply(
 ): void {
   const peer = leadership.peers.get(from);
   if (peer === undefined) return;
-  const repeat = peer.repeatsAfter(core.now);
+  const repeat = peer.onHeartbeatReply(core.now);
   confirmReads(core, leadership, { from, readId });
-  // Appends may have been lost, and with them the answers that would trigger the next ones.
+  // Appends may have been lost, and with them the replies that would trigger the next ones.
   if (!repeat || peer.match >= core.log.last || peer.state === "snapshot") return;
   if (peer.next > core.log.last || !peer.mayAppend) sendEmpty(core, peer);
   leadership.appendsDue = true;
@@ -300,7 +302,7 @@ export function onOwnPersisted(core: Core, leadership: LeaderState): void {
 }
 
 /**
- * A sole voter that adds a second one commits that entry by itself, and nothing after it: the
+ * A sole voter that adds a second one commits that entry alone, and nothing after it: the
  * operator may start the second member only once the addition is confirmed. Every quorum of the two
  * includes this leader, and a member that uses a later configuration already holds this entry, so
  * no future leader can lack it.

@@ -27,7 +27,7 @@ export class EntryLog {
     this.#tailFirst = reader.lastIndex() + 1;
     this.#readyLast = this.#tailFirst - 1;
     // Applied entries and snapshots were committed, even if the commit index on disk is older. If
-    // it lies beyond the log, whose end was lost, a leader will tell it again.
+    // it lies beyond the log, whose end was lost, a leader will send it again.
     const known = Math.max(commit, applied, reader.firstIndex() - 1);
     this.#commit = LogIndex(Math.min(known, reader.lastIndex()));
     assert(applied >= reader.firstIndex() - 1, "the state machine is older than the log");
@@ -100,7 +100,7 @@ export class EntryLog {
     return { index: LogIndex(0), term: Term(0) };
   }
 
-  /** Entries of [from, to), cut after `bytesMax` of data but never below one entry. */
+  /** Entries of [from, to), limited to `bytesMax` of data but at least one entry. */
   entries(range: { from: LogIndex; to: LogIndex; bytesMax: number }): readonly Entry[] {
     const { from, to, bytesMax } = range;
     if (from >= to) return [];
@@ -159,7 +159,7 @@ export class EntryLog {
 
   /** Replaces the whole log with this snapshot. */
   restore(meta: SnapshotMeta): void {
-    assert(meta.index > this.#commit, "a snapshot never takes back a commit");
+    assert(meta.index > this.#commit, "a snapshot never reverts a commit");
     this.#snapshot = meta;
     this.#snapshotReady = false;
     this.#tail = [];

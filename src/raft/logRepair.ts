@@ -39,7 +39,7 @@ export function isRepaired({ repair, log }: Core): boolean {
   return term > repair.term || (term === repair.term && log.commit >= repair.index);
 }
 
-/** @returns true once, when the log has to be told. */
+/** @returns true once, when the log has to remove the floor. */
 export function endRepair(core: Core): boolean {
   if (!isRepaired(core)) return false;
   core.repair = undefined;
@@ -49,10 +49,10 @@ export function endRepair(core: Core): boolean {
 /**
  * Handles a commit index from a leader that may count on entries that this disk lost. Only entries
  * known to agree with this leader's may be committed: the log could still hold older ones in place
- * of those that it acknowledged. If the leader names a higher index, tell it that it is wrong about
- * this log; otherwise nothing might correct it until the next write.
+ * of those that it acknowledged. If the leader names a higher index, send a rejection; otherwise
+ * its match index might stay wrong until the next write.
  */
-export function heedCommit(core: Core, from: MemberId, commit: LogIndex): void {
+export function commitVerifiedPrefix(core: Core, from: MemberId, commit: LogIndex): void {
   const { log } = core;
   log.commitTo(LogIndex(Math.min(commit, core.acceptedIndex)));
   if (commit <= log.commit || commit <= core.acceptedIndex) return;

@@ -17,7 +17,7 @@ export type MembershipChange =
       readonly voters: readonly MemberId[];
       readonly learners: readonly MemberId[];
     }
-  /** Enter the joint configuration; the leader leaves it by itself. */
+  /** Enter the joint configuration; the leader leaves it automatically. */
   | {
       readonly kind: "joint";
       readonly voters: readonly MemberId[];
@@ -25,14 +25,14 @@ export type MembershipChange =
     }
   | { readonly kind: "leave" };
 
-/** Most members in one configuration, learners included. */
+/** Maximum number of members in one configuration, learners included. */
 export const membersMax = 64;
 
 /**
  * @returns the membership after `change`, or the reason why it is impossible, as a sentence without
  * a full stop.
  */
-export function changed(before: Membership, change: MembershipChange): Membership | string {
+export function applyChange(before: Membership, change: MembershipChange): Membership | string {
   const after = apply(before, change);
   if (typeof after === "string") return after;
   if (after.voters.length === 0) return "a cluster needs a voter";
@@ -56,9 +56,9 @@ function apply(before: Membership, change: MembershipChange): Membership | strin
     case "update":
       return everyMember(before).includes(change.id) ? before : `${change.id} is not a member`;
     case "initial":
-      return begun(before, change);
+      return initialized(before, change);
     case "joint":
-      return entered(before, change);
+      return enteredJoint(before, change);
   }
 }
 
@@ -89,7 +89,7 @@ function removed(before: Membership, id: MemberId): Membership | string {
 }
 
 /** An initial configuration may fill an empty membership, but not contradict a known one. */
-function begun(
+function initialized(
   before: Membership,
   { voters, learners }: Pick<Membership, "voters" | "learners">,
 ): Membership | string {
@@ -103,7 +103,7 @@ function sameIds(a: readonly MemberId[], b: readonly MemberId[]): boolean {
   return a.length === b.length && a.every((id) => b.includes(id));
 }
 
-function entered(
+function enteredJoint(
   before: Membership,
   { voters, learners }: { voters: readonly MemberId[]; learners: readonly MemberId[] },
 ): Membership | string {

@@ -10,7 +10,7 @@ interface Envelope {
 }
 
 /**
- * Leader to peer: entries that follow (prevIndex, prevTerm); without entries it only tells
+ * Leader to peer: entries that follow (prevIndex, prevTerm); without entries it only carries
  * `commit`.
  */
 export interface AppendMessage extends Envelope {
@@ -21,7 +21,7 @@ export interface AppendMessage extends Envelope {
   readonly entries: readonly Entry[];
 }
 
-/** Answer to an append, sent only when the entries are durable. */
+/** Reply to an append, sent only when the entries are durable. */
 export interface AppendReplyMessage extends Envelope {
   readonly kind: "appendReply";
   readonly rejected: boolean;
@@ -32,7 +32,7 @@ export interface AppendReplyMessage extends Envelope {
   readonly hintTerm: Term;
 }
 
-/** Leader to peer: a sign of life. A `readId` other than 0 asks to confirm the leadership. */
+/** Leader to peer: asserts leadership. A nonzero `readId` requests a confirmation for reads. */
 export interface HeartbeatMessage extends Envelope {
   readonly kind: "heartbeat";
   readonly commit: LogIndex;
@@ -44,7 +44,7 @@ export interface HeartbeatReplyMessage extends Envelope {
   readonly readId: number;
 }
 
-/** Candidate to peer. `pre` asks without raising any term (thesis 9.6). */
+/** Candidate to peer. `pre` polls without raising any term (thesis 9.6). */
 export interface VoteMessage extends Envelope {
   readonly kind: "vote";
   readonly pre: boolean;
@@ -84,7 +84,7 @@ export interface TimeoutNowMessage extends Envelope {
   readonly kind: "timeoutNow";
 }
 
-/** Leader to peer: the peer needs a snapshot. Its chunks travel on the bulk lane. */
+/** Leader to peer: the peer needs a snapshot. Its chunks use the bulk connection. */
 export interface SnapshotMessage extends Envelope {
   readonly kind: "snapshot";
   readonly meta: SnapshotMeta;

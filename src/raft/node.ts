@@ -45,7 +45,7 @@ export class RaftNode {
   readonly #core: Core;
   /** Hard state that was last handed to the log. */
   #saved: HardState;
-  #readyOut = false;
+  #awaitsAdvance = false;
   /** Set by each tick: a commit index that moved is then saved even without another write. */
   #saveCommit = false;
 
@@ -91,7 +91,7 @@ export class RaftNode {
     return this.#core.membership;
   }
 
-  /** Index of the entry that made `latestMembership`. */
+  /** Index of the entry that created `latestMembership`. */
   get latestMembershipIndex(): LogIndex {
     return this.#core.configurations.latestIndex;
   }
@@ -105,9 +105,9 @@ export class RaftNode {
     return this.#core.configurations.at(index);
   }
 
-  /** The configuration that the entry at `index` made; undefined if it changed nothing. */
+  /** The configuration that the entry at `index` created; undefined if it changed nothing. */
   configurationOf(index: LogIndex): ChangedConfiguration | undefined {
-    return this.#core.configurations.madeBy(index);
+    return this.#core.configurations.createdBy(index);
   }
 
   /** Configurations in force that are not applied yet. */
@@ -173,11 +173,11 @@ export class RaftNode {
    * Sets the time of a steady clock, in ticks from any beginning. Leases then use it instead of the
    * counted ticks. Call it before each `ready`.
    */
-  timeIs(ticks: number): void {
+  setTime(ticks: number): void {
     this.#core.time = ticks;
   }
 
-  /** Handles a peer's message; ignores one that makes no sense. */
+  /** Handles a peer's message; ignores an invalid one. */
   step(message: Message): void {
     step(this.#core, message);
   }
@@ -202,8 +202,8 @@ export class RaftNode {
   }
 
   /**
-   * Requests a linearizable read. The answer is a read state, or the id among `readsLost`. A
-   * request that is lost on the way to another member gets no answer: ask again with a new id.
+   * Requests a linearizable read. The result is a read state, or the ID in `readsLost`. A request
+   * that the network loses has no result: retry with a new ID.
    */
   readIndex(requestId: number): void {
     const core = this.#core;
@@ -296,8 +296,8 @@ export class RaftNode {
 
   /** See `Ready` for its steps and their order. */
   ready(): Ready {
-    assert(!this.#readyOut, "advance comes before the next ready");
-    this.#readyOut = true;
+    assert(!this.#awaitsAdvance, "advance comes before the next ready");
+    this.#awaitsAdvance = true;
     const core = this.#core;
     if (core.leadership) this.#lead(core.leadership);
     const { entries, snapshot } = core.log.handOver();
@@ -329,8 +329,8 @@ export class RaftNode {
 
   /** The log has taken the last Ready's write and can read it back. */
   advance(): void {
-    assert(this.#readyOut, "advance follows a ready");
-    this.#readyOut = false;
+    assert(this.#awaitsAdvance, "advance follows a ready");
+    this.#awaitsAdvance = false;
     this.#core.log.handedOver();
   }
 
@@ -359,13 +359,13 @@ export class RaftNode {
   peers(): readonly PeerStatus[] {
     const peers = this.#core.leadership?.peers.values() ?? [];
     const { now } = this.#core;
-    return [...peers].map(({ id, state, match, heardTick }) => {
-      return { id, state, match, silentTicks: now - heardTick };
+    return [...peers].map(({ id, state, match, lastContactTick }) => {
+      return { id, state, match, silentTicks: now - lastContactTick };
     });
   }
 
   /**
-   * The leader's work at the end of a turn. A leader that resigns tells the last commit index
+   * The leader's work at the end of a turn. A leader that resigns sends the last commit index
    * first.
    */
   #lead(leadership: LeaderState): void {
@@ -404,7 +404,7 @@ export class RaftNode {
     const index = log.last;
     const write = mustSync
       ? durability.begin({ index, term, vote, tick: this.#core.now })
-      : durability.doneNumber;
+      : durability.completedNumber;
     return { term, index, write };
   }
 

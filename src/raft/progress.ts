@@ -10,15 +10,15 @@ import { LogIndex, type MemberId } from "../base/brand.ts";
  *    +------------------- installed, failed or timed out --+
  *
  * probe:     one append at a time, until the logs are known to agree
- * replicate: appends stream, `next` runs ahead of the answers
+ * replicate: appends stream, `next` runs ahead of the replies
  * snapshot:  nothing is sent until the peer has the snapshot
  */
 export type ProgressState = "probe" | "replicate" | "snapshot";
 
 /** A slow link may need longer than a heartbeat interval for a probe of this size. */
-const longProbeBytes = 65_536;
+const largeProbeBytes = 65_536;
 
-/** Limits of unanswered appends to one peer; at either limit the stream waits for answers. */
+/** Limits on unacknowledged appends to one peer. At either limit, replication pauses. */
 export interface WindowBounds {
   readonly inflightMax: number;
   readonly inflightBytesMax: number;
@@ -31,17 +31,17 @@ export class Progress {
   #match = LogIndex(0);
   #next: LogIndex;
   #probeSent = false;
-  /** Data bytes of the longest append since probing began. */
+  /** Data bytes of the largest append since probing began. */
   #probeBytes = 0;
-  #mayRepeat = false;
+  #mayRetry = false;
   #snapshotIndex = LogIndex(0);
   #commitSent = LogIndex(0);
   /** Heard from since the last check of the quorum. */
   active = false;
   /** Tick at which the peer was last heard from. */
-  heardTick = Number.NEGATIVE_INFINITY;
+  lastContactTick = Number.NEGATIVE_INFINITY;
   /** Tick at which the peer last showed that it serves clients. */
-  clientsTick = Number.NEGATIVE_INFINITY;
+  lastClientTick = Number.NEGATIVE_INFINITY;
 
   constructor(id: MemberId, { next, bounds }: { next: LogIndex; bounds: WindowBounds }) {
     this.id = id;
@@ -80,7 +80,7 @@ export class Progress {
 
   /** An append with `count` entries was sent. */
   sent({ count, bytes, commit }: { count: number; bytes: number; commit: LogIndex }): void {
-    this.told(commit);
+    this.noteCommitSent(commit);
     if (this.#state === "probe") {
       this.#probeSent = true;
       this.#probeBytes = Math.max(this.#probeBytes, bytes);
@@ -90,7 +90,7 @@ export class Progress {
     this.#window.add({ last: this.#next - 1, bytes });
   }
 
-  told(commit: LogIndex): void {
+  noteCommitSent(commit: LogIndex): void {
     if (commit > this.#commitSent) this.#commitSent = commit;
   }
 
@@ -99,18 +99,18 @@ export class Progress {
    * @returns whether that is new.
    */
   accepted(index: LogIndex, firstIndex: LogIndex): boolean {
-    const news = index > this.#match;
-    if (news) this.#match = index;
+    const isNew = index > this.#match;
+    if (isNew) this.#match = index;
     if (index >= this.#next) this.#next = LogIndex(index + 1);
     if (this.#state === "replicate") this.#window.freeTo(index);
     else if (this.#state === "probe") this.#becomeReplicate();
     else if (this.#match + 1 >= firstIndex) this.#becomeReplicate();
-    return news;
+    return isNew;
   }
 
   /**
    * The peer lacks `index`; the logs may agree at `hint`.
-   * @returns false if the answer is outdated.
+   * @returns false if the reply is outdated.
    */
   rejected({ index, hint }: { index: LogIndex; hint: LogIndex }): boolean {
     if (this.#state === "snapshot") return false;
@@ -125,27 +125,27 @@ export class Progress {
     return true;
   }
 
-  /** A timed heartbeat was sent: its answer may trigger a repeat of lost appends. */
-  beat(): void {
-    this.#mayRepeat = true;
+  /** A timed heartbeat was sent: its reply may trigger a retry of lost appends. */
+  allowRetry(): void {
+    this.#mayRetry = true;
   }
 
   /** The peer was heard from. */
-  heard(now: number): void {
+  markActive(now: number): void {
     this.active = true;
-    this.heardTick = now;
+    this.lastContactTick = now;
   }
 
   /**
-   * Handles the answer to a heartbeat. A lost probe may be repeated, but only once per timed
-   * heartbeat, since reads send heartbeats far more often than messages get lost. A long probe may
-   * still be under way: the leader asks without its entries, and sends them after the answer.
+   * Returns whether to retry appends. A lost probe may be repeated, but only once per timed
+   * heartbeat, since reads send heartbeats far more often than messages get lost. A large probe may
+   * still be in transit: the leader retries without its entries, and sends them after the reply.
    */
-  repeatsAfter(now: number): boolean {
-    this.heard(now);
-    const repeat = this.#mayRepeat;
-    this.#mayRepeat = false;
-    if (repeat && this.#probeBytes < longProbeBytes) this.#probeSent = false;
+  onHeartbeatReply(now: number): boolean {
+    this.markActive(now);
+    const repeat = this.#mayRetry;
+    this.#mayRetry = false;
+    if (repeat && this.#probeBytes < largeProbeBytes) this.#probeSent = false;
     return repeat;
   }
 
@@ -186,10 +186,10 @@ export class Progress {
   }
 }
 
-/** Unanswered appends, oldest first: two plain arrays and a moving head. */
+/** Unacknowledged appends, oldest first: two plain arrays and a moving head. */
 class Window {
   readonly #bounds: WindowBounds;
-  readonly #lasts: number[] = [];
+  readonly #lastIndexes: number[] = [];
   readonly #bytes: number[] = [];
   #head = 0;
   #bytesTotal = 0;
@@ -199,35 +199,35 @@ class Window {
   }
 
   get full(): boolean {
-    const count = this.#lasts.length - this.#head;
+    const count = this.#lastIndexes.length - this.#head;
     return count >= this.#bounds.inflightMax || this.#bytesTotal >= this.#bounds.inflightBytesMax;
   }
 
   add({ last, bytes }: { last: number; bytes: number }): void {
-    this.#lasts.push(last);
+    this.#lastIndexes.push(last);
     this.#bytes.push(bytes);
     this.#bytesTotal += bytes;
   }
 
   /** The peer has acknowledged everything up to `index`. */
   freeTo(index: number): void {
-    while (this.#head < this.#lasts.length && (this.#lasts[this.#head] ?? 0) <= index) {
+    while (this.#head < this.#lastIndexes.length && (this.#lastIndexes[this.#head] ?? 0) <= index) {
       this.#bytesTotal -= this.#bytes[this.#head] ?? 0;
       this.#head++;
     }
-    if (this.#head === this.#lasts.length) this.clear();
+    if (this.#head === this.#lastIndexes.length) this.clear();
     else if (this.#head >= this.#bounds.inflightMax) this.#dropHead();
   }
 
   clear(): void {
-    this.#lasts.length = 0;
+    this.#lastIndexes.length = 0;
     this.#bytes.length = 0;
     this.#head = 0;
     this.#bytesTotal = 0;
   }
 
   #dropHead(): void {
-    this.#lasts.splice(0, this.#head);
+    this.#lastIndexes.splice(0, this.#head);
     this.#bytes.splice(0, this.#head);
     this.#head = 0;
   }

@@ -41,7 +41,7 @@ export type VoteResult = "won" | "lost" | "pending";
 /**
  * Outcome of an election among `voters`.
  *
- * @param votes answers so far; those of strangers do not count.
+ * @param votes votes so far; those of non-voters do not count.
  * @returns "won" for no voters, as an empty half decides nothing.
  */
 export function voteResult(
@@ -86,7 +86,7 @@ const majorityOf = (voters: readonly MemberId[]): number => Math.floor(voters.le
 
 function majorityNumber(acked: ReadonlyMap<MemberId, number>, voters: readonly MemberId[]): number {
   if (voters.length === 0) return Number.MAX_SAFE_INTEGER;
-  // Insertion sort by hand: the list is short, and every answer of a peer needs it.
+  // Insertion sort by hand: the list is short, and it is sorted for every reply.
   const ascending: number[] = [];
   for (const id of voters) {
     const number = acked.get(id) ?? 0;

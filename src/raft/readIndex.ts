@@ -6,7 +6,7 @@ import { areQuorum, jointNumber } from "./quorum.ts";
 import type { ReadRequest } from "./reads.ts";
 
 /**
- * Handles the reads gathered in this turn: opens a quorum round for them, or answers at once if
+ * Handles the reads gathered in this turn: opens a quorum round for them, or responds at once if
  * none is needed. Reads wait until the barrier is committed: before that, a new leader does not
  * know what its predecessors committed.
  *
@@ -19,7 +19,7 @@ export function openReadRound(core: Core, leadership: LeaderState): boolean {
   const due = rounds.hasGathered;
   if (!due && !(lease && leadership.heartbeatDue)) return false;
   if (due && leaseHolds(core, leadership)) {
-    answer(core, rounds.takeGathered(), log.commit);
+    respond(core, rounds.takeGathered(), log.commit);
     if (!leadership.heartbeatDue) return false;
   }
   rounds.open({ index: log.commit, tick: timeOf(core) });
@@ -28,30 +28,31 @@ export function openReadRound(core: Core, leadership: LeaderState): boolean {
 }
 
 /**
- * A peer asks after its reads began, so its term tells what its answer to a heartbeat would. If it
- * and the leader are a quorum, as among three voters, no later leader was elected before the reads,
- * and they need no round. Earlier releases ask with term 0.
+ * A peer sends its request after its reads began, so the request's term proves as much as a
+ * heartbeat reply. If the peer and the leader are a quorum, as among three voters, no later leader
+ * was elected before the reads, and they need no round. Earlier releases send term 0.
  */
 export function takePeerRead(core: Core, leadership: LeaderState, message: ReadIndexMessage): void {
   const { from, term, requestId } = message;
   const { commit } = core.log;
   const isConfirmed = term === core.term && areQuorum([core.id, from], core.membership);
-  if (isConfirmed && commit >= leadership.barrierIndex) answer(core, [{ from, requestId }], commit);
+  if (isConfirmed && commit >= leadership.barrierIndex)
+    respond(core, [{ from, requestId }], commit);
   else core.rounds.gather({ from, requestId });
 }
 
 const timeOf = ({ time, now }: Core): number => time ?? now;
 
 /**
- * Followers that answered a round refuse other candidates for `electionTicksMin` of their ticks.
- * The leader counts two ticks less, because the first and the last one may be incomplete.
+ * Followers that acknowledged a round reject other candidates for `electionTicksMin` of their
+ * ticks. The leader counts two ticks less, because the first and the last one may be incomplete.
  */
-function leaseHolds(core: Core, { leaseTick, leaseBroken }: LeaderState): boolean {
-  if (core.config.readMode !== "lease" || leaseBroken) return false;
+function leaseHolds(core: Core, { leaseTick, isLeaseRevoked }: LeaderState): boolean {
+  if (core.config.readMode !== "lease" || isLeaseRevoked) return false;
   return timeOf(core) - leaseTick <= core.config.electionTicksMin - 2;
 }
 
-/** `from` has answered the heartbeat of round `readId`. */
+/** `from` has acknowledged the heartbeat of round `readId`. */
 export function confirmReads(
   core: Core,
   leadership: LeaderState,
@@ -68,11 +69,11 @@ function settle(core: Core, leadership: LeaderState): void {
   const confirmed = jointNumber(leadership.readAcked, core.membership);
   for (const round of core.rounds.confirm(confirmed)) {
     leadership.leaseTick = Math.max(leadership.leaseTick, round.sentTick);
-    answer(core, round.requests, round.index);
+    respond(core, round.requests, round.index);
   }
 }
 
-function answer(core: Core, requests: readonly ReadRequest[], index: LogIndex): void {
+function respond(core: Core, requests: readonly ReadRequest[], index: LogIndex): void {
   for (const { from, requestId } of requests) {
     if (from === core.id) core.outbox.readStates.push({ requestId, index });
     else

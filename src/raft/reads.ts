@@ -3,7 +3,7 @@ import type { LogIndex, MemberId } from "../base/brand.ts";
 import { readsForwardedMax, readsPendingMax } from "./config.ts";
 
 export interface ReadRequest {
-  /** The member that asked: the leader itself or a peer. */
+  /** The requesting member: the leader itself or a peer. */
   readonly from: MemberId;
   readonly requestId: number;
 }
@@ -61,7 +61,7 @@ export class ReadRounds {
     return this.#lastId;
   }
 
-  /** A quorum answered round `id`, which confirms all earlier ones too. */
+  /** A quorum acknowledged round `id`, which confirms all earlier ones too. */
   confirm(id: number): readonly ReadRound[] {
     let done = 0;
     for (const round of this.#rounds) {
@@ -85,11 +85,11 @@ export class ReadRounds {
   }
 }
 
-/** The follower's side: requests that wait for the present leader's answer. */
+/** The follower's side: requests that wait for the present leader's reply. */
 export class ForwardedReads {
   readonly #ids = new Set<number>();
 
-  /** @returns the oldest id if it was dropped to make room; it counts as lost. */
+  /** @returns the oldest id if it was evicted; it counts as lost. */
   add(requestId: number): number | undefined {
     this.#ids.add(requestId);
     if (this.#ids.size <= readsForwardedMax) return undefined;
@@ -99,7 +99,7 @@ export class ForwardedReads {
   }
 
   /** @returns false if no request with this id is waiting. */
-  answered(requestId: number): boolean {
+  complete(requestId: number): boolean {
     return this.#ids.delete(requestId);
   }
 

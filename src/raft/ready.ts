@@ -10,8 +10,8 @@ export interface ReadState {
 }
 
 /**
- * Identifies one write. Only `write` is unique, since a log may be cut and grow back to the same
- * last index and term; those two are for logs.
+ * Identifies one write. Only `write` is unique, since a log may be truncated and grow back to the
+ * same last index and term; those two are for logs.
  */
 export interface PersistMark {
   readonly term: Term;
@@ -23,12 +23,12 @@ export interface PersistMark {
 /**
  * Duties of the caller, in this order:
  * 1. send `messages`; they promise nothing about the local disk, so they may leave before it;
- * 2. hand `snapshot`, `hardState`, `entries`, `repair` and `refilled` to the log in one write;
+ * 2. hand `snapshot`, `hardState`, `entries`, `repair` and `repaired` to the log in one write;
  *    entries replace everything at or after the first one's index;
  * 3. when that write and all before it are durable, call `node.persisted(persist)` and only then
  *    send `messagesAfterPersist`; a Ready without a write still waits for the earlier ones;
- * 4. apply `committed` and call `node.applied(index)`; with a slow disk they may not be durable here
- *    yet, and the state machine must not be saved beyond `node.durableIndex`;
+ * 4. apply `committed` and call `node.applied(index)`; with a slow disk they may not be durable
+ *    here yet, and the state machine must not be saved beyond `node.durableIndex`;
  * 5. call `node.advance()` once 2 was handed over; the next Ready may come before 3 is done.
  */
 export interface Ready {
@@ -48,7 +48,7 @@ export interface Ready {
   readonly messagesAfterPersist: readonly Message[];
   readonly committed: readonly Entry[];
   readonly readStates: readonly ReadState[];
-  /** Read ids that get no answer (leader lost or changed); ask again with a new id. */
+  /** Reads that failed because the leader was lost or changed. Retry with a new ID. */
   readonly readsLost: readonly number[];
 }
 

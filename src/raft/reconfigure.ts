@@ -4,7 +4,7 @@ import { noMember } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import type { Core, LeaderState } from "./core.ts";
 import { appendChange, resign } from "./leader.ts";
-import { changed, encodeChange, isVoter, type MembershipChange } from "./membership.ts";
+import { applyChange, encodeChange, isVoter, type MembershipChange } from "./membership.ts";
 import type { MembershipResult } from "./ready.ts";
 
 /** @param context the caller's own bytes, stored with the change. */
@@ -17,7 +17,7 @@ export function proposeChange(
   if (leadership === undefined) return "notLeader";
   if (leadership.transferee !== noMember) return "transferring";
   if (!mayChange(core, leadership)) return "busy";
-  if (typeof changed(core.membership, change) === "string") return "invalid";
+  if (typeof applyChange(core.membership, change) === "string") return "invalid";
   appendChange(core, leadership, encodeChange(change, context));
   return "accepted";
 }

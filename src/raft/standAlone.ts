@@ -1,7 +1,7 @@
 // Last resort: a member whose peers are lost for good continues alone. No quorum agrees to this, so
 // the operator vouches that the others never return in their present state.
 import type { MemberId } from "../base/brand.ts";
-import { changed, everyMember, type MembershipChange } from "./membership.ts";
+import { applyChange, everyMember, type MembershipChange } from "./membership.ts";
 import type { Membership } from "./types.ts";
 
 /**
@@ -17,7 +17,7 @@ export function changesToStandAlone(
   const changes: MembershipChange[] = [];
   let now = membership;
   const make = (change: MembershipChange): void => {
-    const after = changed(now, change);
+    const after = applyChange(now, change);
     if (typeof after === "string") throw new RangeError(after);
     now = after;
     changes.push(change);

@@ -17,7 +17,7 @@ import { takePeerRead } from "./readIndex.ts";
 import type { SnapshotMeta } from "./types.ts";
 
 export function step(core: Core, message: Message): void {
-  if (!plausible(core, message)) return;
+  if (!isValid(core, message)) return;
   if (message.kind === "forward") onForward(core, message);
   else if (message.kind === "readIndex") onReadIndex(core, message);
   else if (message.term < core.term) onStaleTerm(core, message);
@@ -25,14 +25,14 @@ export function step(core: Core, message: Message): void {
 }
 
 /** Checks that the numbers are valid and the message is for us. The handlers validate the rest. */
-function plausible(core: Core, message: Message): boolean {
+function isValid(core: Core, message: Message): boolean {
   const { from, to, term, kind } = message;
   if (to !== core.id || from === core.id || from === noMember) return false;
   if (kind === "forward" || kind === "readIndex") return true;
-  return isTerm(term) && term > 0 && term <= termMax && plausibleBody(message);
+  return isTerm(term) && term > 0 && term <= termMax && isValidBody(message);
 }
 
-function plausibleBody(message: Message): boolean {
+function isValidBody(message: Message): boolean {
   switch (message.kind) {
     case "append":
       return areIndexes(message.prevIndex, message.commit) && isTerm(message.prevTerm);
@@ -47,13 +47,13 @@ function plausibleBody(message: Message): boolean {
     case "readIndexReply":
       return areIndexes(message.index) && isCount(message.requestId);
     case "snapshot":
-      return plausibleSnapshot(message.meta) && message.meta.term <= message.term;
+      return isValidSnapshot(message.meta) && message.meta.term <= message.term;
     default:
       return true;
   }
 }
 
-function plausibleSnapshot({ index, term, membership }: SnapshotMeta): boolean {
+function isValidSnapshot({ index, term, membership }: SnapshotMeta): boolean {
   const { voters, outgoing, learners } = membership;
   const bounded = voters.length + outgoing.length + learners.length <= 2 * membersMax;
   return areIndexes(index) && index > 0 && isTerm(term) && voters.length > 0 && bounded;
@@ -74,12 +74,12 @@ function adoptTerm(core: Core, message: Message): boolean {
         if (message.pre) core.deferredPreVote = message;
         return false;
       }
-      // A pre-vote only asks; no member's term changes.
+      // A pre-vote changes no member's term.
       if (!message.pre) core.becomeFollower(message.term, noMember);
       return true;
     case "voteReply":
       if (!isMember(core, message.from) || backsLeaseReads(core)) return false;
-      // A granted pre-vote repeats the term that the pre-candidate asked about.
+      // A granted pre-vote repeats the term that the pre-candidate proposed.
       if (!(message.pre && message.granted)) core.becomeFollower(message.term, noMember);
       return true;
     case "append":
@@ -88,7 +88,7 @@ function adoptTerm(core: Core, message: Message): boolean {
       core.becomeFollower(message.term, message.from);
       return true;
     default:
-      // We never asked a stranger; its answer must not depose a leader.
+      // Non-members get no requests, so a reply from one must not depose a leader.
       if (!isMember(core, message.from) || backsLeaseReads(core)) return false;
       core.becomeFollower(message.term, noMember);
       return true;
@@ -102,7 +102,7 @@ const backsLeaseReads = (core: Core): boolean =>
 const isMember = (core: Core, id: MemberId): boolean => everyMember(core.membership).includes(id);
 
 /**
- * Handles a term below ours: candidates and leaders learn the present term, answers are ignored.
+ * Handles a term below ours: candidates and leaders learn the present term, replies are ignored.
  */
 function onStaleTerm(core: Core, message: Message): void {
   switch (message.kind) {
@@ -152,7 +152,7 @@ function dispatchToLeader(core: Core, leadership: LeaderState, message: Message)
   else if (message.kind === "heartbeatReply") onHeartbeatReply(core, leadership, message);
 }
 
-/** A refusal is silent: the proposer's own deadline expires. */
+/** A rejection is silent: the proposer's own deadline expires. */
 function onForward(core: Core, { from, datas }: ForwardMessage): void {
   noteClients(core, from);
   if (core.leadership?.peers.has(from)) proposeAsLeader(core, core.leadership, datas);
@@ -165,5 +165,5 @@ function onReadIndex(core: Core, message: ReadIndexMessage): void {
 }
 
 function onReadIndexReply(core: Core, { requestId, index }: ReadIndexReplyMessage): void {
-  if (core.forwarded.answered(requestId)) core.outbox.readStates.push({ requestId, index });
+  if (core.forwarded.complete(requestId)) core.outbox.readStates.push({ requestId, index });
 }

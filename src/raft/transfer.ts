@@ -3,7 +3,7 @@ import { type MemberId, noMember } from "../base/brand.ts";
 import type { Core, LeaderState } from "./core.ts";
 import type { Progress } from "./progress.ts";
 
-/** @returns false if `to` cannot lead. Proposals are refused during a transfer. */
+/** @returns false if `to` cannot lead. Proposals are rejected during a transfer. */
 export function beginTransfer(core: Core, leadership: LeaderState, to: MemberId): boolean {
   const peer = leadership.peers.get(to);
   if (peer === undefined || !core.membership.voters.includes(to)) return false;
@@ -18,18 +18,21 @@ export function beginTransfer(core: Core, leadership: LeaderState, to: MemberId)
 /** Completes the transfer if `peer` is the successor and holds the whole log. */
 export function continueTransfer(core: Core, leadership: LeaderState, peer: Progress): void {
   if (peer.id === leadership.transferee && peer.match === core.log.last)
-    abdicate(core, leadership, peer);
+    sendTimeoutNow(core, leadership, peer);
 }
 
-/** Tells `peer` to campaign now. The other members ignore their leases for this election. */
-export function abdicate(core: Core, leadership: LeaderState, peer: Progress): void {
-  leadership.leaseBroken = true;
+/** Makes `peer` campaign now. The other members ignore their leases for this election. */
+export function sendTimeoutNow(core: Core, leadership: LeaderState, peer: Progress): void {
+  leadership.isLeaseRevoked = true;
   core.send({ kind: "timeoutNow", from: core.id, to: peer.id, term: core.term });
 }
 
-/** Cancels the transfer if the successor is gone. */
-export function abandonTransferTo(leadership: LeaderState, gone: (id: MemberId) => boolean): void {
-  if (leadership.transferee !== noMember && gone(leadership.transferee)) {
+/** Cancels the transfer if the successor was removed. */
+export function abandonTransferTo(
+  leadership: LeaderState,
+  isRemoved: (id: MemberId) => boolean,
+): void {
+  if (leadership.transferee !== noMember && isRemoved(leadership.transferee)) {
     leadership.transferee = noMember;
   }
 }

@@ -35,7 +35,7 @@ export interface Membership {
   readonly learners: readonly MemberId[];
 }
 
-/** A membership and the index of the entry that made it; 0 for the initial one. */
+/** A membership and the index of the entry that created it; 0 for the initial one. */
 export interface Configuration {
   readonly index: LogIndex;
   readonly membership: Membership;
@@ -88,7 +88,7 @@ export interface LogReader {
   /** Term of the entry at `index`, also for firstIndex - 1; undefined outside of that. */
   term(index: LogIndex): Term | undefined;
   /**
-   * Entries in [from, to), cut after `bytesMax` of data but never below one entry.
+   * Entries in [from, to), limited to `bytesMax` of data but at least one entry.
    * Throws an AssertionFailure outside of [firstIndex, lastIndex + 1].
    */
   entries(range: { from: LogIndex; to: LogIndex; bytesMax: number }): readonly Entry[];

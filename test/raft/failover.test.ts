@@ -3,36 +3,41 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
 import type { RaftConfig } from "../../src/raft/config.ts";
-import { Stage } from "./stage.ts";
+import { ManualCluster } from "./manualCluster.ts";
 
 const id = (n: number): MemberId => MemberId(BigInt(n));
 
 /** Member 1 leads in term 1. */
-function cluster(count: number, config: Partial<RaftConfig> = {}): Stage {
-  const stage = new Stage({ preVote: true, checkQuorum: true, electionTicksMin: 10, ...config });
+function newCluster(count: number, config: Partial<RaftConfig> = {}): ManualCluster {
+  const cluster = new ManualCluster({
+    preVote: true,
+    checkQuorum: true,
+    electionTicksMin: 10,
+    ...config,
+  });
   const voters = Array.from({ length: count }, (_, i) => id(i + 1));
-  for (const voter of voters) stage.add(voter, { voters });
-  stage.elect(id(1));
-  return stage;
+  for (const voter of voters) cluster.add(voter, { voters });
+  cluster.elect(id(1));
+  return cluster;
 }
 
-function reportExit(stage: Stage, ...observers: readonly number[]): void {
+function reportExit(cluster: ManualCluster, ...observers: readonly number[]): void {
   for (const n of observers) {
-    stage.act(id(n), ({ node }) => node.reportExited(id(1)));
-    stage.settle();
+    cluster.act(id(n), ({ node }) => node.reportExited(id(1)));
+    cluster.settle();
   }
 }
 
-function run(stage: Stage, ticks: number): void {
+function run(cluster: ManualCluster, ticks: number): void {
   for (let i = 0; i < ticks; i++) {
-    stage.tick(stage.ids, 1);
-    stage.settle();
+    cluster.tick(cluster.ids, 1);
+    cluster.settle();
   }
 }
 
 /** As seen by member 3. */
-function leaderAndTerm(stage: Stage): readonly number[] {
-  const { leader, term } = stage.member(id(3)).node;
+function leaderAndTerm(cluster: ManualCluster): readonly number[] {
+  const { leader, term } = cluster.member(id(3)).node;
   return [Number(leader), term];
 }
 
@@ -41,71 +46,71 @@ test("a leader that has exited is replaced without a tick, whichever voter notic
     [2, 3],
     [3, 2],
   ]) {
-    const stage = cluster(3);
-    stage.cut([id(1)]);
-    reportExit(stage, ...order);
-    assert.deepEqual(leaderAndTerm(stage), [2, 2]);
+    const cluster = newCluster(3);
+    cluster.isolate([id(1)]);
+    reportExit(cluster, ...order);
+    assert.deepEqual(leaderAndTerm(cluster), [2, 2]);
   }
 });
 
 test("the second voter campaigns after one tick if the first has an older log", () => {
-  const stage = cluster(3);
-  stage.cut([id(2)]);
-  stage.propose(id(1), "a");
-  stage.settle();
-  stage.heal();
-  stage.cut([id(1)]);
-  reportExit(stage, 2, 3);
-  run(stage, 1);
-  assert.deepEqual(leaderAndTerm(stage), [3, 2]);
+  const cluster = newCluster(3);
+  cluster.isolate([id(2)]);
+  cluster.propose(id(1), "a");
+  cluster.settle();
+  cluster.heal();
+  cluster.isolate([id(1)]);
+  reportExit(cluster, 2, 3);
+  run(cluster, 1);
+  assert.deepEqual(leaderAndTerm(cluster), [3, 2]);
 });
 
 test("the second voter campaigns after two ticks if the first is down", () => {
-  const stage = cluster(5);
-  stage.cut([id(1), id(2)]);
-  reportExit(stage, 3, 4, 5);
-  run(stage, 2);
-  assert.deepEqual(leaderAndTerm(stage), [3, 2]);
+  const cluster = newCluster(5);
+  cluster.isolate([id(1), id(2)]);
+  reportExit(cluster, 3, 4, 5);
+  run(cluster, 2);
+  assert.deepEqual(leaderAndTerm(cluster), [3, 2]);
 });
 
 test("simultaneous pre-candidates do not split the vote", () => {
-  const stage = cluster(3);
-  stage.cut([id(1)]);
-  reportExit(stage, 3);
-  stage.tick([id(3)], 2);
-  reportExit(stage, 2);
-  assert.deepEqual(leaderAndTerm(stage), [2, 2]);
+  const cluster = newCluster(3);
+  cluster.isolate([id(1)]);
+  reportExit(cluster, 3);
+  cluster.tick([id(3)], 2);
+  reportExit(cluster, 2);
+  assert.deepEqual(leaderAndTerm(cluster), [2, 2]);
 });
 
 test("a silent leader is replaced after exactly one election timeout", () => {
-  const stage = cluster(3);
-  stage.cut([id(1)]);
-  run(stage, 9);
-  assert.deepEqual(leaderAndTerm(stage), [1, 1]);
-  run(stage, 1);
-  assert.deepEqual(leaderAndTerm(stage), [2, 2]);
+  const cluster = newCluster(3);
+  cluster.isolate([id(1)]);
+  run(cluster, 9);
+  assert.deepEqual(leaderAndTerm(cluster), [1, 1]);
+  run(cluster, 1);
+  assert.deepEqual(leaderAndTerm(cluster), [2, 2]);
 });
 
-test("false evidence at a minority does not depose the leader, and does not accumulate", () => {
-  const stage = cluster(5);
+test("false exit reports at a minority do not depose the leader and do not accumulate", () => {
+  const cluster = newCluster(5);
   for (const observers of [
     [4, 5],
     [2, 3],
     [4, 5],
   ]) {
-    reportExit(stage, ...observers);
-    run(stage, 1);
+    reportExit(cluster, ...observers);
+    run(cluster, 1);
   }
-  run(stage, 30);
-  assert.deepEqual(leaderAndTerm(stage), [1, 1]);
+  run(cluster, 30);
+  assert.deepEqual(leaderAndTerm(cluster), [1, 1]);
 });
 
-test("evidence is ignored with lease reads and without pre-vote", () => {
+test("exit reports are ignored with lease reads and without pre-vote", () => {
   for (const config of [{ readMode: "lease" }, { preVote: false }] as const) {
-    const stage = cluster(3, config);
-    stage.cut([id(1)]);
-    reportExit(stage, 2, 3);
-    run(stage, 9);
-    assert.deepEqual(leaderAndTerm(stage), [1, 1]);
+    const cluster = newCluster(3, config);
+    cluster.isolate([id(1)]);
+    reportExit(cluster, 2, 3);
+    run(cluster, 9);
+    assert.deepEqual(leaderAndTerm(cluster), [1, 1]);
   }
 });

@@ -1,10 +1,10 @@
-// Messages that no honest member would send: nothing is thrown, nothing committed is lost.
+// Forged messages cause no exception and no loss of committed entries.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { MemberId } from "../../src/base/brand.ts";
 import type { Message } from "../../src/raft/message.ts";
-import { Stage } from "./stage.ts";
+import { ManualCluster } from "./manualCluster.ts";
 
 const ids = [1n, 2n, 3n].map(MemberId);
 const [one = MemberId(0n)] = ids;
@@ -26,7 +26,7 @@ const someMembership = fc.record({
   learners: fc.array(someId, { maxLength: 2 }),
 });
 
-/** Every field of every kind, so that each kind finds its own. */
+/** Has the fields of all message kinds. */
 const someMessage = fc.record({
   kind: fc.constantFrom(
     "append",
@@ -65,36 +65,36 @@ const someMessage = fc.record({
   meta: fc.record({ index: someNumber, term: someNumber, membership: someMembership }),
 });
 
-// The door for untyped frames is the transport's; here a forged value poses as a message.
+// The transport validates frames; this cast bypasses it to forge a message.
 const forged = (value: unknown): Message => value as Message;
 
 for (const role of ["follower", "candidate", "leader"]) {
   test(`a ${role} survives any sequence of forged messages`, () => {
     fc.assert(
       fc.property(fc.array(someMessage, { maxLength: 30 }), (messages) => {
-        const stage = stageOf(role);
-        const before = stage.applied(one).slice();
+        const cluster = clusterOf(role);
+        const before = cluster.applied(one).slice();
         for (const message of messages) {
-          stage.act(one, ({ node }) => node.step(forged(message)));
-          stage.tick([one], 1);
+          cluster.act(one, ({ node }) => node.step(forged(message)));
+          cluster.tick([one], 1);
         }
-        const { commit, lastIndex, applied } = stage.member(one).node.status();
+        const { commit, lastIndex, applied } = cluster.member(one).node.status();
         assert.ok(applied <= commit && commit <= lastIndex, `${applied} ${commit} ${lastIndex}`);
-        assert.deepEqual(stage.applied(one).slice(0, before.length), before);
+        assert.deepEqual(cluster.applied(one).slice(0, before.length), before);
       }),
       { numRuns: 300 },
     );
   });
 }
 
-function stageOf(role: string): Stage {
-  const stage = new Stage({ preVote: false, checkQuorum: false });
-  for (const id of ids) stage.add(id, { voters: ids });
-  stage.elect(one);
-  stage.propose(one, "kept");
-  stage.settle();
-  if (role === "leader") return stage;
-  stage.restart(one);
-  if (role === "candidate") stage.act(one, ({ node }) => node.campaign());
-  return stage;
+function clusterOf(role: string): ManualCluster {
+  const cluster = new ManualCluster({ preVote: false, checkQuorum: false });
+  for (const id of ids) cluster.add(id, { voters: ids });
+  cluster.elect(one);
+  cluster.propose(one, "kept");
+  cluster.settle();
+  if (role === "leader") return cluster;
+  cluster.restart(one);
+  if (role === "candidate") cluster.act(one, ({ node }) => node.campaign());
+  return cluster;
 }

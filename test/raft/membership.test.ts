@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
 import { Configurations } from "../../src/raft/configurations.ts";
 import {
-  changed,
+  applyChange,
   decodeChange,
   encodeChange,
   type MembershipChange,
@@ -19,7 +19,7 @@ const of = (voters: number[], learners: number[] = [], outgoing: number[] = []):
   outgoing: outgoing.map(id),
 });
 
-test("changed gives the membership after a change, or a reason", () => {
+test("applyChange returns the new membership, or the reason for a rejection", () => {
   const joint: MembershipChange = { kind: "joint", voters: [id(1), id(4)], learners: [id(2)] };
   const rows: readonly {
     before: Membership;
@@ -42,7 +42,7 @@ test("changed gives the membership after a change, or a reason", () => {
     { before: of([1]), change: { kind: "leave" }, want: "not in a joint change" },
     { before: of([1], [], [2]), change: joint, want: "a joint change is in progress" },
   ];
-  for (const { before, change, want } of rows) assert.deepEqual(changed(before, change), want);
+  for (const { before, change, want } of rows) assert.deepEqual(applyChange(before, change), want);
 });
 
 const ids = fc.uniqueArray(fc.bigInt(1n, 2n ** 64n - 1n), { maxLength: 8 });
@@ -63,7 +63,7 @@ const anyChange: fc.Arbitrary<MembershipChange> = fc.oneof(
   fc.constant<MembershipChange>({ kind: "leave" }),
 );
 
-test("a change and its context come back from their bytes", () => {
+test("a membership change and its context survive encoding and decoding", () => {
   fc.assert(
     fc.property(anyChange, fc.uint8Array({ maxLength: 40 }), (change, context) => {
       const decoded = decodeChange(encodeChange(change, context));
@@ -73,7 +73,7 @@ test("a change and its context come back from their bytes", () => {
   );
 });
 
-test("foreign bytes are refused, never thrown about", () => {
+test("decodeChange returns undefined for invalid bytes and never throws", () => {
   fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => void decodeChange(bytes)));
   assert.equal(decodeChange(new Uint8Array()), undefined);
   assert.equal(decodeChange(Uint8Array.of(2, 0, 0, 0)), undefined, "another version");
@@ -81,7 +81,7 @@ test("foreign bytes are refused, never thrown about", () => {
   assert.equal(decodeChange(Uint8Array.of(1, 0, 1, 0)), undefined, "cut short");
 });
 
-test("the latest configuration in the log is in force, until it is cut", () => {
+test("the latest configuration in the log is in force, until its entry is truncated", () => {
   const all = new Configurations([{ index: LogIndex(3), membership: of([1]) }]);
   const entry = (index: number, added: number) => ({
     index: LogIndex(index),
@@ -94,9 +94,9 @@ test("the latest configuration in the log is in force, until it is cut", () => {
   assert.equal(all.append(entry(7, 3)), true);
   assert.deepEqual(all.latest, of([1, 2, 3]));
   assert.deepEqual(all.at(LogIndex(6)), of([1, 2]));
-  all.cut(LogIndex(6));
+  all.truncate(LogIndex(6));
   assert.deepEqual(all.latest, of([1, 2]));
   all.forgetBefore(LogIndex(5));
-  all.cut(LogIndex(0));
-  assert.deepEqual(all.latest, of([1, 2]), "what is applied is never cut");
+  all.truncate(LogIndex(0));
+  assert.deepEqual(all.latest, of([1, 2]), "applied entries are never truncated");
 });

@@ -28,7 +28,7 @@ interface Image {
 export class MemoryLog implements LogReader {
   /** What is on disk. */
   #durable: Image;
-  /** What can be read: the disk and all writes on their way. */
+  /** What can be read: the disk and all pending writes. */
   #written: Image;
   readonly #pending: Write[] = [];
 
@@ -60,11 +60,11 @@ export class MemoryLog implements LogReader {
   /** The oldest write reaches the disk. */
   complete(): void {
     const write = this.#pending.shift();
-    assert(write !== undefined, "no write is on its way");
+    assert(write !== undefined, "no write is pending");
     put(this.#durable, write);
   }
 
-  /** Power is lost: of the writes on their way the first `survivors` made it to the disk. */
+  /** Power is lost: of the pending writes, the first `survivors` made it to the disk. */
   crash(survivors: number): void {
     for (let i = 0; i < survivors && this.#pending.length > 0; i++) this.complete();
     this.#pending.length = 0;

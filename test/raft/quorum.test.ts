@@ -11,7 +11,7 @@ const voters = (count: number): MemberId[] =>
 const ackedOf = (indexes: readonly number[]): Map<MemberId, LogIndex> =>
   new Map(indexes.map((index, i) => [MemberId(BigInt(i + 1)), LogIndex(index)]));
 
-test("majorityIndex finds what a majority has stored", () => {
+test("majorityIndex returns the highest index stored by a majority", () => {
   const rows = [
     { acked: [5], count: 1, want: 5, reason: "alone" },
     { acked: [5, 3], count: 2, want: 3, reason: "two of two" },
@@ -36,7 +36,7 @@ test("majorityIndex is the highest index that more than half of the voters reach
   );
 });
 
-test("a joint configuration needs both halves", () => {
+test("a joint configuration needs a majority of both the old and the new voters", () => {
   const membership = { voters: voters(3), outgoing: [4n, 5n].map(MemberId), learners: [] };
   const acked = ackedOf([9, 9, 9, 4, 2]);
   assert.equal(jointIndex(acked, membership), 2);
@@ -45,7 +45,7 @@ test("a joint configuration needs both halves", () => {
   assert.equal(jointVote(new Map([...won, [MemberId(4n), false]]), membership), "lost");
 });
 
-test("voteResult decides as soon as the rest cannot change it", () => {
+test("voteResult decides as soon as the remaining votes cannot change the outcome", () => {
   const rows = [
     { votes: [true, true], count: 3, want: "won", reason: "two of three" },
     { votes: [true, false], count: 3, want: "pending", reason: "the third decides" },

@@ -1,4 +1,4 @@
-// Raft's promises under random faults; a failing seed replays byte for byte.
+// Raft's safety properties under random faults; a failing seed replays byte for byte.
 import { test } from "node:test";
 import { scaled } from "../support/scale.ts";
 import { RandomCluster } from "./randomCluster.ts";
@@ -8,14 +8,14 @@ const seedFirst = Number(oneSeed ?? 1);
 const seedCount = oneSeed === undefined ? Number(process.env.QUORLET_SEEDS ?? scaled(200)) : 1;
 const stepCount = 2500;
 
-test(`${seedCount} random clusters keep Raft's promises and recover`, () => {
+test(`${seedCount} random clusters preserve Raft's safety properties and recover from faults`, () => {
   for (let seed = seedFirst; seed < seedFirst + seedCount; seed++) run(seed);
 });
 
 function run(seed: number): void {
   const cluster = new RandomCluster(seed);
   try {
-    cluster.disturb(stepCount);
+    cluster.injectFaults(stepCount);
     cluster.heal();
   } catch (error) {
     const lines = `QUORLET_SEED=${seed}\n${cluster.trace(40)}`;

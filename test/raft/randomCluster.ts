@@ -1,4 +1,5 @@
-// Up to five members under one seed: a network that loses, doubles and reorders, disks that forget.
+// Up to five members under one seed: a network that loses, duplicates and reorders messages, and
+// disks that lose unsynced writes.
 import assert from "node:assert/strict";
 import { LogIndex, MemberId } from "../../src/base/brand.ts";
 import { Prng } from "../../src/base/prng.ts";
@@ -7,16 +8,16 @@ import { describeMessage } from "../../src/raft/describe.ts";
 import type { MembershipChange } from "../../src/raft/membership.ts";
 import type { Message } from "../../src/raft/message.ts";
 import type { Ready } from "../../src/raft/ready.ts";
-import { Judge } from "./judge.ts";
 import { MemoryLog } from "./memoryLog.ts";
+import { SafetyChecker } from "./safetyChecker.ts";
 import { TestMember } from "./testMember.ts";
 
 const networkMax = 300;
 
-/** How often one thing happens: once in so many steps. */
-interface Odds {
+/** Each event occurs once in this many steps on average; 0 means never. */
+interface FaultRates {
   readonly loss: number;
-  readonly double: number;
+  readonly duplicate: number;
   readonly crash: number;
   readonly partition: number;
   readonly change: number;
@@ -25,11 +26,11 @@ interface Odds {
 
 export class RandomCluster {
   readonly #random: Prng;
-  readonly #odds: Odds;
+  readonly #rates: FaultRates;
   readonly #config: Partial<RaftConfig>;
   readonly #members = new Map<MemberId, TestMember>();
-  readonly #judge: Judge;
-  readonly #cut = new Set<MemberId>();
+  readonly #checker: SafetyChecker;
+  readonly #isolated = new Set<MemberId>();
   #network: Message[] = [];
   #trace: string[] = [];
   #lastRequest = 0;
@@ -39,10 +40,10 @@ export class RandomCluster {
   constructor(seed: number) {
     const random = new Prng(seed);
     this.#random = random;
-    const pick = (...odds: readonly number[]): number => odds[random.integer(odds.length)] ?? 0;
-    this.#odds = {
+    const pick = (...rates: readonly number[]): number => rates[random.integer(rates.length)] ?? 0;
+    this.#rates = {
       loss: pick(0, 10, 30),
-      double: pick(0, 10, 30),
+      duplicate: pick(0, 10, 30),
       crash: pick(0, 60, 300),
       partition: pick(0, 100, 400),
       change: pick(0, 0, 60, 200),
@@ -59,7 +60,7 @@ export class RandomCluster {
     };
     const ids = [1n, 2n, 3n, 4n, 5n].map(MemberId);
     const voters = ids.slice(0, pick(1, 2, 3, 3, 3, 5));
-    this.#judge = new Judge(this.#members);
+    this.#checker = new SafetyChecker(this.#members);
     for (const id of ids) this.#members.set(id, this.#newMember(id, voters));
   }
 
@@ -72,20 +73,20 @@ export class RandomCluster {
     return new TestMember({ id, log, random: this.#random, hooks }, this.#config);
   }
 
-  /** Phase one: anything may fail, and only safety is judged. */
-  disturb(steps: number): void {
+  /** Phase one: anything may fail, and only safety is checked. */
+  injectFaults(steps: number): void {
     for (let i = 0; i < steps; i++) this.#step();
   }
 
-  /** Phase two: everything heals, and the members must agree and go on. */
+  /** Phase two: everything heals, and the members must converge and make progress. */
   heal(): void {
     this.#faults = false;
-    this.#cut.clear();
+    this.#isolated.clear();
     this.#trace.push("heal");
     for (let round = 0; round < 400; round++) {
       this.#tickAll();
       this.#settle();
-      if (round > 60 && this.#judge.converged(this.#lastProposal)) return;
+      if (round > 60 && this.#checker.converged(this.#lastProposal)) return;
       if (round % 10 === 0) this.#proposeSomewhere();
     }
     assert.fail("no progress after healing");
@@ -96,16 +97,16 @@ export class RandomCluster {
   }
 
   #step(): void {
-    const { loss, double, crash, partition, change, compact } = this.#odds;
+    const { loss, duplicate, crash, partition, change, compact } = this.#rates;
     const random = this.#random;
     const kind = random.integer(100);
-    if (kind < 55) this.#deliverOne({ loss, double });
+    if (kind < 55) this.#deliverOne({ loss, duplicate });
     else if (kind < 70) this.#tick();
     else if (kind < 85) this.#persistOne();
     else if (kind < 90) this.#proposeSomewhere();
     else if (kind < 94) this.#readSomewhere();
     else if (random.oneIn(8)) this.#transferSomewhere();
-    else if (random.oneIn(7)) this.#reportLeaderGone();
+    else if (random.oneIn(7)) this.#reportLeaderExited();
     if (random.oneIn(crash)) this.#crashOne();
     if (random.oneIn(partition)) this.#repartition();
     if (random.oneIn(change)) this.#changeMembership();
@@ -120,20 +121,20 @@ export class RandomCluster {
   }
 
   #send(message: Message): void {
-    if (this.#cut.has(message.from) !== this.#cut.has(message.to)) return;
+    if (this.#isolated.has(message.from) !== this.#isolated.has(message.to)) return;
     if (this.#network.length < networkMax) this.#network.push(message);
   }
 
   #onReady(id: MemberId, ready: Ready): void {
     const member = this.#members.get(id);
-    if (member) this.#judge.onReady(member, ready);
+    if (member) this.#checker.onReady(member, ready);
   }
 
-  #deliverOne({ loss, double }: { loss: number; double: number }): void {
+  #deliverOne({ loss, duplicate }: { loss: number; duplicate: number }): void {
     if (this.#network.length === 0) return;
     // Mostly in order; now and then something overtakes.
     const at = this.#random.oneIn(4) ? this.#random.integer(this.#network.length) : 0;
-    const [message] = this.#random.oneIn(double)
+    const [message] = this.#random.oneIn(duplicate)
       ? this.#network.slice(at, at + 1)
       : this.#network.splice(at, 1);
     if (!message || this.#random.oneIn(loss)) return;
@@ -152,11 +153,11 @@ export class RandomCluster {
   #pump(member: TestMember): void {
     if (this.#faults && this.#random.oneIn(3)) return;
     member.pump();
-    this.#judge.afterTurn(member);
+    this.#checker.afterTurn(member);
   }
 
   #tick(): void {
-    // Leases trust that time passes alike everywhere.
+    // Leases assume that all clocks run at the same rate.
     if (this.#config.readMode === "lease") this.#tickAll();
     else this.#tickOne(this.#anyMember());
   }
@@ -172,7 +173,7 @@ export class RandomCluster {
 
   #persistOne(): void {
     const member = this.#anyMember();
-    if (member.unsavedCount === 0) return;
+    if (member.pendingWriteCount === 0) return;
     this.#trace.push(`${member.id} persists`);
     member.persist();
     this.#pump(member);
@@ -190,7 +191,7 @@ export class RandomCluster {
     const member = this.#anyMember();
     const requestId = ++this.#lastRequest;
     this.#trace.push(`${member.id} reads ${requestId}`);
-    this.#judge.readBegins(requestId);
+    this.#checker.onReadStart(requestId);
     member.node.readIndex(requestId);
     this.#pump(member);
   }
@@ -198,12 +199,12 @@ export class RandomCluster {
   #transferSomewhere(): void {
     const from = this.#anyMember();
     const to = this.#anyMember();
-    // A follower that is told to campaign outruns leases, which stop for the rest of the term.
+    // A transfer bypasses leases, so the leader disables them for the rest of the term.
     if (from.node.transferLeadership(to.id)) this.#trace.push(`${from.id} transfers to ${to.id}`);
     this.#pump(from);
   }
 
-  #reportLeaderGone(): void {
+  #reportLeaderExited(): void {
     const member = this.#anyMember();
     this.#trace.push(`${member.id} believes that its leader has exited`);
     member.node.reportExited(member.node.leader);
@@ -216,17 +217,17 @@ export class RandomCluster {
     this.#trace.push(`${member.id} crashes, ${survivors} writes survive`);
     const config = { ...this.#config, preVote: this.#random.oneIn(2) };
     member.restart({ survivors, config });
-    this.#judge.onRestart(member);
+    this.#checker.onRestart(member);
   }
 
   #repartition(): void {
-    this.#cut.clear();
+    this.#isolated.clear();
     if (this.#random.oneIn(2)) return;
-    for (const id of this.#members.keys()) if (this.#random.oneIn(2)) this.#cut.add(id);
+    for (const id of this.#members.keys()) if (this.#random.oneIn(2)) this.#isolated.add(id);
     this.#network = this.#network.filter(
-      ({ from, to }) => this.#cut.has(from) === this.#cut.has(to),
+      ({ from, to }) => this.#isolated.has(from) === this.#isolated.has(to),
     );
-    this.#trace.push(`cut ${[...this.#cut].join(",")}`);
+    this.#trace.push(`cut ${[...this.#isolated].join(",")}`);
   }
 
   #changeMembership(): void {
@@ -253,7 +254,7 @@ export class RandomCluster {
     // Only what the disk holds as applied may go; and raft must not be in the middle of a turn.
     const index = LogIndex(Math.min(applied, member.log.durableLast()));
     if (index < member.log.firstIndex() || member.log.pendingCount > 0) return;
-    const membership = this.#judge.membershipAt(index);
+    const membership = this.#checker.membershipAt(index);
     if (membership) member.log.compact(index, membership);
   }
 
@@ -266,8 +267,8 @@ export class RandomCluster {
       let moved = messages.length > 0;
       for (const member of this.#members.values()) {
         member.pump();
-        this.#judge.afterTurn(member);
-        while (member.unsavedCount > 0) {
+        this.#checker.afterTurn(member);
+        while (member.pendingWriteCount > 0) {
           member.persist();
           member.pump();
           moved = true;
@@ -275,6 +276,6 @@ export class RandomCluster {
       }
       if (!moved) return;
     }
-    assert.fail("messages without end");
+    assert.fail("the cluster never stops sending messages");
   }
 }

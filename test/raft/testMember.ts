@@ -1,4 +1,4 @@
-// A member for tests: RaftNode, a log, and the caller's duties carried out one by one.
+// A member for tests: RaftNode, a log, and the steps of each Ready performed one by one.
 import { assert } from "../../src/base/assert.ts";
 import { LogIndex, type MemberId } from "../../src/base/brand.ts";
 import type { Random } from "../../src/base/ports.ts";
@@ -8,10 +8,10 @@ import { RaftNode } from "../../src/raft/node.ts";
 import type { PersistMark, Ready } from "../../src/raft/ready.ts";
 import type { MemoryLog } from "./memoryLog.ts";
 
-interface Unsaved {
+interface PendingWrite {
   readonly writes: boolean;
   readonly persist: PersistMark;
-  readonly promised: Message[];
+  readonly afterPersist: Message[];
 }
 
 export interface MemberHooks {
@@ -37,7 +37,7 @@ export class TestMember {
   readonly log: MemoryLog;
   readonly #hooks: MemberHooks;
   readonly #random: Random;
-  readonly #unsaved: Unsaved[] = [];
+  readonly #pendingWrites: PendingWrite[] = [];
   node: RaftNode;
 
   constructor(
@@ -59,36 +59,36 @@ export class TestMember {
 
   restart({ survivors, config }: { survivors: number; config: Partial<RaftConfig> }): void {
     this.log.crash(survivors);
-    this.#unsaved.length = 0;
+    this.#pendingWrites.length = 0;
     this.node = this.#boot(config);
   }
 
   /** See `MemoryLog.damage`. */
   damage(terms: readonly number[], config: Partial<RaftConfig>): void {
     this.log.damage(terms);
-    this.#unsaved.length = 0;
+    this.#pendingWrites.length = 0;
     this.node = this.#boot(config);
   }
 
-  /** Carries out every Ready; writes stay on their way until `persist`. */
+  /** Handles every Ready; writes stay pending until `persist`. */
   pump(): void {
-    while (this.node.hasReady()) this.#carryOut(this.node.ready());
+    while (this.node.hasReady()) this.#handleReady(this.node.ready());
   }
 
-  get unsavedCount(): number {
-    return this.#unsaved.length;
+  get pendingWriteCount(): number {
+    return this.#pendingWrites.length;
   }
 
   /** The oldest write is done. */
   persist(): void {
-    const saved = this.#unsaved.shift();
+    const saved = this.#pendingWrites.shift();
     assert(saved !== undefined, "nothing to persist");
     if (saved.writes) this.log.complete();
     this.node.persisted(saved.persist);
-    for (const message of saved.promised) this.#sendPromised(message);
+    for (const message of saved.afterPersist) this.#sendAfterPersist(message);
   }
 
-  #carryOut(ready: Ready): void {
+  #handleReady(ready: Ready): void {
     for (const message of ready.messages) this.#hooks.send(message);
     this.#save(ready);
     this.#hooks.onReady(ready);
@@ -105,21 +105,22 @@ export class TestMember {
     const commit = hardState?.commit ?? 0;
     assert(commit <= this.log.durableLast(), "a commit on disk before its entries");
     if (writes) this.log.write({ hardState, entries, snapshot, repair, repaired });
-    const last = this.#unsaved.at(-1);
-    if (writes) this.#unsaved.push({ writes, persist, promised: [...messagesAfterPersist] });
-    else if (last) last.promised.push(...messagesAfterPersist);
-    else for (const message of messagesAfterPersist) this.#sendPromised(message);
+    const last = this.#pendingWrites.at(-1);
+    if (writes)
+      this.#pendingWrites.push({ writes, persist, afterPersist: [...messagesAfterPersist] });
+    else if (last) last.afterPersist.push(...messagesAfterPersist);
+    else for (const message of messagesAfterPersist) this.#sendAfterPersist(message);
   }
 
-  /** What it promises must be on disk, whatever the reason to send it was. */
-  #sendPromised(message: Message): void {
+  /** Checks that the acknowledged entries or the granted vote are on disk. */
+  #sendAfterPersist(message: Message): void {
     if (message.kind === "appendReply" && !message.rejected && message.term === this.node.term) {
       assert(message.index <= this.log.durableLast(), "acknowledged before it was durable");
     }
     if (message.kind === "voteReply" && message.granted && !message.pre) {
       const { term, vote } = this.log.durableHardState;
       assert(term > message.term || vote === message.to, "voted before it was durable");
-      assert(this.log.durableRepair === undefined, "voted before it was refilled");
+      assert(this.log.durableRepair === undefined, "voted before the log was repaired");
     }
     this.#hooks.send(message);
   }

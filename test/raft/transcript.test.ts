@@ -1,10 +1,10 @@
-// Every file in transcripts/ is one scenario; see verbs.ts for its language.
+// Every file in transcripts/ is one scenario; see transcriptCommands.ts for its language.
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { projectRoot } from "../support/paths.ts";
 import { runTranscript } from "../support/transcript.ts";
-import { newInterpreter } from "./verbs.ts";
+import { newInterpreter } from "./transcriptCommands.ts";
 
 const folder = join(projectRoot, "test/raft/transcripts");
 

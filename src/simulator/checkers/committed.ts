@@ -2,7 +2,7 @@
 // the log of every later leader.
 import { LogIndex, type MemberId, type Term } from "../../base/brand.ts";
 import type { MemberStatus } from "../../member/service.ts";
-import { changed, decodeChange } from "../../raft/membership.ts";
+import { applyChange, decodeChange } from "../../raft/membership.ts";
 import { type Entry, EntryKind, type Membership } from "../../raft/types.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
 import type { DurableRecord } from "../durableRecord.ts";
@@ -199,7 +199,7 @@ export class Committed {
 function afterChange(before: Membership, { data }: Entry): Membership {
   const decoded = decodeChange(data);
   if (decoded === undefined) return before;
-  const after = changed(before, decoded.change);
+  const after = applyChange(before, decoded.change);
   return typeof after === "string" ? before : after;
 }
 

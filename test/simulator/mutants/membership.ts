@@ -45,8 +45,8 @@ export const membershipMutants: readonly Mutant[] = [
     name: "only who knows that it is a voter votes",
     trap: promoted,
     file: "src/raft/election.ts",
-    find: `  const hasWholeLog = core.repair === undefined;`,
-    replace: `  const hasWholeLog = core.repair === undefined && core.membership.voters.includes(core.id);`,
+    find: `  const hasCompleteLog = core.repair === undefined;`,
+    replace: `  const hasCompleteLog = core.repair === undefined && core.membership.voters.includes(core.id);`,
     focus: { ...restless, members: 1 },
   },
   {

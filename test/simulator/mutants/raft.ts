@@ -91,8 +91,8 @@ const elections: readonly Mutant[] = [
     name: "who restarts keeps faith with its leader for ever",
     trap: preVote,
     file: "src/raft/election.ts",
-    find: `  if (core.promisedAtBoot && core.now < core.config.electionTicksMin) return true;`,
-    replace: `  if (core.promisedAtBoot) return true;`,
+    find: `  if (core.mayHoldLeaseAtBoot && core.now < core.config.electionTicksMin) return true;`,
+    replace: `  if (core.mayHoldLeaseAtBoot) return true;`,
     focus: leased,
   },
   {
@@ -166,8 +166,8 @@ const replication: readonly Mutant[] = [
     name: "a cut end of the log still counts as on disk",
     trap: "own",
     file: "src/raft/follower.ts",
-    find: `    core.durability.cut(LogIndex(first.index - 1));\n    core.configurations.cut`,
-    replace: `    core.configurations.cut`,
+    find: `    core.durability.truncate(LogIndex(first.index - 1));\n    core.configurations.truncate`,
+    replace: `    core.configurations.truncate`,
     focus: ownTails,
   },
   {
@@ -260,9 +260,9 @@ const reads: readonly Mutant[] = [
     name: "a lease without end answers reads",
     trap: "own",
     file: "src/raft/readIndex.ts",
-    find: `  if (core.config.readMode !== "lease" || leaseBroken) return false;
+    find: `  if (core.config.readMode !== "lease" || isLeaseRevoked) return false;
   return timeOf(core) - leaseTick <= core.config.electionTicksMin - 2;`,
-    replace: `  return !leaseBroken && leaseTick >= 0;`,
+    replace: `  return !isLeaseRevoked && leaseTick >= 0;`,
     focus: leased,
   },
   {

@@ -64,8 +64,8 @@ const refills: readonly Mutant[] = [
     name: "a member votes although its disk lost what it had promised",
     trap: "own",
     file: "src/raft/election.ts",
-    find: `  const hasWholeLog = core.repair === undefined;`,
-    replace: `  const hasWholeLog = core.now >= 0;`,
+    find: `  const hasCompleteLog = core.repair === undefined;`,
+    replace: `  const hasCompleteLog = core.now >= 0;`,
     focus: damagedLogs,
   },
   {

@@ -10,7 +10,7 @@ import { MemoryLog } from "./memoryLog.ts";
 import { TestMember } from "./testMember.ts";
 
 /** How a member starts: terms of its entries, then its hard state. */
-export interface Start {
+export interface StartState {
   readonly terms?: readonly number[];
   readonly term?: number;
   readonly vote?: MemberId;
@@ -19,16 +19,16 @@ export interface Start {
   readonly snapshot?: number;
 }
 
-export class Stage {
+export class ManualCluster {
   readonly #members = new Map<MemberId, TestMember>();
   readonly #config: Partial<RaftConfig>;
   /** Members whose writes wait for `persist`. */
   readonly #held = new Set<MemberId>();
-  readonly #cut = new Set<MemberId>();
+  readonly #isolated = new Set<MemberId>();
   readonly #states = new Map<MemberId, string>();
   readonly #applied = new Map<MemberId, string[]>();
   #network: Message[] = [];
-  #told: string[] = [];
+  #events: string[] = [];
 
   constructor(config: Partial<RaftConfig> = {}) {
     this.#config = config;
@@ -37,7 +37,7 @@ export class Stage {
   add(
     id: MemberId,
     { voters, learners = [] }: { voters: readonly MemberId[]; learners?: readonly MemberId[] },
-    start: Start = {},
+    start: StartState = {},
   ): void {
     const log = new MemoryLog(voters, learners);
     preload(log, start, { voters, outgoing: [], learners });
@@ -45,7 +45,7 @@ export class Stage {
       send: (message: Message) => this.#send(message),
       onReady: (ready: Ready) => this.#onReady(id, ready),
     };
-    // Patience grows with the id, so that the lowest times out first.
+    // The election timeout grows with the ID, so that the lowest times out first.
     const random = { integer: (below: number) => Number(id - 1n) % below };
     this.#members.set(id, new TestMember({ id, log, random, hooks }, this.#config));
     this.#states.set(id, this.#stateOf(id));
@@ -76,22 +76,22 @@ export class Stage {
       .map(({ term }) => term);
   }
 
-  /** Does something to a member and carries out what follows from it. */
-  act(id: MemberId, what: (member: TestMember) => void): void {
+  /** Runs an action on a member and processes the resulting Readys. */
+  act(id: MemberId, action: (member: TestMember) => void): void {
     const member = this.member(id);
-    what(member);
+    action(member);
     this.#turn(member);
     const state = this.#stateOf(id);
     if (state === this.#states.get(id)) return;
     this.#states.set(id, state);
-    this.#told.unshift(state);
+    this.#events.unshift(state);
   }
 
   /** @returns what happened since the last call. */
-  tell(): readonly string[] {
-    const told = this.#told;
-    this.#told = [];
-    return told;
+  takeEvents(): readonly string[] {
+    const events = this.#events;
+    this.#events = [];
+    return events;
   }
 
   hold(id: MemberId): void {
@@ -102,40 +102,40 @@ export class Stage {
     this.#held.delete(id);
   }
 
-  cut(ids: readonly MemberId[]): void {
-    for (const id of ids) this.#cut.add(id);
+  isolate(ids: readonly MemberId[]): void {
+    for (const id of ids) this.#isolated.add(id);
   }
 
   heal(): void {
-    this.#cut.clear();
+    this.#isolated.clear();
   }
 
-  /** Takes the messages that `which` picks off the network. */
-  take(which: (message: Message) => boolean): readonly Message[] {
-    const taken = this.#network.filter(which);
-    this.#network = this.#network.filter((message) => !which(message));
+  /** Removes the matching messages from the network. */
+  take(filter: (message: Message) => boolean): readonly Message[] {
+    const taken = this.#network.filter(filter);
+    this.#network = this.#network.filter((message) => !filter(message));
     return taken;
   }
 
   /** Delivers messages, in order, all of one member in one turn; @returns how many. */
-  deliver(which: (message: Message) => boolean = () => true): number {
-    const messages = this.take(which);
+  deliver(filter: (message: Message) => boolean = () => true): number {
+    const messages = this.take(filter);
     for (const id of this.#members.keys()) {
       const mine = messages.filter(({ to }) => to === id);
       if (mine.length === 0) continue;
-      const before = this.#told;
-      this.#told = [];
+      const before = this.#events;
+      this.#events = [];
       this.act(id, ({ node }) => {
         for (const message of mine) node.step(message);
       });
-      this.#told = [...before, ...this.#told];
+      this.#events = [...before, ...this.#events];
     }
     return messages.length;
   }
 
   settle(): void {
     for (let round = 0; round < 100; round++) if (this.deliver() === 0) return;
-    assert.fail("messages without end");
+    assert.fail("the cluster never stops sending messages");
   }
 
   tick(ids: readonly MemberId[], count: number): void {
@@ -149,7 +149,7 @@ export class Stage {
     this.act(id, ({ node }) => node.campaign());
     this.settle();
     assert.equal(this.member(id).node.role, "leader", `${id} was not elected`);
-    this.tell();
+    this.takeEvents();
   }
 
   propose(id: MemberId, ...texts: readonly string[]): ProposeResult {
@@ -181,25 +181,26 @@ export class Stage {
 
   #turn(member: TestMember): void {
     member.pump();
-    while (member.unsavedCount > 0 && !this.#held.has(member.id)) {
+    while (member.pendingWriteCount > 0 && !this.#held.has(member.id)) {
       member.persist();
       member.pump();
     }
   }
 
   #send(message: Message): void {
-    this.#told.push(describeMessage(message));
-    if (this.#cut.has(message.from) === this.#cut.has(message.to)) this.#network.push(message);
-    else this.#told.push(`${this.#told.pop()} (lost)`);
+    this.#events.push(describeMessage(message));
+    if (this.#isolated.has(message.from) === this.#isolated.has(message.to))
+      this.#network.push(message);
+    else this.#events.push(`${this.#events.pop()} (lost)`);
   }
 
   #onReady(id: MemberId, { committed, snapshot, readStates, readsLost }: Ready): void {
-    if (snapshot) this.#told.push(`${id} installs ${describeSnapshot(snapshot)}`);
-    if (committed.length > 0) this.#told.push(`${id} applies ${describeEntries(committed)}`);
+    if (snapshot) this.#events.push(`${id} installs ${describeSnapshot(snapshot)}`);
+    if (committed.length > 0) this.#events.push(`${id} applies ${describeEntries(committed)}`);
     for (const { requestId, index } of readStates) {
-      this.#told.push(`${id} read ${requestId} at ${index}`);
+      this.#events.push(`${id} read ${requestId} at ${index}`);
     }
-    for (const requestId of readsLost) this.#told.push(`${id} read ${requestId} lost`);
+    for (const requestId of readsLost) this.#events.push(`${id} read ${requestId} lost`);
     const texts = this.#applied.get(id) ?? [];
     for (const { data, kind } of committed)
       if (kind === 0) texts.push(Buffer.from(data).toString());
@@ -209,15 +210,15 @@ export class Stage {
   #stateOf(id: MemberId): string {
     const { node } = this.member(id);
     const { role, term, vote, leader } = node.status();
-    const refilling = node.isRepairing ? " refilling" : "";
+    const repairing = node.isRepairing ? " repairing" : "";
     const leading = leader === noMember || leader === id ? "" : ` leader=${leader}`;
-    return `${id} ${role} term=${term} vote=${vote === noMember ? "none" : vote}${leading}${refilling}`;
+    return `${id} ${role} term=${term} vote=${vote === noMember ? "none" : vote}${leading}${repairing}`;
   }
 }
 
 const preloadedData = Buffer.from("..");
 
-function preload(log: MemoryLog, start: Start, membership: Membership): void {
+function preload(log: MemoryLog, start: StartState, membership: Membership): void {
   const { terms = [], commit = 0, vote = noMember, snapshot = 0 } = start;
   const term = Term(start.term ?? terms.at(-1) ?? 0);
   const entries: readonly Entry[] = terms.map((entryTerm, i) => ({

@@ -1,7 +1,7 @@
 // Checks Raft's safety properties (Raft paper, figure 3) after every turn.
 import assert from "node:assert/strict";
 import { LogIndex, type MemberId, type Term } from "../../src/base/brand.ts";
-import { changed, decodeChange } from "../../src/raft/membership.ts";
+import { applyChange, decodeChange } from "../../src/raft/membership.ts";
 import { areQuorum } from "../../src/raft/quorum.ts";
 import type { Ready } from "../../src/raft/ready.ts";
 import { type Entry, EntryKind, type Membership } from "../../src/raft/types.ts";
@@ -13,7 +13,7 @@ interface Committed {
   readonly membership: Membership;
 }
 
-export class Judge {
+export class SafetyChecker {
   readonly #members: ReadonlyMap<MemberId, TestMember>;
   readonly #leaders = new Map<Term, MemberId>();
   /** What any member ever applied; position is index - 1. */
@@ -52,7 +52,7 @@ export class Judge {
     this.#applied.set(id, log.firstIndex() - 1);
   }
 
-  readBegins(requestId: number): void {
+  onReadStart(requestId: number): void {
     this.#reads.set(requestId, this.#highestCommit);
   }
 
@@ -66,13 +66,13 @@ export class Judge {
     const top = leaders.sort((a, b) => b.node.term - a.node.term)[0]?.node;
     if (!top || top.membership.outgoing.length > 0) return false;
     const { commit, lastIndex } = top.status();
-    if (commit !== lastIndex || !this.#holds(lastProposal)) return false;
-    const everyone = [...top.membership.voters, ...top.membership.learners];
-    return everyone.every((id) => this.#members.get(id)?.node.status().applied === commit);
+    if (commit !== lastIndex || !this.#hasCommittedRecent(lastProposal)) return false;
+    const memberIds = [...top.membership.voters, ...top.membership.learners];
+    return memberIds.every((id) => this.#members.get(id)?.node.status().applied === commit);
   }
 
   /** Some recent proposal must have been committed since healing began. */
-  #holds(lastProposal: number): boolean {
+  #hasCommittedRecent(lastProposal: number): boolean {
     return this.#committed.some(
       ({ entry }) => Number(Buffer.from(entry.data).toString()) > lastProposal - 4,
     );
@@ -109,7 +109,7 @@ export class Judge {
     if (entry.kind !== EntryKind.membership) return before;
     const decoded = decodeChange(entry.data);
     assert.ok(decoded, "a change can be read");
-    const after = changed(before, decoded.change);
+    const after = applyChange(before, decoded.change);
     return typeof after === "string" ? before : after;
   }
 
@@ -118,7 +118,7 @@ export class Judge {
     this.#applied.set(id, index);
   }
 
-  /** Leader completeness: whoever wins an election holds all that was ever committed. */
+  /** Leader completeness: a new leader holds every committed entry. */
   #checkCompleteness({ id, log }: TestMember, term: Term): void {
     for (const { entry } of this.#committed) {
       if (entry.index < log.firstIndex() || entry.term >= term) continue;
