@@ -71,9 +71,9 @@ export async function listenForPeers(
   const { tls, host, path, port: wantedPort, reusePort = false } = options;
   // The remote end of a Unix socket has no address to compare with its certificate.
   const tcpTls = path === undefined ? tls : undefined;
-  const admission = new Admission(options);
+  const handshakes = new HandshakeLimits(options);
   const server = serverOf(tls, link.enroll !== undefined, async (request, response) => {
-    admission.onRequest(request);
+    handshakes.onRequest(request);
     removePathPrefix(request);
     if (link.enroll !== undefined && request.url?.startsWith(enrollmentPath)) {
       return link.enroll(
@@ -88,7 +88,7 @@ export async function listenForPeers(
     else
       response.writeHead(403, { connection: "close", [rejectionHeader]: printable(why) }).end(why);
   });
-  server.on("connection", (socket) => admission.onConnection(socket));
+  server.on("connection", (socket) => handshakes.onConnection(socket));
   server.on("upgrade", async (request, stream, head) => {
     stream.on("error", () => stream.destroy());
     if (joiners.has(request.socket)) return void stream.destroy();
@@ -96,7 +96,7 @@ export async function listenForPeers(
     const why = await tcpTls?.addressFault(request.socket);
     if (why === undefined) link.accept(request, stream, head);
     else reject(stream, { status: 403, reason: why });
-    if (stream.writable) admission.onAccepted(request);
+    if (stream.writable) handshakes.onAccepted(request);
   });
   if (tls === undefined) reportTlsHandshakes(server, link);
   await new Promise<void>((resolve, reject) => {
@@ -113,7 +113,7 @@ export async function listenForPeers(
 }
 
 /** Limits the number and the lifetime of connections until the link has accepted them. */
-class Admission {
+class HandshakeLimits {
   readonly #limit: ConnectionLimit;
   readonly #timers: Timers;
   readonly #deadlines = new WeakMap<Socket, { cancel: () => void; hasRequest: boolean }>();

@@ -95,7 +95,7 @@ test("requests are parsed at any chunk boundary, and pipelined requests keep the
   await raw.until(/revision":"5"}}.*Not Found.*revision":"5"}}$/s);
 });
 
-test("deadlines begin with the first byte, and idle connections end", async (t) => {
+test("request deadlines start at the first byte, and idle connections are closed", async (t) => {
   const limits = { headersMsMax: 150, requestMsMax: 300, idleMsMax: 100, checkEveryMs: 20 };
   const { port, hung } = await openListener(t, { limits });
   const rows: readonly (readonly [name: string, first: string, trickle: string])[] = [

@@ -44,7 +44,7 @@ async function openListener(t: TestContext, access?: AccessRules): Promise<TestL
 
 const rejection = /^\{"error":"(.*)","message":"\1","code":3\}$/;
 
-test("__proto__, constructor and toString are names like any other", async (t) => {
+test("__proto__, constructor and toString are treated as ordinary field names", async (t) => {
   const { post, seen } = await openListener(t);
   const names = ["__proto__", "constructor", "toString", "hasOwnProperty", "\\u005f_proto__"];
   for (const name of names) {
@@ -57,7 +57,7 @@ test("__proto__, constructor and toString are names like any other", async (t) =
   assert.equal(({} as Record<string, unknown>).isAdmin, undefined);
 });
 
-test("bad base64 is refused, whichever reader sees it", async (t) => {
+test("both JSON readers reject invalid base64", async (t) => {
   const { post, seen } = await openListener(t);
   for (const text of ["Zm9v=", "Z===", "====", "Zm9v!", "Zm 9v", "Zm9v\\u0000", "_+8=", "é"]) {
     for (const body of [`{"key":"${text}"}`, `{"key":"${text}","unknown":{}}`]) {
@@ -111,7 +111,7 @@ test("an unknown enum name is rejected in any position, and enum numbers are acc
   }
 });
 
-test("a number of 64 bits is exact or refused, also where it comes as a float", async (t) => {
+test("a 64-bit number is parsed exactly or rejected, even in floating-point notation", async (t) => {
   const { post, seen } = await openListener(t);
   const rows: readonly (readonly [text: string, want: string | undefined])[] = [
     ["9007199254740993", "9007199254740993"],
@@ -133,7 +133,7 @@ test("a number of 64 bits is exact or refused, also where it comes as a float", 
   }
 });
 
-test("a million keys are read in one pass or refused by their size", async (t) => {
+test("a million keys are parsed in one pass or rejected for their size", async (t) => {
   const { post, seen } = await openListener(t);
   const many = (count: number, member: (i: number) => string): string =>
     `{${Array.from({ length: count }, (_, i) => member(i)).join()},"key":"Zm9v"}`;
@@ -164,7 +164,7 @@ test("deep nesting and unterminated strings have linear cost", async (t) => {
   }
 });
 
-test("CVE-2018-1099: a Host that is not on the list is refused by either reader", async (t) => {
+test("CVE-2018-1099: a Host that is not on the allow list is rejected by both readers", async (t) => {
   const { port, seen } = await openListener(t, { cors: ["*"], hostWhitelist: ["good.example"] });
   const ask = async (path: string, host: string): Promise<string> => {
     const raw = new Raw(port);

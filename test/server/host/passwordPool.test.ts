@@ -29,7 +29,7 @@ test("password hashes use bcrypt with Go's version prefix and a unique salt", as
   assert.equal(await hash("x".repeat(73)), errPasswordTooLong);
 });
 
-test("a user who does not exist costs as much as a wrong password", () => {
+test("checking an unknown user takes as much work as checking a wrong password", () => {
   // bcrypt ignores shorter hashes, and reads only the cost from this one.
   assert.match(dummyHash(12), /^\$2a\$12\$[./A-Za-z0-9]{53}$/);
 });

@@ -248,7 +248,7 @@ test("the configured TLS versions and cipher suites are enforced", { skip }, asy
   assert.throws(() => opensslCiphers(["NONE"]), /unexpected TLS cipher suite "NONE"/);
 });
 
-test("a connection without ClientHello, or with half of one, ends by deadline", {
+test("a connection with a missing or partial ClientHello times out", {
   skip,
 }, async (t) => {
   using folder = new CertificateFolder();
