@@ -37,11 +37,11 @@ const responseTicksMax = requestTicksMax(defaultTiming) + 2;
 export interface CallParts {
   readonly checkers: CheckerSet;
   readonly requests: Requests;
-  /** Highest revision that anybody asked to compact. */
+  /** Highest revision that any client requested to compact. */
   readonly compacted: () => number;
   readonly features: Features;
   readonly sites: Sites;
-  /** What became of it; called once, in the member's thread. `error` when it was refused. */
+  /** Called once, in the member's thread. `error` is set for a rejection. */
   readonly onEnd: (call: Call, state: OperationState, error: EtcdError | undefined) => void;
 }
 
@@ -49,10 +49,10 @@ export class Call {
   readonly op: Operation;
   readonly at: SimMember;
   readonly #parts: CallParts;
-  #answered = false;
+  #hasResponded = false;
   #beginTick = 0;
-  /** See `Serializable.shownBy`. */
-  #shown = 0;
+  /** See `Serializable.lastRevisionOf`. */
+  #revisionMin = 0;
   /** The state at the start of the call, which a snapshot replaces. */
   #applier: SimMember["applier"];
 
@@ -65,7 +65,7 @@ export class Call {
   begin(service: MemberService): void {
     this.#beginTick = this.at.ticks;
     this.#applier = this.at.applier;
-    this.#shown = this.#parts.checkers.serializable.shownBy(this.at.id);
+    this.#revisionMin = this.#parts.checkers.serializable.lastRevisionOf(this.at.id);
     const { action } = this.op;
     const more = this.#hasRangeGuard
       ? [{ kind: "txn", request: guardedRead(this.op, listRequest()) } as const]
@@ -107,10 +107,10 @@ export class Call {
     return this.#parts.features.rangeGuards > 0 && this.op.action.kind === "swap";
   }
 
-  /** A member promises exactly one answer to each call, in time. */
-  #answer(): void {
-    check(!this.#answered, name, () => `${describeOperation(this.op)} receives two responses`);
-    this.#answered = true;
+  /** A member must respond to each call exactly once, and in time. */
+  #recordResponse(): void {
+    check(!this.#hasResponded, name, () => `${describeOperation(this.op)} receives two responses`);
+    this.#hasResponded = true;
     const ticks = this.at.ticks - this.#beginTick;
     check(
       ticks <= (this.#hasRangeGuard ? 2 : 1) * responseTicksMax,
@@ -120,23 +120,23 @@ export class Call {
   }
 
   #onRejected(error: EtcdError): void {
-    this.#answer();
-    // The only refusal that says for certain that nothing was proposed.
+    this.#recordResponse();
+    // Only this rejection guarantees that nothing was proposed.
     const state = error === errTooManyRequests ? "failed" : "unknown";
     this.#parts.onEnd(this, state, error);
   }
 
   #onRead(result: RangeOutcome | EtcdError): void {
-    this.#answer();
+    this.#recordResponse();
     if (result instanceof EtcdError) {
       this.#checkRejectedRead(result);
       this.#parts.onEnd(this, "failed", result);
       return;
     }
-    // Who lost what it had acknowledged serves nothing until it has it again.
-    const isWhole = this.at.member?.service.status().isRepairing !== true;
+    // A member must not serve reads during log repair.
+    const isIntact = this.at.member?.service.status().isRepairing !== true;
     check(
-      isWhole,
+      isIntact,
       name,
       () => `m${this.at.id} serves ${describeOperation(this.op)} during log repair`,
     );
@@ -152,32 +152,32 @@ export class Call {
     const key = "key" in action && !isOldList(action) ? action.key : undefined;
     const at = action.kind === "old" ? action.revision : 0;
     if ("serializable" in action && action.serializable) {
-      serializable.read(this.at.id, op, result, { shown: this.#shown, key });
+      serializable.read(this.at.id, op, result, { revisionMin: this.#revisionMin, key });
     } else op.seen = responses.read(op, result, { key, at, stale: false });
   }
 
-  /** Only the past can be out of reach: when somebody compacted it. */
+  /** A read may fail only if its revision was compacted, or for the reasons below. */
   #checkRejectedRead(error: EtcdError): void {
     const { action } = this.op;
-    const isGone =
+    const isCompacted =
       error === errCompacted && action.kind === "old" && action.revision < this.#parts.compacted();
     // A stream holds no revision.
     const isStreamEnded =
       this.#readForm === "stream" &&
-      ((error === errCompacted && this.#shown < this.#parts.compacted()) ||
+      ((error === errCompacted && this.#revisionMin < this.#parts.compacted()) ||
         (error === errLeaderChanged && this.at.applier !== this.#applier));
-    // Nor even the past.
+    // During log repair, historical reads are rejected too.
     const isRepairing =
       error === errNoLeader && this.at.member?.service.status().isRepairing === true;
     check(
-      isGone || isStreamEnded || isRepairing,
+      isCompacted || isStreamEnded || isRepairing,
       name,
       () => `${describeOperation(this.op)} is rejected: ${error.message}`,
     );
   }
 
   #onOutcome(service: MemberService, outcome: Outcome): void {
-    this.#answer();
+    this.#recordResponse();
     if (outcome.kind === "rejected") {
       this.#checkRejectedWrite(outcome.error);
       this.#parts.onEnd(this, "failed", outcome.error);
@@ -208,7 +208,7 @@ export class Call {
     const isExpected =
       (this.op.action.kind === "compact" &&
         (error === errCompacted || error === errFutureRevision)) ||
-      // It was proposed before users counted, and applied behind that.
+      // It was proposed before authentication was enabled, and applied afterwards.
       (error === errUserEmpty && this.#parts.features.userClients > 0) ||
       (error === errNoSpace && this.#parts.features.quotaBytes > 0);
     check(isExpected, name, () => `${describeOperation(this.op)} is rejected: ${error.message}`);

@@ -1,4 +1,4 @@
-// The checkers of one run, and who of them hears of what.
+// The checkers of one run, and the routing of events to them.
 
 import type { MemberId } from "../base/brand.ts";
 import type { MemberStatus } from "../member/service.ts";
@@ -8,6 +8,7 @@ import type { Applier } from "../state/apply/applier.ts";
 import type { LogWrite, RaftLog } from "../storage/wal/log.ts";
 import { changesAt } from "./changes.ts";
 import { Committed, type MembershipParts } from "./checkers/committed.ts";
+import { DurabilityChecker } from "./checkers/durability.ts";
 import { EqualState } from "./checkers/equalState.ts";
 import { History } from "./checkers/history.ts";
 import { LeaseChecker } from "./checkers/leases.ts";
@@ -15,7 +16,6 @@ import { LockChecker } from "./checkers/locks.ts";
 import { LogMatching } from "./checkers/logMatching.ts";
 import { OneLeader } from "./checkers/oneLeader.ts";
 import { PermissionChecker } from "./checkers/permissions.ts";
-import { DurabilityChecker } from "./checkers/promises.ts";
 import { ResponseChecker } from "./checkers/responses.ts";
 import { Serializable } from "./checkers/serializable.ts";
 import { WatchChecker } from "./checkers/watches.ts";
@@ -26,7 +26,7 @@ import { check } from "./violation.ts";
 
 export interface CheckerSetParts extends MembershipParts {
   readonly driftMax: number;
-  /** Somebody leads in a new term. */
+  /** A member became the leader of a new term. */
   readonly onLeader: (id: MemberId) => void;
 }
 
@@ -39,12 +39,12 @@ export class CheckerSet {
   readonly watches: WatchChecker;
   readonly leases: LeaseChecker;
   readonly locks = new LockChecker();
-  readonly rights = new PermissionChecker();
+  readonly permissions = new PermissionChecker();
   readonly #disks: ReadonlyMap<MemberId, DurableRecord>;
   readonly #oneLeader = new OneLeader();
   readonly #logMatching = new LogMatching();
   readonly #committed: Committed;
-  readonly #promises: DurabilityChecker;
+  readonly #durability: DurabilityChecker;
   readonly #equalState = new EqualState();
   readonly #onLeader: (id: MemberId) => void;
 
@@ -57,7 +57,7 @@ export class CheckerSet {
     this.leases = new LeaseChecker(() => queue.nowUs, driftMax);
     this.history = new History((revision, changes) => {
       if (this.leases.owns(changes)) this.leases.onRevision(revision, changes);
-      else if (this.rights.owns(changes)) this.rights.onRevision(changes);
+      else if (this.permissions.owns(changes)) this.permissions.onRevision(changes);
       else if (this.locks.owns(changes)) this.locks.onRevision(revision, changes);
       else this.writes.onRevision(revision, changes, queue.nowUs);
     });
@@ -66,13 +66,13 @@ export class CheckerSet {
     this.watches = new WatchChecker(this.history);
     this.#disks = disks;
     this.#committed = new Committed(disks, membership);
-    this.#promises = new DurabilityChecker(disks);
+    this.#durability = new DurabilityChecker(disks);
   }
 
   /** Every member has applied all that is committed. */
   finish(): void {
     this.writes.finish();
-    this.rights.finish(this.#committed.entries);
+    this.permissions.finish(this.#committed.entries);
   }
 
   /** Entries that are known to be committed. */
@@ -85,8 +85,8 @@ export class CheckerSet {
     return this.#committed.membership;
   }
 
-  /** The member says that it is none any more. */
-  onOut(id: MemberId): void {
+  /** The member reports that it was removed. */
+  onRemoved(id: MemberId): void {
     const isMember = everyMember(this.membership).includes(id);
     check(!isMember, "membership", () => `m${id} says that it was removed`);
   }
@@ -97,7 +97,7 @@ export class CheckerSet {
     this.onState(id, applier);
   }
 
-  /** The member goes on with this state: its own of before, or another's that came as a snapshot. */
+  /** The member continues with this state, from its own store or from a snapshot. */
   onState(id: MemberId, applier: Applier): void {
     this.history.onStart(id, applier.revision);
     this.#compareStates(id, applier);
@@ -121,7 +121,7 @@ export class CheckerSet {
   }
 
   onSend(from: MemberId, to: MemberId, bytes: Uint8Array): void {
-    this.#promises.onSend(from, to, bytes);
+    this.#durability.onSend(from, to, bytes);
   }
 
   onRollback(id: MemberId): void {
@@ -143,6 +143,6 @@ export class CheckerSet {
 
   #compareStates(id: MemberId, applier: Applier): void {
     const { applied, revision } = applier;
-    this.#equalState.see(id, { applied, revision, hash: applier.store.stateHash() });
+    this.#equalState.record(id, { applied, revision, hash: applier.store.stateHash() });
   }
 }

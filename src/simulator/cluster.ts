@@ -14,8 +14,8 @@ import { LeaseClient } from "./leaseClient.ts";
 import { LockClient } from "./lockClient.ts";
 import { MaintenanceClient } from "./maintenanceClient.ts";
 import { Network } from "./network.ts";
-import type { Odds } from "./odds.ts";
 import { Operator, peerUrlOf } from "./operator.ts";
+import type { SeedConfig } from "./seedConfig.ts";
 import { SimMember } from "./simMember.ts";
 import { Sites } from "./sites.ts";
 import { Trace, type TraceSink } from "./trace.ts";
@@ -25,12 +25,12 @@ import { WatchClient } from "./watchClient.ts";
 import { Workload } from "./workload.ts";
 import type { World } from "./world.ts";
 
-/** From a change to what the operator does about it by hand. */
-const handworkUsMax = 2_000_000;
+/** Time from a membership change until the operator starts or stops the member. */
+const operatorDelayUsMax = 2_000_000;
 
 export interface SimOptions {
   readonly random: Prng;
-  readonly odds: Odds;
+  readonly config: SeedConfig;
   readonly doubles: Doubles;
   readonly traceSink: TraceSink | undefined;
 }
@@ -38,7 +38,7 @@ export interface SimOptions {
 export class SimCluster {
   readonly queue = new EventQueue();
   readonly sites = new Sites();
-  /** Those that are members now, as committed, also where they are not started yet. */
+  /** The committed members, including those that have not started yet. */
   readonly members: SimMember[];
   readonly checkers: CheckerSet;
   readonly workload: Workload;
@@ -49,31 +49,31 @@ export class SimCluster {
   readonly faults: Faults;
   readonly operator: Operator;
   readonly maintenance: MaintenanceClient;
-  readonly odds: Odds;
+  readonly config: SeedConfig;
   readonly #world: World;
   readonly network: Network;
-  /** Those that were or may become members too. */
+  /** Includes former members and spares. */
   readonly #all: ReadonlyMap<MemberId, SimMember>;
   /** Were members at some time. */
   readonly #known: Set<MemberId>;
   /** In the log of some member, committed or not. */
-  readonly #named = new Set<MemberId>();
+  readonly #listed = new Set<MemberId>();
   #healed = false;
 
-  constructor({ random, odds, doubles, traceSink }: SimOptions) {
+  constructor({ random, config, doubles, traceSink }: SimOptions) {
     const { queue, sites } = this;
     const trace = new Trace(queue, traceSink);
-    const world = { queue, random, trace, sites, odds, doubles };
-    this.odds = odds;
+    const world = { queue, random, trace, sites, config, doubles };
+    this.config = config;
     this.#world = world;
-    const spares = odds.operator.gapUs === 0 ? 0 : odds.operator.spares;
-    const ids = Array.from({ length: odds.members + spares }, (_, i) => MemberId(BigInt(i + 1)));
-    const voters = ids.slice(0, odds.members);
+    const spares = config.operator.gapUs === 0 ? 0 : config.operator.spares;
+    const ids = Array.from({ length: config.members + spares }, (_, i) => MemberId(BigInt(i + 1)));
+    const voters = ids.slice(0, config.members);
     const membership = { voters, outgoing: [], learners: [] };
     this.#known = new Set(voters);
     const durables = new Map(ids.map((id) => [id, new DurableRecord()]));
     this.checkers = new CheckerSet(queue, durables, {
-      driftMax: odds.driftMax,
+      driftMax: config.driftMax,
       membership,
       onMembership: (changed) => this.#onMembership(changed),
       onLeader: (id) => this.faults.onLeader(id),
@@ -84,40 +84,40 @@ export class SimCluster {
         random,
         trace,
         sites,
-        odds: odds.network,
+        config: config.network,
         onSend: (from, to, bytes) => this.checkers.onSend(from, to, bytes),
         forgottenTerm: (id) => durables.get(id)?.forgotten?.term,
         deliver: (from, to, bytes) => this.#memberOf(to).receive(from, bytes),
       },
       ids,
     );
-    // Who joins has an empty log: it learns from that with whom the cluster began.
+    // A joining member has an empty log, and learns the initial membership by replication.
     const none = { voters: [], outgoing: [], learners: [] };
     this.#all = new Map(
       [...durables].map(([id, durable]) => {
-        const given = voters.includes(id) ? membership : none;
-        return [id, this.#newMember(world, id, { durable, membership: given })];
+        const initialMembers = voters.includes(id) ? membership : none;
+        return [id, this.#newMember(world, id, { durable, membership: initialMembers })];
       }),
     );
     this.members = voters.map((id) => this.#memberOf(id));
     this.workload = new Workload(world, this.checkers, this.members);
     const { members, workload, checkers } = this;
-    this.watchClients = Array.from({ length: odds.load.watchClients }, (_, id) => {
-      const readUsMax = odds.load.readUsMax * (id + 1);
+    this.watchClients = Array.from({ length: config.load.watchClients }, (_, id) => {
+      const readUsMax = config.load.readUsMax * (id + 1);
       const parts = { id, checker: checkers.watches, members, keys: workload.keys, readUsMax };
       return new WatchClient(world, parts);
     });
     this.leaseClients = Array.from(
-      { length: odds.load.leaseClients },
+      { length: config.load.leaseClients },
       (_, id) => new LeaseClient(world, { id, members, checker: checkers.leases }),
     );
-    this.lockClients = Array.from({ length: odds.load.lockClients }, (_, id) => {
+    this.lockClients = Array.from({ length: config.load.lockClients }, (_, id) => {
       const latest = (): number => checkers.history.latest;
       return new LockClient(world, { id, members, checker: checkers.locks, latest });
     });
     this.userClients = Array.from(
-      { length: odds.features.userClients },
-      (_, id) => new UserClient(world, { id, members, checker: checkers.rights }),
+      { length: config.features.userClients },
+      (_, id) => new UserClient(world, { id, members, checker: checkers.permissions }),
     );
     checkers.onLargeDeletion = (id) => {
       for (const client of this.watchClients) client.onLargeDeletion(id);
@@ -145,8 +145,8 @@ export class SimCluster {
   }
 
   /**
-   * No more faults. Also the disks of those that are still to come are good, and the operator starts whom
-   * a member names that could not commit it: a sole voter may need the second one to lead again.
+   * Ends all faults, also on the disks of spares. Members that appear only in an uncommitted change
+   * are started, since a sole voter may need the second one to lead again.
    */
   heal(): void {
     this.operator.end();
@@ -154,7 +154,7 @@ export class SimCluster {
     this.faults.end();
     this.#healed = true;
     for (const member of this.#all.values()) member.disk.heal();
-    for (const id of this.#named) this.#startNamed(id);
+    for (const id of this.#listed) this.#startListed(id);
   }
 
   run(us: number): void {
@@ -166,7 +166,7 @@ export class SimCluster {
     id: MemberId,
     { durable, membership }: { durable: DurableRecord; membership: Membership },
   ): SimMember {
-    const { queue, random, sites, odds } = world;
+    const { queue, random, sites, config } = world;
     const { checkers } = this;
     const disk = new SimDisk(
       {
@@ -175,7 +175,7 @@ export class SimCluster {
         random,
         sites,
         durable,
-        odds: odds.disk,
+        config: config.disk,
         later: (delayUs, run) => member.later(delayUs, run),
         onSave: (write, log) => checkers.onSave(id, write, log),
         onStoreWrite: () => {
@@ -194,19 +194,27 @@ export class SimCluster {
       for (const client of this.watchClients) client.onCrash(id);
       for (const client of this.lockClients) client.onCrash(id);
     };
-    const given = (): readonly MemberInfo[] => this.#infosFor(membership);
-    const onNamed = (named: MemberId): void => {
-      this.#named.add(named);
-      if (this.#healed) this.#startNamed(named);
+    const initialMembers = (): readonly MemberInfo[] => this.#infosFor(membership);
+    const onMemberListed = (listed: MemberId): void => {
+      this.#listed.add(listed);
+      if (this.#healed) this.#startListed(listed);
     };
-    const parts = { id, disk, checkers, onCrash, onNamed, given, network: this.network };
+    const parts = {
+      id,
+      disk,
+      checkers,
+      onCrash,
+      onMemberListed,
+      initialMembers,
+      network: this.network,
+    };
     const member = new SimMember(world, parts);
     return member;
   }
 
-  /** What main would say: the members of the beginning, or for one that joins those of now. */
+  /** The initial members, or the current ones for a joining member. */
   #infosFor(beginning: Membership): readonly MemberInfo[] {
-    if (this.#world.odds.operator.gapUs === 0) return [];
+    if (this.#world.config.operator.gapUs === 0) return [];
     const membership = beginning.voters.length > 0 ? beginning : this.checkers.membership;
     return everyMember(membership).map((id) => ({
       id,
@@ -217,7 +225,7 @@ export class SimCluster {
     }));
   }
 
-  /** The operator starts who was added, and later takes down who was removed and does not know. */
+  /** The operator starts added members, and later stops removed ones. */
   #onMembership(membership: Membership): void {
     const { queue, random, trace } = this.#world;
     const ids = everyMember(membership);
@@ -231,26 +239,26 @@ export class SimCluster {
       check(!this.#known.has(id), "membership", () => `m${id} was removed and is a member again`);
       this.#known.add(id);
       this.members.push(member);
-      queue.after(random.integer(handworkUsMax), () => member.start());
+      queue.after(random.integer(operatorDelayUsMax), () => member.start());
     }
     for (const member of this.members.filter(({ id }) => !ids.includes(id))) {
       this.members.splice(this.members.indexOf(member), 1);
-      queue.after(random.integer(handworkUsMax), () => member.retire());
+      queue.after(random.integer(operatorDelayUsMax), () => member.retire());
     }
   }
 
-  /** Nobody who was a member once: those are started, or must stay down. */
-  #startNamed(id: MemberId): void {
+  /** Skips current and former members, which are already started or must stay down. */
+  #startListed(id: MemberId): void {
     if (this.#known.has(id)) return;
     const { queue, random } = this.#world;
-    queue.after(random.integer(handworkUsMax), () => this.#memberOf(id).start());
+    queue.after(random.integer(operatorDelayUsMax), () => this.#memberOf(id).start());
   }
 
-  /** A minority may be harmed at a time: who gives no vote must not be needed for a quorum. */
+  /** Only a minority may be damaged at a time, since a damaged member does not vote. */
   #mayDamage(id: MemberId): boolean {
     const others = this.members.filter((member) => member.id !== id);
-    const harmed = 1 + others.filter(({ disk }) => disk.isDamaged).length;
-    return 2 * harmed < this.members.length;
+    const damaged = 1 + others.filter(({ disk }) => disk.isDamaged).length;
+    return 2 * damaged < this.members.length;
   }
 
   #memberOf(id: MemberId): SimMember {

@@ -70,11 +70,11 @@ export class Coverage {
   }
 
   afterTurn({ store, alarms }: Applier, hub: WatchHub): void {
-    const { sites, odds, queue } = this.#world;
-    const { quotaBytes, chunkKeys, congestedBytes } = odds.features;
+    const { sites, config, queue } = this.#world;
+    const { quotaBytes, chunkKeys, congestedBytes } = config.features;
     const { backup, defragment, read } = this.open;
     const isFull = quotaBytes > 0 && alarms.list(AlarmKind.noSpace).length > 0;
-    if (this.#wasFull && !isFull && queue.nowUs < odds.faultsUs) sites.count("quota.recovered");
+    if (this.#wasFull && !isFull && queue.nowUs < config.faultsUs) sites.count("quota.recovered");
     this.#wasFull = isFull;
     if (chunkKeys > 0 && this.#keyCount !== undefined) {
       if (this.#keyCount <= chunkKeys && store.keyCount > chunkKeys) sites.count("index.split");

@@ -7,7 +7,7 @@ import { type FaultyDisk, sector } from "./faultyDisk.ts";
 export const damageKinds = ["flip", "lost", "misdirected"] as const;
 export type DamageKind = (typeof damageKinds)[number];
 
-export class ProvenBytes {
+export class LogCorrupter {
   /** By file: bytes from the start that lie before what the last opening wrote and synced. */
   readonly #ends = new Map<string, number>();
 
@@ -22,7 +22,7 @@ export class ProvenBytes {
     }
   }
 
-  /** @returns what was done, for the trace; undefined when there is nothing to harm. */
+  /** @returns what was done, for the trace; undefined when there is nothing to corrupt. */
   damage(disk: FaultyDisk, kind: DamageKind, random: Prng): string | undefined {
     const names = [...this.#ends.keys()].filter((name) => disk.files.has(name));
     const name = names[random.integer(names.length)];
@@ -47,7 +47,7 @@ export class ProvenBytes {
   }
 }
 
-/** Behind the head of the segment, which is kept twice: who loses both is refused. */
+/** Skips the segment header, since the log cannot be opened without either of its two copies. */
 function sectorWithin(end: number, random: Prng): number {
   const count = Math.floor((end - segmentHeadBytes) / sector);
   return segmentHeadBytes + random.integer(Math.max(1, count)) * sector;

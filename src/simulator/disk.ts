@@ -1,5 +1,5 @@
-// One member's disk over all of its lives: log and store, with completions that come late, stall or
-// fail. A crash loses what was not completed, or leaves it in pieces.
+// One member's log and store across restarts, with writes that are slow, stall or fail. A crash
+// loses or tears incomplete writes.
 
 import type { LogIndex, MemberId } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
@@ -15,7 +15,7 @@ import { damageKinds } from "./damage.ts";
 import type { DurableRecord } from "./durableRecord.ts";
 import type { EventQueue } from "./eventQueue.ts";
 import { type LogStore, MemoryStore, SegmentStore } from "./logStore.ts";
-import type { DiskOdds } from "./odds.ts";
+import type { DiskConfig } from "./seedConfig.ts";
 import { backendWith } from "./simBackend.ts";
 import type { CrashSite, Sites } from "./sites.ts";
 import { check } from "./violation.ts";
@@ -25,15 +25,15 @@ export interface DiskParts {
   readonly queue: EventQueue;
   readonly random: Prng;
   readonly sites: Sites;
-  readonly odds: DiskOdds;
+  readonly config: DiskConfig;
   readonly durable: DurableRecord;
-  /** Runs in the member's present life, if it lasts that long. */
+  /** Runs later, unless the member crashes first. */
   readonly later: (delayUs: number, run: () => void) => void;
   /** A save was handed over; it can be read from `log`. */
   readonly onSave: (write: LogWrite, log: RaftLog) => void;
   /** The store is given a batch. */
   readonly onStoreWrite: () => void;
-  /** So few others are harmed that the members can still help this one. */
+  /** Whether enough other members are intact to repair this one. */
   readonly mayDamage: () => boolean;
   /** What the disk holds for certain has changed. */
   readonly onDurable: () => void;
@@ -49,7 +49,7 @@ const delayUsMax = 15_000_000;
 export class SimDisk {
   readonly #parts: DiskParts;
   readonly #store: LogStore;
-  #odds: DiskOdds;
+  #config: DiskConfig;
   #backend: MemoryBackend;
   #isStoreLost = false;
   /** When the last save so far will be durable. */
@@ -62,9 +62,9 @@ export class SimDisk {
 
   constructor(parts: DiskParts, membership: Membership) {
     this.#parts = parts;
-    this.#odds = parts.odds;
+    this.#config = parts.config;
     this.#store = this.#newStore(membership);
-    this.#backend = this.#newHome();
+    this.#backend = this.#newBackend();
     parts.durable.reload(this.#store.log);
   }
 
@@ -83,14 +83,14 @@ export class SimDisk {
     return count;
   }
 
-  /** Log and store as the next life of the member finds them. */
+  /** Log and store as the next incarnation of the member finds them. */
   open(): { readonly log: RaftLog; readonly backend: StoreBackend } {
     this.#isStoreLost = false;
     return {
-      log: new WatchedLog(this.#store, this.#parts, () => this.#odds.fail),
+      log: new InstrumentedLog(this.#store, this.#parts, () => this.#config.fail),
       backend: backendWith(
         this.#backend,
-        (engine) => this.#watchedEngine(engine),
+        (engine) => this.#instrumentEngine(engine),
         (site) => this.#parts.sites.pass(this.#parts.id, site),
       ),
     };
@@ -104,13 +104,13 @@ export class SimDisk {
     const survived = this.#store.crash();
     this.#backend = this.#backend.afterCrash(this.#store.log.base());
     durable.reload(this.#store.log);
-    const harm = this.#harm();
+    const damage = this.#damage();
     durable.reload(this.#store.log);
     onDurable();
-    return harm === undefined ? survived : `${survived}; ${harm}`;
+    return damage === undefined ? survived : `${survived}; ${damage}`;
   }
 
-  /** Lost what it had acknowledged, and does not have it again yet. */
+  /** It lost acknowledged data and is not repaired yet. */
   get isDamaged(): boolean {
     if (this.#isStoreLost || this.#parts.durable.forgotten !== undefined) return true;
     return this.#store.log.initialState().repair !== undefined;
@@ -132,7 +132,7 @@ export class SimDisk {
       durable.onRollback();
       onRollback();
       restoreLog();
-      this.#backend = this.#newHome();
+      this.#backend = this.#newBackend();
       this.#backend.engine.adopt(engine);
       durable.reload(this.#store.log);
       onDurable();
@@ -140,33 +140,33 @@ export class SimDisk {
     };
   }
 
-  /** The next segment of the log finds no room. */
+  /** Creating the next log segment fails with ENOSPC. */
   fill(): void {
     this.#store.fill();
   }
 
-  #harm(): string | undefined {
+  #damage(): string | undefined {
     const { random, sites, durable, mayDamage } = this.#parts;
-    if (!random.oneIn(this.#odds.damage) || !mayDamage()) return undefined;
+    if (!random.oneIn(this.#config.damage) || !mayDamage()) return undefined;
     durable.onDamage();
     const kind = damageKinds[random.integer(damageKinds.length + 1)];
     if (kind === undefined) {
-      this.#backend = this.#newHome();
+      this.#backend = this.#newBackend();
       this.#isStoreLost = true;
       sites.count("disk.store lost");
       return "the store is lost";
     }
-    const harm = this.#store.damage(kind);
-    if (harm !== undefined) sites.count(`disk.${kind}`);
+    const damage = this.#store.damage(kind);
+    if (damage !== undefined) sites.count(`disk.${kind}`);
     if (this.isDamaged) sites.count("disk.logRepair");
-    return harm;
+    return damage;
   }
 
-  #newHome(): MemoryBackend {
+  #newBackend(): MemoryBackend {
     const { later, queue } = this.#parts;
     return new MemoryBackend({
       defer: (run) => {
-        const us = this.#delayUs(this.#odds.storeUsMax);
+        const us = this.#delayUs(this.#config.storeUsMax);
         this.#storedUs = Math.max(this.#storedUs, queue.nowUs + us);
         later(us, run);
       },
@@ -184,14 +184,14 @@ export class SimDisk {
   }
 
   heal(): void {
-    this.#odds = { ...this.#odds, ...healed };
+    this.#config = { ...this.#config, ...healed };
     this.#store.makeSpace();
     this.slowness = 1;
     this.#extraSyncUs = 0;
   }
 
   #newStore(membership: Membership): LogStore {
-    const { id, random, later, odds } = this.#parts;
+    const { id, random, later, config } = this.#parts;
     const parts = {
       id,
       membership,
@@ -199,7 +199,7 @@ export class SimDisk {
       whenSynced: (complete: () => void) => later(this.#syncDelayUs(), complete),
       defer: (run: () => void) => later(0, run),
     };
-    return odds.log === "memory" ? new MemoryStore(parts) : new SegmentStore(parts, odds.log);
+    return config.log === "memory" ? new MemoryStore(parts) : new SegmentStore(parts, config.log);
   }
 
   /** Saves become durable in order. */
@@ -207,7 +207,7 @@ export class SimDisk {
     const { nowUs } = this.#parts.queue;
     this.#syncedUs = Math.max(
       this.#syncedUs,
-      nowUs + this.#extraSyncUs + this.#delayUs(this.#odds.syncUsMax),
+      nowUs + this.#extraSyncUs + this.#delayUs(this.#config.syncUsMax),
     );
     return this.#syncedUs - nowUs;
   }
@@ -215,14 +215,14 @@ export class SimDisk {
   #delayUs(usMax: number): number {
     const { random, sites } = this.#parts;
     let us = 1 + random.integer(usMax);
-    if (random.oneIn(this.#odds.stall)) {
+    if (random.oneIn(this.#config.stall)) {
       sites.count("disk.stall");
       us *= stallFactor;
     }
     return Math.min(us * this.slowness, delayUsMax);
   }
 
-  #watchedEngine(engine: Engine): Engine {
+  #instrumentEngine(engine: Engine): Engine {
     const pass = (site: CrashSite) => this.#parts.sites.pass(this.#parts.id, site);
     return {
       get: (table, key) => engine.get(table, key),
@@ -232,7 +232,7 @@ export class SimDisk {
         pass("store.submit");
         this.#parts.onStoreWrite();
         const { random, sites, later } = this.#parts;
-        if (random.oneIn(this.#odds.fail)) {
+        if (random.oneIn(this.#config.fail)) {
           sites.count("store.fail");
           later(1, () => done(new EngineFault({ kind: "io", reason: "EIO" })));
           return;
@@ -259,27 +259,27 @@ function copyOf(engine: Engine): MemoryEngine {
   return copy;
 }
 
-/** Tells of saves, notes when they are durable, and fails now and then. */
-class WatchedLog implements RaftLog {
+/** Reports saves, records when they are durable, and injects failures. */
+class InstrumentedLog implements RaftLog {
   readonly #store: LogStore;
   readonly #inner: RaftLog;
   readonly #parts: DiskParts;
-  readonly #failOdds: () => number;
+  readonly #failOneIn: () => number;
   /** Saves that are not known to be durable, oldest first. */
   #unsynced: LogWrite[] = [];
   #failed = false;
 
-  constructor(store: LogStore, parts: DiskParts, failOdds: () => number) {
+  constructor(store: LogStore, parts: DiskParts, failOneIn: () => number) {
     this.#store = store;
     this.#inner = store.log;
     this.#parts = parts;
-    this.#failOdds = failOdds;
+    this.#failOneIn = failOneIn;
   }
 
   save(write: LogWrite, mustSync: boolean, done: (error?: Error) => void): boolean {
     const { id, sites, random, onSave, later } = this.#parts;
     sites.pass(id, "log.save");
-    if (random.oneIn(this.#failOdds())) this.#failed = true;
+    if (random.oneIn(this.#failOneIn())) this.#failed = true;
     if (write.repair !== undefined) {
       const { wasRolledBack } = this.#parts.durable;
       check(wasRolledBack, "durability", () => `m${id} detects a rollback of an intact disk`);
@@ -353,7 +353,7 @@ class WatchedLog implements RaftLog {
   restart(base: SnapshotMeta, floor: RepairFloor): void {
     // A repair would hide that the member itself lost data in a crash.
     check(
-      this.#parts.odds.damage > 0,
+      this.#parts.config.damage > 0,
       "durability",
       () => `m${this.#parts.id} discards its log although its disk is undamaged`,
     );
@@ -366,7 +366,7 @@ class WatchedLog implements RaftLog {
     this.#inner.close();
   }
 
-  /** What syncs by itself takes all with it that was saved before. */
+  /** An operation that syncs also makes all earlier saves durable. */
   #allSynced(): void {
     this.#unsynced = [];
     this.#store.afterSave();

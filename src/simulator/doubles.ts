@@ -1,4 +1,4 @@
-// Broken parts, one at a time, to see that the checkers see. Nothing else may be broken on purpose.
+// Deliberately defective components, to test that the checkers detect them.
 import { LogIndex, type MemberId, noMember } from "../base/brand.ts";
 import { decodeFrame, FrameWriter } from "../member/peer/frame.ts";
 import type { PeerLink } from "../member/peer/link.ts";
@@ -7,7 +7,7 @@ import type { Message } from "../raft/message.ts";
 import type { Engine } from "../storage/engine.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
 
-/** Each takes the true part and gives the broken one. */
+/** Each wraps the real component. */
 export interface Doubles {
   readonly log?: (log: RaftLog, later: Later) => RaftLog;
   readonly engine?: (engine: Engine) => Engine;
@@ -18,7 +18,7 @@ export interface Doubles {
 type Later = (delayUs: number, run: () => void) => void;
 
 /** Says "durable" long before it is true. */
-export const hastyLog: Doubles = {
+export const earlyAckLog: Doubles = {
   log: (log, later) =>
     logWith(log, (write, mustSync, done) => {
       const isDurable = log.save(write, mustSync, () => {});
@@ -28,7 +28,7 @@ export const hastyLog: Doubles = {
 };
 
 /** Forgets for whom it voted. */
-export const forgetfulLog: Doubles = {
+export const voteLosingLog: Doubles = {
   log: (log) =>
     logWith(log, (write, mustSync, done) => {
       const { hardState } = write;
@@ -37,8 +37,8 @@ export const forgetfulLog: Doubles = {
     }),
 };
 
-/** Tells peers of a commit one further than it is. */
-export const forgingLink: Doubles = {
+/** Sends a commit index that covers uncommitted entries. */
+export const commitForgingLink: Doubles = {
   link: (link, from) =>
     linkWith(link, from, (message) =>
       message.kind === "append" && message.entries.length > 0
@@ -48,7 +48,7 @@ export const forgingLink: Doubles = {
 };
 
 /** Grants every vote. */
-export const bribedLink: Doubles = {
+export const voteGrantingLink: Doubles = {
   link: (link, from) =>
     linkWith(link, from, (message) =>
       message.kind === "voteReply" ? { ...message, granted: true } : message,
@@ -56,7 +56,7 @@ export const bribedLink: Doubles = {
 };
 
 /** Loses every 50th put of a batch. */
-export function leakyEngine(): Doubles {
+export function rowLosingEngine(): Doubles {
   let puts = 0;
   return {
     engine: (engine) =>
@@ -68,7 +68,7 @@ export function leakyEngine(): Doubles {
 }
 
 /** Does not keep which batches were applied, so that a repeat is applied again after a restart. */
-export const originlessEngine: Doubles = {
+export const originLosingEngine: Doubles = {
   engine: (engine) =>
     engineWith(engine, (batch, done) => {
       const puts = batch.puts.filter(({ key }) => !Buffer.from(key).includes("origin"));
@@ -77,23 +77,23 @@ export const originlessEngine: Doubles = {
 };
 
 /** Proposes some commands twice, as a batch would be that is proposed again under a new sequence. */
-export function repeatingMember(): Doubles {
+export function duplicatingMember(): Doubles {
   let calls = 0;
-  const nobody = { onOutcome: () => {}, onRejected: () => {} };
+  const ignored = { onOutcome: () => {}, onRejected: () => {} };
   return {
     service: (member) =>
       serviceWith(member, {
         propose: (kind, body, completion) => {
           member.propose(kind, body, completion);
           calls++;
-          if (calls % 10 === 0) member.propose(kind, body, nobody);
+          if (calls % 10 === 0) member.propose(kind, body, ignored);
         },
       }),
   };
 }
 
-/** Asks no quorum before it reads. */
-export const hastyReader: Doubles = {
+/** Reads without a quorum round. */
+export const localReader: Doubles = {
   service: (member) =>
     serviceWith(member, {
       readIndex: (completion) => {
@@ -155,7 +155,7 @@ function linkWith(link: PeerLink, from: MemberId, change: (message: Message) => 
   };
 }
 
-/** The member, asked in another way. */
+/** The member's service, with some methods replaced. */
 export function serviceWith(
   member: MemberService,
   changed: Partial<Pick<MemberService, "propose" | "readIndex">>,

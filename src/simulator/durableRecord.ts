@@ -49,10 +49,10 @@ export class DurableRecord {
     const [first] = entries;
     if (first !== undefined) this.#terms.length = first.index - this.#base - 1;
     for (const { term } of entries) this.#terms.push(term);
-    this.#recall(repair);
+    this.#checkRecovered(repair);
   }
 
-  /** What the log holds is durable, all of it: after a crash, and where the log syncs by itself. */
+  /** What the log holds is durable, all of it: after a crash, and after an operation that syncs. */
   reload(log: RaftLog): void {
     this.#hardState = log.initialState().hardState;
     this.#base = log.base().index;
@@ -61,7 +61,7 @@ export class DurableRecord {
     for (let index = this.#base + 1; index <= log.lastIndex(); index++) {
       this.#terms.push(log.term(LogIndex(index)) ?? Term(0));
     }
-    this.#recall(log.initialState().repair);
+    this.#checkRecovered(log.initialState().repair);
   }
 
   /** The disk is about to return to an earlier state. */
@@ -71,7 +71,7 @@ export class DurableRecord {
     this.#forgotten = this.end;
   }
 
-  #recall(floor: RepairFloor | undefined): void {
+  #checkRecovered(floor: RepairFloor | undefined): void {
     const lost = this.#forgotten;
     if (lost === undefined) return;
     const covers = ({ index, term }: RepairFloor): boolean =>

@@ -2,21 +2,21 @@
 
 import { Violation } from "./violation.ts";
 
-/** Events of one instant; more and the members keep one another busy without time passing. */
+/** Maximum events at one instant. More indicate a livelock. */
 const instantStepsMax = 1_000_000;
 
-/** May be gone, or asleep, when its event is due. */
+/** May have crashed or be paused when its event is due. */
 export interface EventOwner {
-  onDue(life: number, run: () => void): void;
+  onDue(epoch: number, run: () => void): void;
 }
 
 interface Event {
   readonly atUs: number;
   readonly number: number;
   readonly run: () => void;
-  /** Whose event it is, and of which life. */
+  /** The owner, and its epoch when the event was scheduled. */
   readonly owner: EventOwner | undefined;
-  readonly life: number;
+  readonly epoch: number;
 }
 
 const isBefore = (a: Event, b: Event): boolean =>
@@ -47,27 +47,27 @@ export class EventQueue {
   after(delayUs: number, run: () => void): void {
     this.#number++;
     const atUs = this.#nowUs + delayUs;
-    this.#push({ atUs, number: this.#number, run, owner: undefined, life: 0 });
+    this.#push({ atUs, number: this.#number, run, owner: undefined, epoch: 0 });
   }
 
   /** The same, for the owner to run it. */
-  afterOf(owner: EventOwner, life: number, due: { delayUs: number; run: () => void }): void {
+  afterFor(owner: EventOwner, epoch: number, due: { delayUs: number; run: () => void }): void {
     this.#number++;
     const atUs = this.#nowUs + due.delayUs;
-    this.#push({ atUs, number: this.#number, run: due.run, owner, life });
+    this.#push({ atUs, number: this.#number, run: due.run, owner, epoch });
   }
 
   /** Runs everything that is due before `atUs`, which is then the time. */
   runUntil(atUs: number): void {
     const heap = this.#heap;
     for (let next = heap[0]; next !== undefined && next.atUs < atUs; next = heap[0]) {
-      this.#happen(next);
+      this.#runEvent(next);
     }
     this.#nowUs = atUs;
   }
 
-  /** Apart from the loop, whose end would throw away the code that was made for it. */
-  #happen({ atUs, number, run, owner, life }: Event): void {
+  /** Separate from the loop, whose exit would deoptimize this code. */
+  #runEvent({ atUs, number, run, owner, epoch }: Event): void {
     this.#dropFirst();
     if (atUs > this.#nowUs) this.#instantFrom = this.#steps;
     this.#nowUs = atUs;
@@ -76,7 +76,7 @@ export class EventQueue {
       throw new Violation("progress", `event ${number}: virtual time does not advance`);
     }
     if (owner === undefined) run();
-    else owner.onDue(life, run);
+    else owner.onDue(epoch, run);
     this.afterEach?.();
   }
 

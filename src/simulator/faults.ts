@@ -1,25 +1,25 @@
 // What goes wrong and when: crashes at any step, pauses, drifting clocks, partitions, slow disks.
 import type { MemberId } from "../base/brand.ts";
 import type { Network } from "./network.ts";
-import { type FaultKind, faultKinds } from "./odds.ts";
 import { PartialFaults } from "./partialFaults.ts";
+import { type FaultKind, faultKinds } from "./seedConfig.ts";
 import type { SimMember } from "./simMember.ts";
 import { crashSites, snapshotSites } from "./sites.ts";
 import type { World } from "./world.ts";
 
-/** A member told to crash at a site does so within this many passages. */
-const passagesMax = 30;
+/** A member that is armed to crash at a site does so within this many hits. */
+const hitsMax = 30;
 const slowSyncUsMax = 600_000;
 const slownessMax = 400;
-/** Longer than an election: what arrives is news of another time. */
+/** Longer than an election, so that messages arrive from an earlier term. */
 const slowLinkUsMax = 4_000_000;
 /** A link that gets slower and slower does so in steps. */
 const slowerByUs = 200_000;
 const slowerEachUs = 250_000;
 /** Time for the others to write more than their logs keep. */
 const lagUs = 1_000_000;
-/** A member in a crash loop lives about this long, this many times. */
-const loopLifeUsMax = 400_000;
+/** A member in a crash loop runs about this long, this many times. */
+const loopUptimeUsMax = 400_000;
 const loopCrashesMax = 6;
 const imageAgeUsMax = 3_000_000;
 
@@ -28,8 +28,8 @@ export class Faults {
   readonly #world: World;
   readonly #members: readonly SimMember[];
   readonly #network: Network;
-  readonly #lots: readonly FaultKind[];
-  readonly #acts: Readonly<Record<FaultKind, (member: SimMember) => void>> = {
+  readonly #weightedKinds: readonly FaultKind[];
+  readonly #injectors: Readonly<Record<FaultKind, (member: SimMember) => void>> = {
     crash: (member) => this.#crash(member),
     crashLeader: (member) => this.#crash(this.#leader() ?? member),
     crashAll: () => {
@@ -40,17 +40,17 @@ export class Faults {
     stop: (member) => this.#stop(member),
     campaign: (member) => member.handle({ kind: "campaign" }),
     transfer: (member) => this.#transfer(member),
-    pause: (member) => member.pause(this.#upTo(this.#world.odds.faults.pauseUsMax)),
+    pause: (member) => member.pause(this.#upTo(this.#world.config.faults.pauseUsMax)),
     split: (member) => this.#split((each) => each !== member && this.#world.random.oneIn(2)),
     isolate: (member) => this.#split((each) => each === member),
     isolateLeader: (member) => {
       const leader = this.#leader() ?? member;
       this.#split((each) => each === leader);
     },
-    sideline: (member) => this.#sideline(this.#leader() ?? member),
+    delayThenIsolate: (member) => this.#delayThenIsolate(this.#leader() ?? member),
     cutOneWay: (member) => this.#cutOneWay(member),
     slowLink: (member) => this.#slowLink(member),
-    heal: () => this.#network.mend(),
+    heal: () => this.#network.healLinks(),
     slowDisk: (member) => this.#slowDown(member),
     fullDisk: (member) => member.disk.fill(),
     clock: (member) => this.#skew(member),
@@ -63,18 +63,18 @@ export class Faults {
     dropLargeFrames: (member) => {
       const direction = this.#world.random.oneIn(2) ? "inbound" : "outbound";
       this.partial.dropLargeFrames(this.#leader() ?? member, direction);
-      this.#mendLater();
+      this.#healLater();
     },
     partitionFromLeader: (member) => {
       this.partial.partition(this.#leader() ?? member, [member]);
-      this.#mendLater();
+      this.#healLater();
     },
     slowLeaderDisk: (member) => {
       const { disk } = this.#leader() ?? member;
       disk.delaySyncs(this.#upTo(slowSyncUsMax));
       this.#undoLater(this.#durationUs(), () => disk.delaySyncs(0));
     },
-    hangDisk: ({ disk }) => disk.hang(this.#upTo(this.#world.odds.faults.pauseUsMax)),
+    hangDisk: ({ disk }) => disk.hang(this.#upTo(this.#world.config.faults.pauseUsMax)),
     rollBack: (member) => this.#rollBack(member),
   };
   #running = true;
@@ -85,15 +85,17 @@ export class Faults {
     this.#members = members;
     this.#network = network;
     this.partial = new PartialFaults(world, members, network);
-    const { weights } = world.odds.faults;
-    this.#lots = faultKinds.flatMap((kind) => Array.from({ length: weights[kind] }, () => kind));
+    const { weights } = world.config.faults;
+    this.#weightedKinds = faultKinds.flatMap((kind) =>
+      Array.from({ length: weights[kind] }, () => kind),
+    );
   }
 
   begin(): void {
     for (const member of this.#members) this.#skew(member);
-    const { queue, odds } = this.#world;
-    if (odds.faults.gapUs > 0) this.#next();
-    const { preVoteFromUs } = odds;
+    const { queue, config } = this.#world;
+    if (config.faults.gapUs > 0) this.#next();
+    const { preVoteFromUs } = config;
     if (preVoteFromUs === 0) return;
     queue.after(preVoteFromUs, () => {
       this.#world.sites.count("preVote.on");
@@ -101,19 +103,19 @@ export class Faults {
     });
   }
 
-  /** Somebody was elected, whom hardly anybody has heard yet. */
+  /** A leader was just elected, and few members know it yet. */
   onLeader(id: MemberId): void {
-    const { random, odds, sites } = this.#world;
+    const { random, config, sites } = this.#world;
     const isFirst = !this.#hasLeader;
     this.#hasLeader = true;
-    if (!this.#running || isFirst || !random.oneIn(odds.faults.splitAtElection)) return;
-    sites.count("splitAtElection");
-    // Who led before may be cut off from all: it finds others now, or stays alone.
-    this.#network.mend();
+    if (!this.#running || isFirst || !random.oneIn(config.faults.partitionAtElection)) return;
+    sites.count("partitionAtElection");
+    // The previous leader may be isolated, so heal before the new partition.
+    this.#network.healLinks();
     this.#split((each) => each.id !== id && random.oneIn(2));
   }
 
-  /** Everything heals, everybody is up. */
+  /** Ends all faults and starts all members. */
   end(): void {
     this.#running = false;
     const { trace, sites } = this.#world;
@@ -129,22 +131,22 @@ export class Faults {
   }
 
   #next(): void {
-    const { queue, random, odds } = this.#world;
-    const { gapUs } = odds.faults;
+    const { queue, random, config } = this.#world;
+    const { gapUs } = config.faults;
     queue.after(1 + random.integer(2 * gapUs), () => {
       if (!this.#running) return;
-      const kind = this.#lots[random.integer(this.#lots.length)];
-      if (kind !== undefined) this.#happen(kind);
+      const kind = this.#weightedKinds[random.integer(this.#weightedKinds.length)];
+      if (kind !== undefined) this.#inject(kind);
       this.#next();
     });
   }
 
-  #happen(kind: FaultKind): void {
+  #inject(kind: FaultKind): void {
     const { trace, sites } = this.#world;
     const member = this.#anyMember();
     if (trace.on) trace.line(`fault ${kind} (m${member.id})`);
     sites.count(kind);
-    this.#acts[kind](member);
+    this.#injectors[kind](member);
   }
 
   #anyMember(): SimMember {
@@ -166,14 +168,14 @@ export class Faults {
     member.crash("fault");
     // Peers notice the exit of a process, but not the failure of its machine.
     if (this.#world.random.oneIn(2)) this.partial.reportExit(member);
-    member.restartLater(this.#upTo(this.#world.odds.faults.downUsMax));
+    member.restartLater(this.#upTo(this.#world.config.faults.downUsMax));
   }
 
   #crashAgain(member: SimMember, crashesLeft: number): void {
     if (crashesLeft === 0 || !this.#running) return;
     member.crash("loop");
     member.restartLater(1_000);
-    this.#world.queue.after(this.#upTo(loopLifeUsMax), () =>
+    this.#world.queue.after(this.#upTo(loopUptimeUsMax), () =>
       this.#crashAgain(member, crashesLeft - 1),
     );
   }
@@ -181,7 +183,7 @@ export class Faults {
   /** Saves an image of the member's disk, and restores it a little later. */
   #rollBack(member: SimMember): void {
     // As with damage, the minority that may be affected is undefined while the members change.
-    if (!member.isUp || this.#world.odds.operator.gapUs > 0) return;
+    if (!member.isUp || this.#world.config.operator.gapUs > 0) return;
     member.crash("disk image");
     const restore = member.disk.saveImage();
     member.restartLater(1_000);
@@ -200,60 +202,62 @@ export class Faults {
   }
 
   #armSite(member: SimMember): void {
-    const { random, sites, odds } = this.#world;
-    // Nothing is cut and no snapshot needed where logs are kept whole.
-    const kinds = odds.compactEntries === 0 ? 1 : 2;
+    const { random, sites, config } = this.#world;
+    // Without log compaction, no snapshot is needed.
+    const kinds = config.compactEntries === 0 ? 1 : 2;
     const armed = random.integer(kinds) === 0 ? crashSites : snapshotSites;
     const site = armed[random.integer(armed.length)];
     if (site === undefined || !member.isUp) return;
     if (armed === snapshotSites) {
       // It passes there only when it has missed so much that it needs a snapshot.
       member.crash("lags behind");
-      member.restartLater(lagUs + this.#upTo(this.#world.odds.faults.downUsMax));
+      member.restartLater(lagUs + this.#upTo(this.#world.config.faults.downUsMax));
     }
-    // Logs are cut behind batches of the store, a few times in a life.
+    // Logs are compacted only a few times per incarnation.
     const isRare = armed === snapshotSites || site.startsWith("log.compact");
-    sites.arm(member.id, site, this.#upTo(isRare ? 1 : passagesMax));
+    sites.arm(member.id, site, this.#upTo(isRare ? 1 : hitsMax));
   }
 
-  /** The operator wants another leader; whatever comes of it. */
+  /** Requests a leadership transfer, which may fail. */
   #transfer(to: SimMember): void {
     const { sites } = this.#world;
     const completion = {
       onResult: () => sites.count("transfer.done"),
-      onRejected: () => sites.count("transfer.refused"),
+      onRejected: () => sites.count("transfer.rejected"),
     };
-    this.#leader()?.visit((service) => service.transferLeadership(to.id, completion));
+    this.#leader()?.withService((service) => service.transferLeadership(to.id, completion));
   }
 
-  /** Two sides that do not hear one another, for a while. */
+  /** Partitions the cluster in two, temporarily. */
   #split(isApart: (member: SimMember) => boolean): void {
     const apart = new Set(this.#members.filter(isApart));
     for (const a of this.#members) {
       for (const b of this.#members) {
-        if (apart.has(a) !== apart.has(b)) this.#network.cut(a.id, b.id);
+        if (apart.has(a) !== apart.has(b)) this.#network.partition(a.id, b.id);
       }
     }
-    this.#mendLater();
+    this.#healLater();
   }
 
-  /** A member that hears but is not heard, or the other way round, by all or by one. */
+  /** Partitions a member in one direction, from all peers or from one. */
   #cutOneWay(member: SimMember): void {
     const { random } = this.#world;
     const [outwards, one] = [random.oneIn(2), random.oneIn(2) ? this.#anyMember() : undefined];
     for (const other of this.#members) {
       if (other === member || (one !== undefined && other !== one)) continue;
-      if (outwards) this.#network.cut(member.id, other.id);
-      else this.#network.cut(other.id, member.id);
+      if (outwards) this.#network.partition(member.id, other.id);
+      else this.#network.partition(other.id, member.id);
     }
-    this.#mendLater();
+    this.#healLater();
   }
 
-  /** Nobody hears it, and it hears old news for a while: it does not know that it is alone. */
-  #sideline(member: SimMember): void {
+  /**
+   * Delays the member's inbound messages, then drops its outbound ones, so that it notices late.
+   */
+  #delayThenIsolate(member: SimMember): void {
     const slowUsMax = this.#upTo(slowLinkUsMax);
     const others = this.#members.filter((each) => each !== member);
-    // Step by step, or a silence would tell.
+    // The delay grows gradually, so that the member sees no gap.
     const slowDown = (us: number): void => {
       if (!this.#running) return;
       if (us < slowUsMax) {
@@ -261,13 +265,13 @@ export class Faults {
         this.#world.queue.after(slowerEachUs, () => slowDown(us + slowerByUs));
         return;
       }
-      for (const { id } of others) this.#network.cut(member.id, id);
-      this.#mendLater();
+      for (const { id } of others) this.#network.partition(member.id, id);
+      this.#healLater();
     };
     slowDown(slowerByUs);
   }
 
-  /** What a member hears, or what others hear of it, comes seconds late, from all or from one. */
+  /** Delays a member's inbound or outbound messages by seconds, for all peers or for one. */
   #slowLink(member: SimMember): void {
     const { random } = this.#world;
     const [outwards, one] = [random.oneIn(3), random.oneIn(2) ? this.#anyMember() : undefined];
@@ -277,15 +281,15 @@ export class Faults {
       if (outwards) this.#network.slow(member.id, other.id, us);
       else this.#network.slow(other.id, member.id, us);
     }
-    this.#mendLater();
+    this.#healLater();
   }
 
-  #mendLater(): void {
-    this.#undoLater(this.#durationUs(), () => this.#network.mend());
+  #healLater(): void {
+    this.#undoLater(this.#durationUs(), () => this.#network.healLinks());
   }
 
   #durationUs(): number {
-    return this.#upTo(this.#world.odds.faults.cutUsMax);
+    return this.#upTo(this.#world.config.faults.partitionUsMax);
   }
 
   /** Does nothing after `end`, when it could undo the fault of a scenario. */
@@ -297,13 +301,13 @@ export class Faults {
 
   #slowDown({ disk }: SimMember): void {
     disk.slowness = this.#upTo(slownessMax);
-    this.#world.queue.after(this.#upTo(this.#world.odds.faults.pauseUsMax), () => {
+    this.#world.queue.after(this.#upTo(this.#world.config.faults.pauseUsMax), () => {
       disk.slowness = 1;
     });
   }
 
   #skew({ clock }: SimMember): void {
-    const { random, odds } = this.#world;
-    clock.setRate(1 + (random.integer(2 * odds.driftMax + 1) - odds.driftMax) / 1000);
+    const { random, config } = this.#world;
+    clock.setRate(1 + (random.integer(2 * config.driftMax + 1) - config.driftMax) / 1000);
   }
 }

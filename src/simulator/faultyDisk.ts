@@ -17,7 +17,7 @@ class FileState {
   readonly length: number;
   /** In order; a sync takes the oldest. */
   unsynced: Write[] = [];
-  /** The beginning of the file; the rest is zeros that nobody has written yet. */
+  /** The beginning of the file; the rest is unwritten zeros. */
   #bytes: Uint8Array;
   /** The bytes are also those of another disk: to be copied before anything is written. */
   #isShared = false;
@@ -32,16 +32,16 @@ class FileState {
 
   /** What a read gives. */
   get current(): Uint8Array {
-    const whole = new Uint8Array(this.length);
-    whole.set(this.#bytes.subarray(0, this.#end));
-    return whole;
+    const contents = new Uint8Array(this.length);
+    contents.set(this.#bytes.subarray(0, this.#end));
+    return contents;
   }
 
-  /** What a power cut leaves for sure. */
+  /** What a power cut is certain to leave. */
   get durable(): Uint8Array {
-    const whole = this.current;
-    this.#undo(whole);
-    return whole;
+    const contents = this.current;
+    this.#undo(contents);
+    return contents;
   }
 
   read(into: Uint8Array, offset: number): number {
@@ -69,7 +69,7 @@ class FileState {
 
   /** A file after a power cut: each sector of each unsynced write has landed, or not. */
   crash(landed: (write: number, sectorNumber: number) => boolean): FileState {
-    // Most files are whole: no copy is made of them until somebody writes.
+    // Most files are fully synced, and are copied only on the next write.
     if (this.unsynced.length === 0) {
       const same = new FileState(this.length, this.#bytes);
       same.#end = this.#end;
@@ -97,8 +97,8 @@ class FileState {
   #overwrite(bytes: Uint8Array, offset: number): void {
     const end = offset + bytes.length;
     if (this.#isShared || end > this.#bytes.length) {
-      const room = Math.max(end, Math.min(this.length, 2 * this.#end));
-      const larger = new Uint8Array(room);
+      const capacity = Math.max(end, Math.min(this.length, 2 * this.#end));
+      const larger = new Uint8Array(capacity);
       larger.set(this.#bytes.subarray(0, this.#end));
       this.#bytes = larger;
       this.#isShared = false;
@@ -168,7 +168,7 @@ export class FaultyDisk implements LogDisk {
 
   close(): void {}
 
-  /** @throws when the power is gone. */
+  /** @throws after the power cut. */
   step(): void {
     if (this.stepsLeft <= 0) throw systemError("the power is cut");
     this.stepsLeft--;

@@ -1,18 +1,18 @@
-// Some of what a seed drew, replaced: to look harder in one corner. Plain values, for other threads.
+// Overrides for a seed's configuration. They are plain values, so that they can cross threads.
 
 import { noFeatures } from "./features.ts";
-import { agreed, type Odds } from "./odds.ts";
+import { type SeedConfig, withoutConflicts } from "./seedConfig.ts";
 
 type GroupName = "network" | "disk" | "faults" | "load" | "operator" | "features";
 
 /** Features that it does not name are off. */
-export type Focus = Partial<Omit<Odds, GroupName>> & {
-  readonly [Name in GroupName]?: Partial<Odds[Name]>;
+export type Focus = Partial<Omit<SeedConfig, GroupName>> & {
+  readonly [Name in GroupName]?: Partial<SeedConfig[Name]>;
 };
 
-export function withFocus(drawn: Odds, focus: Focus | undefined): Odds {
+export function withFocus(drawn: SeedConfig, focus: Focus | undefined): SeedConfig {
   if (focus === undefined) return drawn;
-  return agreed({
+  return withoutConflicts({
     ...drawn,
     ...focus,
     network: { ...drawn.network, ...focus.network },

@@ -1,8 +1,9 @@
 // Faults that last, for pairs in a cluster of five voters. A pair leaves three voters that are
 // healthy and reach each other.
-import type { LastingFault } from "./odds.ts";
+
 import type { PartialFaults } from "./partialFaults.ts";
 import { slowLinkUs, slowSyncUs } from "./scenarios.ts";
+import type { LastingFault } from "./seedConfig.ts";
 import type { SimMember } from "./simMember.ts";
 
 export interface PairContext {

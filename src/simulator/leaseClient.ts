@@ -1,5 +1,5 @@
 // A client with one lease at a time: it is granted, a key is attached, it is kept alive through any
-// member, and in the end revoked or left to itself.
+// member, and in the end revoked or abandoned.
 
 import { emptyBytes } from "../base/bytes.ts";
 import { type EtcdError, errLeaseNotFound, errNoSpace, errUserEmpty } from "../base/errors.ts";
@@ -18,20 +18,20 @@ const name = "leases";
 const ttlSecMin = 2;
 const ttlSecMax = 5;
 /** Once in so many a client renews late, perhaps too late. */
-const dozeOdds = 4;
-/** A client that hears nothing for so long goes on. */
-const patienceUs = 1_500_000;
+const lateRenewalOneIn = 4;
+/** Request timeout. */
+const timeoutUs = 1_500_000;
 const pauseUsMax = 1_000_000;
 /** Above all that the servers pick, and far beyond what a number holds exactly. */
 const firstLease = 1n << 61n;
 
-/** What became of a request; undefined: nobody knows. */
-type Then = (answer: "done" | undefined) => void;
+/** Receives the outcome of a request; undefined if it is unknown. */
+type OnDone = (result: "done" | undefined) => void;
 
 export class LeaseClient {
   readonly #world: World;
   readonly #checker: LeaseChecker;
-  readonly #self: Leaseholder;
+  readonly #holder: Leaseholder;
 
   constructor(
     world: World,
@@ -40,20 +40,20 @@ export class LeaseClient {
     this.#world = world;
     const { id, members, checker } = parts;
     this.#checker = checker;
-    this.#self = new Leaseholder(world, { id, members, firstLease, ttlSecMin, ttlSecMax });
+    this.#holder = new Leaseholder(world, { id, members, firstLease, ttlSecMin, ttlSecMax });
   }
 
   begin(): void {
-    this.#self.later(pauseUsMax, () => this.#grant());
+    this.#holder.later(pauseUsMax, () => this.#grant());
   }
 
-  /** Its lease is left to itself. */
+  /** Abandons its lease. */
   end(): void {
-    this.#self.end();
+    this.#holder.end();
   }
 
   #grant(): void {
-    const { id, ttlSec, body } = this.#self.nextLease();
+    const { id, ttlSec, body } = this.#holder.nextLease();
     const lease = this.#checker.open(id);
     const { sites, queue } = this.#world;
     const callUs = queue.nowUs;
@@ -61,20 +61,20 @@ export class LeaseClient {
       onOutcome: (outcome) => {
         if (outcome.kind !== "leaseGrant") throw new Violation(name, "a grant has no lease");
         sites.count("lease.grant");
-        lease.onPromise(callUs, outcome.ttlSec);
+        lease.onTtlGranted(callUs, outcome.ttlSec);
       },
       onRejected: (error) => {
         throw new Violation(name, `a grant is rejected: ${error.message}`);
       },
-      next: (answer) => {
-        if (answer === "done") this.#attach(lease, ttlSec);
-        else this.#self.later(pauseUsMax, () => this.#grant());
+      next: (result) => {
+        if (result === "done") this.#attach(lease, ttlSec);
+        else this.#holder.later(pauseUsMax, () => this.#grant());
       },
     });
   }
 
   #attach(lease: HeldLease, ttlSec: number): void {
-    const body = encodePutRequest(this.#self.writer, {
+    const body = encodePutRequest(this.#holder.writer, {
       key: Buffer.from(lease.key, "latin1"),
       value: emptyBytes,
       lease: lease.id,
@@ -92,9 +92,9 @@ export class LeaseClient {
   /** Keeps it for a while, mostly. */
   #hold(lease: HeldLease, ttlSec: number): void {
     const { random, sites } = this.#world;
-    // Who dozes asks about when the lease ends.
-    const share = random.oneIn(dozeOdds) ? 1.5 : 0.5;
-    this.#self.later(ttlSec * 1_000_000 * share, () => {
+    // A late renewal arrives at about the time of expiry.
+    const share = random.oneIn(lateRenewalOneIn) ? 1.5 : 0.5;
+    this.#holder.later(ttlSec * 1_000_000 * share, () => {
       const kind = random.integer(10);
       const again = (): void => this.#hold(lease, ttlSec);
       if (kind < 7) this.#renew(lease, again);
@@ -102,19 +102,19 @@ export class LeaseClient {
       else {
         if (kind === 8) this.#revoke(lease);
         else sites.count("lease.abandon");
-        this.#self.later(pauseUsMax, () => this.#grant());
+        this.#holder.later(pauseUsMax, () => this.#grant());
       }
     });
   }
 
   #renew(lease: HeldLease, then: () => void): void {
     const callUs = this.#world.queue.nowUs;
-    this.#ask(then, (service, done) =>
+    this.#request(then, (service, done) =>
       service.leases.renew(lease.id, {
         onRenewed: (_, { ttlSec }) => {
           this.#world.sites.count("lease.renew");
-          if (ttlSec > 0) lease.onPromise(callUs, ttlSec);
-          else lease.onExited();
+          if (ttlSec > 0) lease.onTtlGranted(callUs, ttlSec);
+          else lease.onExpired();
           done("done");
         },
         onRejected: () => done(undefined),
@@ -123,13 +123,13 @@ export class LeaseClient {
   }
 
   #timeToLive(lease: HeldLease, then: () => void): void {
-    this.#ask(then, (service, done) =>
+    this.#request(then, (service, done) =>
       service.leases.timeToLive(
         lease.id,
         { keys: true },
         {
           onResponse: ({ ttlSec }) => {
-            if (ttlSec < 0) lease.onExited();
+            if (ttlSec < 0) lease.onExpired();
             done("done");
           },
           onRejected: () => done(undefined),
@@ -140,7 +140,7 @@ export class LeaseClient {
 
   #revoke(lease: HeldLease): void {
     lease.onRevoke();
-    const body = encodeLeaseIdRequest(this.#self.writer, { id: lease.id }).slice();
+    const body = encodeLeaseIdRequest(this.#holder.writer, { id: lease.id }).slice();
     this.#propose(CommandKind.leaseRevoke, body, {
       onOutcome: () => this.#world.sites.count("lease.revoke"),
       onRejected: (error) => this.#onRejected(lease, error),
@@ -151,12 +151,12 @@ export class LeaseClient {
   #onRejected(lease: HeldLease, error: EtcdError): void {
     if (error !== errLeaseNotFound)
       throw new Violation(name, `lease ${lease.id} is rejected: ${error.message}`);
-    lease.onExited();
+    lease.onExpired();
   }
 
   /** The quota was reached, or authentication was enabled after the request was proposed. */
   #isExpected(error: EtcdError): boolean {
-    const { quotaBytes, userClients } = this.#world.odds.features;
+    const { quotaBytes, userClients } = this.#world.config.features;
     return (error === errNoSpace && quotaBytes > 0) || (error === errUserEmpty && userClients > 0);
   }
 
@@ -164,13 +164,13 @@ export class LeaseClient {
     kind: CommandKind,
     body: Uint8Array,
     on: {
-      /** Applied, and not refused. */
+      /** Applied, and not rejected. */
       readonly onOutcome: (outcome: Outcome) => void;
       readonly onRejected: (error: EtcdError) => void;
-      readonly next: Then;
+      readonly next: OnDone;
     },
   ): void {
-    this.#ask(on.next, (service, done) =>
+    this.#request(on.next, (service, done) =>
       service.propose(kind, body, {
         onOutcome: (outcome) => {
           if (outcome.kind === "rejected" && this.#isExpected(outcome.error))
@@ -184,15 +184,15 @@ export class LeaseClient {
     );
   }
 
-  /** At any member; `then` is called once, also when no answer comes. */
-  #ask(then: Then, act: (service: MemberService, done: Then) => void): void {
+  /** At any member; `then` is called once, also without a response. */
+  #request(then: OnDone, act: (service: MemberService, done: OnDone) => void): void {
     let isOver = false;
-    const done: Then = (answer) => {
+    const done: OnDone = (result) => {
       if (isOver) return;
       isOver = true;
-      if (this.#self.isRunning) then(answer);
+      if (this.#holder.isRunning) then(result);
     };
-    this.#world.queue.after(patienceUs, () => done(undefined));
-    this.#self.visitAny((service) => act(service, done));
+    this.#world.queue.after(timeoutUs, () => done(undefined));
+    this.#holder.withAnyService((service) => act(service, done));
   }
 }

@@ -1,4 +1,4 @@
-// What clients with leases have in common: pauses, ids of their own, and any member to ask.
+// Shared by clients with leases: delays, lease IDs and the choice of a member.
 import { LeaseId } from "../base/brand.ts";
 import type { MemberService } from "../member/service.ts";
 import { encodeLeaseGrantRequest } from "../protocol/proto/leaseCodec.ts";
@@ -6,7 +6,7 @@ import { Writer } from "../protocol/proto/writer.ts";
 import type { SimMember } from "./simMember.ts";
 import type { World } from "./world.ts";
 
-/** Each client has as many, from the first of its kind on. */
+/** Size of each client's range of lease IDs. */
 const idsPerClient = 1_000_000n;
 
 export interface LeaseholderParts {
@@ -18,8 +18,8 @@ export interface LeaseholderParts {
   readonly ttlSecMax: number;
 }
 
-/** Asked for, and perhaps granted. */
-export interface WantedLease {
+/** A lease grant request. */
+export interface LeaseRequest {
   readonly id: LeaseId;
   readonly ttlSec: number;
   readonly body: Uint8Array;
@@ -42,7 +42,7 @@ export class Leaseholder {
     return this.#running;
   }
 
-  /** Its leases are left to themselves. */
+  /** Abandons its leases. */
   end(): void {
     this.#running = false;
   }
@@ -55,7 +55,7 @@ export class Leaseholder {
     });
   }
 
-  nextLease(): WantedLease {
+  nextLease(): LeaseRequest {
     const { ttlSecMin, ttlSecMax } = this.#parts;
     const id = LeaseId(this.#nextId++);
     const ttlSec = ttlSecMin + this.#world.random.integer(ttlSecMax - ttlSecMin + 1);
@@ -69,8 +69,8 @@ export class Leaseholder {
     return member;
   }
 
-  visitAny(act: (service: MemberService) => void): void {
+  withAnyService(act: (service: MemberService) => void): void {
     const member = this.anyMember();
-    member.later(0, () => member.visit(act));
+    member.later(0, () => member.withService(act));
   }
 }

@@ -1,5 +1,5 @@
-// A client that wants one lock, again and again: with a lease of its own, which it keeps alive or lets end
-// while it waits, through the line that serves callers of the Lock service.
+// A client that repeatedly acquires one lock through the Lock service's wait queue. It keeps its
+// lease alive, or lets it expire while it waits.
 
 import type { LeaseId, MemberId } from "../base/brand.ts";
 import { errMutexExpired } from "../base/errors.ts";
@@ -7,7 +7,7 @@ import type { MemberService } from "../member/service.ts";
 import { QueueCommands } from "../server/api/queueCommands.ts";
 import { WaitQueue } from "../server/api/waitQueue.ts";
 import { CommandKind } from "../state/apply/command.ts";
-import { type LockChecker, lockLine } from "./checkers/locks.ts";
+import { type LockChecker, lockName } from "./checkers/locks.ts";
 import { serviceWith } from "./doubles.ts";
 import { Leaseholder } from "./leaseholder.ts";
 import type { SimMember } from "./simMember.ts";
@@ -15,11 +15,11 @@ import type { World } from "./world.ts";
 
 const ttlSecMin = 2;
 const ttlSecMax = 4;
-const patienceUsMax = 6_000_000;
+const timeoutUsMax = 6_000_000;
 const holdUsMax = 1_500_000;
 const pauseUsMax = 500_000;
 /** Once in so many a client does not keep its lease alive. */
-const sleepOdds = 2;
+const abandonOneIn = 2;
 /** Between those of other clients and those that the servers pick. */
 const firstLease = 3n << 60n;
 
@@ -35,81 +35,86 @@ export interface LockClientParts {
 interface Waiting {
   readonly at: MemberId;
   cancel: () => void;
-  /** How often it looked at the line. */
-  looks: number;
-  /** The latest revision when the cluster was last asked about it; undefined: it was not. */
-  askedAt: number | undefined;
+  /** How often it checked the queue. */
+  polls: number;
+  /** The latest revision at its last quorum read, if any. */
+  readIndexRevision: number | undefined;
 }
 
 export class LockClient {
   readonly #world: World;
   readonly #parts: LockClientParts;
-  readonly #self: Leaseholder;
+  readonly #holder: Leaseholder;
   #waiting: Waiting | undefined;
 
   constructor(world: World, parts: LockClientParts) {
     this.#world = world;
     this.#parts = parts;
     const { id, members } = parts;
-    this.#self = new Leaseholder(world, { id, members, firstLease, ttlSecMin, ttlSecMax });
+    this.#holder = new Leaseholder(world, { id, members, firstLease, ttlSecMin, ttlSecMax });
   }
 
   begin(): void {
-    this.#again();
+    this.#restart();
   }
 
-  /** Its leases are left to themselves. */
+  /** Abandons its leases. */
   end(): void {
-    this.#self.end();
+    this.#holder.end();
     this.#giveUp();
   }
 
-  /** Nobody will hear of it any more. */
+  /** A call that waits at a crashed member gets no response. */
   onCrash(id: MemberId): void {
     if (this.#waiting?.at !== id) return;
     this.#waiting = undefined;
-    this.#again();
+    this.#restart();
   }
 
-  #again(): void {
-    this.#self.later(pauseUsMax, () => this.#grant());
+  #restart(): void {
+    this.#holder.later(pauseUsMax, () => this.#grant());
   }
 
-  /** A grant whose answer is lost is a lease that ends by itself. */
+  /** If the response is lost, the lease expires. */
   #grant(): void {
-    const { id, ttlSec, body } = this.#self.nextLease();
+    const { id, ttlSec, body } = this.#holder.nextLease();
     let isOver = false;
     const end = (then: () => void): void => {
-      if (!isOver && this.#self.isRunning) then();
+      if (!isOver && this.#holder.isRunning) then();
       isOver = true;
     };
-    this.#self.later(patienceUsMax, () => end(() => this.#again()));
-    this.#self.visitAny((service) =>
+    this.#holder.later(timeoutUsMax, () => end(() => this.#restart()));
+    this.#holder.withAnyService((service) =>
       service.propose(CommandKind.leaseGrant, body, {
         onOutcome: () => end(() => this.#wait(id, ttlSec)),
-        onRejected: () => end(() => this.#again()),
+        onRejected: () => end(() => this.#restart()),
       }),
     );
   }
 
   #wait(lease: LeaseId, ttlSec: number): void {
     const { random } = this.#world;
-    const member = this.#self.anyMember();
-    const waiting: Waiting = { at: member.id, cancel: () => {}, looks: 0, askedAt: undefined };
+    const member = this.#holder.anyMember();
+    const waiting: Waiting = {
+      at: member.id,
+      cancel: () => {},
+      polls: 0,
+      readIndexRevision: undefined,
+    };
     this.#waiting = waiting;
-    if (!random.oneIn(sleepOdds)) this.#keepAlive(waiting, lease, ttlSec);
-    this.#self.later(patienceUsMax, () => {
+    if (!random.oneIn(abandonOneIn)) this.#keepAlive(waiting, lease, ttlSec);
+    this.#holder.later(timeoutUsMax, () => {
       if (this.#waiting !== waiting) return;
       this.#giveUp();
-      this.#again();
+      this.#restart();
     });
     if (!member.isUp) return;
     member.later(0, () =>
-      member.visit((service) => this.#enter(service, member, { waiting, lease })),
+      member.withService((service) => this.#enter(service, member, { waiting, lease })),
     );
   }
 
-  /** Each call has a line of its own: what its member is asked, it is asked for this call. */
+  /** Each call has its own queue, so that quorum reads can be attributed to it. */
   #enter(
     service: MemberService,
     member: SimMember,
@@ -118,63 +123,67 @@ export class LockClient {
     const { checker, latest } = this.#parts;
     const { sites } = this.#world;
     if (this.#waiting !== waiting) return;
-    const asking = serviceWith(service, {
+    const instrumented = serviceWith(service, {
       readIndex: (completion) => {
-        waiting.askedAt = latest();
+        waiting.readIndexRevision = latest();
         service.readIndex(completion);
       },
     });
     const defer = (run: () => void): void =>
       member.later(0, () => {
-        waiting.looks++;
+        waiting.polls++;
         run();
       });
-    const line = new WaitQueue(asking, new QueueCommands(asking, this.#self.writer), { defer });
+    const queue = new WaitQueue(
+      instrumented,
+      new QueueCommands(instrumented, this.#holder.writer),
+      { defer },
+    );
     const onCancel = (cancel: () => void): void => {
       waiting.cancel = () => member.later(0, cancel);
     };
-    const name = Buffer.from(lockLine);
+    const name = Buffer.from(lockName);
     const spec = { name, lease, value: undefined, errExpired: errMutexExpired };
-    line.enter({ onCancel }, spec, {
+    queue.enter({ onCancel }, spec, {
       onFirst: ({ key, createRevision }, revision) => {
-        sites.count(waiting.looks > 1 ? "lock.waited" : "lock.atOnce");
-        // Whoever waited must have asked, or know as much as if it had asked just now.
-        const floor = waiting.looks > 1 ? (waiting.askedAt ?? latest()) : createRevision;
+        sites.count(waiting.polls > 1 ? "lock.waited" : "lock.atOnce");
+        // After waiting, a grant needs a quorum read or equally recent state.
+        const floor = waiting.polls > 1 ? (waiting.readIndexRevision ?? latest()) : createRevision;
         const text = Buffer.from(key).toString("latin1");
-        checker.onTurn({ key: text, createRevision, revision, floor });
-        if (this.#waiting === waiting) this.#hold(line, waiting, key);
+        checker.onGrant({ key: text, createRevision, revision, floor });
+        if (this.#waiting === waiting) this.#hold(queue, waiting, key);
       },
       onRejected: (error) => {
-        sites.count(error === errMutexExpired ? "lock.expired" : "lock.refused");
+        sites.count(error === errMutexExpired ? "lock.expired" : "lock.rejected");
         if (this.#waiting !== waiting) return;
         this.#waiting = undefined;
-        this.#again();
+        this.#restart();
       },
     });
   }
 
-  #hold(line: WaitQueue, waiting: Waiting, key: Uint8Array): void {
+  #hold(queue: WaitQueue, waiting: Waiting, key: Uint8Array): void {
     waiting.cancel = () => {};
     const kept = key.slice();
     const member = this.#parts.members.find(({ id }) => id === waiting.at);
-    const lets = this.#world.random.oneIn(sleepOdds);
-    this.#self.later(holdUsMax, () => {
+    const abandons = this.#world.random.oneIn(abandonOneIn);
+    this.#holder.later(holdUsMax, () => {
       if (this.#waiting !== waiting) return;
       this.#waiting = undefined;
-      // Otherwise its lease lets the lock go.
-      if (!lets) {
-        const nobody = { onDone: () => {}, onRejected: () => {} };
-        member?.later(0, () => line.commands.remove(kept, nobody));
+      // Otherwise the expiry of its lease releases the lock.
+      if (!abandons) {
+        const ignored = { onDone: () => {}, onRejected: () => {} };
+        member?.later(0, () => queue.commands.remove(kept, ignored));
       }
-      this.#again();
+      this.#restart();
     });
   }
 
   #keepAlive(waiting: Waiting, lease: LeaseId, ttlSec: number): void {
-    this.#self.later((ttlSec * 1_000_000) / 2, () => {
+    this.#holder.later((ttlSec * 1_000_000) / 2, () => {
       if (this.#waiting !== waiting) return;
-      const nobody = { onRenewed: () => {}, onRejected: () => {} };
-      this.#self.visitAny((service) => service.leases.renew(lease, nobody));
+      const ignored = { onRenewed: () => {}, onRejected: () => {} };
+      this.#holder.withAnyService((service) => service.leases.renew(lease, ignored));
       this.#keepAlive(waiting, lease, ttlSec);
     });
   }

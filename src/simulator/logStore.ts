@@ -1,5 +1,5 @@
-// Where a member's log lives from life to life: plain memory, or the real segment files on a disk that
-// tears what was not synced.
+// A member's log across restarts: in memory, or in real segment files on a disk that tears unsynced
+// writes.
 
 import type { MemberId } from "../base/brand.ts";
 import { silentLog } from "../base/ports.ts";
@@ -8,31 +8,31 @@ import type { Membership } from "../raft/types.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
 import { MemoryLog } from "../storage/wal/memoryLog.ts";
 import { type DiskRaftLog, openRaftLog } from "../storage/wal/raftLog.ts";
-import { type DamageKind, ProvenBytes } from "./damage.ts";
+import { type DamageKind, LogCorrupter } from "./damage.ts";
 import { FaultyDisk } from "./faultyDisk.ts";
 
 export interface LogStoreParts {
   readonly id: MemberId;
   readonly membership: Membership;
   readonly random: Prng;
-  /** Runs the completion of a sync when its time has come, in this life of the member. */
+  /** Runs the completion of a sync when its time has come, in this incarnation of the member. */
   readonly whenSynced: (complete: () => void) => void;
-  /** Runs in a later turn of this life. */
+  /** Runs in a later turn of this incarnation. */
   readonly defer: (run: () => void) => void;
 }
 
 export interface LogStore {
-  /** The log as the present life finds it. */
+  /** The log as the current incarnation finds it. */
   readonly log: RaftLog;
   /** To be called whenever the log was written to. */
   afterSave(): void;
-  /** The member is gone. @returns what survived of the writes that were not finished. */
+  /** Simulates a crash. @returns what survived of the writes that were not finished. */
   crash(): string;
-  /** The disk harms what it held, while the member is down. @returns what; undefined: nothing. */
+  /** Corrupts the log, while the member is down. @returns what; undefined: nothing. */
   damage(kind: DamageKind): string | undefined;
   /** Call it after `crash`. @returns a function that returns the log to this state, once. */
   saveImage(): () => void;
-  /** No room for another segment, until the member died of it or there is room again. */
+  /** New segments fail with ENOSPC until a crash or `makeSpace`. */
   fill(): void;
   makeSpace(): void;
 }
@@ -111,26 +111,26 @@ export class SegmentStore implements LogStore {
   /** Each sector of what was not synced has landed or not, mostly alike. */
   crash(): string {
     const { random } = this.#parts;
-    const landedOdds = [0, 1, 2, 8][random.integer(4)] ?? 0;
+    const survivesOneIn = [0, 1, 2, 8][random.integer(4)] ?? 0;
     let sectors = 0;
     this.#disk = this.#disk.crash(() => {
       sectors++;
-      return random.oneIn(landedOdds);
+      return random.oneIn(survivesOneIn);
     });
     this.#reopen();
-    return `${sectors} unsynced sectors, of which 1 in ${landedOdds} survives, the log ends at ${this.#log.lastIndex()}`;
+    return `${sectors} unsynced sectors, of which 1 in ${survivesOneIn} survives, the log ends at ${this.#log.lastIndex()}`;
   }
 
   damage(kind: DamageKind): string | undefined {
     const { random } = this.#parts;
-    // The crash has just opened the log anew: what lies before what that wrote was whole.
-    const proven = new ProvenBytes(this.#disk);
+    // The crash has just reopened the log, so all data before that point was intact.
+    const corrupter = new LogCorrupter(this.#disk);
     this.#log.close();
     const disk = this.#disk.clone();
-    const harm = proven.damage(disk, kind, random);
+    const damage = corrupter.damage(disk, kind, random);
     this.#disk = disk;
     this.#reopen();
-    return harm;
+    return damage;
   }
 
   saveImage(): () => void {

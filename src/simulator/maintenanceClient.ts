@@ -13,7 +13,7 @@ import type { World } from "./world.ts";
 
 const name = "maintenance";
 const pollUs = 100_000;
-/** Time that the client takes for one piece of a backup. */
+/** Time that the client takes for one chunk of a backup. */
 const readUsMax = 100_000;
 
 type RequestKind = "defragment" | "backup" | "compaction";
@@ -39,7 +39,7 @@ export class MaintenanceClient {
   }
 
   begin(): void {
-    const { defragmentUs, backupUs, physicalCompactUs } = this.#world.odds.features;
+    const { defragmentUs, backupUs, physicalCompactUs } = this.#world.config.features;
     this.#repeat(defragmentUs, (member, service) => this.#defragment(member, service));
     this.#repeat(backupUs, (member, service) => this.#backup(member, service));
     this.#repeat(physicalCompactUs, (member, service) => this.#compact(member, service));
@@ -63,7 +63,7 @@ export class MaintenanceClient {
     queue.after(1 + random.integer(2 * meanUs), () => {
       if (!this.#isRunning) return;
       const member = this.#members[random.integer(this.#members.length)];
-      member?.later(0, () => member.visit((service) => request(member, service)));
+      member?.later(0, () => member.withService((service) => request(member, service)));
       this.#repeat(meanUs, request);
     });
   }
@@ -85,10 +85,10 @@ export class MaintenanceClient {
   #defragment(member: SimMember, service: MemberService): void {
     const end = this.#track("defragment", member);
     const compacted = member.applier?.store.compactedRevision ?? -1;
-    const { random, odds } = this.#world;
+    const { random, config } = this.#world;
     // A small store is replaced after a few writes to the disk.
-    if (odds.features.backupUs > 0 && random.oneIn(4))
-      member.later(random.integer(2 * odds.disk.storeUsMax), () => this.#backup(member, service));
+    if (config.features.backupUs > 0 && random.oneIn(4))
+      member.later(random.integer(2 * config.disk.storeUsMax), () => this.#backup(member, service));
     service.defragment({
       onResult: () => {
         end();
@@ -109,33 +109,34 @@ export class MaintenanceClient {
   }
 
   #backup(member: SimMember, service: MemberService): void {
-    const { random, sites, odds } = this.#world;
+    const { random, sites, config } = this.#world;
     const end = this.#track("backup", member);
     const { applier } = member;
     const { revision } = service.state;
-    const stalls = random.oneIn(odds.features.stalledBackup);
-    const pieces: Buffer[] = [];
+    const stalls = random.oneIn(config.features.stalledBackup);
+    const chunks: Buffer[] = [];
     const resume = (): void =>
       stalls && this.#mayStall ? member.later(5 * pollUs, resume) : run.resume();
     const run = service.backups.open({
       onBegin: () => {},
       onBytes: (bytes) => {
-        pieces.push(Buffer.from(bytes));
+        chunks.push(Buffer.from(bytes));
         if (stalls) sites.count("backup.stalled");
         member.later(random.integer(readUsMax), resume);
         return !this.#mayStall;
       },
       onEnd: () => {
         end();
-        checkBackup(Buffer.concat(pieces), this.#checkers.history, revision);
+        checkBackup(Buffer.concat(chunks), this.#checkers.history, revision);
         sites.count("backup.verified");
       },
       onRejected: (error) => {
         end();
         // Only a snapshot may interrupt it, or the recovery from NOSPACE if it stalls.
-        const mayBeCut = member.applier !== applier || (stalls && odds.features.quotaBytes > 0);
+        const mayBeInterrupted =
+          member.applier !== applier || (stalls && config.features.quotaBytes > 0);
         check(
-          error !== errBackupInterrupted || mayBeCut,
+          error !== errBackupInterrupted || mayBeInterrupted,
           name,
           () => `m${member.id} interrupts a backup`,
         );

@@ -1,4 +1,4 @@
-// Frames between members: late, lost, doubled, overtaken, and cut off one way or both.
+// Frames between members: delayed, lost, duplicated, reordered or partitioned.
 
 import type { MemberId } from "../base/brand.ts";
 import { copyBytes } from "../base/bytes.ts";
@@ -8,19 +8,19 @@ import type { PeerLink } from "../member/peer/link.ts";
 import { decodeRelayFrame } from "../member/peer/relayFrames.ts";
 import { describeMessage } from "../raft/describe.ts";
 import type { EventQueue } from "./eventQueue.ts";
-import type { NetworkOdds } from "./odds.ts";
+import type { NetworkConfig } from "./seedConfig.ts";
 import type { Sites } from "./sites.ts";
 import type { Trace } from "./trace.ts";
 
-/** Frames under way between two members; more are dropped, as a real link's backlog is bounded. */
-const underWayMax = 2_000;
+/** Frames in flight between two members; more are dropped, as a real link's backlog is bounded. */
+const inFlightMax = 2_000;
 
 export interface NetworkParts {
   readonly queue: EventQueue;
   readonly random: Prng;
   readonly trace: Trace;
   readonly sites: Sites;
-  readonly odds: NetworkOdds;
+  readonly config: NetworkConfig;
   readonly onSend: (from: MemberId, to: MemberId, bytes: Uint8Array) => void;
   /** The term of a member before a rollback that it has not yet detected or made up for. */
   readonly forgottenTerm: (id: MemberId) => number | undefined;
@@ -28,40 +28,52 @@ export interface NetworkParts {
 }
 
 /** One direction between two members. */
-interface Lane {
-  cut: boolean;
+interface Link {
+  isPartitioned: boolean;
   /** Every frame takes so much longer; still in order. */
   slowUs: number;
   /** Larger frames are lost. */
   frameBytesMax: number;
-  underWay: number;
+  inFlight: number;
   lastArrivalUs: number;
 }
 
-/** After healing: quick and faithful. */
-const healed: NetworkOdds = { delayUsMin: 50, delayUsMax: 500, loss: 0, double: 0, reorder: 0 };
+/** After healing: fast and reliable. */
+const healed: NetworkConfig = {
+  delayUsMin: 50,
+  delayUsMax: 500,
+  loss: 0,
+  duplicate: 0,
+  reorder: 0,
+};
 
 export class Network {
   readonly #parts: NetworkParts;
-  readonly #lanes = new Map<MemberId, Map<MemberId, Lane>>();
-  #odds: NetworkOdds;
+  readonly #links = new Map<MemberId, Map<MemberId, Link>>();
+  #config: NetworkConfig;
 
   constructor(parts: NetworkParts, ids: readonly MemberId[]) {
     this.#parts = parts;
-    this.#odds = parts.odds;
+    this.#config = parts.config;
     for (const from of ids) {
-      const lanes = ids.map(
+      const links = ids.map(
         (to) =>
           [
             to,
-            { cut: false, slowUs: 0, frameBytesMax: Infinity, underWay: 0, lastArrivalUs: 0 },
+            {
+              isPartitioned: false,
+              slowUs: 0,
+              frameBytesMax: Infinity,
+              inFlight: 0,
+              lastArrivalUs: 0,
+            },
           ] as const,
       );
-      this.#lanes.set(from, new Map(lanes));
+      this.#links.set(from, new Map(links));
     }
   }
 
-  /** The link of one life of a member. */
+  /** The link of one incarnation of a member. */
   linkOf(from: MemberId): PeerLink {
     const send = (to: MemberId, bytes: Uint8Array): void => {
       this.#parts.sites.pass(from, "link.send");
@@ -77,53 +89,53 @@ export class Network {
         return true;
       },
       onFrame: undefined,
-      connected: (to) => this.#lanes.get(from)?.get(to)?.cut === false,
+      connected: (to) => this.#links.get(from)?.get(to)?.isPartitioned === false,
       close: () => {},
     };
   }
 
-  /** Frames from `from` to `to` are lost from now on, also those under way. */
-  cut(from: MemberId, to: MemberId): void {
-    const lane = this.#lanes.get(from)?.get(to);
-    if (lane !== undefined) lane.cut = true;
+  /** Frames from `from` to `to` are lost from now on, also those in flight. */
+  partition(from: MemberId, to: MemberId): void {
+    const link = this.#links.get(from)?.get(to);
+    if (link !== undefined) link.isPartitioned = true;
   }
 
-  /** Frames from `from` to `to` stay under way for `us` more, as on a connection that stalls. */
+  /** Frames from `from` to `to` stay in flight for `us` more, as on a connection that stalls. */
   slow(from: MemberId, to: MemberId, us: number): void {
-    const lane = this.#lanes.get(from)?.get(to);
-    if (lane !== undefined) lane.slowUs = us;
+    const link = this.#links.get(from)?.get(to);
+    if (link !== undefined) link.slowUs = us;
   }
 
   /** Frames sent during the next `us` arrive after that time. */
   stall(from: MemberId, to: MemberId, us: number): void {
-    const lane = this.#lanes.get(from)?.get(to);
-    if (lane === undefined) return;
-    lane.lastArrivalUs = Math.max(lane.lastArrivalUs, this.#parts.queue.nowUs + us);
+    const link = this.#links.get(from)?.get(to);
+    if (link === undefined) return;
+    link.lastArrivalUs = Math.max(link.lastArrivalUs, this.#parts.queue.nowUs + us);
   }
 
   limitFrames(from: MemberId, to: MemberId, bytesMax: number): void {
-    const lane = this.#lanes.get(from)?.get(to);
-    if (lane !== undefined) lane.frameBytesMax = bytesMax;
+    const link = this.#links.get(from)?.get(to);
+    if (link !== undefined) link.frameBytesMax = bytesMax;
   }
 
-  isCut(from: MemberId, to: MemberId): boolean {
-    return this.#lanes.get(from)?.get(to)?.cut === true;
+  isPartitioned(from: MemberId, to: MemberId): boolean {
+    return this.#links.get(from)?.get(to)?.isPartitioned === true;
   }
 
-  mend(): void {
-    for (const lanes of this.#lanes.values()) {
-      for (const lane of lanes.values()) {
-        lane.cut = false;
-        lane.slowUs = 0;
-        lane.frameBytesMax = Infinity;
+  healLinks(): void {
+    for (const links of this.#links.values()) {
+      for (const link of links.values()) {
+        link.isPartitioned = false;
+        link.slowUs = 0;
+        link.frameBytesMax = Infinity;
       }
     }
   }
 
   /** No more faults. */
   heal(): void {
-    this.mend();
-    this.#odds = healed;
+    this.healLinks();
+    this.#config = healed;
   }
 
   #send(from: MemberId, to: MemberId, bytes: Uint8Array): void {
@@ -133,18 +145,18 @@ export class Network {
     else if (relayed?.type === "deliver") sites.count("network.relayed");
     else onSend(from, to, bytes);
     if (this.#isWithheld(from, to, relayed?.type === "forward" ? relayed.frame : bytes)) return;
-    const lane = this.#lanes.get(from)?.get(to);
-    if (lane === undefined || lane.underWay >= underWayMax) return;
+    const link = this.#links.get(from)?.get(to);
+    if (link === undefined || link.inFlight >= inFlightMax) return;
     if (trace.on) trace.line(`m${from} sends ${describeFrame(from, to, bytes)}`);
-    if (lane.cut) sites.count("network.cut");
-    else if (bytes.length > lane.frameBytesMax) sites.count("network.tooLarge");
-    else if (random.oneIn(this.#odds.loss)) sites.count("network.loss");
+    if (link.isPartitioned) sites.count("network.partitioned");
+    else if (bytes.length > link.frameBytesMax) sites.count("network.tooLarge");
+    else if (random.oneIn(this.#config.loss)) sites.count("network.loss");
     else {
-      if (random.oneIn(this.#odds.double)) {
+      if (random.oneIn(this.#config.duplicate)) {
         sites.count("network.duplicate");
-        this.#carry(from, to, lane, bytes.slice());
+        this.#transmit(from, to, link, bytes.slice());
       }
-      this.#carry(from, to, lane, bytes);
+      this.#transmit(from, to, link, bytes);
     }
   }
 
@@ -165,21 +177,21 @@ export class Network {
     );
   }
 
-  #carry(from: MemberId, to: MemberId, lane: Lane, bytes: Uint8Array): void {
+  #transmit(from: MemberId, to: MemberId, link: Link, bytes: Uint8Array): void {
     const { queue, random, sites, trace, deliver } = this.#parts;
-    const { delayUsMin, delayUsMax, reorder } = this.#odds;
-    let atUs = queue.nowUs + lane.slowUs + delayUsMin + random.integer(delayUsMax - delayUsMin);
+    const { delayUsMin, delayUsMax, reorder } = this.#config;
+    let atUs = queue.nowUs + link.slowUs + delayUsMin + random.integer(delayUsMax - delayUsMin);
     if (random.oneIn(reorder)) {
       sites.count("network.reorder");
       atUs += random.integer(4 * delayUsMax);
     } else {
-      atUs = Math.max(atUs, lane.lastArrivalUs);
-      lane.lastArrivalUs = atUs;
+      atUs = Math.max(atUs, link.lastArrivalUs);
+      link.lastArrivalUs = atUs;
     }
-    lane.underWay++;
+    link.inFlight++;
     queue.after(atUs - queue.nowUs, () => {
-      lane.underWay--;
-      if (lane.cut) sites.count("network.cut");
+      link.inFlight--;
+      if (link.isPartitioned) sites.count("network.partitioned");
       else {
         if (trace.on) trace.line(`m${to} receives ${describeFrame(from, to, bytes)}`);
         deliver(from, to, bytes);

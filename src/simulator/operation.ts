@@ -1,5 +1,4 @@
-// One request of a client, from its call to whatever became of it. The workload makes operations, the
-// checkers judge them.
+// One client request and its outcome. The workload creates operations for the checkers.
 
 export type Guard =
   | { readonly kind: "value"; readonly value: string }
@@ -25,8 +24,8 @@ export type Action =
   | { readonly kind: "compact"; readonly revision: number };
 
 /**
- * open: no answer yet; done: answered; unknown: no answer will come, it may have happened or may yet
- * happen; failed: it certainly never happens.
+ * open: no response yet; done: succeeded; unknown: it may have been applied, or may be later;
+ * failed: it is never applied.
  */
 export type OperationState = "open" | "done" | "unknown" | "failed";
 
@@ -38,11 +37,11 @@ export interface Operation {
   /** Highest revision that any member had applied at the call. */
   readonly floor: number;
   state: OperationState;
-  /** Of the answer; infinite without one. */
+  /** Of the response; infinite without one. */
   returnUs: number;
-  /** Of the answer's header. */
+  /** Of the response's header. */
   revision: number;
-  /** Done: what a read or a failed swap saw; by key, only living ones. */
+  /** Done: what a read or a failed swap saw; by key, only existing ones. */
   seen: ReadonlyMap<string, string> | undefined;
   /** Done: a swap's guard held. */
   swapped: boolean;

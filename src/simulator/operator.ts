@@ -1,5 +1,5 @@
-// The operator: adds members with empty disks, promotes and removes them, through any member, while
-// everything else goes wrong. What came of a change is what the log says, not what the answer says.
+// Adds, promotes and removes members through any member, during faults. The committed log, not the
+// response, determines the outcome of a change.
 import type { MemberId } from "../base/brand.ts";
 import type { ChangeRequest } from "../member/membership/changeRequest.ts";
 import { everyMember } from "../raft/membership.ts";
@@ -7,11 +7,11 @@ import type { Membership } from "../raft/types.ts";
 import type { SimMember } from "./simMember.ts";
 import type { World } from "./world.ts";
 
-/** What is asked for, by its share, beside removals: clusters rather grow than shrink to one. */
-const lots = ["addVoter", "addLearner", "addLearner", "promote", "promote"] as const;
+/** Weighted kinds of changes other than removals, so that clusters tend to grow. */
+const weightedKinds = ["addVoter", "addLearner", "addLearner", "promote", "promote"] as const;
 
-/** Once in so many an operator forgets that ids are used once. */
-const againOdds = 3;
+/** One addition in this many reuses the ID of a removed member. */
+const reuseIdOneIn = 3;
 
 export interface OperatorParts {
   readonly members: readonly SimMember[];
@@ -19,14 +19,14 @@ export interface OperatorParts {
   readonly membership: () => Membership;
   /** Those that were never members, in order. */
   readonly spares: () => readonly MemberId[];
-  /** Those that were members and must not be again: their log and their votes are not to be had. */
+  /** Former members, whose IDs must not be used again. */
   readonly removed: () => readonly MemberId[];
 }
 
 export class Operator {
   readonly #world: World;
   readonly #parts: OperatorParts;
-  /** Asked and not answered: the member that was asked. */
+  /** Pending requests, with the member that received each. */
   readonly #open = new Set<{ readonly at: MemberId }>();
   #running = true;
 
@@ -39,64 +39,65 @@ export class Operator {
     return this.#open.size;
   }
 
-  /** What the member was asked may still happen, and nobody will tell. */
+  /** The member's pending requests get no response, but may still be applied. */
   onCrash(id: MemberId): void {
-    for (const asked of this.#open) if (asked.at === id) this.#open.delete(asked);
+    for (const target of this.#open) if (target.at === id) this.#open.delete(target);
   }
 
   begin(): void {
-    if (this.#world.odds.operator.gapUs > 0) this.#next();
+    if (this.#world.config.operator.gapUs > 0) this.#next();
   }
 
-  /** Nothing more is asked for; what was asked for may still happen. */
+  /** Stops new requests. Pending ones may still be applied. */
   end(): void {
     this.#running = false;
   }
 
   #next(): void {
-    const { queue, random, odds } = this.#world;
-    queue.after(1 + random.integer(2 * odds.operator.gapUs), () => {
+    const { queue, random, config } = this.#world;
+    queue.after(1 + random.integer(2 * config.operator.gapUs), () => {
       if (!this.#running) return;
-      this.#ask();
+      this.#requestChange();
       this.#next();
     });
   }
 
-  #ask(): void {
+  #requestChange(): void {
     const { trace, sites } = this.#world;
     const request = this.#draw();
-    const at = this.#whomToAsk();
+    const at = this.#chooseTarget();
     if (request === undefined || at?.isUp !== true) return;
     const { kind, id } = request;
-    const asked = { at: at.id };
-    this.#open.add(asked);
+    const target = { at: at.id };
+    this.#open.add(target);
     if (trace.on) trace.line(`operator requests from m${at.id}: ${kind} m${id}`);
     const completion = {
       onResult: () => {
-        this.#open.delete(asked);
+        this.#open.delete(target);
         sites.count(`member.${kind}`);
       },
       onRejected: (error: Error) => {
-        this.#open.delete(asked);
-        sites.count("member.refused");
+        this.#open.delete(target);
+        sites.count("member.rejected");
         if (trace.on) trace.line(`operator receives an error for ${kind} m${id}: ${error.message}`);
       },
     };
-    at.later(0, () => at.visit((service) => service.changeMembership(request, completion)));
+    at.later(0, () => at.withService((service) => service.changeMembership(request, completion)));
   }
 
-  #whomToAsk(): SimMember | undefined {
-    const { random, odds } = this.#world;
+  #chooseTarget(): SimMember | undefined {
+    const { random, config } = this.#world;
     const { members } = this.#parts;
     const leads = ({ member }: SimMember): boolean => member?.service.status().role === "leader";
-    const leaders = random.oneIn(odds.operator.asksLeaders) ? members.filter(leads) : [];
-    const asked = leaders.length > 0 ? leaders : members;
-    return asked[random.integer(asked.length)];
+    const leaders = random.oneIn(config.operator.targetLeaderOneIn) ? members.filter(leads) : [];
+    const target = leaders.length > 0 ? leaders : members;
+    return target[random.integer(target.length)];
   }
 
   #draw(): ChangeRequest | undefined {
-    const { random, odds } = this.#world;
-    const kind = lots[random.integer(lots.length + odds.operator.removes)] ?? "remove";
+    const { random, config } = this.#world;
+    const kind =
+      weightedKinds[random.integer(weightedKinds.length + config.operator.removes)] ?? "remove";
     const pick = (ids: readonly MemberId[]): MemberId | undefined =>
       ids[random.integer(Math.max(1, ids.length))];
     const membership = this.#parts.membership();
@@ -104,8 +105,8 @@ export class Operator {
       const id = pick(kind === "remove" ? everyMember(membership) : membership.learners);
       return id === undefined ? undefined : { kind, id };
     }
-    const again = random.oneIn(againOdds) ? pick(this.#parts.removed()) : undefined;
-    const id = again ?? this.#parts.spares()[0];
+    const reusedId = random.oneIn(reuseIdOneIn) ? pick(this.#parts.removed()) : undefined;
+    const id = reusedId ?? this.#parts.spares()[0];
     if (id === undefined) return undefined;
     return { kind, id, peerUrls: [peerUrlOf(id)] };
   }

@@ -36,8 +36,8 @@ export class PartialFaults {
 
   partition(member: SimMember, peers = this.#peersOf(member)): void {
     for (const { id } of peers) {
-      this.#network.cut(member.id, id);
-      this.#network.cut(id, member.id);
+      this.#network.partition(member.id, id);
+      this.#network.partition(id, member.id);
     }
   }
 
@@ -75,7 +75,7 @@ export class PartialFaults {
     this.#repeat(Number.POSITIVE_INFINITY, () => {
       const us = 50_000 + this.#world.random.integer(150_000);
       member.pause(us);
-      return us + this.#world.odds.turnUsMax + 1;
+      return us + this.#world.config.turnUsMax + 1;
     });
   }
 

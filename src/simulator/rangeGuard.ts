@@ -1,5 +1,5 @@
-// A nested txn with a compare over all keys of the load. It reads these keys, so its answer shows
-// whether the compare was decided rightly.
+// A nested txn with a compare over all keys of the load. It reads these keys, so its response shows
+// whether the compare was correct.
 
 import {
   CompareResult,

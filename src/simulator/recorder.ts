@@ -18,7 +18,7 @@ export function recordSeed(
     onCluster: (cluster) => recorder.attach(cluster),
   });
   const failure = violation && `${violation.checker}: ${violation.message}`;
-  // The event that broke a promise did not come to its end.
+  // The event that caused the violation did not finish.
   if (failure !== undefined) recorder.onLine(failure);
   recorder.endStep();
   return { steps: recorder.steps, droppedSteps: recorder.droppedSteps, chapters: [], failure };
@@ -28,8 +28,8 @@ export class Recorder {
   readonly steps: Step[] = [];
   droppedSteps = 0;
   readonly #stepsMax: number;
-  /** Of each member's latest life. */
-  readonly #probes = new Map<SimMember, { readonly life: Member; readonly probe: Probe }>();
+  /** Of each member's latest incarnation. */
+  readonly #probes = new Map<SimMember, { readonly incarnation: Member; readonly probe: Probe }>();
   #cluster: SimCluster | undefined;
   #lines: string[] = [];
 
@@ -64,11 +64,12 @@ export class Recorder {
   }
 
   #observe(simulated: SimMember): void {
-    const life = simulated.member;
-    if (life === undefined || this.#probes.get(simulated)?.life === life) return;
+    const incarnation = simulated.member;
+    if (incarnation === undefined || this.#probes.get(simulated)?.incarnation === incarnation)
+      return;
     const probe = new Probe(simulated.id, simulated.clock);
-    life.internals.observe(probe);
-    this.#probes.set(simulated, { life, probe });
+    incarnation.internals.observe(probe);
+    this.#probes.set(simulated, { incarnation, probe });
   }
 }
 
@@ -85,7 +86,7 @@ function sceneMemberOf(
 function cutsOf({ members, network }: SimCluster): readonly Link[] {
   return members.flatMap(({ id: from }) =>
     members
-      .filter(({ id }) => network.isCut(from, id))
+      .filter(({ id }) => network.isPartitioned(from, id))
       .map(({ id }) => ({ from: from.toString(16), to: id.toString(16) })),
   );
 }

@@ -7,9 +7,10 @@ import { Violation } from "./violation.ts";
 type Part = Pick<RegisterCall, "found" | "wrote">;
 
 /**
- * @param revisionOf of a write that is known to have happened, answered or not; without it each key is
- *        searched by itself.
- * @throws {Violation} when the history of some key, or of all of them together, is not linearizable.
+ * @param revisionOf of a write that is known to have happened, acknowledged or not; without it each
+ * key is searched separately.
+ * @throws {Violation} when the history of some key, or of all of them together, is not
+ * linearizable.
  */
 export function checkRegisters(
   operations: readonly Operation[],

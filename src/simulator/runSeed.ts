@@ -4,29 +4,29 @@ import { checkAvailability } from "./checkers/availability.ts";
 import { checkProgress } from "./checkers/progress.ts";
 import { SimCluster } from "./cluster.ts";
 import type { Doubles } from "./doubles.ts";
-import { describeOdds, drawOdds, type Odds } from "./odds.ts";
 import { checkRegisters } from "./registerCalls.ts";
+import { describeConfig, drawConfig, type SeedConfig } from "./seedConfig.ts";
 import type { TraceSink } from "./trace.ts";
 import { Violation } from "./violation.ts";
 
 export interface SeedOptions {
   readonly doubles?: Doubles;
   /** Changes what the seed drew. */
-  readonly odds?: (drawn: Odds) => Odds;
+  readonly config?: (drawn: SeedConfig) => SeedConfig;
   readonly traceSink?: TraceSink | undefined;
   /** Called before anything happens. */
   readonly onCluster?: (cluster: SimCluster) => void;
 }
 
 /** Plain values: it may cross threads. */
-export interface Verdict {
+export interface SeedResult {
   readonly seed: number;
-  readonly odds: readonly string[];
+  readonly config: readonly string[];
   readonly violation: Failure | undefined;
   readonly steps: number;
   readonly simulatedUs: number;
   readonly operations: number;
-  readonly answered: number;
+  readonly completed: number;
   readonly entries: number;
   readonly faults: ReadonlyMap<string, number>;
 }
@@ -38,16 +38,16 @@ export interface Failure {
   readonly atUs: number;
 }
 
-export function runSeed(seed: number, options: SeedOptions = {}): Verdict {
+export function runSeed(seed: number, options: SeedOptions = {}): SeedResult {
   const random = new Prng(seed);
-  const drawn = drawOdds(random);
-  const odds = options.odds?.(drawn) ?? drawn;
+  const drawn = drawConfig(random);
+  const config = options.config?.(drawn) ?? drawn;
   const { doubles = {}, traceSink } = options;
-  const cluster = new SimCluster({ random, odds, doubles, traceSink });
+  const cluster = new SimCluster({ random, config, doubles, traceSink });
   options.onCluster?.(cluster);
   const violation = failureOf(cluster, () => {
     cluster.begin();
-    cluster.run(odds.faultsUs);
+    cluster.run(config.faultsUs);
     cluster.heal();
     checkProgress(cluster);
     checkAvailability(cluster, random);
@@ -58,12 +58,12 @@ export function runSeed(seed: number, options: SeedOptions = {}): Verdict {
   const { operations } = cluster.workload;
   return {
     seed,
-    odds: describeOdds(odds),
+    config: describeConfig(config),
     violation,
     steps: cluster.queue.steps,
     simulatedUs: cluster.queue.nowUs,
     operations: operations.length,
-    answered: operations.filter(({ state }) => state === "done").length,
+    completed: operations.filter(({ state }) => state === "done").length,
     entries: cluster.checkers.committedCount,
     faults: cluster.sites.counts,
   };

@@ -1,6 +1,7 @@
 // Single faults in an otherwise healthy cluster, each with the recovery that it must have.
-import type { Odds, ScenarioName } from "./odds.ts";
+
 import type { PartialFaults } from "./partialFaults.ts";
+import type { ScenarioName, SeedConfig } from "./seedConfig.ts";
 import type { SimMember } from "./simMember.ts";
 
 export interface ScenarioContext {
@@ -19,7 +20,7 @@ export interface Scenario {
   /** The member that need not serve its clients. */
   readonly unavailable?: "leader" | "follower";
   readonly largeWrites?: "leader" | "follower";
-  readonly requires?: (odds: Odds) => boolean;
+  readonly requires?: (config: SeedConfig) => boolean;
 }
 
 export const slowSyncUs = 300_000;
@@ -27,7 +28,7 @@ const hangUs = 4_000_000;
 export const slowLinkUs = 100_000;
 
 /** An inline sync takes no virtual time. */
-const hasTimedDisk = ({ disk }: Odds): boolean => disk.log !== "inline";
+const hasTimedDisk = ({ disk }: SeedConfig): boolean => disk.log !== "inline";
 const replaced = { elections: 1, unavailable: "leader" } as const;
 
 export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {

@@ -23,7 +23,7 @@ export function backendWith(
   };
 }
 
-/** Its owner may die at every step. */
+/** Every step is a crash site. */
 function incomingWith(incoming: IncomingStore, pass: (site: CrashSite) => void): IncomingStore {
   return {
     add: (rows, done) => {

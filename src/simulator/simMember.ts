@@ -1,4 +1,4 @@
-// One member over all of its lives: boots, runs its turns, sleeps, dies in the middle of anything.
+// One member across restarts: it starts, runs its turns, pauses, and may crash at any point.
 
 import { AssertionFailure } from "../base/assert.ts";
 import type { MemberId } from "../base/brand.ts";
@@ -25,7 +25,7 @@ import type { SimDisk } from "./disk.ts";
 import type { EventOwner } from "./eventQueue.ts";
 import { maintenanceOf, quotaOf, thresholdsOf } from "./features.ts";
 import type { Network } from "./network.ts";
-import type { Odds } from "./odds.ts";
+import type { SeedConfig } from "./seedConfig.ts";
 import { backendWith } from "./simBackend.ts";
 import { SimClock } from "./simClock.ts";
 import { CrashSignal } from "./sites.ts";
@@ -43,12 +43,12 @@ export interface SimMemberParts {
   readonly disk: SimDisk;
   readonly network: Network;
   readonly checkers: CheckerSet;
-  /** What it is told of the members at each start; nothing where they never change. */
-  readonly given: () => readonly MemberInfo[];
-  /** Whoever waits for an answer of this life will not get one. */
+  /** The member list for each start; empty if the membership never changes. */
+  readonly initialMembers: () => readonly MemberInfo[];
+  /** Pending requests of this incarnation get no response. */
   readonly onCrash: (id: MemberId) => void;
   /** Its log names this one as a member, applied or not. */
-  readonly onNamed: (id: MemberId) => void;
+  readonly onMemberListed: (id: MemberId) => void;
 }
 
 interface Incarnation {
@@ -72,11 +72,11 @@ export class SimMember implements EventOwner {
   coverage: Coverage;
   readonly #world: World;
   readonly #parts: SimMemberParts;
-  #life: Incarnation | undefined;
+  #incarnation: Incarnation | undefined;
   #relay: RelayLink | undefined;
-  /** Counts births and deaths: what was to happen in an earlier life does not. */
-  #lifeNumber = 0;
-  #incarnation = 0;
+  /** Incremented at each start and crash, which cancels the events scheduled earlier. */
+  #epoch = 0;
+  #startCount = 0;
   #pausedUntilUs = 0;
   #ticks = 0;
   #isSelfRemoved = false;
@@ -97,38 +97,38 @@ export class SimMember implements EventOwner {
   }
 
   get isUp(): boolean {
-    return this.#life !== undefined;
+    return this.#incarnation !== undefined;
   }
 
   get isPaused(): boolean {
     return this.#pausedUntilUs > this.#world.queue.nowUs;
   }
 
-  /** Ticks that it was given, in all of its lives. */
+  /** Ticks that it was given, in all incarnations. */
   get ticks(): number {
     return this.#ticks;
   }
 
-  /** Of the present life. */
+  /** Of the current incarnation. */
   get member(): Member | undefined {
-    return this.#life?.member;
+    return this.#incarnation?.member;
   }
 
   get applier(): Applier | undefined {
-    return this.#life?.applier;
+    return this.#incarnation?.applier;
   }
 
   start(): void {
-    if (this.#life !== undefined || this.#isSelfRemoved) return;
+    if (this.#incarnation !== undefined || this.#isSelfRemoved) return;
     const { checkers, network, disk } = this.#parts;
-    const { trace, doubles, random, odds } = this.#world;
-    this.#incarnation++;
+    const { trace, doubles, random, config } = this.#world;
+    this.#startCount++;
     this.coverage = new Coverage(this.#world);
-    this.#lifeNumber++;
+    this.#epoch++;
     const { log, backend } = disk.open();
     const raftLog = doubles.log?.(log, (us, run) => this.later(us, run)) ?? log;
     const direct = network.linkOf(this.id);
-    this.#relay = odds.relay > 0 ? this.#newRelay(direct) : undefined;
+    this.#relay = config.relay > 0 ? this.#newRelay(direct) : undefined;
     const link = this.#relay ?? direct;
     let applier: Applier | undefined;
     const member = bootMember(
@@ -141,27 +141,30 @@ export class SimMember implements EventOwner {
         raftLog,
         backend: doubles.engine === undefined ? backend : backendWith(backend, doubles.engine),
         requestTurn: () => this.#requestTurn(),
-        ...(odds.features.timers > 0 && { requestTurnIn: (ms: number) => this.#requestTurnIn(ms) }),
+        ...(config.features.timers > 0 && {
+          requestTurnIn: (ms: number) => this.#requestTurnIn(ms),
+        }),
         onState: (state) => {
           applier = state;
-          if (this.#life === undefined) return;
-          this.#onState(this.#life, state);
+          if (this.#incarnation === undefined) return;
+          this.#onState(this.#incarnation, state);
           checkBuiltIndex(this.id, state, backend.engine);
         },
         fail: (error) => this.#onFail(error),
         onRemoved: () => this.#onRemoved(),
         onLinks: (members) => {
-          for (const { id } of members) this.#parts.onNamed(id);
+          for (const { id } of members) this.#parts.onMemberListed(id);
           this.#relay?.setPeers(members.map(({ id }) => id).filter((id) => id !== this.id));
         },
       },
     );
     if (applier === undefined) throw new AssertionFailure("a member has a state");
-    // Whoever is no user of ours asks in the member's own name once users count.
-    const open = odds.features.userClients > 0 ? member.service.as(internalCaller) : member.service;
+    // With authentication enabled, clients other than user clients act as the member itself.
+    const open =
+      config.features.userClients > 0 ? member.service.as(internalCaller) : member.service;
     const service = doubles.service?.(open) ?? open;
-    const turn = (): void => this.#turn(life);
-    const life: Incarnation = {
+    const turn = (): void => this.#turn(incarnation);
+    const incarnation: Incarnation = {
       member,
       service,
       applier,
@@ -171,14 +174,14 @@ export class SimMember implements EventOwner {
       timerUs: Number.POSITIVE_INFINITY,
       hub: member.internals.hub,
     };
-    this.#life = life;
+    this.#incarnation = incarnation;
     if (trace.on)
-      trace.line(`m${this.id} starts, incarnation ${this.#incarnation} at ${applier.applied}`);
+      trace.line(`m${this.id} starts, incarnation ${this.#startCount} at ${applier.applied}`);
     checkers.onStart(this.id, applier);
     this.#tickLater();
   }
 
-  /** The checkers hear of a compaction that no client asked for. */
+  /** Reports automatic compactions to the checkers. */
   #log(): Log {
     const { checkers } = this.#parts;
     return {
@@ -198,23 +201,23 @@ export class SimMember implements EventOwner {
     return {
       clusterId: 9n,
       id,
-      incarnation: this.#incarnation,
-      members: this.#parts.given(),
+      incarnation: this.#startCount,
+      members: this.#parts.initialMembers(),
       // Membership changes treat a member without a name as not started.
-      ...(this.#world.odds.operator.gapUs > 0 && { attributes }),
+      ...(this.#world.config.operator.gapUs > 0 && { attributes }),
     };
   }
 
   #settings(): MemberSettings {
-    const { odds, queue } = this.#world;
-    const { features, operator, compactEntries } = odds;
+    const { config, queue } = this.#world;
+    const { features, operator, compactEntries } = config;
     return memberSettings({
-      quota: quotaOf(features, () => queue.nowUs < odds.faultsUs),
+      quota: quotaOf(features, () => queue.nowUs < config.faultsUs),
       ...maintenanceOf(features),
-      preVote: queue.nowUs >= odds.preVoteFromUs,
-      leaseReads: odds.leaseReads > 0,
+      preVote: queue.nowUs >= config.preVoteFromUs,
+      leaseReads: config.leaseReads > 0,
       watchProgressMs,
-      leaseCheckpointSec: odds.leaseCheckpointSec,
+      leaseCheckpointSec: config.leaseCheckpointSec,
       placement: {
         leaderPriority: Number(this.id) === features.preferredLeader ? 1 : 0,
         readReplica: Number(this.id) === features.readReplica,
@@ -235,29 +238,29 @@ export class SimMember implements EventOwner {
       }),
       thresholds: {
         ...thresholdsOf(features),
-        recentBytesMax: odds.recentBytesMax,
-        appendBytesMax: odds.appendBytesMax,
+        recentBytesMax: config.recentBytesMax,
+        appendBytesMax: config.appendBytesMax,
         readBounds,
-        longDeletes: longDeletesOf(odds),
+        longDeletes: longDeletesOf(config),
       },
     });
   }
 
-  /** The member is gone at once. */
+  /** Stops the member immediately. */
   crash(reason: string): void {
-    if (this.#life === undefined) return;
+    if (this.#incarnation === undefined) return;
     const { trace, sites } = this.#world;
-    if (this.#life.applier.isAhead) sites.count("store.crash within a long deletion");
-    this.#life = undefined;
-    this.#lifeNumber++;
+    if (this.#incarnation.applier.isAhead) sites.count("store.crash within a long deletion");
+    this.#incarnation = undefined;
+    this.#epoch++;
     this.#pausedUntilUs = 0;
     sites.disarm(this.id);
-    const survived = this.#whatSurvives();
+    const survived = this.#crashDisk();
     if (trace.on) trace.line(`m${this.id} crashes (${reason}), ${survived}`);
     this.#parts.onCrash(this.id);
   }
 
-  /** It is a member no more, and nobody starts it again. */
+  /** Stops a removed member permanently. */
   retire(): void {
     this.crash("removed");
     this.#isSelfRemoved = true;
@@ -274,16 +277,16 @@ export class SimMember implements EventOwner {
 
   handle(event: MemberEvent): void {
     try {
-      this.#life?.member.handle(event);
+      this.#incarnation?.member.handle(event);
     } catch (error) {
       this.#onThrown(error);
     }
   }
 
   receive(from: MemberId, bytes: Uint8Array): void {
-    if (this.#life === undefined) return;
+    if (this.#incarnation === undefined) return;
     if (frameKind(bytes) === FrameKind.hash) this.#world.sites.count("corruptionCheck.hashed");
-    this.onDue(this.#lifeNumber, () => {
+    this.onDue(this.#epoch, () => {
       if (this.#relay === undefined) this.handle({ kind: "frame", from, bytes });
       else this.#relay.receive(from, bytes);
     });
@@ -301,29 +304,29 @@ export class SimMember implements EventOwner {
     return relay;
   }
 
-  /** Something outside of the member happens to its service, in its thread. */
-  visit(act: (service: MemberService) => void): void {
+  /** Calls the member's service in the member's thread. */
+  withService(act: (service: MemberService) => void): void {
     this.run((_, service) => act(service));
   }
 
-  /** After a time, in this life, when the member is awake. */
+  /** Runs after a delay and any pause, unless the member crashes first. */
   later(delayUs: number, run: () => void): void {
-    this.#world.queue.afterOf(this, this.#lifeNumber, { delayUs, run });
+    this.#world.queue.afterFor(this, this.#epoch, { delayUs, run });
   }
 
-  onDue(life: number, run: () => void): void {
-    if (life !== this.#lifeNumber) return;
+  onDue(epoch: number, run: () => void): void {
+    if (epoch !== this.#epoch) return;
     const sleepUs = this.#pausedUntilUs - this.#world.queue.nowUs;
     if (sleepUs > 0) this.later(sleepUs, run);
     else this.run(run);
   }
 
-  /** Runs code of the member: it may die of it, but it may not make a mistake. */
+  /** Runs member code. A crash signal crashes the member; any other exception is a violation. */
   run(act: (member: Member, service: MemberService) => void): void {
-    const life = this.#life;
-    if (life === undefined) return;
+    const incarnation = this.#incarnation;
+    if (incarnation === undefined) return;
     try {
-      act(life.member, life.service);
+      act(incarnation.member, incarnation.service);
     } catch (error) {
       this.#onThrown(error);
     }
@@ -335,8 +338,8 @@ export class SimMember implements EventOwner {
     else throw new Violation("member", `m${this.id} throws ${String(error)}`, { cause: error });
   }
 
-  /** Whatever a crash leaves on a disk that keeps its word, the log must be able to go on from. */
-  #whatSurvives(): string {
+  /** The log must be able to open after any crash. */
+  #crashDisk(): string {
     try {
       return this.disk.crash();
     } catch (error) {
@@ -348,18 +351,18 @@ export class SimMember implements EventOwner {
 
   #die(reason: string): void {
     this.crash(reason);
-    const { random, odds } = this.#world;
-    this.restartLater(1 + random.integer(odds.faults.downUsMax));
+    const { random, config } = this.#world;
+    this.restartLater(1 + random.integer(config.faults.downUsMax));
   }
 
   restartLater(us: number): void {
-    const life = this.#lifeNumber;
+    const epoch = this.#epoch;
     this.#world.queue.after(us, () => {
-      if (life === this.#lifeNumber) this.start();
+      if (epoch === this.#epoch) this.start();
     });
   }
 
-  // The log is told to fail within its own completion: the member dies of it right there.
+  // An injected failure crashes the member within the completion callback.
   #onFail(error: Error): void {
     if (!/EIO|no space/.test(error.message)) {
       throw new Violation("member", `m${this.id} fails: ${error.message}`, { cause: error });
@@ -367,50 +370,54 @@ export class SimMember implements EventOwner {
     throw new CrashSignal(error.message);
   }
 
-  /** Behind the turn that told it: by then the checkers have heard of it too. */
+  /** Deferred until the checkers have seen the end of this turn. */
   #onRemoved(): void {
     this.later(0, () => {
-      this.#world.sites.count("member.out");
-      this.#parts.checkers.onOut(this.id);
+      this.#world.sites.count("member.removed");
+      this.#parts.checkers.onRemoved(this.id);
       this.retire();
     });
   }
 
   #requestTurn(): void {
-    const life = this.#life;
-    if (life === undefined || life.turnDue) return;
-    life.turnDue = true;
-    const { random, odds } = this.#world;
-    this.later(random.integer(odds.turnUsMax), life.turn);
+    const incarnation = this.#incarnation;
+    if (incarnation === undefined || incarnation.turnDue) return;
+    incarnation.turnDue = true;
+    const { random, config } = this.#world;
+    this.later(random.integer(config.turnUsMax), incarnation.turn);
   }
 
   /** One timer, as in the real event loop. */
   #requestTurnIn(ms: number): void {
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     const delayUs = this.clock.trueUs(Math.max(1, ms) * 1_000);
     const dueUs = this.#world.queue.nowUs + delayUs;
-    if (life === undefined || dueUs > life.timerUs - 1_000) return;
-    life.timerUs = dueUs;
+    if (incarnation === undefined || dueUs > incarnation.timerUs - 1_000) return;
+    incarnation.timerUs = dueUs;
     this.later(delayUs, () => {
-      if (life.timerUs !== dueUs) return;
-      life.timerUs = Number.POSITIVE_INFINITY;
+      if (incarnation.timerUs !== dueUs) return;
+      incarnation.timerUs = Number.POSITIVE_INFINITY;
       this.#world.sites.count("timer.fired");
       this.#requestTurn();
     });
   }
 
-  #turn(life: Incarnation): void {
-    life.turnDue = false;
-    life.member.turn();
-    if (life.member.internals.isDeferring) this.#world.sites.count("replication.deferred");
-    this.coverage.afterTurn(life.applier, life.hub);
-    this.#parts.checkers.afterTurn(life.member.service.status(), life.log, life.applier);
+  #turn(incarnation: Incarnation): void {
+    incarnation.turnDue = false;
+    incarnation.member.turn();
+    if (incarnation.member.internals.isDeferring) this.#world.sites.count("replication.deferred");
+    this.coverage.afterTurn(incarnation.applier, incarnation.hub);
+    this.#parts.checkers.afterTurn(
+      incarnation.member.service.status(),
+      incarnation.log,
+      incarnation.applier,
+    );
   }
 
-  /** A snapshot was taken over. */
-  #onState(life: Incarnation, applier: Applier): void {
+  /** A snapshot was installed. */
+  #onState(incarnation: Incarnation, applier: Applier): void {
     const { sites, trace } = this.#world;
-    life.applier = applier;
+    incarnation.applier = applier;
     this.coverage.onSnapshot();
     sites.count("snapshot.taken");
     if (trace.on) trace.line(`m${this.id} installs a snapshot at ${applier.applied}`);
@@ -422,8 +429,8 @@ export class SimMember implements EventOwner {
   }
 }
 
-/** As small as may be: then there are many steps to die between. A slow store has to come to an end all the same. */
-function longDeletesOf({ longDeleteKeysMin, disk }: Odds): LongDeleteBounds {
+/** Small steps give many crash points, but a slow store must still finish. */
+function longDeletesOf({ longDeleteKeysMin, disk }: SeedConfig): LongDeleteBounds {
   const batchRowsMax = Math.max(8, disk.storeUsMax / 10_000);
   return { keysMin: longDeleteKeysMin, stepKeys: 1, batchRowsMax };
 }

@@ -1,7 +1,7 @@
 // Named and counted fault injection points. A member can be set to crash the nth time it passes
 // one.
 import type { MemberId } from "../base/brand.ts";
-import { faultKinds, scenarioNames } from "./odds.ts";
+import { faultKinds, scenarioNames } from "./seedConfig.ts";
 
 /** Steps of a member between which it may die. */
 export const crashSites = [
@@ -19,17 +19,17 @@ export const crashSites = [
   "snapshot.finished",
   "snapshot.commit",
   "snapshot.committed",
-  "answer",
+  "respond",
 ] as const;
-/** Those that only a member passes which takes over a snapshot. */
+/** Sites that a member passes only while it installs a snapshot. */
 export const snapshotSites: readonly CrashSite[] = crashSites.filter((site) =>
   site.startsWith("snapshot."),
 );
 export type CrashSite = (typeof crashSites)[number];
 
-/** What happens beside crashes and the kinds of odds.ts; each is counted under its name. */
+/** What happens beside crashes and the kinds of seedConfig.ts; each is counted under its name. */
 const otherSites = [
-  "network.cut",
+  "network.partitioned",
   "network.duplicate",
   "network.loss",
   "network.reorder",
@@ -41,7 +41,7 @@ const otherSites = [
   "disk.misdirected",
   "disk.store lost",
   "preVote.on",
-  "splitAtElection",
+  "partitionAtElection",
   "disk.logRepair",
   "disk.rollback",
   "log.restart",
@@ -61,11 +61,11 @@ const otherSites = [
   "member.addLearner",
   "member.promote",
   "member.remove",
-  "member.out",
+  "member.removed",
   "lock.atOnce",
   "lock.waited",
   "lock.expired",
-  "lock.refused",
+  "lock.rejected",
   "lease.grant",
   "lease.attach",
   "lease.renew",
@@ -88,7 +88,7 @@ export class CrashSignal extends Error {
 
 interface Armed {
   readonly site: CrashSite;
-  passagesLeft: number;
+  hitsLeft: number;
 }
 
 export class Sites {
@@ -105,8 +105,8 @@ export class Sites {
   }
 
   /** The member will die at its n-th passage of the site, from 1. */
-  arm(member: MemberId, site: CrashSite, passages: number): void {
-    this.#armed.set(member, { site, passagesLeft: passages });
+  arm(member: MemberId, site: CrashSite, hits: number): void {
+    this.#armed.set(member, { site, hitsLeft: hits });
   }
 
   disarm(member: MemberId): void {
@@ -118,8 +118,8 @@ export class Sites {
     if (this.#armed.size === 0) return;
     const armed = this.#armed.get(member);
     if (armed?.site !== site) return;
-    armed.passagesLeft--;
-    if (armed.passagesLeft > 0) return;
+    armed.hitsLeft--;
+    if (armed.hitsLeft > 0) return;
     this.#armed.delete(member);
     this.count(`crash at ${site}`);
     throw new CrashSignal(`${member} crashes at ${site}`);

@@ -63,14 +63,14 @@ export class StepwiseRead<T> implements ReadCompletion {
 /** Three ways to read the same range. */
 export const readForms = {
   *range(service: MemberService, op: Operation): Task<RangeOutcome> {
-    const begun = service.state.beginRange(rangeRequestOf(op.action), Number.POSITIVE_INFINITY);
-    return "kind" in begun ? begun : decoded(yield* finish(service, begun));
+    const started = service.state.beginRange(rangeRequestOf(op.action), Number.POSITIVE_INFINITY);
+    return "kind" in started ? started : decoded(yield* finish(service, started));
   },
 
   *txn(service: MemberService, op: Operation): Task<RangeOutcome> {
     const request = rangeRequestOf(op.action);
-    const begun = service.state.beginTxn(guardedRead(op, request), Number.POSITIVE_INFINITY);
-    const { results, succeeded } = "kind" in begun ? begun : yield* finish(service, begun);
+    const started = service.state.beginTxn(guardedRead(op, request), Number.POSITIVE_INFINITY);
+    const { results, succeeded } = "kind" in started ? started : yield* finish(service, started);
     const range = results[0]?.kind === "longRange" ? decoded(results[0]) : results[0];
     if (range?.kind !== "range") return unreachable("the transaction reads a range");
     if (request.revision === 0) checkCompare(op, range.rows, succeeded);

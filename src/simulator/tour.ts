@@ -1,20 +1,20 @@
 // The guided tour of the dashboard: a simulated cluster whose faults follow a script. Each chapter
-// waits until what it tells has happened, so its words stay true when the code changes.
+// waits for the events that it describes, so its text stays true when the code changes.
 import { unreachable } from "../base/assert.ts";
 import { Prng } from "../base/prng.ts";
 import type { Chapter, Recording } from "../server/inspect/scene.ts";
 import { SimCluster } from "./cluster.ts";
 import { type Focus, withFocus } from "./focus.ts";
-import { drawOdds } from "./odds.ts";
 import { Recorder } from "./recorder.ts";
+import { drawConfig } from "./seedConfig.ts";
 import type { SimMember } from "./simMember.ts";
 
-/** Nothing fails by itself, and messages are slow enough to be followed. */
-const calm: Focus = {
+/** There are no random faults, and messages are slow enough to be followed. */
+const faultFree: Focus = {
   members: 5,
-  network: { delayUsMin: 50_000, delayUsMax: 70_000, loss: 0, double: 0, reorder: 0 },
+  network: { delayUsMin: 50_000, delayUsMax: 70_000, loss: 0, duplicate: 0, reorder: 0 },
   disk: { log: "memory", syncUsMax: 5_000, storeUsMax: 500, stall: 0, fail: 0, damage: 0 },
-  faults: { gapUs: 0, splitAtElection: 0 },
+  faults: { gapUs: 0, partitionAtElection: 0 },
   load: { clients: 0, large: 0, giveUp: 0, leaseClients: 0, lockClients: 0, watchClients: 0 },
   operator: { gapUs: 0 },
   driftMax: 0,
@@ -23,20 +23,24 @@ const calm: Focus = {
   appendBytesMax: 1 << 20,
   leaseReads: 0,
 };
-const lookUs = 50_000;
-const restUs = 400_000;
+const pollUs = 50_000;
+const pauseUs = 400_000;
 const tourUsMax = 120_000_000;
 
 export function recordTour(): Recording {
   const recorder = new Recorder();
   const random = new Prng(1);
-  const odds = withFocus(drawOdds(random), calm);
-  const cluster = new SimCluster({ random, odds, doubles: {}, traceSink: recorder.onLine });
+  const config = withFocus(drawConfig(random), faultFree);
+  const cluster = new SimCluster({ random, config, doubles: {}, traceSink: recorder.onLine });
   recorder.attach(cluster);
   const chapters: Chapter[] = [];
-  for (const words of script(cluster)) {
-    cluster.run(restUs);
-    chapters.push({ ...words, first: chapters.at(-1)?.last ?? 0, last: recorder.steps.length - 1 });
+  for (const narration of script(cluster)) {
+    cluster.run(pauseUs);
+    chapters.push({
+      ...narration,
+      first: chapters.at(-1)?.last ?? 0,
+      last: recorder.steps.length - 1,
+    });
   }
   return { steps: recorder.steps, droppedSteps: 0, chapters, failure: undefined };
 }
@@ -62,8 +66,8 @@ function* script(cluster: SimCluster): Generator<Pick<Chapter, "title" | "text">
 
   const majority = members.filter((member) => member !== second && member.isUp);
   for (const { id } of members.filter((member) => member !== second)) {
-    network.cut(second.id, id);
-    network.cut(id, second.id);
+    network.partition(second.id, id);
+    network.partition(id, second.id);
   }
   cluster.workload.probe(second, () => {});
   const third = electedAmong(cluster, majority);
@@ -73,7 +77,7 @@ function* script(cluster: SimCluster): Generator<Pick<Chapter, "title" | "text">
     text: `A partition isolates m${second.id}. It appends a write to its log but cannot commit it without a majority, so the entry is drawn unfilled and is never acknowledged. The other three are a majority. They elect m${third.id} and commit entries of their own.`,
   };
 
-  network.mend();
+  network.healLinks();
   first.start();
   until(cluster, () => new Set(members.map(({ applier }) => applier?.applied)).size === 1);
   yield {
@@ -92,7 +96,7 @@ function electedAmong(cluster: SimCluster, members: readonly SimMember[]): SimMe
 function write(cluster: SimCluster, leader: SimMember): void {
   for (let i = 0; i < 2; i++) {
     let isDone = false;
-    cluster.run(restUs);
+    cluster.run(pauseUs);
     cluster.workload.probe(leader, (state) => {
       isDone = state === "done";
     });
@@ -100,9 +104,9 @@ function write(cluster: SimCluster, leader: SimMember): void {
   }
 }
 
-function until<T>(cluster: SimCluster, look: () => T | undefined | false): T {
-  for (; cluster.queue.nowUs < tourUsMax; cluster.run(lookUs)) {
-    const found = look();
+function until<T>(cluster: SimCluster, poll: () => T | undefined | false): T {
+  for (; cluster.queue.nowUs < tourUsMax; cluster.run(pollUs)) {
+    const found = poll();
     if (found) return found;
   }
   return unreachable("the cluster does not follow the tour");

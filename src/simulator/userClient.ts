@@ -24,7 +24,7 @@ const users = ["ann", "bob"] as const;
 const roles = ["r1", "r2"] as const;
 const keys = ["1", "2"].map((key) => `${guardedFrom}${key}`);
 const pauseUsMax = 60_000;
-/** Between two steps of the beginning, each of which is asked for until it is there. */
+/** Interval between setup steps, each of which is retried until it succeeds. */
 const stepUs = 100_000;
 const watchUsMax = 3_000_000;
 
@@ -46,9 +46,9 @@ export class UserClient {
     this.#parts = parts;
   }
 
-  /** The first of them makes the users; whoever comes before they count may do everything. */
+  /** The first client creates the users. Until authentication is enabled, everything is allowed. */
   begin(): void {
-    if (this.#parts.id === 0) this.#make([...this.#beginning()]);
+    if (this.#parts.id === 0) this.#applySetup([...this.#setupChanges()]);
     this.#next();
   }
 
@@ -56,19 +56,19 @@ export class UserClient {
     this.#isRunning = false;
   }
 
-  *#beginning(): Generator<Uint8Array> {
+  *#setupChanges(): Generator<Uint8Array> {
     for (const name of ["root", ...users]) yield this.#change(AuthAction.userAdd, name);
     yield this.#change(AuthAction.userGrant, "root", "root");
     for (const name of roles) yield this.#change(AuthAction.roleAdd, name);
     yield this.#change(AuthAction.enable);
   }
 
-  /** Of a change whose answer is lost nobody knows: a second one is refused, or changes nothing. */
-  #make(changes: readonly Uint8Array[]): void {
+  /** A change without a response is retried; a duplicate is rejected or has no effect. */
+  #applySetup(changes: readonly Uint8Array[]): void {
     const [change, ...others] = changes;
     if (change === undefined || !this.#isRunning) return;
     let isDone = false;
-    this.#visit((service) =>
+    this.#withService((service) =>
       service.as(internalCaller).propose(CommandKind.auth, change, {
         onOutcome: () => {
           isDone = true;
@@ -76,7 +76,7 @@ export class UserClient {
         onRejected: () => {},
       }),
     );
-    this.#world.queue.after(stepUs, () => this.#make(isDone ? others : changes));
+    this.#world.queue.after(stepUs, () => this.#applySetup(isDone ? others : changes));
   }
 
   #next(): void {
@@ -84,11 +84,11 @@ export class UserClient {
     queue.after(1 + random.integer(pauseUsMax), () => {
       if (!this.#isRunning) return;
       const [user, key] = [this.#pick(users), this.#pick(keys)];
-      const lot = random.integer(20);
-      if (lot < 8) this.#put(user, key);
-      else if (lot < 13) this.#read(user, key);
-      else if (lot < 14) this.#watch(user, key);
-      else this.#changeRights(user, key);
+      const roll = random.integer(20);
+      if (roll < 8) this.#put(user, key);
+      else if (roll < 13) this.#read(user, key);
+      else if (roll < 14) this.#watch(user, key);
+      else this.#changePermissions(user, key);
       this.#next();
     });
   }
@@ -104,7 +104,7 @@ export class UserClient {
       ignoreLease: false,
     };
     const body = encodePutRequest(this.#writer, request).slice();
-    this.#visit((service) =>
+    this.#withService((service) =>
       service.as({ user, authRevision: undefined }).propose(CommandKind.put, body, {
         onOutcome: (outcome) => {
           const rejection = outcome.kind === "rejected" ? outcome.error.message : undefined;
@@ -119,7 +119,7 @@ export class UserClient {
   }
 
   #read(user: string, key: string): void {
-    this.#visit((service) => {
+    this.#withService((service) => {
       if (service.status().isRepairing) return;
       const { state } = service.as({ user, authRevision: undefined });
       const rejection = rejectionOf(() =>
@@ -129,17 +129,17 @@ export class UserClient {
     });
   }
 
-  /** Every event is a look of its own. */
+  /** Every event is checked as a read. */
   #watch(user: string, key: string): void {
-    this.#visit((service) => {
-      const look = (): true => {
+    this.#withService((service) => {
+      const recordRead = (): true => {
         const { applied } = service.status();
         const authVersion = authVersionOf(service.auth);
         this.#parts.checker.onRead({ user, key, applied, authVersion, rejection: undefined });
         return true;
       };
       const sink: WatchSink = {
-        onEvents: look,
+        onEvents: recordRead,
         onCompacted: () => true,
         onProgress: () => true,
         onDenied: () => this.#world.sites.count("permission.watchCancelled"),
@@ -166,7 +166,7 @@ export class UserClient {
     queue.after(1 + random.integer(watchUsMax), () => stream.close());
   }
 
-  #changeRights(user: string, key: string): void {
+  #changePermissions(user: string, key: string): void {
     const { random } = this.#world;
     const role = this.#pick(roles);
     const kind = random.integer(3);
@@ -178,7 +178,7 @@ export class UserClient {
       () => this.#permission(role, key, kind),
       () => this.#change(AuthAction.roleRevoke, role, key),
     ])();
-    this.#visit((service) =>
+    this.#withService((service) =>
       service
         .as(internalCaller)
         .propose(CommandKind.auth, change, { onOutcome: () => {}, onRejected: () => {} }),
@@ -202,9 +202,9 @@ export class UserClient {
     return encodeAuthChange(AuthAction.roleGrant, this.#writer.finish());
   }
 
-  #visit(act: (service: MemberService) => void): void {
+  #withService(act: (service: MemberService) => void): void {
     const member = this.#pick(this.#parts.members);
-    member.later(0, () => member.visit(act));
+    member.later(0, () => member.withService(act));
   }
 
   #pick<T>(from: readonly T[]): T {

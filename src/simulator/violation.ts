@@ -1,4 +1,4 @@
-// What a checker throws: a promise that was broken, and which one.
+// The error that a checker throws when an invariant is violated.
 
 export class Violation extends Error {
   override readonly name = "Violation";

@@ -1,5 +1,5 @@
-// A client that watches: one stream at one member, some watchers on it. It reads now and then, leaves at
-// random or when the member dies, and goes on elsewhere from where each watcher was.
+// A client that watches: one stream at one member, some watchers on it. It reads now and then,
+// leaves at random or when the member dies, and resumes its watchers at another member.
 import { unreachable } from "../base/assert.ts";
 import type { MemberId } from "../base/brand.ts";
 import type { MemberService } from "../member/service.ts";
@@ -25,7 +25,7 @@ const watchersMax = 3;
 /** A watcher that begins in the past begins at most so far back, and so far ahead in the future. */
 const pastRevisionsMax = 40;
 const futureRevisionsMax = 15;
-/** Between two actions of a client: it leaves its member, gives up a watcher, or asks for progress. */
+/** Between two actions of a client: it leaves its member, cancels a watcher, or requests progress. */
 const actionUsMax = 2_000_000;
 
 type Received =
@@ -35,7 +35,7 @@ type Received =
   | { readonly kind: "compacted"; readonly id: WatchId; readonly floor: number }
   | { readonly kind: "stopped" };
 
-/** One stream at one life of a member. */
+/** One stream at one incarnation of a member. */
 interface Connection {
   readonly member: SimMember;
   readonly stream: WatchCalls;
@@ -43,7 +43,7 @@ interface Connection {
   /** Watchers that the client has heard to be created. */
   readonly views: Map<WatchId, WatchView>;
   readonly inbox: Received[];
-  /** The hub was told that nothing more is taken. */
+  /** The client has signalled backpressure to the hub. */
   stalled: boolean;
 }
 
@@ -60,11 +60,11 @@ export class WatchClient {
   readonly #parts: WatchClientParts;
   readonly #views: WatchView[] = [];
   #connection: Connection | undefined;
-  /** Asked for a stream, and not answered. */
+  /** The member at which a stream is being opened. */
   #joining: MemberId | undefined;
   #readUsMax: number;
   #running = true;
-  #made = 0;
+  #watcherCount = 0;
 
   constructor(world: World, parts: WatchClientParts) {
     this.#world = world;
@@ -72,7 +72,7 @@ export class WatchClient {
     this.#readUsMax = parts.readUsMax;
   }
 
-  /** Every watcher was told of everything there is. */
+  /** Every watcher has received all of its events. */
   get isComplete(): boolean {
     return this.#connection !== undefined && this.#views.every((view) => view.isComplete);
   }
@@ -100,11 +100,11 @@ export class WatchClient {
   }
 
   onCrash(id: MemberId): void {
-    if (this.#connection?.member.id === id) this.#lose();
+    if (this.#connection?.member.id === id) this.#disconnect();
     else if (this.#joining === id) this.#connectLater();
   }
 
-  #lose(): void {
+  #disconnect(): void {
     this.#connection?.lag.setStalled(true);
     this.#connection = undefined;
     for (const view of this.#views) view.onStreamLost();
@@ -126,7 +126,7 @@ export class WatchClient {
     this.#joining = member.id;
     member.later(0, () => {
       this.#joining = undefined;
-      member.visit((service) => this.#open(member, service));
+      member.withService((service) => this.#open(member, service));
     });
   }
 
@@ -137,7 +137,7 @@ export class WatchClient {
       if (inbox.push(received) === 1) this.#readLater();
       if (received.kind === "progress") lag.onProgress(received.id);
       if (received.kind === "compacted") lag.onCompacted(received.id);
-      const takesMore = inbox.length < inboxMax || this.#world.odds.features.fastWatchers > 0;
+      const takesMore = inbox.length < inboxMax || this.#world.config.features.fastWatchers > 0;
       if (!takesMore) lag.setStalled(true);
       if (!takesMore && connection) connection.stalled = true;
       return takesMore;
@@ -163,7 +163,7 @@ export class WatchClient {
     const now = service.state.revision + 1;
     const start = this.#drawStart(now);
     const next = start === 0 ? now : start;
-    const title = `watcher ${id}.${++this.#made}`;
+    const title = `watcher ${id}.${++this.#watcherCount}`;
     const view = new WatchView(title, this.#drawWatched(), { checker, next });
     this.#views.push(view);
     this.#create(connection, view, start);
@@ -226,7 +226,7 @@ export class WatchClient {
     if (connection === undefined) return;
     for (const received of connection.inbox.splice(0)) {
       if (received.kind === "stopped") {
-        this.#lose();
+        this.#disconnect();
         return;
       }
       this.#handle(connection, received);
@@ -234,7 +234,7 @@ export class WatchClient {
     if (!connection.stalled) return;
     connection.stalled = false;
     this.#world.sites.count("watch.stall");
-    this.#do(connection, () => {
+    this.#runAtMember(connection, () => {
       connection.lag.setStalled(false);
       connection.stream.drained();
     });
@@ -255,21 +255,21 @@ export class WatchClient {
     if (action === 0) {
       sites.count("watch.leave");
       const { member, stream } = connection;
-      member.later(0, () => member.visit(() => stream.close()));
-      this.#lose();
+      member.later(0, () => member.withService(() => stream.close()));
+      this.#disconnect();
     } else if (action === 1) this.#replaceOne(connection);
     else this.#requestProgress(connection);
   }
 
   #requestProgress(connection: Connection): void {
-    this.#do(connection, () => {
+    this.#runAtMember(connection, () => {
       connection.lag.onProgressRequest();
       connection.stream.requestProgress();
-      if (connection.lag.isProgressOwed) this.#world.sites.count("watch.deferredProgress");
+      if (connection.lag.isProgressPending) this.#world.sites.count("watch.deferredProgress");
     });
   }
 
-  /** One watcher goes, another comes. */
+  /** Cancels one watcher and creates another. */
   #replaceOne(connection: Connection): void {
     const [first] = connection.views;
     if (first === undefined) return;
@@ -277,7 +277,7 @@ export class WatchClient {
     this.#world.sites.count("watch.cancel");
     connection.views.delete(id);
     this.#views.splice(this.#views.indexOf(view), 1);
-    this.#do(connection, (service) => {
+    this.#runAtMember(connection, (service) => {
       connection.lag.onCancel(id);
       check(connection.stream.cancel(id), name, () => `cannot cancel watcher ${id}`);
       this.#watch(connection, service);
@@ -285,10 +285,10 @@ export class WatchClient {
   }
 
   /** In the member's thread, if the stream is still there then. */
-  #do(connection: Connection, act: (service: MemberService) => void): void {
+  #runAtMember(connection: Connection, act: (service: MemberService) => void): void {
     const { member } = connection;
     member.later(0, () => {
-      if (this.#connection === connection) member.visit(act);
+      if (this.#connection === connection) member.withService(act);
     });
   }
 
@@ -301,7 +301,7 @@ export class WatchClient {
       for (const view of connection.views.values()) view.onProgress(received.revision);
       return;
     }
-    // What was on its way when the watcher was given up.
+    // Ignores messages for a cancelled watcher.
     const view = received.id === undefined ? undefined : connection.views.get(received.id);
     if (view === undefined) return;
     const { sites } = this.#world;
@@ -318,7 +318,7 @@ export class WatchClient {
         sites.count("watch.compacted");
         view.onCompacted(received.floor);
         connection.views.delete(received.id);
-        this.#do(connection, () => {
+        this.#runAtMember(connection, () => {
           connection.stream.cancel(received.id);
           this.#resume(connection, view);
         });
@@ -328,8 +328,8 @@ export class WatchClient {
 }
 
 function decodeEvents({ parts }: EventMessage): readonly WatchEventMessage[] {
-  const answer = decodeWatchResponse(Buffer.concat(parts));
-  if (answer instanceof Malformed)
-    throw new Violation(name, `malformed response: ${answer.reason}`);
-  return answer.events;
+  const response = decodeWatchResponse(Buffer.concat(parts));
+  if (response instanceof Malformed)
+    throw new Violation(name, `malformed response: ${response.reason}`);
+  return response.events;
 }

@@ -1,9 +1,9 @@
 // Clients: each has one request at a time, at any member, and tries the next member when that fails.
 import type { MemberId } from "../base/brand.ts";
 import type { EtcdError } from "../base/errors.ts";
+import { ActionGenerator } from "./actionGenerator.ts";
 import { Call, type CallParts } from "./call.ts";
 import type { CheckerSet } from "./checkerSet.ts";
-import { Intents } from "./intents.ts";
 import { type Action, describeAction, type Operation, type OperationState } from "./operation.ts";
 import { Requests } from "./requests.ts";
 import type { SimMember } from "./simMember.ts";
@@ -12,10 +12,10 @@ import type { World } from "./world.ts";
 /** Before a client tries another member. */
 const retryUs = 20_000;
 
-/** Once in so many requests a client goes elsewhere, lest all of them settle with one lucky member. */
-const wanderOdds = 4;
+/** A client switches members once in this many requests, to spread the load. */
+const switchMemberOneIn = 4;
 
-/** Number of the client that asks on behalf of nobody; it has all the patience there is. */
+/** Client ID of probe requests, which never time out. */
 const prober = 0;
 
 interface Client {
@@ -29,9 +29,9 @@ export class Workload {
   readonly #world: World;
   readonly #checkers: CheckerSet;
   readonly #members: readonly SimMember[];
-  readonly #intents: Intents;
+  readonly #actions: ActionGenerator;
   readonly #callParts: CallParts;
-  /** Handed over and not answered, with what happens then. */
+  /** Pending calls and their callbacks. */
   readonly #open = new Map<Call, (state: OperationState) => void>();
   #running = true;
 
@@ -39,13 +39,13 @@ export class Workload {
     this.#world = world;
     this.#checkers = checkers;
     this.#members = members;
-    this.#intents = new Intents(world.random, world.odds, checkers.history);
+    this.#actions = new ActionGenerator(world.random, world.config, checkers.history);
     this.#callParts = {
       checkers,
-      requests: new Requests(world.odds.features.clearPrevKv > 0),
-      features: world.odds.features,
+      requests: new Requests(world.config.features.clearPrevKv > 0),
+      features: world.config.features,
       sites: world.sites,
-      compacted: () => Math.max(this.#intents.compacted, this.#checkers.watches.compacted),
+      compacted: () => Math.max(this.#actions.compacted, this.#checkers.watches.compacted),
       onEnd: (call, state, error) => this.#onEnd(call, state, error),
     };
   }
@@ -55,36 +55,36 @@ export class Workload {
   }
 
   get keys(): readonly string[] {
-    return this.#intents.keys;
+    return this.#actions.keys;
   }
 
   begin(): void {
-    for (let id = 1; id <= this.#world.odds.load.clients; id++) {
+    for (let id = 1; id <= this.#world.config.load.clients; id++) {
       this.#think({ id, at: this.#world.random.integer(this.#members.length) });
     }
   }
 
-  /** No new requests; those under way go on. */
+  /** No new requests; pending ones continue. */
   end(): void {
     this.#running = false;
   }
 
-  /** What the member had not answered is not answered any more. */
+  /** The member's pending calls get no response. */
   onCrash(id: MemberId): void {
     for (const [call] of [...this.#open]) if (call.at.id === id) this.#settle(call, "unknown");
   }
 
-  /** One put at one member, by nobody in particular. */
+  /** Sends one put to a member. */
   probe(member: SimMember, onEnd: (state: OperationState) => void, { isLarge = false } = {}): void {
-    const action = isLarge ? this.#intents.largePut() : this.#intents.put();
+    const action = isLarge ? this.#actions.largePut() : this.#actions.put();
     this.#issue({ client: prober, action, member, onEnd });
   }
 
   #think(client: Client): void {
-    const { queue, random, odds } = this.#world;
-    if (random.oneIn(wanderOdds)) client.at = random.integer(this.#members.length);
-    queue.after(1 + random.integer(odds.load.thinkUsMax), () =>
-      this.#act(client, this.#intents.next(client.id)),
+    const { queue, random, config } = this.#world;
+    if (random.oneIn(switchMemberOneIn)) client.at = random.integer(this.#members.length);
+    queue.after(1 + random.integer(config.load.thinkUsMax), () =>
+      this.#act(client, this.#actions.next(client.id)),
     );
   }
 
@@ -93,7 +93,7 @@ export class Workload {
     if (!this.#running || member === undefined) return;
     const retry = (): void => {
       client.at = (client.at + 1) % this.#members.length;
-      this.#world.queue.after(retryUs, () => this.#act(client, this.#intents.again(action)));
+      this.#world.queue.after(retryUs, () => this.#act(client, this.#actions.again(action)));
     };
     if (!member.isUp) {
       retry();
@@ -102,20 +102,20 @@ export class Workload {
     const onEnd = (state: OperationState, op: Operation): void => {
       if (state === "unknown") retry();
       else {
-        this.#intents.learn(client.id, op);
+        this.#actions.learn(client.id, op);
         this.#think(client);
       }
     };
     this.#issue({ client: client.id, action, member, onEnd });
-    const { random, odds } = this.#world;
-    if (action.kind === "clear" && random.oneIn(odds.features.compactAfterClear))
+    const { random, config } = this.#world;
+    if (action.kind === "clear" && random.oneIn(config.features.compactAfterClear))
       this.#writeAndCompact(member);
   }
 
   /** Pipelined, so that the compaction is applied while the deletion is still in progress. */
   #writeAndCompact(member: SimMember): void {
     const compact = { kind: "compact", revision: this.#checkers.history.latest + 3 } as const;
-    for (const action of [this.#intents.put(), this.#intents.put(), compact])
+    for (const action of [this.#actions.put(), this.#actions.put(), compact])
       this.#issue({ client: prober, action, member, onEnd: () => {} });
   }
 
@@ -126,7 +126,7 @@ export class Workload {
     onEnd: (state: OperationState, op: Operation) => void;
   }): void {
     const { client, action, member, onEnd } = parts;
-    const { queue, trace, random, odds } = this.#world;
+    const { queue, trace, random, config } = this.#world;
     const op: Operation = {
       id: this.operations.length + 1,
       client,
@@ -146,18 +146,18 @@ export class Workload {
       trace.line(`client ${client} sends m${member.id} #${op.id} ${describeAction(action)}`);
     const call = new Call(op, member, this.#callParts);
     this.#open.set(call, (state) => onEnd(state, op));
-    member.later(0, () => member.visit((service) => call.begin(service)));
-    if (client !== prober && random.oneIn(odds.load.giveUp)) {
+    member.later(0, () => member.withService((service) => call.begin(service)));
+    if (client !== prober && random.oneIn(config.load.giveUp)) {
       queue.after(random.integer(1_000_000), () => this.#settle(call, "unknown"));
     }
   }
 
   #onEnd(call: Call, state: OperationState, error: EtcdError | undefined): void {
     this.#settle(call, state, error);
-    this.#world.sites.pass(call.at.id, "answer");
+    this.#world.sites.pass(call.at.id, "respond");
   }
 
-  /** First answer, crash or end of patience counts. */
+  /** Only the first response, crash or timeout counts. */
   #settle(call: Call, state: OperationState, error?: EtcdError): void {
     const then = this.#open.get(call);
     if (then === undefined) return;

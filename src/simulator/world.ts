@@ -2,7 +2,7 @@
 import type { Prng } from "../base/prng.ts";
 import type { Doubles } from "./doubles.ts";
 import type { EventQueue } from "./eventQueue.ts";
-import type { Odds } from "./odds.ts";
+import type { SeedConfig } from "./seedConfig.ts";
 import type { Sites } from "./sites.ts";
 import type { Trace } from "./trace.ts";
 
@@ -11,6 +11,6 @@ export interface World {
   readonly random: Prng;
   readonly trace: Trace;
   readonly sites: Sites;
-  readonly odds: Odds;
+  readonly config: SeedConfig;
   readonly doubles: Doubles;
 }

@@ -6,8 +6,8 @@ import { encodeProbeFrame } from "../../src/member/leadership/probeFrames.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import type { Doubles } from "../../src/simulator/doubles.ts";
 import { withFocus } from "../../src/simulator/focus.ts";
-import { drawOdds, scenarioNames } from "../../src/simulator/odds.ts";
 import { runSeed } from "../../src/simulator/runSeed.ts";
+import { drawConfig, scenarioNames } from "../../src/simulator/seedConfig.ts";
 import { onlyPair, onlyScenario } from "./mutants/failover.ts";
 
 const seedFirst = Number(process.env.QUORLET_SEED ?? 1);
@@ -17,7 +17,7 @@ for (const scenario of scenarioNames) {
   test(`${scenario}: the cluster recovers in time, without needless elections`, () => {
     for (let seed = seedFirst; seed < seedFirst + seedCount; seed++) {
       const focus = { ...onlyScenario(scenario), members: seed % 2 === 0 ? 5 : 3 };
-      const { violation, faults } = runSeed(seed, { odds: (drawn) => withFocus(drawn, focus) });
+      const { violation, faults } = runSeed(seed, { config: (drawn) => withFocus(drawn, focus) });
       assert.ok(violation === undefined, `seed ${seed}: ${violation?.message}`);
       assert.equal(faults.get(`scenario.${scenario}`), 1);
     }
@@ -33,7 +33,9 @@ for (const pair of [
 ] as const) {
   test(`${pair.join(" and ")}: the healthy majority regains normal latency`, () => {
     const focus = { ...onlyPair(...pair), relay: 0, compactEntries: 2 };
-    const { violation, faults } = runSeed(seedFirst, { odds: (drawn) => withFocus(drawn, focus) });
+    const { violation, faults } = runSeed(seedFirst, {
+      config: (drawn) => withFocus(drawn, focus),
+    });
     assert.ok(violation === undefined, `seed ${seedFirst}: ${violation?.message}`);
     assert.equal(faults.get("faultPair"), 1);
   });
@@ -41,8 +43,8 @@ for (const pair of [
 
 test("transfers become rare if the links of every new leader turn slow", () => {
   const random = new Prng(seedFirst);
-  const odds = withFocus(drawOdds(random), onlyScenario("leaderLinksSlow"));
-  const cluster = new SimCluster({ random, odds, doubles: {}, traceSink: undefined });
+  const config = withFocus(drawConfig(random), onlyScenario("leaderLinksSlow"));
+  const cluster = new SimCluster({ random, config, doubles: {}, traceSink: undefined });
   cluster.heal();
   const terms = Array.from({ length: 300 }, () => {
     const leader = cluster.members.find(({ member }) => member?.service.status().role === "leader");
@@ -60,7 +62,7 @@ test("transfers become rare if the links of every new leader turn slow", () => {
 
 test("a leader whose entries are queued on a slow link keeps its leadership", () => {
   const random = new Prng(seedFirst);
-  const odds = withFocus(drawOdds(random), onlyScenario("leaderLinksSlow"));
+  const config = withFocus(drawConfig(random), onlyScenario("leaderLinksSlow"));
   let slowId: bigint | undefined;
   const doubles: Doubles = {
     link: (link, id) => ({
@@ -73,7 +75,7 @@ test("a leader whose entries are queued on a slow link keeps its leadership", ()
       close: () => {},
     }),
   };
-  const cluster: SimCluster = new SimCluster({ random, odds, doubles, traceSink: undefined });
+  const cluster: SimCluster = new SimCluster({ random, config, doubles, traceSink: undefined });
   cluster.heal();
   cluster.run(8_000_000);
   const leader = cluster.members.find(({ member }) => member?.service.status().role === "leader");
@@ -86,12 +88,12 @@ test("a leader whose entries are queued on a slow link keeps its leadership", ()
   assert.deepEqual([outcomes, leader.member.service.term], [["done"], term]);
 });
 
-test("a report from before all links lost large frames causes no transfer", () => {
+test("a probe result from before all links dropped large frames causes no transfer", () => {
   for (let phase = 0; phase < 12; phase++) {
     const random = new Prng(seedFirst);
     const focus = { ...onlyScenario("allLinksDropLargeFrames"), members: 3 };
-    const odds = withFocus(drawOdds(random), focus);
-    const cluster = new SimCluster({ random, odds, doubles: {}, traceSink: undefined });
+    const config = withFocus(drawConfig(random), focus);
+    const cluster = new SimCluster({ random, config, doubles: {}, traceSink: undefined });
     cluster.heal();
     cluster.run(8_000_000);
     const leader = cluster.members.find(({ member }) => member?.service.status().role === "leader");

@@ -2,9 +2,9 @@
 import { execFileSync } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
-import { runSeed, type Verdict } from "../../src/simulator/runSeed.ts";
+import { runSeed, type SeedResult } from "../../src/simulator/runSeed.ts";
 import { projectRoot } from "../support/paths.ts";
-import { mutantSeedsMax } from "./mutants/hunt.ts";
+import { mutantSeedsMax } from "./mutants/search.ts";
 import { printTable } from "./mutants/table.ts";
 import { runPool } from "./pool.ts";
 import { Summary, standardSeeds } from "./summary.ts";
@@ -30,7 +30,7 @@ interface Range {
   readonly budgetSec: number;
 }
 
-/** @returns the exit code: 1 when a seed failed, 2 for flags that make no sense. */
+/** @returns the exit code: 1 when a seed failed, 2 for invalid flags. */
 async function main(): Promise<number> {
   let values: ReturnType<typeof parseOptions>;
   try {
@@ -81,11 +81,11 @@ function parseOptions() {
 function runOne(seed: number, trace: boolean): number {
   const traceSink = trace ? (line: string) => void process.stdout.write(`${line}\n`) : undefined;
   const summary = new Summary();
-  const verdict = runSeed(seed, { traceSink });
-  summary.add(verdict);
-  if (verdict.violation !== undefined) report(verdict);
+  const result = runSeed(seed, { traceSink });
+  summary.add(result);
+  if (result.violation !== undefined) report(result);
   for (const line of summary.lines()) console.log(line);
-  return verdict.violation === undefined ? 0 : 1;
+  return result.violation === undefined ? 0 : 1;
 }
 
 async function runMany({ from, count, jobs, budgetSec }: Range): Promise<number> {
@@ -96,9 +96,9 @@ async function runMany({ from, count, jobs, budgetSec }: Range): Promise<number>
     budgetSec > 0 &&
     summary.seeds >= standardSeeds &&
     performance.now() - startedMs >= budgetSec * 1000;
-  await runPool({ from, count, jobs, isOver }, (verdict) => {
-    summary.add(verdict);
-    if (verdict.violation !== undefined) report(verdict);
+  await runPool({ from, count, jobs, isOver }, (result) => {
+    summary.add(result);
+    if (result.violation !== undefined) report(result);
     showProgress(summary, count);
   });
   if (process.stderr.isTTY) process.stderr.write("\n");
@@ -108,14 +108,14 @@ async function runMany({ from, count, jobs, budgetSec }: Range): Promise<number>
   return summary.failures === 0 && summary.missed.length === 0 ? 0 : 1;
 }
 
-/** Everything that one needs to see it again. */
-function report({ seed, violation, odds }: Verdict): void {
+/** Prints what is needed to reproduce a failure. */
+function report({ seed, violation, config }: SeedResult): void {
   if (violation === undefined) return;
   const at = (violation.atUs / 1e6).toFixed(6);
   console.log(`seed ${seed} fails at ${at} s: ${violation.checker}: ${violation.message}`);
   console.log(`  commit ${commit()}; npm run sim -- --seed ${seed} --trace`);
   console.log(`  to watch it: npm start, then http://127.0.0.1:2379/ui/#/simulator/${seed}`);
-  for (const line of odds) console.log(`  ${line}`);
+  for (const line of config) console.log(`  ${line}`);
   console.log(violation.stack.replace(/^/gm, "    "));
 }
 

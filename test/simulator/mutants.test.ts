@@ -1,11 +1,11 @@
-// The deliberate bugs: each still has its place in the source, and some are found at once.
+// Every mutant applies to the source, and a few are detected within 100 seeds.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { allMutants } from "./mutants/all.ts";
-import { hunt } from "./mutants/hunt.ts";
 import { patched, patchesOf } from "./mutants/mutant.ts";
+import { findMutant } from "./mutants/search.ts";
 
-test("each mutant still fits the source", async () => {
+test("every mutant has a unique name and applies to the current source", async () => {
   const names = allMutants.map(({ name }) => name);
   assert.equal(new Set(names).size, names.length, "names differ");
   for (const mutant of allMutants) {
@@ -19,16 +19,16 @@ test("each mutant still fits the source", async () => {
 /** Found within a few seeds; the whole table is `npm run sim -- --mutants`. */
 const quick = [
   "a member votes twice in a term",
-  "an answer leaves before the entries are on disk",
+  "an append is acknowledged before the entries are on disk",
   "a batch that is proposed twice is applied twice",
   "half of the members commit",
 ] as const;
 
 for (const name of quick) {
-  test(`${name}: found`, async () => {
+  test(`the simulator detects the mutant "${name}"`, async () => {
     const mutant = allMutants.find((each) => each.name === name);
     assert.ok(mutant, "the list has it");
-    const { seed, checker, message } = await hunt(mutant, { jobs: 1, seedsMax: 100 });
+    const { seed, checker, message } = await findMutant(mutant, { jobs: 1, seedsMax: 100 });
     assert.ok(seed !== undefined, "no seed up to 100 found it");
     assert.notEqual(checker, "simulator", message);
   });

@@ -28,7 +28,7 @@ function checkEvent({ isEnabled }: { readonly isEnabled: boolean }): void {
   checker.finish([{ index: LogIndex(1), term: Term(1), kind: EntryKind.normal, data }]);
 }
 
-test("an event is allowed before the command that forbids it, and not after it", () => {
+test("a watch event is allowed before the command that enables authentication, but not after it", () => {
   checkEvent({ isEnabled: false });
   assert.throws(() => checkEvent({ isEnabled: true }), /ann reads g\/1 at 1: "allowed"/);
 });

@@ -1,14 +1,14 @@
-// Seeds in the threads of a Piscina pool; verdicts come in the order in which they are ready.
+// Seeds in the threads of a Piscina pool; results arrive in the order in which they are ready.
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { Piscina } from "piscina";
 import { threadFlags } from "../../src/cluster/memberThread.ts";
 import type { Focus } from "../../src/simulator/focus.ts";
-import type { Verdict } from "../../src/simulator/runSeed.ts";
+import type { SeedResult } from "../../src/simulator/runSeed.ts";
 import { projectRoot } from "../support/paths.ts";
 
-/** Survivors of a seed are few; yet a nursery that is much larger than the caches costs more than it spares. */
+/** Few objects outlive a seed, but a nursery much larger than the CPU caches is slower. */
 const nurseryMegabytes = 96;
 /**
  * Each thread compiles for itself and often runs for seconds only. It uses the baseline compiler at
@@ -21,10 +21,10 @@ const compilerFlags = [
   // Later versions of V8 reject this flag.
   ...(process.versions.v8.startsWith("11.") ? ["--interrupt-budget=100000"] : []),
 ];
-/** Between two looks at how long a seed has worked. */
-const hangLookMs = 500;
+/** Interval at which a seed's CPU time is checked. */
+const hangPollMs = 500;
 
-/** What a thread is told. */
+/** The input of a worker thread. */
 export interface SeedTask {
   readonly seed: number;
   readonly focus?: Focus | undefined;
@@ -35,12 +35,9 @@ export interface PoolOptions {
   readonly count: number;
   readonly jobs: number;
   readonly focus?: Focus | undefined;
-  /** Seeds that have not begun when this says so do not run. */
+  /** No further seeds start once this returns true. */
   readonly isOver?: () => boolean;
-  /**
-   * A seed for which its thread works longer than this is ended and told to `onHang`; without it seeds
-   * take as long as they do. What others do on the machine does not count.
-   */
+  /** CPU time after which a seed is aborted and reported to `onHang`. Unlimited by default. */
   readonly seedCpuMsMax?: number;
   /** Threads of the process that work at the same time; `jobs` by default. */
   readonly threads?: number;
@@ -51,11 +48,11 @@ export interface PoolOptions {
 
 export async function runPool(
   options: PoolOptions,
-  onVerdict: (verdict: Verdict) => void,
+  onResult: (result: SeedResult) => void,
 ): Promise<void> {
   const { from, count, jobs, bundle } = options;
   for (const flag of compilerFlags) setFlagsFromString(flag);
-  const pool = new Piscina<SeedTask, Verdict>({
+  const pool = new Piscina<SeedTask, SeedResult>({
     ...(bundle === undefined ? workerFile(projectRoot) : { filename: bundle, execArgv: [] }),
     name: "checkSeed",
     minThreads: jobs,
@@ -72,9 +69,9 @@ export async function runPool(
   const work = async (): Promise<void> => {
     while (next < from + count && options.isOver?.() !== true) {
       const seed = next++;
-      const verdict = await runOne(pool, seed, options);
-      if (verdict === undefined) options.onHang?.(seed);
-      else onVerdict(verdict);
+      const result = await runOne(pool, seed, options);
+      if (result === undefined) options.onHang?.(seed);
+      else onResult(result);
     }
   };
   try {
@@ -87,19 +84,19 @@ export async function runPool(
 
 /** @returns undefined when it took too long. */
 async function runOne(
-  pool: Piscina<SeedTask, Verdict>,
+  pool: Piscina<SeedTask, SeedResult>,
   seed: number,
   { seedCpuMsMax, focus, jobs, threads = jobs }: PoolOptions,
-): Promise<Verdict | undefined> {
+): Promise<SeedResult | undefined> {
   if (seedCpuMsMax === undefined) return await pool.run({ seed, focus });
-  // Node tells the time of all threads together: that of one is at most an equal share of it, as the
-  // others may be at quicker seeds.
+  // Node.js reports the CPU time of all threads together, so the limit is multiplied by their
+  // number.
   const before = process.cpuUsage();
   const ending = new AbortController();
   const watch = setInterval(() => {
     const { user, system } = process.cpuUsage(before);
     if ((user + system) / 1_000 > seedCpuMsMax * threads) ending.abort();
-  }, hangLookMs);
+  }, hangPollMs);
   try {
     return await pool.run({ seed, focus }, { signal: ending.signal });
   } catch (error) {

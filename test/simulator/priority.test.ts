@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { withFocus } from "../../src/simulator/focus.ts";
-import { drawOdds } from "../../src/simulator/odds.ts";
 import { scenarios } from "../../src/simulator/scenarios.ts";
+import { drawConfig } from "../../src/simulator/seedConfig.ts";
 import { memberId, started, transfer } from "../member/changeSupport.ts";
 import { onlyScenario } from "./mutants/failover.ts";
 
@@ -20,11 +20,11 @@ const names = [
 for (const name of names) {
   test(`${name}: the preferred member leads again only after it recovers (seed ${seed})`, () => {
     const random = new Prng(seed);
-    const odds = withFocus(drawOdds(random), {
+    const config = withFocus(drawConfig(random), {
       ...onlyScenario(name),
       features: { preferredLeader: 2 },
     });
-    const cluster = new SimCluster({ random, odds, doubles: {}, traceSink: undefined });
+    const cluster = new SimCluster({ random, config, doubles: {}, traceSink: undefined });
     const [follower, leader] = cluster.members;
     assert.ok(leader && follower);
     const writeFor = (seconds: number) => {
@@ -52,7 +52,7 @@ for (const name of names) {
   });
 }
 
-test("the highest priority leads, equal ones do not compete, and each return takes longer", () => {
+test("the highest priority leads, equal priorities do not compete, and repeated transfers back off", () => {
   const cluster = started(5, seed);
   for (const [at, leaderPriority] of [0, 1, 2, 2, 3].entries()) {
     cluster.crash(memberId(at + 1));

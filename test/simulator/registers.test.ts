@@ -1,4 +1,4 @@
-// The register search against rows that a reader can checker, and against trying all orders.
+// Tests the register search with examples and against an exhaustive search.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Prng } from "../../src/base/prng.ts";
@@ -47,7 +47,7 @@ function isLinearizable(calls: readonly RegisterCall[]): boolean {
   }
 }
 
-test("histories of one register", () => {
+test("the register checker accepts linearizable histories and rejects others", () => {
   const rows = [
     { calls: [], want: true, reason: "nothing happened" },
     { calls: [get(undefined, 1, 2)], want: true, reason: "empty at first" },
@@ -69,22 +69,22 @@ test("histories of one register", () => {
     {
       calls: [put("a", 1, 2), del(3, never), get(undefined, 5, 6), get(undefined, 7, 8)],
       want: true,
-      reason: "an unanswered delete happened",
+      reason: "an unacknowledged delete happened",
     },
     {
       calls: [put("a", 1, 2), del(3, never), get(undefined, 5, 6), get("a", 7, 8)],
       want: false,
-      reason: "an unanswered delete cannot be undone",
+      reason: "an unacknowledged delete cannot be undone",
     },
     {
       calls: [put("a", 1, never), get("a", 5, 6), put("b", 7, 8), get("a", 9, 10)],
       want: false,
-      reason: "an unanswered put happens once",
+      reason: "an unacknowledged put happens once",
     },
     {
       calls: [put("b", 7, 8), get("a", 9, 10), put("a", 1, never)],
       want: true,
-      reason: "an unanswered put may happen late",
+      reason: "an unacknowledged put may happen late",
     },
     { calls: [get("a", 1, 2), put("a", 3, never)], want: false, reason: "not before its call" },
     {
@@ -101,7 +101,7 @@ test("histories of one register", () => {
   for (const { calls, want, reason } of rows) assert.equal(isLinearizable(calls), want, reason);
 });
 
-test("the search agrees with trying all orders", () => {
+test("the register search agrees with an exhaustive search on random histories", () => {
   let linearizable = 0;
   for (let seed = 1; seed <= 3000; seed++) {
     const calls = randomCalls(new Prng(seed));

@@ -5,7 +5,7 @@ import { Prng } from "../../src/base/prng.ts";
 import { checkProgress } from "../../src/simulator/checkers/progress.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import { type Focus, withFocus } from "../../src/simulator/focus.ts";
-import { drawOdds } from "../../src/simulator/odds.ts";
+import { drawConfig } from "../../src/simulator/seedConfig.ts";
 import type { SimMember } from "../../src/simulator/simMember.ts";
 import { onlyScenario } from "./mutants/failover.ts";
 
@@ -14,14 +14,14 @@ const seed = Number(process.env.QUORLET_SEED ?? 1);
 /** A cluster without faults or load, in which the first member leads. */
 function start(focus: Focus): { readonly cluster: SimCluster; readonly leader: SimMember } {
   const random = new Prng(seed);
-  const odds = withFocus(drawOdds(random), {
+  const config = withFocus(drawConfig(random), {
     ...onlyScenario("leaderExits"),
     operator: { gapUs: 1, spares: 0, strict: 0 },
     features: { preferredLeader: 1 },
     load: { afterUs: 0, leaseClients: 0, lockClients: 0, watchClients: 0 },
     ...focus,
   });
-  const cluster = new SimCluster({ random, odds, doubles: {}, traceSink: undefined });
+  const cluster = new SimCluster({ random, config, doubles: {}, traceSink: undefined });
   cluster.heal();
   cluster.run(20_000_000);
   const [leader] = cluster.members;
@@ -31,7 +31,9 @@ function start(focus: Focus): { readonly cluster: SimCluster; readonly leader: S
 
 function removeItself(member: SimMember): void {
   const ignored = { onResult: () => {}, onRejected: () => {} };
-  member.visit((service) => service.changeMembership({ kind: "remove", id: member.id }, ignored));
+  member.withService((service) =>
+    service.changeMembership({ kind: "remove", id: member.id }, ignored),
+  );
 }
 
 test(`a leader whose log has failed commits its own removal (seed ${seed})`, () => {
@@ -50,9 +52,9 @@ test(`a leader whose log has failed commits its own removal (seed ${seed})`, () 
   follower.disk.delaySyncs(50_000);
   removeItself(leader);
   cluster.run(10_000);
-  cluster.network.cut(leader.id, follower.id);
+  cluster.network.partition(leader.id, follower.id);
   cluster.run(200_000);
-  assert.equal(cluster.sites.counts.get("member.out"), 1);
+  assert.equal(cluster.sites.counts.get("member.removed"), 1);
   assert.deepEqual(cluster.checkers.membership.voters, [2n]);
 });
 
@@ -60,10 +62,10 @@ test(`the final checks wait for a removal that the next leader commits (seed ${s
   const { cluster, leader } = start({ members: 3 });
   const { network, members, checkers } = cluster;
   // The followers store the removal, but their acknowledgments are lost.
-  for (const { id } of members) network.cut(id, leader.id);
+  for (const { id } of members) network.partition(id, leader.id);
   removeItself(leader);
   cluster.run(50_000);
-  for (const from of members) for (const to of members) network.cut(from.id, to.id);
+  for (const from of members) for (const to of members) network.partition(from.id, to.id);
   cluster.queue.after(3_000_000, () => network.heal());
   assert.deepEqual(checkers.membership.voters, [1n, 2n, 3n]);
   checkProgress(cluster);

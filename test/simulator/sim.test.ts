@@ -3,17 +3,17 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import {
-  bribedLink,
+  commitForgingLink,
   type Doubles,
-  forgetfulLog,
-  forgingLink,
-  hastyLog,
-  hastyReader,
-  leakyEngine,
-  originlessEngine,
-  repeatingMember,
+  duplicatingMember,
+  earlyAckLog,
+  localReader,
+  originLosingEngine,
+  rowLosingEngine,
+  voteGrantingLink,
+  voteLosingLog,
 } from "../../src/simulator/doubles.ts";
-import { runSeed, type Verdict } from "../../src/simulator/runSeed.ts";
+import { runSeed, type SeedResult } from "../../src/simulator/runSeed.ts";
 import { nodeArgs, projectRoot } from "../support/paths.ts";
 import { scaled } from "../support/scale.ts";
 
@@ -23,18 +23,18 @@ const seedCount = oneSeed === undefined ? scaled(8) : 1;
 
 test(`${seedCount} seeds pass all checkers`, () => {
   for (let seed = seedFirst; seed < seedFirst + seedCount; seed++) {
-    const { violation, odds } = runSeed(seed);
+    const { violation, config } = runSeed(seed);
     if (violation === undefined) continue;
     const { checker, message, stack } = violation;
-    const lines = [`npm run sim -- --seed ${seed} --trace`, ...odds, stack];
+    const lines = [`npm run sim -- --seed ${seed} --trace`, ...config, stack];
     assert.fail(`seed ${seed}: ${checker}: ${message}\n${lines.join("\n")}`);
   }
 });
 
-function traced(seed: number): { lines: readonly string[]; verdict: Verdict } {
+function traced(seed: number): { lines: readonly string[]; result: SeedResult } {
   const lines: string[] = [];
-  const verdict = runSeed(seed, { traceSink: (line) => void lines.push(line) });
-  return { lines, verdict };
+  const result = runSeed(seed, { traceSink: (line) => void lines.push(line) });
+  return { lines, result };
 }
 
 test("a seed replays identically, also in another process and without tracing", () => {
@@ -42,7 +42,7 @@ test("a seed replays identically, also in another process and without tracing", 
   const first = traced(seed);
   assert.ok(first.lines.length > 1000);
   assert.deepEqual(traced(seed), first);
-  assert.deepEqual(runSeed(seed), first.verdict, "tracing changes nothing");
+  assert.deepEqual(runSeed(seed), first.result, "tracing changes nothing");
   const args = [
     ...nodeArgs(new URL("main.ts", import.meta.url)),
     "--seed",
@@ -59,10 +59,10 @@ test("a seed replays identically, also in another process and without tracing", 
   assert.match(stdout, /\nno violations\n$/);
 });
 
-test("the faults of a seed are counted", () => {
-  const { faults, answered, operations, entries } = runSeed(3);
+test("a seed's result counts its faults, operations and entries", () => {
+  const { faults, completed, operations, entries } = runSeed(3);
   assert.ok([...faults.values()].some((count) => count > 0));
-  assert.ok(answered > 0 && operations >= answered && entries > 0);
+  assert.ok(completed > 0 && operations >= completed && entries > 0);
 });
 
 /** Seeds within which a broken part must be found. */
@@ -76,19 +76,19 @@ const mutants: readonly {
 }[] = [
   {
     name: "a log that acknowledges before it is durable",
-    make: () => hastyLog,
+    make: () => earlyAckLog,
     by: ["durability", "committed"],
   },
-  { name: "a log that forgets votes", make: () => forgetfulLog, by: ["durability", "oneLeader"] },
-  { name: "a link that forges commits", make: () => forgingLink, by: ["committed"] },
+  { name: "a log that forgets votes", make: () => voteLosingLog, by: ["durability", "oneLeader"] },
+  { name: "a link that forges commits", make: () => commitForgingLink, by: ["committed"] },
   {
     name: "a link that grants every vote",
-    make: () => bribedLink,
+    make: () => voteGrantingLink,
     by: ["durability", "oneLeader", "logMatching"],
   },
   {
     name: "a store that loses rows",
-    make: leakyEngine,
+    make: rowLosingEngine,
     // The store or the list of members notices the gap and stops its member: "member" in a turn of
     // its own, "simulator" while it starts.
     by: [
@@ -104,19 +104,19 @@ const mutants: readonly {
   },
   {
     name: "a store that forgets which batches were applied",
-    make: () => originlessEngine,
+    make: () => originLosingEngine,
     by: ["history", "equalState", "writes", "leases", "watches"],
   },
-  { name: "a member that proposes twice", make: repeatingMember, by: ["writes", "leases"] },
+  { name: "a member that proposes twice", make: duplicatingMember, by: ["writes", "leases"] },
   {
-    name: "a member that reads without asking",
-    make: () => hastyReader,
+    name: "a member that reads without a quorum",
+    make: () => localReader,
     by: ["responses", "watches"],
   },
 ];
 
 for (const { name, make, by } of mutants) {
-  test(`${name} is found`, () => {
+  test(`the checkers detect ${name}`, () => {
     for (let seed = 1; seed <= seedsMax; seed++) {
       const { violation } = runSeed(seed, { doubles: make() });
       if (violation === undefined) continue;

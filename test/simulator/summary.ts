@@ -1,18 +1,18 @@
 // Sums over many seeds, for the closing lines.
 
 import { coverageMarks, rareMarks } from "../../src/simulator/coverage.ts";
-import type { Verdict } from "../../src/simulator/runSeed.ts";
+import type { SeedResult } from "../../src/simulator/runSeed.ts";
 import { allSites } from "../../src/simulator/sites.ts";
 
-/** Until then the threads compile what they run: what follows tells the speed of a long run. */
+/** Seeds of JIT warm-up, which the speed of a long run excludes. */
 const coldSeeds = 1_000;
-/** With as many seeds everything has happened: what has not cannot happen any more. */
+/** After this many seeds, a site that was never hit is considered unreachable. */
 const allSitesSeedsMin = 1_500;
 
 /** A standard run, which must reach every coverage mark. */
 export const standardSeeds = 200;
 
-/** A moment from which speed is told. */
+/** The start of a speed measurement. */
 interface Mark {
   readonly ms: number;
   readonly cpu: NodeJS.CpuUsage;
@@ -26,7 +26,7 @@ export class Summary {
   #steps = 0;
   #simulatedUs = 0;
   #operations = 0;
-  #answered = 0;
+  #completed = 0;
   #entries = 0;
   readonly #start = this.#markNow();
   /** Behind `coldSeeds`. */
@@ -48,24 +48,23 @@ export class Summary {
     ].filter((mark) => !this.#faults.has(mark));
   }
 
-  add(verdict: Verdict): void {
+  add(result: SeedResult): void {
     this.#seeds++;
-    this.#steps += verdict.steps;
-    this.#simulatedUs += verdict.simulatedUs;
+    this.#steps += result.steps;
+    this.#simulatedUs += result.simulatedUs;
     if (this.#seeds === coldSeeds) this.#warm = this.#markNow();
-    this.#operations += verdict.operations;
-    this.#answered += verdict.answered;
-    this.#entries += verdict.entries;
-    for (const name of verdict.faults.keys()) {
+    this.#operations += result.operations;
+    this.#completed += result.completed;
+    this.#entries += result.entries;
+    for (const name of result.faults.keys()) {
       this.#faults.set(name, (this.#faults.get(name) ?? 0) + 1);
     }
-    const { seed, violation } = verdict;
+    const { seed, violation } = result;
     if (violation) this.#violations.push(`${violation.checker}: seed ${seed}`);
   }
 
   /**
-   * Time that passed for the clusters, by real time and by time of processors, of all threads and of
-   * their start: the latter says the same on a machine that does something else as well.
+   * Simulated time per second of real time and of CPU time. Only the former depends on other load.
    */
   speed(): string {
     return this.#speedSince(this.#start);
@@ -79,7 +78,7 @@ export class Summary {
         ? []
         : [`after the first ${coldSeeds}: ${this.#speedSince(this.#warm)}`]),
       `${this.#steps} steps, ${this.#entries} entries committed`,
-      `${this.#operations} operations, ${this.#answered} completed`,
+      `${this.#operations} operations, ${this.#completed} completed`,
       `seeds by fault and coverage mark: ${faults.map(([name, count]) => `${name} ${count}`).join(", ")}`,
       ...(this.missed.length === 0 ? [] : [`never reached: ${this.missed.join(", ")}`]),
       this.#violations.length === 0

@@ -37,7 +37,11 @@ function failingLinks(): Doubles {
 }
 
 const failedRun = (recorder?: Recorder) =>
-  recordSeed(1, { doubles: failingLinks(), odds: (odds) => ({ ...odds, members: 3 }) }, recorder);
+  recordSeed(
+    1,
+    { doubles: failingLinks(), config: (config) => ({ ...config, members: 3 }) },
+    recorder,
+  );
 
 test("a recording over the size limit keeps its most recent steps", () => {
   const [whole, cut] = [failedRun(), failedRun(new Recorder(20))];

@@ -31,11 +31,11 @@ interface Roles {
 }
 
 export function checkAvailability(cluster: SimCluster, random: Prng): void {
-  const { odds, faults, checkers } = cluster;
+  const { config, faults, checkers } = cluster;
   const voterCount = checkers.membership.voters.length;
-  const scenario = scenarios[odds.scenario];
-  const hasPair = voterCount === 5 && odds.faultPair.length > 0;
-  if (!hasPair && (voterCount < 3 || scenario.requires?.(odds) === false)) return;
+  const scenario = scenarios[config.scenario];
+  const hasPair = voterCount === 5 && config.faultPair.length > 0;
+  if (!hasPair && (voterCount < 3 || scenario.requires?.(config) === false)) return;
   const roles = settle(cluster, random);
   if (hasPair) checkPair(cluster, roles);
   else checkScenario(cluster, scenario, roles);
@@ -63,12 +63,12 @@ function settle(cluster: SimCluster, random: Prng): Roles {
 
 /** Large writes at the one voter that no fault concerns must regain their normal latency. */
 function checkPair(cluster: SimCluster, { leader, follower, others }: Roles): void {
-  const { members, odds, faults, queue, workload } = cluster;
+  const { members, config, faults, queue, workload } = cluster;
   const [healthy = leader, ...linked] = others;
-  const name = odds.faultPair.join(" and ");
+  const name = config.faultPair.join(" and ");
   const termBefore = highestTerm(members);
   cluster.sites.count("faultPair");
-  for (const fault of odds.faultPair)
+  for (const fault of config.faultPair)
     lastingFaults[fault]({ faults: faults.partial, leader, follower, linked });
   const endUs = queue.nowUs + pairRecoveryUs;
   for (let normalSinceUs = queue.nowUs; queue.nowUs < normalSinceUs + afterRecoveryUs; ) {
@@ -87,13 +87,13 @@ function checkPair(cluster: SimCluster, { leader, follower, others }: Roles): vo
 }
 
 function checkScenario(cluster: SimCluster, scenario: Scenario, roles: Roles): void {
-  const { members, odds, faults, queue } = cluster;
+  const { members, config, faults, queue } = cluster;
   const { leader } = roles;
   const { recoveryMs, unavailable, largeWrites, elections } = scenario;
   const serving = members.filter((each) => each !== (unavailable && roles[unavailable]));
   const termBefore = highestTerm(members);
 
-  cluster.sites.count(`scenario.${odds.scenario}`);
+  cluster.sites.count(`scenario.${config.scenario}`);
   scenario.inject({ ...roles, faults: faults.partial, all: members });
   if (largeWrites) cluster.workload.probe(roles[largeWrites], () => {}, { isLarge: true });
   const recoveredUs = queue.nowUs + 1_000 * (recoveryMs ?? Number.POSITIVE_INFINITY);
@@ -104,14 +104,14 @@ function checkScenario(cluster: SimCluster, scenario: Scenario, roles: Roles): v
   }
 
   const held = highestTerm(members) - termBefore;
-  const describe = (): string => `${odds.scenario}: ${held} elections, expected ${elections}`;
+  const describe = (): string => `${config.scenario}: ${held} elections, expected ${elections}`;
   check(held <= elections, "churn", describe);
   check(held >= elections, "liveness", describe);
 }
 
 function checkPreferredLeads(cluster: SimCluster): void {
-  const { members, odds, queue, checkers } = cluster;
-  const preferred = members.find(({ id }) => Number(id) === odds.features.preferredLeader);
+  const { members, config, queue, checkers } = cluster;
+  const preferred = members.find(({ id }) => Number(id) === config.features.preferredLeader);
   if (preferred === undefined || !checkers.membership.voters.includes(preferred.id)) return;
   const endUs = queue.nowUs + preferredLeadsUs;
   while (preferred.member?.service.status().role !== "leader") {
@@ -122,13 +122,13 @@ function checkPreferredLeads(cluster: SimCluster): void {
 
 /** A write may be rejected before `recoveredUs`, but must not remain open after it. */
 function write(cluster: SimCluster, member: SimMember, recoveredUs: number): void {
-  const { queue, workload, odds } = cluster;
+  const { queue, workload, config } = cluster;
   let isSettled = false;
   workload.probe(member, (state) => {
     isSettled = state === "done" || queue.nowUs < recoveredUs;
   });
   if (!Number.isFinite(recoveredUs)) return;
   queue.after(Math.max(normalLatencyUs, recoveredUs - queue.nowUs), () =>
-    check(isSettled, "liveness", () => `${odds.scenario}: a write at m${member.id} is overdue`),
+    check(isSettled, "liveness", () => `${config.scenario}: a write at m${member.id} is overdue`),
   );
 }

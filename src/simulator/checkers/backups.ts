@@ -1,7 +1,7 @@
 // A backup is a valid etcd file with the whole history from its compaction to one revision.
 import { BoltFile } from "../../storage/bolt/fileReader.ts";
 import { check } from "../violation.ts";
-import { type History, pairOfRow } from "./history.ts";
+import { decodeRow, type History } from "./history.ts";
 
 const name = "backups";
 
@@ -18,9 +18,9 @@ export function checkBackup(bytes: Buffer, history: History, revisionMin: number
     for (const { key, value } of rows) {
       if (isKeys) {
         last = key.readUInt32BE(4);
-        const row = pairOfRow(value);
+        const row = decodeRow(value);
         const change = history.changesOf(last)[key.readUInt32BE(13)];
-        const isEqual = change?.key === row.key && (change.pair?.value ?? "") === row.pair.value;
+        const isEqual = change?.key === row.key && (change.state?.value ?? "") === row.state.value;
         check(isEqual, name, () => `a backup has a wrong row for ${row.key} at ${last}`);
         found.add(`${last} ${row.key}`);
       } else if (key.toString() === "scheduledCompactRev") compacted = value.readUInt32BE(4);
@@ -29,7 +29,7 @@ export function checkBackup(bytes: Buffer, history: History, revisionMin: number
   check(last >= revisionMin, name, () => `a backup ends at ${last}, requested at ${revisionMin}`);
   const expect = (revision: number | undefined, key: string): void =>
     check(found.has(`${revision} ${key}`), name, () => `a backup lacks ${key} at ${revision}`);
-  for (const key of history.living({ from: "", to: "\xff", revision: compacted }))
+  for (const key of history.liveKeys({ from: "", to: "\xff", revision: compacted }))
     expect(history.at(key, compacted)?.modified, key);
   for (let revision = compacted + 1; revision <= last; revision++)
     for (const { key } of history.changesOf(revision)) expect(revision, key);

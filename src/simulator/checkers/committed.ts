@@ -12,25 +12,25 @@ import { isSame } from "./logMatching.ts";
 const name = "committed";
 
 export interface MembershipParts {
-  /** With which the cluster begins. */
+  /** The initial membership. */
   readonly membership: Membership;
   /** A change is committed. */
   readonly onMembership: (membership: Membership) => void;
 }
 
-/** Of one life of a member, as of its last turn. */
+/** One incarnation of a member, as of its last turn. */
 interface Incarnation {
-  /** Up to there it had committed. */
+  /** Its commit index. */
   seen: number;
   /** Term in which it led; 0 if it did not. */
-  led: number;
+  leaderTerm: number;
 }
 
 export class Committed {
   readonly #disks: ReadonlyMap<MemberId, DurableRecord>;
   /** Position is index - 1. */
   readonly #entries: Entry[] = [];
-  readonly #lives = new Map<MemberId, Incarnation>();
+  readonly #incarnations = new Map<MemberId, Incarnation>();
   readonly #onMembership: (membership: Membership) => void;
   /** Changes that some log holds or held, by their data, with the index they had. */
   readonly #changes: Entry[] = [];
@@ -58,35 +58,36 @@ export class Committed {
     return this.#entries.length;
   }
 
-  /** A new life may know less than the last one did, but nothing else. */
+  /** A new incarnation may have a lower commit index than the previous one. */
   onStart(id: MemberId): void {
-    this.#lives.set(id, { seen: 0, led: 0 });
+    this.#incarnations.set(id, { seen: 0, leaderTerm: 0 });
   }
 
-  /** Entries on their way to a disk: a change counts from then on. */
+  /** Entries are being saved. A membership change takes effect at this point. */
   onSave(entries: readonly Entry[]): void {
     for (const entry of entries) {
       if (entry.kind !== EntryKind.membership) continue;
-      // A later leader may be asked for the same change: it then has another place.
+      // A later leader may append the same change at another index.
       const isKnown = (known: Entry): boolean =>
         known.index === entry.index && isSame(known, entry);
       if (!this.#changes.some(isKnown)) this.#changes.push(entry);
     }
   }
 
-  // No closures in what every turn passes: they would cost more than what they check.
+  // This runs in every turn, so it avoids closures.
   afterTurn(status: MemberStatus, log: RaftLog): void {
     const { id, commit, applied, role, term } = status;
-    const life = this.#lives.get(id);
-    if (life === undefined) throw new Violation(name, `m${id} has a turn before its start`);
-    const ledBefore = life.led === term;
-    life.led = role === "leader" ? term : 0;
+    const incarnation = this.#incarnations.get(id);
+    if (incarnation === undefined) throw new Violation(name, `m${id} has a turn before its start`);
+    const ledBefore = incarnation.leaderTerm === term;
+    incarnation.leaderTerm = role === "leader" ? term : 0;
     if (applied > commit)
       throw new Violation(name, `m${id} applied ${applied}, committed ${commit}`);
-    const { seen } = life;
+    const { seen } = incarnation;
     if (commit < seen)
       throw new Violation(name, `m${id} went from commit ${seen} back to ${commit}`);
-    if (commit > seen && this.#checkCommit(status, log, { seen, ledBefore })) life.seen = commit;
+    if (commit > seen && this.#checkCommit(status, log, { seen, ledBefore }))
+      incarnation.seen = commit;
     if (role === "leader") this.#checkChanges(status);
   }
 
@@ -107,11 +108,10 @@ export class Committed {
     log: RaftLog,
     { seen, ledBefore }: { seen: number; ledBefore: boolean },
   ): boolean {
-    // A snapshot is on its way into the log, which may still have an end of its own that reaches as far and
-    // is void: what it holds was committed elsewhere.
+    // A snapshot is about to replace the log, whose own entries are superseded.
     const known = this.#entries[commit - 1];
-    const isVoid = known !== undefined && applied <= seen && log.term(commit) !== known.term;
-    if (commit > log.lastIndex() || isVoid) {
+    const isSuperseded = known !== undefined && applied <= seen && log.term(commit) !== known.term;
+    if (commit > log.lastIndex() || isSuperseded) {
       check(
         commit <= this.#entries.length,
         name,
@@ -122,7 +122,7 @@ export class Committed {
     // Thesis 3.6.2: entries of earlier terms are committed by one of the leader's own only.
     const isOwn = !ledBefore || role !== "leader" || log.term(commit) === term;
     check(isOwn, name, () => `m${id} commits ${commit}@${log.term(commit)} by counting`);
-    // What a snapshot brought, others have committed entry by entry.
+    // Entries in a snapshot were already checked when other members committed them.
     const first = log.firstIndex();
     check(
       first <= this.#entries.length + 1,
@@ -195,7 +195,7 @@ export class Committed {
   }
 }
 
-/** What is void leaves it as it was. */
+/** An invalid change has no effect. */
 function afterChange(before: Membership, { data }: Entry): Membership {
   const decoded = decodeChange(data);
   if (decoded === undefined) return before;

@@ -18,7 +18,7 @@ export class EqualState {
   /** Position is the applied index; a turn may leave some out. */
   readonly #known: (Known | undefined)[] = [];
 
-  see(id: MemberId, { applied, revision, hash }: StateMark): void {
+  record(id: MemberId, { applied, revision, hash }: StateMark): void {
     const known = this.#known[applied];
     if (known === undefined) {
       this.#known[applied] = { id, applied, revision, hash };

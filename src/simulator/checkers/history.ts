@@ -10,27 +10,27 @@ import { check, Violation } from "../violation.ts";
 
 const name = "history";
 
-/** What one revision did to one key. */
-export interface Pair {
+/** The state of a key after a revision. */
+export interface KeyState {
   readonly value: string;
   readonly created: number;
   readonly modified: number;
   readonly version: number;
 }
 
-interface Moment {
+interface KeyVersion {
   readonly revision: number;
   /** undefined: deleted. */
-  readonly pair: Pair | undefined;
+  readonly state: KeyState | undefined;
 }
 
-/** Hears of each revision once. */
+/** Called once for each revision. */
 export type OnRevision = (revision: number, changes: readonly AppliedChange[]) => void;
 
 export interface AppliedChange {
   readonly key: string;
   /** undefined: deleted. */
-  readonly pair: Pair | undefined;
+  readonly state: KeyState | undefined;
 }
 
 /** The revision of a store without changes. */
@@ -41,8 +41,8 @@ export class History {
   /** Position is revision - 2. */
   readonly #changes: (readonly Change[])[] = [];
   readonly #applied: (readonly AppliedChange[])[] = [];
-  readonly #moments = new Map<string, Moment[]>();
-  readonly #told = new Map<MemberId, number>();
+  readonly #versions = new Map<string, KeyVersion[]>();
+  readonly #lastRevisions = new Map<MemberId, number>();
 
   constructor(onRevision: OnRevision) {
     this.#onRevision = onRevision;
@@ -53,55 +53,55 @@ export class History {
     return Revision(this.#changes.length + firstRevision);
   }
 
-  /** A life begins with a store at `revision`. */
+  /** An incarnation starts with a store at `revision`. */
   onStart(id: MemberId, revision: number): void {
     check(revision <= this.latest, name, () => `m${id} starts at unknown revision ${revision}`);
-    this.#told.set(id, revision);
+    this.#lastRevisions.set(id, revision);
   }
 
   onChanges(id: MemberId, revision: number, changes: readonly Change[]): void {
-    const last = this.#told.get(id) ?? 0;
+    const last = this.#lastRevisions.get(id) ?? 0;
     if (revision !== last + 1) {
       throw new Violation(name, `m${id} applies revision ${revision} after ${last}`);
     }
-    this.#told.set(id, revision);
-    if (revision > this.latest) this.#take(revision, changes);
+    this.#lastRevisions.set(id, revision);
+    if (revision > this.latest) this.#record(revision, changes);
     else this.#compare(id, revision, changes);
   }
 
-  /** The pair as of `revision`; undefined when there is none. */
-  at(key: string, revision: number): Pair | undefined {
-    const moments = this.#moments.get(key);
-    if (moments === undefined) return undefined;
+  /** The key's state as of `revision`; undefined when there is none. */
+  at(key: string, revision: number): KeyState | undefined {
+    const versions = this.#versions.get(key);
+    if (versions === undefined) return undefined;
     // Nearly always among the last few.
-    let i = moments.length - 1;
-    while (i >= 0 && (moments[i]?.revision ?? 0) > revision) i--;
-    return moments[i]?.pair;
+    let i = versions.length - 1;
+    while (i >= 0 && (versions[i]?.revision ?? 0) > revision) i--;
+    return versions[i]?.state;
   }
 
-  /** Keys in [from, to) that live as of `revision`, in no order. */
-  living({ from, to, revision }: { from: string; to: string; revision: number }): string[] {
-    return [...this.#moments.keys()].filter(
+  /** Keys in [from, to) that exist as of `revision`, in no order. */
+  liveKeys({ from, to, revision }: { from: string; to: string; revision: number }): string[] {
+    return [...this.#versions.keys()].filter(
       (key) => key >= from && key < to && this.at(key, revision) !== undefined,
     );
   }
 
   /** Rows that a store must hold when it was compacted at `floor`, and no other. */
-  rowsBehind(floor: number): number {
+  rowCountAfterCompaction(floor: number): number {
     let count = 0;
-    for (const moments of this.#moments.values()) {
-      const kept = moments.filter(({ revision }) => revision > floor).length;
-      const shown = moments[moments.length - kept - 1];
-      // Its floor shows what was last put, or that it was deleted by the very revision of the floor.
-      const isShown = shown?.pair !== undefined || (floor > 0 && shown?.revision === floor);
-      count += kept + (isShown ? 1 : 0);
+    for (const versions of this.#versions.values()) {
+      const kept = versions.filter(({ revision }) => revision > floor).length;
+      const visible = versions[versions.length - kept - 1];
+      // Compaction keeps the last put, and a tombstone at exactly the compacted revision.
+      const isVisible = visible?.state !== undefined || (floor > 0 && visible?.revision === floor);
+      count += kept + (isVisible ? 1 : 0);
     }
     return count;
   }
 
   /** Whether this very revision deleted the key. */
   deletes(key: string, revision: number): boolean {
-    return this.changesOf(revision).some((change) => change.key === key && !change.pair);
+    return this.changesOf(revision).some((change) => change.key === key && !change.state);
   }
 
   /** What a revision changed, in the order of its txn. */
@@ -109,31 +109,31 @@ export class History {
     return this.#applied[revision - firstRevision - 1] ?? [];
   }
 
-  #take(revision: number, changes: readonly Change[]): void {
+  #record(revision: number, changes: readonly Change[]): void {
     this.#changes.push(changes.map(({ kind, key, row }) => ({ kind, key, row: row.slice() })));
-    const applied = changes.map((change) => ({ key: change.key, pair: this.#pairOf(change) }));
-    for (const { key, pair } of applied) {
+    const applied = changes.map((change) => ({ key: change.key, state: this.#stateOf(change) }));
+    for (const { key, state } of applied) {
       check(
-        pair === undefined || pair.modified === revision,
+        state === undefined || state.modified === revision,
         name,
-        () => `revision ${revision} puts ${key} with mod revision ${pair?.modified}`,
+        () => `revision ${revision} puts ${key} with mod revision ${state?.modified}`,
       );
-      const moments = this.#moments.get(key) ?? [];
-      this.#checkLife(key, moments.at(-1)?.pair, pair);
-      moments.push({ revision, pair });
-      this.#moments.set(key, moments);
+      const versions = this.#versions.get(key) ?? [];
+      this.#checkGeneration(key, versions.at(-1)?.state, state);
+      versions.push({ revision, state });
+      this.#versions.set(key, versions);
     }
     this.#applied.push(applied);
     this.#onRevision(revision, applied);
   }
 
-  #pairOf({ kind, row }: Change): Pair | undefined {
+  #stateOf({ kind, row }: Change): KeyState | undefined {
     if (kind === "delete") return undefined;
-    return pairOfRow(row).pair;
+    return decodeRow(row).state;
   }
 
-  /** Create revision and version go on while a key lives, and begin anew after its death. */
-  #checkLife(key: string, before: Pair | undefined, after: Pair | undefined): void {
+  /** The create revision and version continue within a generation, and restart after a deletion. */
+  #checkGeneration(key: string, before: KeyState | undefined, after: KeyState | undefined): void {
     if (after === undefined) return;
     const created = before?.created ?? after.modified;
     const version = (before?.version ?? 0) + 1;
@@ -158,12 +158,12 @@ function isSameChange(a: Change | undefined, b: Change | undefined): boolean {
   return a.kind === b.kind && a.key === b.key && equalBytes(a.row, b.row);
 }
 
-/** @throws {Violation} for bytes that are no pair. */
-export function pairOfRow(row: Uint8Array): { readonly key: string; readonly pair: Pair } {
+/** @throws {Violation} for bytes that are not a key-value. */
+export function decodeRow(row: Uint8Array): { readonly key: string; readonly state: KeyState } {
   const kv = decodeKeyValue(row);
   if (kv instanceof Malformed)
     throw new Violation(name, `a row is not a valid key-value: ${kv.reason}`);
   const { createRevision: created, modRevision: modified, version } = kv;
   const value = toLatin1(kv.value);
-  return { key: toLatin1(kv.key), pair: { value, created, modified, version } };
+  return { key: toLatin1(kv.key), state: { value, created, modified, version } };
 }

@@ -1,5 +1,5 @@
-// A lease lives as long as was promised, counted from the request, and not for ever: what is attached to
-// it goes with it, once, and nobody brings it back.
+// A lease lasts at least its TTL, counted from the request, and expires eventually. Its keys are
+// deleted with it, exactly once.
 import type { LeaseId } from "../../base/brand.ts";
 import { check } from "../violation.ts";
 import type { AppliedChange } from "./history.ts";
@@ -21,9 +21,9 @@ export class LeaseChecker {
     this.#driftMax = driftMax;
   }
 
-  /** Keys whose lease is over for its client, and that are still there. */
-  get livingKeys(): readonly string[] {
-    return [...this.#byKey.values()].filter((lease) => lease.keyLives).map(({ key }) => key);
+  /** Keys of leases that still exist. */
+  get liveKeys(): readonly string[] {
+    return [...this.#byKey.values()].filter((lease) => lease.keyExists).map(({ key }) => key);
   }
 
   open(id: LeaseId): HeldLease {
@@ -39,15 +39,15 @@ export class LeaseChecker {
   }
 
   onRevision(revision: number, changes: readonly AppliedChange[]): void {
-    for (const { key, pair } of changes) {
+    for (const { key, state } of changes) {
       const lease = this.#byKey.get(key);
       check(
         lease !== undefined,
         name,
         () => `${revision} changes ${key}, which no client requested`,
       );
-      if (pair === undefined) lease.onKeyDeleted(revision);
-      else lease.onKeyPut(pair.version);
+      if (state === undefined) lease.onKeyDeleted(revision);
+      else lease.onKeyPut(state.version);
     }
   }
 }
@@ -58,10 +58,10 @@ export class HeldLease {
   readonly key: string;
   readonly #nowUs: () => number;
   readonly #driftMax: number;
-  #promisedUs = 0;
-  #goneUs: number | undefined;
-  #revokeAsked = false;
-  #keyLives = false;
+  #validUntilUs = 0;
+  #expiredUs: number | undefined;
+  #isRevokeRequested = false;
+  #keyExists = false;
 
   constructor(parts: { id: LeaseId; key: string; nowUs: () => number; driftMax: number }) {
     this.id = parts.id;
@@ -70,51 +70,55 @@ export class HeldLease {
     this.#driftMax = parts.driftMax;
   }
 
-  get keyLives(): boolean {
-    return this.#keyLives;
+  get keyExists(): boolean {
+    return this.#keyExists;
   }
 
   onRevoke(): void {
-    this.#revokeAsked = true;
+    this.#isRevokeRequested = true;
   }
 
-  /** Asked at `callUs`, the answer was that it has `ttlSec` to live. */
-  onPromise(callUs: number, ttlSec: number): void {
+  /** A request sent at `callUs` returned a TTL of `ttlSec`. */
+  onTtlGranted(callUs: number, ttlSec: number): void {
     check(
-      this.#goneUs === undefined || callUs <= this.#goneUs,
+      this.#expiredUs === undefined || callUs <= this.#expiredUs,
       name,
-      () => `lease ${this.id} expired at ${this.#goneUs} us but was renewed at ${callUs}`,
+      () => `lease ${this.id} expired at ${this.#expiredUs} us but was renewed at ${callUs}`,
     );
     const us = (ttlSec * 1_000_000) / (1 + this.#driftMax / 1000);
-    this.#promisedUs = Math.max(this.#promisedUs, callUs + us);
+    this.#validUntilUs = Math.max(this.#validUntilUs, callUs + us);
     this.#check();
   }
 
-  /** Somebody who must know says that there is no such lease. */
-  onExited(): void {
-    this.#goneUs ??= this.#nowUs();
+  /** The cluster reports that the lease no longer exists. */
+  onExpired(): void {
+    this.#expiredUs ??= this.#nowUs();
     this.#check();
   }
 
   onKeyPut(version: number): void {
     check(version === 1, name, () => `${this.key} is put again, as version ${version}`);
-    check(this.#goneUs === undefined, name, () => `${this.key} is written after its lease expired`);
-    this.#keyLives = true;
+    check(
+      this.#expiredUs === undefined,
+      name,
+      () => `${this.key} is written after its lease expired`,
+    );
+    this.#keyExists = true;
   }
 
   onKeyDeleted(revision: number): void {
-    check(this.#keyLives, name, () => `${this.key} is deleted at ${revision} and was not there`);
-    this.#keyLives = false;
-    this.onExited();
+    check(this.#keyExists, name, () => `${this.key} is deleted at ${revision} and was not there`);
+    this.#keyExists = false;
+    this.onExpired();
   }
 
   #check(): void {
-    const goneUs = this.#goneUs;
-    if (goneUs === undefined || this.#revokeAsked) return;
+    const expiredUs = this.#expiredUs;
+    if (expiredUs === undefined || this.#isRevokeRequested) return;
     check(
-      goneUs >= this.#promisedUs,
+      expiredUs >= this.#validUntilUs,
       name,
-      () => `lease ${this.id} ends at ${goneUs} us, promised until ${this.#promisedUs} us`,
+      () => `lease ${this.id} ends at ${expiredUs} us, promised until ${this.#validUntilUs} us`,
     );
   }
 }

@@ -5,32 +5,32 @@ import type { AppliedChange } from "./history.ts";
 
 const name = "locks";
 
-/** The line in which all lock clients stand, and how its keys begin. */
-export const lockLine = "q";
-const lockKeysFrom = `${lockLine}/`;
+/** The lock for which all lock clients wait, and the prefix of its keys. */
+export const lockName = "q";
+const lockKeysFrom = `${lockName}/`;
 
-/** A place in line, from the revision that made it to the one that took it away. */
-interface PlaceLife {
+/** A waiter's key, with the revisions that created and deleted it. */
+interface Waiter {
   readonly key: string;
   readonly created: number;
-  gone: number;
+  deleted: number;
 }
 
-export interface GivenTurn {
+export interface LockGrant {
   readonly key: string;
   readonly createRevision: number;
-  /** Of the answer. */
+  /** Of the response. */
   readonly revision: number;
-  /** The lock must have been its place's at this revision or, if it is younger, at its beginning. */
+  /** The waiter's key must still exist at this revision. */
   readonly floor: number;
 }
 
 export class LockChecker {
-  readonly #lives: PlaceLife[] = [];
+  readonly #waiters: Waiter[] = [];
 
-  /** Places that nobody has taken away. */
-  get livingKeys(): readonly string[] {
-    return this.#lives.filter(({ gone }) => gone === Infinity).map(({ key }) => key);
+  /** Waiter keys that still exist. */
+  get liveKeys(): readonly string[] {
+    return this.#waiters.filter(({ deleted }) => deleted === Infinity).map(({ key }) => key);
   }
 
   /** Whether a revision is that of locks alone. */
@@ -39,22 +39,32 @@ export class LockChecker {
   }
 
   onRevision(revision: number, changes: readonly AppliedChange[]): void {
-    for (const { key, pair } of changes) {
-      const living = this.#lives.findLast((life) => life.key === key && life.gone === Infinity);
-      if (pair === undefined && living !== undefined) living.gone = revision;
-      if (pair === undefined) continue;
-      check(living === undefined, name, () => `${key} is queued twice, again at ${revision}`);
-      this.#lives.push({ key, created: revision, gone: Infinity });
+    for (const { key, state } of changes) {
+      const live = this.#waiters.findLast(
+        (waiter) => waiter.key === key && waiter.deleted === Infinity,
+      );
+      if (state === undefined && live !== undefined) live.deleted = revision;
+      if (state === undefined) continue;
+      check(live === undefined, name, () => `${key} is queued twice, again at ${revision}`);
+      this.#waiters.push({ key, created: revision, deleted: Infinity });
     }
   }
 
-  onTurn({ key, createRevision, revision, floor }: GivenTurn): void {
-    const life = this.#lives.find((each) => each.key === key && each.created === createRevision);
-    check(life !== undefined, name, () => `${key} holds the lock but was never queued`);
-    const isAlive = life.gone > Math.max(revision, floor);
-    const { gone } = life;
-    check(isAlive, name, () => `${key} is given the lock at ${revision}/${floor}, gone at ${gone}`);
-    const before = this.#lives.find((each) => each.created < life.created && each.gone > revision);
+  onGrant({ key, createRevision, revision, floor }: LockGrant): void {
+    const waiter = this.#waiters.find(
+      (each) => each.key === key && each.created === createRevision,
+    );
+    check(waiter !== undefined, name, () => `${key} holds the lock but was never queued`);
+    const isAlive = waiter.deleted > Math.max(revision, floor);
+    const { deleted } = waiter;
+    check(
+      isAlive,
+      name,
+      () => `${key} is given the lock at ${revision}/${floor}, gone at ${deleted}`,
+    );
+    const before = this.#waiters.find(
+      (each) => each.created < waiter.created && each.deleted > revision,
+    );
     check(
       before === undefined,
       name,

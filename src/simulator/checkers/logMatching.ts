@@ -1,5 +1,5 @@
 // Log matching: two logs with the same term at an index agree on everything up to it. Each entry is
-// looked at when it is saved: that the one before it agrees makes the rest follow by induction.
+// checked when it is saved: that the one before it agrees makes the rest follow by induction.
 
 import { LogIndex, type MemberId, type Term } from "../../base/brand.ts";
 import { equalBytes } from "../../base/bytes.ts";
@@ -25,12 +25,12 @@ export class LogMatching {
     if (first === undefined) return;
     let before = log.term(LogIndex(first.index - 1));
     for (const entry of entries) {
-      this.#see(id, entry, before);
+      this.#record(id, entry, before);
       before = entry.term;
     }
   }
 
-  #see(id: MemberId, entry: Entry, before: Term | undefined): void {
+  #record(id: MemberId, entry: Entry, before: Term | undefined): void {
     const newest = this.#known[entry.index];
     let known = newest;
     while (known !== undefined && known.entry.term !== entry.term) known = known.other;

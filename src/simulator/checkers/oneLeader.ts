@@ -30,7 +30,7 @@ export class OneLeader {
     this.#votes.delete(id);
   }
 
-  /** What the member's disk holds now, as the member was told or as it found it. */
+  /** The durable hard state, after a sync or a restart. */
   onDurable(id: MemberId, { term, vote }: HardState): void {
     const last = this.#votes.get(id);
     // Nearly every save repeats both.

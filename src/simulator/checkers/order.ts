@@ -1,13 +1,12 @@
-// Linearizability of the whole store by a witness: the order that the revisions suggest. Revisions are
-// only believed to have been drawn in some order; whether that order explains every answer and respects
-// real time is checked here from calls, returns and values alone. A witness that holds is a proof, found
-// without a search; without one the search of each key (registers.ts) has the word.
+// Checks linearizability of the whole store with a witness: the order of the revisions. Only calls,
+// returns and values decide whether that order explains every response and respects real time. A
+// valid witness is a proof that needs no search; otherwise each key is searched (registers.ts).
 import { describeOperation, type Operation } from "../operation.ts";
 
 /** What an operation found and did, of all keys at once. */
 export interface StoreCall {
   readonly op: Operation;
-  /** Place in the order; of one place first what made the revision, then the others by calls. */
+  /** Position in the order. The operation that created a revision precedes those that read it. */
   readonly revision: number;
   readonly madeRevision: boolean;
   readonly found: ReadonlyMap<string, string | undefined>;

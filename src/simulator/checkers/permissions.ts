@@ -1,5 +1,5 @@
-// Who may do what, by a model of its own that reads the committed log: every write and every look at the keys
-// of users must have been allowed, or refused, by the rights of that very place in the log.
+// Checks permissions with an independent model that replays the committed log. Every read and write
+// must be allowed or denied according to the permissions at its log position.
 
 import type { MemberId } from "../../base/brand.ts";
 import { EtcdError, errNoSpace } from "../../base/errors.ts";
@@ -37,15 +37,15 @@ export interface ReadAttempt {
 export const authVersionOf = (auth: Pick<AuthState, "revision" | "isEnabled">): number =>
   auth.revision + Number(auth.isEnabled);
 
-type Verdict = "allowed" | string;
+type Decision = "allowed" | string;
 const denied = "etcdserver: permission denied";
 const oldRevision = "etcdserver: revision of auth store is old";
-const nobody = "etcdserver: user name is empty";
+const emptyUser = "etcdserver: user name is empty";
 
 export class PermissionChecker {
-  /** What each value came to, as its writer was told. */
-  readonly #told = new Map<string, Verdict>();
-  readonly #looks: ReadAttempt[] = [];
+  /** The response that the writer of each value received. */
+  readonly #responses = new Map<string, Decision>();
+  readonly #reads: ReadAttempt[] = [];
   /** Values in the order of their revisions. */
   readonly #written: string[] = [];
 
@@ -54,68 +54,76 @@ export class PermissionChecker {
   }
 
   onRevision(changes: readonly AppliedChange[]): void {
-    for (const { pair } of changes) this.#written.push(pair?.value ?? "");
+    for (const { state } of changes) this.#written.push(state?.value ?? "");
   }
 
   onResponse(value: string, rejection: string | undefined): void {
-    this.#told.set(value, rejection ?? "allowed");
+    this.#responses.set(value, rejection ?? "allowed");
   }
 
-  onRead(look: ReadAttempt): void {
-    this.#looks.push(look);
+  onRead(read: ReadAttempt): void {
+    this.#reads.push(read);
   }
 
-  /** @param entries all that is committed; every member has applied it. @returns how much was judged. */
+  /**
+   * @param entries all that is committed; every member has applied it. @returns the number of
+   * checked operations.
+   */
   finish(entries: readonly Entry[]): { readonly rejected: number; readonly allowed: number } {
-    const versionOf = (look: ReadAttempt): number => look.authVersion ?? Number.MAX_SAFE_INTEGER;
-    const looks = this.#looks.toSorted(
+    const versionOf = (read: ReadAttempt): number => read.authVersion ?? Number.MAX_SAFE_INTEGER;
+    const reads = this.#reads.toSorted(
       (a, b) => a.applied - b.applied || versionOf(a) - versionOf(b),
     );
     const model = new PermissionModel();
     const allowed: string[] = [];
     let [rejected, next] = [0, 0];
-    const judgeLooks = (index: number): void => {
+    const checkReads = (index: number): void => {
       for (
-        let look = looks[next];
-        look !== undefined && look.applied <= index;
-        look = looks[next]
+        let read = reads[next];
+        read !== undefined && read.applied <= index;
+        read = reads[next]
       ) {
-        if (look.applied === index && versionOf(look) > model.version) return;
+        if (read.applied === index && versionOf(read) > model.version) return;
         next++;
-        const wanted = model.verdict(look.user, look.key, "read");
-        if (wanted !== "allowed") rejected++;
-        this.#compare(`${look.user} reads ${look.key} at ${look.applied}`, wanted, look.rejection);
+        const expected = model.decide(read.user, read.key, "read");
+        if (expected !== "allowed") rejected++;
+        this.#compare(
+          `${read.user} reads ${read.key} at ${read.applied}`,
+          expected,
+          read.rejection,
+        );
       }
     };
     for (const entry of entries) {
-      judgeLooks(entry.index);
-      const onPut: OnPut = (value, verdict) => {
-        if (verdict === "allowed") allowed.push(value);
+      checkReads(entry.index);
+      const onPut: OnPut = (value, decision) => {
+        if (decision === "allowed") allowed.push(value);
         else rejected++;
-        const told = this.#told.get(value);
-        if (told !== undefined) this.#compare(`the put of ${value}`, verdict, told);
+        const responses = this.#responses.get(value);
+        if (responses !== undefined) this.#compare(`the put of ${value}`, decision, responses);
       };
-      model.apply(entry, onPut, () => judgeLooks(entry.index));
+      model.apply(entry, onPut, () => checkReads(entry.index));
     }
-    judgeLooks(Number.POSITIVE_INFINITY);
+    checkReads(Number.POSITIVE_INFINITY);
     const isSame = `${this.#written}` === `${allowed}`;
     check(isSame, name, () => `written: ${this.#written}; allowed: ${allowed}`);
     return { rejected, allowed: allowed.length };
   }
 
-  #compare(what: string, wanted: Verdict, told: Verdict = "allowed"): void {
-    if (told !== wanted) throw new Violation(name, `${what}: "${told}", and not "${wanted}"`);
+  #compare(what: string, expected: Decision, responses: Decision = "allowed"): void {
+    if (responses !== expected)
+      throw new Violation(name, `${what}: "${responses}", and not "${expected}"`);
   }
 }
 
-type OnPut = (value: string, verdict: Verdict) => void;
+type OnPut = (value: string, decision: Decision) => void;
 
 /** Users, roles and keys one by one: no ranges, no caches. */
 class PermissionModel {
   #isEnabled = false;
   #revision = 1;
   /** Members with a NOSPACE alarm. */
-  readonly #full = new Set<bigint>();
+  readonly #alarmedMembers = new Set<bigint>();
   readonly #users = new Map<string, Set<string>>();
   /** By role, then key: 0 to read, 1 to write, 2 for both. */
   readonly #roles = new Map<string, Map<string, number>>();
@@ -129,9 +137,10 @@ class PermissionModel {
     if (entry.kind !== EntryKind.normal || entry.data.length === 0) return;
     const { data } = entry;
     const { member, incarnation, sequence } = batchOrigin(data);
-    const [life, last] = this.#last.get(member) ?? [0, 0];
+    const [lastIncarnation, last] = this.#last.get(member) ?? [0, 0];
     // Proposed twice, and applied once.
-    if (incarnation < life || (incarnation === life && sequence <= last)) return;
+    if (incarnation < lastIncarnation || (incarnation === lastIncarnation && sequence <= last))
+      return;
     this.#last.set(member, [incarnation, sequence]);
     forEachCommand(data, (kind, from, to) => {
       beforeCommand();
@@ -152,9 +161,9 @@ class PermissionModel {
     });
   }
 
-  verdict(user: string, key: string, right: "read" | "write"): Verdict {
+  decide(user: string, key: string, right: "read" | "write"): Decision {
     if (!this.#isEnabled) return "allowed";
-    if (user === "") return nobody;
+    if (user === "") return emptyUser;
     const other = right === "read" ? 1 : 0;
     const roles = [...(this.#users.get(user) ?? [])];
     const kinds = roles.map((role) => this.#roles.get(role)?.get(key));
@@ -167,34 +176,34 @@ class PermissionModel {
     by: { readonly user: string; readonly isOwner: boolean; readonly authRevision: number },
     onPut: OnPut,
   ): void {
-    const mayAll = by.isOwner || !this.#isEnabled;
+    const isUnrestricted = by.isOwner || !this.#isEnabled;
     if (kind === CommandKind.auth) {
       const change = decodeAuthChange(body);
-      if (mayAll && !(change instanceof Malformed)) this.#change(change);
-    } else if (kind === CommandKind.alarm && mayAll) {
+      if (isUnrestricted && !(change instanceof Malformed)) this.#change(change);
+    } else if (kind === CommandKind.alarm && isUnrestricted) {
       this.#alarm(body);
     } else if (kind === CommandKind.put) {
       const put = decodePutRequest(body);
       const key = put instanceof Malformed ? "" : Buffer.from(put.key).toString();
       if (put instanceof Malformed || !key.startsWith(guardedFrom)) return;
-      const isOld = !mayAll && by.user !== "" && by.authRevision < this.#revision;
-      const verdict = mayAll ? "allowed" : this.verdict(by.user, key, "write");
-      onPut(Buffer.from(put.value).toString(), this.#withQuota(isOld ? oldRevision : verdict));
+      const isOld = !isUnrestricted && by.user !== "" && by.authRevision < this.#revision;
+      const decision = isUnrestricted ? "allowed" : this.decide(by.user, key, "write");
+      onPut(Buffer.from(put.value).toString(), this.#withQuota(isOld ? oldRevision : decision));
     }
   }
 
-  #withQuota(verdict: Verdict): Verdict {
-    return this.#full.size > 0 ? errNoSpace.message : verdict;
+  #withQuota(decision: Decision): Decision {
+    return this.#alarmedMembers.size > 0 ? errNoSpace.message : decision;
   }
 
   #alarm(body: Uint8Array): void {
     const request = decodeAlarmRequest(body);
     if (request instanceof Malformed) return;
-    if (request.action === AlarmAction.activate) this.#full.add(request.memberId);
-    else this.#full.delete(request.memberId);
+    if (request.action === AlarmAction.activate) this.#alarmedMembers.add(request.memberId);
+    else this.#alarmedMembers.delete(request.memberId);
   }
 
-  /** Only what user clients ask for; none of it is refused for another reason than that it is so already. */
+  /** Supports only the changes that user clients request. They fail only if they are redundant. */
   #change(change: AuthChange): void {
     const before = JSON.stringify([...this.#users].map(([user, roles]) => [user, [...roles]]));
     const roles = this.#users.get("name" in change ? change.name : "");
@@ -241,10 +250,10 @@ class PermissionModel {
   }
 }
 
-/** As a client would tell it. */
-export const rejectionOf = (look: () => unknown): string | undefined => {
+/** The error message that a client would receive. */
+export const rejectionOf = (read: () => unknown): string | undefined => {
   try {
-    look();
+    read();
     return undefined;
   } catch (error) {
     if (error instanceof EtcdError) return error.message;

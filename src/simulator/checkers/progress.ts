@@ -4,7 +4,7 @@ import type { SimMember } from "../simMember.ts";
 import { check } from "../violation.ts";
 
 const name = "progress";
-/** For what a member that died had asked for. */
+/** Time for the pending proposals of crashed members to be applied. */
 const lateUs = 2_000_000;
 /** A request may wait for its time and once more for the batches before it, on a slow clock. */
 const requestsEndUs = 20_000_000;
@@ -14,12 +14,12 @@ const stepUs = 20_000;
 /** What is left of the longest lease, once more for a new leader, and the way through the log. */
 const leasesEndUs = 30_000_000;
 
-/** Runs the healed cluster. @throws {Violation} when it does not come to rest as it should. */
+/** Runs the healed cluster. @throws {Violation} when it does not converge. */
 export function checkProgress(cluster: SimCluster): void {
   const { workload, members, watchClients } = cluster;
   // What a slow disk was given before it healed still takes its time.
   const slowUs = Math.max(...members.map(({ disk }) => disk.idleUs - cluster.queue.nowUs), 0);
-  cluster.run(slowUs + cluster.odds.load.afterUs);
+  cluster.run(slowUs + cluster.config.load.afterUs);
   workload.end();
   for (const client of watchClients) client.settle();
   for (const client of cluster.leaseClients) client.end();
@@ -37,7 +37,7 @@ export function checkProgress(cluster: SimCluster): void {
     () => cluster.operator.openCount === 0,
     () => `${cluster.operator.openCount} membership changes do not finish`,
   );
-  // What a member that died had asked for may still be on its way.
+  // Proposals of a crashed member may still be in transit.
   cluster.run(lateUs);
   waitFor(
     cluster,
@@ -52,11 +52,11 @@ export function checkProgress(cluster: SimCluster): void {
     () => hasLeaderCommittedAll(members),
     () => "no leader commits its whole log",
   );
-  // Nobody asks for anything: what was lost on the way has to be sent again all the same.
+  // Lost messages must be sent again even without new requests.
   waitFor(
     cluster,
     serveUs,
-    () => haveAppliedAlike(members),
+    () => haveEqualAppliedIndex(members),
     () => "an idle member does not catch up",
   );
   checkMaintenanceEnds(cluster);
@@ -65,7 +65,7 @@ export function checkProgress(cluster: SimCluster): void {
   waitFor(
     cluster,
     serveUs,
-    () => haveAppliedAlike(members),
+    () => haveEqualAppliedIndex(members),
     () => "applied indexes do not converge",
   );
   checkHashes(cluster);
@@ -85,7 +85,7 @@ export function checkConverges(cluster: SimCluster): void {
   waitFor(
     cluster,
     requestsEndUs,
-    () => workload.openCount === 0 && haveAppliedAlike(members),
+    () => workload.openCount === 0 && haveEqualAppliedIndex(members),
     () => "the members do not converge",
   );
 }
@@ -107,15 +107,15 @@ function checkMaintenanceEnds(cluster: SimCluster): void {
 
 function checkLeasesEnd(cluster: SimCluster): void {
   const { checkers, members } = cluster;
-  const livingKeys = (): readonly string[] => [
-    ...checkers.leases.livingKeys,
-    ...checkers.locks.livingKeys,
+  const liveKeys = (): readonly string[] => [
+    ...checkers.leases.liveKeys,
+    ...checkers.locks.liveKeys,
   ];
   waitFor(
     cluster,
     leasesEndUs,
-    () => livingKeys().length === 0,
-    () => `${livingKeys().join()} remain after their leases expired`,
+    () => liveKeys().length === 0,
+    () => `${liveKeys().join()} remain after their leases expired`,
   );
   waitFor(
     cluster,
@@ -139,7 +139,7 @@ function waitFor(
 }
 
 function checkServes(cluster: SimCluster, member: SimMember): void {
-  // It may still die of what went wrong before: nobody can be asked then.
+  // An earlier fault may still crash the member.
   waitFor(
     cluster,
     serveUs,
@@ -172,7 +172,7 @@ function hasLeaderCommittedAll(members: readonly SimMember[]): boolean {
   });
 }
 
-function haveAppliedAlike(members: readonly SimMember[]): boolean {
+function haveEqualAppliedIndex(members: readonly SimMember[]): boolean {
   const applied = members.map(({ applier }) => applier?.applied);
   return applied.every((index) => index !== undefined && index === applied[0]);
 }
@@ -181,7 +181,7 @@ function haveAppliedAlike(members: readonly SimMember[]): boolean {
 function checkHashes(cluster: SimCluster): void {
   const hashes = new Map<bigint, string>();
   for (const member of cluster.members) {
-    member.visit((service) =>
+    member.withService((service) =>
       service.hashKv(0, {
         onResult: ({ hash, revision, compactRevision }) => {
           hashes.set(member.id, `${hash} at ${revision}, compacted ${compactRevision}`);
@@ -204,7 +204,7 @@ function checkHashes(cluster: SimCluster): void {
   for (const member of cluster.members) {
     const { id, disk } = member;
     const floor = (): number => Math.max(0, member.applier?.store.compactedRevision ?? 0);
-    const rows = (): number => cluster.checkers.history.rowsBehind(floor());
+    const rows = (): number => cluster.checkers.history.rowCountAfterCompaction(floor());
     waitFor(
       cluster,
       serveUs,

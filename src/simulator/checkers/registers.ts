@@ -1,18 +1,18 @@
-// Linearizability without revisions: each key is a register, and its operations must have an order that
-// explains all answers (Wing and Gong, 1993; with the memo of Lowe, 2017). This judge knows nothing of
-// revisions and nothing of the members, so it also finds a lie that all of those agree on.
+// Linearizability without revisions: each key is a register, and its operations must have an order
+// that explains all responses (Wing and Gong, 1993; with the memo of Lowe, 2017). This checker uses
+// neither revisions nor member state, so it also finds errors on which all members agree.
 import { describeOperation, type Operation } from "../operation.ts";
 import { Violation } from "../violation.ts";
 
 const name = "registers";
-/** Orders looked at for one key; beyond these it is undecided, which is a failure. */
+/** Orders searched for one key; beyond these it is undecided, which is a failure. */
 const searchStepsMax = 1_000_000;
 
-/** What an operation asks of a register and does to it; undefined is "no pair". */
+/** What an operation reads from a register and writes to it; undefined means no key. */
 export interface RegisterCall {
   readonly op: Operation;
   readonly callUs: number;
-  /** Infinite without an answer: then it happened at some time after the call, or never. */
+  /** Infinite without a response: then it happened at some time after the call, or never. */
   readonly returnUs: number;
   /** Values that it must have found; absent: whatever. */
   readonly found?: { readonly value: string | undefined };
@@ -21,12 +21,12 @@ export interface RegisterCall {
 
 /** A beginning of an order: which calls are in it, and the value after them. */
 interface Prefix {
-  /** All answered calls before this one are in. */
+  /** All completed calls before this one are in. */
   readonly low: number;
-  /** Answered calls from `low` on that are in, ascending. */
+  /** Completed calls from `low` on that are in, ascending. */
   readonly ahead: readonly number[];
-  /** Bits of the unanswered calls that are in. */
-  readonly unanswered: bigint;
+  /** Bits of the indeterminate calls that are in. */
+  readonly indeterminate: bigint;
   readonly value: string | undefined;
 }
 
@@ -42,8 +42,8 @@ export function checkRegister(key: string, calls: readonly RegisterCall[]): void
 
 class Search {
   /** In order of calls. */
-  readonly #answered: readonly RegisterCall[];
-  readonly #unanswered: readonly RegisterCall[];
+  readonly #completed: readonly RegisterCall[];
+  readonly #indeterminate: readonly RegisterCall[];
   readonly #seen = new Set<string>();
   #stack: Prefix[] = [];
   /** The furthest that any order came, for the message. */
@@ -52,9 +52,9 @@ class Search {
   constructor(calls: readonly RegisterCall[]) {
     const sorted = [...calls].sort((a, b) => a.callUs - b.callUs || a.op.id - b.op.id);
     const found = new Set(calls.flatMap((call) => call.found?.value ?? []));
-    this.#answered = sorted.filter(({ returnUs }) => returnUs !== Number.POSITIVE_INFINITY);
-    // Values are unique: a write that nobody found can always be left out.
-    this.#unanswered = sorted.filter(
+    this.#completed = sorted.filter(({ returnUs }) => returnUs !== Number.POSITIVE_INFINITY);
+    // Values are unique: a write that was never read can always be left out.
+    this.#indeterminate = sorted.filter(
       ({ returnUs, wrote }) =>
         returnUs === Number.POSITIVE_INFINITY &&
         wrote !== undefined &&
@@ -64,11 +64,11 @@ class Search {
 
   /** @returns undefined for an order, else the call that none could place. */
   run(): RegisterCall | "undecided" | undefined {
-    this.#push({ low: 0, ahead: [], unanswered: 0n, value: undefined });
+    this.#push({ low: 0, ahead: [], indeterminate: 0n, value: undefined });
     for (let steps = 0; ; steps++) {
       const prefix = this.#stack.pop();
-      if (prefix === undefined) return this.#answered[this.#lowMax];
-      if (prefix.low === this.#answered.length) return undefined;
+      if (prefix === undefined) return this.#completed[this.#lowMax];
+      if (prefix.low === this.#completed.length) return undefined;
       if (steps > searchStepsMax) return "undecided";
       this.#lowMax = Math.max(this.#lowMax, prefix.low);
       this.#extend(prefix);
@@ -79,8 +79,8 @@ class Search {
   #extend(prefix: Prefix): void {
     const next: number[] = [];
     let returnUsMin = Number.POSITIVE_INFINITY;
-    for (let i = prefix.low; i < this.#answered.length; i++) {
-      const call = this.#answered[i];
+    for (let i = prefix.low; i < this.#completed.length; i++) {
+      const call = this.#completed[i];
       if (call === undefined || call.callUs > returnUsMin) break;
       if (prefix.ahead.includes(i)) continue;
       returnUsMin = Math.min(returnUsMin, call.returnUs);
@@ -89,23 +89,23 @@ class Search {
     // A read that fits now fits nowhere better.
     const read = next.find((i) => this.#isReadThatFits(i, prefix.value));
     if (read !== undefined) {
-      this.#takeAnswered(prefix, read);
+      this.#takeCompleted(prefix, read);
       return;
     }
-    // Taken from the end of the stack: answered calls are tried first, in order of calls.
-    for (const [bit, call] of this.#unanswered.entries()) {
-      if (call.callUs <= returnUsMin) this.#takeUnanswered(prefix, bit, call);
+    // Taken from the end of the stack: completed calls are tried first, in order of calls.
+    for (const [bit, call] of this.#indeterminate.entries()) {
+      if (call.callUs <= returnUsMin) this.#takeIndeterminate(prefix, bit, call);
     }
-    for (const i of next.reverse()) this.#takeAnswered(prefix, i);
+    for (const i of next.reverse()) this.#takeCompleted(prefix, i);
   }
 
   #isReadThatFits(i: number, value: string | undefined): boolean {
-    const call = this.#answered[i];
+    const call = this.#completed[i];
     return call !== undefined && call.wrote === undefined && fits(call, value);
   }
 
-  #takeAnswered(prefix: Prefix, i: number): void {
-    const call = this.#answered[i];
+  #takeCompleted(prefix: Prefix, i: number): void {
+    const call = this.#completed[i];
     if (call === undefined || !fits(call, prefix.value)) return;
     const ahead = [...prefix.ahead, i].sort((a, b) => a - b);
     let { low } = prefix;
@@ -116,16 +116,16 @@ class Search {
     this.#push({ ...prefix, low, ahead, value: call.wrote ? call.wrote.value : prefix.value });
   }
 
-  #takeUnanswered(prefix: Prefix, bit: number, call: RegisterCall): void {
+  #takeIndeterminate(prefix: Prefix, bit: number, call: RegisterCall): void {
     const mask = 1n << BigInt(bit);
-    const isIn = (prefix.unanswered & mask) !== 0n;
+    const isIn = (prefix.indeterminate & mask) !== 0n;
     if (isIn || call.wrote?.value === prefix.value || !fits(call, prefix.value)) return;
-    this.#push({ ...prefix, unanswered: prefix.unanswered | mask, value: call.wrote?.value });
+    this.#push({ ...prefix, indeterminate: prefix.indeterminate | mask, value: call.wrote?.value });
   }
 
   #push(prefix: Prefix): void {
-    const { low, ahead, unanswered, value } = prefix;
-    const name = `${low};${ahead.join()};${unanswered};${value ?? ""}`;
+    const { low, ahead, indeterminate, value } = prefix;
+    const name = `${low};${ahead.join()};${indeterminate};${value ?? ""}`;
     if (this.#seen.has(name)) return;
     this.#seen.add(name);
     this.#stack.push(prefix);

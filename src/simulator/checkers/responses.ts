@@ -1,15 +1,16 @@
 // Checks linearizability exactly: each response matches the state at its header's revision, and
 // that revision was current between the call and its return.
 //
-// Revisions order all writes, and a read's header names the state that it saw. Put every operation at
-// its revision, reads behind the write of theirs in order of their calls. This order is legal when each
-// answer fits the state at its place, and it respects real time when no operation has a place before
-// one that had returned when it was called. `floor` is stricter than that: it is the highest revision
-// that any member had applied at the call, whether or not a client had heard of it.
+// Revisions order all writes, and a read's header names the state that it saw. Put every operation
+// at its revision, reads behind the write of theirs in order of their calls. This order is legal
+// when each response fits the state at its place, and it respects real time when no operation has a
+// place before one that had returned when it was called. `floor` is stricter than that: it is the
+// highest revision that any member had applied at the call, whether or not a client had heard of
+// it.
 import type { RangeOutcome, TxnOutcome } from "../../state/apply/outcome.ts";
 import { describeOperation, type Guard, keysFrom, keysTo, type Operation } from "../operation.ts";
 import { check, Violation } from "../violation.ts";
-import { type History, type Pair, pairOfRow } from "./history.ts";
+import { decodeRow, type History, type KeyState } from "./history.ts";
 import type { Writes } from "./writes.ts";
 
 const name = "responses";
@@ -25,18 +26,18 @@ export class ResponseChecker {
 
   /** A put, or a txn that put, says that it happened at `revision`. */
   put(op: Operation, key: string, value: string, revision: number): void {
-    const pair = this.#history.at(key, revision);
+    const state = this.#history.at(key, revision);
     check(
-      pair?.modified === revision && pair.value === value,
+      state?.modified === revision && state.value === value,
       name,
       () => `${describeOperation(op)} is acknowledged at ${revision}, which is not there`,
     );
-    this.#happened(op, revision);
+    this.#recordWrite(op, revision);
   }
 
-  /** `row` is the pair before a put or delete at `revision`. */
+  /** `row` is the key-value before a put or delete at `revision`. */
   previous(op: Operation, key: string, row: Uint8Array | undefined, revision: number): void {
-    this.#pair(op, key, row, revision - 1);
+    this.#checkRow(op, key, row, revision - 1);
   }
 
   deleted(
@@ -45,8 +46,8 @@ export class ResponseChecker {
     { count, revision }: { count: number; revision: number },
   ): void {
     if (count === 0) {
-      this.#pair(op, key, undefined, revision);
-      this.#fresh(op, revision);
+      this.#checkRow(op, key, undefined, revision);
+      this.#checkFresh(op, revision);
       return;
     }
     check(
@@ -54,7 +55,7 @@ export class ResponseChecker {
       name,
       () => `${describeOperation(op)} deletes ${count} at ${revision}, which is not there`,
     );
-    this.#happened(op, revision);
+    this.#recordWrite(op, revision);
   }
 
   /** The txn of a clear: a deletion of all keys, then the marker. */
@@ -62,9 +63,9 @@ export class ResponseChecker {
     this.put(op, markerKey, value, result.revision);
     const [first] = result.results;
     const count = first?.kind === "deleteRange" ? first.deleted : -1;
-    const before = this.#living(result.revision - 1).length;
+    const before = this.#liveKeys(result.revision - 1).length;
     check(
-      count === before && this.#living(result.revision).length === 0,
+      count === before && this.#liveKeys(result.revision).length === 0,
       name,
       () => `${describeOperation(op)} says it deleted ${count} of ${before} at ${result.revision}`,
     );
@@ -74,7 +75,7 @@ export class ResponseChecker {
   clearedRows(op: Operation, { results: [first], revision }: TxnOutcome): void {
     const rows = first?.kind === "deleteRange" ? first.prevRows : [];
     const range = { kind: "range", revision, rows, count: rows.length, more: false } as const;
-    this.#rows(op, this.#living(revision - 1).sort(), range, revision - 1);
+    this.#rows(op, this.#liveKeys(revision - 1).sort(), range, revision - 1);
   }
 
   /** @returns what the failed swap read. */
@@ -97,7 +98,7 @@ export class ResponseChecker {
     const [first] = result.results;
     if (first?.kind !== "range")
       throw new Violation(name, `${describeOperation(op)} reads nothing`);
-    this.#fresh(op, revision);
+    this.#checkFresh(op, revision);
     return this.#rows(op, [key], first, revision);
   }
 
@@ -108,22 +109,22 @@ export class ResponseChecker {
     options: { key: string | undefined; at: number; stale: boolean },
   ): ReadonlyMap<string, string> {
     const { key, at, stale } = options;
-    if (!stale) this.#fresh(op, result.revision);
+    if (!stale) this.#checkFresh(op, result.revision);
     check(
       result.revision <= this.#history.latest,
       name,
       () => `${describeOperation(op)} returns a future revision, ${result.revision}`,
     );
     const revision = at > 0 ? at : result.revision;
-    const keys = key === undefined ? this.#living(revision).sort() : [key];
+    const keys = key === undefined ? this.#liveKeys(revision).sort() : [key];
     return this.#rows(op, keys, result, revision);
   }
 
-  #happened(op: Operation, revision: number): void {
+  #recordWrite(op: Operation, revision: number): void {
     this.#writes.onDone(op, revision);
   }
 
-  #fresh(op: Operation, revision: number): void {
+  #checkFresh(op: Operation, revision: number): void {
     check(
       revision >= op.floor,
       name,
@@ -131,62 +132,64 @@ export class ResponseChecker {
     );
   }
 
-  #living(revision: number): string[] {
-    return this.#history.living({ from: keysFrom, to: keysTo, revision });
+  #liveKeys(revision: number): string[] {
+    return this.#history.liveKeys({ from: keysFrom, to: keysTo, revision });
   }
 
-  /** The rows must be exactly the living ones of `keys`, in this order. */
+  /** The rows must be exactly the existing ones of `keys`, in this order. */
   #rows(
     op: Operation,
     keys: readonly string[],
     result: RangeOutcome,
     revision: number,
   ): ReadonlyMap<string, string> {
-    const living = keys.filter((key) => this.#history.at(key, revision) !== undefined);
+    const liveKeys = keys.filter((key) => this.#history.at(key, revision) !== undefined);
     const seen = new Map<string, string>();
     check(
-      result.rows.length === living.length && result.count === living.length && !result.more,
+      result.rows.length === liveKeys.length && result.count === liveKeys.length && !result.more,
       name,
       () =>
-        `${describeOperation(op)} finds ${result.rows.length} of ${living.length} at ${revision}`,
+        `${describeOperation(op)} finds ${result.rows.length} of ${liveKeys.length} at ${revision}`,
     );
-    for (const [i, key] of living.entries()) {
-      const value = this.#pair(op, key, result.rows[i], revision);
+    for (const [i, key] of liveKeys.entries()) {
+      const value = this.#checkRow(op, key, result.rows[i], revision);
       if (value !== undefined) seen.set(key, value);
     }
     return seen;
   }
 
-  #pair(
+  #checkRow(
     op: Operation,
     key: string,
     row: Uint8Array | undefined,
     revision: number,
   ): string | undefined {
     const want = this.#history.at(key, revision);
-    const found = row === undefined ? undefined : pairOfRow(row);
+    const found = row === undefined ? undefined : decodeRow(row);
     check(
-      found === undefined ? want === undefined : found.key === key && isSamePair(found.pair, want),
+      found === undefined
+        ? want === undefined
+        : found.key === key && isSameState(found.state, want),
       name,
       () =>
-        `${describeOperation(op)} sees ${describe(found?.pair)} at ${revision}, it is ${describe(want)}`,
+        `${describeOperation(op)} sees ${describe(found?.state)} at ${revision}, it is ${describe(want)}`,
     );
     return want?.value;
   }
 }
 
-function holds(guard: Guard, pair: Pair | undefined): boolean {
+function holds(guard: Guard, state: KeyState | undefined): boolean {
   switch (guard.kind) {
     case "value":
-      return pair?.value === guard.value;
+      return state?.value === guard.value;
     case "mod":
-      return (pair?.modified ?? 0) === guard.revision;
+      return (state?.modified ?? 0) === guard.revision;
     case "absent":
-      return pair === undefined;
+      return state === undefined;
   }
 }
 
-function isSamePair(a: Pair, b: Pair | undefined): boolean {
+function isSameState(a: KeyState, b: KeyState | undefined): boolean {
   return (
     b !== undefined &&
     a.value === b.value &&
@@ -196,7 +199,7 @@ function isSamePair(a: Pair, b: Pair | undefined): boolean {
   );
 }
 
-const describe = (pair: Pair | undefined): string =>
-  pair === undefined
+const describe = (state: KeyState | undefined): string =>
+  state === undefined
     ? "nothing"
-    : `${pair.value.slice(0, 12)} (${pair.created}, ${pair.modified}, ${pair.version})`;
+    : `${state.value.slice(0, 12)} (${state.created}, ${state.modified}, ${state.version})`;

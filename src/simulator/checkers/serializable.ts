@@ -1,4 +1,4 @@
-// A serializable read shows some past state whole, and one life of a member never goes back in time.
+// A serializable read returns a consistent past state, and never goes back within an incarnation.
 
 import type { MemberId } from "../../base/brand.ts";
 import type { RangeOutcome } from "../../state/apply/outcome.ts";
@@ -10,38 +10,39 @@ const name = "serializable";
 
 export class Serializable {
   readonly #responses: ResponseChecker;
-  readonly #shown = new Map<MemberId, number>();
+  readonly #revisionMin = new Map<MemberId, number>();
 
   constructor(responses: ResponseChecker) {
     this.#responses = responses;
   }
 
-  /** A new life reads its store, which is older than what the last one held in memory. */
+  /** A new incarnation starts from its store, which may be older than the previous state. */
   onStart(id: MemberId): void {
-    this.#shown.delete(id);
+    this.#revisionMin.delete(id);
   }
 
-  /** Newest revision that the member has answered with; a read that begins now must not be older. */
-  shownBy(id: MemberId): number {
-    return this.#shown.get(id) ?? 0;
+  /** Newest revision that the member has returned; a read that begins now must not be older. */
+  lastRevisionOf(id: MemberId): number {
+    return this.#revisionMin.get(id) ?? 0;
   }
 
   /**
-   * @param asked.shown what `shownBy` was when the read began: a long one may end after newer ones.
-   * @param asked.key   undefined: all keys.
+   * @param options.revisionMin `lastRevisionOf` at the start of the read, which may outlast newer
+   * ones.
+   * @param options.key undefined: all keys.
    */
   read(
     id: MemberId,
     op: Operation,
     result: RangeOutcome,
-    { shown, key }: { readonly shown: number; readonly key: string | undefined },
+    { revisionMin, key }: { readonly revisionMin: number; readonly key: string | undefined },
   ): void {
     check(
-      result.revision >= shown,
+      result.revision >= revisionMin,
       name,
-      () => `${describeOperation(op)}: m${id} goes back from ${shown} to ${result.revision}`,
+      () => `${describeOperation(op)}: m${id} goes back from ${revisionMin} to ${result.revision}`,
     );
-    this.#shown.set(id, Math.max(this.shownBy(id), result.revision));
+    this.#revisionMin.set(id, Math.max(this.lastRevisionOf(id), result.revision));
     this.#responses.read(op, result, { key, at: 0, stale: true });
   }
 }

@@ -15,21 +15,21 @@ export class WatchLag {
   readonly #upToDate = new Set<WatchId>();
   #applier: SimMember["applier"];
   #isStalled = false;
-  #progressOwed = 0;
+  #pendingProgress = 0;
 
   constructor(member: SimMember) {
     this.#member = member;
     this.#applier = member.applier;
   }
 
-  get isProgressOwed(): boolean {
-    return this.#progressOwed > 0;
+  get isProgressPending(): boolean {
+    return this.#pendingProgress > 0;
   }
 
   onCreate(id: WatchId, start: number): void {
     this.#noticeSnapshot();
     this.#starts.set(id, start);
-    this.#progressOwed = 0;
+    this.#pendingProgress = 0;
     if (!this.#isStalled && (start === 0 || start > this.#revision)) this.#upToDate.add(id);
   }
 
@@ -49,13 +49,13 @@ export class WatchLag {
       ([id, start]) => this.#upToDate.has(id) && start <= this.#revision + 1,
     );
     if (!isDue || this.#starts.size === 0) return;
-    this.#progressOwed++;
+    this.#pendingProgress++;
     this.#member.later(pollUs, () => this.#checkProgress());
   }
 
   onProgress(id: WatchId | undefined): void {
     this.#noticeSnapshot();
-    if (id === undefined && this.#progressOwed > 0) this.#progressOwed--;
+    if (id === undefined && this.#pendingProgress > 0) this.#pendingProgress--;
     if (this.#isStalled) return;
     for (const each of id === undefined ? this.#starts.keys() : [id]) this.#upToDate.add(each);
   }
@@ -76,7 +76,7 @@ export class WatchLag {
 
   #checkProgress(): void {
     this.#noticeSnapshot();
-    if (!this.isProgressOwed) return;
+    if (!this.isProgressPending) return;
     const isWorking = this.#member.member?.internals.hub.isCatchingUp === true;
     check(isWorking, name, () => `m${this.#member.id} ignores a progress request`);
     this.#member.later(pollUs, () => this.#checkProgress());
@@ -89,6 +89,6 @@ export class WatchLag {
 
   #onLag(): void {
     this.#upToDate.clear();
-    this.#progressOwed = 0;
+    this.#pendingProgress = 0;
   }
 }

@@ -4,11 +4,11 @@ import { toLatin1 } from "../../base/bytes.ts";
 import type { KeyValue } from "../../protocol/proto/kv.ts";
 import { EventType, type WatchEventMessage } from "../../protocol/proto/watch.ts";
 import { check } from "../violation.ts";
-import type { AppliedChange, History, Pair } from "./history.ts";
+import type { AppliedChange, History, KeyState } from "./history.ts";
 
 const name = "watches";
 
-/** What a watcher asks for. */
+/** A watcher's key range and options. */
 export interface Watched {
   readonly from: string;
   /** undefined: the one key. */
@@ -20,9 +20,9 @@ export interface Watched {
 
 export class WatchChecker {
   readonly #history: History;
-  /** Highest revision that anybody asked to compact. */
+  /** Highest revision that any client requested to compact. */
   #compacted = 0;
-  /** Events that were judged. */
+  /** Events that were checked. */
   events = 0;
 
   constructor(history: History) {
@@ -47,10 +47,10 @@ export class WatchView {
   readonly watched: Watched;
   readonly #title: string;
   readonly #checker: WatchChecker;
-  /** Everything wanted below this has been told. */
+  /** All expected events below this revision were received. */
   #next: number;
-  /** Events of an answer that is not complete. */
-  #pieces: WatchEventMessage[] = [];
+  /** Events of an incomplete, fragmented response. */
+  #fragments: WatchEventMessage[] = [];
 
   constructor(title: string, watched: Watched, parts: { checker: WatchChecker; next: number }) {
     this.watched = watched;
@@ -59,104 +59,104 @@ export class WatchView {
     this.#next = parts.next;
   }
 
-  /** Where it has to go on. */
+  /** The revision from which it resumes. */
   get next(): number {
     return this.#next;
   }
 
-  /** Nothing that it wants is there and was not told. */
+  /** All expected events were received. */
   get isComplete(): boolean {
-    return this.#wanted(this.#checker.history.latest).length === 0;
+    return this.#expected(this.#checker.history.latest).length === 0;
   }
 
-  /** Parts of an answer whose rest will not come count for nothing. */
+  /** Discards the fragments of an incomplete response. */
   onStreamLost(): void {
-    this.#pieces = [];
+    this.#fragments = [];
   }
 
   onEvents(
     events: readonly WatchEventMessage[],
     { revision, fragment }: { revision: number; fragment: boolean },
   ): void {
-    this.#pieces.push(...events);
+    this.#fragments.push(...events);
     if (fragment) return;
-    const told = this.#pieces;
-    this.#pieces = [];
-    const last = revisionOf(told.at(-1));
-    this.#check(told.length > 0, () => "a response without events");
+    const received = this.#fragments;
+    this.#fragments = [];
+    const last = revisionOf(received.at(-1));
+    this.#check(received.length > 0, () => "a response without events");
     this.#check(revision >= last, () => `events up to ${last} under the header of ${revision}`);
-    this.#compare(told, this.#wanted(last));
-    this.#checker.events += told.length;
+    this.#compare(received, this.#expected(last));
+    this.#checker.events += received.length;
     this.#next = last + 1;
   }
 
-  /** Everything up to `revision` was told, it says. */
+  /** The member claims to have sent all events up to `revision`. */
   onProgress(revision: number): void {
-    const [missing] = this.#wanted(revision);
+    const [missing] = this.#expected(revision);
     this.#check(
-      missing === undefined && this.#pieces.length === 0,
+      missing === undefined && this.#fragments.length === 0,
       () => `progress ${revision}, but ${missing?.change.key} changed at ${missing?.revision}`,
     );
     this.#next = Math.max(this.#next, revision + 1);
   }
 
-  /** It cannot go on from where it was. */
+  /** The watcher was cancelled because of a compaction. */
   onCompacted(floor: number): void {
-    const isHonest = this.#next < floor && floor <= this.#checker.compacted;
+    const isJustified = this.#next < floor && floor <= this.#checker.compacted;
     this.#check(
-      isHonest,
+      isJustified,
       () => `compacted ${floor}, the highest requested is ${this.#checker.compacted}`,
     );
     this.#next = floor;
   }
 
-  #wanted(last: number): { readonly revision: number; readonly change: AppliedChange }[] {
-    const wanted = [];
+  #expected(last: number): { readonly revision: number; readonly change: AppliedChange }[] {
+    const expected = [];
     for (let revision = this.#next; revision <= last; revision++) {
       for (const change of this.#checker.history.changesOf(revision)) {
-        if (this.#wants(change)) wanted.push({ revision, change });
+        if (this.#wants(change)) expected.push({ revision, change });
       }
     }
-    return wanted;
+    return expected;
   }
 
-  #wants({ key, pair }: AppliedChange): boolean {
+  #wants({ key, state }: AppliedChange): boolean {
     const { from, to, noPut, noDelete } = this.watched;
     const isWithin = to === undefined ? key === from : key >= from && key < to;
-    return isWithin && !(pair === undefined ? noDelete : noPut);
+    return isWithin && !(state === undefined ? noDelete : noPut);
   }
 
   #compare(
-    told: readonly WatchEventMessage[],
-    wanted: readonly { readonly revision: number; readonly change: AppliedChange }[],
+    received: readonly WatchEventMessage[],
+    expected: readonly { readonly revision: number; readonly change: AppliedChange }[],
   ): void {
-    for (let i = 0; i < Math.max(told.length, wanted.length); i++) {
-      const [event, want] = [told[i], wanted[i]];
+    for (let i = 0; i < Math.max(received.length, expected.length); i++) {
+      const [event, want] = [received[i], expected[i]];
       const agrees =
         event !== undefined &&
         want !== undefined &&
-        this.#isTrue(event, want.change, want.revision) &&
-        this.#isPreviousTrue(event, want.change.key, want.revision);
+        this.#matches(event, want.change, want.revision) &&
+        this.#matchesPrevious(event, want.change.key, want.revision);
       this.#check(
         agrees,
         () =>
           `received ${describeEvent(event)}, but ${want?.change.key} changed at ${want?.revision} to ` +
-          `${want?.change.pair?.value.slice(0, 12) ?? "nothing"}`,
+          `${want?.change.state?.value.slice(0, 12) ?? "nothing"}`,
       );
     }
   }
 
-  #isTrue({ type, kv }: WatchEventMessage, { key, pair }: AppliedChange, at: number): boolean {
+  #matches({ type, kv }: WatchEventMessage, { key, state }: AppliedChange, at: number): boolean {
     if (kv === undefined || toLatin1(kv.key) !== key || kv.modRevision !== at) return false;
-    if (pair === undefined) return type === EventType.delete && kv.value.length === 0;
-    return type === EventType.put && isPair(kv, pair);
+    if (state === undefined) return type === EventType.delete && kv.value.length === 0;
+    return type === EventType.put && matchesState(kv, state);
   }
 
   /** It may be missing when it was compacted, and only then. */
-  #isPreviousTrue({ prevKv }: WatchEventMessage, key: string, at: number): boolean {
+  #matchesPrevious({ prevKv }: WatchEventMessage, key: string, at: number): boolean {
     const before = this.watched.prevKv ? this.#checker.history.at(key, at - 1) : undefined;
     if (prevKv === undefined) return before === undefined || at - 1 < this.#checker.compacted;
-    return before !== undefined && toLatin1(prevKv.key) === key && isPair(prevKv, before);
+    return before !== undefined && toLatin1(prevKv.key) === key && matchesState(prevKv, before);
   }
 
   #check(condition: boolean, message: () => string): void {
@@ -166,7 +166,7 @@ export class WatchView {
 
 const revisionOf = (event: WatchEventMessage | undefined): number => event?.kv?.modRevision ?? 0;
 
-function isPair(kv: KeyValue, { value, created, modified, version }: Pair): boolean {
+function matchesState(kv: KeyValue, { value, created, modified, version }: KeyState): boolean {
   return (
     kv.createRevision === created &&
     kv.modRevision === modified &&

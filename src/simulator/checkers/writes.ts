@@ -1,5 +1,5 @@
-// Every acknowledged write is in the history at its revision, every write of the history was asked for,
-// none happens twice or before it was asked for, and none that was refused for certain happens at all.
+// Every acknowledged write is in the history at its revision, and every write in the history was
+// requested. None is applied twice, before its request, or after a definite rejection.
 import { type Action, describeOperation, type Operation } from "../operation.ts";
 import { check, Violation } from "../violation.ts";
 import type { AppliedChange } from "./history.ts";
@@ -18,7 +18,7 @@ export class Writes {
   readonly #revisions: (number | undefined)[] = [];
   readonly #operations: (Operation | undefined)[] = [];
   readonly #deletes: Operation[] = [];
-  /** Revisions that deleted a key and put nothing: only their answers tell whose they are. */
+  /** Revisions that deleted a key and put nothing: only responses identify their operations. */
   readonly #tombstones: Tombstone[] = [];
 
   onCall(op: Operation): void {
@@ -27,26 +27,26 @@ export class Writes {
     if (op.action.kind === "delete") this.#deletes.push(op);
   }
 
-  /** Where an operation was seen to happen, answered or not; complete after `finish`. */
+  /** Where an operation was seen to happen, acknowledged or not; complete after `finish`. */
   revisionOf(op: Operation): number | undefined {
     return this.#revisions[op.id];
   }
 
   /** A revision was applied for the first time. */
   onRevision(revision: number, changes: readonly AppliedChange[], nowUs: number): void {
-    const put = changes.find(({ pair }) => pair !== undefined);
-    if (put?.pair === undefined) {
+    const put = changes.find(({ state }) => state !== undefined);
+    if (put?.state === undefined) {
       const [first] = changes;
       check(changes.length === 1 && first !== undefined, name, () => `${revision} deletes no key`);
       this.#tombstones.push({ key: first.key, revision, appliedUs: nowUs });
       return;
     }
-    const op = this.#byValue.get(put.pair.value);
+    const op = this.#byValue.get(put.state.value);
     check(op !== undefined, name, () => `revision ${revision} puts a value that no client sent`);
     this.#claim(op, revision);
   }
 
-  /** A write was answered with the revision at which it happened. */
+  /** A write was acknowledged with the revision at which it happened. */
   onDone(op: Operation, revision: number): void {
     this.#claim(op, revision);
   }
@@ -64,13 +64,13 @@ export class Writes {
   }
 
   #claim(op: Operation, revision: number): void {
-    const reason = this.#whyNot(op, revision);
+    const reason = this.#conflictOf(op, revision);
     if (reason !== undefined) throw new Violation(name, reason);
     this.#revisions[op.id] = revision;
     this.#operations[revision] = op;
   }
 
-  #whyNot(op: Operation, revision: number): string | undefined {
+  #conflictOf(op: Operation, revision: number): string | undefined {
     const before = this.#revisions[op.id];
     if (before !== undefined && before !== revision)
       return `${describeOperation(op)} happens at ${before} and at ${revision}`;
@@ -84,7 +84,7 @@ export class Writes {
     return undefined;
   }
 
-  // A deletion that nobody got an answer for must be that of a delete with unknown outcome, one each.
+  // A deletion without a response must be that of a delete with unknown outcome, one each.
   // All of these may happen arbitrarily late, so the earliest call that fits is as good as any.
   #explainTombstones(): void {
     const unknown = this.#deletes.filter(

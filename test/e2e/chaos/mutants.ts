@@ -25,7 +25,11 @@ export interface ChaosMutant extends Mutant {
 }
 
 export const chaosMutants: readonly ChaosMutant[] = [
-  { ...known("reads ask nobody"), faultKinds: cuts, faultUnderTest: "cuts" },
+  {
+    ...known("linearizable reads skip the quorum round"),
+    faultKinds: cuts,
+    faultUnderTest: "cuts",
+  },
   {
     ...known("a batch that is proposed twice is applied twice"),
     find: "if (last !== undefined && !isNewer(origin, last))",
@@ -39,7 +43,10 @@ export const chaosMutants: readonly ChaosMutant[] = [
     faultKinds: ["killLeader"],
     faultUnderTest: "leases",
   },
-  { ...known("a change counts from its commit on"), faultUnderTest: "changes of membership" },
+  {
+    ...known("a membership change takes effect only when it is committed"),
+    faultUnderTest: "changes of membership",
+  },
 ];
 
 function known(name: string): Mutant {

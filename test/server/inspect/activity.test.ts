@@ -7,7 +7,7 @@ import type { StreamCall } from "../../../src/server/api/call.ts";
 import { Activity } from "../../../src/server/inspect/activity.ts";
 import { sampleMs } from "../../../src/server/inspect/protocol.ts";
 import { SimCluster } from "../../../src/simulator/cluster.ts";
-import { drawOdds } from "../../../src/simulator/odds.ts";
+import { drawConfig } from "../../../src/simulator/seedConfig.ts";
 
 class Reader implements StreamCall {
   readonly cancelled = false;
@@ -23,7 +23,7 @@ test("a lagging reader misses samples, and sampling stops when the last reader l
   const random = new Prng(1);
   const cluster = new SimCluster({
     random,
-    odds: drawOdds(random),
+    config: drawConfig(random),
     doubles: {},
     traceSink: undefined,
   });

@@ -5,9 +5,9 @@ import { failoverMutants } from "./failover.ts";
 import { memberMutants } from "./member.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
+import { permissionMutants } from "./permissions.ts";
 import { raftMutants } from "./raft.ts";
 import { recoveryMutants } from "./recovery.ts";
-import { rightsMutants } from "./rights.ts";
 import { storeMutants } from "./store.ts";
 import { watchMutants } from "./watch.ts";
 
@@ -20,5 +20,5 @@ export const allMutants: readonly Mutant[] = [
   ...recoveryMutants,
   ...watchMutants,
   ...backgroundMutants,
-  ...rightsMutants,
+  ...permissionMutants,
 ];

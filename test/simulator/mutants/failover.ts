@@ -1,7 +1,7 @@
 // Deliberate bugs in fast failover and in the rules that transfer leadership.
 import type { Focus } from "../../../src/simulator/focus.ts";
-import type { LastingFault, ScenarioName } from "../../../src/simulator/odds.ts";
-import { only } from "./corners.ts";
+import type { LastingFault, ScenarioName } from "../../../src/simulator/seedConfig.ts";
+import { only } from "./focuses.ts";
 import type { Mutant } from "./mutant.ts";
 
 /** Skips the random faults and runs this scenario. */
@@ -27,7 +27,7 @@ export const onlyPair = (...faultPair: readonly LastingFault[]): Focus => ({
 const falseExitsWithLeaseReads: Focus = {
   members: 3,
   leaseReads: 1,
-  faults: { gapUs: 1_000_000, cutUsMax: 1_000_000, weights: only({ falseExit: 1 }) },
+  faults: { gapUs: 1_000_000, partitionUsMax: 1_000_000, weights: only({ falseExit: 1 }) },
   load: { clients: 8, keys: 1, thinkUsMax: 300_000 },
 };
 
@@ -57,7 +57,7 @@ export const failoverMutants: readonly Mutant[] = [
     focus: onlyScenario("leaderExits"),
   },
   {
-    name: "a voter trusts the evidence of a candidate",
+    name: "a voter trusts a candidate's claim that the leader exited",
     trap: "own",
     file: "src/raft/step.ts",
     find: "!message.transfer && holdsLease(core)",
@@ -208,7 +208,7 @@ export const failoverMutants: readonly Mutant[] = [
     focus: onlyScenario("followerPartitionedFromLeader"),
   },
   {
-    name: "a relayed ping is answered on the direct link",
+    name: "the reply to a relayed ping uses the direct link",
     trap: "own",
     file: "src/member/peer/relay.ts",
     find: 'this.#sendVia(via, peer, encodeRelayFrame({ type: "pong"',

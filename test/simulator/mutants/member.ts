@@ -1,17 +1,17 @@
-// Bugs between consensus and callers: repeats, answers, the order of writing and telling.
-import { lockContention, quickRestarts } from "./corners.ts";
+// Defects between consensus and callers: retries, responses, and the order of writes and replies.
+import { lockContention, quickRestarts } from "./focuses.ts";
 import type { Mutant } from "./mutant.ts";
 
 export const memberMutants: readonly Mutant[] = [
   {
-    name: "what promises durability leaves with the write, not behind it",
+    name: "acknowledgements are sent before the write is durable",
     trap: "own",
     file: "src/member/turn/pump.ts",
     find: `    this.#unsaved.push(unsaved);`,
     replace: `    this.#outbox.add(unsaved.afterPersist.splice(0));\n    this.#unsaved.push(unsaved);`,
   },
   {
-    name: "a promise without a write does not wait for the write before it",
+    name: "an acknowledgement without a write does not wait for the previous write",
     trap: "own",
     file: "src/member/turn/pump.ts",
     find: `      if (last === undefined) this.#outbox.add`,
@@ -25,14 +25,14 @@ export const memberMutants: readonly Mutant[] = [
     replace: `if (last !== undefined && isNewer(last, last)) return false;`,
   },
   {
-    name: "a batch that was overtaken counts as new",
+    name: "a batch with an older sequence number is applied",
     trap: "own",
     file: "src/state/apply/origins.ts",
     find: `  return origin.sequence > last.sequence;`,
     replace: `  return origin.sequence !== last.sequence;`,
   },
   {
-    name: "a batch is sent again under another sequence",
+    name: "a batch is retried with a new sequence number",
     trap: "own",
     file: "src/member/turn/pending.ts",
     find: `  #proposeAgain(batches: readonly Batch[]): void {\n`,
@@ -45,21 +45,21 @@ export const memberMutants: readonly Mutant[] = [
     }\n`,
   },
   {
-    name: "every life of a member numbers its batches alike",
+    name: "all incarnations of a member use the same batch IDs",
     trap: "own",
     file: "src/member/turn/pending.ts",
     find: `    this.#incarnation = options.incarnation;`,
     replace: `    this.#incarnation = Math.min(1, options.incarnation);`,
   },
   {
-    name: "outcomes go to the callers in reverse",
+    name: "outcomes are delivered to callers in reverse order",
     trap: "own",
     file: "src/member/turn/pending.ts",
     find: `    const outcome = outcomes[i];`,
     replace: `    const outcome = outcomes[outcomes.length - 1 - i];`,
   },
   {
-    name: "a batch of another life is answered",
+    name: "a batch of an earlier incarnation completes current requests",
     trap: "own",
     file: "src/member/turn/pending.ts",
     find: `if (origin.member !== this.#self || origin.incarnation !== this.#incarnation) return undefined;`,
@@ -67,21 +67,21 @@ export const memberMutants: readonly Mutant[] = [
     focus: quickRestarts,
   },
   {
-    name: "a batch of another member is answered",
+    name: "a batch of another member completes local requests",
     trap: "own",
     file: "src/member/turn/pending.ts",
     find: `if (origin.member !== this.#self || origin.incarnation !== this.#incarnation) return undefined;`,
     replace: `if (origin.incarnation !== this.#incarnation) return undefined;`,
   },
   {
-    name: "late batches are never refused",
+    name: "late batches are never rejected",
     trap: "own",
     file: "src/member/turn/pending.ts",
     find: `    return this.#tick - createdTick >= this.#waitTicksMax;`,
     replace: `    return this.#tick - createdTick >= 100 * this.#waitTicksMax;`,
   },
   {
-    name: "a lock is handed out without asking whether its lease is over",
+    name: "a lock is granted without checking that its lease is alive",
     trap: "lock handed out although its lease had expired",
     file: "src/server/api/waitQueue.ts",
     find: `    else if (this.#hasWaited) this.#confirm(place);\n`,

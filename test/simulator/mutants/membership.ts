@@ -1,5 +1,5 @@
-// Bugs of changing the membership: when a change counts, for whom, and who knows of it.
-import { changesAtFailover, restless } from "./corners.ts";
+// Defects in membership changes.
+import { changesAtFailover, frequentMembershipChanges } from "./focuses.ts";
 import type { Mutant } from "./mutant.ts";
 
 const early = "membership change before the leader committed in its term";
@@ -10,7 +10,7 @@ const twoSources = "two sources of truth for membership";
 
 export const membershipMutants: readonly Mutant[] = [
   {
-    name: "a fresh leader changes the membership at once",
+    name: "a new leader changes the membership at once",
     trap: early,
     file: "src/raft/leader.ts",
     find: `    membershipIndex: barrierIndex,`,
@@ -18,7 +18,7 @@ export const membershipMutants: readonly Mutant[] = [
     focus: changesAtFailover,
   },
   {
-    name: "a change does not wait for the one before it",
+    name: "a membership change does not wait for the previous one",
     trap: early,
     file: "src/raft/leader.ts",
     find: `  leadership.membershipIndex = entry.index;`,
@@ -26,15 +26,15 @@ export const membershipMutants: readonly Mutant[] = [
     focus: changesAtFailover,
   },
   {
-    name: "a change counts from its commit on",
+    name: "a membership change takes effect only when it is committed",
     trap: applyTime,
     file: "src/raft/core.ts",
     find: `    return this.configurations.latest;`,
     replace: `    return this.configurations.at(this.log.commit) ?? this.configurations.latest;`,
-    focus: restless,
+    focus: frequentMembershipChanges,
   },
   {
-    name: "a change that was cut from the log still counts",
+    name: "a truncated membership change stays in effect",
     trap: applyTime,
     file: "src/raft/configurations.ts",
     find: `    while (this.#history.length > 1 && this.#last.index > last) this.#history.pop();`,
@@ -42,36 +42,36 @@ export const membershipMutants: readonly Mutant[] = [
     focus: changesAtFailover,
   },
   {
-    name: "only who knows that it is a voter votes",
+    name: "a member votes only if it knows that it is a voter",
     trap: promoted,
     file: "src/raft/election.ts",
     find: `  const hasCompleteLog = core.repair === undefined;`,
     replace: `  const hasCompleteLog = core.repair === undefined && core.membership.voters.includes(core.id);`,
-    focus: { ...restless, members: 1 },
+    focus: { ...frequentMembershipChanges, members: 1 },
   },
   {
-    name: "who was removed may be added again",
+    name: "a removed member's ID can be added again",
     trap: readded,
     file: "src/member/membership/changeRequest.ts",
     find: `  if (view.isRemoved(request.id)) return errMemberNotFound;\n`,
     replace: ``,
-    focus: restless,
+    focus: frequentMembershipChanges,
   },
   {
-    name: "the list of members keeps who was removed",
+    name: "the member list keeps removed members",
     trap: twoSources,
     file: "src/state/apply/members.ts",
     find: `    for (const id of this.#members.keys()) if (!ids.has(id)) this.#remove(id, index, stage);\n`,
     replace: ``,
-    focus: restless,
+    focus: frequentMembershipChanges,
   },
   {
-    name: "everybody who answers counts in the quorum of commits",
+    name: "non-voters count towards the commit quorum",
     trap: "own",
     file: "src/raft/quorum.ts",
     find: `  return LogIndex(jointNumber(acked, { voters, outgoing }));`,
     replace: `  const all = outgoing.length > 0 ? voters : [...acked.keys()];
   return LogIndex(jointNumber(acked, { voters: all, outgoing }));`,
-    focus: restless,
+    focus: frequentMembershipChanges,
   },
 ];

@@ -16,9 +16,9 @@ export interface Mutant extends Patch {
   readonly name: string;
   /** The known trap that it is, or "own". */
   readonly trap: string;
-  /** In another file: a guard that would make up for the first one. */
+  /** Disables a check in another file that would mask the defect. */
   readonly also?: Patch;
-  /** A corner in which it is found sooner; the seeds are the same. */
+  /** Configuration overrides under which it is detected sooner. */
   readonly focus?: Focus;
 }
 

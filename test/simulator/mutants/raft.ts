@@ -1,25 +1,25 @@
 // Bugs of consensus: elections, replication, commits, reads.
 import {
-  hushed,
-  leased,
-  leasedAndPaused,
-  oldNews,
-  oldNewsOfTwo,
-  ownTails,
+  divergentLogs,
+  idleAfterHealing,
+  leasedReads,
+  leasedReadsWithPauses,
+  preVoteRollout,
   quickRestarts,
   readsAtNewLeader,
   readsAtOldLeader,
-  turnedOn,
-} from "./corners.ts";
+  staleLeader,
+  staleLeaderWithFollower,
+} from "./focuses.ts";
 import type { Mutant } from "./mutant.ts";
 
-const freshReads = "read index on a fresh leader";
-const singleNode = "single-node cluster answers before its hard state is durable";
+const freshReads = "read index on a new leader";
+const singleNode = "single-node cluster responds before its hard state is durable";
 const preVote = "pre-vote deadlock";
 
 const elections: readonly Mutant[] = [
   {
-    name: "a vote leaves before it is on disk",
+    name: "a vote is sent before it is on disk",
     trap: "own",
     file: "src/raft/election.ts",
     find: `  core.sendAfterPersist({ kind: "voteReply", from: core.id, to: from, term, pre, granted });`,
@@ -40,7 +40,7 @@ const elections: readonly Mutant[] = [
     replace: `    this.acceptedIndex`,
   },
   {
-    name: "a vote for a log that is behind",
+    name: "a member votes for a candidate with an older log",
     trap: "own",
     file: "src/raft/election.ts",
     find: `mayVote && core.log.isUpToDate({ lastIndex, lastTerm });`,
@@ -72,28 +72,28 @@ const elections: readonly Mutant[] = [
     focus: { members: 1 },
   },
   {
-    name: "a refused pre-vote hides the higher term",
+    name: "a rejected pre-vote hides the higher term",
     trap: preVote,
     file: "src/raft/step.ts",
     find: `      rejectStaleVote(core, message);\n      return;`,
     replace: `      return;`,
-    focus: { ...turnedOn, members: 2 },
+    focus: { ...preVoteRollout, members: 2 },
   },
   {
-    name: "stale leaders are not told of the term",
+    name: "stale leaders are not sent the current term",
     trap: preVote,
     file: "src/raft/step.ts",
     find: `      rejectStaleLeader(core, message.from);\n      return;`,
     replace: `      return;`,
-    focus: { ...turnedOn, members: 3 },
+    focus: { ...preVoteRollout, members: 3 },
   },
   {
-    name: "who restarts keeps faith with its leader for ever",
+    name: "a restarted member honours its leader's lease forever",
     trap: preVote,
     file: "src/raft/election.ts",
     find: `  if (core.mayHoldLeaseAtBoot && core.now < core.config.electionTicksMin) return true;`,
     replace: `  if (core.mayHoldLeaseAtBoot) return true;`,
-    focus: leased,
+    focus: leasedReads,
   },
   {
     name: "an election is never held again",
@@ -120,7 +120,7 @@ const replication: readonly Mutant[] = [
     replace: `  const majority = Math.max(1, majorityOf(voters) - 1);\n  return ascending`,
   },
   {
-    name: "an answer leaves before the entries are on disk",
+    name: "an append is acknowledged before the entries are on disk",
     trap: "own",
     file: "src/raft/follower.ts",
     find: `  core.sendAfterPersist({
@@ -163,12 +163,12 @@ const replication: readonly Mutant[] = [
     replace: "",
   },
   {
-    name: "a cut end of the log still counts as on disk",
+    name: "truncated entries still count as durable",
     trap: "own",
     file: "src/raft/follower.ts",
     find: `    core.durability.truncate(LogIndex(first.index - 1));\n    core.configurations.truncate`,
     replace: `    core.configurations.truncate`,
-    focus: ownTails,
+    focus: divergentLogs,
   },
   {
     name: "the entry before an append is not compared",
@@ -176,7 +176,7 @@ const replication: readonly Mutant[] = [
     file: "src/raft/follower.ts",
     find: `!log.matches({ index: message.prevIndex, term: message.prevTerm })) {`,
     replace: `log.last < message.prevIndex) {`,
-    focus: ownTails,
+    focus: divergentLogs,
   },
   {
     name: "entries that are there already are not compared",
@@ -186,36 +186,36 @@ const replication: readonly Mutant[] = [
     replace: `if (entry === undefined || entry.index > log.last) break;`,
   },
   {
-    name: "an append cuts the log behind it although nothing differs",
+    name: "an append truncates later entries without a conflict",
     trap: "own",
     file: "src/raft/follower.ts",
     find: `if (entry === undefined || !log.matches(entry)) break;`,
     replace: `if (entry === undefined || same >= known) break;`,
   },
   {
-    name: "a follower commits beyond what matches",
+    name: "a follower commits beyond its matching entries",
     trap: "own",
     file: "src/raft/follower.ts",
     find: `log.commitTo(LogIndex(Math.min(message.commit, last)));`,
     replace: `log.commitTo(LogIndex(Math.min(message.commit, log.last)));`,
-    // A leader that begins just where logs differ cuts off what does, in any case.
+    // A leader that probes exactly at the conflict truncates it anyway.
     also: {
       file: "src/raft/progress.ts",
       find: `: Math.min(index, hint + 1);`,
       replace: `: Math.min(index, hint);`,
     },
-    focus: ownTails,
+    focus: divergentLogs,
   },
   {
-    name: "a heartbeat tells a commit that the follower may not have",
+    name: "a heartbeat carries a commit index beyond the follower's match index",
     trap: "own",
     file: "src/raft/leader.ts",
     find: `  const commit = LogIndex(Math.min(core.log.commit, match));`,
     replace: `  const { commit } = core.log;`,
-    focus: ownTails,
+    focus: divergentLogs,
   },
   {
-    name: "a rejected append is taken for an accepted one",
+    name: "a rejected append is treated as accepted",
     trap: "own",
     file: "src/raft/leader.ts",
     find: `  if (message.rejected) onRejected(`,
@@ -227,13 +227,13 @@ const replication: readonly Mutant[] = [
     file: "src/raft/leader.ts",
     find: `  if (peer.next > core.log.last || !peer.mayAppend) sendEmpty(core, peer);\n`,
     replace: ``,
-    focus: hushed,
+    focus: idleAfterHealing,
   },
 ];
 
 const reads: readonly Mutant[] = [
   {
-    name: "a fresh leader answers reads before its barrier is committed",
+    name: "a new leader serves reads before its barrier is committed",
     trap: freshReads,
     file: "src/raft/readIndex.ts",
     find: `  if (log.commit < leadership.barrierIndex) return false;\n`,
@@ -241,40 +241,40 @@ const reads: readonly Mutant[] = [
     focus: readsAtNewLeader,
   },
   {
-    name: "reads ask nobody",
+    name: "linearizable reads skip the quorum round",
     trap: freshReads,
     file: "src/raft/readIndex.ts",
     find: `  if (due && leaseHolds(core, leadership)) {`,
     replace: `  if (due) {`,
-    focus: oldNews,
+    focus: staleLeader,
   },
   {
-    name: "any peer's question confirms its own read",
+    name: "any peer's read request confirms itself",
     trap: freshReads,
     file: "src/raft/readIndex.ts",
     find: `term === core.term && areQuorum([core.id, from], core.membership);`,
     replace: `term === core.term;`,
-    focus: oldNewsOfTwo,
+    focus: staleLeaderWithFollower,
   },
   {
-    name: "a lease without end answers reads",
+    name: "a leader's read lease never expires",
     trap: "own",
     file: "src/raft/readIndex.ts",
     find: `  if (core.config.readMode !== "lease" || isLeaseRevoked) return false;
   return timeOf(core) - leaseTick <= core.config.electionTicksMin - 2;`,
     replace: `  return !isLeaseRevoked && leaseTick >= 0;`,
-    focus: leased,
+    focus: leasedReads,
   },
   {
-    name: "a lease counts the ticks of a thread that stood still",
+    name: "a read lease is measured in the ticks of a blocked thread",
     trap: "own",
     file: "src/raft/readIndex.ts",
     find: `const timeOf = ({ time, now }: Core): number => time ?? now;`,
     replace: `const timeOf = ({ now }: Core): number => now;`,
-    focus: leasedAndPaused,
+    focus: leasedReadsWithPauses,
   },
   {
-    name: "an answer to an earlier round confirms a later one",
+    name: "a reply to an earlier read round confirms a later one",
     trap: freshReads,
     file: "src/raft/readIndex.ts",
     find: `  leadership.readAcked.set(from, readId);`,
@@ -282,7 +282,7 @@ const reads: readonly Mutant[] = [
     focus: readsAtOldLeader,
   },
   {
-    name: "every life asks for reads under the same ids",
+    name: "all incarnations of a member use the same read IDs",
     trap: freshReads,
     file: "src/member/turn/reads.ts",
     find: `(options.incarnation % incarnationsMax) * idsPerIncarnation;`,

@@ -1,15 +1,15 @@
-// Bugs of what replaces a state or a log, and of the time of leases.
+// Defects in snapshots, log repair and lease timing.
 import {
+  checkpointedLeases,
   crashesDuringSnapshot,
   damagedLogs,
-  held,
   lagging,
-  refilling,
+  logRepairs,
   renewalsAtOldLeader,
   renewalsAtTransfer,
   rollbacks,
-  slowEnds,
-} from "./corners.ts";
+  slowLeaseExpiry,
+} from "./focuses.ts";
 import type { Mutant } from "./mutant.ts";
 
 const twoSnapshots = "two snapshots close together";
@@ -25,7 +25,7 @@ const snapshots: readonly Mutant[] = [
     focus: lagging,
   },
   {
-    name: "callers are not told what a snapshot has done for them",
+    name: "callers are not notified when a snapshot covers their proposals",
     trap: twoSnapshots,
     file: "src/member/member.ts",
     find: `      pending.onStateReplaced(state.current.lastBatchOf(identity.id));\n`,
@@ -33,7 +33,7 @@ const snapshots: readonly Mutant[] = [
     focus: lagging,
   },
   {
-    name: "a store that was incoming is never taken by a start",
+    name: "startup never adopts a completely received snapshot",
     trap: "own",
     file: "src/storage/storeBackend.ts",
     find: `  return isOurs && logBase.index > 0 ? "take" : "remove";`,
@@ -41,7 +41,7 @@ const snapshots: readonly Mutant[] = [
     focus: crashesDuringSnapshot,
   },
   {
-    name: "a finished store is taken although the log does not begin behind it",
+    name: "startup adopts a received snapshot that the log does not follow",
     trap: "own",
     file: "src/storage/storeBackend.ts",
     find: `  return isOurs && logBase.index > 0 ? "take" : "remove";`,
@@ -49,7 +49,7 @@ const snapshots: readonly Mutant[] = [
     focus: lagging,
   },
   {
-    name: "the log lets go of what the store has not written",
+    name: "the log is compacted beyond what the store has written",
     trap: "own",
     file: "src/member/store/storeMaintenance.ts",
     find: `    this.#logCompaction.onFlushed(state.current.store.savedApplied.index);`,
@@ -59,9 +59,9 @@ const snapshots: readonly Mutant[] = [
   },
 ];
 
-const refills: readonly Mutant[] = [
+const repairs: readonly Mutant[] = [
   {
-    name: "a member votes although its disk lost what it had promised",
+    name: "a member votes although its disk lost acknowledged entries",
     trap: "own",
     file: "src/raft/election.ts",
     find: `  const hasCompleteLog = core.repair === undefined;`,
@@ -69,7 +69,7 @@ const refills: readonly Mutant[] = [
     focus: damagedLogs,
   },
   {
-    name: "a refill ends with the first commit",
+    name: "log repair ends with the first commit",
     trap: "own",
     file: "src/raft/logRepair.ts",
     find: `  return term > repair.term || (term === repair.term && log.commit >= repair.index);`,
@@ -85,7 +85,7 @@ const refills: readonly Mutant[] = [
     focus: rollbacks,
   },
   {
-    name: "a follower takes its own acknowledgements for a rollback",
+    name: "a follower mistakes its own acknowledgements for a rollback",
     trap: "own",
     file: "src/raft/core.ts",
     find: `Math.max(reader.lastIndex(), repair?.index ?? 0)`,
@@ -93,18 +93,18 @@ const refills: readonly Mutant[] = [
     focus: damagedLogs,
   },
   {
-    name: "a member serves while its state may be older than its promises",
+    name: "a member serves reads during log repair",
     trap: "own",
     file: "src/member/requestService.ts",
     find: `    return raft.isRepairing ? rejecting(state.current) : state.current;`,
     replace: `    return state.current;`,
-    focus: refilling,
+    focus: logRepairs,
   },
 ];
 
 const leases: readonly Mutant[] = [
   {
-    name: "an expiry of an earlier term still counts",
+    name: "a lease expiry from an earlier term is applied",
     trap: deposed,
     file: "src/state/apply/leases.ts",
     find: `  const inTerm = expiry.term === state.appliedTerm;`,
@@ -117,10 +117,10 @@ const leases: readonly Mutant[] = [
     file: "src/member/leases/leaseTerm.ts",
     find: `extendedMs + (remainingSec || ttlSec) * 1_000`,
     replace: `extendedMs + remainingSec * 1_000`,
-    focus: held,
+    focus: checkpointedLeases,
   },
   {
-    name: "renewals need no office",
+    name: "leases are renewed without confirmed leadership",
     trap: deposed,
     file: "src/member/leases/leaderProof.ts",
     find: `    return ageMs <= graceMs;`,
@@ -128,15 +128,15 @@ const leases: readonly Mutant[] = [
     focus: renewalsAtOldLeader,
   },
   {
-    name: "a lease that expires can be renewed",
+    name: "an expiring lease can be renewed",
     trap: deposed,
     file: "src/member/leases/leaseTerm.ts",
     find: `    if (this.#expiring.has(id) || !this.#checkpoints.mayRenew(lease)) return "wait";`,
     replace: `    if (!this.#checkpoints.mayRenew(lease)) return "wait";`,
-    focus: slowEnds,
+    focus: slowLeaseExpiry,
   },
   {
-    name: "a renewal does not wait for the checkpoint to go",
+    name: "a renewal does not wait for the checkpoint to be cleared",
     trap: "own",
     file: "src/member/leases/leaseTerm.ts",
     find: `    if (this.#expiring.has(id) || !this.#checkpoints.mayRenew(lease)) return "wait";`,
@@ -145,4 +145,4 @@ const leases: readonly Mutant[] = [
   },
 ];
 
-export const recoveryMutants: readonly Mutant[] = [...snapshots, ...refills, ...leases];
+export const recoveryMutants: readonly Mutant[] = [...snapshots, ...repairs, ...leases];

@@ -1,5 +1,5 @@
-// Bugs of what is applied and of what is kept: store, log, recovery.
-import { readsDuringCompaction, torn, unsyncedBatches } from "./corners.ts";
+// Defects in the store, the log and recovery.
+import { readsDuringCompaction, tornWrites, unsyncedBatches } from "./focuses.ts";
 import type { Mutant } from "./mutant.ts";
 
 const outside = "consistent index saved outside the apply transaction";
@@ -19,14 +19,14 @@ const state: readonly Mutant[] = [
     return this.#applied % 7 === 0 ? { puts: rows, deletes: [] } : batch;`,
   },
   {
-    name: "the applied index is saved behind the changes",
+    name: "the applied index is saved later than the changes",
     trap: outside,
     file: "src/state/mvcc/savedState.ts",
     find: `LogIndex(view.getFloat64(1))`,
     replace: `LogIndex(Math.max(0, view.getFloat64(1) - 1))`,
   },
   {
-    name: "which batches were applied is not saved",
+    name: "the IDs of applied batches are not saved",
     trap: outside,
     file: "src/state/apply/applier.ts",
     find: `    this.#origins.takeChanged((key, value) => this.store.stage(Table.meta, key, value));\n`,
@@ -67,28 +67,28 @@ const state: readonly Mutant[] = [
     focus: coldReads,
   },
   {
-    name: "the digest of the state begins anew with each life",
+    name: "the state hash is reset at each restart",
     trap: "own",
     file: "src/state/mvcc/store.ts",
     find: `      digest: state.digest,`,
     replace: `      digest: 0,`,
   },
   {
-    name: "a guard on a missing key's revision never holds",
+    name: "a compare on a missing key's revision always fails",
     trap: "own",
     file: "src/state/apply/compare.ts",
     find: `      return verdict(guard.result, order(0, numberOperand(guard)));`,
     replace: `      return false;`,
   },
   {
-    name: "a txn takes the wrong branch when it has no guard on value",
+    name: "a txn takes the wrong branch when it has no value compare",
     trap: "own",
     file: "src/state/apply/compare.ts",
     find: `  for (const guard of guards) if (!holds(store, guard)) return false;`,
     replace: `  for (const guard of guards) if (holds(store, guard)) return true;`,
   },
   {
-    name: "reads of the past see the next change",
+    name: "historical reads see the next revision",
     trap: "own",
     file: "src/state/mvcc/keyHistory.ts",
     find: `      if (this.#main(middle) <= revision) low = middle + 1;`,
@@ -103,7 +103,7 @@ const state: readonly Mutant[] = [
     focus: { load: { compact: 20 } },
   },
   {
-    name: "compaction drops the newest version of a quiet key",
+    name: "compaction drops the newest version of an unchanged key",
     trap: compaction,
     file: "src/state/mvcc/index.ts",
     find: `    return this.#histories.compact(slot, revision, drop);`,
@@ -111,7 +111,7 @@ const state: readonly Mutant[] = [
     focus: { load: { compact: 20 } },
   },
   {
-    name: "compaction forgets deletions that it owes to the store",
+    name: "compaction drops pending deletions of stored rows",
     trap: compaction,
     file: "src/state/mvcc/compaction.ts",
     find: `if (!rows.recent.drop(main, sub)) deletions.push(main, sub);`,
@@ -150,7 +150,7 @@ const state: readonly Mutant[] = [
   },
 ];
 
-/** Deletions of a few keys, which here are long ones, on members that die all the time. */
+/** Small deletions that take the path of large ones, on members that crash often. */
 const long = {
   longDeleteKeysMin: 1,
   load: { clients: 5, keys: 10, thinkUsMax: 20_000, leaseClients: 0, lockClients: 0 },
@@ -160,7 +160,7 @@ const long = {
 
 const longDeletions: readonly Mutant[] = [
   {
-    name: "keys of a long deletion live until it comes to them",
+    name: "keys of a large deletion stay visible until it reaches them",
     trap: "own",
     file: "src/state/mvcc/index.ts",
     find: `    return this.#table.version(slot) > 0 && !this.#pendingDeletes.has(slot);`,
@@ -168,7 +168,7 @@ const longDeletions: readonly Mutant[] = [
     focus: long,
   },
   {
-    name: "a key that is put again forgets its long deletion",
+    name: "a key that is put again loses its tombstone from a large deletion",
     trap: "own",
     file: "src/state/mvcc/index.ts",
     find: `    if (found === noKey) return this.#create(key, main, sub);\n    this.#settle(found);`,
@@ -176,7 +176,7 @@ const longDeletions: readonly Mutant[] = [
     focus: long,
   },
   {
-    name: "half of a long deletion moves the saved state",
+    name: "a partial large deletion advances the saved state",
     trap: "own",
     file: "src/state/mvcc/store.ts",
     find: `    if (!this.#takeRows(puts)) {`,
@@ -184,7 +184,7 @@ const longDeletions: readonly Mutant[] = [
     focus: long,
   },
   {
-    name: "what a crash left of a long deletion counts",
+    name: "a partial large deletion is kept after a crash",
     trap: "own",
     file: "src/state/mvcc/indexBuilder.ts",
     find: `    while (kept > 0 && mainOf(kept - 1) > this.revision) kept--;\n`,
@@ -192,14 +192,14 @@ const longDeletions: readonly Mutant[] = [
     focus: long,
   },
   {
-    name: "the deleted keys of a snapshot count",
+    name: "deleted keys in a snapshot count as live",
     trap: "own",
     file: "src/state/mvcc/index.ts",
     find: `this.#sorted.noteDead(slot, isPut ? -1 : 1);`,
     replace: `return;`,
   },
   {
-    name: "the past of a key is read without its long deletion",
+    name: "a historical read ignores a large deletion",
     trap: "own",
     file: "src/state/mvcc/index.ts",
     find: `  at(slot: number, revision: number): KeyVersion | undefined {\n    this.#settle(slot);`,
@@ -210,7 +210,7 @@ const longDeletions: readonly Mutant[] = [
 
 const log: readonly Mutant[] = [
   {
-    name: "the log says that a save is durable before its sync",
+    name: "the log reports that a save is durable before its sync",
     trap: "own",
     file: "src/storage/wal/logFile.ts",
     find: `    this.#wait(done);\n    this.#startSync();\n    return false;`,
@@ -223,15 +223,15 @@ const log: readonly Mutant[] = [
     file: "src/storage/wal/replay.ts",
     find: `    if (this.#firstBadRecord(head) !== undefined) return false;\n`,
     replace: ``,
-    focus: torn,
+    focus: tornWrites,
   },
   {
-    name: "what lies behind a torn end comes back",
+    name: "records after a torn write reappear",
     trap: "own",
     file: "src/storage/wal/replay.ts",
     find: `    return this.#expected === undefined || head.number === this.#expected;`,
     replace: `    return this.#expected === undefined || head.number >= this.#expected;`,
-    // Nothing lies there where what was cut is cleared.
+    // Clearing the truncated bytes would hide the defect.
     also: {
       file: "src/storage/wal/openLog.ts",
       find: `  if (active.isNew !== true) zeroRest(active.file, recovered.tailOffset);\n`,
@@ -240,12 +240,12 @@ const log: readonly Mutant[] = [
     focus: unsyncedBatches,
   },
   {
-    name: "a vote is kept like a commit, without a sync",
+    name: "a vote is saved without a sync",
     trap: "own",
     file: "src/storage/wal/logWrite.ts",
     find: `  return next.term === present.term && next.vote === present.vote;`,
     replace: `  return next.term === present.term || next.vote !== present.vote;`,
-    // Raft says it too.
+    // Raft also requests the sync.
     also: {
       file: "src/storage/wal/raftLog.ts",
       find: `    if (!mustSync && onlyCommitMoves(write`,
@@ -254,12 +254,12 @@ const log: readonly Mutant[] = [
     focus: { disk: { log: "pooled" } },
   },
   {
-    name: "a segment is left before it is synced",
+    name: "the log switches segments before the old one is synced",
     trap: "own",
     file: "src/storage/wal/logFile.ts",
     find: `    if (!this.syncNow()) return false;\n    const sequence`,
     replace: `    const sequence`,
-    focus: torn,
+    focus: tornWrites,
   },
 ];
 

@@ -1,6 +1,6 @@
 // Runs mutants in parallel and prints the results as a table, in list order.
 import { allMutants } from "./all.ts";
-import { type Find, hunt } from "./hunt.ts";
+import { type Detection, findMutant } from "./search.ts";
 
 /** @param only parts of names or traps, separated by "|".
  * @returns the number of missed mutants and other failures. */
@@ -23,30 +23,34 @@ export async function printTable({
     console.log([name.padEnd(nameWidth), trap.padEnd(trapWidth), ...rest].join("  "));
   };
   line("mutant", "trap", "  seed", "checker     ", "seconds");
-  const finds: (Find | undefined)[] = [];
-  let [begun, told] = [0, 0];
-  const tell = (): void => {
-    for (let find = finds[told]; find !== undefined; find = finds[++told]) {
-      const { name = "", trap = "" } = chosen[told] ?? {};
-      const { seed, checker, seconds } = find;
+  const detections: (Detection | undefined)[] = [];
+  let [started, printed] = [0, 0];
+  const printFinished = (): void => {
+    for (
+      let detection = detections[printed];
+      detection !== undefined;
+      detection = detections[++printed]
+    ) {
+      const { name = "", trap = "" } = chosen[printed] ?? {};
+      const { seed, checker, seconds } = detection;
       const found = seed === undefined ? "  none" : String(seed).padStart(6);
       line(name, trap, found, checker.padEnd(12), seconds.toFixed(1).padStart(7));
     }
   };
-  // One thread each: a hunt ends with the first seed that finds its mutant, and most end at once.
+  // One thread each: a search ends with the first seed that finds its mutant, and most end at once.
   const work = async (): Promise<void> => {
-    for (let at = begun++; at < chosen.length; at = begun++) {
+    for (let at = started++; at < chosen.length; at = started++) {
       const mutant = chosen[at];
       if (mutant === undefined) return;
-      const find = await hunt(mutant, { jobs: 1, threads: jobs, seedsMax });
-      finds[at] = find;
-      for (const failure of find.failures) console.log(failure);
-      tell();
+      const detection = await findMutant(mutant, { jobs: 1, threads: jobs, seedsMax });
+      detections[at] = detection;
+      for (const failure of detection.failures) console.log(failure);
+      printFinished();
     }
   };
   await Promise.all(Array.from({ length: jobs }, work));
-  const missed = finds.filter((find) => find?.seed === undefined).length;
+  const missed = detections.filter((detection) => detection?.seed === undefined).length;
   const caught = chosen.length - missed;
   console.log(`${caught} of ${chosen.length} mutants caught within ${seedsMax} seeds each`);
-  return missed + finds.flatMap((find) => find?.failures ?? []).length;
+  return missed + detections.flatMap((detection) => detection?.failures ?? []).length;
 }

@@ -2,7 +2,7 @@
 import type { Mutant } from "./mutant.ts";
 
 const compaction = "compaction racing with watch, tombstones, hash";
-/** Many watchers, and those that read seldom: history is read all the time. */
+/** Many watchers, and slow readers: history is read all the time. */
 const busy = { load: { watchClients: 3, readUsMax: 50_000, thinkUsMax: 50_000 } } as const;
 const slow = { load: { watchClients: 3, readUsMax: 700_000, thinkUsMax: 50_000 } } as const;
 const compacted = { load: { ...slow.load, compact: 10 } } as const;
@@ -17,7 +17,7 @@ export const watchMutants: readonly Mutant[] = [
     focus: slow,
   },
   {
-    name: "a watcher that falls behind is told the last revision again",
+    name: "a watcher that falls behind receives the last revision twice",
     trap: "own",
     file: "src/state/watch/hub.ts",
     find: `        this.#fallBehind(watcher, message.first);`,
@@ -25,7 +25,7 @@ export const watchMutants: readonly Mutant[] = [
     focus: slow,
   },
   {
-    name: "a watcher of the past begins now",
+    name: "a watcher with a past start revision starts at the current one",
     trap: "own",
     file: "src/state/watch/hub.ts",
     find: `    const next = spec.start === 0 ? revision + 1 : spec.start;`,
@@ -33,7 +33,7 @@ export const watchMutants: readonly Mutant[] = [
     focus: busy,
   },
   {
-    name: "a watcher of the future is told of the present",
+    name: "a watcher with a future start revision receives earlier events",
     trap: "watch starts at a future revision and gets old events",
     file: "src/state/watch/message.ts",
     find: `revision >= next && !(`,
@@ -41,7 +41,7 @@ export const watchMutants: readonly Mutant[] = [
     focus: busy,
   },
   {
-    name: "the pair before is the pair itself",
+    name: "an event's prevKv is the new key-value",
     trap: "own",
     file: "src/state/watch/event.ts",
     find: `coding.readRow(this.key, this.revision - 1)`,
@@ -49,7 +49,7 @@ export const watchMutants: readonly Mutant[] = [
     focus: busy,
   },
   {
-    name: "a watcher below the compaction goes on",
+    name: "a watcher below the compacted revision is not cancelled",
     trap: compaction,
     file: "src/state/watch/catchUp.ts",
     find: `      if (watcher.next < floor) this.#host.onCompacted(watcher, floor);`,
@@ -57,7 +57,7 @@ export const watchMutants: readonly Mutant[] = [
     focus: compacted,
   },
   {
-    name: "progress is told although watchers are behind",
+    name: "progress is reported although watchers are behind",
     trap: "own",
     file: "src/state/watch/hub.ts",
     find: `    if (stream.behindCount > 0 || stream.watchers.size === 0) return;`,
@@ -65,7 +65,7 @@ export const watchMutants: readonly Mutant[] = [
     focus: slow,
   },
   {
-    name: "who drained its stream is not served again",
+    name: "a stalled watch stream does not resume after it drains",
     trap: "own",
     file: "src/state/watch/hub.ts",
     find: `      watcher.pace = Pace.behind;
@@ -74,7 +74,7 @@ export const watchMutants: readonly Mutant[] = [
     focus: slow,
   },
   {
-    name: "a revision is split over answers",
+    name: "a revision is split across responses",
     trap: "own",
     file: "src/state/watch/message.ts",
     find: `      if (event.revision !== last) {`,

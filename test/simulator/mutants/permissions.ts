@@ -1,12 +1,12 @@
-// Bugs of who may do what.
+// Defects in permission checks.
 import type { Mutant } from "./mutant.ts";
 
-/** No seed has users by itself. Whoever keeps leases knows nothing of them. */
+/** Enables user clients. Lease clients do not authenticate, so they are off. */
 const focus = { features: { userClients: 3 }, load: { leaseClients: 0 } } as const;
 
-export const rightsMutants: readonly Mutant[] = [
+export const permissionMutants: readonly Mutant[] = [
   {
-    name: "rights are those of before the last change",
+    name: "permission checks miss the latest change",
     trap: "own",
     file: "src/state/auth/authState.ts",
     find: `    this.#rights.clear();\n`,
@@ -14,7 +14,7 @@ export const rightsMutants: readonly Mutant[] = [
     focus,
   },
   {
-    name: "a call is judged by users and roles that came later",
+    name: "a request is authorized against later users and roles",
     trap: "own",
     file: "src/state/auth/access.ts",
     find: `const isOld = authRevision !== undefined && authRevision < this.#state().revision;`,
@@ -22,7 +22,7 @@ export const rightsMutants: readonly Mutant[] = [
     focus,
   },
   {
-    name: "a watch goes on without the right to it",
+    name: "a watch continues after its permission is revoked",
     trap: "own",
     file: "src/member/watchDelivery.ts",
     find: `    this.hub.reauthorize();\n`,

@@ -1,6 +1,6 @@
-// Corners of what seeds draw, in which certain bugs are met sooner.
+// Overrides of a seed's configuration that make certain defects more likely to show.
 import type { Focus } from "../../../src/simulator/focus.ts";
-import { type FaultKind, type FaultOdds, faultKinds } from "../../../src/simulator/odds.ts";
+import { type FaultConfig, type FaultKind, faultKinds } from "../../../src/simulator/seedConfig.ts";
 
 /** No other faults than these. */
 export const only = (weights: Partial<Record<FaultKind, number>>): Record<FaultKind, number> => ({
@@ -11,22 +11,22 @@ export const only = (weights: Partial<Record<FaultKind, number>>): Record<FaultK
 const noChanges = { operator: { gapUs: 0 } } as const;
 const quickDisk = { log: "memory", syncUsMax: 1_000, stall: 0, fail: 0, damage: 0 } as const;
 
-/** Members that raised their terms alone, and ask first from some moment on. */
-export const turnedOn: Focus = {
+/** Members raise their terms in isolation, and pre-vote is enabled later. */
+export const preVoteRollout: Focus = {
   ...noChanges,
   faultsUs: 15_000_000,
   preVoteFromUs: 9_000_000,
   faults: {
     gapUs: 4_000_000,
     downUsMax: 500_000,
-    cutUsMax: 60_000_000,
-    splitAtElection: 0,
+    partitionUsMax: 60_000_000,
+    partitionAtElection: 0,
     weights: only({ isolate: 4, cutOneWay: 1 }),
   },
 };
 
-/** A leader that hears old news while the others elect another, and clients that ask it. */
-export const oldNews: Focus = {
+/** A leader receives delayed messages and client requests while the others elect a successor. */
+export const staleLeader: Focus = {
   ...noChanges,
   members: 3,
   driftMax: 150,
@@ -37,43 +37,50 @@ export const oldNews: Focus = {
   faults: {
     gapUs: 1_000_000,
     downUsMax: 5_000,
-    cutUsMax: 3_000_000,
+    partitionUsMax: 3_000_000,
     pauseUsMax: 3_000_000,
-    weights: only({ sideline: 6, slowLink: 2, cutOneWay: 1, isolate: 1, pause: 2, crash: 2 }),
+    weights: only({
+      delayThenIsolate: 6,
+      slowLink: 2,
+      cutOneWay: 1,
+      isolate: 1,
+      pause: 2,
+      crash: 2,
+    }),
   },
 };
 
-/** The same among five, where a leader may be cut off together with a follower. */
-export const oldNewsOfTwo: Focus = {
-  ...oldNews,
+/** The same among five, where a leader may be partitioned together with a follower. */
+export const staleLeaderWithFollower: Focus = {
+  ...staleLeader,
   members: 5,
-  load: { ...oldNews.load, clients: 16 },
-  faults: { ...oldNews.faults, weights: only({ split: 6, sideline: 2, clock: 2 }) },
+  load: { ...staleLeader.load, clients: 16 },
+  faults: { ...staleLeader.faults, weights: only({ split: 6, delayThenIsolate: 2, clock: 2 }) },
 };
 
-/** Reads by lease; leaders that are cut off and go on, and followers that come back at once. */
-export const leased: Focus = {
-  ...oldNews,
+/** Reads by lease; partitioned leaders, and followers that restart at once. */
+export const leasedReads: Focus = {
+  ...staleLeader,
   leaseReads: 1,
   faults: {
-    ...oldNews.faults,
+    ...staleLeader.faults,
     downUsMax: 100_000,
-    weights: only({ sideline: 3, isolateLeader: 4, cutOneWay: 2, crashAll: 1, crash: 2 }),
+    weights: only({ delayThenIsolate: 3, isolateLeader: 4, cutOneWay: 2, crashAll: 1, crash: 2 }),
   },
 };
 
-/** Reads by lease, and members that stand still for longer than a lease lasts. */
-export const leasedAndPaused: Focus = {
-  ...leased,
+/** Reads by lease, and members that pause for longer than a lease lasts. */
+export const leasedReadsWithPauses: Focus = {
+  ...leasedReads,
   faults: {
-    ...leased.faults,
+    ...leasedReads.faults,
     pauseUsMax: 3_000_000,
     weights: only({ pause: 6, isolateLeader: 1 }),
   },
 };
 
-/** Leaders with an end of the log that nobody else has, and others that are elected meanwhile. */
-export const ownTails: Focus = {
+/** Leaders have unreplicated entries while others are elected. */
+export const divergentLogs: Focus = {
   ...noChanges,
   members: 3,
   appendBytesMax: 1,
@@ -82,14 +89,14 @@ export const ownTails: Focus = {
   faults: {
     gapUs: 1_000_000,
     downUsMax: 500_000,
-    cutUsMax: 3_000_000,
-    splitAtElection: 2,
+    partitionUsMax: 3_000_000,
+    partitionAtElection: 2,
     weights: only({ isolateLeader: 4, crashLeader: 1, heal: 2 }),
   },
 };
 
-/** An operator who is never done, and who is refused nothing. */
-export const restless: Focus = {
+/** Continuous membership changes, without the strict quorum check. */
+export const frequentMembershipChanges: Focus = {
   operator: { gapUs: 300_000, spares: 3, strict: 0 },
   disk: { damage: 0 },
   faults: { gapUs: 300_000 },
@@ -102,8 +109,8 @@ export const lagging = {
   faults: { gapUs: 300_000 },
 } as const;
 
-/** Batches of several sectors that a crash leaves in pieces, while others hold their entries. */
-export const torn: Focus = {
+/** Batches of several sectors that a crash tears, while others hold their entries. */
+export const tornWrites: Focus = {
   ...noChanges,
   members: 3,
   compactEntries: 0,
@@ -112,13 +119,13 @@ export const torn: Focus = {
   faults: {
     gapUs: 300_000,
     downUsMax: 5_000,
-    splitAtElection: 0,
+    partitionAtElection: 0,
     weights: only({ crash: 4, crashLeader: 1, crashAll: 1 }),
   },
 };
 
-/** Harm to disks, and members that are asked for what they have while they have not all of it. */
-export const refilling: Focus = {
+/** Damaged disks, and requests to members during log repair. */
+export const logRepairs: Focus = {
   ...noChanges,
   members: 3,
   disk: { log: "pooled", damage: 1 },
@@ -126,42 +133,42 @@ export const refilling: Focus = {
   faults: { gapUs: 300_000, downUsMax: 5_000, weights: only({ crash: 4, isolate: 1 }) },
 };
 
-/** Many leases whose remainders are noted. */
-export const held = {
+/** Many leases whose remaining time is checkpointed. */
+export const checkpointedLeases = {
   load: { leaseClients: 8 },
   leaseCheckpointSec: 1,
   faults: { gapUs: 300_000 },
 } as const;
 
-/** Leases, and leaders that others have replaced, for as long as such a leader can go on. */
-const replaced: Focus = {
+/** Leases at leaders that do not know that they were replaced. */
+const leasesAtDeposedLeader: Focus = {
   ...noChanges,
-  ...held,
+  ...checkpointedLeases,
   members: 3,
   driftMax: 150,
-  load: { ...held.load, clients: 1, watchClients: 0 },
+  load: { ...checkpointedLeases.load, clients: 1, watchClients: 0 },
   faults: {
     gapUs: 1_500_000,
     downUsMax: 4_000_000,
-    cutUsMax: 10_000_000,
+    partitionUsMax: 10_000_000,
     pauseUsMax: 3_000_000,
-    weights: only({ sideline: 4, isolateLeader: 4, crashLeader: 2, pause: 2, heal: 1 }),
+    weights: only({ delayThenIsolate: 4, isolateLeader: 4, crashLeader: 2, pause: 2, heal: 1 }),
   },
 };
 
-/** Leases that are renewed while their end is on its way through a slow log. */
-export const slowEnds: Focus = {
-  ...replaced,
+/** Leases that are renewed while their expiry waits in a slow log. */
+export const slowLeaseExpiry: Focus = {
+  ...leasesAtDeposedLeader,
   network: { delayUsMax: 80_000 },
   disk: { syncUsMax: 60_000, stall: 50 },
 };
 
-/** All heals at the end of a cut, and nobody asks for anything more. */
-export const hushed: Focus = {
+/** The cluster heals after a partition, and no further requests arrive. */
+export const idleAfterHealing: Focus = {
   ...noChanges,
   members: 3,
   load: { clients: 1, watchClients: 0, leaseClients: 0, lockClients: 0, afterUs: 0 },
-  faults: { gapUs: 1_000_000, cutUsMax: 10_000_000, weights: only({ isolate: 1 }) },
+  faults: { gapUs: 1_000_000, partitionUsMax: 10_000_000, weights: only({ isolate: 1 }) },
 };
 
 /** Three members without other faults or load, so that a focus depends little on the seed. */
@@ -174,17 +181,17 @@ const plain = {
   preVoteFromUs: 0,
   compactEntries: 0,
   relay: 0,
-  network: { delayUsMax: 2_000, loss: 0, double: 0, reorder: 0 },
+  network: { delayUsMax: 2_000, loss: 0, duplicate: 0, reorder: 0 },
   disk: quickDisk,
   load: { clients: 1, thinkUsMax: 1_000_000, watchClients: 0, leaseClients: 0, lockClients: 0 },
 } as const;
 
-const faultsEvery = (gapUs: number, weights: Parameters<typeof only>[0]): FaultOdds => ({
+const faultsEvery = (gapUs: number, weights: Parameters<typeof only>[0]): FaultConfig => ({
   gapUs,
   downUsMax: 5_000,
   pauseUsMax: 4_000_000,
-  cutUsMax: 6_000_000,
-  splitAtElection: 0,
+  partitionUsMax: 6_000_000,
+  partitionAtElection: 0,
   weights: only(weights),
 });
 
@@ -193,11 +200,11 @@ export const changesAtFailover: Focus = {
   ...plain,
   members: 5,
   network: { ...plain.network, delayUsMax: 80_000 },
-  operator: { gapUs: 200_000, spares: 3, strict: 0, promote: 0, removes: 1, asksLeaders: 1 },
+  operator: { gapUs: 200_000, spares: 3, strict: 0, promote: 0, removes: 1, targetLeaderOneIn: 1 },
   faults: {
     ...faultsEvery(700_000, { isolateLeader: 2, transfer: 1 }),
-    cutUsMax: 3_000_000,
-    splitAtElection: 2,
+    partitionUsMax: 3_000_000,
+    partitionAtElection: 2,
   },
 };
 
@@ -207,7 +214,7 @@ export const renewalsAtOldLeader: Focus = {
   faultsUs: 25_000_000,
   leaseCheckpointSec: 300,
   load: { ...plain.load, leaseClients: 40 },
-  faults: faultsEvery(2_000_000, { sideline: 2, pause: 3, isolateLeader: 1 }),
+  faults: faultsEvery(2_000_000, { delayThenIsolate: 2, pause: 3, isolateLeader: 1 }),
 };
 
 /** Many renewals of checkpointed leases, shortly before a leadership transfer. */
@@ -233,7 +240,7 @@ export const lockContention: Focus = {
 export const quickRestarts: Focus = {
   ...plain,
   faultsUs: 8_000_000,
-  network: { ...plain.network, delayUsMax: 80_000, reorder: 5, double: 3 },
+  network: { ...plain.network, delayUsMax: 80_000, reorder: 5, duplicate: 3 },
   load: { ...plain.load, clients: 16, keys: 2, thinkUsMax: 20_000, serializable: 20 },
   faults: faultsEvery(400_000, { crashLoop: 3, slowLink: 1 }),
 };
@@ -287,7 +294,7 @@ export const damagedLogs: Focus = {
   load: { ...plain.load, clients: 5, thinkUsMax: 200_000 },
   faults: {
     ...faultsEvery(700_000, { crashLeader: 3, crashAll: 1, isolate: 3 }),
-    cutUsMax: 2_000_000,
+    partitionUsMax: 2_000_000,
   },
 };
 
@@ -298,7 +305,7 @@ export const rollbacks: Focus = {
   faults: {
     ...faultsEvery(400_000, { rollBack: 6, crashLeader: 1, isolate: 2 }),
     downUsMax: 5_000,
-    cutUsMax: 2_000_000,
+    partitionUsMax: 2_000_000,
   },
 };
 

@@ -8,10 +8,10 @@ import { bundleMutant, type Mutant } from "./mutant.ts";
 
 /** A mutant that survives this many seeds is not found. */
 export const mutantSeedsMax = 2_000;
-/** A seed takes tenths of a second; one that works this long has been broken into going on for ever. */
+/** A seed takes tenths of a second, so one that runs this long is in an endless loop. */
 const seedCpuMsMax = 30_000;
 
-export interface Find {
+export interface Detection {
   /** The lowest seed that detected the mutant, if any. */
   readonly seed: number | undefined;
   readonly checker: string;
@@ -22,14 +22,14 @@ export interface Find {
   readonly failures: readonly string[];
 }
 
-export async function hunt(
+export async function findMutant(
   mutant: Mutant,
   {
     jobs,
     threads = jobs,
     seedsMax = mutantSeedsMax,
   }: { jobs: number; threads?: number; seedsMax?: number },
-): Promise<Find> {
+): Promise<Detection> {
   const startedMs = performance.now();
   const folder = await mkdtemp(join(tmpdir(), "quorlet-mutant-"));
   const bundle = join(folder, "seedWorker.cjs");

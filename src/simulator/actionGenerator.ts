@@ -1,12 +1,13 @@
-// What a client wants next: a few keys, every value unique, guards from what the client has seen.
+// Generates client actions: few keys, unique values, and compares based on what the client has
+// read.
 import type { Prng } from "../base/prng.ts";
 import type { History } from "./checkers/history.ts";
-import type { LoadOdds, Odds } from "./odds.ts";
 import { type Action, type Guard, keysFrom, type Operation } from "./operation.ts";
+import type { LoadConfig, SeedConfig } from "./seedConfig.ts";
 
 interface Observation {
   readonly value: string | undefined;
-  /** 0 for no pair. */
+  /** 0 for a missing key. */
   readonly modified: number;
 }
 
@@ -14,46 +15,47 @@ interface Observation {
 const pastRevisionsMax = 30;
 const largeValueBytes = 4_000;
 
-export class Intents {
+export class ActionGenerator {
   readonly keys: readonly string[];
   readonly #random: Prng;
-  readonly #odds: LoadOdds;
-  readonly #clearOdds: number;
+  readonly #config: LoadConfig;
+  readonly #clearOneIn: number;
   readonly #history: History;
-  readonly #sights = new Map<string, Observation>();
+  readonly #observations = new Map<string, Observation>();
   #lastValue = 0;
   #compacted = 0;
 
-  constructor(random: Prng, { load: odds, features }: Odds, history: History) {
+  constructor(random: Prng, { load: config, features }: SeedConfig, history: History) {
     this.#random = random;
-    this.#odds = odds;
-    this.#clearOdds = features.clear;
+    this.#config = config;
+    this.#clearOneIn = features.clear;
     this.#history = history;
-    this.keys = Array.from({ length: odds.keys }, (_, i) => `${keysFrom}${i}`);
+    this.keys = Array.from({ length: config.keys }, (_, i) => `${keysFrom}${i}`);
   }
 
-  /** Highest revision that anybody asked to compact. */
+  /** Highest revision that any client requested to compact. */
   get compacted(): number {
     return this.#compacted;
   }
 
   next(client: number): Action {
     const random = this.#random;
-    if (random.oneIn(this.#odds.compact)) return this.#compact();
+    if (random.oneIn(this.#config.compact)) return this.#compact();
     const kind = random.integer(100);
     const key = this.#key();
     if (kind < 10) return { kind: "delete", key };
-    if (kind < 12 || random.oneIn(this.#clearOdds)) return { kind: "clear", value: this.#value() };
+    if (kind < 12 || random.oneIn(this.#clearOneIn)) return { kind: "clear", value: this.#value() };
     if (kind < 20) return this.#pair();
     if (kind < 36)
       return { kind: "swap", key, guard: this.#guard(client, key), value: this.#value() };
-    if (kind < 60) return { kind: "get", key, serializable: random.oneIn(this.#odds.serializable) };
-    if (kind < 68) return { kind: "list", serializable: random.oneIn(this.#odds.serializable) };
+    if (kind < 60)
+      return { kind: "get", key, serializable: random.oneIn(this.#config.serializable) };
+    if (kind < 68) return { kind: "list", serializable: random.oneIn(this.#config.serializable) };
     if (kind < 72) return this.#old(key);
     return this.put();
   }
 
-  /** The same intent once more; with a value of its own, as the first try may have happened. */
+  /** A retry gets a new value, since the first attempt may have been applied. */
   again(action: Action): Action {
     return "value" in action ? { ...action, value: this.#value() } : action;
   }
@@ -66,15 +68,15 @@ export class Intents {
     return { kind: "put", key: this.#key(), value: this.#value().padEnd(largeValueBytes, ".") };
   }
 
-  /** What a client read, it may build upon. */
+  /** Records what a client read, for its later compares. */
   learn(client: number, op: Operation): void {
     const { action, seen, revision } = op;
     if (seen === undefined || action.kind === "old") return;
     const keys = "key" in action ? [action.key] : this.keys;
     for (const key of keys) {
       const pair = this.#history.at(key, revision);
-      const sight = { value: pair?.value, modified: pair?.modified ?? 0 };
-      this.#sights.set(`${client} ${key}`, sight);
+      const observation = { value: pair?.value, modified: pair?.modified ?? 0 };
+      this.#observations.set(`${client} ${key}`, observation);
     }
   }
 
@@ -85,7 +87,7 @@ export class Intents {
   #value(): string {
     this.#lastValue++;
     const value = `v${this.#lastValue}`;
-    return this.#random.oneIn(this.#odds.large) ? value.padEnd(largeValueBytes, ".") : value;
+    return this.#random.oneIn(this.#config.large) ? value.padEnd(largeValueBytes, ".") : value;
   }
 
   #pair(): Action {
@@ -94,7 +96,7 @@ export class Intents {
   }
 
   #guard(client: number, key: string): Guard {
-    const { value, modified } = this.#sights.get(`${client} ${key}`) ?? {
+    const { value, modified } = this.#observations.get(`${client} ${key}`) ?? {
       value: undefined,
       modified: 0,
     };

@@ -1,4 +1,4 @@
-// A member may say only what its disk has kept: a granted vote, an accepted append (Raft paper, 5.1).
+// A member may grant a vote or accept an append only once it is durable (Raft paper, 5.1).
 import type { MemberId } from "../../base/brand.ts";
 import { decodeFrame, FrameKind, frameKind } from "../../member/peer/frame.ts";
 import type { Message } from "../../raft/message.ts";
@@ -22,7 +22,7 @@ export class DurabilityChecker {
     for (const message of frame.messages) this.#checkMessage(message, disk);
   }
 
-  // What it said in an earlier term than the one on its disk was kept, and may be gone since.
+  // A message of an earlier term was durable then, but may have been overwritten since.
   #checkMessage(message: Message, disk: DurableRecord): void {
     const { from, to, term } = message;
     const { hardState, lastIndex } = disk;

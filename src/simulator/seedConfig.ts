@@ -2,15 +2,15 @@
 import type { Prng } from "../base/prng.ts";
 import { drawFeatures, type Features } from "./features.ts";
 
-/** Parts of 1000 by which clocks may differ where leases answer reads: two ticks of eight allow for more. */
+/** Maximum clock drift with lease reads, in parts per 1000. Their two-tick margin allows more. */
 const leaseDriftMax = 10;
 
-/** Most requests during the faults, except in one seed of `fullLoadOdds`. */
+/** Most requests during the faults, except in one seed of `fullLoadOneIn`. */
 const requestBudget = 500;
-const fullLoadOdds = 8;
+const fullLoadOneIn = 8;
 
-/** "Once in so many"; 0 is never. Times in microseconds of virtual time. */
-export interface Odds {
+/** Probabilities are "one in N", where 0 means never. Times are virtual microseconds. */
+export interface SeedConfig {
   readonly members: number;
   readonly faultsUs: number;
   /** The single fault that follows once the cluster has healed. */
@@ -19,11 +19,11 @@ export interface Odds {
   readonly faultPair: readonly LastingFault[];
   /** 1: members relay around failed links, as processes do; 0: they do not, like threads. */
   readonly relay: number;
-  readonly network: NetworkOdds;
-  readonly disk: DiskOdds;
-  readonly faults: FaultOdds;
-  readonly load: LoadOdds;
-  readonly operator: OperatorOdds;
+  readonly network: NetworkConfig;
+  readonly disk: DiskConfig;
+  readonly faults: FaultConfig;
+  readonly load: LoadConfig;
+  readonly operator: OperatorConfig;
   readonly features: Features;
   /** A member's clock is off by at most this, in parts of 1000. */
   readonly driftMax: number;
@@ -39,22 +39,22 @@ export interface Odds {
   readonly turnUsMax: number;
   /** Data bytes of one append to a peer. */
   readonly appendBytesMax: number;
-  /** 1: leaders answer reads by their lease; clocks then keep pace, and nobody is put to sleep. */
+  /** 1: leaders serve reads by lease, which limits clock drift and disables forced campaigns. */
   readonly leaseReads: number;
-  /** Until then members campaign without asking first; then each is restarted with pre-vote on. */
+  /** Until then members campaign without pre-vote; then each is restarted with pre-vote on. */
   readonly preVoteFromUs: number;
 }
 
-export interface NetworkOdds {
+export interface NetworkConfig {
   readonly delayUsMin: number;
   readonly delayUsMax: number;
   readonly loss: number;
-  readonly double: number;
+  readonly duplicate: number;
   /** A frame that may be overtaken by later ones. */
   readonly reorder: number;
 }
 
-export interface DiskOdds {
+export interface DiskConfig {
   /** Memory, or segment files synced in this way. */
   readonly log: "memory" | "inline" | "pooled";
   readonly syncUsMax: number;
@@ -64,36 +64,35 @@ export interface DiskOdds {
   /** A save of the log or a batch of the store that fails, and with it the member. */
   readonly fail: number;
   /**
-   * A crash after which the log has a flipped bit, lost a sector or holds it elsewhere, or the store is
-   * gone. Only what the log can know of (damage.ts), and never so many members at a time that those
-   * which hold everything are no majority: with fewer of them nobody may vote, and nobody should.
+   * A crash that corrupts the log (damage.ts) or loses the store. A majority always stays intact,
+   * since damaged members do not vote.
    */
   readonly damage: number;
 }
 
-export interface OperatorOdds {
-  /** Mean time between changes of membership that are asked for; 0: none, and no spares. */
+export interface OperatorConfig {
+  /** Mean time between membership change requests; 0: none, and no spares. */
   readonly gapUs: number;
   /** Members that may be added, each once. */
   readonly spares: number;
-  /** Removals that are asked for, for every five other changes. */
+  /** Removal requests for every five other changes. */
   readonly removes: number;
-  /** Whoever leads, or thinks so, is asked rather than anybody. */
-  readonly asksLeaders: number;
-  /** 1: what could cost the quorum is refused, as in etcd. */
+  /** A request that goes to a member that considers itself the leader. */
+  readonly targetLeaderOneIn: number;
+  /** 1: what could cost the quorum is rejected, as in etcd. */
   readonly strict: number;
-  /** 1: learners become voters by themselves. */
+  /** 1: learners are promoted automatically. */
   readonly promote: number;
 }
 
-export interface FaultOdds {
+export interface FaultConfig {
   /** Mean time between faults; 0: none. */
   readonly gapUs: number;
   readonly downUsMax: number;
   readonly pauseUsMax: number;
-  readonly cutUsMax: number;
+  readonly partitionUsMax: number;
   /** An election that splits the network at once, with the new leader on one side. */
-  readonly splitAtElection: number;
+  readonly partitionAtElection: number;
   /** Shares of each kind. */
   readonly weights: Readonly<Record<FaultKind, number>>;
 }
@@ -111,7 +110,7 @@ export const faultKinds = [
   "split",
   "isolate",
   "isolateLeader",
-  "sideline",
+  "delayThenIsolate",
   "cutOneWay",
   "slowLink",
   "heal",
@@ -171,11 +170,11 @@ export const lastingFaultNames = [
 ] as const;
 export type LastingFault = (typeof lastingFaultNames)[number];
 
-export interface LoadOdds {
+export interface LoadConfig {
   readonly clients: number;
   readonly keys: number;
   readonly thinkUsMax: number;
-  /** A request that its client gives up before the answer. */
+  /** A request that its client gives up before the response. */
   readonly giveUp: number;
   /** A value of kilobytes. */
   readonly large: number;
@@ -183,38 +182,38 @@ export interface LoadOdds {
   readonly compact: number;
   readonly leaseClients: number;
   readonly lockClients: number;
-  /** Goes on for so long when all heals; 0: what was lost must be sent again though nobody asks. */
+  /** How long the load continues after healing. 0 tests retransmission in an idle cluster. */
   readonly afterUs: number;
   readonly watchClients: number;
-  /** Between two looks of a watching client at what came; the first reads this often, the next slower. */
+  /** Maximum interval between reads of the first watch client; later clients are slower. */
   readonly readUsMax: number;
 }
 
-export function drawOdds(random: Prng): Odds {
-  const odds = agreed(drawAll(random));
-  return random.oneIn(fullLoadOdds) ? odds : withinRequestBudget(odds);
+export function drawConfig(random: Prng): SeedConfig {
+  const config = withoutConflicts(drawAll(random));
+  return random.oneIn(fullLoadOneIn) ? config : withinRequestBudget(config);
 }
 
 /** A few busy seeds would otherwise take most of the time, which more combinations use better. */
-function withinRequestBudget(odds: Odds): Odds {
-  const { load, faultsUs } = odds;
+function withinRequestBudget(config: SeedConfig): SeedConfig {
+  const { load, faultsUs } = config;
   const thinkUsMax = Math.max(
     load.thinkUsMax,
     Math.round((2 * load.clients * faultsUs) / requestBudget),
   );
-  return { ...odds, load: { ...load, thinkUsMax } };
+  return { ...config, load: { ...load, thinkUsMax } };
 }
 
-/** Without what cannot be had together. */
-export function agreed(odds: Odds): Odds {
-  const { operator, leaseReads, disk, faults, driftMax } = odds;
+/** Disables settings that conflict with each other. */
+export function withoutConflicts(config: SeedConfig): SeedConfig {
+  const { operator, leaseReads, disk, faults, driftMax } = config;
   const { weights } = faults;
   return {
-    ...odds,
-    ...(odds.scenario === "followerPartitionedFromLeader" && { relay: 1 }),
-    // Which minority may be harmed is not decided while the members change.
+    ...config,
+    ...(config.scenario === "followerPartitionedFromLeader" && { relay: 1 }),
+    // The minority that may be damaged is undefined while the membership changes.
     disk: operator.gapUs === 0 ? disk : { ...disk, damage: 0 },
-    // A lease trusts the clocks of all: that they keep pace, and that nobody campaigns before its time.
+    // Lease reads assume bounded clock drift and no early campaigns.
     ...(leaseReads > 0 && {
       driftMax: Math.min(driftMax, leaseDriftMax),
       faults: { ...faults, weights: { ...weights, campaign: 0 } },
@@ -222,7 +221,7 @@ export function agreed(odds: Odds): Odds {
   };
 }
 
-function drawAll(random: Prng): Odds {
+function drawAll(random: Prng): SeedConfig {
   const pick = (...values: readonly number[]): number => values[random.integer(values.length)] ?? 0;
   const weights = drawWeights(random);
   return {
@@ -232,7 +231,7 @@ function drawAll(random: Prng): Odds {
       delayUsMin: pick(20, 200),
       delayUsMax: pick(300, 2_000, 20_000, 80_000),
       loss: pick(0, 0, 50, 10),
-      double: pick(0, 100, 10),
+      duplicate: pick(0, 100, 10),
       reorder: pick(0, 100, 5),
     },
     disk: {
@@ -247,8 +246,8 @@ function drawAll(random: Prng): Odds {
       gapUs: pick(0, 100_000, 300_000, 1_000_000, 3_000_000),
       downUsMax: pick(5_000, 500_000, 4_000_000),
       pauseUsMax: pick(200_000, 3_000_000),
-      cutUsMax: pick(500_000, 3_000_000, 10_000_000),
-      splitAtElection: pick(0, 0, 0, 5),
+      partitionUsMax: pick(500_000, 3_000_000, 10_000_000),
+      partitionAtElection: pick(0, 0, 0, 5),
       weights,
     },
     load: {
@@ -281,7 +280,7 @@ function drawAll(random: Prng): Odds {
       gapUs: pick(0, 0, 300_000, 1_500_000),
       spares: pick(1, 3),
       removes: pick(1, 1, 3),
-      asksLeaders: pick(0, 2),
+      targetLeaderOneIn: pick(0, 2),
       strict: pick(0, 1, 1),
       promote: pick(0, 0, 1),
     },
@@ -295,13 +294,13 @@ function drawFaultPair(random: Prng): readonly LastingFault[] {
   return [...draw(), ...draw()];
 }
 
-function drawLog(random: Prng): DiskOdds["log"] {
+function drawLog(random: Prng): DiskConfig["log"] {
   const kind = random.integer(8);
   if (kind >= 4) return "memory";
   return kind === 0 ? "inline" : "pooled";
 }
 
-/** A seed that draws every kind tells less than one that insists on a few. */
+/** A seed with a few frequent fault kinds finds more than one with all kinds. */
 function drawWeights(random: Prng): Readonly<Record<FaultKind, number>> {
   const draw = (): number => (random.oneIn(2) ? random.integer(4) : 0);
   return {
@@ -317,7 +316,7 @@ function drawWeights(random: Prng): Readonly<Record<FaultKind, number>> {
     split: draw(),
     isolate: draw(),
     isolateLeader: draw(),
-    sideline: draw(),
+    delayThenIsolate: draw(),
     cutOneWay: draw(),
     slowLink: draw(),
     heal: 1 + draw(),
@@ -335,8 +334,8 @@ function drawWeights(random: Prng): Readonly<Record<FaultKind, number>> {
 }
 
 /** One line per group, for a failing seed. */
-export function describeOdds(odds: Odds): readonly string[] {
-  return Object.entries(odds).map(([name, value]) =>
+export function describeConfig(config: SeedConfig): readonly string[] {
+  return Object.entries(config).map(([name, value]) =>
     typeof value !== "object" ? `${name} ${value}` : `${name} ${describeGroup(value)}`,
   );
 }
