@@ -1,13 +1,17 @@
 // `quorlet credentials`: issues a client certificate.
+
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { StartError } from "../../base/startError.ts";
-import { issueCertificate } from "../../server/tls/issue.ts";
+import { fingerprintOf } from "../../server/enrollment/pkiDirectory.ts";
+import { isRotating } from "../../server/enrollment/trustState.ts";
+import { completeBlocks } from "../../server/tls/certificateFiles.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
 import { writeFileDurably } from "../../storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import { usageError } from "../flags/serverSyntax.ts";
+import { printWarning } from "../serve/print.ts";
 import type { Settings } from "../serve/settings.ts";
 import { type LocalMember, voterUrls } from "./localMember.ts";
 import { lifetimeMs, required, shellWord } from "./setupLine.ts";
@@ -25,7 +29,12 @@ export async function writeCredentials(
   const out = path.resolve(required(settings, "out"));
   const validMs = lifetimeMs(settings, "ttl");
   await local.localUrl();
-  const issuer = local.pki.read("client-ca");
+  const { pki } = local;
+  // Until all members have switched, a client may meet a certificate from either CA.
+  const mayChange = isRotating(pki.readTrust().rotation);
+  const authorities = mayChange
+    ? readFileSync(pki.file("client-ca.crt"), "utf8")
+    : pki.read("client-ca").cert;
   const files = {
     CACERT: path.join(out, "ca.crt"),
     CERT: path.join(out, "client.crt"),
@@ -33,25 +42,35 @@ export async function writeCredentials(
   };
   const isRenewal =
     existsSync(files.CACERT) &&
-    readFileSync(files.CACERT, "utf8") === issuer.cert &&
+    isOwnAuthority(local, readFileSync(files.CACERT, "utf8")) &&
     (!existsSync(files.CERT) || userOf(files.CERT) === name);
   if (!isRenewal && Object.values(files).some(existsSync)) {
     throw new StartError(
       `${out} holds the credentials of another user or cluster: choose another --out`,
     );
   }
-  const pair = issueCertificate({ commonName: name, purposes: ["clientAuth"], issuer, validMs });
+  const pair = pki.issueClientCertificate(name, validMs);
   await makeDirectoryDurably(out);
-  await writeFileDurably(files.CACERT, issuer.cert);
+  await writeFileDurably(files.CACERT, authorities);
   await writeFileDurably(files.KEY, pair.key);
   await writeFileDurably(files.CERT, pair.cert);
-  // If the member is stopped, only its own URLs are known.
+  if (mayChange) printWarning("a CA rotation is in progress: repeat this command afterwards");
+  // If the member is stopped, the certificate is listed from its first use on, and only the member's
+  // own URLs are known.
+  await local.request("credentials-record", { cert: pair.cert }).catch(() => {});
   const urls = voterUrls(await local.request("members").catch(() => ({})), "clientUrls");
   const { clientUrls = [] } = await local.record();
   const variables = { ENDPOINTS: (urls.length > 0 ? urls : clientUrls).join(), ...files };
   for (const [variable, value] of Object.entries(variables)) {
     process.stdout.write(`export ETCDCTL_${variable}=${shellWord(value)}\n`);
   }
+}
+
+function isOwnAuthority({ pki }: LocalMember, pem: string): boolean {
+  const certificates = completeBlocks(pem).filter(({ label }) => label === "CERTIFICATE");
+  // During a rotation, the file starts with a CA that this member may not have switched to yet.
+  const last = certificates.at(-1);
+  return last !== undefined && pki.hasHadAuthority(fingerprintOf(last.text));
 }
 
 const userOf = (file: string): string | undefined =>

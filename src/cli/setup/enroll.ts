@@ -1,9 +1,10 @@
 // The joiner's side of enrollment: verifies a member, is added as a learner and stores the CAs.
+
 import { randomBytes, X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { StartError } from "../../base/startError.ts";
 import { parseMembers } from "../../cluster/joining.ts";
-import { authorityNames } from "../../server/enrollment/pkiDirectory.ts";
+import { fingerprintOf } from "../../server/enrollment/pkiDirectory.ts";
 import {
   EnrollmentError,
   fieldsOf,
@@ -13,8 +14,9 @@ import {
   Status,
   textField,
 } from "../../server/enrollment/protocol.ts";
+import { authorityNames, isTrustState } from "../../server/enrollment/trustState.ts";
 import { joinHint } from "../../server/transport/setupHints.ts";
-import { fingerprintOf, type JoinToken } from "./joinToken.ts";
+import type { JoinToken } from "./joinToken.ts";
 import type { LocalMember } from "./localMember.ts";
 import { isFinal, send, type Target } from "./request.ts";
 
@@ -84,7 +86,7 @@ export async function verifyMember(url: string, fingerprint: string): Promise<Ta
     throw new Error(`${url}: ${reason}${hint ? ` (${hint})` : ""}`, { cause });
   }
   if (fingerprintOf(ca) === fingerprint) return { ...target, ca };
-  const message = `the CA of ${url} does not match the token's fingerprint, so the token is for another cluster`;
+  const message = `the CA of ${url} does not match the token's fingerprint, so the token is for another cluster or predates a CA rotation`;
   throw new EnrollmentError(Status.denied, message);
 }
 
@@ -108,6 +110,7 @@ async function joinThrough(
   if (self === undefined) throw new Error("the member list is incomplete");
   // Tokens that another cluster left in this directory must not become valid in this one.
   await local.pki.deleteSecrets();
+  if (isTrustState(response.trust)) await local.pki.saveTrust(response.trust);
   for (const ca of authorityNames) {
     const pair = fieldsOf(fieldsOf(response.authorities)[ca]);
     await local.pki.saveAuthority(ca, {

@@ -1,5 +1,5 @@
 // The text of a join token: qjt1.URLS.FINGERPRINT.SECRET, each part in base64url.
-import { createHash, randomBytes, X509Certificate } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { StartError } from "../../base/startError.ts";
 
 export interface JoinToken {
@@ -11,9 +11,6 @@ export interface JoinToken {
 }
 
 export const newSecret = (): string => randomBytes(24).toString("base64url");
-
-export const fingerprintOf = (certificate: string): string =>
-  createHash("sha256").update(new X509Certificate(certificate).raw).digest("base64url");
 
 export const formatToken = ({ urls, fingerprint, secret }: JoinToken): string =>
   ["qjt1", Buffer.from(urls.join()).toString("base64url"), fingerprint, secret].join(".");

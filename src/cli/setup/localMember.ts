@@ -1,10 +1,11 @@
 // The member in a data directory on this host: its setup record, and requests to it.
 
+import { readFileSync } from "node:fs";
 import path from "node:path";
 import { silentLog } from "../../base/ports.ts";
 import { StartError } from "../../base/startError.ts";
 import { directoryWaitMsMax } from "../../cluster/solo.ts";
-import { PkiDirectory } from "../../server/enrollment/pkiDirectory.ts";
+import { fingerprintOf, PkiDirectory } from "../../server/enrollment/pkiDirectory.ts";
 import {
   EnrollmentError,
   fieldsOf,
@@ -19,7 +20,7 @@ import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { lockWithRetry } from "../../storage/directory/dataDirWait.ts";
 import { readJson, writeJsonFile } from "../../storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
-import { fingerprintOf, formatToken, isHttpsUrl, newSecret } from "./joinToken.ts";
+import { formatToken, isHttpsUrl, newSecret } from "./joinToken.ts";
 import { send } from "./request.ts";
 
 /** Values of server flags, by name. */
@@ -123,7 +124,11 @@ export class LocalMember {
 
   async request(operation: Operation, body: Json = {}): Promise<Json> {
     const url = await this.localUrl();
-    const target = { url, ca: this.pki.read("peer-ca").cert, ...this.pki.read("peer") };
+    const target = {
+      url,
+      ...this.pki.read("peer"),
+      ca: readFileSync(this.pki.file("peer-ca.crt")),
+    };
     return send(target, operation, body).catch((cause) => {
       if (cause instanceof EnrollmentError) throw cause;
       const message = `the member in ${this.dataDir} must be running, but ${url} does not respond`;

@@ -14,13 +14,7 @@ import { printError, printInfo, printWarning } from "../serve/print.ts";
 import { serveConfig } from "../serve/serve.ts";
 import { gatherSettings } from "../serve/settings.ts";
 import { enroll } from "./enroll.ts";
-import {
-  fingerprintOf,
-  isHttpsUrl,
-  type JoinToken,
-  parseToken,
-  redactTokens,
-} from "./joinToken.ts";
+import { isHttpsUrl, type JoinToken, parseToken, redactTokens } from "./joinToken.ts";
 import type { LocalMember } from "./localMember.ts";
 import { memberFlags } from "./memberFlags.ts";
 import { urlsOf } from "./securedMember.ts";
@@ -76,7 +70,7 @@ export async function joinMember(local: LocalMember, line: SetupLine): Promise<S
   }
   const { name, peerUrls, finish } = await begin(local, line);
   if (isRestart || token === undefined) {
-    if (token && token.fingerprint !== fingerprintOf(local.pki.read("peer-ca").cert)) {
+    if (token && !local.pki.hasHadAuthority(token.fingerprint)) {
       throw new StartError(
         `${local.dataDir} belongs to a different cluster than the token: join with an empty data directory, or restart this member without the token`,
       );

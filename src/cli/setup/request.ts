@@ -12,7 +12,8 @@ import {
   Status,
 } from "../../server/enrollment/protocol.ts";
 
-const responseLengthMax = 1 << 20;
+/** Enough for the longest list of client certificates. */
+const responseLengthMax = 16 << 20;
 
 export interface Target
   extends Pick<ConnectionOptions, "ca" | "cert" | "key" | "ALPNProtocols" | "rejectUnauthorized"> {

@@ -1,5 +1,5 @@
 // What the server does for a directory of `init` or `join`: it reads the stored configuration,
-// renews the certificates, and records the member's first start and its removal.
+// issues the certificates, and records the member's first start and its removal.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { MemberId } from "../../base/brand.ts";
@@ -7,12 +7,12 @@ import { StartError } from "../../base/startError.ts";
 import { type PlannedMember, parseMembers } from "../../cluster/joining.ts";
 import { markSecured } from "../../cluster/securedDirectory.ts";
 import type { SoloOptions } from "../../cluster/solo.ts";
-import { reasonOf } from "../../server/enrollment/protocol.ts";
+import type { MemberSubject } from "../../server/enrollment/pkiDirectory.ts";
 import { addressText } from "../../server/host/address.ts";
 import { serverSettings } from "../../server/host/settings.ts";
 import { inspectDataDir } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
-import { printError, printWarning } from "../serve/print.ts";
+import { printWarning } from "../serve/print.ts";
 import type { ServeConfig } from "../serve/serve.ts";
 import type { Settings } from "../serve/settings.ts";
 import { parseServerUrl } from "../serve/urls.ts";
@@ -20,8 +20,6 @@ import { derivedConfig } from "./derivedConfig.ts";
 import { LocalMember, type MemberConfig, type SetupRecord } from "./localMember.ts";
 import { applyStoredSettings } from "./storedSettings.ts";
 
-/** Timers do not follow the wall clock across a suspend or a correction, so renewal polls it. */
-const renewalCheckMsMax = 10_000;
 const promotionPollMs = 250;
 
 export class SecuredMember {
@@ -30,7 +28,6 @@ export class SecuredMember {
   readonly #local: LocalMember;
   readonly #config: MemberConfig;
   #becomesVoter = false;
-  #renewals: NodeJS.Timeout | undefined;
 
   private constructor(local: LocalMember, config: MemberConfig, planned?: PlannedMember) {
     this.#local = local;
@@ -72,18 +69,19 @@ export class SecuredMember {
     signal: AbortSignal,
   ): Promise<Pick<SoloOptions, "enrollment" | "settings">> {
     const local = this.#local;
+    const subject = this.#subjectOf(config);
     await local.lock({ signal, onWaiting: printWarning });
     try {
       // The process that held the lock may have left the cluster.
       await local.checkNotRemoved();
-      await this.#keepCertificatesValid(config);
+      await local.pki.renew(subject);
       await local.update(urlsOf(config));
     } catch (error) {
       throw error instanceof StartError ? error : DataDirError.from(local.pki.path, error);
     }
     this.#becomesVoter = !config.settings.placement.readReplica;
     return {
-      enrollment: { directory: local.pki.path, becomesVoter: this.#becomesVoter },
+      enrollment: { directory: local.pki.path, subject, becomesVoter: this.#becomesVoter },
       settings: serverSettings(config.settings, {
         changePolicy: { addsLearnersWhileDegraded: true, requiresTls: true },
       }),
@@ -110,35 +108,18 @@ export class SecuredMember {
 
   /** Called when the member has stopped because it was removed from the cluster. */
   async onRemoved(): Promise<void> {
-    clearInterval(this.#renewals);
     await this.#local.update({ removed: true });
     await this.#local.pki.deleteSecrets();
   }
 
-  async #keepCertificatesValid(config: ServeConfig): Promise<void> {
+  #subjectOf(config: ServeConfig): MemberSubject {
     const { tlsSans, certTtlMs: validMs } = this.#config;
     const clients = config.advertiseClientUrls.map((url) =>
       parseServerUrl("advertise-client-urls", url),
     );
     const advertised = [...config.advertisePeerUrls, ...clients].map(({ address }) => address.host);
     const hosts = [...new Set([...advertised, ...tlsSans, "localhost", "127.0.0.1", "::1"])];
-    const subject = { commonName: config.name.slice(0, 64), hosts, validMs };
-    let issuedMs = Date.now();
-    let isRenewing = false;
-    await this.#local.pki.renew(subject);
-    const check = async (): Promise<void> => {
-      const nowMs = Date.now();
-      if (isRenewing || (nowMs >= issuedMs && nowMs < issuedMs + validMs / 2)) return;
-      isRenewing = true;
-      try {
-        await this.#local.pki.renew(subject);
-        issuedMs = nowMs;
-      } catch (error) {
-        printError(`failed to renew the member's certificates, retrying: ${reasonOf(error)}`);
-      }
-      isRenewing = false;
-    };
-    this.#renewals = setInterval(check, Math.min(validMs / 20, renewalCheckMsMax)).unref();
+    return { commonName: config.name.slice(0, 64), hosts, validMs };
   }
 }
 

@@ -1,7 +1,12 @@
 // Validates the credentials of every request and stream message, for all protocols. Each user gets
 // a method table that acts on the member in that user's name.
 
-import { EtcdError, errAuthOldRevision, errInvalidAuthToken } from "../../base/errors.ts";
+import {
+  EtcdError,
+  errAuthOldRevision,
+  errInvalidAuthToken,
+  errPermissionDenied,
+} from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { anonymous, type Caller, internalCaller } from "../../state/auth/access.ts";
 import type {
@@ -36,6 +41,7 @@ export class Callers {
   readonly #member: MemberService;
   readonly #tokens: Tokens;
   readonly #methodsOf: (member: MemberService) => MethodTable;
+  readonly #requiresKnownUser: boolean;
   readonly #tables = new Map<string, MethodTable>();
   /** The same tables by caller, for tokens that are used repeatedly. */
   readonly #tablesOf = new WeakMap<Caller, MethodTable>();
@@ -46,7 +52,9 @@ export class Callers {
     member: MemberService,
     tokens: Tokens,
     methodsOf: (member: MemberService) => MethodTable,
+    requiresKnownUser = false,
   ) {
+    this.#requiresKnownUser = requiresKnownUser;
     this.#member = member;
     this.#tokens = tokens;
     this.#methodsOf = methodsOf;
@@ -95,11 +103,12 @@ export class Callers {
     };
   }
 
-  /** Validates a stream's token again for each message, which also refreshes a simple token. */
+  /** Validates a stream's credentials again for each message, which also refreshes a simple token. */
   #validateMessages(call: StreamCall, handler: StreamHandler): StreamHandler {
-    const token = call.isOwner ? undefined : tokenOf(call);
-    if (token === undefined) return handler;
+    const token = tokenOf(call);
+    if (call.isOwner || (token === undefined && !this.#requiresKnownUser)) return handler;
     const errorNow = (): EtcdError | undefined => {
+      if (token === undefined) return this.#hasUnknownUser(call) ? errPermissionDenied : undefined;
       const result = this.#member.auth.isEnabled ? this.#validate(token) : undefined;
       if (result === "later") return errInvalidAuthToken;
       return result instanceof EtcdError ? result : undefined;
@@ -152,12 +161,20 @@ export class Callers {
 
   #tableNow(call: CallMetadata): MethodTable | undefined {
     const table = this.#tableOf(call);
-    return table === "later" ? this.#rejecting(errInvalidAuthToken) : table;
+    if (table !== "later") return table;
+    return this.#rejecting(tokenOf(call) === undefined ? errPermissionDenied : errInvalidAuthToken);
+  }
+
+  /** Whether the call's certificate names a user who was deleted or never existed. */
+  #hasUnknownUser(call: CallMetadata): boolean {
+    if (!this.#requiresKnownUser || !this.#member.auth.isEnabled) return false;
+    const name = call.commonName?.();
+    return name !== undefined && !this.#member.auth.users.has(name);
   }
 
   /**
    * @returns undefined for an unidentified caller; "later" if this member may not know the token
-   * yet.
+   * or the user yet.
    */
   #tableOf(call: CallMetadata): MethodTable | "later" | undefined {
     if (call.isOwner) {
@@ -166,6 +183,7 @@ export class Callers {
     }
     const token = tokenOf(call);
     if (token === undefined) {
+      if (this.#hasUnknownUser(call)) return "later";
       const name = call.commonName?.();
       return name ? this.#tableByName({ user: name, authRevision: undefined }) : undefined;
     }

@@ -8,7 +8,12 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { AuthAction } from "../../state/auth/changes.ts";
 import { type AccessLog, withAccessLog } from "./accessLog.ts";
 import { type AuthParts, AuthService } from "./auth.ts";
-import { type MethodTable, noopStreamHandler, type StreamMethod, type UnaryMethod } from "./call.ts";
+import {
+  type MethodTable,
+  noopStreamHandler,
+  type StreamMethod,
+  type UnaryMethod,
+} from "./call.ts";
 import { Callers } from "./callers.ts";
 import { ClusterService } from "./cluster.ts";
 import { ElectionService } from "./election.ts";
@@ -46,6 +51,11 @@ export const knownServices: ReadonlySet<string> = new Set([
 export interface AuthOptions {
   /** Receives a line for each logged call. */
   readonly accessLog?: AccessLog | undefined;
+  /**
+   * Rejects every request with a certificate that names no user. Otherwise, as in etcd, it may still
+   * use leases and read the status, which health checks of existing deployments rely on.
+   */
+  readonly requiresKnownUser?: boolean;
   readonly passwords?: Passwords;
   readonly tokensOf?: (member: MemberService) => Tokens;
 }
@@ -58,13 +68,18 @@ export interface BoundMethods extends MethodTable {
 export function bindMethods(
   member: MemberService,
   limits: RequestLimits = defaultRequestLimits,
-  { passwords = noPasswords, tokensOf = simpleTokensOf, accessLog }: AuthOptions = {},
+  {
+    passwords = noPasswords,
+    tokensOf = simpleTokensOf,
+    accessLog,
+    requiresKnownUser = false,
+  }: AuthOptions = {},
 ): BoundMethods {
   // All calls of a member run in one thread and copy their responses, so they can share a writer.
   const writer = new Writer();
   const auth = { passwords, tokens: tokensOf(member) };
   const bindMore: BoundMethods["bindMore"] = (methodsOf) => {
-    const callers = new Callers(member, auth.tokens, methodsOf);
+    const callers = new Callers(member, auth.tokens, methodsOf, requiresKnownUser);
     const methods = callers.wrap(methodsOf(member));
     return accessLog ? withAccessLog(methods, accessLog, (call) => callers.nameOf(call)) : methods;
   };

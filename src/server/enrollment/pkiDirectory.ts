@@ -1,20 +1,43 @@
 // The keys and certificates in the data directory of a member that `init` or `join` created.
-import { createPrivateKey, X509Certificate } from "node:crypto";
+
+import { createHash, createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import path from "node:path";
 import { StartError } from "../../base/startError.ts";
-import { writeFileDurably } from "../../storage/jsonFile.ts";
+import { writeFileDurably, writeJsonFile } from "../../storage/jsonFile.ts";
 import type { CertificatePair } from "../tls/certificateFiles.ts";
-import { issueCertificate, yearMs } from "../tls/issue.ts";
+import { type CertificateRequest, issueCertificate, yearMs } from "../tls/issue.ts";
 import { reasonOf } from "./protocol.ts";
+import {
+  type AuthorityName,
+  acceptedAuthorities,
+  authorityNames,
+  Phase,
+  readTrust,
+  type TrustState,
+} from "./trustState.ts";
 
-export const authorityNames = ["peer-ca", "client-ca"] as const;
-export type AuthorityName = (typeof authorityNames)[number];
 const pairNames = [...authorityNames, "peer", "server"] as const;
 type PairName = (typeof pairNames)[number];
 
 const authorityValidMs = 100 * yearMs;
+
+export interface MemberSubject {
+  readonly commonName: string;
+  readonly hosts: readonly string[];
+  readonly validMs: number;
+}
+
+/** Each generation has its own name, because verifiers look up issuers by name. */
+export const authorityRequest = (name: AuthorityName, generation = 1): CertificateRequest => ({
+  commonName: generation === 1 ? `Quorlet ${name}` : `Quorlet ${name} ${generation}`,
+  isCa: true,
+  validMs: authorityValidMs,
+});
+
+export const fingerprintOf = (certificate: string): string =>
+  createHash("sha256").update(new X509Certificate(certificate).raw).digest("base64url");
 
 export class PkiDirectory {
   readonly path: string;
@@ -24,7 +47,9 @@ export class PkiDirectory {
   }
 
   /** A `.pem` file holds a certificate and its key, so that one rename replaces both. */
-  file(name: `${PairName}.pem` | `${AuthorityName}.crt` | "member.json" | "tokens.json"): string {
+  file(
+    name: `${PairName}.pem` | `${AuthorityName}.crt` | `${"member" | "tokens" | "trust"}.json`,
+  ): string {
     return path.join(this.path, name);
   }
 
@@ -45,33 +70,66 @@ export class PkiDirectory {
 
   async createAuthorities(): Promise<void> {
     for (const name of authorityNames) {
-      const request = { commonName: `Quorlet ${name}`, isCa: true, validMs: authorityValidMs };
-      await this.saveAuthority(name, issueCertificate(request));
+      await this.saveAuthority(name, issueCertificate(authorityRequest(name)));
     }
   }
 
-  async saveAuthority(name: AuthorityName, { cert, key }: CertificatePair): Promise<void> {
-    await writeFileDurably(this.file(`${name}.crt`), cert);
+  /** @param accepted the certificates that the member accepts as issuers. */
+  async saveAuthority(
+    name: AuthorityName,
+    { cert, key }: CertificatePair,
+    accepted: readonly string[] = [cert],
+  ): Promise<void> {
+    await writeFileDurably(this.file(`${name}.crt`), accepted.join(""));
     await writeFileDurably(this.file(`${name}.pem`), cert + key);
   }
 
-  /** Replaces the member's keys and certificates. Listeners load them at the next connection. */
-  async renew(subject: {
-    readonly commonName: string;
-    readonly hosts: readonly string[];
-    readonly validMs: number;
-  }): Promise<void> {
+  readTrust(): TrustState {
+    return readTrust(this.file("trust.json"));
+  }
+
+  saveTrust(state: TrustState): Promise<void> {
+    return writeJsonFile(this.file("trust.json"), { format: 1, ...state });
+  }
+
+  /** Whether this cluster has, or once had, a CA with this fingerprint. */
+  hasHadAuthority(fingerprint: string): boolean {
+    const current = authorityNames.map((name) => fingerprintOf(this.read(name).cert));
+    const { formerFingerprints = [] } = this.readTrust().rotation ?? {};
+    return [...current, ...formerFingerprints].includes(fingerprint);
+  }
+
+  issueClientCertificate(name: string, validMs: number): CertificatePair {
+    // It is dated after a revocation of the name, whatever this host's clock shows.
+    const revocation = this.readTrust().names.find((one) => one.name === name);
+    const nowMs = Math.max(Date.now(), (revocation?.untilMs ?? 0) + 1000);
+    const issuer = this.read("client-ca");
+    return issueCertificate({ commonName: name, purposes: ["clientAuth"], issuer, nowMs, validMs });
+  }
+
+  /**
+   * Writes the CAs that the stored rotation prescribes, and replaces the member's keys and
+   * certificates. Listeners load them at the next connection. Repeating it repairs an interruption.
+   */
+  async renew(subject: MemberSubject): Promise<void> {
+    const { rotation } = this.readTrust();
+    const phase = rotation?.phase ?? Phase.complete;
     for (const [name, ca, purposes] of [
       ["peer", "peer-ca", ["serverAuth", "clientAuth"]],
       ["server", "client-ca", ["serverAuth"]],
     ] as const) {
-      const { cert, key } = issueCertificate({ ...subject, purposes, issuer: this.read(ca) });
-      await writeFileDurably(this.file(`${name}.pem`), cert + key);
+      const issuer = (phase >= Phase.switching && rotation?.authorities[ca]) || this.read(ca);
+      if (rotation) await this.saveAuthority(ca, issuer, acceptedAuthorities(rotation, ca));
+      const { cert, key } = issueCertificate({ ...subject, purposes, issuer });
+      const isCrossed = name === "server" && phase >= Phase.switching && phase < Phase.complete;
+      const chain = isCrossed ? rotation?.crossCertificate : "";
+      await writeFileDurably(this.file(`${name}.pem`), cert + chain + key);
     }
   }
 
   async deleteSecrets(): Promise<void> {
-    for (const name of [...pairNames.map((one) => `${one}.pem` as const), "tokens.json" as const]) {
+    const keys = pairNames.map((one) => `${one}.pem` as const);
+    for (const name of [...keys, "tokens.json", "trust.json"] as const) {
       await rm(this.file(name), { force: true });
       await rm(`${this.file(name)}.tmp`, { force: true });
     }

@@ -1,4 +1,4 @@
-// The requests of `quorlet join`, `token` and `leave`: JSON over HTTPS on the peer port
+// The requests of `quorlet join`, `token`, `leave`, `credentials` and `ca`: JSON over HTTPS on the peer port
 // (docs/internals/enrollment.md).
 import type { Readable } from "node:stream";
 
@@ -17,6 +17,12 @@ export type Operation =
   | "health"
   | "leave"
   | "remove-stopped"
+  | "ca-finish"
+  | "ca-rotate"
+  | "ca-status"
+  | "credentials-list"
+  | "credentials-record"
+  | "credentials-revoke"
   | "token-create"
   | "token-list"
   | "token-revoke";

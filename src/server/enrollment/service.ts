@@ -1,4 +1,5 @@
 // Authorizes and serves enrollment requests on a member that `init` or `join` created.
+
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { MemberId } from "../../base/brand.ts";
@@ -11,7 +12,7 @@ import { checkPeerUrls } from "../api/peerUrls.ts";
 import type { EnrollmentSettings } from "../host/control.ts";
 import { AttemptLimiter } from "./attemptLimiter.ts";
 import { JoinController } from "./joinController.ts";
-import { authorityNames, PkiDirectory } from "./pkiDirectory.ts";
+import { PkiDirectory } from "./pkiDirectory.ts";
 import {
   EnrollmentError,
   enrollmentPath,
@@ -23,13 +24,16 @@ import {
   textField,
 } from "./protocol.ts";
 import { isTokenFrame, TokenExchange } from "./tokenExchange.ts";
-import { parseRecords, TokenStore, tokenId, tokenState } from "./tokenStore.ts";
+import { parseRecords, type TokenRecord, TokenStore, tokenId, tokenState } from "./tokenStore.ts";
+import { TrustController } from "./trustController.ts";
+import { authorityNames, generationOf } from "./trustState.ts";
+import type { TrustStore } from "./trustStore.ts";
 
 const requestLengthMax = 8_192;
 /** Including revoked and recently expired ones. */
 const tokensMax = 1_000;
 /** Interval of the exchange that updates members that were unreachable. */
-const exchangeIntervalMs = 30_000;
+const exchangeIntervalMs = 2_000;
 const promotionRetryMs = 250;
 
 interface ServiceParts {
@@ -37,6 +41,7 @@ interface ServiceParts {
   /** The service takes its own frames from the link, and passes on the others. */
   readonly link: PeerLink;
   readonly log: Log;
+  readonly trust: TrustStore;
   readonly electionMs: number;
 }
 
@@ -45,7 +50,8 @@ export class EnrollmentService {
   readonly #log: Log;
   readonly #warnings: RateLimitedLog;
   readonly #pki: PkiDirectory;
-  readonly #caCertificate: string;
+  readonly #trust: TrustStore;
+  readonly #trustController: TrustController;
   readonly #tokens: TokenStore;
   readonly #exchange: TokenExchange;
   readonly #joinController: JoinController;
@@ -53,29 +59,66 @@ export class EnrollmentService {
   readonly #timer: NodeJS.Timeout;
   #isClosed = false;
 
-  constructor(settings: EnrollmentSettings, { member, link, log, electionMs }: ServiceParts) {
+  constructor(
+    settings: EnrollmentSettings,
+    { member, link, log, trust, electionMs }: ServiceParts,
+  ) {
     this.#member = member;
     this.#log = log;
     this.#warnings = new RateLimitedLog(log, systemClock);
     this.#pki = new PkiDirectory(settings.directory);
-    this.#caCertificate = this.#pki.read("peer-ca").cert;
+    this.#trust = trust;
     this.#tokens = new TokenStore(this.#pki.file("tokens.json"));
-    this.#exchange = new TokenExchange(member.service, link, this.#tokens);
+    this.#exchange = new TokenExchange(member.service, link, this.#tokens, trust);
     this.#joinController = new JoinController(member, this.#exchange);
+    this.#trustController = new TrustController({
+      member: member.service,
+      removedMembers: () => member.internals.directory.removedIds().length,
+      catchUp: () => this.#joinController.catchUp(),
+      exchange: this.#exchange,
+      pki: this.#pki,
+      store: trust,
+    });
     const { onFrame } = link;
+    // A member that was down asks for missed revocations as soon as it hears from a peer.
+    let isFirstFrame = true;
     link.onFrame = (from, bytes) => {
+      if (isFirstFrame) this.#exchange.poll(from);
+      isFirstFrame = false;
       if (!isTokenFrame(bytes)) return onFrame?.(from, bytes);
       this.#exchange.onFrame(from, bytes).catch((error) => {
         this.#warnings.warn("store", "failed to store join tokens", { error: reasonOf(error) });
       });
     };
-    this.#timer = setInterval(() => void this.#exchange.until(() => true), exchangeIntervalMs);
+    this.#timer = setInterval(
+      () => this.#maintain(),
+      Math.min(exchangeIntervalMs, settings.subject.validMs / 10),
+    );
     if (settings.becomesVoter) void this.#becomeVoter(electionMs);
   }
 
   close(): void {
     this.#isClosed = true;
     clearInterval(this.#timer);
+  }
+
+  #maintain(): void {
+    for (const { id } of this.#member.service.members()) this.#exchange.poll(id);
+    // Timers do not follow the wall clock across a suspend or a correction, so renewal polls it.
+    this.#trust.merge().catch((error) => {
+      this.#warnings.warn("renew", "failed to renew or store certificates, retrying", {
+        error: reasonOf(error),
+      });
+    });
+    this.#advanceRotation();
+  }
+
+  #advanceRotation(): void {
+    this.#trustController.advance().catch((error) => {
+      this.#warnings.warn("rotate", "the CA rotation cannot continue yet", {
+        error: reasonOf(error),
+      });
+    });
   }
 
   /** @param isPeer whether the caller has a verified peer certificate. */
@@ -104,7 +147,7 @@ export class EnrollmentService {
   }
 
   async #enroll(operation: string, body: Json, address: string): Promise<Json> {
-    if (operation === "ca") return { cert: this.#caCertificate };
+    if (operation === "ca") return { cert: this.#pki.read("peer-ca").cert };
     if (operation !== "resolve" && operation !== "join") {
       throw new EnrollmentError(Status.denied, "this operation requires a peer certificate");
     }
@@ -117,24 +160,39 @@ export class EnrollmentService {
     if (!peerUrls?.every((url) => url.startsWith("https://"))) {
       throw new EnrollmentError(Status.invalid, "peer URLs must have the form https://host:port");
     }
-    const authorities = Object.fromEntries(authorityNames.map((ca) => [ca, this.#pki.read(ca)]));
     await this.#joinController.admit({ id, name, peerUrls, replaces });
     this.#log.info("accepted join request", {
       peer: id,
       "token-id": token,
       "remote-addr": address,
     });
-    return { ...this.#members(), authorities };
+    // A rotation may have started while the member was being added.
+    this.#checkToken(textField(body, "secret"));
+    const authorities = Object.fromEntries(authorityNames.map((ca) => [ca, this.#pki.read(ca)]));
+    return { ...this.#members(), authorities, trust: this.#trust.state };
   }
 
   /** @returns the ID of the token. */
   async #authenticate(secret: string, address: string): Promise<string> {
     const known = this.#tokens.find(secret);
     // Valid tokens are exempt, so that one host cannot block the joins of others behind its NAT.
-    if (known === undefined || tokenState(known) !== "valid") this.#attempts.count(address);
+    if (known === undefined || tokenState(this.#withRotation(known)) !== "valid")
+      this.#attempts.count(address);
     await this.#synchronize();
+    return this.#checkToken(secret);
+  }
+
+  /** A token from before the latest CA rotation counts as revoked. */
+  #withRotation(record: TokenRecord): TokenRecord {
+    return record.rotation === this.#trust.state.rotation?.id
+      ? record
+      : { ...record, revoked: true };
+  }
+
+  #checkToken(secret: string): string {
     const record = this.#tokens.find(secret);
-    const state = record === undefined ? "unknown to this cluster" : tokenState(record);
+    const state =
+      record === undefined ? "unknown to this cluster" : tokenState(this.#withRotation(record));
     if (record !== undefined && state === "valid") return tokenId(record.hash);
     const message = `the join token is ${state}: run quorlet token create on a member`;
     throw new EnrollmentError(Status.denied, message);
@@ -159,10 +217,49 @@ export class EnrollmentService {
         return this.#members();
       case "token-list":
         await this.#synchronize();
-        return { tokens: this.#tokens.list() };
+        return { tokens: this.#tokens.list().map((record) => this.#withRotation(record)) };
       case "token-revoke":
         await this.#revokeToken(textField(body, "id"));
         return {};
+      default:
+        return this.#administerTrust(operation, body);
+    }
+  }
+
+  async #administerTrust(operation: string, body: Json): Promise<Json> {
+    switch (operation) {
+      case "credentials-record":
+        await this.#trustController.record(textField(body, "cert"));
+        return {};
+      case "credentials-list": {
+        await this.#exchange.withMajority();
+        await this.#trust.merge();
+        const { certificates, names } = this.#trust.state;
+        return { certificates, names, generation: generationOf(this.#trust.state) };
+      }
+      case "credentials-revoke": {
+        const target = textField(body, "target");
+        const result = await this.#trustController.revoke(target);
+        this.#log.info("revoked client credentials", { target });
+        return result;
+      }
+      case "ca-rotate":
+        if (typeof body.overlapMs !== "number" || body.overlapMs < 0) {
+          throw new EnrollmentError(
+            Status.invalid,
+            'the field "overlapMs" is missing or malformed',
+          );
+        }
+        await this.#synchronize();
+        await this.#trustController.rotate(body.overlapMs);
+        this.#advanceRotation();
+        return {};
+      case "ca-finish":
+        await this.#synchronize();
+        await this.#trustController.finish();
+        return {};
+      case "ca-status":
+        return { ...(await this.#trustController.status()) };
       default:
         throw new EnrollmentError(Status.notFound, "unknown operation");
     }
@@ -176,7 +273,8 @@ export class EnrollmentService {
       const message = `the cluster has ${tokensMax} join tokens, which is the limit: reuse one`;
       throw new EnrollmentError(Status.conflict, message);
     }
-    await this.#tokens.merge(records);
+    const rotation = this.#trust.state.rotation?.id;
+    await this.#tokens.merge(records.map((record) => ({ ...record, rotation })));
     await this.#synchronize();
     this.#log.info("created join token", { "token-id": tokenId(`${hash}`) });
   }

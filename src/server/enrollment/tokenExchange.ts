@@ -1,6 +1,9 @@
-// Exchanges token records over the peer links, which also reach members behind NAT.
+// Exchanges token records and the trust state over the peer links, which also reach members behind NAT.
 //
-//   | 1 | kind | JSON: { id, isResponse, tokens } |
+//   | 1 | kind | JSON: { id, isResponse, tokens, digest, trust } |
+//
+// Earlier releases ignore `digest` and `trust`, and send neither.
+
 import { randomUUID } from "node:crypto";
 import type { MemberId } from "../../base/brand.ts";
 import { FrameKind } from "../../member/peer/frame.ts";
@@ -8,6 +11,8 @@ import type { PeerLink } from "../../member/peer/link.ts";
 import type { MemberService } from "../../member/service.ts";
 import { EnrollmentError, parseFields, Status } from "./protocol.ts";
 import { parseRecords, type TokenStore } from "./tokenStore.ts";
+import { isTrustState } from "./trustState.ts";
+import type { TrustStore } from "./trustStore.ts";
 
 /** Links can drop frames, so a request is repeated. */
 const sendsMax = 6;
@@ -26,17 +31,37 @@ type Membership = Pick<MemberService, "id" | "members">;
 export const votersOf = (member: Membership): readonly MemberId[] =>
   member.members().flatMap(({ id, isLearner }) => (isLearner ? [] : [id]));
 
+type SharedTrust = Pick<TrustStore, "state" | "digest" | "merge">;
+
 export class TokenExchange {
   readonly #member: Membership;
   readonly #link: Pick<PeerLink, "send">;
   readonly #store: TokenStore;
+  readonly #trust: SharedTrust;
+  readonly #outdated = new Set<MemberId>();
   readonly #rounds = new Map<string, (from: MemberId) => void>();
   #pendingFrames = 0;
 
-  constructor(member: Membership, link: Pick<PeerLink, "send">, store: TokenStore) {
+  constructor(
+    member: Membership,
+    link: Pick<PeerLink, "send">,
+    store: TokenStore,
+    trust: SharedTrust,
+  ) {
+    this.#trust = trust;
     this.#member = member;
     this.#link = link;
     this.#store = store;
+  }
+
+  /** Whether the member's last frame came from a release without the trust state. */
+  isOutdated(id: MemberId): boolean {
+    return this.#outdated.has(id);
+  }
+
+  /** Requests the records of one member. It sends its trust state only if that differs. */
+  poll(to: MemberId): void {
+    if (to !== this.#member.id) this.#send(to, { id: "", isResponse: false }, false);
   }
 
   /** Afterwards, a majority has stored this member's records, and this member has theirs. */
@@ -62,7 +87,7 @@ export class TokenExchange {
       };
       const send = (): void => {
         for (const { id: to } of this.#member.members()) {
-          if (!responded.has(to)) this.#send(to, id, false);
+          if (!responded.has(to)) this.#send(to, { id, isResponse: false }, true);
         }
       };
       const timer = setInterval(() => (++sends < sendsMax ? send() : finish(false)), resendMs);
@@ -76,18 +101,39 @@ export class TokenExchange {
 
   /** Rejects if the records cannot be stored. */
   async onFrame(from: MemberId, bytes: Uint8Array): Promise<void> {
-    const { id, isResponse, tokens } = parseFields(new TextDecoder().decode(bytes.subarray(2)));
+    const { id, isResponse, tokens, digest, trust } = parseFields(
+      new TextDecoder().decode(bytes.subarray(2)),
+    );
     const records = parseRecords(tokens);
     if (typeof id !== "string" || records === undefined) return;
     if (this.#pendingFrames >= pendingFramesMax) return;
+    if (trust !== undefined && !isTrustState(trust)) return;
+    if (trust !== undefined && !this.#isListed(from)) return;
+    if (digest === undefined) this.#outdated.add(from);
+    else this.#outdated.delete(from);
     this.#pendingFrames++;
-    await this.#store.merge(records).finally(() => this.#pendingFrames--);
+    const change = digest === this.#trust.digest ? undefined : trust;
+    await Promise.all([this.#store.merge(records), trust && this.#trust.merge(change)]).finally(
+      () => this.#pendingFrames--,
+    );
     if (isResponse === true) this.#rounds.get(id)?.(from);
-    else this.#send(from, id, true);
+    else
+      this.#send(
+        from,
+        { id, isResponse: true },
+        digest !== undefined && digest !== this.#trust.digest,
+      );
   }
 
-  #send(to: MemberId, id: string, isResponse: boolean): void {
-    const json = JSON.stringify({ id, isResponse, tokens: this.#store.list() });
+  #isListed(id: MemberId): boolean {
+    return this.#member.members().some((member) => member.id === id);
+  }
+
+  #send(to: MemberId, head: { id: string; isResponse: boolean }, withTrust: boolean): void {
+    const { digest, state } = this.#trust;
+    // The state contains CA keys, and the links also accept peers that are not listed.
+    const trust = withTrust && this.#isListed(to) ? state : undefined;
+    const json = JSON.stringify({ ...head, tokens: this.#store.list(), digest, trust });
     this.#link.send(to, new TextEncoder().encode(String.fromCharCode(1, FrameKind.tokens) + json));
   }
 }

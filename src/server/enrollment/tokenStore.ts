@@ -11,6 +11,8 @@ export interface TokenRecord {
   readonly hash: string;
   readonly expiresMs: number;
   readonly revoked: boolean;
+  /** The ID of the latest CA rotation when the token was created. The next one invalidates it. */
+  readonly rotation?: string | undefined;
 }
 
 /** Expired records are kept for this long, for error messages and for clocks that differ. */

@@ -7,6 +7,7 @@ import type { MemberInfo } from "../../member/membership/memberInfo.ts";
 import type { RaftRole } from "../../raft/types.ts";
 import type { EngineName } from "../../storage/engineNames.ts";
 import type { SharedFiles } from "../../storage/wal/sharedDisk.ts";
+import type { MemberSubject } from "../enrollment/pkiDirectory.ts";
 import type { ActiveFaults, DashboardAction } from "../inspect/protocol.ts";
 import type { LogFeed } from "../logging/outputs.ts";
 import type { PeerTlsSettings } from "../tls/peerTls.ts";
@@ -26,6 +27,8 @@ export interface MeshAddress extends Address {
 export interface EnrollmentSettings {
   /** Holds the certificate authorities and the token records. */
   readonly directory: string;
+  /** For renewing the member's certificates. */
+  readonly subject: MemberSubject;
   /** Whether a learner requests its own promotion. */
   readonly becomesVoter: boolean;
 }

@@ -1,5 +1,6 @@
 // The peers of a member: MessagePorts to members of this process, at any time, and sockets to
 // members of others, according to the list of members. Until `open`, callers are asked to retry.
+
 import type { MessagePort } from "node:worker_threads";
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { Log } from "../../base/ports.ts";
@@ -11,6 +12,7 @@ import type { LinkInfo } from "../../member/membership/memberInfo.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { RelayLink } from "../../member/peer/relay.ts";
 import type { EnrollmentService } from "../enrollment/service.ts";
+import type { OpenConnections } from "../tls/openConnections.ts";
 import { PeerTls } from "../tls/peerTls.ts";
 import { makeCertificate } from "../tls/selfSigned.ts";
 import { ConnectionLimit } from "../transport/connectionLimit.ts";
@@ -96,7 +98,10 @@ export class PeerNetwork {
   }
 
   /** @throws {BindError} for an address that is in use or not on this machine. */
-  async listen({ listen, urls, tls, enrollment, reusePort = false }: MeshEndpoint): Promise<void> {
+  async listen(
+    { listen, urls, tls, enrollment, reusePort = false }: MeshEndpoint,
+    connections?: OpenConnections,
+  ): Promise<void> {
     this.#requiresTls = enrollment !== undefined;
     const rejections = new RejectionLog(this.#log);
     const acceptor: PeerAcceptor = {
@@ -113,7 +118,7 @@ export class PeerNetwork {
         },
       }),
     };
-    this.#tls = tls && new PeerTls(withOwn(tls, listen), this.#log);
+    this.#tls = tls && new PeerTls(withOwn(tls, listen), this.#log, connections);
     const servesTls = listen.some(({ isTls }) => isTls);
     for (const url of this.#tls?.uncoveredUrls(servesTls ? urls : []) ?? []) {
       this.#log.warn("the peer certificate is not valid for an advertised URL", {

@@ -4,6 +4,8 @@ import { MovableClock } from "../../base/movableClock.ts";
 import type { Log } from "../../base/ports.ts";
 import { systemClock, systemLog } from "../../base/system.ts";
 import { ThreadGate } from "../../base/threadGate.ts";
+import { PkiDirectory } from "../enrollment/pkiDirectory.ts";
+import { TrustStore } from "../enrollment/trustStore.ts";
 import { BatchServer } from "../listener/batchServer.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import { type ServerLimits, serverLimitsFor } from "../listener/limits.ts";
@@ -35,6 +37,8 @@ export class HostResources {
   readonly embedded: BatchServer;
   readonly sockets: ClientSocketServer;
   readonly peers: PeerNetwork;
+  /** Set in a cluster that `init` created. */
+  readonly trust: TrustStore | undefined;
   readonly pages: MemberPages;
   /** Clock for leases, compactions and the member's own measurements. */
   readonly clock = new MovableClock(systemClock);
@@ -57,6 +61,10 @@ export class HostResources {
       write: data.logFeed && feedWriter(data.logFeed),
     });
     const files = fileBudgetOf(data, this.log);
+    const enrollment = data.mesh?.enrollment;
+    this.trust =
+      enrollment &&
+      new TrustStore(new PkiDirectory(enrollment.directory), enrollment.subject, this.log);
     this.peers = new PeerNetwork(this.log, files?.shares.peers);
     this.pages = new MemberPages(this.log, {
       isTimed: settings.metrics === "extensive",
@@ -74,6 +82,7 @@ export class HostResources {
       connectionsMax: data.listeners?.connectionsMax,
       metricsConnectionsMax: files?.shares.metrics,
       files,
+      connections: this.trust?.clients,
     });
     this.embedded = new BatchServer({
       requestFlush,
@@ -95,7 +104,7 @@ export class HostResources {
   async bind(): Promise<number> {
     const { listen, mesh, listeners } = this.data;
     const port = await bindClientListeners(this.listener, listen, listeners);
-    if (mesh !== undefined) await this.peers.listen(mesh);
+    if (mesh !== undefined) await this.peers.listen(mesh, this.trust?.peers);
     return port;
   }
 

@@ -219,9 +219,9 @@ function openMember(start: Start, opened: OpenData): Member {
   const member: Member = bootMember({ identity, settings: settingsOf(start) }, ports, builder);
   link.onFrame = (from, bytes) => member.handle({ kind: "frame", from, bytes });
   peers.onEvent = (event) => member.handle(event);
-  if (data.mesh?.enrollment !== undefined) {
+  if (data.mesh?.enrollment !== undefined && host.trust !== undefined) {
     const electionMs = data.settings.timing.tickMs * data.settings.timing.electionTicks;
-    const parts = { member, link, log, electionMs };
+    const parts = { member, link, log, electionMs, trust: host.trust };
     peers.enrollment = new EnrollmentService(data.mesh.enrollment, parts);
   }
   return member;
@@ -263,7 +263,11 @@ function serve(
   const { host, lifecycle } = start;
   const { settings, listeners } = host.data;
   const auth = authOptionsOf(settings.auth, lifecycle.crash);
-  const bound = bindMethods(member.service, settings.requests, { ...auth, accessLog });
+  const bound = bindMethods(member.service, settings.requests, {
+    ...auth,
+    accessLog,
+    requiresKnownUser: host.trust !== undefined,
+  });
   const methods = withReflection(bound);
   const dashboard = openDashboard(start, member, bound);
   const pages = host.pages.open(member, member.id, settings.dataChecks);

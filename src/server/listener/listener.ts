@@ -1,5 +1,6 @@
 // The single port of a member. It is bound early and served later, and the first bytes of a
 // connection determine its protocol.
+
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { type Log, silentLog } from "../../base/ports.ts";
@@ -20,6 +21,7 @@ import { GrpcServer } from "../grpc/server.ts";
 import { GrpcStats } from "../grpc/stats.ts";
 import { usualFields } from "../grpc/status.ts";
 import { ClientTlsServer } from "../tls/clientTls.ts";
+import type { OpenConnections } from "../tls/openConnections.ts";
 import type { AutoTls, ServerTlsSettings } from "../tls/tlsAcceptor.ts";
 import { ConnectionLimit } from "../transport/connectionLimit.ts";
 import type { HttpFrontend } from "./httpFrontend.ts";
@@ -41,6 +43,8 @@ export interface ListenerOptions {
   readonly stats?: GrpcStats;
   readonly timers?: Timers;
   readonly log?: Log;
+  /** Rejects revoked client certificates. */
+  readonly connections?: OpenConnections | undefined;
 }
 
 export interface ListenAddress {
@@ -145,6 +149,7 @@ export class Listener {
       rules.tls &&
       new ClientTlsServer({
         settings: rules.tls,
+        connections: this.#options.connections,
         handshakeMsMax: this.#http2Limits.handshakeMsMax,
         log: this.#log,
         clock: this.#timers,

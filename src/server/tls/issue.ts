@@ -1,5 +1,13 @@
 // Creates a P-256 key and an X.509 certificate for it.
-import { createHash, generateKeyPairSync, randomBytes, sign, X509Certificate } from "node:crypto";
+import {
+  createHash,
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  randomBytes,
+  sign,
+  X509Certificate,
+} from "node:crypto";
 import { isIP } from "node:net";
 import type { Extension, Name, SubjectPublicKeyInfo, TBSCertificate } from "@peculiar/asn1-x509";
 import { loadX509 } from "../libraries.ts";
@@ -12,7 +20,7 @@ const organizationOid = "2.5.4.10";
 const commonNameOid = "2.5.4.3";
 const ecdsaWithSha256Oid = "1.2.840.10045.4.3.2";
 
-interface CertificateRequest {
+export interface CertificateRequest {
   readonly commonName?: string;
   /** Names and addresses for which the certificate is valid. */
   readonly hosts?: readonly string[];
@@ -20,6 +28,8 @@ interface CertificateRequest {
   readonly isCa?: boolean;
   /** Default: the certificate is self-signed. */
   readonly issuer?: CertificatePair;
+  /** An existing private key to certify. Default: a new one. */
+  readonly key?: string;
   readonly nowMs?: number;
   readonly validMs: number;
 }
@@ -27,9 +37,12 @@ interface CertificateRequest {
 export function issueCertificate(request: CertificateRequest): CertificatePair {
   const { AsnConvert, ...x509 } = loadX509();
   const { issuer, nowMs = Date.now(), validMs } = request;
-  const { privateKey, publicKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const privateKey =
+    request.key === undefined
+      ? generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey
+      : createPrivateKey(request.key);
   const signatureAlgorithm = new x509.AlgorithmIdentifier({ algorithm: ecdsaWithSha256Oid });
-  const spki = publicKey.export({ type: "spki", format: "der" });
+  const spki = createPublicKey(privateKey).export({ type: "spki", format: "der" });
   const subjectPublicKeyInfo = AsnConvert.parse(spki, x509.SubjectPublicKeyInfo);
   const subject = nameOf(request.commonName);
   const parent =

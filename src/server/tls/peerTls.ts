@@ -1,9 +1,11 @@
 // Peer TLS: etcd's --peer-… flags as Node's settings. One certificate serves incoming and outgoing
 // connections, unless there is a separate one for outgoing ones.
+
 import type { Socket } from "node:net";
 import { type ConnectionOptions, checkServerIdentity, TLSSocket } from "node:tls";
 import type { Log } from "../../base/ports.ts";
 import { steadyClock } from "../transport/steadyClock.ts";
+import type { OpenConnections } from "./openConnections.ts";
 import { callerAddressFault } from "./peerAddress.ts";
 import { remoteCertificate } from "./remoteCertificate.ts";
 import { type AutoTls, type ServerTlsSettings, TlsAcceptor } from "./tlsAcceptor.ts";
@@ -23,6 +25,7 @@ const skipFlag = "--experimental-peer-skip-client-san-verification";
 export class PeerTls {
   /** For incoming connections. */
   readonly gate: TlsAcceptor;
+  readonly #connections: OpenConnections | undefined;
   readonly #isAuto: boolean;
   readonly #skipAddressCheck: boolean;
   readonly #hasTrustedCa: boolean;
@@ -30,11 +33,12 @@ export class PeerTls {
   readonly #files: TlsFiles;
 
   /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
-  constructor(settings: PeerTlsSettings | AutoTls, log: Log) {
+  constructor(settings: PeerTlsSettings | AutoTls, log: Log, connections?: OpenConnections) {
+    this.#connections = connections;
     this.#isAuto = "auto" in settings;
     this.#skipAddressCheck = "skipAddressCheck" in settings && settings.skipAddressCheck === true;
     this.#hasTrustedCa = "trustedCaFile" in settings && settings.trustedCaFile !== undefined;
-    this.gate = new TlsAcceptor({ settings, log, clock: steadyClock });
+    this.gate = new TlsAcceptor({ settings, log, clock: steadyClock, connections });
     this.#files = new TlsFiles(outgoingTlsSource(settings), log);
   }
 
@@ -65,6 +69,11 @@ export class PeerTls {
       const host = /^(?:https|wss):\/\/\[?([^/\]]+)\]?:\d/.exec(url)?.[1];
       return certificate && host && checkServerIdentity(host, certificate) !== undefined;
     });
+  }
+
+  /** @returns why an outgoing connection must be closed. It is also closed if its CA is replaced. */
+  admitOutgoing(socket: Socket): string | undefined {
+    return socket instanceof TLSSocket ? this.#connections?.admit(socket) : undefined;
   }
 
   /** Options for one outgoing connection, with the present certificates. */

@@ -1,5 +1,6 @@
 // The TLS side of a server, for clients and peers alike: reloads certificates while it runs, and
 // checks those of callers.
+
 import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import type { Server, TLSSocket, TlsOptions } from "node:tls";
@@ -13,6 +14,7 @@ import {
   requiresClientCert,
 } from "./certificatePolicy.ts";
 import type { TlsLimits } from "./cipherSuites.ts";
+import type { OpenConnections } from "./openConnections.ts";
 import { commonNameOf } from "./remoteCertificate.ts";
 import { TlsFiles } from "./tlsFiles.ts";
 
@@ -38,16 +40,20 @@ export interface TlsAcceptorOptions {
   readonly settings: ServerTlsSettings | AutoTls;
   readonly log: Log;
   readonly clock: Clock;
+  /** A further rule for callers, which also applies after the handshake. */
+  readonly connections?: OpenConnections | undefined;
 }
 
 export class TlsAcceptor {
   /** Undefined if callers need no certificate. */
   readonly #rules: CertificatePolicy | undefined;
+  readonly #connections: OpenConnections | undefined;
   readonly #files: TlsFiles;
   readonly #rejections: RateLimitedLog;
 
   /** @throws {CertificateFileError} for unusable files; OpenSSL's error for cipher suites. */
-  constructor({ settings, log, clock }: TlsAcceptorOptions) {
+  constructor({ settings, log, clock, connections }: TlsAcceptorOptions) {
+    this.#connections = connections;
     this.#rules = "auto" in settings || !requiresClientCert(settings) ? undefined : settings;
     this.#files = new TlsFiles({ ...settings, verifiesRemote: this.requiresClientCert }, log);
     this.#rejections = new RateLimitedLog(log, clock);
@@ -99,7 +105,8 @@ export class TlsAcceptor {
     server.removeAllListeners("secureConnection");
     server.on("secureConnection", (socket: TLSSocket) => {
       const rules = isExempt?.(socket) ? undefined : this.#rules;
-      const fault = rules && certificateError(socket, this.#files, rules);
+      const fault =
+        rules && (certificateError(socket, this.#files, rules) ?? this.#connections?.admit(socket));
       if (fault === undefined) {
         for (const listener of listeners) listener.call(server, socket);
         return;

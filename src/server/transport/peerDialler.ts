@@ -108,7 +108,9 @@ export class PeerDialler {
     let answer: IncomingMessage | undefined;
     socket.on("upgrade", (response) => {
       answer = response;
-      reason = checkResponse(response.headers, self, { peer, peerStatus });
+      reason =
+        tls?.admitOutgoing(response.socket) ??
+        checkResponse(response.headers, self, { peer, peerStatus });
       if (reason !== undefined) socket.terminate();
     });
     socket.on("unexpected-response", (_request, response) => {

@@ -73,6 +73,8 @@ test("a joiner's connection cannot act as a peer or an administrator", async () 
   for (const operation of [
     "members",
     "leave",
+    "ca-rotate",
+    "credentials-revoke",
     "token-create",
     "token-list",
     "token-revoke",

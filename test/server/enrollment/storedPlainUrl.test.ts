@@ -12,7 +12,8 @@ import { turnsUntil } from "../../support/turns.ts";
 
 const pki = new PkiDirectory(tempDir());
 await pki.createAuthorities();
-await pki.renew({ commonName: "member", hosts: ["127.0.0.1"], validMs: 3_600_000 });
+const subject = { commonName: "member", hosts: ["127.0.0.1"], validMs: 3_600_000 };
+await pki.renew(subject);
 
 async function open(id: bigint) {
   const [port = 0] = await freePorts(1);
@@ -24,7 +25,7 @@ async function open(id: bigint) {
     listen: [{ host: "127.0.0.1", port, isTls: true }],
     urls: [url],
     tls: { certFile: file, keyFile: file, trustedCaFile: pki.file("peer-ca.crt") },
-    enrollment: { directory: pki.path, becomesVoter: false },
+    enrollment: { directory: pki.path, subject, becomesVoter: false },
   });
   network.open({
     self: { clusterId: 1n, id: MemberId(id) },

@@ -1,4 +1,5 @@
 // Storage and exchange of join token records, and the limit on attempts.
+
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,6 +13,7 @@ import {
 } from "../../../src/server/enrollment/attemptLimiter.ts";
 import { TokenExchange } from "../../../src/server/enrollment/tokenExchange.ts";
 import { hashOf, TokenStore } from "../../../src/server/enrollment/tokenStore.ts";
+import { emptyTrust } from "../../../src/server/enrollment/trustState.ts";
 
 const record = { hash: hashOf("secret"), expiresMs: Date.now() + 3_600_000, revoked: false };
 const revoked = { ...record, revoked: true };
@@ -45,6 +47,7 @@ test("a member that missed a revocation learns it from any majority", async (t) 
     clientUrls: [],
     isLearner: false,
   }));
+  const trust = { state: emptyTrust, digest: "", merge: async () => {} };
   let isolated = 3n;
   const nodes = members.map(({ id }): { store: TokenStore; exchange: TokenExchange } => {
     const store = new TokenStore(newFile());
@@ -52,7 +55,10 @@ test("a member that missed a revocation learns it from any majority", async (t) 
       if (id !== isolated && to !== isolated)
         void nodes[Number(to) - 1]?.exchange.onFrame(id, frame);
     };
-    return { store, exchange: new TokenExchange({ id, members: () => members }, { send }, store) };
+    return {
+      store,
+      exchange: new TokenExchange({ id, members: () => members }, { send }, store, trust),
+    };
   });
   const [first, , third] = nodes;
   assert.ok(first && third);

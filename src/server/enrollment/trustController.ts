@@ -1,0 +1,194 @@
+// Revokes client certificates and rotates the CAs, on behalf of the commands on this host.
+import { randomUUID, X509Certificate } from "node:crypto";
+import type { MemberId } from "../../base/brand.ts";
+import type { MemberService } from "../../member/service.ts";
+import { issueCertificate } from "../tls/issue.ts";
+import { authorityRequest, fingerprintOf, type PkiDirectory } from "./pkiDirectory.ts";
+import { EnrollmentError, type Json, Status } from "./protocol.ts";
+import { isMajority, type TokenExchange, votersOf } from "./tokenExchange.ts";
+import { generationOf, isRotating, Phase, type Rotation } from "./trustState.ts";
+import { certificateRecordsMax, type TrustStore } from "./trustStore.ts";
+
+interface ControllerParts {
+  readonly member: Pick<MemberService, "id" | "members">;
+  readonly removedMembers: () => number;
+  /** Resolves when the member list is current. */
+  readonly catchUp: () => Promise<void>;
+  readonly exchange: TokenExchange;
+  readonly pki: PkiDirectory;
+  readonly store: TrustStore;
+}
+
+/** Members that have not confirmed a change, by name. */
+export interface Unconfirmed {
+  readonly unreachable: readonly string[];
+  /** These run a release without revocation and rotation. */
+  readonly outdated: readonly string[];
+}
+
+export interface RotationStatus extends Unconfirmed {
+  readonly generation: number;
+  readonly phase: number;
+  readonly overlapEndsMs: number | undefined;
+  /** Whether a member that may have the current CA keys has been removed. */
+  readonly isExposed: boolean;
+}
+
+/** The serial numbers that `issueCertificate` has chosen in all releases. */
+const serialPattern = /^40[0-9a-f]{30}$/;
+
+export class TrustController {
+  readonly #parts: ControllerParts;
+  #advancing: Promise<void> | undefined;
+
+  constructor(parts: ControllerParts) {
+    this.#parts = parts;
+  }
+
+  /** Needs no quorum, because issuing a certificate does not. */
+  async record(certificate: string): Promise<void> {
+    const { store, exchange } = this.#parts;
+    store.record(new X509Certificate(certificate));
+    await store.merge();
+    void exchange.until(() => true);
+  }
+
+  /** @param target a user's name or a certificate's serial number. */
+  async revoke(target: string): Promise<Json> {
+    const { store, exchange, member } = this.#parts;
+    // Without a majority, the revocation still applies wherever it arrives.
+    await exchange.until((ids) => isMajority(votersOf(member), ids));
+    await store.merge();
+    const { certificates, names } = store.state;
+    if (certificates.filter((one) => one.revoked).length + names.length >= certificateRecordsMax) {
+      const message = `the cluster has ${certificateRecordsMax} revocations, which is the limit: run quorlet ca rotate`;
+      throw new EnrollmentError(Status.conflict, message);
+    }
+    const generation = generationOf(store.state);
+    const serial = target.replace(/^serial=|:/g, "").toLowerCase();
+    const named = certificates.filter(({ name }) => name === target);
+    const numbered = certificates.find((one) => one.serial === serial);
+    const isSerial = named.length === 0 && (numbered !== undefined || serialPattern.test(serial));
+    const found = isSerial ? [numbered ?? { serial, name: "", expiresMs: 0, generation }] : named;
+    // A certificate that followed the last revocation is dated up to a second after it.
+    const earlierMs = names.find(({ name }) => name === target)?.untilMs ?? 0;
+    const untilMs = Math.max(Date.now(), earlierMs + 1000);
+    await store.merge({
+      certificates: found.map((record) => ({ ...record, revoked: true })),
+      names: isSerial ? [] : [{ name: target, untilMs, generation }],
+    });
+    const responded = await this.#exchangeWithAll();
+    return {
+      isSerial,
+      listed: isSerial ? Number(Boolean(numbered?.expiresMs)) : named.length,
+      hasMajority: isMajority(votersOf(member), responded),
+      ...this.#unconfirmed(responded),
+    };
+  }
+
+  /** Starts a rotation, unless one is unfinished. */
+  async rotate(overlapMs: number): Promise<void> {
+    const { store, pki, removedMembers } = this.#parts;
+    const last = store.state.rotation;
+    if (last !== undefined && last.phase !== Phase.complete) return;
+    // The files must hold the CAs of the last rotation.
+    await store.merge();
+    // A member that has confirmed one rotation must never start a competing one.
+    if (store.state.rotation !== last) return;
+    const generation = generationOf(store.state) + 1;
+    const [oldPeerCa, oldClientCa] = [pki.read("peer-ca"), pki.read("client-ca")];
+    const request = authorityRequest("client-ca", generation);
+    const clientCa = issueCertificate(request);
+    const rotation: Rotation = {
+      generation,
+      id: randomUUID(),
+      phase: Phase.distributing,
+      authorities: {
+        "peer-ca": issueCertificate(authorityRequest("peer-ca", generation)),
+        "client-ca": clientCa,
+      },
+      previous: { "peer-ca": oldPeerCa.cert, "client-ca": oldClientCa.cert },
+      crossCertificate: issueCertificate({ ...request, key: clientCa.key, issuer: oldClientCa })
+        .cert,
+      formerFingerprints: [
+        ...(last?.formerFingerprints ?? []),
+        ...[oldPeerCa, oldClientCa].map(({ cert }) => fingerprintOf(cert)),
+      ],
+      removedMembers: removedMembers(),
+      overlapMs,
+    };
+    await store.merge({ rotation });
+  }
+
+  /** Ends the overlap for clients now. */
+  async finish(): Promise<void> {
+    const { store } = this.#parts;
+    const { rotation } = store.state;
+    if (rotation?.phase !== Phase.overlap) return;
+    await store.merge({
+      rotation: { ...rotation, phase: Phase.complete, overlapEndsMs: Date.now() },
+    });
+  }
+
+  /** Every member calls this periodically, so a rotation does not depend on where it started. */
+  advance(): Promise<void> {
+    this.#advancing ??= this.#advance().finally(() => {
+      this.#advancing = undefined;
+    });
+    return this.#advancing;
+  }
+
+  async status(): Promise<RotationStatus> {
+    const { store, removedMembers } = this.#parts;
+    const { rotation } = store.state;
+    const responded = await this.#exchangeWithAll();
+    // The result must describe a phase that the other members have received.
+    if (store.state.rotation !== rotation) return this.status();
+    return {
+      generation: generationOf(store.state),
+      phase: rotation?.phase ?? Phase.complete,
+      overlapEndsMs: rotation?.overlapEndsMs,
+      isExposed: removedMembers() > (rotation?.removedMembers ?? 0),
+      ...this.#unconfirmed(responded),
+    };
+  }
+
+  async #advance(): Promise<void> {
+    const { store, catchUp } = this.#parts;
+    for (let { rotation } = store.state; isRotating(rotation); { rotation } = store.state) {
+      await store.merge();
+      const responded = await this.#exchangeWithAll();
+      // A member that joins after this read receives the current phase with its keys.
+      await catchUp();
+      const { unreachable, outdated } = this.#unconfirmed(responded);
+      if (unreachable.length + outdated.length > 0) return;
+      // A response carried a later phase or a competing rotation.
+      if (store.state.rotation !== rotation) continue;
+      const phase = rotation.phase + 1;
+      const overlap = phase === Phase.overlap && { overlapEndsMs: Date.now() + rotation.overlapMs };
+      await store.merge({ rotation: { ...rotation, phase, ...overlap } });
+    }
+    if (Date.now() >= (store.state.rotation?.overlapEndsMs ?? Infinity)) await this.finish();
+  }
+
+  /** @returns the members that have merged this member's state and responded with theirs. */
+  async #exchangeWithAll(): Promise<ReadonlySet<MemberId>> {
+    const { exchange, member } = this.#parts;
+    let responded: ReadonlySet<MemberId> = new Set();
+    await exchange.until((ids) => {
+      responded = ids;
+      return member.members().every(({ id }) => ids.has(id));
+    });
+    return responded;
+  }
+
+  #unconfirmed(responded: ReadonlySet<MemberId>): Unconfirmed {
+    const { exchange, member } = this.#parts;
+    const namesOf = (matches: (id: MemberId) => boolean): readonly string[] =>
+      member.members().flatMap(({ id, name }) => (matches(id) ? [name || id.toString(16)] : []));
+    return {
+      unreachable: namesOf((id) => !responded.has(id)),
+      outdated: namesOf((id) => responded.has(id) && exchange.isOutdated(id)),
+    };
+  }
+}

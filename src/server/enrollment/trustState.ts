@@ -1,0 +1,181 @@
+// What a cluster of `init` trusts: its latest CA rotation, and the issued and revoked client
+// certificates. Copies merge in any order with the same result (docs/internals/enrollment.md).
+import { existsSync, readFileSync } from "node:fs";
+import { StartError } from "../../base/startError.ts";
+import type { CertificatePair } from "../tls/certificateFiles.ts";
+import { fieldsOf, parseFields } from "./protocol.ts";
+
+export const authorityNames = ["peer-ca", "client-ca"] as const;
+export type AuthorityName = (typeof authorityNames)[number];
+
+/** Each of the first two phases ends when all members have reached it. */
+export const Phase = {
+  /** Members accept both generations of CAs, and present certificates from the old one. */
+  distributing: 1,
+  /** Members present certificates from the new CAs. */
+  switching: 2,
+  /** The old peer CA is rejected. The old client CA is still accepted. */
+  overlap: 3,
+  complete: 4,
+} as const;
+
+export interface Rotation {
+  /** The CAs of `init` are generation 1. */
+  readonly generation: number;
+  /** Random. Decides between rotations that start at the same time. */
+  readonly id: string;
+  readonly phase: number;
+  readonly authorities: Readonly<Record<AuthorityName, CertificatePair>>;
+  /** The certificates of the replaced CAs. */
+  readonly previous: Readonly<Record<AuthorityName, string>>;
+  /** The new client CA, signed by the previous one, for clients that trust only that one. */
+  readonly crossCertificate: string;
+  /** Of all earlier CAs, so that their tokens and credentials are recognized as this cluster's. */
+  readonly formerFingerprints: readonly string[];
+  /** The number of members that had been removed when the rotation started. */
+  readonly removedMembers: number;
+  readonly overlapMs: number;
+  /** Set from the overlap phase on. */
+  readonly overlapEndsMs?: number;
+}
+
+export interface CertificateRecord {
+  /** In lower-case hexadecimal. */
+  readonly serial: string;
+  /** Empty if the certificate is known only by its revoked serial number. */
+  readonly name: string;
+  /** 0 if unknown. */
+  readonly expiresMs: number;
+  /** Of the CA that issued it. */
+  readonly generation: number;
+  readonly revoked: boolean;
+}
+
+/** Revokes all certificates of a user that were issued until a time, including unrecorded ones. */
+export interface NameRevocation {
+  readonly name: string;
+  readonly untilMs: number;
+  readonly generation: number;
+}
+
+export interface TrustState {
+  readonly rotation?: Rotation | undefined;
+  readonly certificates: readonly CertificateRecord[];
+  readonly names: readonly NameRevocation[];
+}
+
+export const emptyTrust: TrustState = { certificates: [], names: [] };
+/** How long an expired certificate stays listed. */
+const retentionMs = 86_400_000;
+
+export const generationOf = ({ rotation }: TrustState): number => rotation?.generation ?? 1;
+
+/** Whether members have yet to switch to new CAs. */
+export const isRotating = (rotation: Rotation | undefined): rotation is Rotation =>
+  rotation !== undefined && rotation.phase < Phase.overlap;
+
+/** The CA certificates that a rotation accepts in its current phase, the new one first. */
+export function acceptedAuthorities(rotation: Rotation, name: AuthorityName): readonly string[] {
+  const isRetired = rotation.phase >= (name === "peer-ca" ? Phase.overlap : Phase.complete);
+  return [rotation.authorities[name].cert, ...(isRetired ? [] : [rotation.previous[name]])];
+}
+
+export function mergeTrust(a: TrustState, b: Partial<TrustState>, nowMs: number): TrustState {
+  const rotation = laterRotation(a.rotation, b.rotation);
+  const oldest = (rotation?.generation ?? 1) - (rotation?.phase === Phase.complete ? 0 : 1);
+  const certificates = mergeBy(
+    [...a.certificates, ...(b.certificates ?? [])],
+    ({ serial }) => serial,
+    (x, y) => ({
+      ...((x.expiresMs - y.expiresMs || x.generation - y.generation) >= 0 ? x : y),
+      revoked: x.revoked || y.revoked,
+    }),
+  );
+  const names = mergeBy(
+    [...a.names, ...(b.names ?? [])],
+    ({ name }) => name,
+    (x, y) => ({
+      name: x.name,
+      untilMs: Math.max(x.untilMs, y.untilMs),
+      generation: Math.max(x.generation, y.generation),
+    }),
+  );
+  return {
+    rotation,
+    // A revocation ends with its CA and not with the clock, which may be wrong.
+    certificates: certificates.filter(
+      (one) => one.generation >= oldest && (one.revoked || nowMs < one.expiresMs + retentionMs),
+    ),
+    names: names.filter(({ generation }) => generation >= oldest),
+  };
+}
+
+function laterRotation(a: Rotation | undefined, b: Rotation | undefined): Rotation | undefined {
+  if (a === undefined || b === undefined) return a ?? b;
+  const order =
+    a.generation - b.generation ||
+    a.phase - b.phase ||
+    Number(a.id > b.id) - Number(a.id < b.id) ||
+    (b.overlapEndsMs ?? 0) - (a.overlapEndsMs ?? 0);
+  return order >= 0 ? a : b;
+}
+
+/** Sorted by key, so that equal states have equal JSON. */
+function mergeBy<T>(
+  items: readonly T[],
+  keyOf: (item: T) => string,
+  merge: (a: T, b: T) => T,
+): T[] {
+  const byKey = new Map<string, T>();
+  for (const item of items) {
+    const known = byKey.get(keyOf(item));
+    byKey.set(keyOf(item), known === undefined ? item : merge(known, item));
+  }
+  return [...byKey].sort(([x], [y]) => (x < y ? -1 : 1)).map(([, item]) => item);
+}
+
+const hasFields = (value: unknown, types: Readonly<Record<string, string>>): boolean => {
+  const fields = fieldsOf(value);
+  return Object.entries(types).every(([name, type]) => typeof fields[name] === type);
+};
+
+const isListOf = (value: unknown, types: Readonly<Record<string, string>>): boolean =>
+  Array.isArray(value) && value.every((item) => hasFields(item, types));
+
+function isRotation(value: unknown): boolean {
+  const { authorities, previous, formerFingerprints } = fieldsOf(value);
+  const [number, string] = ["number", "string"];
+  return (
+    hasFields(value, { generation: number, phase: number, overlapMs: number }) &&
+    hasFields(value, { id: string, crossCertificate: string, removedMembers: number }) &&
+    Array.isArray(formerFingerprints) &&
+    authorityNames.every(
+      (name) =>
+        hasFields(fieldsOf(authorities)[name], { cert: string, key: string }) &&
+        hasFields(previous, { [name]: string }),
+    )
+  );
+}
+
+export function isTrustState(value: unknown): value is TrustState {
+  const { rotation, certificates, names } = fieldsOf(value);
+  const common = { name: "string", generation: "number" };
+  return (
+    (rotation === undefined || isRotation(rotation)) &&
+    isListOf(certificates, {
+      ...common,
+      serial: "string",
+      expiresMs: "number",
+      revoked: "boolean",
+    }) &&
+    isListOf(names, { ...common, untilMs: "number" })
+  );
+}
+
+/** @throws {StartError} for a damaged file, because ignoring it would undo revocations. */
+export function readTrust(file: string): TrustState {
+  if (!existsSync(file)) return emptyTrust;
+  const { format, ...state } = parseFields(readFileSync(file, "utf8"));
+  if (format === 1 && isTrustState(state)) return state;
+  throw new StartError(`${file} is damaged or has a newer format: copy it from another member`);
+}
