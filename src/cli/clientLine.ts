@@ -19,6 +19,7 @@ const serverWords: ReadonlySet<string> = new Set([
   "help",
   "init",
   "join",
+  "autojoin",
   "leave",
   "token",
   "credentials",

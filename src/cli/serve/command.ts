@@ -9,6 +9,8 @@ export interface ServerCommand {
   readonly environment: NodeJS.ProcessEnv;
   /** Called just before the member is reported as ready. Such output is for people, not JSON. */
   readonly printNextSteps?: () => Promise<void>;
+  /** Called after a stop signal, while the member is still running. Must not reject. */
+  readonly beforeStop?: () => Promise<void>;
 }
 
 /**

@@ -19,7 +19,7 @@ export const serverCommands = {
 const commandsByTopic = [
   ["Keys", "get, put, del, txn, watch, ls, history, import, export, revert"],
   ["Leases", "lease, lock, elect"],
-  ["Members", "member, move-leader, leave, token, downgrade"],
+  ["Members", "member, move-leader, autojoin, leave, token, downgrade"],
   ["Access", "auth, user, role, credentials"],
   ["Diagnosis", "doctor, top, endpoint, probe, alarm"],
   ["Storage", "snapshot, compaction, defrag, hashkv, make-mirror"],

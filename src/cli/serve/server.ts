@@ -74,7 +74,7 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
   }
 }
 
-async function runServe({ printNextSteps, ...command }: ServerCommand): Promise<void> {
+async function runServe({ printNextSteps, beforeStop, ...command }: ServerCommand): Promise<void> {
   const sources = { ...command, readFile: readFileSync, isInUse };
   const settings = gatherSettings(sources);
   const secured = await openSecured(settings);
@@ -90,7 +90,7 @@ async function runServe({ printNextSteps, ...command }: ServerCommand): Promise<
   const planned = secured?.planned ?? (await bootstrap(config, server));
   if (planned === undefined) return;
   await runSolo(
-    { ...server, secured, printNextSteps },
+    { ...server, secured, printNextSteps, beforeStop },
     {
       ...config,
       ...planned,
@@ -267,6 +267,7 @@ const progressMs = 5_000;
 interface SoloServer extends Server {
   readonly secured: SecuredMember | undefined;
   readonly printNextSteps: ServerCommand["printNextSteps"];
+  readonly beforeStop: ServerCommand["beforeStop"];
 }
 
 async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> {
@@ -288,7 +289,10 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
           .then(() => process.exit(0));
     },
   });
-  shutdown.closes(() => member.close());
+  shutdown.closes(async () => {
+    if (server.beforeStop) await server.beforeStop();
+    await member.close();
+  });
   try {
     await member.start();
     await secured?.onStarted();

@@ -42,6 +42,19 @@ export const setupCommands = {
       "join-timeout": flag("1m", "how long to retry while the cluster is unavailable"),
     },
   },
+  autojoin: {
+    summary: "Create, join or leave a cluster of numbered containers, and run a member",
+    operands: "",
+    flags: {
+      ...member,
+      hosts: flag("", "host name of every member, with {} for its number from 0 (required)"),
+      statefulset: flag("", "Kubernetes StatefulSet whose replica count is the cluster's size"),
+      "secret-file": flag("", "file with a secret that all members share"),
+      "shared-dir": flag("", "without Kubernetes: a directory that all members mount"),
+      size: flag(3, "number of members; required for member 0 with --shared-dir", [1, 64]),
+      "coordination-port": flag(2382, "port for the other members' autojoin", [1, 65_535]),
+    },
+  },
   leave: { summary: "Remove this host's member from its cluster", operands: "", flags: directory },
   token: {
     summary: "Create, list or revoke join tokens",
@@ -70,4 +83,4 @@ export const isSetupName = (word: string | undefined): word is SetupName =>
   word !== undefined && Object.hasOwn(setupCommands, word);
 
 /** These commands also accept the flags of the server. */
-export const runsMember = (name: SetupName): boolean => name === "init" || name === "join";
+export const runsMember = (name: SetupName): boolean => ["init", "join", "autojoin"].includes(name);

@@ -8,6 +8,7 @@ import { flagSection } from "../flags/helpLayout.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { printInfo, table } from "../serve/print.ts";
+import { autojoinMember } from "./autojoin/autojoin.ts";
 import { runsMember, type SetupName, setupCommands } from "./commandTable.ts";
 import { writeCredentials } from "./credentials.ts";
 import { parseToken, redactTokens } from "./joinToken.ts";
@@ -59,6 +60,7 @@ async function dispatch(name: SetupName, line: SetupLine): Promise<ServerCommand
   const local = new LocalMember(required(settings, "data-dir"));
   if (is("init", 0)) return initMember(local, line);
   if (is("join", 0) || is("join", 1)) return joinMember(local, line);
+  if (is("autojoin", 0)) return autojoinMember(local, line);
   if (is("leave", 0)) await leave(local);
   else if (is("credentials", 1)) await writeCredentials(local, first, settings);
   else if (is("token create", 1)) printInfo(await local.createToken(lifetimeMs(settings, "ttl")));

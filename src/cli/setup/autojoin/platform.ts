@@ -1,0 +1,117 @@
+// What `autojoin` reads from and records in the system that runs the containers.
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { readFile } from "node:fs/promises";
+import type { IncomingMessage } from "node:http";
+import { request } from "node:https";
+import path from "node:path";
+import { fieldsOf, type Json, readBody } from "../../../server/enrollment/protocol.ts";
+import { writeFileDurably } from "../../../storage/jsonFile.ts";
+
+export const sizeMax = 64;
+
+export interface Platform {
+  /** The number of members that the operator wants. */
+  size(): Promise<number>;
+  /** Whether a cluster has served before. This record outlives the members' volumes. */
+  wasCreated(): Promise<boolean>;
+  markCreated(): Promise<void>;
+  /** Tells the operator how to delete that record. */
+  readonly resetHint: string;
+}
+
+function checkSize(value: unknown, source: string): number {
+  if (/^\d+$/.test(`${value}`) && Number(value) <= sizeMax) return Number(value);
+  throw new Error(`${source} must be a number from 0 to ${sizeMax}; received "${value}"`);
+}
+
+/** A directory that all members mount, such as a Compose volume. */
+export class SharedDirectory implements Platform {
+  readonly secretFile: string;
+  readonly resetHint: string;
+  readonly #sizeFile: string;
+  readonly #createdFile: string;
+
+  constructor(directory: string) {
+    this.secretFile = path.join(directory, "secret");
+    this.#sizeFile = path.join(directory, "size");
+    this.#createdFile = path.join(directory, "created");
+    this.resetHint = `delete ${this.#createdFile}`;
+  }
+
+  /** Only member 0 calls this. */
+  async publish(size: number): Promise<void> {
+    if (!existsSync(this.secretFile)) {
+      await writeFileDurably(this.secretFile, randomBytes(32).toString("hex"));
+    }
+    await writeFileDurably(this.#sizeFile, `${size}\n`);
+  }
+
+  async size(): Promise<number> {
+    return checkSize((await readFile(this.#sizeFile, "utf8")).trim(), this.#sizeFile);
+  }
+
+  async wasCreated(): Promise<boolean> {
+    return existsSync(this.#createdFile);
+  }
+
+  async markCreated(): Promise<void> {
+    if (!existsSync(this.#createdFile)) await writeFileDurably(this.#createdFile, "");
+  }
+}
+
+const accountDirectory = "/var/run/secrets/kubernetes.io/serviceaccount";
+const apiMsMax = 3_000;
+const responseLengthMax = 1 << 21;
+
+/** A StatefulSet in this pod's namespace, and the ConfigMap of the same name. */
+export class StatefulSet implements Platform {
+  readonly resetHint: string;
+  readonly #name: string;
+
+  constructor(name: string) {
+    this.#name = name;
+    this.resetHint = `delete the key "created" of the ConfigMap ${name}`;
+  }
+
+  async size(): Promise<number> {
+    const { spec } = await callApi("apis/apps/v1", `statefulsets/${this.#name}/scale`);
+    // The API omits a zero.
+    return checkSize(fieldsOf(spec).replicas ?? 0, "the replica count");
+  }
+
+  async wasCreated(): Promise<boolean> {
+    const { data } = await callApi("api/v1", `configmaps/${this.#name}`);
+    return fieldsOf(data).created !== undefined;
+  }
+
+  async markCreated(): Promise<void> {
+    await callApi("api/v1", `configmaps/${this.#name}`, { data: { created: "true" } });
+  }
+}
+
+async function callApi(group: string, resource: string, patch?: Json): Promise<Json> {
+  // Read for each request, because the kubelet replaces the token.
+  const read = (name: string): Promise<string> => readFile(`${accountDirectory}/${name}`, "utf8");
+  const [ca, token, namespace] = await Promise.all(["ca.crt", "token", "namespace"].map(read));
+  const response = await new Promise<IncomingMessage>((resolve, reject) => {
+    request({
+      host: process.env.KUBERNETES_SERVICE_HOST ?? "kubernetes.default.svc",
+      port: process.env.KUBERNETES_SERVICE_PORT,
+      path: `/${group}/namespaces/${namespace?.trim()}/${resource}`,
+      method: patch ? "PATCH" : "GET",
+      headers: {
+        authorization: `Bearer ${token?.trim()}`,
+        ...(patch && { "content-type": "application/merge-patch+json" }),
+      },
+      ca,
+      signal: AbortSignal.timeout(apiMsMax),
+    })
+      .on("response", resolve)
+      .on("error", (cause) => reject(new Error(`Kubernetes API: ${cause.message}`, { cause })))
+      .end(patch && JSON.stringify(patch));
+  });
+  const json = await readBody(response, responseLengthMax);
+  if (response.statusCode === 200) return json;
+  throw new Error(`Kubernetes API: ${json.message ?? `HTTP status ${response.statusCode}`}`);
+}

@@ -1,0 +1,94 @@
+// `autojoin` with a shared directory. Each container is a process on its own loopback address.
+import assert from "node:assert/strict";
+import { renameSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import type { Child } from "../../../bench/harness/child.ts";
+import { freePorts } from "../../../bench/harness/ports.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { Coordination } from "../../../src/cli/setup/autojoin/coordination.ts";
+import { currentMembers } from "../../../src/cli/setup/autojoin/resizer.ts";
+import { LocalMember } from "../../../src/cli/setup/localMember.ts";
+import { runSetup } from "../../../src/cli/setup/run.ts";
+import { fieldsOf, listOf } from "../../../src/server/enrollment/protocol.ts";
+import { ready, SetupHost, succeeds, timeoutMs } from "../../support/setupHost.ts";
+
+const shared = tempDir();
+const hosts = [new SetupHost(), new SetupHost(), new SetupHost()] as const;
+after(() => Promise.all(hosts.map((host) => host.kill())));
+const [client, peer, coordination = 0, unusedPort = 0] = await freePorts(4);
+
+function start(ordinal: 0 | 1 | 2, size = 3): Child {
+  const line = `autojoin --hosts 127.0.0.1{} --advertise 127.0.0.1${ordinal} --name m${ordinal} --client-port ${client} --peer-port ${peer} --coordination-port ${coordination}`;
+  const more = ordinal === 0 ? [`--size=${size}`] : [];
+  return hosts[ordinal].quorlet([...line.split(" "), "--shared-dir", shared, ...more]);
+}
+
+const prints = (child: Child, pattern: RegExp): Promise<unknown> =>
+  child.line({ pattern, timeoutMs });
+
+async function membership(): Promise<{ clusterId: unknown; names: unknown[] }> {
+  const { clusterId, members } = await currentMembers(new LocalMember(hosts[0].dataDir));
+  const voters = listOf(members).map(fieldsOf);
+  return { clusterId, names: voters.map((one) => !one.isLearner && one.name).sort() };
+}
+
+test("containers form one cluster, replace a lost volume and follow the size", async () => {
+  await Promise.all([start(0), start(1), start(2)].map(ready));
+  const formed = await membership();
+  assert.deepEqual(formed.names, ["m0", "m1", "m2"]);
+
+  // Member 0 loses its volume while the others are down, even with a size that excludes them.
+  await Promise.all(hosts.map((host) => host.kill()));
+  rmSync(hosts[0].dataDir, { recursive: true });
+  await prints(start(0, 1), /waiting: a cluster existed here/);
+  await hosts[0].kill();
+  renameSync(join(shared, "created"), join(shared, "lost"));
+  const first = start(0);
+  await prints(first, /waiting: all members must respond/);
+  const second = start(1);
+  await ready(start(2));
+  await Promise.all([first, second].map(ready));
+  assert.match(first.output, /Replacing the lost member/);
+  assert.deepEqual(await membership(), formed);
+
+  // Member 2 cannot leave by itself, and member 1 does so when it is stopped.
+  await hosts[2].kill();
+  writeFileSync(join(shared, "size"), "2");
+  await prints(first, /removed member/);
+  writeFileSync(join(shared, "size"), "1");
+  process.kill(second.pid, "SIGTERM");
+  await succeeds(second);
+  assert.deepEqual(await membership(), { ...formed, names: ["m0"] });
+
+  writeFileSync(join(shared, "size"), "2");
+  assert.match((await ready(start(1))).output, /Deleting the data of the member that was removed/);
+  assert.deepEqual(await membership(), { ...formed, names: ["m0", "m1"] });
+});
+
+test("the coordination port responds only to a caller with the same secret", async () => {
+  const withSecret = (secret: string): Coordination => {
+    const file = join(tempDir(), "secret");
+    writeFileSync(file, secret);
+    return new Coordination(file, unusedPort);
+  };
+  const secret = "a".repeat(32);
+  await withSecret(secret).listen("127.0.0.1", async (question) => ({ question }));
+  const ask = (text: string): Promise<unknown> => withSecret(text).ask("127.0.0.1", "token");
+  assert.deepEqual(await ask(`\ufeff${secret}\r\n`), { question: "token" });
+  await assert.rejects(ask("b".repeat(32)), /it has a different secret/);
+  await assert.rejects(ask("short"), /at least 32 random characters/);
+});
+
+test("autojoin rejects flags that do not describe one numbered member", async () => {
+  for (const [line, message] of [
+    ["--hosts m --advertise m", /contains \{\}/],
+    ["--hosts m{} --advertise n0", /m\{\} with a number/],
+    ["--hosts m{} --advertise m0", /either --statefulset or --shared-dir/],
+    ["--hosts m{} --advertise m0 --shared-dir d", /--size is required/],
+    ["--hosts m{} --advertise m0 --statefulset s", /--secret-file is required/],
+    ["--hosts m{} --advertise m1 --shared-dir d --force-new-cluster", /cannot be used/],
+  ] as const) {
+    await assert.rejects(runSetup("autojoin", ["--data-dir", shared, ...line.split(" ")]), message);
+  }
+});
