@@ -1,5 +1,5 @@
 # Three members on one machine, for evaluation: docker compose --file .deploy/compose.yml up
-# In production run each member on a separate host.
+# They use no TLS; compose.tls.yml does. In production run each member on a separate host.
 name: quorlet
 
 x-member: &member

@@ -1,0 +1,54 @@
+# A cluster with mutual TLS on one machine: docker compose --file .deploy/compose.tls.yml up
+# For five members, set QUORLET_SIZE=5 and add --profile five.
+name: quorlet-tls
+
+x-member: &member
+  image: quorlet
+  build:
+    context: ..
+    dockerfile: .deploy/Dockerfile
+  user: "10001:10001"
+  restart: unless-stopped
+  # Allows time to leave the cluster, or to transfer the leadership.
+  stop_grace_period: 60s
+  entrypoint: [quorlet, autojoin, "--hosts=m{}", --shared-dir=/var/lib/quorlet-shared]
+
+services:
+  m0:
+    <<: *member
+    command: [--advertise=m0, "--size=${QUORLET_SIZE:-3}"]
+    ports: ["127.0.0.1:2379:2379"]
+    volumes: ["m0:/var/lib/quorlet", "shared:/var/lib/quorlet-shared"]
+
+  m1:
+    <<: *member
+    command: [--advertise=m1]
+    ports: ["127.0.0.1:22379:2379"]
+    volumes: ["m1:/var/lib/quorlet", "shared:/var/lib/quorlet-shared"]
+
+  m2:
+    <<: *member
+    command: [--advertise=m2]
+    ports: ["127.0.0.1:32379:2379"]
+    volumes: ["m2:/var/lib/quorlet", "shared:/var/lib/quorlet-shared"]
+
+  m3:
+    <<: *member
+    profiles: [five]
+    command: [--advertise=m3]
+    volumes: ["m3:/var/lib/quorlet", "shared:/var/lib/quorlet-shared"]
+
+  m4:
+    <<: *member
+    profiles: [five]
+    command: [--advertise=m4]
+    volumes: ["m4:/var/lib/quorlet", "shared:/var/lib/quorlet-shared"]
+
+volumes:
+  m0:
+  m1:
+  m2:
+  m3:
+  m4:
+  # Holds a secret that grants full control of the cluster. Do not mount it in applications.
+  shared:

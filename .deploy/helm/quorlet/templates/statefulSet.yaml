@@ -1,0 +1,128 @@
+{{- $name := include "quorlet.name" . -}}
+{{- $domain := include "quorlet.domain" . -}}
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "quorlet.metadata" . | nindent 2 }}
+spec:
+  # The pod template does not depend on the count, so scaling restarts no pod.
+  replicas: {{ .Values.replicas }}
+  serviceName: {{ $name }}-members
+  # No member is ready until a majority runs. Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  minReadySeconds: 5
+  selector:
+    matchLabels:
+      {{- include "quorlet.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "quorlet.labels" . | nindent 8 }}
+      annotations: {{ toJson .Values.podAnnotations }}
+    spec:
+      serviceAccountName: {{ $name }}
+      # A Service named etcd or quorlet would add variables that the server reads.
+      enableServiceLinks: false
+      # Allows time to leave the cluster, or to transfer the leadership.
+      terminationGracePeriodSeconds: 60
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        # Otherwise each mount would make the private keys readable by the group.
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      affinity:
+        podAntiAffinity:
+          {{- if eq .Values.antiAffinity "required" }}
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  {{- include "quorlet.selector" . | nindent 18 }}
+          {{- else }}
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    {{- include "quorlet.selector" . | nindent 20 }}
+          {{- end }}
+      {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName" }}
+      {{- with index $.Values $key }}
+      {{ $key }}: {{ toJson . }}
+      {{- end }}
+      {{- end }}
+      containers:
+        - name: quorlet
+          image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [quorlet, autojoin]
+          args:
+            - --name=$(POD_NAME)
+            - --advertise=$(POD_NAME).{{ $name }}-members.{{ $domain }}
+            - --hosts={{ $name }}-{}.{{ $name }}-members.{{ $domain }}
+            - --statefulset={{ $name }}
+            - --secret-file=/etc/quorlet/secret
+            - --tls-san={{ $name }},{{ $name }}.{{ .Release.Namespace }},{{ $name }}.{{ .Release.Namespace }}.svc,{{ $name }}.{{ $domain }}
+            - --listen-metrics-urls=http://0.0.0.0:2381
+            {{- range .Values.extraArgs }}
+            - {{ quote . }}
+            {{- end }}
+          env:
+            - name: POD_NAME
+              valueFrom:
+                fieldRef: { fieldPath: metadata.name }
+            # A subdirectory, because the root of a volume belongs to another user.
+            - name: ETCD_DATA_DIR
+              value: /var/lib/quorlet/data
+          ports:
+            - { name: client, containerPort: 2379 }
+            - { name: peer, containerPort: 2380 }
+            - { name: metrics, containerPort: 2381 }
+            - { name: coordination, containerPort: 2382 }
+          # The port opens once the pod has a member, which can take until the others are scheduled.
+          startupProbe:
+            httpGet: { path: /livez, port: metrics }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 1800
+          livenessProbe:
+            httpGet: { path: /livez, port: metrics }
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: metrics }
+            periodSeconds: 5
+            timeoutSeconds: 3
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/quorlet }
+            - { name: secret, mountPath: /etc/quorlet, readOnly: true }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - name: secret
+          secret:
+            secretName: {{ .Values.existingSecret | default $name }}
+        - name: tmp
+          emptyDir: { medium: Memory, sizeLimit: 16Mi }
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.storage.size }}
