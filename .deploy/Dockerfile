@@ -1,19 +1,30 @@
 # docker build --file .deploy/Dockerfile --tag quorlet .
-FROM node:26-slim AS build
+# NODE_IMAGE can be any Debian-based image with Node and npm.
+ARG NODE_IMAGE=docker.io/library/node:26-slim
+
+FROM ${NODE_IMAGE} AS build
 WORKDIR /source
 COPY . .
-RUN npm ci --ignore-scripts && mkdir /packed && npm pack --pack-destination /packed
 # All packages with native code include prebuilt binaries, so no install script has to run.
-RUN npm install --global --ignore-scripts --prefix /opt/quorlet /packed/quorlet-*.tgz
+RUN npm ci --ignore-scripts && mkdir /packed && npm pack --pack-destination /packed
+# `npm install --global` would ignore the lock file.
+WORKDIR /opt/quorlet/lib/node_modules/quorlet
+RUN tar --extract --file /packed/quorlet-*.tgz --strip-components 1 --no-same-owner \
+  && cp /source/package-lock.json . \
+  && npm ci --omit=dev --ignore-scripts \
+  && chmod 755 .build/bundle/main.js \
+  && mkdir /opt/quorlet/bin \
+  && ln -s ../lib/node_modules/quorlet/.build/bundle/main.js /opt/quorlet/bin/quorlet
 
-FROM node:26-slim
+FROM ${NODE_IMAGE}
 COPY --from=build /opt/quorlet /opt/quorlet
 # Manifests for etcd's image use these command names and data directories. The directories must exist,
 # because a new volume inherits the owner of its mount point.
 RUN for name in quorlet etcd etcdctl etcdutl; do ln -s /opt/quorlet/bin/quorlet "/usr/local/bin/$name"; done \
   && groupadd --gid 10001 quorlet \
   && useradd --uid 10001 --gid quorlet --no-create-home --home-dir /var/lib/quorlet --shell /usr/sbin/nologin quorlet \
-  && install --directory --owner quorlet --group quorlet --mode 700 /var/lib/quorlet /var/lib/etcd /etcd-data /etcd
+  && install --directory --owner quorlet --group quorlet --mode 700 /var/lib/quorlet /var/lib/etcd /etcd-data /etcd \
+    /var/lib/quorlet-shared
 
 # Like etcd's image, this one runs as root, because existing etcd data on a host is owned by root.
 # If you mount no such directory, run it as user 10001:10001.
