@@ -3,6 +3,7 @@
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { addressOf } from "../../base/addressOf.ts";
+import { readDirectly } from "../net/directIo.ts";
 import {
   ConnectionFault,
   connectionPreface,
@@ -42,6 +43,7 @@ export interface ConnectionHost {
   readonly responses: ResponseCapacity;
   readonly held: ByteBudget;
   readonly heldPings: HeldPings;
+  writtenBytes: number;
   /** Requests a `flush` at the end of this turn; called once until then. */
   onDirty(connection: Connection): void;
   onClosed(connection: Connection): void;
@@ -139,6 +141,7 @@ export class Connection {
   start(first: Buffer): void {
     const socket = this.#socket;
     socket.on("data", (chunk: Buffer) => this.#onChunk(chunk));
+    readDirectly(socket, (bytes, length) => this.#onChunk(Buffer.from(bytes.subarray(0, length))));
     socket.on("end", () => this.#close());
     socket.on("error", () => this.#close());
     socket.on("close", () => this.#close());
@@ -401,9 +404,12 @@ export class Connection {
   }
 
   #write(): void {
-    this.#unreadBytes += this.#out.bytes;
+    const { bytes } = this.#out;
+    this.#unreadBytes += bytes;
+    this.#host.writtenBytes += bytes;
+    this.#out.writeDirectly(this.#socket);
+    if (this.#out.bytes === 0) return;
     const chunks = this.#socketCopies ? this.#out.take() : this.#out.takeOwned();
-    if (chunks.length === 0) return;
     const socket = this.#socket;
     const several = chunks.length > 1;
     if (several) socket.cork();

@@ -1,5 +1,7 @@
 // Collects the output of one connection in a few large chunks.
 
+import type { Duplex } from "node:stream";
+import { writeDirectly } from "../net/directIo.ts";
 import type { ErrorCode } from "./frames.ts";
 import { FrameType, frameHeaderBytes, framePayloadBytesMax } from "./frames.ts";
 
@@ -15,10 +17,10 @@ export class ChunkPool {
     return this.#spare.pop() ?? Buffer.allocUnsafeSlow(chunkBytes);
   }
 
-  /** @param part a view from the start of a chunk of this pool. */
+  /** @param part a chunk of this pool, or a view from its start. */
   release(part: Buffer): void {
     if (this.#spare.length >= spareChunksMax) return;
-    this.#spare.push(Buffer.from(part.buffer, 0, chunkBytes));
+    this.#spare.push(part.length === chunkBytes ? part : Buffer.from(part.buffer, 0, chunkBytes));
   }
 }
 
@@ -83,6 +85,17 @@ export class Output {
     this.chunk.writeUInt32BE(lastStreamId, at);
     this.chunk.writeUInt32BE(code, at + 4);
     this.chunk.set(text, at + 8);
+  }
+
+  /** Removes what the kernel accepts at once, if the output is a single chunk. */
+  writeDirectly(socket: Duplex): void {
+    if (this.#at === 0 || this.#fullBytes > 0) return;
+    const written = writeDirectly(socket, this.chunk, this.#at);
+    if (written > 0) this.chunk.copyWithin(0, written, this.#at);
+    this.#at -= written;
+    if (this.#at > 0) return;
+    this.#pool.release(this.chunk);
+    this.chunk = noChunk;
   }
 
   /** Returns everything written, in order; the chunks belong to the caller. */

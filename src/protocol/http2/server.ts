@@ -41,6 +41,7 @@ export class Http2Server {
       responses: new ResponseCapacity(limits.queuedBytesServerMax),
       held: new ByteBudget(limits.heldBytesServerMax),
       heldPings: new HeldPings(options.timers, limits.pingHoldMs),
+      writtenBytes: 0,
       onDirty: (connection) => this.#onDirty(connection),
       onClosed: (connection) => this.#onClosed(connection),
     };
@@ -48,6 +49,11 @@ export class Http2Server {
 
   get connectionCount(): number {
     return this.#connections.size;
+  }
+
+  /** Bytes written to all connections so far. */
+  get writtenBytes(): number {
+    return this.#host.writtenBytes;
   }
 
   /** Whether a client may not have received all of its responses yet. */
@@ -70,6 +76,7 @@ export class Http2Server {
   /** Writes the output of the turn, once per connection. */
   flush(): void {
     const dirty = this.#dirty;
+    if (dirty.length === 0) return;
     this.#dirty = [];
     for (const connection of dirty) connection.flush();
   }

@@ -27,7 +27,6 @@ export class MemberPages {
   readonly #health = new HealthCounters();
   #link: CountedLink | undefined;
   #metrics: MetricsPage | undefined;
-  #isLeader = false;
 
   constructor(
     log: Log,
@@ -56,13 +55,13 @@ export class MemberPages {
   }
 
   watchLink(link: PeerLink): PeerLink {
-    this.#link = new CountedLink(link, { clock: systemClock, isLeader: () => this.#isLeader });
+    this.#link = new CountedLink(link, systemClock);
     return this.#link;
   }
 
   /** Call it after each change of role. */
   onRole(isLeader: boolean): void {
-    this.#isLeader = isLeader;
+    if (this.#link !== undefined) this.#link.isLeader = isLeader;
   }
 
   close(): void {

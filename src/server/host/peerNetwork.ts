@@ -17,7 +17,6 @@ import { PeerTls } from "../tls/peerTls.ts";
 import { makeCertificate } from "../tls/selfSigned.ts";
 import { ConnectionLimit } from "../transport/connectionLimit.ts";
 import type { Exclusion, PeerIdentity, PeerStatus } from "../transport/handshake.ts";
-import { MixedLink } from "../transport/mixed.ts";
 import {
   listenForPeers,
   type PeerAcceptor,
@@ -68,7 +67,6 @@ export class PeerNetwork {
   /** Set in a cluster that `init` created. An earlier release may have stored URLs without TLS. */
   #requiresTls = false;
   #sockets: SocketLink | undefined;
-  #mixed: MixedLink | undefined;
   /** Only between processes: an injected partition between threads must not be bypassed. */
   #relay: RelayLink | undefined;
   #members: (() => string) | undefined;
@@ -144,6 +142,7 @@ export class PeerNetwork {
       random: systemRandom,
       log: this.#log,
       limits: { redialMsMax },
+      local: this.#ports,
       ...(this.#tls === undefined ? {} : { tls: this.#tls }),
       peerStatus: (id, { logId, peerUrls }) => {
         const status = peerStatus(id, logId);
@@ -155,8 +154,7 @@ export class PeerNetwork {
     this.#self = self.id;
     this.#members = members;
     this.#sockets = sockets;
-    this.#mixed = new MixedLink(this.#ports, sockets);
-    this.#relay = new RelayLink(this.#mixed, {
+    this.#relay = new RelayLink(sockets, {
       clock: systemClock,
       log: this.#log,
       timeoutTicks: electionTicks,
@@ -192,7 +190,7 @@ export class PeerNetwork {
   /** Connects a peer in this process. */
   attach(peer: MemberId, port: MessagePort): void {
     this.#attached.add(peer);
-    (this.#mixed ?? this.#ports).attach(peer, port);
+    (this.#sockets ?? this.#ports).attach(peer, port);
   }
 
   /** Delays frames to these peers in this process, and to no others. */
@@ -222,14 +220,14 @@ export class PeerNetwork {
       });
     }
     // A peer without a usable URL can still connect to this member, if it has a certificate.
-    this.#mixed?.setPeer(id, ...urls.filter(this.#mayDial));
+    this.#sockets?.setPeer(id, ...urls.filter(this.#mayDial));
   }
 
   readonly #mayDial = (url: string): boolean => !this.#requiresTls || isTlsUrl(url);
 
   #leave(id: MemberId): void {
     this.#remotes.delete(id);
-    this.#mixed?.remove(id);
+    this.#sockets?.removePeer(id);
   }
 
   /** @returns false for a member without a usable address. */

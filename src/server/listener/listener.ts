@@ -230,11 +230,14 @@ export class Listener {
     await stopped;
   }
 
-  /** Bytes written to the open connections, and whether a client may not have received all yet. */
+  /** A count of bytes that grows with every write, and whether a client may not have received all yet. */
   get output(): { readonly bytes: number; readonly isInTransit: boolean } {
     const sockets = [...this.#sockets, ...this.#tlsSockets];
     return {
-      bytes: sockets.reduce((sum, { bytesWritten }) => sum + bytesWritten, 0),
+      bytes: sockets.reduce(
+        (sum, { bytesWritten }) => sum + bytesWritten,
+        this.#http2?.writtenBytes ?? 0,
+      ),
       isInTransit:
         sockets.some(({ writableLength }) => writableLength > 0) ||
         this.#http2?.hasOutputInTransit === true ||

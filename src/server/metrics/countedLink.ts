@@ -18,24 +18,20 @@ export class PeerCounters {
   readonly roundTripSec = new Histogram(roundTripBoundsSec);
 }
 
-export interface CountedLinkOptions {
-  readonly clock: Clock;
-  /** Only a leader measures: followers answer it at once, while a leader may delay its responses. */
-  readonly isLeader: () => boolean;
-}
-
 export class CountedLink implements PeerLink {
   readonly #link: PeerLink;
-  readonly #options: CountedLinkOptions;
+  readonly #clock: Clock;
+  /** Only a leader measures: followers answer it at once, while a leader may delay its responses. */
+  isLeader = false;
   readonly peers = new Map<MemberId, PeerCounters>();
   readonly sendLong?: (to: MemberId, frame: Uint8Array) => void;
   readonly bulkConnection?: (peer: MemberId) => number | undefined;
   readonly versionWith?: (peer: MemberId) => number;
   readonly route?: (peer: MemberId) => PeerRoute;
 
-  constructor(link: PeerLink, options: CountedLinkOptions) {
+  constructor(link: PeerLink, clock: Clock) {
     this.#link = link;
-    this.#options = options;
+    this.#clock = clock;
     const { sendLong, bulkConnection, versionWith, route } = link;
     if (versionWith !== undefined) this.versionWith = versionWith.bind(link);
     if (route !== undefined) this.route = route.bind(link);
@@ -55,7 +51,9 @@ export class CountedLink implements PeerLink {
     this.#link.onFrame =
       onFrame &&
       ((from, frame) => {
-        this.#onReceived(this.#of(from), frame.length);
+        const peer = this.peers.get(from) ?? this.#add(from);
+        peer.receivedBytes += frame.length;
+        if (peer.probeMs >= 0) this.#onResponse(peer);
         onFrame(from, frame);
       });
   }
@@ -66,11 +64,11 @@ export class CountedLink implements PeerLink {
   }
 
   #onSend(to: MemberId, frame: Uint8Array): void {
-    const peer = this.#of(to);
+    const peer = this.peers.get(to) ?? this.#add(to);
     if (this.#link.connected(to)) {
       peer.wasConnected = true;
       peer.sentBytes += frame.length;
-      if (peer.probeMs < 0 && this.#options.isLeader()) peer.probeMs = this.#options.clock.nowMs();
+      if (peer.probeMs < 0 && this.isLeader) peer.probeMs = this.#clock.nowMs();
     } else {
       peer.sendFailures++;
       peer.probeMs = -1;
@@ -82,7 +80,7 @@ export class CountedLink implements PeerLink {
   sendBulk(to: MemberId, frame: Uint8Array): boolean {
     const bytes = frame.length;
     const isTaken = this.#link.sendBulk(to, frame);
-    if (isTaken) this.#of(to).sentBytes += bytes;
+    if (isTaken) (this.peers.get(to) ?? this.#add(to)).sentBytes += bytes;
     return isTaken;
   }
 
@@ -94,19 +92,14 @@ export class CountedLink implements PeerLink {
     this.#link.close();
   }
 
-  #onReceived(peer: PeerCounters, bytes: number): void {
-    peer.receivedBytes += bytes;
-    if (peer.probeMs < 0) return;
-    peer.roundTripSec.observe((this.#options.clock.nowMs() - peer.probeMs) / 1000);
+  #onResponse(peer: PeerCounters): void {
+    peer.roundTripSec.observe((this.#clock.nowMs() - peer.probeMs) / 1000);
     peer.probeMs = -1;
   }
 
-  #of(id: MemberId): PeerCounters {
-    let peer = this.peers.get(id);
-    if (peer === undefined) {
-      peer = new PeerCounters();
-      this.peers.set(id, peer);
-    }
+  #add(id: MemberId): PeerCounters {
+    const peer = new PeerCounters();
+    this.peers.set(id, peer);
     return peer;
   }
 }

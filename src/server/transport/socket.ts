@@ -2,13 +2,13 @@
 // one for entries and snapshots, whose megabytes must not delay a heartbeat.
 import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
+import type { MessagePort } from "node:worker_threads";
 import { WebSocketServer } from "ws";
 import type { MemberId } from "../../base/brand.ts";
-import { copyBytes } from "../../base/bytes.ts";
 import type { Log, Random } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { defaultFrameLimits } from "../../member/peer/frame.ts";
-import type { LinkCounters, PeerLink } from "../../member/peer/link.ts";
+import { type LinkCounters, type PeerLink, peerProtocolVersion } from "../../member/peer/link.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import {
   checkHandshake,
@@ -21,9 +21,10 @@ import {
   responseHeaders,
   senderIn,
 } from "./handshake.ts";
+import type { PortLink } from "./port.ts";
 import { RejectionLog } from "./rejectionLog.ts";
-import { sendFrame } from "./sendFrame.ts";
-import { type PeerLimits, SocketPeer } from "./socketPeer.ts";
+import { sendFrame } from "./smallFrames.ts";
+import { type ConnectionSlot, type PeerLimits, SocketPeer } from "./socketPeer.ts";
 import { steadyClock } from "./steadyClock.ts";
 
 export interface SocketLinkLimits extends PeerLimits {
@@ -63,6 +64,8 @@ export interface SocketLinkOptions {
   readonly random: Random;
   readonly log: Log;
   readonly limits?: Partial<SocketLinkLimits>;
+  /** Serves the peers in this process, which `setPeer` has not set. This link takes it over and closes it. */
+  readonly local?: PortLink;
   /** For peers with https addresses. */
   readonly tls?: PeerTls;
   /**
@@ -94,6 +97,7 @@ export class SocketLink implements PeerLink {
 
   constructor(options: SocketLinkOptions) {
     this.#options = options;
+    if (options.local) options.local.onFrame = (from, frame) => this.onFrame?.(from, frame);
     this.#rejections = new RejectionLog(options.log);
     this.#errors = new RateLimitedLog(options.log, steadyClock);
     this.#peerStatus = options.peerStatus ?? ((id) => (this.#peers.has(id) ? "member" : "unknown"));
@@ -113,9 +117,10 @@ export class SocketLink implements PeerLink {
   }
 
   get counters(): LinkCounters & { readonly rejectedHandshakes: number } {
+    const { droppedFrames = 0, badFrames = 0 } = this.#options.local?.counters ?? {};
     return {
-      droppedFrames: this.#droppedFrames,
-      badFrames: this.#badFrames,
+      droppedFrames: this.#droppedFrames + droppedFrames,
+      badFrames: this.#badFrames + badFrames,
       rejectedHandshakes: this.#rejectedHandshakes,
     };
   }
@@ -128,6 +133,7 @@ export class SocketLink implements PeerLink {
    */
   setPeer(id: MemberId, ...addresses: readonly string[]): void {
     this.removePeer(id);
+    this.#options.local?.detach(id);
     const { self, random, log, tls, onExcluded } = this.#options;
     const target = {
       self,
@@ -140,13 +146,8 @@ export class SocketLink implements PeerLink {
       onExcluded: (reason: Exclusion) => onExcluded?.(reason, id),
     };
     const peer = new SocketPeer(target, this.#limits, {
-      onMessage: (socket, data, isBinary) => {
-        if (isBinary) this.onFrame?.(id, ownedBytes(data));
-        else {
-          this.#badFrames++;
-          socket.terminate();
-        }
-      },
+      onFrame: (frame) => this.onFrame?.(id, frame),
+      onText: () => this.#badFrames++,
       onError: ({ message: reason }) => {
         this.#badFrames++;
         this.#errors.warn(`${id} ${reason}`, "peer connection failed", { peer: id, why: reason });
@@ -156,6 +157,12 @@ export class SocketLink implements PeerLink {
     });
     this.#peers.set(id, peer);
     peer.main.dialler.dial();
+  }
+
+  /** Connects a peer in this process through `port`, and closes an earlier connection. */
+  attach(id: MemberId, port: MessagePort): void {
+    this.removePeer(id);
+    this.#options.local?.attach(id, port);
   }
 
   /** Disconnects a member and rejects it from now on. */
@@ -202,53 +209,58 @@ export class SocketLink implements PeerLink {
   }
 
   send(to: MemberId, frame: Uint8Array): void {
-    const connection = this.#peers.get(to)?.main.connection;
-    if (!connection || connection.socket.bufferedAmount > this.#limits.backlogBytesMax) {
-      this.#droppedFrames++;
-    } else sendFrame(connection, frame);
+    const slot = this.#peers.get(to)?.main;
+    if (slot === undefined && this.#options.local) this.#options.local.send(to, frame);
+    else if (!sendWithin(this.#limits.backlogBytesMax, slot, frame)) this.#droppedFrames++;
   }
 
   sendLong(to: MemberId, frame: Uint8Array): void {
     const peer = this.#peers.get(to);
-    const connection = peer?.bulk.connection ?? peer?.main.connection;
-    if (!connection || connection.socket.bufferedAmount > this.#limits.longBacklogBytesMax) {
-      this.#droppedFrames++;
-    } else sendFrame(connection, frame);
+    const slot = peer?.bulk.connection ? peer.bulk : peer?.main;
+    if (slot === undefined) this.send(to, frame);
+    else if (!sendWithin(this.#limits.longBacklogBytesMax, slot, frame)) this.#droppedFrames++;
   }
 
   sendBulk(to: MemberId, frame: Uint8Array): boolean {
-    const connection = this.#peers.get(to)?.bulk.connection;
-    if (connection === undefined) return false;
-    if (connection.socket.bufferedAmount > this.#limits.bulkBacklogBytesMax) return false;
-    sendFrame(connection, frame);
-    return true;
+    const slot = this.#peers.get(to)?.bulk;
+    if (slot === undefined) return this.#options.local?.sendBulk(to, frame) ?? false;
+    return sendWithin(this.#limits.bulkBacklogBytesMax, slot, frame);
   }
 
   bulkConnection(peer: MemberId): number {
-    return this.#peers.get(peer)?.bulk.number ?? 0;
+    return this.#peers.get(peer)?.bulk.number ?? this.#options.local?.bulkConnection(peer) ?? 0;
   }
 
   connected(peer: MemberId): boolean {
-    return this.#peers.get(peer)?.main.connection !== undefined;
+    const slot = this.#peers.get(peer)?.main;
+    if (slot === undefined) return this.#options.local?.connected(peer) ?? false;
+    return slot.connection !== undefined;
   }
 
   /** Protocol version in use with this peer; 0 before the first connection. */
   versionWith(peer: MemberId): number {
-    return this.#peers.get(peer)?.version ?? 0;
+    return this.#peers.get(peer)?.version ?? (this.#options.local ? peerProtocolVersion : 0);
   }
 
   close(): void {
     this.#closed = true;
+    this.#options.local?.close();
     clearInterval(this.#heartbeat);
     for (const id of [...this.#peers.keys()]) this.removePeer(id);
     this.#server.close();
   }
 }
 
-// A small frame arrives as a view into a chunk of the socket; keeping it would keep the whole chunk
-// in memory.
-function ownedBytes(data: Buffer): Uint8Array {
-  return data.length * 2 < data.buffer.byteLength ? copyBytes(data) : data;
+/** @returns false if there is no connection, or its backlog exceeds the limit. */
+function sendWithin(
+  backlogBytesMax: number,
+  slot: ConnectionSlot | undefined,
+  frame: Uint8Array,
+): boolean {
+  if (!slot?.connection || slot.connection.stream.writableLength > backlogBytesMax) return false;
+  slot.hasSent = true;
+  sendFrame(slot.connection, frame);
+  return true;
 }
 
 /** Rejects an upgrade request with a reason. */

@@ -2,8 +2,10 @@
 // succeed, both keep the one that the lower ID dialled.
 import type { Socket } from "node:net";
 import type { WebSocket } from "ws";
+import { copyBytes } from "../../base/bytes.ts";
 import { type PeerConnectionKind, versionWith } from "./handshake.ts";
 import { type DialLimits, type DialTarget, PeerDialler } from "./peerDialler.ts";
+import { receiveFrames } from "./smallFrames.ts";
 
 export interface PeerLimits extends DialLimits {
   /** A connection is closed after this many pings without a byte from the peer. */
@@ -16,7 +18,9 @@ export interface PeerLimits extends DialLimits {
 }
 
 interface PeerEvents {
-  onMessage(socket: WebSocket, data: Buffer, isBinary: boolean): void;
+  onFrame(frame: Uint8Array): void;
+  /** The peer has sent a text message, and its connection is closed. */
+  onText(): void;
   onError(error: Error): void;
   onDisconnected(): void;
   onExited(): void;
@@ -30,7 +34,7 @@ interface Connection {
   readonly version: number;
 }
 
-interface ConnectionSlot {
+export interface ConnectionSlot {
   readonly dialler: PeerDialler;
   connection: Connection | undefined;
   /** A duplicate that is only read until it closes, so that no frame is lost. */
@@ -38,10 +42,11 @@ interface ConnectionSlot {
   /** Identifies the connection; 0 before the first. */
   number: number;
   bytesRead: number;
-  bytesWritten: number;
   missedHeartbeats: number;
   /** Whether a complete message or a ping has arrived since the last heartbeat. */
   hasReceived: boolean;
+  /** Whether a frame or a pong was sent since the last heartbeat. */
+  hasSent: boolean;
 }
 
 let connectionCount = 0;
@@ -107,8 +112,8 @@ export class SocketPeer {
       slot.bytesRead = stream.bytesRead;
       if (slot.missedHeartbeats++ >= this.#limits.missedHeartbeatsMax) socket.terminate();
       // Part of a long frame is not enough: the peer's pings wait behind it, so this member must ping.
-      else if (!slot.hasReceived || stream.bytesWritten === slot.bytesWritten) socket.ping();
-      slot.bytesWritten = stream.bytesWritten;
+      else if (!slot.hasReceived || !slot.hasSent) socket.ping();
+      slot.hasSent = false;
       slot.hasReceived = false;
     }
   }
@@ -144,23 +149,29 @@ export class SocketPeer {
       retired: undefined,
       number: 0,
       bytesRead: 0,
-      bytesWritten: 0,
       missedHeartbeats: 0,
       hasReceived: false,
+      hasSent: false,
     };
   }
 
   #listen(slot: ConnectionSlot, connection: Connection): void {
     const { socket } = connection;
     const openedMs = performance.now();
+    const onFrame = (frame: Uint8Array): void => {
+      if (slot.connection !== connection && slot.retired !== socket) return;
+      slot.hasReceived = true;
+      this.#events.onFrame(frame);
+    };
+    receiveFrames(connection, this.#limits.frameBytesMax, onFrame);
     socket.on("message", (data: Buffer, isBinary: boolean) => {
-      if (slot.connection === connection || slot.retired === socket) {
-        slot.hasReceived = true;
-        this.#events.onMessage(socket, data, isBinary);
-      }
+      if (isBinary) return onFrame(ownedBytes(data));
+      this.#events.onText();
+      socket.terminate();
     });
     socket.on("ping", () => {
       slot.hasReceived = true;
+      slot.hasSent = true;
     });
     socket.on("error", (error) => this.#events.onError(error));
     socket.on("close", () => {
@@ -198,4 +209,9 @@ export class SocketPeer {
     clearTimeout(this.#exitReportTimer);
     this.#exitReportTimer = undefined;
   }
+}
+
+/** ws may pass a view into a chunk of the socket, which would keep the whole chunk in memory. */
+function ownedBytes(data: Buffer): Uint8Array {
+  return data.length * 2 < data.buffer.byteLength ? copyBytes(data) : data;
 }

@@ -49,6 +49,7 @@ function testHost(timers: ManualTimers): ConnectionHost {
     timers,
     responses: new ResponseCapacity(100_000),
     held: new ByteBudget(200_000),
+    writtenBytes: 0,
     heldPings: new HeldPings(timers, defaultHttp2Limits.pingHoldMs),
     onDirty() {},
     onClosed() {},

@@ -16,6 +16,7 @@ export function connectionHost(): ConnectionHost {
     defaultFields: new DefaultFields({ header: ["a", "b"], trailer: ["c", "d"] }),
     pool: new ChunkPool(),
     timers,
+    writtenBytes: 0,
     heldPings: new HeldPings(timers, defaultHttp2Limits.pingHoldMs),
     responses: new ResponseCapacity(1 << 20),
     held: new ByteBudget(1 << 20),

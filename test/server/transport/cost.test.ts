@@ -8,7 +8,7 @@ import { MemberId } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
-import { copiedBytesMax } from "../../../src/server/transport/sendFrame.ts";
+import { copiedBytesMax } from "../../../src/server/transport/smallFrames.ts";
 import { defaultSocketLinkLimits, SocketLink } from "../../../src/server/transport/socket.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
@@ -47,16 +47,25 @@ async function connectPair(t: TestContext): Promise<Exchange> {
   };
 }
 
-test("a small frame takes one write, and stays in order with large ones", async (t) => {
+test("small frames bypass the streams of ws and Node, and stay in order with large ones", async (t) => {
   const exchange = await connectPair(t);
   const sizes = [1, 125, 126, 127, 1 << 20, copiedBytesMax, copiedBytesMax + 1, 0, 256];
   await exchange(sizes.map((size) => randomBytes(size)));
-  const { mock } = t.mock.method(Socket.prototype, "write");
+  const write = t.mock.method(Socket.prototype, "write");
+  const push = t.mock.method(Socket.prototype, "push");
+  const emit = t.mock.method(WebSocket.prototype, "emit");
   const frame = Buffer.from("payload");
   await exchange([frame]);
-  const writes = mock.calls.map((call) => Buffer.from(call.arguments[0]));
-  const headerBytes = writes.map((bytes) => bytes.indexOf(frame)).filter((at) => at >= 0);
-  assert.deepEqual(headerBytes, [6, 2]);
+  const chunks = [...write.mock.calls, ...push.mock.calls].map(({ arguments: [chunk] }) => chunk);
+  assert.ok(!chunks.some((chunk) => Buffer.from(chunk ?? "").includes(frame)));
+  assert.ok(!emit.mock.calls.some(({ arguments: [event] }) => event === "message"));
+});
+
+test("small frames stay intact and in order when they exceed the kernel's buffers", async (t) => {
+  const exchange = await connectPair(t);
+  await exchange(
+    Array.from({ length: 4_000 }, (_, i) => randomBytes(copiedBytesMax - (i % 1_000))),
+  );
 });
 
 test("only connections without traffic are pinged", async (t) => {

@@ -6,7 +6,6 @@ import { MemberId } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { LinkCounters, PeerLink } from "../../../src/member/peer/link.ts";
-import { MixedLink } from "../../../src/server/transport/mixed.ts";
 import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
 import { PortLink } from "../../../src/server/transport/port.ts";
 import { SocketLink } from "../../../src/server/transport/socket.ts";
@@ -58,12 +57,13 @@ function joinedByPorts(one: AttachableLink, two: AttachableLink): Pair {
 }
 
 const socketLimits = { backlogBytesMax, redialMsMin: 1, redialMsMax: 4 };
-const socketLinkOf = (id: MemberId): SocketLink =>
+const socketLinkOf = (id: MemberId, local?: PortLink): SocketLink =>
   new SocketLink({
     self: { clusterId: 9n, id },
     random: new Prng(7),
     log: silentLog,
     limits: socketLimits,
+    ...(local && { local }),
   });
 
 async function socketPair(): Promise<Pair> {
@@ -106,19 +106,12 @@ async function joinedBySockets(
   };
 }
 
-const mixedLinkOf = (sockets: SocketLink): MixedLink =>
-  new MixedLink(new PortLink({ backlogBytesMax }), sockets);
+/** A link to other processes that also serves peers in its own process. */
+const mixedLinkOf = (id: MemberId): SocketLink =>
+  socketLinkOf(id, new PortLink({ backlogBytesMax }));
 
 async function mixedPortPair(): Promise<Pair> {
-  return joinedByPorts(mixedLinkOf(socketLinkOf(first)), mixedLinkOf(socketLinkOf(second)));
-}
-
-async function mixedSocketPair(): Promise<Pair> {
-  const acceptor = socketLinkOf(second);
-  return joinedBySockets(mixedLinkOf(socketLinkOf(first)), mixedLinkOf(acceptor), {
-    acceptor,
-    disconnect: () => acceptor.removePeer(first),
-  });
+  return joinedByPorts(mixedLinkOf(first), mixedLinkOf(second));
 }
 
 /** A frame of its own memory whose first four bytes are `number`. */
@@ -140,7 +133,6 @@ for (const { name, open } of [
   { name: "ports", open: portPair },
   { name: "sockets", open: socketPair },
   { name: "ports of a mixed link", open: mixedPortPair },
-  { name: "sockets of a mixed link", open: mixedSocketPair },
 ]) {
   suite(`a link over ${name}`, () => {
     test("delivers frames in order in both directions, with the sender's ID", async (t) => {
@@ -290,7 +282,7 @@ test("a mixed link reaches peers by port or socket, and a peer can switch betwee
   const third = MemberId(3n);
   const acceptor = socketLinkOf(third);
   const listener = await listenForPeers(acceptor, { host: "127.0.0.1", port: 0 });
-  const one = mixedLinkOf(socketLinkOf(first));
+  const one = mixedLinkOf(first);
   const near = new PortLink();
   const movedHere = new PortLink();
   t.after(async () => {

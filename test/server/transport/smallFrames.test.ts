@@ -1,0 +1,64 @@
+// Frames reach their receiver in order, however the sender masks and fragments them and the network splits them.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { type AddressInfo, connect, type Socket } from "node:net";
+import { test } from "node:test";
+import { WebSocketServer } from "ws";
+import { Prng } from "../../../src/base/prng.ts";
+import { receiveFrames } from "../../../src/server/transport/smallFrames.ts";
+import { turnsUntil } from "../../support/turns.ts";
+
+const upgrade =
+  "GET / HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n" +
+  "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
+
+/** @param mask the value of all four bytes of the mask. */
+function encode(firstByte: number, payload: Uint8Array, mask = 0): Buffer {
+  const { length } = payload;
+  const size = length < 126 ? [0x80 | length] : [0xfe, length >> 8, length & 0xff];
+  return Buffer.from([firstByte, ...size, mask, mask, mask, mask, ...payload.map((b) => b ^ mask)]);
+}
+
+test("usual, masked and fragmented messages and pings arrive in order, wherever reads end", async (t) => {
+  const seed = Number(process.env.QUORLET_SEED ?? 1);
+  t.diagnostic(`seed ${seed}`);
+  const random = new Prng(seed);
+  const server = new WebSocketServer({ host: "127.0.0.1", port: 0 });
+  await once(server, "listening");
+  const client = connect({ host: "127.0.0.1", port: (server.address() as AddressInfo).port });
+  t.after(() => {
+    client.destroy();
+    server.close();
+  });
+  client.setNoDelay().resume().write(upgrade);
+  const [socket, request] = await once(server, "connection");
+  const stream: Socket = request.socket;
+  const received: Buffer[] = [];
+  let directCount = 0;
+  socket.on("message", (data: Buffer) => received.push(data));
+  receiveFrames({ socket, stream, isOutgoing: false }, 1_000, (frame) => {
+    directCount++;
+    received.push(Buffer.from(frame));
+  });
+
+  const sent: Buffer[] = [];
+  const lookalike = encode(0x82, Buffer.from("not a message"));
+  for (let i = 0; i < 300; i++) {
+    const payload = Buffer.concat([lookalike, Buffer.alloc(random.integer(200), i)]);
+    const forms = [
+      encode(0x82, payload),
+      encode(0x82, payload, 0x5a),
+      Buffer.concat([encode(0x02, payload.subarray(0, 3)), encode(0x80, payload.subarray(3))]),
+      Buffer.concat([encode(0x89, lookalike), encode(0x82, payload)]),
+    ];
+    const bytes = forms[random.integer(forms.length)] ?? assert.fail();
+    const split = random.integer(2) * random.integer(12);
+    for (const part of [bytes.subarray(0, split), bytes.subarray(split)]) {
+      client.write(part);
+      await turnsUntil(() => stream.bytesRead === client.bytesWritten, "the bytes are read");
+    }
+    sent.push(payload);
+  }
+  assert.deepEqual(received, sent);
+  assert.ok(directCount > 0 && directCount < sent.length, `${directCount} frames bypassed ws`);
+});
