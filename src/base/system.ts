@@ -10,7 +10,13 @@ import { escapeLine } from "./controlCharacters.ts";
 import { lineWriter } from "./lineWriter.ts";
 import type { Clock, Log, LogFields, Random } from "./ports.ts";
 
-export const systemClock: Clock = { nowMs: () => performance.now() };
+const { uptime, versions } = process;
+
+/** In Node, `uptime` is monotonic and native, while `performance.now` makes four JavaScript calls. */
+export const systemClock: Clock =
+  versions.bun === undefined && versions.deno === undefined
+    ? { nowMs: () => uptime() * 1_000 }
+    : { nowMs: () => performance.now() };
 
 export const systemRandom: Random = { integer: (below) => randomInt(below) };
 
