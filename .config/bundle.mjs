@@ -86,6 +86,28 @@ const importsToRequire = {
   },
 };
 
+/**
+ * Removes calls that do nothing: brand constructors, and assertions that hold. Lines keep their numbers, and a failed
+ * assertion has the same stack trace. Saves about 300 calls per put, which matters until V8 has optimised the callers.
+ */
+const inlineHelpers = {
+  name: "inline-helpers",
+  setup({ onLoad }) {
+    onLoad({ filter: /[/\\]\.build[/\\]src[/\\].*\.js$/ }, ({ path }) => {
+      let contents = readFileSync(path, "utf8");
+      const importedFrom = (file) =>
+        new RegExp(`^import {([^}]*)} from "[./]+(?:base/)?${file}\\.js";`, "m").exec(contents)?.[1].split(",") ?? [];
+      for (const name of importedFrom("brand").map((each) => each.trim())) {
+        if (/^[A-Z]\w+$/.test(name)) contents = contents.replace(new RegExp(`(?<=[\\s([!]|\\.{3})${name}\\(`, "g"), "(");
+      }
+      if (importedFrom("assert").some((name) => name.trim() === "assert")) {
+        contents = contents.replace(/^( *)assert\((.+), ("[^"]*"|`[^`]*`)\);$/gm, "$1void (($2) || assert(false, $3));");
+      }
+      return { contents };
+    });
+  },
+};
+
 /** Replaces the matching modules with this source text. */
 const replaceModule = (filter, contents) => ({
   name: "replace-module",
@@ -214,14 +236,15 @@ async function bundleScript(name, entry) {
     target: "node20",
     supported: { "dynamic-import": false },
     external: ["piscina", "ws"],
-    plugins: [importsToRequire, msgpackrFromLoader],
+    plugins: [importsToRequire, msgpackrFromLoader, inlineHelpers],
     // Makes the file a third smaller. Names are kept for stack traces and profiles.
     minifyWhitespace: true,
     lineLimit: 120,
     // Loading Node's `performance` would add two milliseconds to every command.
     define: { "import.meta.url": "importMeta.url", ...(name !== "member" && { "performance.now": "processUptimeMs" }) },
     banner: {
-      js: '"use strict"; const processUptimeMs = () => process.uptime() * 1000; const importMeta = { get url() { return require("node:url").pathToFileURL(__filename).href; } };',
+      // The global `Buffer` and `process` are getters.
+      js: '"use strict"; const { Buffer, process } = globalThis; const processUptimeMs = () => process.uptime() * 1000; const importMeta = { get url() { return require("node:url").pathToFileURL(__filename).href; } };',
     },
   });
   const file = readdirSync(folder).find((entry) => entry.startsWith(`${name}-`) && entry.endsWith(".cjs"));
