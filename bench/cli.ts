@@ -100,7 +100,7 @@ function benchCommand(commandLine: string): Command {
   program.commandsGroup("Main commands:");
   add(
     "headline",
-    "reproduce the README's results in about five minutes",
+    "reproduce the README's results in about six minutes",
     [
       only,
       count("--repeats-max <n>", "runs per table to repeat if the machine was busy", 4, 0),

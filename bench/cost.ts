@@ -9,6 +9,17 @@ import { Session } from "./session.ts";
 import { loadWorkload } from "./workloads/file.ts";
 
 const rates = [100, 1_000];
+/** Half puts and half gets. It has few keys, because writing them would warm up the servers. */
+const lowRate = {
+  rate: 100,
+  reads: 1,
+  valSize: 2_048,
+  keySpace: 20,
+  warmup: 0,
+  warmupTime: undefined,
+};
+/** Requests at full speed, after which V8 has optimised most of their path. */
+const warmUpTotal = 20_000;
 
 export async function measureCost(
   base: BenchOptions & { duration: number },
@@ -45,9 +56,24 @@ export async function measureCost(
   progress[Symbol.dispose]();
   for (const result of idle) report(result);
 
+  const light = { ...options, ...lowRate };
+  const rowOf = (when: string): string => `put and get at ${lowRate.rate}/s, ${when}`;
+  // A disturbed run is not repeated, because the servers would no longer be cold.
+  for (const target of targets) {
+    const result = await session.run({ verb: "mixed", options: light, target, round: 0 });
+    report({ ...result, row: rowOf("first") });
+  }
+
   const workload = loadWorkload("kubernetes");
   for (const rate of rates)
     await session.alternate("run", { ...options, workload, rate, warmupTime: duration }, (result) =>
       report({ ...result, row: `kubernetes at ${rate}/s` }),
     );
+
+  const burst = { ...light, rate: 0, total: warmUpTotal, duration: undefined };
+  for (const target of targets)
+    await session.run({ verb: "mixed", options: burst, target, round: 0 });
+  await session.alternate("mixed", { ...light, warmupTime: duration / 5 }, (result) =>
+    report({ ...result, row: rowOf("warm") }),
+  );
 }

@@ -16,6 +16,21 @@ export interface SuiteOptions extends BenchOptions {
 
 type Row = Partial<BenchOptions> & { readonly verb: LoadKind; readonly total: number };
 
+/** The first requests that a new cluster receives. */
+interface ColdStart {
+  readonly when: string;
+  readonly idleMs: number;
+  readonly verbs: readonly LoadKind[];
+}
+
+interface Plan {
+  readonly rows: readonly Row[];
+  readonly coldStart: ColdStart;
+}
+
+const atOnce: ColdStart = { when: "first calls", idleMs: 0, verbs: ["put", "range"] };
+const afterIdle: ColdStart = { ...atOnce, when: "first calls after 10 s", idleMs: 10_000 };
+
 const defaultDurationMs = 5_000;
 
 /** @param total length of a run with the Go client, which has no duration. */
@@ -59,7 +74,7 @@ const additionalRows = (): readonly Row[] => [
 export async function runHeadline(
   options: SuiteOptions,
   onResult: OnResult,
-  rows = headlineRows(),
+  { rows, coldStart }: Plan = { rows: headlineRows(), coldStart: { ...atOnce, verbs: ["put"] } },
 ): Promise<void> {
   const { only = "", scale = 1, peer, client, memory, embedded } = options;
   if (peer?.startsWith("zookeeper"))
@@ -77,22 +92,31 @@ export async function runHeadline(
       warmupTime = options.warmupTime ?? 0.4 * duration;
     }
   }
+  if (!usesExisting(options) && !options.dataDir)
+    await measureColdStart(options, coldStart, onResult);
   const canStart = !usesExisting(options) && !memory && !embedded && peer !== "users";
   if (canStart && "cost".includes(only)) await measureCost({ ...options, duration }, onResult);
 }
 
 export async function runSuite(options: SuiteOptions, onResult: OnResult): Promise<void> {
   const { only = "", peer, startKeys = 0 } = options;
-  await runHeadline(options, onResult, [...headlineRows(), ...additionalRows()]);
+  await runHeadline(options, onResult, {
+    rows: [...headlineRows(), ...additionalRows()],
+    coldStart: atOnce,
+  });
   if (usesExisting(options) || options.dataDir) return;
-  await measureColdStarts(options, onResult);
+  await measureColdStart(options, afterIdle, onResult);
   const canRestart = !options.memory && (peer?.startsWith("etcd") ?? true);
   if (canRestart && startKeys > 0 && "start".includes(only))
     for await (const result of startResults({ keys: startKeys, peer })) onResult(result);
 }
 
-/** Measures the first requests that a new cluster receives. */
-async function measureColdStarts(options: SuiteOptions, onResult: OnResult): Promise<void> {
+async function measureColdStart(
+  options: SuiteOptions,
+  { when, idleMs, verbs }: ColdStart,
+  onResult: OnResult,
+): Promise<void> {
+  if (!when.includes(options.only ?? "")) return;
   await using session = new Session(options);
   // The puts create every key that the reads use.
   const cold = {
@@ -104,18 +128,12 @@ async function measureColdStarts(options: SuiteOptions, onResult: OnResult): Pro
     duration: undefined,
     warmupTime: undefined,
   };
-  for (const [when, idleMs] of [
-    ["first calls", 0],
-    ["first calls after 10 s", 10_000],
-  ] as const) {
-    if (!when.includes(options.only ?? "")) continue;
-    for (const [round, open] of alternating(session.openers, options.rounds)) {
-      await using target = await open();
-      await delay(idleMs);
-      for (const verb of ["put", "range"] as const) {
-        const result = await session.run({ verb, options: cold, target, round, isFilled: true });
-        onResult({ ...result, row: `${result.row}, ${when}` });
-      }
+  for (const [round, open] of alternating(session.openers, options.rounds)) {
+    await using target = await open();
+    await delay(idleMs);
+    for (const verb of verbs) {
+      const result = await session.run({ verb, options: cold, target, round, isFilled: true });
+      onResult({ ...result, row: `${result.row}, ${when}` });
     }
   }
 }
