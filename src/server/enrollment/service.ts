@@ -73,7 +73,7 @@ export class EnrollmentService {
     this.#joinController = new JoinController(member, this.#exchange);
     this.#trustController = new TrustController({
       member: member.service,
-      removedMembers: () => member.internals.directory.removedIds().length,
+      removedMembers: () => member.internals.directory.removedIds().map((id) => id.toString(16)),
       catchUp: () => this.#joinController.catchUp(),
       exchange: this.#exchange,
       pki: this.#pki,

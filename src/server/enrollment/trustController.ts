@@ -11,7 +11,7 @@ import { certificateRecordsMax, type TrustStore } from "./trustStore.ts";
 
 interface ControllerParts {
   readonly member: Pick<MemberService, "id" | "members">;
-  readonly removedMembers: () => number;
+  readonly removedMembers: () => readonly string[];
   /** Resolves when the member list is current. */
   readonly catchUp: () => Promise<void>;
   readonly exchange: TokenExchange;
@@ -148,7 +148,7 @@ export class TrustController {
       generation: generationOf(store.state),
       phase: rotation?.phase ?? Phase.complete,
       overlapEndsMs: rotation?.overlapEndsMs,
-      isExposed: removedMembers() > (rotation?.removedMembers ?? 0),
+      isExposed: removedMembers().some((id) => !rotation?.removedMembers.includes(id)),
       ...this.#unconfirmed(responded),
     };
   }

@@ -32,8 +32,8 @@ export interface Rotation {
   readonly crossCertificate: string;
   /** Of all earlier CAs, so that their tokens and credentials are recognized as this cluster's. */
   readonly formerFingerprints: readonly string[];
-  /** The number of members that had been removed when the rotation started. */
-  readonly removedMembers: number;
+  /** The IDs of the members that had been removed when the rotation started. */
+  readonly removedMembers: readonly string[];
   readonly overlapMs: number;
   /** Set from the overlap phase on. */
   readonly overlapEndsMs?: number;
@@ -143,12 +143,12 @@ const isListOf = (value: unknown, types: Readonly<Record<string, string>>): bool
   Array.isArray(value) && value.every((item) => hasFields(item, types));
 
 function isRotation(value: unknown): boolean {
-  const { authorities, previous, formerFingerprints } = fieldsOf(value);
+  const { authorities, previous, formerFingerprints, removedMembers } = fieldsOf(value);
   const [number, string] = ["number", "string"];
   return (
     hasFields(value, { generation: number, phase: number, overlapMs: number }) &&
-    hasFields(value, { id: string, crossCertificate: string, removedMembers: number }) &&
-    Array.isArray(formerFingerprints) &&
+    hasFields(value, { id: string, crossCertificate: string }) &&
+    [formerFingerprints, removedMembers].every(Array.isArray) &&
     authorityNames.every(
       (name) =>
         hasFields(fieldsOf(authorities)[name], { cert: string, key: string }) &&

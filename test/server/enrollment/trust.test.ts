@@ -53,7 +53,7 @@ async function clusterOf(size: number, listed = size) {
     exchanges.set(id, exchange);
     const parts = {
       member,
-      removedMembers: () => 0,
+      removedMembers: () => [],
       catchUp: async () => {},
       exchange,
       pki,
