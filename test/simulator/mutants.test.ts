@@ -1,4 +1,4 @@
-// Every mutant applies to the source, and a few are detected within 100 seeds.
+// Every mutant applies to the source, and a few are run through the simulator.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { allMutants } from "./mutants/all.ts";
@@ -28,8 +28,8 @@ for (const name of quick) {
   test(`the simulator detects the mutant "${name}"`, async () => {
     const mutant = allMutants.find((each) => each.name === name);
     assert.ok(mutant, "the list has it");
-    const { seed, checker, message } = await findMutant(mutant, { jobs: 1, seedsMax: 100 });
-    assert.ok(seed !== undefined, "no seed up to 100 found it");
+    const { seed, checker, message } = await findMutant(mutant, { jobs: 1 });
+    assert.ok(seed !== undefined, "no seed detected it");
     assert.notEqual(checker, "simulator", message);
   });
 }

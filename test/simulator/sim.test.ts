@@ -31,6 +31,14 @@ test(`${seedCount} seeds pass all checkers`, () => {
   }
 });
 
+/** Far more than any search needs, so that no test depends on the random sequence of one seed. */
+const seedsMax = 500;
+
+function firstSeedWhere(predicate: (seed: number) => boolean): number {
+  for (let seed = 1; seed <= seedsMax; seed++) if (predicate(seed)) return seed;
+  return assert.fail(`none of ${seedsMax} seeds meets the condition`);
+}
+
 function traced(seed: number): { lines: readonly string[]; result: SeedResult } {
   const lines: string[] = [];
   const result = runSeed(seed, { traceSink: (line) => void lines.push(line) });
@@ -38,9 +46,8 @@ function traced(seed: number): { lines: readonly string[]; result: SeedResult } 
 }
 
 test("a seed replays identically, also in another process and without tracing", () => {
-  const seed = 2;
+  const seed = firstSeedWhere((each) => traced(each).lines.length > 1000);
   const first = traced(seed);
-  assert.ok(first.lines.length > 1000);
   assert.deepEqual(traced(seed), first);
   assert.deepEqual(runSeed(seed), first.result, "tracing changes nothing");
   const args = [
@@ -60,18 +67,15 @@ test("a seed replays identically, also in another process and without tracing", 
 });
 
 test("a seed's result counts its faults, operations and entries", () => {
-  const { faults, completed, operations, entries } = runSeed(3);
-  assert.ok([...faults.values()].some((count) => count > 0));
+  const seed = firstSeedWhere((each) => (runSeed(each).faults.get("crash") ?? 0) > 0);
+  const { completed, operations, entries } = runSeed(seed);
   assert.ok(completed > 0 && operations >= completed && entries > 0);
 });
-
-/** Seeds within which a broken part must be found. */
-const seedsMax = 80;
 
 const mutants: readonly {
   readonly name: string;
   readonly make: () => Doubles;
-  /** Checkers that may find it first. */
+  /** One of these must detect it in some seed. In other seeds, another checker may fail first. */
   readonly by: readonly string[];
 }[] = [
   {
@@ -89,18 +93,7 @@ const mutants: readonly {
   {
     name: "a store that loses rows",
     make: rowLosingEngine,
-    // The store or the list of members notices the gap and stops its member: "member" in a turn of
-    // its own, "simulator" while it starts.
-    by: [
-      "progress",
-      "responses",
-      "history",
-      "equalState",
-      "watches",
-      "leases",
-      "member",
-      "simulator",
-    ],
+    by: ["progress", "responses", "history", "equalState", "watches", "leases", "backups"],
   },
   {
     name: "a store that forgets which batches were applied",
@@ -117,12 +110,9 @@ const mutants: readonly {
 
 for (const { name, make, by } of mutants) {
   test(`the checkers detect ${name}`, () => {
-    for (let seed = 1; seed <= seedsMax; seed++) {
-      const { violation } = runSeed(seed, { doubles: make() });
-      if (violation === undefined) continue;
-      assert.ok(by.includes(violation.checker), `${violation.checker}: ${violation.message}`);
-      return;
-    }
-    assert.fail(`not found within ${seedsMax} seeds`);
+    const seed = firstSeedWhere((each) =>
+      by.includes(runSeed(each, { doubles: make() }).violation?.checker ?? ""),
+    );
+    assert.equal(runSeed(seed).violation, undefined, `seed ${seed} also fails without the defect`);
   });
 }

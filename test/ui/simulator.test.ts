@@ -36,15 +36,17 @@ function failingLinks(): Doubles {
   };
 }
 
+/** Without a relay, since `failingLinks` can copy only a plain link. */
 const failedRun = (recorder?: Recorder) =>
   recordSeed(
     1,
-    { doubles: failingLinks(), config: (config) => ({ ...config, members: 3 }) },
+    { doubles: failingLinks(), config: (config) => ({ ...config, members: 3, relay: 0 }) },
     recorder,
   );
 
 test("a recording over the size limit keeps its most recent steps", () => {
   const [whole, cut] = [failedRun(), failedRun(new Recorder(20))];
+  assert.match(whole.failure ?? "", /throws Error: planted/);
   assert.ok(cut.steps.length <= 20 && cut.droppedSteps > 0);
   assert.deepEqual(cut.steps, whole.steps.slice(cut.droppedSteps));
 });
