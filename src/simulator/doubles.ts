@@ -82,7 +82,7 @@ export function duplicatingMember(): Doubles {
   const ignored = { onOutcome: () => {}, onRejected: () => {} };
   return {
     service: (member) =>
-      serviceWith(member, {
+      override(member, {
         propose: (kind, body, completion) => {
           member.propose(kind, body, completion);
           calls++;
@@ -95,7 +95,7 @@ export function duplicatingMember(): Doubles {
 /** Reads without a quorum round. */
 export const localReader: Doubles = {
   service: (member) =>
-    serviceWith(member, {
+    override(member, {
       readIndex: (completion) => {
         completion.onReady();
         if (completion.hasMore === true) member.readOn(completion);
@@ -103,38 +103,21 @@ export const localReader: Doubles = {
     }),
 };
 
-function logWith(log: RaftLog, save: RaftLog["save"]): RaftLog {
-  return {
-    save,
-    get isOutOfSpace() {
-      return log.isOutOfSpace;
+/** A view of `target` in which some methods are replaced. */
+export function override<T extends object>(target: T, methods: Partial<T>): T {
+  return new Proxy(target, {
+    get(_, key) {
+      const value = Reflect.get(methods, key) ?? Reflect.get(target, key);
+      // Private fields are accessible only through the target itself.
+      return typeof value === "function" ? value.bind(target) : value;
     },
-    hasSpace: (bytes) => log.hasSpace(bytes),
-    checkSpace: () => log.checkSpace(),
-    initialState: () => log.initialState(),
-    base: () => log.base(),
-    firstIndex: () => log.firstIndex(),
-    lastIndex: () => log.lastIndex(),
-    term: (index) => log.term(index),
-    entries: (range) => log.entries(range),
-    visitSizes: (visit) => log.visitSizes(visit),
-    compact: (index, membership) => log.compact(index, membership),
-    restart: (base, floor) => log.restart(base, floor),
-    close: () => log.close(),
-  };
+  });
 }
 
-function engineWith(engine: Engine, submit: Engine["submit"]): Engine {
-  return {
-    submit,
-    get: (table, key) => engine.get(table, key),
-    rowCount: (table) => engine.rowCount(table),
-    scan: (range, visit) => engine.scan(range, visit),
-    size: () => engine.size(),
-    pin: () => engine.pin(),
-    close: () => engine.close(),
-  };
-}
+const logWith = (log: RaftLog, save: RaftLog["save"]): RaftLog => override(log, { save });
+
+const engineWith = (engine: Engine, submit: Engine["submit"]): Engine =>
+  override(engine, { submit });
 
 function linkWith(link: PeerLink, from: MemberId, change: (message: Message) => Message): PeerLink {
   return {
@@ -152,55 +135,5 @@ function linkWith(link: PeerLink, from: MemberId, change: (message: Message) => 
     onFrame: undefined,
     connected: (peer) => link.connected(peer),
     close: () => link.close(),
-  };
-}
-
-/** The member's service, with some methods replaced. */
-export function serviceWith(
-  member: MemberService,
-  changed: Partial<Pick<MemberService, "propose" | "readIndex">>,
-): MemberService {
-  return {
-    clusterId: member.clusterId,
-    id: member.id,
-    get term() {
-      return member.term;
-    },
-    get rejectsClients() {
-      return member.rejectsClients;
-    },
-    get state() {
-      return member.state;
-    },
-    get times() {
-      return member.times;
-    },
-    get auth() {
-      return member.auth;
-    },
-    access: member.access,
-    as: (caller) => member.as(caller),
-    get watches() {
-      return member.watches;
-    },
-    get leases() {
-      return member.leases;
-    },
-    get backups() {
-      return member.backups;
-    },
-    onLeaderLost: (onLost) => member.onLeaderLost(onLost),
-    propose:
-      changed.propose ?? ((kind, body, completion) => member.propose(kind, body, completion)),
-    readIndex: changed.readIndex ?? ((completion) => member.readIndex(completion)),
-    readOn: (completion) => member.readOn(completion),
-    hashKv: (revision, completion) => member.hashKv(revision, completion),
-    defragment: (completion) => member.defragment(completion),
-    compactionSettled: (revision, done) => member.compactionSettled(revision, done),
-    status: () => member.status(),
-    alarms: () => member.alarms(),
-    members: () => member.members(),
-    changeMembership: (request, completion) => member.changeMembership(request, completion),
-    transferLeadership: (to, completion) => member.transferLeadership(to, completion),
   };
 }

@@ -1,7 +1,6 @@
 // A client with one lease at a time: it is granted, a key is attached, it is kept alive through any
 // member, and in the end revoked or abandoned.
 
-import { emptyBytes } from "../base/bytes.ts";
 import { type EtcdError, errLeaseNotFound, errNoSpace, errUserEmpty } from "../base/errors.ts";
 import type { MemberService } from "../member/service.ts";
 import { encodePutRequest } from "../protocol/proto/encodeRequests.ts";
@@ -10,6 +9,7 @@ import { CommandKind } from "../state/apply/command.ts";
 import type { Outcome } from "../state/apply/outcome.ts";
 import type { HeldLease, LeaseChecker } from "./checkers/leases.ts";
 import { Leaseholder } from "./leaseholder.ts";
+import { putRequest } from "./requests.ts";
 import type { SimMember } from "./simMember.ts";
 import { Violation } from "./violation.ts";
 import type { World } from "./world.ts";
@@ -74,14 +74,8 @@ export class LeaseClient {
   }
 
   #attach(lease: HeldLease, ttlSec: number): void {
-    const body = encodePutRequest(this.#holder.writer, {
-      key: Buffer.from(lease.key, "latin1"),
-      value: emptyBytes,
-      lease: lease.id,
-      prevKv: false,
-      ignoreValue: false,
-      ignoreLease: false,
-    }).slice();
+    const request = { ...putRequest(lease.key, "", false), lease: lease.id };
+    const body = encodePutRequest(this.#holder.writer, request).slice();
     this.#propose(CommandKind.put, body, {
       onOutcome: () => this.#world.sites.count("lease.attach"),
       onRejected: (error) => this.#onRejected(lease, error),

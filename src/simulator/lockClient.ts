@@ -8,7 +8,7 @@ import { QueueCommands } from "../server/api/queueCommands.ts";
 import { WaitQueue } from "../server/api/waitQueue.ts";
 import { CommandKind } from "../state/apply/command.ts";
 import { type LockChecker, lockName } from "./checkers/locks.ts";
-import { serviceWith } from "./doubles.ts";
+import { override } from "./doubles.ts";
 import { Leaseholder } from "./leaseholder.ts";
 import type { SimMember } from "./simMember.ts";
 import type { World } from "./world.ts";
@@ -123,7 +123,7 @@ export class LockClient {
     const { checker, latest } = this.#parts;
     const { sites } = this.#world;
     if (this.#waiting !== waiting) return;
-    const instrumented = serviceWith(service, {
+    const instrumented = override(service, {
       readIndex: (completion) => {
         waiting.readIndexRevision = latest();
         service.readIndex(completion);

@@ -92,7 +92,7 @@ function rangeRequest(key: string, revision = 0): RangeRequest {
 }
 
 /** Spelled out, here and below: an object with a spread in it has a shape of its own, which is slow. */
-const rangeOf = (key: Uint8Array, rangeEnd: Uint8Array, revision: number): RangeRequest => ({
+export const rangeOf = (key: Uint8Array, rangeEnd: Uint8Array, revision: number): RangeRequest => ({
   key,
   rangeEnd,
   limit: 0,
@@ -126,7 +126,7 @@ export function rangeRequestOf(action: Action): RangeRequest {
   }
 }
 
-function putRequest(key: string, value: string, prevKv = true): PutRequest {
+export function putRequest(key: string, value: string, prevKv = true): PutRequest {
   return {
     key: bytesOf(key),
     value: bytesOf(value),

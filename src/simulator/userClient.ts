@@ -1,6 +1,5 @@
 // Users who write, read and watch their keys while permissions are granted and revoked.
 
-import { noLease } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import type { MemberService } from "../member/service.ts";
 import type { WatchCalls } from "../member/watches.ts";
@@ -16,7 +15,7 @@ import {
   type PermissionChecker,
   rejectionOf,
 } from "./checkers/permissions.ts";
-import { rangeRequestOf } from "./requests.ts";
+import { putRequest, rangeRequestOf } from "./requests.ts";
 import type { SimMember } from "./simMember.ts";
 import type { World } from "./world.ts";
 
@@ -95,15 +94,7 @@ export class UserClient {
 
   #put(user: string, key: string): void {
     const value = `${this.#parts.id}-${++this.#values}`;
-    const request = {
-      key: Buffer.from(key),
-      value: Buffer.from(value),
-      lease: noLease,
-      prevKv: false,
-      ignoreValue: false,
-      ignoreLease: false,
-    };
-    const body = encodePutRequest(this.#writer, request).slice();
+    const body = encodePutRequest(this.#writer, putRequest(key, value, false)).slice();
     this.#withService((service) =>
       service.as({ user, authRevision: undefined }).propose(CommandKind.put, body, {
         onOutcome: (outcome) => {

@@ -65,18 +65,15 @@ export class PermissionChecker {
     this.#reads.push(read);
   }
 
-  /**
-   * @param entries all that is committed; every member has applied it. @returns the number of
-   * checked operations.
-   */
-  finish(entries: readonly Entry[]): { readonly rejected: number; readonly allowed: number } {
+  /** @param entries all committed entries, which every member has applied. */
+  finish(entries: readonly Entry[]): void {
     const versionOf = (read: ReadAttempt): number => read.authVersion ?? Number.MAX_SAFE_INTEGER;
     const reads = this.#reads.toSorted(
       (a, b) => a.applied - b.applied || versionOf(a) - versionOf(b),
     );
     const model = new PermissionModel();
     const allowed: string[] = [];
-    let [rejected, next] = [0, 0];
+    let next = 0;
     const checkReads = (index: number): void => {
       for (
         let read = reads[next];
@@ -86,7 +83,6 @@ export class PermissionChecker {
         if (read.applied === index && versionOf(read) > model.version) return;
         next++;
         const expected = model.decide(read.user, read.key, "read");
-        if (expected !== "allowed") rejected++;
         this.#compare(
           `${read.user} reads ${read.key} at ${read.applied}`,
           expected,
@@ -98,7 +94,6 @@ export class PermissionChecker {
       checkReads(entry.index);
       const onPut: OnPut = (value, decision) => {
         if (decision === "allowed") allowed.push(value);
-        else rejected++;
         const responses = this.#responses.get(value);
         if (responses !== undefined) this.#compare(`the put of ${value}`, decision, responses);
       };
@@ -107,7 +102,6 @@ export class PermissionChecker {
     checkReads(Number.POSITIVE_INFINITY);
     const isSame = `${this.#written}` === `${allowed}`;
     check(isSame, name, () => `written: ${this.#written}; allowed: ${allowed}`);
-    return { rejected, allowed: allowed.length };
   }
 
   #compare(what: string, expected: Decision, responses: Decision = "allowed"): void {

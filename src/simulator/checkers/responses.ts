@@ -32,7 +32,7 @@ export class ResponseChecker {
       name,
       () => `${describeOperation(op)} is acknowledged at ${revision}, which is not there`,
     );
-    this.#recordWrite(op, revision);
+    this.#writes.onDone(op, revision);
   }
 
   /** `row` is the key-value before a put or delete at `revision`. */
@@ -55,7 +55,7 @@ export class ResponseChecker {
       name,
       () => `${describeOperation(op)} deletes ${count} at ${revision}, which is not there`,
     );
-    this.#recordWrite(op, revision);
+    this.#writes.onDone(op, revision);
   }
 
   /** The txn of a clear: a deletion of all keys, then the marker. */
@@ -118,10 +118,6 @@ export class ResponseChecker {
     const revision = at > 0 ? at : result.revision;
     const keys = key === undefined ? this.#liveKeys(revision).sort() : [key];
     return this.#rows(op, keys, result, revision);
-  }
-
-  #recordWrite(op: Operation, revision: number): void {
-    this.#writes.onDone(op, revision);
   }
 
   #checkFresh(op: Operation, revision: number): void {

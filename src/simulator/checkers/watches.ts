@@ -22,8 +22,6 @@ export class WatchChecker {
   readonly #history: History;
   /** Highest revision that any client requested to compact. */
   #compacted = 0;
-  /** Events that were checked. */
-  events = 0;
 
   constructor(history: History) {
     this.#history = history;
@@ -86,7 +84,6 @@ export class WatchView {
     this.#check(received.length > 0, () => "a response without events");
     this.#check(revision >= last, () => `events up to ${last} under the header of ${revision}`);
     this.#compare(received, this.#expected(last));
-    this.#checker.events += received.length;
     this.#next = last + 1;
   }
 
