@@ -11,11 +11,13 @@ import { Leases } from "./leases/leases.ts";
 import { MembershipManager } from "./membership/membershipManager.ts";
 import { StoreMaintenance } from "./store/storeMaintenance.ts";
 import { BusyHeartbeat } from "./turn/busyHeartbeat.ts";
+import { LocalClients } from "./turn/localClients.ts";
 import { Outbox } from "./turn/outbox.ts";
 import { Pending } from "./turn/pending.ts";
 import { Pump, type PumpHooks } from "./turn/pump.ts";
 import { Reads } from "./turn/reads.ts";
-import { deferMsMax, Rounds } from "./turn/rounds.ts";
+import { Rounds } from "./turn/rounds.ts";
+import { deferMsMax } from "./turn/writeSeries.ts";
 import { WatchDelivery } from "./watchDelivery.ts";
 
 /** Writes slow down when this much waits behind the rows of a long deletion. */
@@ -36,6 +38,8 @@ export interface Components extends MemberContext {
   readonly pump: Pump;
   /** Accepts or rejects new requests. */
   readonly admission: Admission;
+  /** Keeps the state of a follower current for the clients that read it directly. */
+  readonly localClients: LocalClients;
   readonly watches: WatchDelivery;
   readonly membership: MembershipManager;
   /** Automatic compaction, the quota and corruption checks. */
@@ -56,7 +60,8 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
   const outbox = new Outbox(ports.link, (peer) => store.snapshots.want(peer));
   const pump = new Pump({ raft, log: ports.raftLog, outbox, hooks });
   const admission = new Admission(context, { pending, reads, pump, store });
-  const watches = new WatchDelivery(context);
+  const localClients = new LocalClients(context, admission);
+  const watches = new WatchDelivery(context, localClients);
   const membership = new MembershipManager(context, admission.propose);
   const maintenance = new AutoMaintenance(context, { admission, store, membership });
   const leases = new Leases(context, admission);
@@ -65,7 +70,6 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     isDiskFull: () => admission.diskSpace.isFull,
     isDiskHung: () => admission.stalls.rejectsRequests,
     isSendingSnapshot: () => store.snapshots.isDelivering,
-    hasWatchers: () => watches.hub.watcherCount > 0,
     onReplica: (id) => membership.changes.onReplica(id),
   });
   const heartbeat = new BusyHeartbeat(context, outbox, () => leases.onBusy());
@@ -78,6 +82,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     outbox,
     pump,
     admission,
+    localClients,
     watches,
     membership,
     maintenance,

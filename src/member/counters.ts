@@ -62,8 +62,6 @@ export class MemberCounters {
   /** Invalid frames by sender. */
   readonly badFrames = new Map<MemberId, number>();
   #seenSlowReads = 0;
-  #seenDone = new Float64Array(this.apply.done.length);
-  #seenRejected = new Float64Array(this.apply.done.length);
 
   constructor(slowMs: number) {
     this.#slowRequestMs = slowMs;
@@ -71,7 +69,14 @@ export class MemberCounters {
 
   /** Records the time for a group of entries. */
   onApplied(tookMs: number): void {
-    this.#apportionApplyTime(tookMs / 1000);
+    const { done, rejected, kinds, commands } = this.apply;
+    const shareSec = tookMs / 1000 / commands;
+    for (const kind of kinds) {
+      const durations = this.applySec.get(kind) ?? this.#addApplySec(kind);
+      if (done[kind]) durations.done.observe(shareSec, done[kind]);
+      if (rejected[kind]) durations.rejected.observe(shareSec, rejected[kind]);
+    }
+    this.apply.startGroup();
   }
 
   /** Seconds from passing a batch to the store until it is written. */
@@ -120,41 +125,12 @@ export class MemberCounters {
     log.warn("read index", message, { "retry-timeout": `${readRetryMs}ms` });
   }
 
-  #apportionApplyTime(tookSec: number): void {
-    const { done, rejected } = this.apply;
-    let commands = 0;
-    for (let kind = 0; kind < done.length; kind++) {
-      commands +=
-        countSinceSeen(done, this.#seenDone, kind) +
-        countSinceSeen(rejected, this.#seenRejected, kind);
-    }
-    if (commands === 0) return;
-    const shareSec = tookSec / commands;
-    for (let kind = 0; kind < done.length; kind++) {
-      const doneNow = countSinceSeen(done, this.#seenDone, kind);
-      const rejectedNow = countSinceSeen(rejected, this.#seenRejected, kind);
-      if (doneNow + rejectedNow === 0) continue;
-      const { done: well, rejected: badly } = this.#applySecOf(kind);
-      if (doneNow > 0) well.observe(shareSec, doneNow);
-      if (rejectedNow > 0) badly.observe(shareSec, rejectedNow);
-    }
-    this.#seenDone.set(done);
-    this.#seenRejected.set(rejected);
-  }
-
-  #applySecOf(kind: number): { readonly done: Histogram; readonly rejected: Histogram } {
-    let both = this.applySec.get(kind);
-    if (both === undefined) {
-      both = { done: new Histogram(applyBoundsSec), rejected: new Histogram(applyBoundsSec) };
-      this.applySec.set(kind, both);
-    }
+  #addApplySec(kind: number): { readonly done: Histogram; readonly rejected: Histogram } {
+    const both = { done: new Histogram(applyBoundsSec), rejected: new Histogram(applyBoundsSec) };
+    this.applySec.set(kind, both);
     return both;
   }
 }
 
 const lateHeartbeat =
   "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk";
-
-function countSinceSeen(counts: Float64Array, seen: Float64Array, kind: number): number {
-  return (counts[kind] ?? 0) - (seen[kind] ?? 0);
-}

@@ -9,6 +9,7 @@ import type { MemberDirectory } from "./membership/memberDirectory.ts";
 import { type MemberNumbers, numbersOf } from "./numbers.ts";
 import type { MemberObserver } from "./observer.ts";
 import type { MemberService } from "./service.ts";
+import type { WriteSeries } from "./turn/writeSeries.ts";
 
 export class MemberInternals {
   readonly hub: WatchHub;
@@ -34,8 +35,8 @@ export class MemberInternals {
   }
 
   /** See raft/deferral.ts. */
-  get isDeferring(): boolean {
-    return this.#components.rounds.isDeferring;
+  get writeSeries(): Pick<WriteSeries, "isDeferring" | "isSteady"> {
+    return this.#components.rounds.series;
   }
 
   /** Why a write through this member would not commit; undefined if there is no sign of that. */

@@ -154,7 +154,8 @@ export class Member {
 
   /** Applies committed entries, in log order. */
   #apply(entries: readonly Entry[]): void {
-    const { ports, state, membership, counters, times, reads, store } = this.#components;
+    const { ports, raft, state, membership, counters, times } = this.#components;
+    const { reads, localClients, store } = this.#components;
     const startMs = ports.clock.nowMs();
     for (const entry of entries) {
       if (entry.kind === EntryKind.normal) this.#applyBatch(entry);
@@ -165,9 +166,12 @@ export class Member {
       }
     }
     const tookMs = ports.clock.nowMs() - startMs;
+    // Followers must not lag in users, leases, alarms or compactions.
+    if (counters.apply.hasControlCommands) raft.releaseDeferred();
     counters.onApplied(tookMs);
     times.onRound(entries.length, tookMs);
     reads.onApplied(state.current.applied);
+    localClients.onApplied();
     store.onApplied(entries);
   }
 
@@ -209,9 +213,9 @@ export class Member {
   }
 
   #checkLeader(): void {
-    const { ports, raft, membership, counters, pending, reads, pump } = this.#components;
-    const { leader, term } = raft;
+    const { leader, term } = this.#components.raft;
     if (leader === this.#leader && term === this.#term) return;
+    const { ports, membership, counters, pending, reads, localClients, pump } = this.#components;
     this.#leader = leader;
     this.#term = term;
     membership.onLeader(leader);
@@ -219,6 +223,7 @@ export class Member {
       counters.leaderChanges++;
       pending.onLeader();
       reads.resend();
+      localClients.onLeader();
       pump.drain();
     }
     ports.onLeader?.(this.service.status());
@@ -249,7 +254,7 @@ export class Member {
   #tick(): void {
     const { settings, ports, raft, counters, rateLimitedLog, pending, reads } = this.#components;
     const { rounds, monitor, heartbeat, leases, watches, store } = this.#components;
-    const { maintenance, admission, membership } = this.#components;
+    const { maintenance, admission, localClients, membership } = this.#components;
     const isLeader = raft.role === "leader";
     const followers = isLeader ? raft.peers().length : 0;
     counters.onTick(ports.clock.nowMs(), followers, settings.timing, ports.log);
@@ -260,6 +265,7 @@ export class Member {
     this.#checkRelay();
     pending.tick();
     reads.tick();
+    localClients.tick();
     counters.onReadsTick(reads.slowCount, rateLimitedLog);
     leases.tick();
     watches.hub.tick();

@@ -71,6 +71,7 @@ export class RequestService implements MemberService {
   }
 
   get state(): StateReader {
+    this.#components.localClients.report();
     const isOpen = this.#commandWriter === undefined && !this.auth.isEnabled;
     return isOpen ? this.#uncheckedState : this.#guardedState;
   }
@@ -104,7 +105,11 @@ export class RequestService implements MemberService {
   }
 
   hashKv(revision: number, completion: Completion<KeySpaceHash>): void {
-    if (this.#accepts(completion)) this.#components.store.hash(revision, completion, "etcd");
+    const { localClients, store } = this.#components;
+    // Operators compare the hashes of all members right after a write.
+    localClients.whenCurrent(() => {
+      if (this.#accepts(completion)) store.hash(revision, completion, "etcd");
+    });
   }
 
   defragment(completion: Completion<void>): void {

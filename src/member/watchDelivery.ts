@@ -8,6 +8,7 @@ import type { AuthState } from "../state/auth/authState.ts";
 import { WatchHub } from "../state/watch/hub.ts";
 import type { MemberContext } from "./context.ts";
 import type { Job } from "./scheduler.ts";
+import type { LocalClients } from "./turn/localClients.ts";
 
 /** How long a client that does not read its deferred watch events may delay a compaction. */
 const watchStallMsMax = 5_000;
@@ -15,15 +16,17 @@ const watchStallMsMax = 5_000;
 export class WatchDelivery {
   readonly hub: WatchHub;
   readonly #context: MemberContext;
+  readonly #localClients: LocalClients;
   readonly #catchUp: Job;
   /** The users and roles against which the watchers were last checked. */
   #checkedAuth: AuthState;
   #checkedChanges = 0;
 
-  constructor(context: MemberContext) {
+  constructor(context: MemberContext, localClients: LocalClients) {
     const { settings, ports, state, scheduler } = context;
     const { tickMs } = settings.timing;
     this.#context = context;
+    this.#localClients = localClients;
     this.#checkedAuth = state.current.auth;
     this.#catchUp = scheduler.job(() => this.#catchUpWatchers());
     this.hub = new WatchHub({
@@ -44,6 +47,7 @@ export class WatchDelivery {
   turn(): void {
     this.#reauthorize();
     this.#send("deliver");
+    if (this.hub.watcherCount > 0) this.#localClients.report();
     if (this.hub.isCatchingUp) this.#catchUp.start();
   }
 

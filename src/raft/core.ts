@@ -53,6 +53,12 @@ export interface LeaderState {
   heartbeatDue: boolean;
   /** See deferral.ts. */
   isDeferring: boolean;
+  /** The last index and the commit index at the last release of deferred messages. */
+  released: { readonly index: LogIndex; readonly commit: LogIndex };
+  /** Data bytes proposed since then. */
+  deferredBytes: number;
+  /** Number of acknowledgements that have raised a match index. */
+  matchCount: number;
   /** Successor of a leadership transfer (thesis 3.10); `noMember` without one. */
   transferee: MemberId;
   /**

@@ -8,10 +8,23 @@ import type { Progress } from "./progress.ts";
 /** "entries": the peer learns the commit index only together with new entries. */
 export type Due = "everything" | "entries" | "nothing";
 
+/** A peer that must replace a stalled one first needs the deferred entries, so they are limited. */
+export const deferredBytesMax = 256 << 10;
+
 export function dueTo(core: Core, leadership: LeaderState, peer: Progress): Due {
   if (!mayDefer(core, leadership) || peer.state !== "replicate" || hasClients(core, peer))
     return "everything";
+  const { released } = leadership;
+  if (peer.next <= released.index || peer.commitSent < released.commit) return "everything";
   return isInQuorum(core, leadership, peer) ? "entries" : "nothing";
+}
+
+/** Makes the present entries and commit index due for all peers. Later ones are deferred again. */
+export function releaseDeferred({ log }: Core, leadership: LeaderState): void {
+  if (!leadership.isDeferring) return;
+  leadership.released = { index: log.last, commit: log.commit };
+  leadership.deferredBytes = 0;
+  leadership.appendsDue = true;
 }
 
 /** Nothing is deferred for this peer during the next election timeout. */
@@ -35,20 +48,18 @@ function mayDefer(core: Core, leadership: LeaderState): boolean {
 }
 
 /**
- * The quorum consists of the voters with the longest logs. One that stalls is therefore replaced as
- * soon as another has acknowledged the deferred entries.
+ * The quorum consists of the voters with the longest logs, and among equal ones of the first to
+ * acknowledge. One that stalls is therefore replaced as soon as another has the deferred entries.
  */
 function isInQuorum(core: Core, { peers }: LeaderState, peer: Progress): boolean {
   const { voters } = core.membership;
   let ahead = 0;
   for (const id of voters) {
     const other = peers.get(id);
-    if (other?.state === "replicate" && precedes(core, other, peer)) ahead++;
+    if (other?.state === "replicate" && precedes(other, peer)) ahead++;
   }
   return ahead < voters.length >> 1 && voters.includes(peer.id);
 }
 
-function precedes(core: Core, a: Progress, b: Progress): boolean {
-  if (a.match !== b.match) return a.match > b.match;
-  return hasClients(core, a) || a.id < b.id;
-}
+const precedes = (a: Progress, b: Progress): boolean =>
+  a.match === b.match ? a.matchOrder < b.matchOrder : a.match > b.match;

@@ -3,7 +3,7 @@
 import { LogIndex, type MemberId, noMember } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import type { Core, LeaderState } from "./core.ts";
-import { type Due, dueTo } from "./deferral.ts";
+import { type Due, deferredBytesMax, dueTo, releaseDeferred } from "./deferral.ts";
 import { dataBytes, noEntries } from "./log.ts";
 import { everyMember, isVoter } from "./membership.ts";
 import type { AppendReplyMessage, HeartbeatReplyMessage } from "./message.ts";
@@ -33,6 +33,9 @@ export function becomeLeader(core: Core): void {
     appendsDue: true,
     heartbeatDue: false,
     isDeferring: false,
+    released: { index: log.last, commit: log.commit },
+    deferredBytes: 0,
+    matchCount: 0,
     transferee: noMember,
     isLeaseRevoked: false,
     leaseTick: Number.NEGATIVE_INFINITY,
@@ -81,8 +84,12 @@ export function proposeAsLeader(
   // The batch that crosses the bound is accepted; one larger than the bound could never be proposed
   // otherwise.
   if (leadership.uncommittedBytes >= core.config.uncommittedBytesMax) return "overloaded";
-  for (const data of datas) leadership.uncommittedBytes += data.length;
+  for (const data of datas) {
+    leadership.uncommittedBytes += data.length;
+    leadership.deferredBytes += data.length;
+  }
   for (const data of datas) append(core, EntryKind.normal, data);
+  if (leadership.deferredBytes > deferredBytesMax) releaseDeferred(core, leadership);
   leadership.appendsDue = true;
   return "accepted";
 }
@@ -129,6 +136,7 @@ export function tickLeader(core: Core, leadership: LeaderState): void {
     core.heartbeatElapsed = 0;
     leadership.heartbeatDue = true;
     for (const peer of leadership.peers.values()) peer.allowRetry();
+    releaseDeferred(core, leadership);
   }
 }
 
@@ -258,6 +266,7 @@ function onAccepted(core: Core, leadership: LeaderState, peer: Progress, index: 
   const isNew = peer.accepted(index, log.first);
   if (isNew) {
     leadership.acked.set(peer.id, index);
+    peer.matchOrder = ++leadership.matchCount;
     if (index > log.commit) advanceCommit(core, leadership);
     continueTransfer(core, leadership, peer);
   }

@@ -6,7 +6,7 @@ import type { Random } from "../base/ports.ts";
 import { checkConfig, committedBytesMaxDefault, type RaftConfig } from "./config.ts";
 import type { ChangedConfiguration } from "./configurations.ts";
 import { Core, type LeaderState, RaftOutbox } from "./core.ts";
-import { noteClients } from "./deferral.ts";
+import { noteClients, releaseDeferred } from "./deferral.ts";
 import { campaign, countOwnVote, mayCampaign, onPeerExited, tickElection } from "./election.ts";
 import {
   dropPeers,
@@ -245,12 +245,25 @@ export class RaftNode {
   setDeferring(isDeferring: boolean): void {
     const { leadership } = this.#core;
     if (leadership === undefined) return;
+    leadership.isDeferring = true;
+    releaseDeferred(this.#core, leadership);
     leadership.isDeferring = isDeferring;
-    if (!isDeferring) leadership.appendsDue = true;
+  }
+
+  /** Sends what this leader has deferred so far. Each timed heartbeat does the same. */
+  releaseDeferred(): void {
+    const { leadership } = this.#core;
+    if (leadership !== undefined) releaseDeferred(this.#core, leadership);
+  }
+
+  /** Last index that this leader withholds from no peer. */
+  get releasedIndex(): LogIndex {
+    const { leadership, log } = this.#core;
+    return leadership?.isDeferring ? leadership.released.index : log.last;
   }
 
   /** The clients of `peer` wait for commits, although it sends no requests for them. */
-  reportWatchers(peer: MemberId): void {
+  reportClients(peer: MemberId): void {
     noteClients(this.#core, peer);
   }
 

@@ -42,6 +42,8 @@ export class Progress {
   lastContactTick = Number.NEGATIVE_INFINITY;
   /** Tick at which the peer last showed that it serves clients. */
   lastClientTick = Number.NEGATIVE_INFINITY;
+  /** The leader's `matchCount` when `match` was last raised. */
+  matchOrder = 0;
 
   constructor(id: MemberId, { next, bounds }: { next: LogIndex; bounds: WindowBounds }) {
     this.id = id;
@@ -127,7 +129,7 @@ export class Progress {
 
   /** A timed heartbeat was sent: its reply may trigger a retry of lost appends. */
   allowRetry(): void {
-    this.#mayRetry = true;
+    this.#mayRetry = this.#state !== "replicate" || this.#next > this.#match + 1;
   }
 
   /** The peer was heard from. */

@@ -41,6 +41,7 @@ export const coverageMarks: readonly string[] = [
   "read.prevKv",
   "read.compares",
   "replication.deferred",
+  "replication.steady",
   "rollback.detected",
   "timer.fired",
   "watch.deferredProgress",

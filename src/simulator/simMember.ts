@@ -405,7 +405,8 @@ export class SimMember implements EventOwner {
   #turn(incarnation: Incarnation): void {
     incarnation.turnDue = false;
     incarnation.member.turn();
-    if (incarnation.member.internals.isDeferring) this.#world.sites.count("replication.deferred");
+    const { isDeferring, isSteady } = incarnation.member.internals.writeSeries;
+    if (isDeferring) this.#world.sites.count(`replication.${isSteady ? "steady" : "deferred"}`);
     this.coverage.afterTurn(incarnation.applier, incarnation.hub);
     this.#parts.checkers.afterTurn(
       incarnation.member.service.status(),

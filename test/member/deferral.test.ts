@@ -2,7 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Member } from "../../src/member/member.ts";
-import { deferMsMax } from "../../src/member/turn/rounds.ts";
+import { deferMsMax, steadyGapFactor, steadyRoundsMin } from "../../src/member/turn/writeSeries.ts";
+import { encodeCompactionRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import { deferredBytesMax } from "../../src/raft/deferral.ts";
+import { CommandKind } from "../../src/state/apply/command.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { kindOf, put, watchAll } from "./support.ts";
 
@@ -45,11 +49,67 @@ for (const [members, expected] of [
   });
 }
 
-test("writes with pauses between them are not deferred", () => {
-  const { cluster, burst } = start();
-  for (let i = 0; i < 3; i++) {
-    assert.deepEqual(burst(1), [6]);
-    cluster.pass(deferMsMax / 2);
+test("writes with short pauses are deferred once they are steady, until a longer pause", () => {
+  const { cluster, far, burst, lagOf } = start();
+  const gapMs = 2 * deferMsMax;
+  for (let i = 0; i < steadyRoundsMin + 3; i++) {
+    cluster.pass(gapMs);
+    burst(1);
+    assert.equal(lagOf(far), Math.max(0, i + 1 - steadyRoundsMin));
+  }
+  cluster.pass(steadyGapFactor * deferMsMax);
+  cluster.settleCounting();
+  assert.equal(lagOf(far), 0);
+});
+
+test("writes with long pauses are never deferred", () => {
+  const { cluster, far, burst, lagOf } = start();
+  for (let i = 0; i < 2 * steadyRoundsMin; i++) {
+    burst(1);
+    assert.equal(lagOf(far), 0);
+    cluster.pass(steadyGapFactor * deferMsMax);
+  }
+});
+
+test("a heartbeat carries the deferred messages, and the deferral continues", () => {
+  const { cluster, leader, followers, burst, lagOf } = start();
+  burst(4);
+  leader.handle({ kind: "tick" });
+  assert.equal(cluster.settleCounting().frames, 5);
+  assert.deepEqual(followers.map(lagOf), [0, 0]);
+  assert.deepEqual(burst(2), [2, 2]);
+});
+
+test("entries beyond the size limit are not deferred", () => {
+  const { cluster, leader, far, burst } = start();
+  burst(3);
+  put(leader, "key", "v".repeat(deferredBytesMax));
+  cluster.settleCounting();
+  assert.equal(cluster.logOf(far.id).lastIndex(), cluster.logOf(leader.id).lastIndex());
+});
+
+test("a command that is no write of keys reaches all followers at once", () => {
+  const { cluster, leader, followers, burst, lagOf } = start();
+  burst(3);
+  const body = encodeCompactionRequest(new Writer(), { revision: 2, physical: false });
+  leader.service.propose(CommandKind.compact, body, { onOutcome() {}, onRejected: assert.fail });
+  cluster.settleCounting();
+  assert.deepEqual(followers.map(lagOf), [0, 0]);
+});
+
+test("a follower's hash includes deferred writes, or is local if the leader is unreachable", () => {
+  for (const isCut of [false, true]) {
+    const { cluster, far, burst } = start();
+    burst(3);
+    if (isCut) cluster.cut.add(far.id);
+    let revision = 0;
+    far.service.hashKv(0, {
+      onResult: ({ hashRevision }) => (revision = hashRevision),
+      onRejected: assert.fail,
+    });
+    cluster.settle();
+    if (isCut) cluster.tick(2);
+    assert.equal(revision, isCut ? 2 : 4);
   }
 });
 
@@ -69,6 +129,7 @@ test("a request at a follower ends its deferral", () => {
   const requests = [
     (member: Member) => void put(member, "key", "value"),
     (member: Member) => member.service.readIndex({ onReady: () => {}, onRejected: assert.fail }),
+    (member: Member) => assert.equal(member.service.state.revision, 2),
   ];
   for (const request of requests) {
     const { cluster, far, burst, lagOf } = start();
@@ -77,18 +138,18 @@ test("a request at a follower ends its deferral", () => {
     request(far);
     cluster.settleCounting();
     assert.ok(far.internals.isIdle, "the request has completed");
-    assert.deepEqual(burst(2), [3, 3], "the follower with clients forms the quorum");
+    burst(2);
     assert.equal(lagOf(far), 0);
   }
 });
 
-test("the watchers of a follower receive events at once from the next tick on", () => {
+test("the watchers of a follower receive events at once", () => {
   const { cluster, far, burst } = start();
   const { revisions } = watchAll(far, 1);
   burst(3);
-  assert.deepEqual(revisions, [2]);
+  assert.deepEqual(revisions, [2, 3, 4]);
   for (let tick = 0; tick < 30; tick++) {
-    cluster.tick(tick === 0 ? 2 : 1);
+    cluster.tick(1);
     burst(3);
     assert.equal(revisions.length, 6 + 3 * tick);
   }

@@ -34,7 +34,6 @@ export interface LeaderMonitorParts {
   readonly isDiskFull: () => boolean;
   readonly isDiskHung: () => boolean;
   readonly isSendingSnapshot: () => boolean;
-  readonly hasWatchers: () => boolean;
   /** Receives the periodic report of a read replica. */
   readonly onReplica: (id: MemberId) => void;
 }
@@ -63,9 +62,6 @@ export class LeaderMonitor {
   #priorityBackoff: Backoff | undefined;
   /** Follows each loss of leadership, whatever its cause. */
   #offerBackoff: Backoff | undefined;
-  /** The applied index at the previous tick. */
-  #applied = 0;
-  #watchersDueTick = 0;
 
   constructor(context: MemberContext, parts: LeaderMonitorParts) {
     const { identity, settings, ports, raft } = context;
@@ -102,7 +98,6 @@ export class LeaderMonitor {
     this.#probes.tick(0);
     if (raft.leader === noMember) return;
     this.#reportPlacement();
-    this.#reportWatchers();
     if (pending.isOverdue(this.#context.settings.timing.electionTicks, Infinity))
       this.#probes.send(raft.leader, { type: "stalled" });
   }
@@ -113,7 +108,7 @@ export class LeaderMonitor {
     if (frame === undefined) return false;
     if (frame.type === "stalled") this.#rules?.onStallReported();
     else if (frame.type === "replica") this.#parts.onReplica(from);
-    else if (frame.type === "watchers") this.#context.raft.reportWatchers(from);
+    else if (frame.type === "watchers") this.#context.raft.reportClients(from);
     else if (frame.type === "offer")
       this.#priorityRule?.onOffer(from, frame.sequence, frame.delayMs ?? 0);
     else this.#probes.onFrame(from, frame);
@@ -133,17 +128,6 @@ export class LeaderMonitor {
       this.#isOver(this.#offerBackoff)
     )
       this.#probes.send(raft.leader, { type: "offer", sequence: this.#priority, delayMs });
-  }
-
-  /** A leader defers messages only if entries follow each other quickly. */
-  #reportWatchers(): void {
-    const { raft } = this.#context;
-    const { hasWatchers } = this.#parts;
-    const entries = raft.appliedIndex - this.#applied;
-    this.#applied = raft.appliedIndex;
-    if (entries < 2 || this.#tick < this.#watchersDueTick || !hasWatchers()) return;
-    this.#watchersDueTick = this.#tick + this.#context.settings.timing.electionTicks / 2;
-    this.#probes.send(raft.leader, { type: "watchers" });
   }
 
   /** Each leadership starts without measurements. */

@@ -23,7 +23,7 @@ export interface ProbeFrame {
   /**
    * Four types are reports to the leader. "stalled": forwarded writes are not committed. "offer":
    * the sender has a leader priority and could take over. "replica": it is a read replica.
-   * "watchers": it has watchers, so the leader must not defer its messages.
+   * "watchers": it has watchers or local reads, so the leader must not defer its messages.
    */
   readonly type: (typeof types)[number];
   /** Probe and echo: the number of the probe. Offer: the sender's priority. */

@@ -274,7 +274,7 @@ export class Changes {
     const { id: self } = this.#context.identity;
     const { changePolicy: policy, timing } = this.#context.settings;
     const peers = new Map(raft.peers().map((peer) => [peer.id, peer]));
-    const { lastIndex } = raft.status();
+    const { releasedIndex } = raft;
     return {
       self,
       policy,
@@ -283,7 +283,7 @@ export class Changes {
       isActive: (id) =>
         id === self ||
         (peers.get(id)?.silentTicks ?? Number.POSITIVE_INFINITY) < timing.electionTicks,
-      isInSync: (id) => id === self || (peers.get(id)?.match ?? 0) >= inSyncShare * lastIndex,
+      isInSync: (id) => id === self || (peers.get(id)?.match ?? 0) >= inSyncShare * releasedIndex,
     };
   }
 

@@ -13,7 +13,8 @@ const halfDelayMs = 40;
 const flushDelayMs = 200;
 /**
  * A steady series of small changes is collected for longer, since the log has made them durable. The
- * series ends when no entry is applied for `seriesGapMs`.
+ * series ends when no entry is applied for `seriesGapMs`. After several entries at once, as a follower
+ * receives them with each heartbeat, the gap may be twice as long.
  */
 const seriesDelayMs = 1_000;
 const seriesGapMs = 100;
@@ -58,9 +59,9 @@ export class StoreWriter {
   readonly #flushSec: Histogram | undefined;
   readonly #wakeIn: ((ms: number) => void) | undefined;
   readonly #isAwaited: () => boolean;
-  /** The applied index, and when it last changed. */
+  /** The applied index, and when its series ends. */
   #appliedIndex = 0;
-  #appliedMs = Number.NEGATIVE_INFINITY;
+  #seriesEndMs = Number.NEGATIVE_INFINITY;
   #pausedUntilMs = 0;
   /** Unwritten bytes when the last batch was taken. */
   #lastBytes = 0;
@@ -152,9 +153,10 @@ export class StoreWriter {
     if (rows >= flushRows || bytes >= flushBytes) return 0;
     if (rows >= flushRows / 2) return halfDelayMs;
     const { appliedIndex } = this.#log;
-    if (appliedIndex !== this.#appliedIndex) this.#appliedMs = nowMs;
+    const entries = appliedIndex - this.#appliedIndex;
+    if (entries > 0) this.#seriesEndMs = nowMs + Math.min(entries, 2) * seriesGapMs;
     this.#appliedIndex = appliedIndex;
-    const isSeries = nowMs - this.#appliedMs < seriesGapMs && bytes < seriesBytesMax;
+    const isSeries = nowMs < this.#seriesEndMs && bytes < seriesBytesMax;
     return isSeries && !this.#isAwaited() ? seriesDelayMs : flushDelayMs;
   }
 

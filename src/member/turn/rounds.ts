@@ -7,6 +7,7 @@ import type { Message } from "../../raft/message.ts";
 import type { RaftNode } from "../../raft/node.ts";
 import { overlapsAfterMs } from "./overlap.ts";
 import type { Pending } from "./pending.ts";
+import { WriteSeries } from "./writeSeries.ts";
 
 /**
  * Ticks after which nothing is held back, since waiting for such a slow commit has no advantage.
@@ -19,9 +20,6 @@ const wakeMsMax = 100;
 export const congestedBytesPerMs = 2_048;
 /** Longest pause between two rounds at that rate. */
 export const pauseMsMax = 1_000;
-
-/** Longest time for which a leader defers messages that no commit needs (raft/deferral.ts). */
-export const deferMsMax = 5;
 
 export interface RoundsParts {
   readonly raft: Pick<
@@ -44,6 +42,7 @@ export interface RoundsParts {
 type Forward = Extract<Message, { readonly kind: "forward" }>;
 
 export class Rounds {
+  readonly series: WriteSeries;
   readonly #parts: RoundsParts;
   /** Batches from followers that wait for the next round. */
   #forwards: Forward[] = [];
@@ -53,11 +52,10 @@ export class Rounds {
   #beganMs = Number.NEGATIVE_INFINITY;
   /** Least time from the start of the last round to the next. */
   #pauseMs = 0;
-  /** Set while raft defers messages. */
-  #deferUntilMs: number | undefined;
 
   constructor(parts: RoundsParts) {
     this.#parts = parts;
+    this.series = new WriteSeries(parts.raft, parts.wakeIn === undefined ? 0 : parts.deferMs);
   }
 
   add(forward: Forward): void {
@@ -77,17 +75,11 @@ export class Rounds {
     return this.#forwards.length > 0 || this.#parts.pending.canPropose(sinceMs);
   }
 
-  get isDeferring(): boolean {
-    return this.#deferUntilMs !== undefined;
-  }
-
   begin(): void {
     const { raft, pending, clock, isCongested } = this.#parts;
-    const wasDeferring = this.isDeferring;
-    if (this.#deferUntilMs !== undefined && clock.nowMs() >= this.#deferUntilMs) {
-      this.#deferUntilMs = undefined;
-      raft.setDeferring(false);
-    }
+    const series = this.series;
+    const isSeriesOver = series.isDeferring && clock.nowMs() >= series.dueMs;
+    if (isSeriesOver) series.end();
     if (!this.isDue) return;
     const sinceMs = this.#sinceMs;
     const forwards = this.#forwards;
@@ -99,7 +91,7 @@ export class Rounds {
     this.#forwards = [];
     this.#forwardBytes = 0;
     // If the deferral has just ended, this round carries the deferred entries.
-    if (!wasDeferring) this.#considerDeferring(sinceMs);
+    if (!isSeriesOver) series.onRound(this.#beganMs, sinceMs);
     for (const message of forwards) raft.step(message);
     pending.proposeTurn(sinceMs);
   }
@@ -110,20 +102,12 @@ export class Rounds {
    */
   wakeWhenDue(): void {
     const { raft, pending, clock, wakeIn } = this.#parts;
-    if (this.#deferUntilMs !== undefined) wakeIn?.(this.#deferUntilMs - clock.nowMs());
+    if (this.series.isDeferring) wakeIn?.(this.series.dueMs - clock.nowMs());
     if (!this.#isWaiting || wakeIn === undefined) return;
     const underWay = raft.isCommitting ? raft.uncommittedBytes : pending.inFlightBytes;
     const ms =
       Math.max(this.#pauseMs, overlapsAfterMs(this.#waitingBytes, underWay)) - this.#sinceMs;
     if (ms > 0 && ms < wakeMsMax) wakeIn(ms);
-  }
-
-  /** Deferring pays only if at least two rounds will share a message. */
-  #considerDeferring(gapMs: number): void {
-    const { raft, deferMs, wakeIn } = this.#parts;
-    if (2 * gapMs >= deferMs || raft.role !== "leader" || wakeIn === undefined) return;
-    this.#deferUntilMs = this.#beganMs + deferMs;
-    raft.setDeferring(true);
   }
 
   get #isWaiting(): boolean {

@@ -1,10 +1,15 @@
 // Schedules a member's work: one turn after the events of each event-loop iteration, and the ticks.
 
+/** A turn timer that would fire this much too early is set again, which costs less than the turn. */
+const earlyMsMax = 5;
+
 export class EventLoop {
   readonly #work: () => void;
   #ticker: NodeJS.Timeout | undefined;
   #turnTimer: NodeJS.Timeout | undefined;
   #turnDueMs = Number.POSITIVE_INFINITY;
+  /** The earliest request since the last turn began. */
+  #requestedMs = Number.POSITIVE_INFINITY;
   #isTurnRequested = false;
   #isStopped = false;
 
@@ -20,18 +25,11 @@ export class EventLoop {
     setImmediate(this.#turn);
   };
 
-  /** Only the earliest request is kept; its turn repeats the others. */
+  /** Only the earliest request is kept, and each turn repeats those that still apply. */
   readonly requestTurnIn = (ms: number): void => {
-    // Timers have a resolution of one millisecond, and Node warns about a negative delay.
-    const delayMs = Math.max(1, Math.ceil(ms));
     const dueMs = performance.now() + ms;
-    if (dueMs > this.#turnDueMs - 1) return;
-    this.#turnDueMs = dueMs;
-    clearTimeout(this.#turnTimer);
-    this.#turnTimer = setTimeout(() => {
-      this.#turnDueMs = Number.POSITIVE_INFINITY;
-      this.requestTurn();
-    }, delayMs);
+    this.#requestedMs = Math.min(this.#requestedMs, dueMs);
+    if (dueMs <= this.#turnDueMs - 1) this.#setTimer(dueMs, ms);
   };
 
   startTicks(tickMs: number, onTick: () => void): void {
@@ -47,6 +45,22 @@ export class EventLoop {
   readonly #turn = (): void => {
     this.#isTurnRequested = false;
     if (this.#isStopped) return;
+    this.#requestedMs = Number.POSITIVE_INFINITY;
     this.#work();
+    const dueMs = this.#requestedMs;
+    if (Number.isFinite(dueMs) && dueMs > this.#turnDueMs + earlyMsMax)
+      this.#setTimer(dueMs, dueMs - performance.now());
+  };
+
+  #setTimer(dueMs: number, ms: number): void {
+    this.#turnDueMs = dueMs;
+    clearTimeout(this.#turnTimer);
+    // Timers have a resolution of one millisecond, and Node warns about a negative delay.
+    this.#turnTimer = setTimeout(this.#onTimer, Math.max(1, Math.ceil(ms)));
+  }
+
+  readonly #onTimer = (): void => {
+    this.#turnDueMs = Number.POSITIVE_INFINITY;
+    this.requestTurn();
   };
 }

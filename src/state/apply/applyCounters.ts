@@ -1,14 +1,19 @@
 // Counters of the state machine, at the cost of a few additions per command. They survive when a
 // snapshot replaces the state.
 import { exponentialBounds, Histogram } from "../../base/histogram.ts";
-import type { CommandKind } from "./command.ts";
+import { CommandKind } from "./command.ts";
 import type { Outcome } from "./outcome.ts";
 
 const kindsMax = 16;
 const ttlBoundsSec = exponentialBounds(1, 2, 24);
 
 export class ApplyCounters {
-  /** Number of commands by kind. */
+  /** Number of commands in the present group of entries, and the kinds among them. */
+  commands = 0;
+  kinds: CommandKind[] = [];
+  /** Whether the group has a command that is not a put, a deletion or a transaction. */
+  hasControlCommands = false;
+  /** Number of the group's commands by kind. */
   readonly done = new Float64Array(kindsMax);
   readonly rejected = new Float64Array(kindsMax);
   leasesGranted = 0;
@@ -17,10 +22,20 @@ export class ApplyCounters {
   leasesExpired = 0;
   readonly leaseTtlSec = new Histogram(ttlBoundsSec);
 
+  startGroup(): void {
+    for (const kind of this.kinds) this.done[kind] = this.rejected[kind] = 0;
+    this.commands = 0;
+    this.kinds = [];
+    this.hasControlCommands = false;
+  }
+
   /** @param removedLeaseCount number of leases that the command removed. */
   note(kind: CommandKind, outcome: Outcome | undefined, removedLeaseCount: number): void {
     const isRejected = outcome?.kind === "rejected";
     const counts = isRejected ? this.rejected : this.done;
+    if (this.done[kind] === 0 && this.rejected[kind] === 0) this.kinds.push(kind);
+    if (kind > CommandKind.txn) this.hasControlCommands = true;
+    this.commands++;
     counts[kind] = (counts[kind] ?? 0) + 1;
     this.leasesRevoked += removedLeaseCount;
     if (outcome?.kind === "leaseDuty") this.leasesExpired += removedLeaseCount;

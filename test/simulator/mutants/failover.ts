@@ -195,9 +195,9 @@ export const failoverMutants: readonly Mutant[] = [
   {
     name: "deferred entries are never sent",
     trap: "own",
-    file: "src/raft/node.ts",
-    find: "leadership.isDeferring = isDeferring;",
-    replace: "leadership.isDeferring ||= isDeferring;",
+    file: "src/raft/deferral.ts",
+    find: "leadership.released = { index: log.last, commit: log.commit };",
+    replace: "Object.defineProperty(leadership, 'isDeferring', { get: () => true, set() {} });",
   },
   {
     name: "a relay does not name the origin of a frame",
