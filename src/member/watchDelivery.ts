@@ -45,9 +45,12 @@ export class WatchDelivery {
 
   /** Sends the events of the entries that this turn has applied. */
   turn(): void {
-    this.#reauthorize();
-    this.#send("deliver");
-    if (this.hub.watcherCount > 0) this.#localClients.report();
+    if (this.hub.watcherCount === 0) this.hub.deliver();
+    else {
+      this.#reauthorize();
+      this.#send("deliver");
+      this.#localClients.report();
+    }
     if (this.hub.isCatchingUp) this.#catchUp.start();
   }
 
@@ -57,8 +60,8 @@ export class WatchDelivery {
 
   #send(method: "deliver" | "turn"): void {
     const { times, counters } = this.#context;
-    const { eventCount, watcherCount } = this.hub;
-    const startMs = watcherCount === 0 ? 0 : times.nowMs();
+    const { eventCount } = this.hub;
+    const startMs = times.nowMs();
     this.hub[method]();
     const sent = this.hub.eventCount - eventCount;
     if (sent > 0) counters.requests.onEventsSent(sent, times.nowMs() - startMs);

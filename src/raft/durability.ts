@@ -24,21 +24,18 @@ interface Write {
 export class Durability {
   #outstanding: Write[] = [];
   #lastNumber = 0;
-  #completedNumber = 0;
+  /** Number of the newest completed write; 0 before the first. */
+  completedNumber = 0;
   #lastWriteTicks = 0;
-  #index: LogIndex;
+  /** Last index of the present log up to which all entries are on disk. */
+  index: LogIndex;
   #term: Term;
   #vote: MemberId;
 
   constructor(booted: { index: LogIndex; term: Term; vote: MemberId }) {
-    this.#index = booted.index;
+    this.index = booted.index;
     this.#term = booted.term;
     this.#vote = booted.vote;
-  }
-
-  /** Last index of the present log up to which all entries are on disk. */
-  get index(): LogIndex {
-    return this.#index;
   }
 
   /** Term and vote on disk. */
@@ -47,11 +44,6 @@ export class Durability {
   }
   get vote(): MemberId {
     return this.#vote;
-  }
-
-  /** Number of the newest completed write; 0 before the first. */
-  get completedNumber(): number {
-    return this.#completedNumber;
   }
 
   get settled(): boolean {
@@ -66,7 +58,7 @@ export class Durability {
 
   /** Call it once per tick. */
   observeCommit(commit: LogIndex, now: number): void {
-    let before = this.#index;
+    let before = this.index;
     for (const write of this.#outstanding) {
       if (commit <= before) return;
       write.overtakenTick ??= now;
@@ -101,19 +93,19 @@ export class Durability {
 
   /** @returns false for a number that is unknown or already completed. */
   complete(number: number, now: number): boolean {
-    if (!(number > this.#completedNumber && number <= this.#lastNumber)) return false;
+    if (!(number > this.completedNumber && number <= this.#lastNumber)) return false;
     this.#lastWriteTicks = this.waitedTicks(now);
     let done = 0;
     for (const write of this.#outstanding) {
       if (write.number > number) break;
-      this.#index = LogIndex(Math.max(this.#index, write.index));
+      this.index = LogIndex(Math.max(this.index, write.index));
       this.#term = write.term;
       this.#vote = write.vote;
       done++;
     }
     if (done === this.#outstanding.length) this.#outstanding = [];
     else this.#outstanding.splice(0, done);
-    this.#completedNumber = number;
+    this.completedNumber = number;
     return true;
   }
 
@@ -122,7 +114,7 @@ export class Durability {
    * writes.
    */
   truncate(last: LogIndex): void {
-    this.#index = LogIndex(Math.min(this.#index, last));
+    this.index = LogIndex(Math.min(this.index, last));
     for (const write of this.#outstanding) write.index = LogIndex(Math.min(write.index, last));
   }
 }

@@ -8,19 +8,22 @@ import type { Entry, LogReader, SnapshotMeta } from "./types.ts";
  *             |  in the reader (handed over)   |  in memory, for the next Ready
  *
  *    applied <= handedOut <= commit <= last
+ *
+ * Only this class assigns its public fields.
  */
 export class EntryLog {
   readonly #reader: LogReader;
   #tail: Entry[] = [];
   #tailFirst: number;
   /** Accepted from a leader, not yet handed over. It replaces everything in the reader. */
-  #snapshot: SnapshotMeta | undefined;
+  pendingSnapshot: SnapshotMeta | undefined;
   /** Last tail index in the present Ready; tailFirst - 1 for none. */
   #readyLast: number;
   #snapshotReady = false;
-  #commit: LogIndex;
-  #handedOut: LogIndex;
-  #applied: LogIndex;
+  commit: LogIndex;
+  /** Last index given to the caller as committed. */
+  handedOut: LogIndex;
+  applied: LogIndex;
 
   constructor(reader: LogReader, { commit, applied }: { commit: LogIndex; applied: LogIndex }) {
     this.#reader = reader;
@@ -29,28 +32,17 @@ export class EntryLog {
     // Applied entries and snapshots were committed, even if the commit index on disk is older. If
     // it lies beyond the log, whose end was lost, a leader will send it again.
     const known = Math.max(commit, applied, reader.firstIndex() - 1);
-    this.#commit = LogIndex(Math.min(known, reader.lastIndex()));
+    this.commit = LogIndex(Math.min(known, reader.lastIndex()));
     assert(applied >= reader.firstIndex() - 1, "the state machine is older than the log");
     assert(applied <= reader.lastIndex(), "the state machine is ahead of the log");
-    this.#handedOut = applied;
-    this.#applied = applied;
-  }
-
-  get commit(): LogIndex {
-    return this.#commit;
-  }
-
-  /** Last index given to the caller as committed. */
-  get handedOut(): LogIndex {
-    return this.#handedOut;
-  }
-
-  get applied(): LogIndex {
-    return this.#applied;
+    this.handedOut = applied;
+    this.applied = applied;
   }
 
   get first(): LogIndex {
-    return this.#snapshot ? LogIndex(this.#snapshot.index + 1) : this.#reader.firstIndex();
+    return this.pendingSnapshot
+      ? LogIndex(this.pendingSnapshot.index + 1)
+      : this.#reader.firstIndex();
   }
 
   get last(): LogIndex {
@@ -61,10 +53,6 @@ export class EntryLog {
     return this.term(this.last) ?? Term(0);
   }
 
-  get pendingSnapshot(): SnapshotMeta | undefined {
-    return this.#snapshot;
-  }
-
   get hasTail(): boolean {
     return this.#tail.length > 0;
   }
@@ -72,7 +60,8 @@ export class EntryLog {
   /** Term of an index in [first - 1, last]; undefined outside. */
   term(index: LogIndex): Term | undefined {
     if (index >= this.#tailFirst) return this.#tail[index - this.#tailFirst]?.term;
-    if (this.#snapshot) return index === this.#snapshot.index ? this.#snapshot.term : undefined;
+    if (this.pendingSnapshot)
+      return index === this.pendingSnapshot.index ? this.pendingSnapshot.term : undefined;
     return this.#reader.term(index);
   }
 
@@ -144,7 +133,7 @@ export class EntryLog {
    */
   replaceFrom(entries: readonly Entry[]): void {
     const first = entries[0]?.index ?? assertNever();
-    assert(first > this.#commit, "a committed entry never changes");
+    assert(first > this.commit, "a committed entry never changes");
     assert(first <= this.last + 1, "the log has no gaps");
     const keep = first - this.#tailFirst;
     if (keep >= 0) {
@@ -159,31 +148,31 @@ export class EntryLog {
 
   /** Replaces the whole log with this snapshot. */
   restore(meta: SnapshotMeta): void {
-    assert(meta.index > this.#commit, "a snapshot never reverts a commit");
-    this.#snapshot = meta;
+    assert(meta.index > this.commit, "a snapshot never reverts a commit");
+    this.pendingSnapshot = meta;
     this.#snapshotReady = false;
     this.#tail = [];
     this.#tailFirst = meta.index + 1;
     this.#readyLast = meta.index;
-    this.#commit = meta.index;
-    this.#handedOut = meta.index;
+    this.commit = meta.index;
+    this.handedOut = meta.index;
   }
 
   /** @returns false if the commit index did not move. */
   commitTo(index: LogIndex): boolean {
-    if (index <= this.#commit) return false;
+    if (index <= this.commit) return false;
     assert(index <= this.last, "only what is in the log can be committed");
-    this.#commit = index;
+    this.commit = index;
     return true;
   }
 
   /** The tail and the snapshot for a Ready; both stay here until `handedOver`. */
   handOver(): { readonly entries: readonly Entry[]; readonly snapshot: SnapshotMeta | undefined } {
     this.#readyLast = this.last;
-    this.#snapshotReady = this.#snapshot !== undefined;
+    this.#snapshotReady = this.pendingSnapshot !== undefined;
     return {
       entries: this.#tail.length === 0 ? noEntries : this.#tail.slice(),
-      snapshot: this.#snapshot,
+      snapshot: this.pendingSnapshot,
     };
   }
 
@@ -191,7 +180,7 @@ export class EntryLog {
    * The reader holds the Ready's entries now: drop them here, unless they were replaced meanwhile.
    */
   handedOver(): void {
-    if (this.#snapshotReady) this.#snapshot = undefined;
+    if (this.#snapshotReady) this.pendingSnapshot = undefined;
     this.#snapshotReady = false;
     const count = this.#readyLast - this.#tailFirst + 1;
     if (count <= 0) return;
@@ -202,10 +191,10 @@ export class EntryLog {
 
   /** Next committed entries up to `last`, for the caller to apply. */
   takeCommitted({ last, bytesMax }: { last: LogIndex; bytesMax: number }): readonly Entry[] {
-    if (last <= this.#handedOut) return noEntries;
-    const from = LogIndex(this.#handedOut + 1);
+    if (last <= this.handedOut) return noEntries;
+    const from = LogIndex(this.handedOut + 1);
     const entries = this.entries({ from, to: LogIndex(last + 1), bytesMax });
-    this.#handedOut = LogIndex(this.#handedOut + entries.length);
+    this.handedOut = LogIndex(this.handedOut + entries.length);
     return entries;
   }
 
@@ -220,8 +209,8 @@ export class EntryLog {
   }
 
   appliedTo(index: LogIndex): void {
-    assert(index <= this.#handedOut, "only committed entries are applied");
-    this.#applied = LogIndex(Math.max(this.#applied, index));
+    assert(index <= this.handedOut, "only committed entries are applied");
+    this.applied = LogIndex(Math.max(this.applied, index));
   }
 }
 

@@ -17,6 +17,7 @@ import {
   resign,
   tickLeader,
 } from "./leader.ts";
+import { noEntries } from "./log.ts";
 import { endRepair, isRepaired, takeUnsavedFloor } from "./logRepair.ts";
 import type { MembershipChange } from "./membership.ts";
 import type { Message } from "./message.ts";
@@ -300,8 +301,9 @@ export class RaftNode {
     const core = this.#core;
     const { log, leadership, rounds } = core;
     if (!core.outbox.empty || log.hasTail || log.pendingSnapshot !== undefined) return true;
-    if (this.#applicableLast() > log.handedOut || this.#hardStateDue()) return true;
-    if (core.isFloorUnsaved || isRepaired(core)) return true;
+    if (log.commit > log.handedOut && this.#applicableLast() > log.handedOut) return true;
+    if (this.#hardStateDue() || core.isFloorUnsaved) return true;
+    if (core.repair !== undefined && isRepaired(core)) return true;
     if (leadership === undefined) return false;
     if (leadership.appendsDue || leadership.heartbeatDue) return true;
     return rounds.hasGathered && log.commit >= leadership.barrierIndex;
@@ -434,19 +436,20 @@ export class RaftNode {
   #applicableLast(): LogIndex {
     const core = this.#core;
     const { log, durability } = core;
+    if (log.commit <= durability.index) return log.commit;
     const appliesEarly =
       durability.isSlow(core.now) &&
       !core.diskStalls &&
       !this.isRepairing &&
       durability.index >= log.first - 1;
-    return appliesEarly ? log.commit : this.#committedLast();
+    return appliesEarly ? log.commit : durability.index;
   }
 
   #takeCommitted(): readonly Entry[] {
     const core = this.#core;
+    if (core.log.commit <= core.log.handedOut) return noEntries;
     const bytesMax = core.config.committedBytesMax ?? committedBytesMaxDefault;
     const committed = core.log.takeCommitted({ last: this.#applicableLast(), bytesMax });
-    if (committed.length === 0) return committed;
     if (core.leadership) releaseUncommitted(core.leadership, committed);
     return committed;
   }

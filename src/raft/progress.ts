@@ -24,18 +24,22 @@ export interface WindowBounds {
   readonly inflightBytesMax: number;
 }
 
+/** Only this class assigns `state`, `match`, `next` and `commitSent`. */
 export class Progress {
   readonly id: MemberId;
   readonly #window: Window;
-  #state: ProgressState = "probe";
-  #match = LogIndex(0);
-  #next: LogIndex;
+  state: ProgressState = "probe";
+  /** Last index known to be durable at the peer and equal to ours. */
+  match = LogIndex(0);
+  /** First index of the next append. */
+  next: LogIndex;
   #probeSent = false;
   /** Data bytes of the largest append since probing began. */
   #probeBytes = 0;
   #mayRetry = false;
   #snapshotIndex = LogIndex(0);
-  #commitSent = LogIndex(0);
+  /** Highest commit index that was sent to this peer. */
+  commitSent = LogIndex(0);
   /** Heard from since the last check of the quorum. */
   active = false;
   /** Tick at which the peer was last heard from. */
@@ -47,27 +51,8 @@ export class Progress {
 
   constructor(id: MemberId, { next, bounds }: { next: LogIndex; bounds: WindowBounds }) {
     this.id = id;
-    this.#next = next;
+    this.next = next;
     this.#window = new Window(bounds);
-  }
-
-  get state(): ProgressState {
-    return this.#state;
-  }
-
-  /** Last index known to be durable at the peer and equal to ours. */
-  get match(): LogIndex {
-    return this.#match;
-  }
-
-  /** First index of the next append. */
-  get next(): LogIndex {
-    return this.#next;
-  }
-
-  /** Highest commit index that was sent to this peer. */
-  get commitSent(): LogIndex {
-    return this.#commitSent;
   }
 
   /** Index of the snapshot under way; 0 in other states. */
@@ -76,24 +61,24 @@ export class Progress {
   }
 
   get mayAppend(): boolean {
-    if (this.#state === "probe") return !this.#probeSent;
-    return this.#state === "replicate" && !this.#window.full;
+    if (this.state === "probe") return !this.#probeSent;
+    return this.state === "replicate" && !this.#window.full;
   }
 
   /** An append with `count` entries was sent. */
   sent({ count, bytes, commit }: { count: number; bytes: number; commit: LogIndex }): void {
     this.noteCommitSent(commit);
-    if (this.#state === "probe") {
+    if (this.state === "probe") {
       this.#probeSent = true;
       this.#probeBytes = Math.max(this.#probeBytes, bytes);
     }
-    if (this.#state !== "replicate" || count === 0) return;
-    this.#next = LogIndex(this.#next + count);
-    this.#window.add({ last: this.#next - 1, bytes });
+    if (this.state !== "replicate" || count === 0) return;
+    this.next = LogIndex(this.next + count);
+    this.#window.add({ last: this.next - 1, bytes });
   }
 
   noteCommitSent(commit: LogIndex): void {
-    if (commit > this.#commitSent) this.#commitSent = commit;
+    if (commit > this.commitSent) this.commitSent = commit;
   }
 
   /**
@@ -101,12 +86,12 @@ export class Progress {
    * @returns whether that is new.
    */
   accepted(index: LogIndex, firstIndex: LogIndex): boolean {
-    const isNew = index > this.#match;
-    if (isNew) this.#match = index;
-    if (index >= this.#next) this.#next = LogIndex(index + 1);
-    if (this.#state === "replicate") this.#window.freeTo(index);
-    else if (this.#state === "probe") this.#becomeReplicate();
-    else if (this.#match + 1 >= firstIndex) this.#becomeReplicate();
+    const isNew = index > this.match;
+    if (isNew) this.match = index;
+    if (index >= this.next) this.next = LogIndex(index + 1);
+    if (this.state === "replicate") this.#window.freeTo(index);
+    else if (this.state === "probe") this.#becomeReplicate();
+    else if (this.match + 1 >= firstIndex) this.#becomeReplicate();
     return isNew;
   }
 
@@ -115,21 +100,21 @@ export class Progress {
    * @returns false if the reply is outdated.
    */
   rejected({ index, hint }: { index: LogIndex; hint: LogIndex }): boolean {
-    if (this.#state === "snapshot") return false;
-    if (this.#state === "probe" && index !== this.#next - 1) return false;
-    if (index < this.#match) return false;
+    if (this.state === "snapshot") return false;
+    if (this.state === "probe" && index !== this.next - 1) return false;
+    if (index < this.match) return false;
     // A peer that lacks what it acknowledged lost a part of its disk: start at its hint.
-    const hasLost = index === this.#match && hint < this.#match;
-    if (hasLost) this.#match = LogIndex(0);
-    const isKnown = this.#state === "replicate" && !hasLost;
-    const next = isKnown ? this.#match + 1 : Math.min(index, hint + 1);
-    this.#becomeProbe(LogIndex(Math.max(next, this.#match + 1)));
+    const hasLost = index === this.match && hint < this.match;
+    if (hasLost) this.match = LogIndex(0);
+    const isKnown = this.state === "replicate" && !hasLost;
+    const next = isKnown ? this.match + 1 : Math.min(index, hint + 1);
+    this.#becomeProbe(LogIndex(Math.max(next, this.match + 1)));
     return true;
   }
 
   /** A timed heartbeat was sent: its reply may trigger a retry of lost appends. */
   allowRetry(): void {
-    this.#mayRetry = this.#state !== "replicate" || this.#next > this.#match + 1;
+    this.#mayRetry = this.state !== "replicate" || this.next > this.match + 1;
   }
 
   /** The peer was heard from. */
@@ -153,26 +138,26 @@ export class Progress {
 
   /** Sending failed and streamed appends may be lost: resume after the last confirmed index. */
   unreachable(): void {
-    if (this.#state === "replicate") this.#becomeProbe(LogIndex(this.#match + 1));
+    if (this.state === "replicate") this.#becomeProbe(LogIndex(this.match + 1));
   }
 
   snapshotSent(index: LogIndex): void {
-    this.#state = "snapshot";
+    this.state = "snapshot";
     this.#snapshotIndex = index;
     this.#window.clear();
   }
 
   /** The transfer ended. The next append waits until the peer is heard from. */
   snapshotEnded({ ok }: { ok: boolean }): void {
-    if (this.#state !== "snapshot") return;
-    const next = ok ? Math.max(this.#match, this.#snapshotIndex) + 1 : this.#match + 1;
+    if (this.state !== "snapshot") return;
+    const next = ok ? Math.max(this.match, this.#snapshotIndex) + 1 : this.match + 1;
     this.#becomeProbe(LogIndex(next));
     this.#probeSent = true;
   }
 
   #becomeProbe(next: LogIndex): void {
-    this.#state = "probe";
-    this.#next = next;
+    this.state = "probe";
+    this.next = next;
     this.#probeSent = false;
     this.#probeBytes = 0;
     this.#snapshotIndex = LogIndex(0);
@@ -180,8 +165,8 @@ export class Progress {
   }
 
   #becomeReplicate(): void {
-    this.#state = "replicate";
-    this.#next = LogIndex(this.#match + 1);
+    this.state = "replicate";
+    this.next = LogIndex(this.match + 1);
     this.#probeSent = false;
     this.#snapshotIndex = LogIndex(0);
     this.#window.clear();

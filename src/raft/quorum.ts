@@ -1,5 +1,4 @@
 // Pure arithmetic over voters; knows neither messages nor time.
-import { unreachable } from "../base/assert.ts";
 import { LogIndex, type MemberId } from "../base/brand.ts";
 import type { Membership } from "./types.ts";
 
@@ -22,9 +21,9 @@ export function majorityIndex(
 /** Highest index stored by a majority of both halves (thesis 4.3). */
 export function jointIndex(
   acked: ReadonlyMap<MemberId, LogIndex>,
-  { voters, outgoing }: Membership,
+  membership: Membership,
 ): LogIndex {
-  return LogIndex(jointNumber(acked, { voters, outgoing }));
+  return LogIndex(jointNumber(acked, membership));
 }
 
 /** The same rule for any counter that members acknowledge, such as read rounds. */
@@ -86,15 +85,15 @@ const majorityOf = (voters: readonly MemberId[]): number => Math.floor(voters.le
 
 function majorityNumber(acked: ReadonlyMap<MemberId, number>, voters: readonly MemberId[]): number {
   if (voters.length === 0) return Number.MAX_SAFE_INTEGER;
-  // Insertion sort by hand: the list is short, and it is sorted for every reply.
-  const ascending: number[] = [];
+  const majority = majorityOf(voters);
+  // Quadratic, but the list is short, and sorting would allocate for every acknowledgement.
+  let highest = 0;
   for (const id of voters) {
     const number = acked.get(id) ?? 0;
-    let at = ascending.length;
-    for (; at > 0 && (ascending[at - 1] ?? 0) > number; at--)
-      ascending[at] = ascending[at - 1] ?? 0;
-    ascending[at] = number;
+    if (number <= highest) continue;
+    let count = 0;
+    for (const other of voters) if ((acked.get(other) ?? 0) >= number) count++;
+    if (count >= majority) highest = number;
   }
-  const majority = majorityOf(voters);
-  return ascending[voters.length - majority] ?? unreachable("a majority exceeds the voters");
+  return highest;
 }

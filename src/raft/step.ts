@@ -1,5 +1,5 @@
 // Entry point for messages: drops impossible ones, compares terms, then calls the handlers.
-import { type LogIndex, type MemberId, noMember, type Term } from "../base/brand.ts";
+import { type MemberId, noMember } from "../base/brand.ts";
 import { termMax } from "./config.ts";
 import type { Core, LeaderState } from "./core.ts";
 import { noteClients } from "./deferral.ts";
@@ -29,39 +29,41 @@ function isValid(core: Core, message: Message): boolean {
   const { from, to, term, kind } = message;
   if (to !== core.id || from === core.id || from === noMember) return false;
   if (kind === "forward" || kind === "readIndex") return true;
-  return isTerm(term) && term > 0 && term <= termMax && isValidBody(message);
+  return term > 0 && term <= termMax && isValidBody(message);
 }
 
 function isValidBody(message: Message): boolean {
+  const { term } = message;
   switch (message.kind) {
     case "append":
-      return areIndexes(message.prevIndex, message.commit) && isTerm(message.prevTerm);
+      return areCounts(term, message.prevIndex, message.prevTerm, message.commit);
     case "appendReply":
-      return areIndexes(message.index, message.hintIndex) && isTerm(message.hintTerm);
+      return areCounts(term, message.index, message.hintIndex, message.hintTerm);
     case "heartbeat":
-      return areIndexes(message.commit) && isCount(message.readId);
+      return areCounts(term, message.commit, message.readId);
     case "heartbeatReply":
-      return isCount(message.readId);
+      return areCounts(term, message.readId);
     case "vote":
-      return areIndexes(message.lastIndex) && isTerm(message.lastTerm);
+      return areCounts(term, message.lastIndex, message.lastTerm);
     case "readIndexReply":
-      return areIndexes(message.index) && isCount(message.requestId);
+      return areCounts(term, message.index, message.requestId);
     case "snapshot":
-      return isValidSnapshot(message.meta) && message.meta.term <= message.term;
+      return areCounts(term) && isValidSnapshot(message.meta) && message.meta.term <= term;
     default:
-      return true;
+      return areCounts(term);
   }
 }
 
 function isValidSnapshot({ index, term, membership }: SnapshotMeta): boolean {
   const { voters, outgoing, learners } = membership;
   const bounded = voters.length + outgoing.length + learners.length <= 2 * membersMax;
-  return areIndexes(index) && index > 0 && isTerm(term) && voters.length > 0 && bounded;
+  return areCounts(index, term) && index > 0 && voters.length > 0 && bounded;
 }
 
-const isCount = (value: number): boolean => Number.isSafeInteger(value) && value >= 0;
-const isTerm = (term: Term): boolean => isCount(term);
-const areIndexes = (...indexes: readonly LogIndex[]): boolean => indexes.every(isCount);
+function areCounts(...values: readonly number[]): boolean {
+  for (const value of values) if (!Number.isSafeInteger(value) || value < 0) return false;
+  return true;
+}
 
 /**
  * Handles a term above ours.
@@ -159,7 +161,7 @@ function onForward(core: Core, { from, datas }: ForwardMessage): void {
 }
 
 function onReadIndex(core: Core, message: ReadIndexMessage): void {
-  if (!isCount(message.requestId) || !core.leadership?.peers.has(message.from)) return;
+  if (!areCounts(message.requestId) || !core.leadership?.peers.has(message.from)) return;
   noteClients(core, message.from);
   takePeerRead(core, core.leadership, message);
 }

@@ -159,6 +159,9 @@ export class Leases implements LeaseRequests {
 
   /** Call it before the quorum round of the turn is requested. */
   turn(): void {
+    const { raft } = this.#context;
+    const isTermCurrent = this.#ledTerm?.term === (raft.role === "leader" ? raft.term : undefined);
+    if (this.#count === 0 && isTermCurrent && !this.#proof.isDue) return;
     this.#checkLeaderChange();
     this.#leadership()?.turn();
     if (this.#leader === this.#context.identity.id) {
@@ -193,6 +196,7 @@ export class Leases implements LeaseRequests {
   tick(): void {
     this.#tick++;
     this.#leadership()?.tick();
+    if (this.#count === 0) return;
     const silent = this.#forwards.takeOlder(this.#context.ports.clock.nowMs() - retryMs);
     for (const query of silent) this.#collected.push(query);
     this.#collected = this.#dropTimedOut(this.#collected);

@@ -90,6 +90,7 @@ export class Changes {
 
   /** Sends requests that are due. A leader also proposes a change if possible. */
   turn(): void {
+    if (this.#waiting.length === 0 && this.#inbox.size === 0 && !this.#mayPromote) return;
     const { raft } = this.#context;
     const { id: self } = this.#context.identity;
     const isLeader = raft.role === "leader";

@@ -27,6 +27,7 @@ export class Introduction implements ProposalCompletion {
   }
 
   turn(): void {
+    if (!this.#mayPublish) return;
     if (this.#directory.isKnown) this.#publish();
     else if (this.#context.raft.mayChangeMembership) this.#begin();
   }
@@ -60,7 +61,7 @@ export class Introduction implements ProposalCompletion {
       identity: { id: self, attributes },
       raft,
     } = this.#context;
-    if (attributes === undefined || this.#isPublishing || !this.#mayPublish) return;
+    if (attributes === undefined || this.#isPublishing) return;
     const known = this.#directory.get(self);
     if (known === undefined || raft.leader === noMember) return;
     // Compare once per tick, not in every turn.

@@ -31,40 +31,46 @@ export class FrameFault extends Error {
   override readonly name = "FrameFault";
 }
 
+export interface CounterRange {
+  readonly from: number;
+  readonly to: number;
+  readonly countMax: number;
+}
+
 /** Reads the counters in [from, to) one by one; each is a non-negative safe integer. */
 export class CounterReader {
-  readonly #bytes: Uint8Array;
+  /** Counters not yet read. */
+  countersLeft: number;
+  protected readonly bytes: Uint8Array;
   readonly #to: number;
   #offset: number;
-  #left: number;
 
   /** @throws {FrameFault} unless an array of at most `countMax` counters begins at `from`. */
-  constructor(
-    bytes: Uint8Array,
-    { from, to, countMax }: { from: number; to: number; countMax: number },
-  ) {
-    const headBytes = arrayHeadBytes(from < to ? bytes[from] : undefined);
-    if (headBytes === 0) throw new FrameFault("the header is not an array");
-    if (to - from < headBytes) throw new FrameFault(cutOff);
-    this.#bytes = bytes;
+  constructor(bytes: Uint8Array, { from, to, countMax }: CounterRange) {
+    this.bytes = bytes;
     this.#to = to;
-    this.#offset = from + headBytes;
-    this.#left = arrayCount(bytes, from, headBytes);
-    if (this.#left > countMax) throw new FrameFault("the header claims too many numbers");
-  }
-
-  /** Counters not yet read. */
-  get left(): number {
-    return this.#left;
+    this.#offset = from + 1;
+    const tag = from < to ? (bytes[from] ?? 0) : 0;
+    if (tag >= 0x90 && tag <= 0x9f) this.countersLeft = tag & 0x0f;
+    else if (tag === 0xdc || tag === 0xdd) this.countersLeft = this.#number(tag === 0xdc ? 2 : 4);
+    else throw new FrameFault("the header is not an array");
+    if (this.countersLeft > countMax) throw new FrameFault("the header claims too many numbers");
   }
 
   /** @throws {FrameFault} for a value that is no counter, or after the last one. */
-  next(): number {
-    if (this.#left === 0) throw new FrameFault("a message is truncated");
-    this.#left--;
-    const tag = this.#offset < this.#to ? this.#bytes[this.#offset++] : undefined;
+  counter(): number {
+    if (this.countersLeft === 0) throw new FrameFault("a message is truncated");
+    this.countersLeft--;
+    const tag = this.#offset < this.#to ? this.bytes[this.#offset++] : undefined;
     if (tag === undefined) throw new FrameFault(cutOff);
-    return tag <= 0x7f ? tag : this.#tail(tag);
+    if (tag <= 0x7f) return tag;
+    if (tag >= 0xcc && tag <= 0xce) return this.#number(1 << (tag - 0xcc));
+    if (tag !== 0xcb)
+      throw new FrameFault(`the header holds a value of type 0x${tag.toString(16)}`);
+    // msgpackr writes numbers as doubles from 2^32 on, and never below.
+    const value = this.#number(8);
+    if (Number.isSafeInteger(value) && value >= 0x1_0000_0000) return value;
+    throw new FrameFault("the header holds a number that is not a counter");
   }
 
   /** @throws {FrameFault} if bytes follow the array. */
@@ -72,52 +78,18 @@ export class CounterReader {
     if (this.#offset !== this.#to) throw new FrameFault("the header has bytes after its end");
   }
 
-  #tail(tag: number): number {
-    const tailBytes = counterTailBytes(tag);
-    if (tailBytes < 0)
-      throw new FrameFault(`the header holds a value of type 0x${tag.toString(16)}`);
-    if (this.#offset + tailBytes > this.#to) throw new FrameFault(cutOff);
-    const value = readTail(this.#bytes, this.#offset, tailBytes);
-    if (tailBytes === 8 && !isLargeCounter(value)) {
-      throw new FrameFault("the header holds a number that is not a counter");
-    }
-    this.#offset += tailBytes;
+  /** An integer of 1, 2 or 4 bytes, most significant first, or a double of 8. */
+  #number(lengthBytes: number): number {
+    const { bytes } = this;
+    const at = this.#offset;
+    this.#offset += lengthBytes;
+    if (this.#offset > this.#to) throw new FrameFault(cutOff);
+    if (lengthBytes === 8)
+      return new DataView(bytes.buffer, bytes.byteOffset + at, 8).getFloat64(0);
+    let value = 0;
+    for (let i = at; i < this.#offset; i++) value = value * 256 + (bytes[i] ?? 0);
     return value;
   }
 }
 
 const cutOff = "the header is truncated";
-
-/** Length of the array's own header; 0 if it is no array. */
-function arrayHeadBytes(tag: number | undefined): number {
-  if (tag === undefined) return 0;
-  if (tag >= 0x90 && tag <= 0x9f) return 1;
-  if (tag === 0xdc) return 3;
-  return tag === 0xdd ? 5 : 0;
-}
-
-function arrayCount(bytes: Uint8Array, at: number, headBytes: number): number {
-  if (headBytes === 1) return (bytes[at] ?? 0) & 0x0f;
-  return readTail(bytes, at + 1, headBytes - 1);
-}
-
-/** Bytes after the tag; -1 for a type that is no counter. */
-function counterTailBytes(tag: number): number {
-  if (tag === 0xcc) return 1;
-  if (tag === 0xcd) return 2;
-  if (tag === 0xce) return 4;
-  return tag === 0xcb ? 8 : -1;
-}
-
-/** An integer of 1, 2 or 4 bytes, most significant first, or a double of 8. */
-function readTail(bytes: Uint8Array, at: number, tailBytes: number): number {
-  if (tailBytes === 8) return new DataView(bytes.buffer, bytes.byteOffset + at, 8).getFloat64(0);
-  let value = 0;
-  for (let i = at; i < at + tailBytes; i++) value = value * 256 + (bytes[i] ?? 0);
-  return value;
-}
-
-// msgpackr writes numbers as doubles from 2^32 on, and never below.
-function isLargeCounter(value: number): boolean {
-  return Number.isSafeInteger(value) && value >= 0x1_0000_0000;
-}

@@ -11,13 +11,7 @@ import { assert } from "../../base/assert.ts";
 import type { MemberId } from "../../base/brand.ts";
 import { requestBytesCeiling } from "../../base/requestLimits.ts";
 import type { Message } from "../../raft/message.ts";
-import {
-  arrayHeadBytesMax,
-  CounterReader,
-  counterBytesMax,
-  FrameFault,
-  packCounters,
-} from "./counters.ts";
+import { arrayHeadBytesMax, counterBytesMax, FrameFault, packCounters } from "./counters.ts";
 import { FrameReader } from "./frameReader.ts";
 import { entryCountersMax, messageCountersMax, readMessage, writeMessage } from "./messageCodec.ts";
 
@@ -126,7 +120,7 @@ export class FrameWriter {
     const frame = Buffer.allocUnsafeSlow(prefixBytes + headerBytes + this.#payloadBytes);
     frame[0] = formatVersion;
     frame[1] = FrameKind.raft;
-    frame.writeUInt32LE(headerBytes, 2);
+    for (let i = 0; i < 4; i++) frame[2 + i] = headerBytes >>> (8 * i);
     // The header is too short for creating a view to pay off.
     for (let i = 0; i < headerBytes; i++)
       frame[prefixBytes + i] = header.bytes[header.from + i] ?? 0;
@@ -206,11 +200,10 @@ function readMessages(
   if (payloadOffset > bytes.length) throw new FrameFault("the header is truncated");
   const { entriesMax, messagesMax } = limits;
   const header = { from: prefixBytes, to: payloadOffset, countMax: countersMax(limits) };
-  const counters = new CounterReader(bytes, header);
-  const reader = new FrameReader(bytes, { counters, payloadOffset, entriesMax });
+  const reader = new FrameReader(bytes, header, entriesMax);
   // Most frames hold one message, and pushing to an empty array reserves capacity for many.
-  const messages: Message[] = reader.hasCounters ? [readMessage(reader, frame)] : [];
-  while (reader.hasCounters) {
+  const messages: Message[] = reader.countersLeft > 0 ? [readMessage(reader, frame)] : [];
+  while (reader.countersLeft > 0) {
     if (messages.length >= messagesMax) throw new FrameFault("the frame holds too many messages");
     messages.push(readMessage(reader, frame));
   }

@@ -1,40 +1,26 @@
 // Reads the parts of one frame in order and never beyond its end.
 import { copyBytes, emptyBytes } from "../../base/bytes.ts";
-import { type CounterReader, FrameFault } from "./counters.ts";
+import { type CounterRange, CounterReader, FrameFault } from "./counters.ts";
 
 /** A message keeps at most this many times its own payload in memory. */
 const pinRatioMax = 4;
 
-export class FrameReader {
-  readonly #counters: CounterReader;
-  readonly #frame: Uint8Array;
+export class FrameReader extends CounterReader {
+  /** Position in the payload. */
   #offset: number;
   #entriesLeft: number;
 
-  /** @param header the counters, the offset of the payload, and the most entries of the frame. */
-  constructor(
-    frame: Uint8Array,
-    header: { counters: CounterReader; payloadOffset: number; entriesMax: number },
-  ) {
-    this.#frame = frame;
-    this.#counters = header.counters;
-    this.#offset = header.payloadOffset;
-    this.#entriesLeft = header.entriesMax;
-  }
-
-  get hasCounters(): boolean {
-    return this.#counters.left > 0;
+  /** @param header the payload follows it. */
+  constructor(frame: Uint8Array, header: CounterRange, entriesMax: number) {
+    super(frame, header);
+    this.#offset = header.to;
+    this.#entriesLeft = entriesMax;
   }
 
   /** @throws {FrameFault} if anything is left. */
-  end(): void {
-    this.#counters.end();
-    if (this.#payloadLeftBytes > 0) throw new FrameFault("the frame has bytes after its end");
-  }
-
-  /** @throws {FrameFault} if none is left. */
-  counter(): number {
-    return this.#counters.next();
+  override end(): void {
+    super.end();
+    if (this.#offset < this.bytes.length) throw new FrameFault("the frame has bytes after its end");
   }
 
   flag(): boolean {
@@ -56,18 +42,14 @@ export class FrameReader {
    * message that is a small part of its frame gets a copy.
    */
   payload(lengthBytes: number): PayloadParts {
-    if (lengthBytes > this.#payloadLeftBytes) throw new FrameFault("the payload is truncated");
     const from = this.#offset;
+    if (lengthBytes > this.bytes.length - from) throw new FrameFault("the payload is truncated");
     this.#offset += lengthBytes;
-    if (lengthBytes * pinRatioMax >= this.#frame.length) {
-      return new PayloadParts(this.#frame, from, this.#offset);
+    if (lengthBytes * pinRatioMax >= this.bytes.length) {
+      return new PayloadParts(this.bytes, from, this.#offset);
     }
-    const copy = copyBytes(this.#frame.subarray(from, this.#offset));
+    const copy = copyBytes(this.bytes.subarray(from, this.#offset));
     return new PayloadParts(copy, 0, lengthBytes);
-  }
-
-  get #payloadLeftBytes(): number {
-    return this.#frame.length - this.#offset;
   }
 }
 

@@ -128,13 +128,12 @@ export class StoreWriter {
   /** Called once per turn and per tick. */
   turn(): void {
     if (this.#waiting !== undefined) this.#tryAgain(this.#waiting);
-    this.#submitHeld();
+    if (this.#held !== undefined) this.#submitHeld();
     // One batch at a time.
     if (this.#isBusy) return;
     const nowMs = this.#clock.nowMs();
-    const waitsMs = nowMs - this.#lastFlushMs;
     // The rest of a change follows soon: until then the engine holds no state that could be used.
-    if (waitsMs < this.#delayMs(nowMs) && !this.#source.isAhead) return;
+    if (!this.#isDue(nowMs) && !this.#source.isAhead) return;
     if (this.#mayPause(nowMs) && this.#wakeIn !== undefined) {
       this.#wakeIn(1);
       return;
@@ -147,17 +146,18 @@ export class StoreWriter {
     this.#submitHeld();
   }
 
-  /** Time from the last batch to the next. */
-  #delayMs(nowMs: number): number {
+  #isDue(nowMs: number): boolean {
+    const waitedMs = nowMs - this.#lastFlushMs;
     const { unflushedRows: rows, unflushedBytes: bytes } = this.#source;
-    if (rows >= flushRows || bytes >= flushBytes) return 0;
-    if (rows >= flushRows / 2) return halfDelayMs;
+    if (rows >= flushRows || bytes >= flushBytes) return true;
+    if (rows >= flushRows / 2) return waitedMs >= halfDelayMs;
     const { appliedIndex } = this.#log;
     const entries = appliedIndex - this.#appliedIndex;
     if (entries > 0) this.#seriesEndMs = nowMs + Math.min(entries, 2) * seriesGapMs;
     this.#appliedIndex = appliedIndex;
     const isSeries = nowMs < this.#seriesEndMs && bytes < seriesBytesMax;
-    return isSeries && !this.#isAwaited() ? seriesDelayMs : flushDelayMs;
+    if (waitedMs < flushDelayMs) return false;
+    return waitedMs >= seriesDelayMs || !isSeries || this.#isAwaited();
   }
 
   #submitHeld(): void {

@@ -137,9 +137,9 @@ export class Pending {
       completion.onRejected(errTooManyRequests);
       return;
     }
-    if (this.#builder.count > 0 && this.#builder.byteLength + body.length > batchBytesMax)
+    if (this.#collected.length > 0 && this.#builder.byteLength + body.length > batchBytesMax)
       this.#seal();
-    if (this.#builder.count === 0) {
+    if (this.#collected.length === 0) {
       this.#openTick = this.#tick;
       this.#openMs = this.#times?.nowMs() ?? 0;
     }
@@ -152,7 +152,7 @@ export class Pending {
 
   /** Whether some commands are not proposed yet. */
   get hasOpen(): boolean {
-    return this.#sealed.length > 0 || this.#builder.count > 0;
+    return this.#sealed.length > 0 || this.#collected.length > 0;
   }
 
   /** Bytes of the commands that are not proposed yet. */
@@ -181,12 +181,12 @@ export class Pending {
    * @param sinceMs time since the start of the last round.
    */
   canPropose(sinceMs: number): boolean {
-    return this.#sealed.length > 0 || (this.#builder.count > 0 && this.#hasSpace(sinceMs));
+    return this.#sealed.length > 0 || (this.#collected.length > 0 && this.#hasSpace(sinceMs));
   }
 
   /** Closes the open batch, unless too many are in progress, and proposes all closed batches. */
   proposeTurn(sinceMs = 0): void {
-    if (this.#builder.count > 0 && this.#hasSpace(sinceMs)) this.#seal();
+    if (this.#collected.length > 0 && this.#hasSpace(sinceMs)) this.#seal();
     if (this.#sealed.length === 0) return;
     const batches = this.#sealed;
     this.#sealed = [];
@@ -276,7 +276,7 @@ export class Pending {
       }
     }
     // The timeout also applies to commands that wait for a free batch.
-    if (this.#builder.count > 0 && this.#isLate(this.#openTick))
+    if (this.#collected.length > 0 && this.#isLate(this.#openTick))
       this.#rejectLate(this.#closeOpen());
     if (resend) {
       const lost = [...this.#waiting.values()].filter(({ isKept }) => !isKept);
@@ -287,7 +287,7 @@ export class Pending {
 
   /** Rejects all commands, including those not proposed yet. */
   rejectAll(error: EtcdError): void {
-    if (this.#builder.count > 0) this.#seal();
+    if (this.#collected.length > 0) this.#seal();
     const batches = [...this.#waiting.values(), ...this.#sealed];
     this.#waiting.clear();
     this.#sealed = [];

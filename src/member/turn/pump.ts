@@ -1,7 +1,6 @@
 // Performs the work of each Ready in the safe order: send, persist, send the messages that require
 // persistence, apply.
 import { assert } from "../../base/assert.ts";
-import type { LogIndex } from "../../base/brand.ts";
 import type { Message } from "../../raft/message.ts";
 import type { RaftNode } from "../../raft/node.ts";
 import type { Ready } from "../../raft/ready.ts";
@@ -97,10 +96,11 @@ export class Pump {
     if (ready.snapshot !== undefined) this.#isHeld = true;
     this.#outbox.add(ready.messages);
     this.#persist(ready);
-    if (ready.committed.length > 0) {
+    const lastCommitted = ready.committed.at(-1);
+    if (lastCommitted !== undefined) {
       assert(!this.#isHeld, "nothing behind a snapshot is durable before the snapshot is");
       this.#hooks.apply(ready.committed);
-      this.#raft.applied(lastIndexOf(ready.committed));
+      this.#raft.applied(lastCommitted.index);
     }
     if (ready.readStates.length > 0 || ready.readsLost.length > 0) this.#hooks.onReads(ready);
     this.#raft.advance();
@@ -126,8 +126,7 @@ export class Pump {
       done: false,
     };
     this.#unsaved.push(unsaved);
-    const write = { hardState, entries, snapshot, repair, repaired };
-    unsaved.done = this.#log.save(write, ready.mustSync, (error) => {
+    unsaved.done = this.#log.save(ready, ready.mustSync, (error) => {
       if (error !== undefined) {
         this.#hooks.fail(error);
         return;
@@ -146,10 +145,4 @@ export class Pump {
       if (saved.hasSnapshot) this.#hooks.onSnapshotSaved();
     }
   }
-}
-
-function lastIndexOf(entries: readonly Entry[]): LogIndex {
-  const last = entries.at(-1);
-  if (last === undefined) throw new RangeError("no entries");
-  return last.index;
 }

@@ -185,6 +185,7 @@ export class Reads {
    */
   tick(): void {
     this.#tick++;
+    if (this.#count === 0) return;
     this.#rejectLate();
     for (const [requestId, round] of [...this.#rounds]) {
       if (this.#isLate(round)) {

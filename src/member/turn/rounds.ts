@@ -69,29 +69,34 @@ export class Rounds {
 
   /** Whether `begin` would propose something. */
   get isDue(): boolean {
-    if (!this.#isWaiting) return false;
-    const sinceMs = this.#sinceMs;
+    return this.#isWaiting && this.#mayBegin(this.#sinceMs);
+  }
+
+  #mayBegin(sinceMs: number): boolean {
     if (sinceMs < this.#pauseMs || this.#isHolding(sinceMs)) return false;
     return this.#forwards.length > 0 || this.#parts.pending.canPropose(sinceMs);
   }
 
   begin(): void {
     const { raft, pending, clock, isCongested } = this.#parts;
-    const series = this.series;
-    const isSeriesOver = series.isDeferring && clock.nowMs() >= series.dueMs;
+    const { series } = this;
+    const isWaiting = this.#isWaiting;
+    if (!isWaiting && !series.isDeferring) return;
+    const nowMs = clock.nowMs();
+    const sinceMs = nowMs - this.#beganMs;
+    const isSeriesOver = series.isDeferring && nowMs >= series.dueMs;
     if (isSeriesOver) series.end();
-    if (!this.isDue) return;
-    const sinceMs = this.#sinceMs;
+    if (!isWaiting || !this.#mayBegin(sinceMs)) return;
     const forwards = this.#forwards;
     this.#pauseMs = isCongested?.()
       ? Math.min(pauseMsMax, this.#waitingBytes / congestedBytesPerMs)
       : 0;
     this.#ticks = 0;
-    this.#beganMs = clock.nowMs();
+    this.#beganMs = nowMs;
     this.#forwards = [];
     this.#forwardBytes = 0;
     // If the deferral has just ended, this round carries the deferred entries.
-    if (!isSeriesOver) series.onRound(this.#beganMs, sinceMs);
+    if (!isSeriesOver) series.onRound(nowMs, sinceMs);
     for (const message of forwards) raft.step(message);
     pending.proposeTurn(sinceMs);
   }

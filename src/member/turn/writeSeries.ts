@@ -17,7 +17,7 @@ export class WriteSeries {
   #commitDueMs = 0;
   #roundDueMs = 0;
   #steadyRounds = 0;
-  #isDeferring = false;
+  isDeferring = false;
   readonly #raft: Raft;
   readonly #deferMs: number;
 
@@ -25,10 +25,6 @@ export class WriteSeries {
   constructor(raft: Raft, deferMs: number) {
     this.#raft = raft;
     this.#deferMs = deferMs;
-  }
-
-  get isDeferring(): boolean {
-    return this.#isDeferring;
   }
 
   /** Whether enough rounds have followed each other for deferring between slower ones. */
@@ -43,8 +39,8 @@ export class WriteSeries {
     this.#count(gapMs < steadyGapMs ? 1 : (-irregularWeight * gapMs) / (steadyGapMs || 1));
     const isBurst = 2 * gapMs < deferMs;
     this.#roundDueMs = nowMs + (isBurst ? deferMs : steadyGapMs);
-    if (!this.#isDeferring || !this.#raft.isCommitting) this.#commitDueMs = nowMs + deferMs;
-    if (this.#isDeferring || this.#raft.role !== "leader") return;
+    if (!this.isDeferring || !this.#raft.isCommitting) this.#commitDueMs = nowMs + deferMs;
+    if (this.isDeferring || this.#raft.role !== "leader") return;
     if (isBurst || this.isSteady) this.#setDeferring(true);
   }
 
@@ -64,7 +60,7 @@ export class WriteSeries {
   }
 
   #setDeferring(isDeferring: boolean): void {
-    this.#isDeferring = isDeferring;
+    this.isDeferring = isDeferring;
     this.#raft.setDeferring(isDeferring);
   }
 }

@@ -188,8 +188,8 @@ export const failoverMutants: readonly Mutant[] = [
     name: "a member's clients wait for its slow disk",
     trap: "own",
     file: "src/raft/node.ts",
-    find: "appliesEarly ? log.commit : this.#committedLast()",
-    replace: "this.#committedLast()",
+    find: "appliesEarly ? log.commit : durability.index",
+    replace: "durability.index",
     focus: onlyScenario("leaderDiskSlow"),
   },
   {

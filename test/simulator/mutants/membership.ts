@@ -69,8 +69,9 @@ export const membershipMutants: readonly Mutant[] = [
     name: "non-voters count towards the commit quorum",
     trap: "own",
     file: "src/raft/quorum.ts",
-    find: `  return LogIndex(jointNumber(acked, { voters, outgoing }));`,
-    replace: `  const all = outgoing.length > 0 ? voters : [...acked.keys()];
+    find: `  return LogIndex(jointNumber(acked, membership));`,
+    replace: `  const { voters, outgoing } = membership;
+  const all = outgoing.length > 0 ? voters : [...acked.keys()];
   return LogIndex(jointNumber(acked, { voters: all, outgoing }));`,
     focus: frequentMembershipChanges,
   },

@@ -116,8 +116,8 @@ const replication: readonly Mutant[] = [
     name: "half of the members commit",
     trap: "own",
     file: "src/raft/quorum.ts",
-    find: `  const majority = majorityOf(voters);\n  return ascending`,
-    replace: `  const majority = Math.max(1, majorityOf(voters) - 1);\n  return ascending`,
+    find: `if (count >= majority) highest`,
+    replace: `if (count >= majority - 1) highest`,
   },
   {
     name: "an append is acknowledged before the entries are on disk",
