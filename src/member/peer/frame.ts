@@ -170,6 +170,12 @@ export function frameKind(bytes: Uint8Array): FrameKind | undefined {
   }
 }
 
+/** Kind of the first message, if this is a raft frame with a short header, as that of a heartbeat. */
+export function firstMessageKind(bytes: Uint8Array): number | undefined {
+  const isShort = bytes[1] === FrameKind.raft && (bytes[prefixBytes] ?? 0) >> 4 === 0x9;
+  return isShort ? bytes[prefixBytes + 1] : undefined;
+}
+
 /**
  * Messages of a raft frame, in the order in which they were added. Every length is checked against
  * the bytes at hand before anything is allocated. Entry data are views into `bytes`, or into a copy

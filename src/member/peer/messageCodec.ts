@@ -7,7 +7,7 @@ import { FrameFault } from "./counters.ts";
 import type { FrameReader } from "./frameReader.ts";
 
 /** On the wire: never reuse a number. */
-const Kind = {
+export const Kind = {
   append: 1,
   appendReply: 2,
   heartbeat: 3,

@@ -3,16 +3,20 @@
 // A route is up while pings on it are answered, which proves both directions. When the direct route
 // is down, pings go through every other peer, and the first pong selects the relay. A relay forwards
 // only over direct links and has no queue of its own: their backlog limits apply.
+//
+// Heartbeats replace the pings between a leader and its followers. A reply proves both directions to
+// the leader. A heartbeat proves them to the follower, unless the leader also pings repeatedly, which
+// it does when it receives no replies.
 import type { MemberId } from "../../base/brand.ts";
 import type { Clock, Log } from "../../base/ports.ts";
-import { defaultFrameLimits } from "./frame.ts";
+import { defaultFrameLimits, firstMessageKind } from "./frame.ts";
 import { type PeerLink, type PeerRoute, peerProtocolVersion, supportsVersion2 } from "./link.ts";
+import { Kind } from "./messageCodec.ts";
 import {
   decodeRelayFrame,
   type Envelope,
   encodeRelayFrame,
   envelopeBytes,
-  isRelayFrame,
   type Probe,
 } from "./relayFrames.ts";
 
@@ -28,6 +32,9 @@ export interface RelayOptions {
 }
 
 const pingsPerTimeout = 4;
+/** A route that heartbeats prove is pinged once in so many timeouts, to measure its round trip. */
+const measureTimeouts = 2;
+const never = Number.NEGATIVE_INFINITY;
 
 /** The last pong on a route. */
 interface Pong {
@@ -37,17 +44,36 @@ interface Pong {
 
 interface Routes {
   direct: Pong;
+  /** Last ticks in which a heartbeat reply, or a heartbeat, proved the direct route. */
+  replyTick: number;
+  heartbeatTick: number;
+  /** Last ticks in which a ping was sent, arrived, and arrived soon after another. */
+  pingSentTick: number;
+  pingTick: number;
+  repeatedPingTick: number;
   /** Last tick in which the direct route was down. */
   downTick: number;
   /** Set while frames are relayed. */
   relay: (Pong & { readonly via: MemberId }) | undefined;
 }
 
+const newRoutes = (tick: number): Routes => ({
+  direct: { tick, roundTripMs: undefined },
+  replyTick: never,
+  heartbeatTick: never,
+  pingSentTick: tick,
+  pingTick: never,
+  repeatedPingTick: never,
+  downTick: 0,
+  relay: undefined,
+});
+
 export class RelayLink implements PeerLink {
   onFrame: PeerLink["onFrame"];
   readonly sendLong?: (to: MemberId, frame: Uint8Array) => void;
   readonly #link: PeerLink;
   readonly #options: RelayOptions;
+  readonly #pingTicks: number;
   #peers = new Map<MemberId, Routes>();
   #tick = 0;
 
@@ -55,7 +81,8 @@ export class RelayLink implements PeerLink {
   constructor(link: PeerLink, options: RelayOptions) {
     this.#link = link;
     this.#options = options;
-    link.onFrame = (from, bytes) => this.receive(from, bytes);
+    this.#pingTicks = Math.ceil(options.timeoutTicks / pingsPerTimeout);
+    link.onFrame = this.receive;
     if (link.sendLong !== undefined) {
       this.sendLong = (to, frame) => this.#sendVia(this.#relayOf(to), to, frame, true);
     }
@@ -63,18 +90,15 @@ export class RelayLink implements PeerLink {
 
   /** Sets the peers that take part in relaying. Frames to others are always sent directly. */
   setPeers(ids: readonly MemberId[]): void {
-    const direct = { tick: this.#tick, roundTripMs: undefined };
-    this.#peers = new Map(
-      ids.map((id) => [id, this.#peers.get(id) ?? { direct, downTick: 0, relay: undefined }]),
-    );
+    this.#peers = new Map(ids.map((id) => [id, this.#peers.get(id) ?? newRoutes(this.#tick)]));
   }
 
   tick(): void {
-    const isPingDue = ++this.#tick % Math.ceil(this.#options.timeoutTicks / pingsPerTimeout) === 0;
+    this.#tick++;
     for (const [peer, routes] of this.#peers) {
       if (!this.#isDirectUp(peer)) routes.downTick = this.#tick;
       this.#checkRelay(peer, routes);
-      if (isPingDue) this.#ping(peer, routes);
+      if (this.#isPingDue(routes)) this.#ping(peer, routes);
     }
   }
 
@@ -114,12 +138,39 @@ export class RelayLink implements PeerLink {
   }
 
   /** Handles a frame of the underlying link. Malformed ones go to the member, which counts them. */
-  receive(from: MemberId, bytes: Uint8Array): void {
-    const message = isRelayFrame(bytes) ? decodeRelayFrame(bytes) : undefined;
+  readonly receive = (from: MemberId, bytes: Uint8Array): void => {
+    const kind = firstMessageKind(bytes);
+    if (kind === Kind.heartbeat || kind === Kind.heartbeatReply) this.#onHeartbeat(from, kind);
+    const message = kind === undefined ? decodeRelayFrame(bytes) : undefined;
     if (message === undefined) this.onFrame?.(from, bytes);
     else if (!("frame" in message)) this.#onProbe(undefined, from, message);
     else if (message.type === "forward") this.#forward(from, message);
     else this.#deliver(from, message);
+  };
+
+  #onHeartbeat(peer: MemberId, kind: number): void {
+    const routes = this.#peers.get(peer);
+    // Frames that were sent through a relay prove nothing about the direct route.
+    if (routes === undefined || routes.relay !== undefined) return;
+    if (kind === Kind.heartbeatReply) routes.replyTick = this.#tick;
+    else if (!this.#isRecent(routes.repeatedPingTick)) routes.heartbeatTick = this.#tick;
+  }
+
+  /** A leader's second ping shows that it has received no reply for two intervals. */
+  #onDirectPing(routes: Routes): void {
+    const sinceTick = this.#tick - 2 * this.#pingTicks;
+    if (routes.pingTick >= sinceTick) {
+      routes.repeatedPingTick = this.#tick;
+      routes.heartbeatTick = Math.min(routes.heartbeatTick, sinceTick);
+    }
+    routes.pingTick = this.#tick;
+  }
+
+  #isPingDue({ direct, replyTick, heartbeatTick, pingSentTick }: Routes): boolean {
+    if (this.#tick - pingSentTick < this.#pingTicks) return false;
+    if (this.#tick - Math.max(replyTick, heartbeatTick) >= this.#pingTicks) return true;
+    const measureTicks = measureTimeouts * this.#options.timeoutTicks;
+    return direct.roundTripMs === undefined || this.#tick - direct.tick >= measureTicks;
   }
 
   #forward(origin: MemberId, envelope: Envelope): void {
@@ -142,11 +193,12 @@ export class RelayLink implements PeerLink {
   }
 
   #onProbe(via: MemberId | undefined, peer: MemberId, { type, sentMs }: Probe): void {
+    const routes = this.#peers.get(peer);
     if (type === "ping") {
+      if (via === undefined && routes !== undefined) this.#onDirectPing(routes);
       this.#sendVia(via, peer, encodeRelayFrame({ type: "pong", sentMs }), false);
       return;
     }
-    const routes = this.#peers.get(peer);
     if (routes === undefined) return;
     const { clock, log } = this.#options;
     const pong = { tick: this.#tick, roundTripMs: Math.max(0, clock.nowMs() - sentMs) };
@@ -170,7 +222,9 @@ export class RelayLink implements PeerLink {
     else log.warn("peer is no longer reachable through its relay", { peer, via: relay.via });
   }
 
-  #ping(peer: MemberId, { relay }: Routes): void {
+  #ping(peer: MemberId, routes: Routes): void {
+    const { relay } = routes;
+    routes.pingSentTick = this.#tick;
     const sentMs = this.#options.clock.nowMs();
     const ping = (via: MemberId | undefined): void =>
       this.#sendVia(via, peer, encodeRelayFrame({ type: "ping", sentMs }), false);
@@ -184,8 +238,10 @@ export class RelayLink implements PeerLink {
   #isDirectUp(peer: MemberId): boolean {
     if (!this.#link.connected(peer)) return false;
     const routes = this.#peers.get(peer);
-    const isPinged = routes !== undefined && supportsVersion2(this.#link, peer);
-    return !isPinged || this.#isRecent(routes.direct.tick);
+    if (routes === undefined) return true;
+    const provedTick = Math.max(routes.direct.tick, routes.replyTick, routes.heartbeatTick);
+    // A peer of version 1 answers no pings.
+    return this.#isRecent(provedTick) || !supportsVersion2(this.#link, peer);
   }
 
   /** Whether envelopes may be sent directly to this peer. */

@@ -28,8 +28,7 @@ const types = ["ping", "pong", "forward", "deliver"] as const;
 const probeBytes = 11;
 export const envelopeBytes = 20;
 
-export const isRelayFrame = (bytes: Uint8Array): boolean =>
-  bytes[1] === FrameKind.relay && bytes[0] === 1;
+const isRelayFrame = (bytes: Uint8Array): boolean => bytes[1] === FrameKind.relay && bytes[0] === 1;
 
 export function encodeRelayFrame(message: Probe | Envelope): Uint8Array {
   const bytes = new Uint8Array(

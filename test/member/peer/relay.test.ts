@@ -1,10 +1,11 @@
 // Relaying between members over a network that delivers frames immediately.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemberId } from "../../../src/base/brand.ts";
+import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
-import { FrameKind } from "../../../src/member/peer/frame.ts";
+import { FrameKind, FrameWriter } from "../../../src/member/peer/frame.ts";
 import { RelayLink } from "../../../src/member/peer/relay.ts";
+import type { Message } from "../../../src/raft/message.ts";
 
 const timeoutTicks = 10;
 const idOf = (n: number): MemberId => MemberId(BigInt(n));
@@ -14,10 +15,13 @@ function network(count: number, { old = 0, lostData = 0 } = {}) {
   /** Directions that drop frames silently, such as "1>2". */
   const dropped = new Set<string>();
   const received: string[] = [];
+  /** Directions of the relay frames that were sent. */
+  const sent: string[] = [];
   const link = (n: number | bigint): RelayLink => links[Number(n) - 1] ?? assert.fail();
   const links = ids.map((id) => {
     const send = (to: MemberId, frame: Uint8Array): boolean => {
       assert.ok(to !== idOf(old) || frame[1] !== FrameKind.relay, "version 1 gets no relay frames");
+      if (frame[1] === FrameKind.relay) sent.push(`${id}>${to}`);
       if (!dropped.has(`${id}>${to}`)) link(to).receive(id, frame);
       return true;
     };
@@ -49,7 +53,7 @@ function network(count: number, { old = 0, lostData = 0 } = {}) {
     for (let i = 0; i < ticks; i++) for (const each of links) each.tick();
     return link(1).route(idOf(2)).state;
   };
-  return { link, dropped, received, routeAfter };
+  return { link, dropped, received, sent, routeAfter };
 }
 
 test("all kinds of frames are relayed when one or both directions fail", () => {
@@ -66,6 +70,49 @@ test("all kinds of frames are relayed when one or both directions fail", () => {
     dropped.clear();
     assert.equal(routeAfter(5), "relayed", "the direct link must first stay up");
     assert.equal(routeAfter(timeoutTicks), "direct");
+  }
+});
+
+/** Three members, of which the first sends a heartbeat to the second in each tick. */
+function withHeartbeats() {
+  const { link, dropped, sent, routeAfter } = network(3);
+  const [leader, follower, term] = [idOf(1), idOf(2), Term(1)];
+  const send = (message: Message): void => {
+    const writer = new FrameWriter();
+    writer.add(message);
+    link(message.from).send(message.to, writer.finish());
+  };
+  link(2).onFrame = () =>
+    send({ kind: "heartbeatReply", from: follower, to: leader, term, readId: 0 });
+  /** @returns the routes from the leader and from the follower. */
+  const routesAfter = (ticks: number): string[] => {
+    for (let i = 0; i < ticks; i++) {
+      routeAfter(1);
+      send({ kind: "heartbeat", from: leader, to: follower, term, commit: LogIndex(0), readId: 0 });
+    }
+    return [link(1).route(follower).state, link(2).route(leader).state];
+  };
+  return { dropped, sent, routesAfter };
+}
+
+test("heartbeats replace the pings of a link, except those that measure the round trip", () => {
+  const { sent, routesAfter } = withHeartbeats();
+  routesAfter(timeoutTicks);
+  sent.length = 0;
+  assert.deepEqual(routesAfter(6 * timeoutTicks), ["direct", "direct"]);
+  assert.equal(sent.filter((direction) => direction === "1>2").length, 6, "3 pings and 3 pongs");
+});
+
+test("with heartbeats, both ends relay as early after a failure of either direction", () => {
+  for (const directions of [["1>2"], ["2>1"], ["1>2", "2>1"]]) {
+    for (let phase = 0; phase < 2 * timeoutTicks; phase++) {
+      const { dropped, routesAfter } = withHeartbeats();
+      routesAfter(30 + phase);
+      for (const direction of directions) dropped.add(direction);
+      assert.deepEqual(routesAfter(13), ["relayed", "relayed"], `${directions}, phase ${phase}`);
+      dropped.clear();
+      assert.deepEqual(routesAfter(15), ["direct", "direct"]);
+    }
   }
 });
 
