@@ -9,7 +9,7 @@ export interface CallMetadata {
    * @returns the first value of the header; undefined if it is missing.
    */
   metadata(name: string): string | undefined;
-  /** The user in the client's certificate; only for gRPC calls. */
+  /** The user in the client's certificate; not for calls of the JSON gateway. */
   commonName?(): string | undefined;
   /** Whether the caller is the program that runs the member, which needs no user. */
   readonly isOwner?: boolean;

@@ -1,5 +1,6 @@
 // Access rules of the gateway: Host names, against DNS rebinding (CVE-2018-1099), and origins of
 // web pages.
+import { isFromOtherPage } from "./clientCertificate.ts";
 import type { Fields, HttpRequest } from "./exchange.ts";
 
 export interface AccessRules {
@@ -35,6 +36,12 @@ export class SiteAccess {
     return this.#hosts.has(host) ? undefined : host;
   }
 
+  /** Whether a page would gain access through the browser's certificate. `*` does not allow that. */
+  hasDisallowedOrigin(request: HttpRequest): boolean {
+    if (!request.hasCertificate || this.#origins.has(request.header("origin") ?? "")) return false;
+    return isFromOtherPage((name) => request.header(name));
+  }
+
   /** Headers for every response to the request. */
   corsFields(request: HttpRequest): Fields {
     if (allows(this.#origins, "*")) return this.#forAll;
@@ -42,6 +49,9 @@ export class SiteAccess {
     return origin !== undefined && this.#origins.has(origin) ? corsFields(origin) : none;
   }
 }
+
+export const disallowedOriginText =
+  "A page of another origin may use a client certificate only if --cors lists that origin.\n";
 
 export const disallowedHostText = (host: string): string =>
   [

@@ -10,6 +10,8 @@ export interface HttpRequest {
   header(name: string): string | undefined;
   /** Whether the connection uses TLS, so that no web page of another site can be behind it. */
   readonly isSecure: boolean;
+  /** Whether the client was admitted because of its certificate. */
+  readonly hasCertificate?: boolean;
   /** The client's address; see `addressOf`. */
   readonly address: string;
 }

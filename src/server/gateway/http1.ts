@@ -6,6 +6,7 @@ import { Duplex, Readable } from "node:stream";
 import { addressOf } from "../../base/addressOf.ts";
 import { errMessageTooLarge } from "../../base/errors.ts";
 import { ByteBudget, immediateBytesMax } from "../../protocol/http2/limits.ts";
+import { certificateUsers } from "./clientCertificate.ts";
 import { badRequest, errBodyBacklog, rejectRequest } from "./errors.ts";
 import {
   type Fields,
@@ -175,6 +176,7 @@ export class Http1Server {
 
   #upgradeOf(httpRequest: HttpRequest): UpgradeHandler | undefined {
     if (!this.#gateway.isCall(httpRequest.path)) return this.#upgrades.get(httpRequest.path);
+    if (this.#gateway.hasDisallowedOrigin(httpRequest)) return undefined;
     return (request, socket, head) => this.#jsonSockets.accept(httpRequest, request, socket, head);
   }
 
@@ -341,6 +343,10 @@ class Http1Request implements HttpRequest {
 
   get isSecure(): boolean {
     return "encrypted" in this.#incoming.socket;
+  }
+
+  get hasCertificate(): boolean {
+    return certificateUsers.has(this.#incoming.socket);
   }
 
   get address(): string {

@@ -15,6 +15,8 @@ import {
 import { readTarget } from "./requestTarget.ts";
 import type { BodyConsumer, Gateway } from "./server.ts";
 
+type ConnectionFacts = Pick<HttpRequest, "isSecure" | "address" | "hasCertificate">;
+
 /**
  * @param origin `isSecure`: the connection uses TLS. As in etcd, the gateway then answers all
  * requests that are not gRPC; without TLS, gRPC answers those with unknown paths.
@@ -23,7 +25,7 @@ import type { BodyConsumer, Gateway } from "./server.ts";
 export function gatewayRoute(
   gateway: Gateway,
   head: RequestHead,
-  origin: Pick<HttpRequest, "isSecure" | "address">,
+  origin: ConnectionFacts,
 ): Route | undefined {
   const request = new Http2Request(head, origin);
   if (!origin.isSecure && !gateway.knows(request.path)) return undefined;
@@ -44,12 +46,14 @@ class Http2Request implements HttpRequest {
   readonly path: string;
   readonly query: URLSearchParams;
   readonly isSecure: boolean;
+  readonly hasCertificate: boolean;
   readonly address: string;
 
-  constructor(head: RequestHead, { isSecure, address }: Pick<HttpRequest, "isSecure" | "address">) {
+  constructor(head: RequestHead, { isSecure, address, hasCertificate = false }: ConnectionFacts) {
     const { path, query } = readTarget(head.path);
     this.#head = head;
     this.isSecure = isSecure;
+    this.hasCertificate = hasCertificate;
     this.address = address;
     this.method = head.method;
     this.path = path;

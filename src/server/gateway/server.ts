@@ -7,7 +7,12 @@ import type { MethodTable } from "../api/call.ts";
 import { isFiniteMethod } from "../api/finiteMethods.ts";
 import { DeadlineWheel, parseTimeoutMs } from "../grpc/deadlines.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
-import { type AccessRules, disallowedHostText, SiteAccess } from "./access.ts";
+import {
+  type AccessRules,
+  disallowedHostText,
+  disallowedOriginText,
+  SiteAccess,
+} from "./access.ts";
 import { CallEnvironment } from "./environment.ts";
 import { errBadTimeout, errMethodNotAllowed, errNotFound, rejectRequest } from "./errors.ts";
 import {
@@ -87,6 +92,10 @@ export class Gateway {
     return this.#access.disallowedHost(request) !== undefined;
   }
 
+  hasDisallowedOrigin(request: HttpRequest): boolean {
+    return this.#access.hasDisallowedOrigin(request);
+  }
+
   /** Whether the path belongs to a page or to the API. */
   knows(path: string): boolean {
     const clean = cleanPath(path);
@@ -111,6 +120,7 @@ export class Gateway {
     const disallowedHost = this.#access.disallowedHost(request);
     if (disallowedHost !== undefined)
       reply.respond(421, plainType, `${disallowedHostText(disallowedHost)}\n`);
+    else if (this.hasDisallowedOrigin(request)) reply.respond(403, plainType, disallowedOriginText);
     else if (request.path === "") reply.respond(400, plainType, "400 Bad Request");
     else if (request.method === "OPTIONS") reply.respond(200, [], "");
     else if (request.path === "*") reply.respond(400, [], "");

@@ -11,6 +11,7 @@ import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import { addressOf } from "../../base/addressOf.ts";
 import { heartbeatMs } from "../../protocol/batch/callBatch.ts";
+import { webSocketUser } from "../gateway/clientCertificate.ts";
 import { WebSockets } from "../gateway/webSockets.ts";
 import { defaultSessionLimits, type SessionLimits } from "./session.ts";
 import { postedBytesMax, type SessionPort } from "./sessionPort.ts";
@@ -57,7 +58,11 @@ export interface ClientSocketOptions {
    * Adds a client.
    * @returns a function that sends it a heartbeat.
    */
-  attach(port: SessionPort, limits: SessionLimits): { notifyLeader(): void };
+  attach(
+    port: SessionPort,
+    limits: SessionLimits,
+    request: IncomingMessage,
+  ): { notifyLeader(): void };
   /** Origins whose pages may connect, besides the member's own; "*": all. */
   readonly origins?: readonly string[];
   readonly limits?: Partial<ClientSocketLimits>;
@@ -100,7 +105,7 @@ export class ClientSocketServer {
   /** Handles an HTTP server's `upgrade` event. */
   accept(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     this.#sockets.accept(request, socket, head, (opened) => {
-      this.#open(opened, request.socket);
+      this.#open(opened, request);
       if (!(socket instanceof Socket)) return;
       // Node restarts this timer whenever the client reads a part of the data.
       socket.setTimeout(this.#limits.stallMsMax);
@@ -120,9 +125,10 @@ export class ClientSocketServer {
     this.#sockets.close();
   }
 
-  #open(socket: WebSocket, stream: Socket): void {
-    const port = overSocket(socket, this.#limits, addressOf(stream));
-    const session = this.#options.attach(port, this.#limits.session);
+  #open(socket: WebSocket, request: IncomingMessage): void {
+    const stream = request.socket;
+    const port = overSocket(socket, this.#limits, request);
+    const session = this.#options.attach(port, this.#limits.session, request);
     this.#connections.set(socket, { session, stream, bytesRead: 0, missedHeartbeats: 0 });
     socket.on("close", () => this.#connections.delete(socket));
     this.#heartbeat ??= setInterval(() => this.#onHeartbeat(), this.#limits.heartbeatMs).unref();
@@ -146,14 +152,19 @@ export class ClientSocketServer {
   }
 }
 
-function overSocket(socket: WebSocket, limits: ClientSocketLimits, address: string): SessionPort {
+function overSocket(
+  socket: WebSocket,
+  limits: ClientSocketLimits,
+  request: IncomingMessage,
+): SessionPort {
   let hasSpace = (): void => {};
   const onSent = (): void => {
     if (socket.bufferedAmount <= postedBytesMax) hasSpace();
     if (socket.isPaused && socket.bufferedAmount <= limits.pauseBytes / 2) socket.resume();
   };
   return {
-    address,
+    address: addressOf(request.socket),
+    commonName: webSocketUser(request),
     listen: (onBatch) =>
       void socket.on("message", (data: Buffer, isBinary: boolean) =>
         onBatch(isBinary ? data : undefined),

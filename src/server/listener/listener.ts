@@ -13,6 +13,7 @@ import { Http2Server } from "../../protocol/http2/server.ts";
 import type { RequestHandler } from "../../protocol/http2/stream.ts";
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import type { MethodTable } from "../api/call.ts";
+import { certificateUsers, hasRemoteCertificate } from "../gateway/clientCertificate.ts";
 import type { Http1Server } from "../gateway/http1.ts";
 import { gatewayRoute } from "../gateway/http2.ts";
 import type { Gateway } from "../gateway/server.ts";
@@ -324,8 +325,10 @@ export class Listener {
     kind: "http2" | "http1" | "garbage",
     { first, setup }: PendingConnection,
   ): void {
+    const user = setup.callerName ?? (hasRemoteCertificate(socket) ? "" : undefined);
+    if (user !== undefined) certificateUsers.set(socket, user);
     if (kind === "http2") {
-      this.#http2?.accept(socket, first, setup.callerName);
+      this.#http2?.accept(socket, first, user);
     } else if (kind === "garbage") {
       socket.destroy();
     } else if (this.#http1 !== undefined) {
@@ -375,10 +378,13 @@ function grpcOrGateway(grpc: GrpcServer, gateway: Gateway): RequestHandler {
     route(head, isSecure, caller) {
       // Do not pass the caller's name to JSON calls: the caller may be a proxy that uses its own
       // certificate for other users.
+      const { name, address } = caller;
       const json = isGrpc(head)
         ? undefined
-        : gatewayRoute(gateway, head, { isSecure, address: caller.address });
-      return json ?? grpc.route(head, isSecure, caller);
+        : gatewayRoute(gateway, head, { isSecure, address, hasCertificate: name !== undefined });
+      // A page can send a gRPC request with fetch(), and the browser adds its certificate.
+      const isFromPage = head.get("origin") !== undefined;
+      return json ?? grpc.route(head, isSecure, isFromPage ? { name: undefined, address } : caller);
     },
     reject(head, stream) {
       if (isGrpc(head)) grpc.reject(head, stream);

@@ -280,6 +280,10 @@ export class Session implements CallVisitor, CallOwner {
     return this.#port.address ?? "";
   }
 
+  get commonName(): string | undefined {
+    return this.#port.commonName;
+  }
+
   get responseBytesMax(): number {
     return this.#limits.responseBytesMax;
   }

@@ -11,6 +11,7 @@ import { errResponseBacklog } from "../grpc/errors.ts";
 export interface CallOwner {
   readonly isOwner: boolean;
   readonly address: string;
+  readonly commonName: string | undefined;
   readonly responseBytesMax: number;
   /** Like `UnaryCall.mustWait`. */
   mustWait(id: number, isLong: boolean, read: CapacityWaiter): boolean;
@@ -70,6 +71,10 @@ export class SessionCall implements UnaryCall {
 
   metadata(name: string): string | undefined {
     return this.#owner.header(name);
+  }
+
+  commonName(): string | undefined {
+    return this.#owner.commonName;
   }
 
   respond(message: Uint8Array): void {
@@ -152,6 +157,10 @@ export class SessionStream implements StreamCall {
   metadata(name: string): string | undefined {
     if (name === "hasleader" && this.#requiresLeader) return "true";
     return this.#owner.header(name);
+  }
+
+  commonName(): string | undefined {
+    return this.#owner.commonName;
   }
 
   write(message: Uint8Array): boolean {

@@ -11,6 +11,8 @@ export interface SessionPort {
   readonly isOwner?: boolean;
   /** The client's address as `host:port`. */
   readonly address?: string;
+  /** The user that the client's certificate identifies. */
+  readonly commonName?: string | undefined;
   /**
    * Starts delivery, including batches that arrived before. Anything except bytes is passed as
    * undefined.

@@ -1,0 +1,37 @@
+// Decides which HTTP requests may use the client certificate of their connection. A browser presents
+// its certificate for the requests of any page, and a reverse proxy for those of any client.
+import type { IncomingMessage } from "node:http";
+import type { Duplex } from "node:stream";
+import type { TLSSocket } from "node:tls";
+import { remoteFields } from "../tls/remoteCertificate.ts";
+
+type HeaderLookup = (name: string) => string | undefined;
+
+/** Connections with a verified certificate, and its user; "" if it identifies none. */
+export const certificateUsers = new WeakMap<Duplex, string>();
+
+export const hasRemoteCertificate = (socket: Duplex): boolean =>
+  "authorized" in socket && remoteFields(socket as TLSSocket) !== undefined;
+
+const proxyHeaders = ["forwarded", "x-forwarded-for", "x-real-ip", "via"];
+
+const isProxied = (header: HeaderLookup): boolean =>
+  proxyHeaders.some((name) => header(name) !== undefined);
+
+/** Browsers send `Origin` with every POST request and WebSocket handshake. */
+function isCrossOrigin(header: HeaderLookup): boolean {
+  const origin = header("origin");
+  return origin !== undefined && origin !== `https://${header("host")}`;
+}
+
+/** Whether a browser presented its certificate for a page of another origin. */
+export const isFromOtherPage = (header: HeaderLookup): boolean =>
+  isCrossOrigin(header) && header("sec-fetch-site") !== "same-origin" && !isProxied(header);
+
+/** The user of a WebSocket without a token. Origins that `--cors` allows are no exception. */
+export function webSocketUser({ socket, headers }: IncomingMessage): string | undefined {
+  const header: HeaderLookup = (name) => headers[name]?.toString();
+  return isCrossOrigin(header) || isProxied(header)
+    ? undefined
+    : certificateUsers.get(socket) || undefined;
+}
