@@ -9,6 +9,7 @@ export type { Election, Leadership } from "./client/concurrency/election.ts";
 export type { Lease, LeaseOptions, TimeToLive } from "./client/concurrency/lease.ts";
 export type { Lock, LockOptions, LockOptions as HoldOptions } from "./client/concurrency/lock.ts";
 export { type ConnectOptions, connect } from "./client/connect.ts";
+export { connectFromEnv } from "./client/connectFromEnv.ts";
 export type {
   CallOptions,
   ClientOptions,

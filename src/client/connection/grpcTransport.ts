@@ -46,10 +46,21 @@ export function dialGrpc(
   whenClosed(listener, timer.stop);
   const origin = new URL(url);
   const { signal } = listener;
+  const onEarlyClose = async (reason: string): Promise<void> => {
+    if (signal.aborted) return;
+    const { explainEarlyClose } = await import("./tlsMismatch.ts");
+    listener.onClose(await explainEarlyClose(origin, reason, { socketPath, tls, signal }));
+  };
   dial(origin, { socketPath, tls: { ALPNProtocols: ["h2"], ...tls }, signal }).then(
-    (socket) => new GrpcTransport(socket, origin, listener, timer.stop),
+    (socket) => new GrpcTransport(socket, origin, listener, { onOpen: timer.stop, onEarlyClose }),
     (error) => listener.onClose(reasonOf(error)),
   );
+}
+
+interface HandshakeEvents {
+  onOpen(): void;
+  /** The connection ended before the server sent its settings. */
+  onEarlyClose(reason: string): Promise<void>;
 }
 
 class GrpcTransport implements Transport {
@@ -63,18 +74,24 @@ class GrpcTransport implements Transport {
   /** Defined once the transport is open. */
   #pingTimer: { stop(): void } | undefined;
 
-  constructor(socket: Socket, url: URL, listener: TransportListener, onOpen: () => void) {
+  constructor(socket: Socket, url: URL, listener: TransportListener, events: HandshakeEvents) {
     this.#socket = socket;
     this.#url = url;
     this.#listener = listener;
     socket.on("data", () => listener.onActivity());
-    socket.on("error", (error) => listener.onClose(reasonOf(error)));
-    socket.on("close", () => listener.onClose("the server closed the connection"));
+    let isClosed = false;
+    const onClose = (reason: string): void => {
+      if (this.#pingTimer !== undefined) listener.onClose(reason);
+      else if (!isClosed) events.onEarlyClose(reason).catch(() => listener.onClose(reason));
+      isClosed = true;
+    };
+    socket.on("error", (error) => onClose(reasonOf(error)));
+    socket.on("close", () => onClose("the server closed the connection"));
     // Any TCP server accepts the connection, but only an HTTP/2 server sends settings.
     const onSettings = (): void => {
       if (this.#pingTimer !== undefined) return;
       this.#schedulePing();
-      onOpen();
+      events.onOpen();
       listener.onOpen(this);
     };
     this.#client = new Http2Client(socket, onSettings, () => this.#onGoAway());
@@ -224,6 +241,7 @@ const systemErrors: Readonly<Record<string, string>> = {
   EHOSTUNREACH: "no route to host",
   ENOENT: "no such socket",
   ENOTFOUND: "no such host",
+  ERR_SSL_WRONG_VERSION_NUMBER: "the port does not use TLS",
 };
 
 const draining = { code: StatusCode.unavailable, message: "the connection is draining" };

@@ -16,7 +16,12 @@ export const dialNode =
       const { openWebSocket } = await import("./nodeWebSocket.ts");
       const error = await openWebSocket(isWebSocketOnly ? url : webSocketUrl(url), listener, tls);
       if (error === undefined) return;
-      if (isWebSocketOnly) throw error;
+      if (isWebSocketOnly) {
+        if (!("code" in error) || error.code !== "ECONNRESET") throw error;
+        const { explainEarlyClose } = await import("./tlsMismatch.ts");
+        const options = { tls, signal: listener.signal };
+        throw new Error(await explainEarlyClose(new URL(url), error.message, options));
+      }
       const { dialGrpc } = await import("./grpcTransport.ts");
       dialGrpc(url, listener, { tls });
     } catch (error) {

@@ -1,0 +1,50 @@
+// Connects with the settings that etcdctl reads from its environment variables.
+import type { Client } from "./client.ts";
+import { type ConnectOptions, connect } from "./connect.ts";
+import type { Credentials } from "./connection/channel.ts";
+import type { TlsOptions } from "./connection/tlsOptions.ts";
+
+type Variables = Readonly<Record<string, string | undefined>>;
+
+/**
+ * Like `connect`, with `ETCDCTL_ENDPOINTS`, `ETCDCTL_CACERT`, `ETCDCTL_CERT`, `ETCDCTL_KEY`,
+ * `ETCDCTL_USER` and `ETCDCTL_PASSWORD`, as `quorlet credentials` and `quorlet dev` print them.
+ *
+ * @param options take precedence over the variables.
+ * @throws {TypeError} if a required variable is missing; an Error if a file cannot be read.
+ */
+export function connectFromEnv(options: ConnectOptions = {}, env: Variables = process.env): Client {
+  if (!env.ETCDCTL_ENDPOINTS) throw new TypeError("ETCDCTL_ENDPOINTS must be set");
+  const tls = { ...tlsOf(env), ...options.tls };
+  return connect(env.ETCDCTL_ENDPOINTS, {
+    ...(options.user === undefined && credentialsOf(env, options.password)),
+    ...options,
+    ...(Object.keys(tls).length > 0 && { tls }),
+  });
+}
+
+function tlsOf(env: Variables): TlsOptions {
+  if (!env.ETCDCTL_CERT !== !env.ETCDCTL_KEY)
+    throw new TypeError("ETCDCTL_CERT and ETCDCTL_KEY must be set together");
+  const read = (name: string): Buffer => {
+    try {
+      return process.getBuiltinModule("node:fs").readFileSync(env[name] ?? "");
+    } catch (cause) {
+      throw new Error(`${name} must be the path of a readable file: ${cause}`, { cause });
+    }
+  };
+  return {
+    ...(env.ETCDCTL_CACERT && { ca: read("ETCDCTL_CACERT") }),
+    ...(env.ETCDCTL_CERT && { cert: read("ETCDCTL_CERT"), key: read("ETCDCTL_KEY") }),
+  };
+}
+
+function credentialsOf(env: Variables, given: string | undefined): Credentials | undefined {
+  const { ETCDCTL_USER: user, ETCDCTL_PASSWORD: password } = env;
+  if (!user) return undefined;
+  if (password) return { user, password };
+  const at = user.indexOf(":");
+  if (at !== -1) return { user: user.slice(0, at), password: user.slice(at + 1) };
+  if (given !== undefined) return { user, password: given };
+  throw new TypeError("ETCDCTL_USER must be NAME:PASSWORD unless ETCDCTL_PASSWORD is set");
+}
