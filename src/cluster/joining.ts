@@ -2,6 +2,7 @@
 // flags say. With a new directory, the member is one of the initial members according to its flags,
 // or was added to a running cluster, which then provides its id.
 import { MemberId } from "../base/brand.ts";
+import { shellWord } from "../base/shellWord.ts";
 import { StartError } from "../base/startError.ts";
 import { linkUrl } from "../server/host/address.ts";
 import type { PeerTls } from "../server/tls/peerTls.ts";
@@ -50,7 +51,9 @@ function returning(wanted: WantedMember, marker: DataMarker): PlannedMember {
   const [own, another] = members.filter(({ removed }) => removed !== true);
   if (own === undefined || another !== undefined) {
     const names = members.map((member) => member.name).join(", ");
-    throw new StartError(`${dataDir} holds the members ${names}: start them with quorlet dev`);
+    throw new StartError(
+      `${dataDir} holds the members ${names}: start them with quorlet dev --data-dir ${shellWord(dataDir)}`,
+    );
   }
   const self = { ...own, name, peerUrls };
   const configured = seedMembers(wanted.members, tokenFor(wanted.token, begunWith));

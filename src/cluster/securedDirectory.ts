@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { readdir, realpath } from "node:fs/promises";
 import path from "node:path";
+import { shellWord } from "../base/shellWord.ts";
 import { StartError } from "../base/startError.ts";
 import { isInUse, nestedName, pkiName, stateDirectory } from "../storage/directory/dataDir.ts";
 import { readJson, writeFileDurably } from "../storage/jsonFile.ts";
@@ -22,7 +23,7 @@ export async function isSecured(dataDir: string): Promise<boolean> {
     const parent = path.dirname(inner);
     if (path.basename(inner) === nestedName && (await hasKeys(parent))) {
       throw new StartError(
-        `${dataDir} is part of a data directory that requires mutual TLS: run quorlet --data-dir ${parent}`,
+        `${dataDir} is part of a data directory that requires mutual TLS: run quorlet --data-dir ${shellWord(parent)}`,
       );
     }
   }

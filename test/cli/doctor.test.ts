@@ -1,11 +1,18 @@
 // The command doctor against Quorlet and etcd, and its diagnosis of given states.
 import assert from "node:assert/strict";
+import { cpSync } from "node:fs";
 import { test } from "node:test";
 import { ProcessCluster } from "../../bench/harness/processCluster.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { diagnose } from "../../src/cli/doctor/diagnosis.ts";
 import { reportLines } from "../../src/cli/doctor/report.ts";
 import type { MemberState, Status } from "../../src/cli/doctor/survey.ts";
 import { Cluster } from "../../src/quorlet.ts";
+import {
+  instanceHeader,
+  instancesMax,
+  PeerInstances,
+} from "../../src/server/transport/instances.ts";
 import { findEtcd, noEtcdReason } from "../support/etcd.ts";
 import { noWarmUp } from "../support/server.ts";
 import { retryTransient } from "../support/turns.ts";
@@ -98,7 +105,7 @@ test("each fault is reported as one problem", () => {
     [{ quotaPercent: 91 }, /91% of its quota/],
     [{ version: "0.9.0" }, /different versions/],
     [{ peerCertificateDays: -1 }, /has expired/],
-    [{ errors: ["memberID:1 alarm:NOSPACE "] }, /NOSPACE.*alarm disarm/],
+    [{ errors: ["memberID:1 alarm:NOSPACE "] }, /^m1 has raised the alarm NOSPACE.*alarm disarm/],
     [{ links: { 3: { state: "relayed" } } }, /between m1 and m3 is relayed/],
   ];
   for (const [status, expected] of rows) {
@@ -106,6 +113,54 @@ test("each fault is reported as one problem", () => {
     assert.match(problems.flatMap(Object.values).join(" "), expected);
     assert.ok(problems.length <= 1, `${expected}`);
   }
+});
+
+test("a setting that differs is reported with the value of each member that has it", () => {
+  const members = membersWith({}, 4).map((member, at) => {
+    const settings = at === 3 ? {} : { "max-txn-ops": at === 0 ? "5" : "128", "max-learners": "1" };
+    return { ...member, status: { ...(member.status as Status), settings } };
+  });
+  assert.deepEqual(
+    diagnose(members).problems.map(({ problem }) => problem),
+    ["--max-txn-ops differs between the members: 5 on m1; 128 on m2, m3."],
+  );
+});
+
+test("a second instance of a member is reported, but not its instance before a restart", () => {
+  const problemsAt = (earliestMs: number): string => {
+    const [, ...others] = membersWith({}).map((member) => ({
+      ...member,
+      status: { ...(member.status as Status), peerInstances: [{ peer: "1", id: "b", earliestMs }] },
+    }));
+    const first = membersWith({ instance: { id: "a", latestMs: 1_000 } }).slice(0, 1);
+    return diagnose([...first, ...others])
+      .problems.map(({ problem }) => problem)
+      .join();
+  };
+  assert.equal(problemsAt(900), "");
+  assert.match(
+    problemsAt(1_100),
+    /^Two copies of m1 are running: .* connects to m2 with its ID\.$/,
+  );
+});
+
+test("doctor reports two copies of a member at two endpoints", async () => {
+  const [dataDir, copyDir] = [tempDir(), tempDir()];
+  await (await Cluster.start({ members: 1, dataDir })).close();
+  cpSync(dataDir, copyDir, { recursive: true });
+  await using original = await Cluster.start({ members: 1, dataDir });
+  await using copy = await Cluster.start({ members: 1, dataDir: copyDir });
+  const args = ["doctor", `--endpoints=${original.endpoints},${copy.endpoints}`];
+  assert.match((await ownCtl({ tool: "quorlet", args })).stdout, /Two copies of m1 are running/);
+  const { stdout } = await ownCtl({ tool: "quorlet", args: [...args, "-w", "json"] });
+  assert.equal(JSON.parse(stdout).members[0].status.settings["max-txn-ops"], "128");
+});
+
+test("a member remembers a limited number of peer instances", () => {
+  const instances = new PeerInstances();
+  for (let i = 0; i <= instancesMax; i++)
+    instances.onHandshake("1", { [instanceHeader]: `${i}`.padStart(16, "0") });
+  assert.equal(instances.recent.length, instancesMax);
 });
 
 test("a voter under log repair is reported and does not count towards fault tolerance", () => {

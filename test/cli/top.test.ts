@@ -17,6 +17,7 @@ test("top shows a learner, and a member without a quorum", async () => {
       `${text}`,
     );
   await shows(/ learner .*\nENDPOINT .* BATCH +WAITING +LOOP/s);
+  await shows(/ leader +0\.\d+\.\d+ /);
   await cluster.members[1]?.kill();
   await shows(new RegExp(`${cluster.endpoints[0]} +\\w+ +(leader|follower) .*cannot read: `, "s"));
 });

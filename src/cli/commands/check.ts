@@ -1,5 +1,6 @@
 // The commands check perf and check datascale, which measure throughput and memory use.
 
+import { shellWord } from "../../base/shellWord.ts";
 import type { Client } from "../../client/client.ts";
 import { rangeOf } from "../../client/requests.ts";
 import { bytesOf } from "../byteStrings.ts";
@@ -114,7 +115,10 @@ interface Opened {
 }
 
 /** @throws {Failure} if the prefix has keys, since the check would delete them. */
-async function open(call: Pick<Call, "cluster" | "client">, prefix: string): Promise<Opened> {
+async function open(
+  call: Pick<Call, "cluster" | "client" | "tool">,
+  prefix: string,
+): Promise<Opened> {
   const cluster = await call.cluster();
   const { key, rangeEnd } = rangeOf({ prefix: bytesOf(prefix) });
   const { message } = await callMethod(cluster, "/etcdserverpb.KV/Range", {
@@ -124,7 +128,7 @@ async function open(call: Pick<Call, "cluster" | "client">, prefix: string): Pro
   });
   if (message.number("count") === 0) return { cluster, client: await call.client() };
   throw new Failure(
-    `prefix ${quoted(prefix)} has keys. Delete with etcdctl del --prefix ${prefix} first`,
+    `prefix ${quoted(prefix)} has keys. Delete with ${call.tool} del --prefix ${shellWord(prefix)} first`,
     ExitCode.invalidInput,
   );
 }

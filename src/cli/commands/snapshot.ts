@@ -8,7 +8,10 @@ import { EtcdError } from "../../base/errors.ts";
 import { SnapshotFile, SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
 import { BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { syncParent } from "../../storage/syncDirectory.ts";
+import { callMethod } from "../callMethod.ts";
+import type { Cluster } from "../cluster.ts";
 import { command } from "../command.ts";
+import type { CommandIo } from "../environment.ts";
 import { ExitCode, Failure, onlyArgument } from "../failure.ts";
 import { sizeText } from "../goText.ts";
 import { Message } from "../message.ts";
@@ -21,10 +24,35 @@ const sumBytes = 32;
 export const save = command({}, async ({ words, io, ...call }) => {
   const path = onlyArgument(words, "snapshot save expects one argument");
   const cluster = await call.cluster();
-  if (cluster.endpoints.length !== 1) {
+  if (cluster.endpoints.length === 1) await saveFrom(cluster, path, io);
+  else if (call.tool === "quorlet") {
+    const members = cluster.endpoints.map((endpoint) => cluster.at(endpoint));
+    try {
+      await saveFrom(await currentMember(members), path, io);
+    } finally {
+      for (const member of members) member.close();
+    }
+  } else {
     const named = cluster.endpoints.join(" ");
     throw interrupted(`snapshot must be requested to one selected node, not multiple [${named}]`);
   }
+});
+
+/** A member that completes a linearizable read has applied every acknowledged write. */
+function currentMember(members: readonly Cluster[]): Promise<Cluster> {
+  const reads = members.map(async (member) => {
+    await callMethod(member, "/etcdserverpb.KV/Range", { key: "health", count_only: true });
+    return member;
+  });
+  return Promise.any(reads).catch(({ errors }: AggregateError) => {
+    const reasons = [...new Set(errors.map(({ message }: Error) => message))].join("; ");
+    throw interrupted(
+      `no endpoint is known to be up to date: ${reasons}\nWithout a quorum, select one member with --endpoints.`,
+    );
+  });
+}
+
+async function saveFrom(cluster: Cluster, path: string, io: CommandIo): Promise<void> {
   const part = `${path}.part`;
   const file = await open(part, "w", 0o600).catch((error: unknown) => {
     throw interrupted(`could not open ${part} (${systemText(error)})`);
@@ -46,7 +74,7 @@ export const save = command({}, async ({ words, io, ...call }) => {
     throw error instanceof Error && "syscall" in error ? interrupted(systemText(error)) : error;
   }
   io.write(`Snapshot saved at ${path}\n`);
-});
+}
 
 async function receive(
   parts: AsyncIterable<Uint8Array>,

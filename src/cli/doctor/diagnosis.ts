@@ -1,4 +1,5 @@
 // Derives a cluster's fault tolerance and its problems from the state of its members.
+import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
 import type { MemberState, Status } from "./survey.ts";
 
 const syncMsMax = 100;
@@ -10,7 +11,8 @@ const certificateDaysMin = 14;
 const quotaPercentMax = 80;
 
 type Members = readonly MemberState[];
-type Problem = { readonly problem: string; readonly remedy: string };
+/** Formats a subcommand so that it can be run as printed. */
+type CommandText = (words: string) => string;
 
 export type Diagnosis = {
   readonly members: Members;
@@ -19,12 +21,14 @@ export type Diagnosis = {
   readonly problems: readonly Problem[];
 };
 
-export function diagnose(members: Members): Diagnosis {
+/** @param flags the connection flags that a suggested command needs. */
+export function diagnose(members: Members, flags: readonly string[] = []): Diagnosis {
+  const commandText: CommandText = (words) => `"${["quorlet", words, ...flags].join(" ")}"`;
   const voters = members.filter(({ isLearner }) => !isLearner);
   const working = voters.filter((voter) => isWorking(voter, members));
   const failuresTolerated = toleranceOf(working, Math.floor(voters.length / 2) + 1);
   const problems = members.flatMap((member) => [
-    ...memberProblems(member, members),
+    ...memberProblems(member, members, commandText),
     ...linkProblems(member, members),
   ]);
   if (failuresTolerated < 0) {
@@ -35,6 +39,8 @@ export function diagnose(members: Members): Diagnosis {
         : "Restart or reconnect the other voters. If a majority is permanently lost, restore a snapshot.",
     });
   }
+  problems.unshift(...copyProblems(members));
+  problems.push(...settingProblems(members));
   const versions = new Set(members.flatMap(({ status }) => status?.version ?? []));
   if (versions.size > 1) {
     problems.push({
@@ -88,7 +94,11 @@ function toleranceOf(voters: Members, quorum: number): number {
   );
 }
 
-function* memberProblems(member: MemberState, members: Members): Generator<Problem> {
+function* memberProblems(
+  member: MemberState,
+  members: Members,
+  commandText: CommandText,
+): Generator<Problem> {
   const { name, status, error } = member;
   if (status === undefined) {
     yield {
@@ -101,6 +111,7 @@ function* memberProblems(member: MemberState, members: Members): Generator<Probl
   }
   const { syncMs = 0, quotaPercent = 0, writeObstacle } = status;
   const [lag, skewMs = 0] = [lagOf(status, members), skewMsOf(status, members)];
+  const freeSpace = freeSpaceRemedy(status, commandText);
   const checks: readonly (readonly [failed: boolean, problem: string, remedy: string])[] = [
     [
       writeObstacle === "disk stalled",
@@ -139,19 +150,33 @@ function* memberProblems(member: MemberState, members: Members): Generator<Probl
   for (const text of status.errors) {
     // Every member reports every alarm.
     const first = members.find((other) => other.status?.errors.includes(text));
-    if (first === member || !text.includes("alarm:"))
-      yield { problem: `${name} reports: ${text.trim()}.`, remedy: remedyOf(text) };
+    const [, id, alarm] = /memberID:(\d+)\s+alarm:(\w+)/.exec(text) ?? [];
+    const remedy = remedyOf(text, { freeSpace, disarm: commandText("alarm disarm") });
+    if (id === undefined) yield { problem: `${name} reports: ${text.trim()}.`, remedy };
+    else if (first === member) {
+      const hex = BigInt(id).toString(16);
+      const owner = members.find((other) => other.id === hex)?.name ?? `Member ${hex}`;
+      yield { problem: `${owner} has raised the alarm ${alarm}.`, remedy };
+    }
   }
   yield* expiryProblems(`A certificate of ${name}'s client port`, status.clientCertificateDays);
   yield* expiryProblems(`The peer certificate of ${name}`, status.peerCertificateDays);
 }
 
-const freeSpace = 'Run "quorlet compaction" and "quorlet defrag", or raise --quota-backend-bytes.';
+function freeSpaceRemedy({ compactableRevision }: Status, commandText: CommandText): string {
+  const defrag = commandText("defrag --cluster");
+  if (compactableRevision === undefined)
+    return `Raise --quota-backend-bytes, or delete keys and run doctor again. ${defrag} reclaims free pages.`;
+  const compaction = commandText(`compaction ${compactableRevision} --physical`);
+  return `Raise --quota-backend-bytes, or discard the history of all keys with ${compaction} and ${defrag}.`;
+}
 
-function remedyOf(error: string): string {
-  if (error.includes("NOSPACE")) return `${freeSpace} Then run "quorlet alarm disarm".`;
-  if (error.includes("CORRUPT"))
-    return 'Replace the member that the alarm names, then run "quorlet alarm disarm".';
+function remedyOf(
+  error: string,
+  { freeSpace, disarm }: Record<"freeSpace" | "disarm", string>,
+): string {
+  if (error.includes("NOSPACE")) return `${freeSpace} Then run ${disarm}.`;
+  if (error.includes("CORRUPT")) return `Replace that member, then run ${disarm}.`;
   if (isRepairError(error))
     return "Keep the other voters running until the leader has repaired it. Its log names the cause: a damaged disk, or a restored older copy of its data.";
   return "Check its log and its links to the other voters.";

@@ -29,8 +29,20 @@ export function reportLines({
   }
   if (problems.length === 0) lines.push("No problems found.");
   for (const { problem, remedy } of problems)
-    lines.push("", `Problem: ${wrap(escapeControls(problem), 9)}`, `Remedy:  ${wrap(remedy, 9)}`);
+    lines.push(
+      "",
+      `Problem: ${wrap(escapeControls(problem), 9)}`,
+      `Remedy:  ${wrapRemedy(remedy)}`,
+    );
   return lines;
+}
+
+/** A command stays on one line, so that it can be copied. */
+function wrapRemedy(remedy: string): string {
+  const joined = escapeControls(remedy).replace(/"quorlet [^"]*"/g, (text) =>
+    text.replaceAll(" ", "\0"),
+  );
+  return wrap(joined, 9).replaceAll("\0", " ");
 }
 
 function memberRow(member: MemberState, members: readonly MemberState[]): readonly string[] {

@@ -5,7 +5,7 @@ import type { Cluster } from "../cluster.ts";
 import { Failure } from "../failure.ts";
 import type { Message } from "../message.ts";
 import type { Page } from "../page.ts";
-import { samplesOf } from "../top/samples.ts";
+import { releaseOf, samplesOf } from "../top/samples.ts";
 
 const linkStates = ["direct", "relayed", "down"] as const;
 const writeObstacles = ["disk stalled", "disk full", "commit stalled"] as const;
@@ -23,6 +23,18 @@ export type Status = {
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly errors: readonly string[];
+  /** The current revision; undefined if all history before it is already compacted. */
+  readonly compactableRevision?: number | undefined;
+  /** The values of the flags that all members should share. */
+  readonly settings?: Readonly<Record<string, string>>;
+  /** Identifies this start of the member, which happened before `latestMs` by the local clock. */
+  readonly instance?: { readonly id: string; readonly latestMs: number } | undefined;
+  /** The instances of peers that dialled this member recently, after `earliestMs`. */
+  readonly peerInstances?: readonly {
+    readonly peer: string;
+    readonly id: string;
+    readonly earliestMs: number;
+  }[];
   /** Why writes through this member make no progress. */
   readonly writeObstacle?: (typeof writeObstacles)[number] | undefined;
   /** By the peer's ID. */
@@ -42,6 +54,8 @@ export type MemberState = {
   readonly name: string;
   readonly isLearner: boolean;
   readonly status?: Status;
+  /** Set if several instances of this member respond: one URL of each. */
+  readonly copyUrls?: readonly string[];
   /** Why there is no status. */
   readonly error?: string;
 };
@@ -59,6 +73,8 @@ export async function survey(cluster: Cluster): Promise<readonly MemberState[]> 
     ...members.flatMap((one) => one.texts("clientURLs")),
   ]);
   const statuses = new Map<string, Status>();
+  /** By member, and by instance. */
+  const instanceUrls = new Map<string, Map<string, string>>();
   const errors = new Map<string, string>();
   const read = async (url: string): Promise<void> => {
     const member = cluster.at(url);
@@ -68,7 +84,12 @@ export async function survey(cluster: Cluster): Promise<readonly MemberState[]> 
       const metrics = await member.page("/metrics");
       const readiness = await member.page("/readyz/linearizable_read");
       const writeObstacle = writeObstacles.find((reason) => readiness?.text.includes(reason));
-      statuses.set(id, { ...statusOf(status, metrics, { id, ids }), writeObstacle });
+      // Behind a load balancer, the page may be that of another member.
+      const isOwnPage = metrics?.text.includes(`etcd_server_id{server_id="${id}"}`);
+      const compared = metrics && isOwnPage ? comparedValuesOf(metrics) : {};
+      statuses.set(id, { ...statusOf(status, metrics, { id, ids }), ...compared, writeObstacle });
+      if (compared.instance)
+        instanceUrls.set(id, (instanceUrls.get(id) ?? new Map()).set(compared.instance.id, url));
     } catch (error) {
       if (!(error instanceof EtcdError || error instanceof Failure)) throw error;
       errors.set(url, error.message);
@@ -86,7 +107,14 @@ export async function survey(cluster: Cluster): Promise<readonly MemberState[]> 
       ? (errors.get(url) ?? `${url} leads to another member`)
       : "it has never started";
     const name = member.text("name") || id;
-    return { id, name, isLearner: member.flag("isLearner"), ...(status ? { status } : { error }) };
+    const copyUrls = [...(instanceUrls.get(id)?.values() ?? [])].sort();
+    return {
+      id,
+      name,
+      isLearner: member.flag("isLearner"),
+      ...(status ? { status } : { error }),
+      ...(copyUrls.length > 1 && { copyUrls }),
+    };
   });
   return states.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
 }
@@ -97,22 +125,46 @@ function statusOf(
   { id, ids }: { readonly id: string; readonly ids: readonly string[] },
 ): Status {
   const { values } = samplesOf(page?.text ?? "", 0);
-  const release = /^quorlet_build_info\{version="(.+)"/m.exec(page?.text ?? "")?.[1];
+  const { revision } = headerOf(message);
+  const compacted = values.get("etcd_debugging_mvcc_compact_revision") ?? 0;
   const usedBytes = values.get("quorlet_quota_used_bytes") ?? message.number("dbSize");
   const quotaBytes = finite(values.get("etcd_server_quota_backend_bytes") ?? 0) ?? 0;
   const peers = page ? ids.filter((peer) => peer !== id) : [];
   return {
     leader: message.id("leader").toString(16),
-    version: release ?? message.text("version"),
+    version: releaseOf(page?.text ?? "") ?? message.text("version"),
     commitIndex: message.number("raftIndex"),
     appliedIndex: message.number("raftAppliedIndex"),
     errors: message.texts("errors"),
+    compactableRevision: revision > compacted ? revision : undefined,
     links: Object.fromEntries(peers.map((peer) => [peer, linkOf(values, id, peer)])),
     syncMs: meanMs(values, "etcd_disk_wal_fsync_duration_seconds"),
     quotaPercent: quotaBytes > 0 ? (100 * usedBytes) / quotaBytes : undefined,
     clockOffsetMs: page && clockOffsetOf(page, msOf(values, "quorlet_time_seconds")),
     clientCertificateDays: daysUntil(page?.certificateExpiryMs),
     peerCertificateDays: daysUntil(msOf(values, "quorlet_peer_certificate_expiry_seconds")),
+  };
+}
+
+/** Members report ages, which are converted to the local clock, so that clock skew does not matter. */
+function comparedValuesOf({
+  text,
+  sentMs,
+  receivedMs,
+}: Page): Pick<Status, "settings" | "instance" | "peerInstances"> {
+  const settings = text.matchAll(/^quorlet_setting_info\{flag="([\w-]+)",value="(.*)"\} 1$/gm);
+  const [, id, age] = /^quorlet_instance_age_seconds\{id="(\w+)"\} (\S+)$/m.exec(text) ?? [];
+  const peers = text.matchAll(
+    /^quorlet_peer_handshake_age_seconds\{peer="(\w+)",id="(\w+)"\} (\S+)$/gm,
+  );
+  return {
+    settings: Object.fromEntries([...settings].map(([, flag, value]) => [flag, value])),
+    instance: id === undefined ? undefined : { id, latestMs: receivedMs - 1_000 * Number(age) },
+    peerInstances: [...peers].map(([, peer = "", id = "", age]) => ({
+      peer,
+      id,
+      earliestMs: sentMs - 1_000 * Number(age),
+    })),
   };
 }
 

@@ -3,7 +3,7 @@
 import { EtcdError } from "../../base/errors.ts";
 import { callMethod, headerOf } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
-import { type Samples, samplesOf } from "./samples.ts";
+import { releaseOf, type Samples, samplesOf } from "./samples.ts";
 
 export interface MemberStatus {
   readonly endpoint: string;
@@ -34,7 +34,7 @@ export async function readStatus(member: Cluster, endpoint: string): Promise<Mem
     endpoint,
     id: memberId,
     role: message.id("leader") === memberId ? "leader" : follower,
-    version: message.text("version"),
+    version: releaseOf(page) ?? message.text("version"),
     term: message.number("raftTerm"),
     index: message.number("raftIndex"),
     applied: message.number("raftAppliedIndex"),

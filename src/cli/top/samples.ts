@@ -16,6 +16,10 @@ export function samplesOf(page: string, atMs: number): Samples {
   return { atMs, values };
 }
 
+/** Quorlet's release, since the Status call reports the version of etcd's API; undefined for etcd. */
+export const releaseOf = (page: string): string | undefined =>
+  /^quorlet_build_info\{version="(.+)"/m.exec(page)?.[1];
+
 /** Each method gives NaN for what a page lacks, and for a counter that a restart has set back. */
 export class Trend {
   readonly #now: Samples;

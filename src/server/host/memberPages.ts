@@ -12,8 +12,7 @@ import { textPage } from "../gateway/pages.ts";
 import type { Page } from "../gateway/server.ts";
 import { GrpcStats } from "../grpc/stats.ts";
 import { CountedLink } from "../metrics/countedLink.ts";
-import type { GatedChecks } from "../metrics/features.ts";
-import { MetricsPage } from "../metrics/page.ts";
+import { MetricsPage, type MetricsSources } from "../metrics/page.ts";
 import { metricsContentType } from "../metrics/text.ts";
 import { DiskCounters, slowSyncMs, timedDisk } from "../metrics/timedDisk.ts";
 import type { MeshEndpoint } from "./control.ts";
@@ -27,6 +26,7 @@ export class MemberPages {
   readonly #health = new HealthCounters();
   #link: CountedLink | undefined;
   #metrics: MetricsPage | undefined;
+  #leaderSinceMs: number | undefined;
 
   constructor(
     log: Log,
@@ -62,6 +62,12 @@ export class MemberPages {
   /** Call it after each change of role. */
   onRole(isLeader: boolean): void {
     if (this.#link !== undefined) this.#link.isLeader = isLeader;
+    this.#leaderSinceMs = isLeader ? systemClock.nowMs() : undefined;
+  }
+
+  /** Undefined unless the member is the leader. */
+  get leaderForMs(): number | undefined {
+    return this.#leaderSinceMs && systemClock.nowMs() - this.#leaderSinceMs;
   }
 
   close(): void {
@@ -69,7 +75,11 @@ export class MemberPages {
   }
 
   /** All pages, by path. */
-  open(member: Member, id: MemberId, dataChecks?: GatedChecks): ReadonlyMap<string, Page> {
+  open(
+    member: Member,
+    id: MemberId,
+    more: Pick<MetricsSources, "settings" | "peerInstances">,
+  ): ReadonlyMap<string, Page> {
     const link = this.#link;
     const writeObstacle = (): string | undefined => member.internals.writeObstacle;
     const pages = new Map(
@@ -86,7 +96,7 @@ export class MemberPages {
       alarms: () => member.service.alarms(),
       id,
       etcdVersion,
-      dataChecks,
+      ...more,
       peerCertFile: this.#peerCertFile,
     });
     this.#metrics = metrics;

@@ -16,7 +16,13 @@ import type { OpenConnections } from "../tls/openConnections.ts";
 import { PeerTls } from "../tls/peerTls.ts";
 import { makeCertificate } from "../tls/selfSigned.ts";
 import { ConnectionLimit } from "../transport/connectionLimit.ts";
-import type { Exclusion, PeerIdentity, PeerStatus } from "../transport/handshake.ts";
+import {
+  type Exclusion,
+  type PeerIdentity,
+  type PeerStatus,
+  senderIn,
+} from "../transport/handshake.ts";
+import { PeerInstances } from "../transport/instances.ts";
 import {
   listenForPeers,
   type PeerAcceptor,
@@ -57,6 +63,7 @@ export class PeerNetwork {
   /** Receives lost connections, and evidence that a peer has exited. */
   onEvent: ((event: MemberEvent) => void) | undefined;
   enrollment: EnrollmentService | undefined;
+  readonly instances = new PeerInstances();
   readonly #log: Log;
   /** Rate-limited, so that a caller with changing ids cannot fill the log. */
   readonly #unknownPeerLog: RateLimitedLog;
@@ -105,6 +112,7 @@ export class PeerNetwork {
     const acceptor: PeerAcceptor = {
       onMisconfigured: (rejection) => rejections.note(rejection, false),
       accept: (request, stream, head) => {
+        this.instances.onHandshake(senderIn(request.headers), request.headers);
         if (this.#sockets !== undefined) this.#sockets.accept(request, stream, head);
         else reject(stream, { status: 503, reason: "the member is starting" });
       },

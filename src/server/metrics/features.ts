@@ -2,7 +2,7 @@
 import type { MetricsText } from "./text.ts";
 
 /** The settings behind the gates that can be switched. */
-export interface GatedChecks {
+interface GatedChecks {
   readonly atStart: boolean;
   readonly compactedEveryMs: number;
 }

@@ -3,9 +3,12 @@
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
+import type { ServerSettings } from "../host/settings.ts";
+import type { PeerInstance } from "../transport/instances.ts";
 import { writeConstants } from "./constantFamilies.ts";
 import type { CountedLink } from "./countedLink.ts";
-import { type GatedChecks, writeFeatures } from "./features.ts";
+import { writeInstances, writeSettings } from "./doctorFamilies.ts";
+import { writeFeatures } from "./features.ts";
 import { writeClients, writeGrpc } from "./grpcFamilies.ts";
 import { writeHost } from "./hostFamilies.ts";
 import { LoopDelay } from "./loopDelay.ts";
@@ -42,7 +45,8 @@ export interface MetricsSources {
   readonly link: CountedLink;
   readonly health: HealthNumbers;
   readonly alarms: () => readonly { readonly memberId: bigint; readonly kind: number }[];
-  readonly dataChecks: GatedChecks | undefined;
+  readonly settings: ServerSettings;
+  readonly peerInstances: () => readonly PeerInstance[];
   readonly peerCertFile: string | undefined;
   readonly id: MemberId;
   /** Version of etcd whose API this release implements, such as "3.5.30". */
@@ -72,7 +76,9 @@ export class MetricsPage {
     writeStore(text, numbers);
     writeApply(text, numbers);
     writeRequests(text, numbers);
-    writeFeatures(text, this.#sources.dataChecks);
+    writeFeatures(text, this.#sources.settings.dataChecks);
+    writeSettings(text, this.#sources.settings);
+    writeInstances(text, this.#sources.peerInstances());
     writeLeases(text, numbers);
     writeSnapshots(text, numbers);
     writeDefrag(text, numbers);

@@ -1,6 +1,7 @@
 // Headers of the upgrade to a peer connection, and the reasons to reject it.
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { MemberId } from "../../base/brand.ts";
+import { instanceHeader, ownInstance } from "./instances.ts";
 import {
   commonVersion,
   ownVersions,
@@ -97,6 +98,7 @@ export function handshakeHeaders(
     [header.cluster]: self.clusterId.toString(16),
     [header.from]: self.id.toString(16),
     [header.to]: to.toString(16),
+    [instanceHeader]: ownInstance.id,
     ...(connectionKind === "main" ? {} : { [header.connectionKind]: connectionKind }),
     ...(self.logId === undefined ? {} : { [header.logId]: self.logId.toString(16) }),
     ...(urls === "" ? {} : { [header.peerUrl]: urls }),

@@ -61,6 +61,7 @@ const constantReasons: Readonly<Record<string, string>> = {
   go_memstats_next_gc_bytes: "a limit of the heap",
   promhttp_metric_handler_requests_in_flight: "the scrape itself",
   etcd_server_slow_apply_total: "no disk is slow enough: test/member/slowRequests.test.ts",
+  quorlet_setting_info: "settings",
   quorlet_build_info: "constant: test/cli/doctor.test.ts",
   quorlet_slow_commands_total: "no command waits so long: test/member/slowRequests.test.ts",
   etcd_mvcc_db_open_read_transactions: "may be over at once: test/member/snapshot.test.ts",

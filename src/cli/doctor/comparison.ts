@@ -1,0 +1,50 @@
+// Finds the problems that only a comparison of members shows: different settings, and copies.
+import type { MemberState } from "./survey.ts";
+
+export type Problem = { readonly problem: string; readonly remedy: string };
+
+/** A member that does not report a setting, such as one of an earlier release, is left out. */
+export function* settingProblems(members: readonly MemberState[]): Generator<Problem> {
+  const flags = new Set(members.flatMap(({ status }) => Object.keys(status?.settings ?? {})));
+  for (const flag of flags) {
+    const namesByValue = new Map<string, string[]>();
+    for (const { name, status } of members) {
+      const value = status?.settings?.[flag];
+      if (value !== undefined) namesByValue.set(value, [...(namesByValue.get(value) ?? []), name]);
+    }
+    if (namesByValue.size < 2) continue;
+    const values = [...namesByValue].map(([value, names]) => `${value} on ${names.join(", ")}`);
+    yield {
+      problem: `--${flag} differs between the members: ${values.join("; ")}.`,
+      remedy: "Set the same value on all members, and restart them one at a time.",
+    };
+  }
+}
+
+export function* copyProblems(members: readonly MemberState[]): Generator<Problem> {
+  for (const member of members) {
+    const evidence = copyEvidence(member, members);
+    if (evidence === undefined) continue;
+    yield {
+      problem: `Two copies of ${member.name} are running: ${evidence}.`,
+      remedy:
+        "Stop the copy now, since two copies can vote twice and lose writes. Look for a cloned host or a restored disk. A new member needs its own, empty data directory.",
+    };
+  }
+}
+
+function copyEvidence(
+  { id, status, copyUrls }: MemberState,
+  members: readonly MemberState[],
+): string | undefined {
+  if (copyUrls !== undefined) return `different instances respond at ${copyUrls.join(" and ")}`;
+  const own = status?.instance;
+  if (own === undefined) return undefined;
+  // After a restart, the last handshake of the previous instance precedes the start of this one.
+  const witness = members.find((peer) =>
+    peer.status?.peerInstances?.some(
+      (other) => other.peer === id && other.id !== own.id && other.earliestMs > own.latestMs,
+    ),
+  );
+  return witness && `a second instance connects to ${witness.name} with its ID`;
+}

@@ -1,0 +1,49 @@
+// Metrics that `quorlet doctor` compares between members: their settings and their instances.
+import type { ServerSettings } from "../host/settings.ts";
+import { ownInstance, type PeerInstance } from "../transport/instances.ts";
+import type { MetricsText } from "./text.ts";
+
+/**
+ * The settings that make a cluster's behavior depend on which member is the leader or receives a
+ * request, by flag. Logging, placement and file paths may differ between members.
+ */
+function sharedSettings(settings: ServerSettings): Record<string, string | number | boolean> {
+  const { timing, requests, quota, autoCompaction: history, changePolicy, auth } = settings;
+  const retention =
+    history?.mode === "periodic" ? `${history.periodMs / 1_000}s` : history?.revisions;
+  return {
+    "heartbeat-interval": timing.tickMs * timing.heartbeatTicks,
+    "election-timeout": timing.tickMs * timing.electionTicks,
+    "lease-reads": settings.leaseReads,
+    "max-request-bytes": requests.requestBytesMax,
+    "max-txn-ops": requests.txnOpsMax,
+    "quota-backend-bytes": Number.isFinite(quota.bytes) ? quota.bytes : 0,
+    "quota-alarm": quota.isManual ? "manual" : "auto",
+    "auto-compaction-mode": history?.mode ?? "periodic",
+    "auto-compaction-retention": retention ?? 0,
+    "strict-reconfig-check": changePolicy.strict,
+    "max-learners": changePolicy.learnersMax,
+    "promote-learners": changePolicy.promoteLearners,
+    "auth-token": auth.jwt ? `jwt,sign-method=${auth.jwt.method}` : "simple",
+  };
+}
+
+export function writeSettings(text: MetricsText, settings: ServerSettings): void {
+  const name = "quorlet_setting_info";
+  text.family(name, "gauge", "Settings that should be the same on all members.");
+  for (const [flag, value] of Object.entries(sharedSettings(settings)))
+    text.sample(name, Object.entries({ flag, value: `${value}` }), 1);
+}
+
+/** Prometheus reserves the label `instance`. */
+export function writeInstances(text: MetricsText, peers: readonly PeerInstance[]): void {
+  const ageSec = (atMs: number): number => (performance.now() - atMs) / 1_000;
+  const own = "quorlet_instance_age_seconds";
+  text.family(own, "gauge", "Time since this member started. Each start has a random ID.");
+  text.sample(own, [["id", ownInstance.id]], ageSec(ownInstance.startMs));
+  if (peers.length === 0) return;
+  const name = "quorlet_peer_handshake_age_seconds";
+  text.family(name, "gauge", "Time since an instance of a peer dialled this member, if recently.");
+  for (const { peer, instance: id, atMs } of peers)
+    text.sample(name, Object.entries({ peer, id }), ageSec(atMs));
+}
