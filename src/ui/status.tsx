@@ -1,5 +1,5 @@
 // The state of the cluster in a few words, above every view.
-import { leaderOf } from "./drawing/story.ts";
+import { leaderOf, leaderTermOf, obstacleOf } from "./drawing/story.ts";
 import { Problem } from "./kit/parts.tsx";
 import type { Session } from "./live/session.ts";
 
@@ -12,7 +12,7 @@ export function Status({ session }: { readonly session: Session }) {
     <>
       {!session.hello.value?.mayWrite && <span class="tag">read only</span>}
       <span role="status" aria-label="Cluster" class={`status ${leader ? "good" : "bad"}`}>
-        {leader ? `${leader.name} is leader in term ${leader.raft?.term}` : without}
+        {leader ? `${leader.name} is leader in term ${leaderTermOf(leader)}` : without}
       </span>
     </>
   );
@@ -21,8 +21,11 @@ export function Status({ session }: { readonly session: Session }) {
 export function Banners({ session }: { readonly session: Session }) {
   const alarms = session.alarms.value;
   const address = session.reopenAt.value;
+  const members = session.history.scenes.value.at(-1)?.members ?? [];
+  const obstacles = members.filter(obstacleOf).map((one) => `${one.name} ${obstacleOf(one)}.`);
   return (
     <>
+      <Problem text={obstacles.join(" ")} />
       <Problem text={alarms && `The cluster has raised an alarm: ${alarms}`} />
       {address && (
         <p class="note">

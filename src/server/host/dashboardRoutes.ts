@@ -1,15 +1,23 @@
 // The paths of the dashboard. What serves them is loaded at the first request, not at the start.
 import { EtcdError, errTooManyRequests, StatusCode } from "../../base/errors.ts";
 import type { Log } from "../../base/ports.ts";
+import type { MethodTable, StreamHandler, UnaryCall } from "../api/call.ts";
 import type { UpgradeHandler } from "../gateway/http1.ts";
 import type { Page } from "../gateway/server.ts";
 import { reject } from "../gateway/webSockets.ts";
-import type { ActiveFaults, DashboardAction } from "../inspect/protocol.ts";
+import {
+  type ActiveFaults,
+  type DashboardAction,
+  dashboardFiles,
+  dashboardPaths,
+  inspectPath,
+} from "../inspect/protocol.ts";
 import type { Site, SiteParts } from "../inspect/site.ts";
 import type { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import type { ActionOutcome, FromMember } from "./control.ts";
 
-const files = ["page.js", "page.css", "simulator.js", "icon.svg"];
+const errPageRequest = new EtcdError(StatusCode.permissionDenied, "a web page must use /ui/ws");
+const errNotLoaded = new EtcdError(StatusCode.unavailable, "the member cannot load the dashboard");
 /** Actions that wait for the main thread. */
 const pendingActionsMax = 256;
 
@@ -24,6 +32,7 @@ export interface DashboardRoutesParts extends Omit<SiteParts, "requestAction"> {
 export class DashboardRoutes {
   readonly #parts: DashboardRoutesParts;
   readonly #pendingActions = new Map<number, (outcome: ActionOutcome) => void>();
+  readonly #activityStreams = new Set<StreamHandler>();
   #site: Promise<Site> | undefined;
   #sockets: ClientSocketServer | undefined;
   #isClosed = false;
@@ -44,7 +53,7 @@ export class DashboardRoutes {
     return new Map<string, Page>([
       ["/ui", (_request, reply) => reply.respond(302, [["Location", "ui/"]], "")],
       ["/ui/", pageOf("index.html")],
-      ...files.map((name) => [`/ui/${name}`, pageOf(name)] as const),
+      ...dashboardFiles.map((name) => [`/ui/${name}`, pageOf(name)] as const),
     ]);
   }
 
@@ -60,6 +69,44 @@ export class DashboardRoutes {
     return new Map([["/ui/ws", upgrade]]);
   }
 
+  /** Adds the dashboard's own methods for `quorlet ui`. They are served over gRPC in every mode. */
+  withInspectMethods(methods: MethodTable): MethodTable {
+    const unary = new Map(methods.unary);
+    for (const path of [...dashboardPaths.reads, ...dashboardPaths.writes]) {
+      if (unary.has(path)) continue;
+      unary.set(path, (call, message) => {
+        const kept = Buffer.from(message);
+        this.#forCall(call, (site) => site.methods.unary.get(path)?.(call, kept));
+      });
+    }
+    const path = inspectPath("Activity");
+    const stream = new Map(methods.stream).set(path, (call) => {
+      let handler: StreamHandler | undefined;
+      this.#forCall(call, (site) => {
+        handler = site.methods.stream.get(path)?.(call);
+        if (handler !== undefined && !call.cancelled) this.#activityStreams.add(handler);
+      });
+      const onCancel = (): void => {
+        if (handler !== undefined && this.#activityStreams.delete(handler)) handler.onCancel();
+      };
+      return { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel };
+    });
+    return { unary, stream };
+  }
+
+  /** `--cors` may let a page send gRPC requests, but never opens the dashboard to it. */
+  #forCall(
+    call: Pick<UnaryCall, "metadata" | "cancelled" | "fail">,
+    use: (site: Site) => void,
+  ): void {
+    if (call.metadata("origin") !== undefined) call.fail(errPageRequest);
+    else
+      this.#withSite(
+        (site) => (call.cancelled ? undefined : use(site)),
+        () => call.fail(errNotLoaded),
+      );
+  }
+
   onOutcome(requestId: number, outcome: ActionOutcome): void {
     this.#pendingActions.get(requestId)?.(outcome);
     this.#pendingActions.delete(requestId);
@@ -68,6 +115,7 @@ export class DashboardRoutes {
   close(): void {
     this.#isClosed = true;
     this.#sockets?.close();
+    for (const handler of this.#activityStreams) handler.onCancel();
   }
 
   /** Code that does not load, as after an upgrade under a running process, must not stop the member. */

@@ -270,18 +270,22 @@ function serve(
   });
   const methods = withReflection(bound);
   const dashboard = openDashboard(start, member, bound);
-  const pages = host.pages.open(member, member.id, settings.dataChecks);
+  const pages = host.pages.open(member, member.id, {
+    settings,
+    peerInstances: () => host.peers.instances.recent,
+  });
+  const site = (listeners?.ui ?? "off") === "off" ? undefined : dashboard;
   const http = openHttpFrontend({
     methods,
     json: listeners?.json !== false,
-    pages: new Map([...pages, ...(dashboard?.pages ?? [])]),
+    pages: new Map([...pages, ...(site?.pages ?? [])]),
     stats: host.pages.stats,
-    upgrades: new Map([...host.sockets.upgrades, ...(dashboard?.upgrades ?? [])]),
+    upgrades: new Map([...host.sockets.upgrades, ...(site?.upgrades ?? [])]),
     access: accessOf(listeners),
     onInternalError: lifecycle.crash,
     limits: host.limits.gateway,
   });
-  host.listener.serve(methods, http);
+  host.listener.serve(dashboard.withInspectMethods(methods), http);
   host.embedded.serve(methods);
   return dashboard;
 }
@@ -290,9 +294,8 @@ function openDashboard(
   { host, lifecycle }: Start,
   member: Member,
   methods: BoundMethods,
-): DashboardRoutes | undefined {
+): DashboardRoutes {
   const { ui = "off", hostWhitelist = [] } = host.data.listeners ?? {};
-  if (ui === "off") return undefined;
   return new DashboardRoutes({
     member,
     methods,
@@ -301,8 +304,9 @@ function openDashboard(
     clock: systemClock,
     log: host.log,
     syncSec: host.pages.syncSec,
+    leaderForMs: () => host.pages.leaderForMs,
     link: host.peers.link,
-    post: host.data.mesh === undefined ? host.post : undefined,
+    post: host.data.mesh === undefined && ui !== "off" ? host.post : undefined,
     onInternalError: lifecycle.crash,
     openSockets: (offered) =>
       new ClientSocketServer({

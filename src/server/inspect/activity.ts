@@ -27,6 +27,8 @@ export interface ActivityParts {
   readonly link: Pick<PeerLink, "route">;
   /** Syncs of the log since the member's start. */
   readonly syncSec: Histogram;
+  /** Undefined unless the member is the leader. */
+  readonly leaderForMs?: () => number | undefined;
 }
 
 export class Activity {
@@ -93,7 +95,15 @@ export class Activity {
   #take(probe: Probe): Omit<ActivitySample, "isRoot"> {
     const { member, link } = this.#parts;
     const peers = member.service.members().filter(({ id }) => id !== member.id);
+    const { bytes, usedBytes } = member.internals.numbers().quota;
     return {
+      leader: member.service.status().leader.toString(16),
+      leaderForMs: this.#parts.leaderForMs?.(),
+      storage: {
+        obstacle: member.internals.writeObstacle,
+        usedBytes,
+        quotaBytes: Number.isFinite(bytes) ? bytes : undefined,
+      },
       routes: Object.fromEntries(peers.map(({ id }) => [id.toString(16), link.route?.(id)])),
       raft: raftViewOf(member),
       revision: member.internals.applier.revision,

@@ -17,8 +17,8 @@ const contentTypes: Readonly<Record<string, string>> = {
 /** @param file a fixed name, never a part of the request. */
 export async function sendFile(
   file: { readonly name: string; readonly fields: Fields },
-  request: HttpRequest,
-  reply: HttpReply,
+  request: Pick<HttpRequest, "header">,
+  reply: Pick<HttpReply, "respond">,
 ): Promise<void> {
   const isPacked = acceptsGzip(request.header("accept-encoding") ?? "");
   let body: Buffer;

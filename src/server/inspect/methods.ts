@@ -13,6 +13,7 @@ import {
   type ActiveFaults,
   type CallName,
   type DashboardAction,
+  dashboardPaths,
   inspectPath,
   type ResponseOf,
 } from "./protocol.ts";
@@ -35,20 +36,8 @@ export interface InspectParts extends ActivityParts {
   readonly onInternalError: (error: unknown) => void;
 }
 
-const readPaths: ReadonlySet<string> = new Set([
-  "/etcdserverpb.Auth/Authenticate",
-  "/etcdserverpb.KV/Range",
-  "/etcdserverpb.KV/RangeStream",
-  "/etcdserverpb.Lease/LeaseTimeToLive",
-  "/etcdserverpb.Watch/Watch",
-  "/grpc.health.v1.Health/Check",
-]);
-const writePaths: ReadonlySet<string> = new Set([
-  "/etcdserverpb.KV/Put",
-  "/etcdserverpb.KV/Txn",
-  "/etcdserverpb.Lease/LeaseRevoke",
-  inspectPath("Order"),
-]);
+const { reads, writes, streams } = dashboardPaths;
+const offeredPaths = new Set(["/etcdserverpb.Auth/Authenticate", ...reads, ...writes, ...streams]);
 
 const errReadOnly = new EtcdError(
   StatusCode.permissionDenied,
@@ -70,10 +59,9 @@ export function pageMethods(parts: InspectParts): MethodTable {
       stream: new Map([[inspectPath("Activity"), stream]]),
     };
   });
-  const isOffered = ([path]: readonly [string, unknown]): boolean =>
-    readPaths.has(path) || writePaths.has(path);
+  const isOffered = ([path]: readonly [string, unknown]): boolean => offeredPaths.has(path);
   const unary = new Map([...[...methods.unary].filter(isOffered), ...own.unary]);
-  if (!mayWrite) for (const path of writePaths) unary.set(path, (call) => call.fail(errReadOnly));
+  if (!mayWrite) for (const path of writes) unary.set(path, (call) => call.fail(errReadOnly));
   return { unary, stream: new Map([...[...methods.stream].filter(isOffered), ...own.stream]) };
 }
 

@@ -1,9 +1,42 @@
-// The calls that the page has beside etcd's. They travel as JSON within the typed client's batches.
-// Keys are latin1 strings: one character for each byte. A page and its members are of one release.
+// The calls that the page has beside etcd's. They travel as JSON within the typed client's batches,
+// and in gRPC messages between `quorlet ui` and a member.
+// Keys are latin1 strings: one character for each byte. Optional fields are missing in older releases.
 import type { Interval } from "../../base/rangeTree.ts";
-import type { Flight, Id, Link, RaftView, Routes } from "./scene.ts";
+import type { Flight, Id, Link, RaftView, Routes, StorageView } from "./scene.ts";
 
 export const inspectPath = (name: CallName | "Activity"): string => `/quorlet.Inspect/${name}`;
+
+const queries: readonly CallName[] = [
+  "Hello",
+  "List",
+  "Search",
+  "History",
+  "Leases",
+  "Queues",
+  "Watchers",
+  "Users",
+  "Harm",
+];
+
+/** The methods that the page calls, besides Authenticate. */
+export const dashboardPaths = {
+  reads: [
+    "/etcdserverpb.KV/Range",
+    "/etcdserverpb.Lease/LeaseTimeToLive",
+    "/grpc.health.v1.Health/Check",
+    ...queries.map(inspectPath),
+  ],
+  writes: [
+    "/etcdserverpb.KV/Put",
+    "/etcdserverpb.KV/Txn",
+    "/etcdserverpb.Lease/LeaseRevoke",
+    inspectPath("Order"),
+  ],
+  streams: ["/etcdserverpb.KV/RangeStream", "/etcdserverpb.Watch/Watch", inspectPath("Activity")],
+} as const;
+
+/** The files of the page, besides index.html. */
+export const dashboardFiles = ["page.js", "page.css", "simulator.js", "icon.svg"];
 
 /** Interval of the messages in the stream "Activity". */
 export const sampleMs = 200;
@@ -42,11 +75,18 @@ export interface Hello {
   readonly mayWrite: boolean;
   /** Whether all members run in one process, which can inject faults. */
   readonly hasFaults: boolean;
+  /** Set by `quorlet ui`, which has a WebSocket for each member at `members/ID/ws`. */
+  readonly isProxy?: boolean;
 }
 
 /** What a member did since its last sample. */
 export interface ActivitySample {
   readonly raft: RaftView;
+  /** The leader in `raft.term`; "0" if the member knows none. */
+  readonly leader?: Id;
+  /** Time since this member became the leader. A duration is correct even if clocks differ. */
+  readonly leaderForMs?: number | undefined;
+  readonly storage?: StorageView;
   readonly routes: Routes;
   readonly revision: number;
   readonly directory: readonly MemberDirectoryEntry[];

@@ -17,11 +17,26 @@ export interface Scene {
 export interface SceneMember {
   readonly id: Id;
   readonly name: string;
-  /** "silent": the page is not notified and does not know the reason. */
+  /** "silent": neither the page nor a peer reaches it, for an unknown reason. */
   readonly health: "up" | "paused" | "down" | "silent";
   /** The last that is known; undefined if the member was never heard. */
   readonly raft: RaftView | undefined;
   readonly routes?: Routes | undefined;
+  readonly storage?: StorageView | undefined;
+  /** Set if the page does not reach the member, but a peer does. */
+  readonly indirect?: { readonly leaderInTerm: number | undefined };
+  /** When the page last received a sample of a silent member. */
+  readonly lastSeenAtMs?: number | undefined;
+  /** When a leader was elected, by the page's clock. */
+  readonly electedAtMs?: number | undefined;
+}
+
+export interface StorageView {
+  /** "disk full", "disk stalled" or "commit stalled". */
+  readonly obstacle?: string | undefined;
+  /** The bytes that count against the quota. */
+  readonly usedBytes: number;
+  readonly quotaBytes?: number | undefined;
 }
 
 /** How a member reaches each peer. */

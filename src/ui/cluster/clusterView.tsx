@@ -14,6 +14,7 @@ import { clockText, numberText } from "../text/numbers.ts";
 import { FaultButtons } from "./faultButtons.tsx";
 import { LinkMatrix } from "./linkMatrix.tsx";
 import { Plots } from "./plots.tsx";
+import { Storage } from "./storage.tsx";
 
 const spanMsMin = 20_000;
 
@@ -87,6 +88,7 @@ export function ClusterView({ session }: ViewProps) {
         />
         <Plots scenes={scenes} span={span} atMs={scene.atMs} />
       </Card>
+      <Storage scene={scene} />
       <LinkMatrix scene={scene} />
     </div>
   );

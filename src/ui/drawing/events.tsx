@@ -19,10 +19,11 @@ export function Events({ events, timeText, onGo }: EventsProps) {
           {events
             .slice(-shownMax)
             .reverse()
-            .map(({ position, atMs, text, tone }) => (
+            .map(({ position, atMs, isEarlier, text, tone }) => (
               <li key={`${atMs} ${text}`}>
                 <span class={`status ${tone}`}>{text}</span>
                 <button type="button" class="link" onClick={() => onGo(position)}>
+                  {isEarlier && "before "}
                   {timeText(atMs)}
                 </button>
               </li>

@@ -62,6 +62,7 @@ function Member({ scene, seat: { member, x, y }, choice }: RingProps & { readonl
     <>
       <b title={member.name}>{member.name}</b> <span>{status}</span>{" "}
       {member.raft && <small>term {member.raft.term}</small>}
+      {member.indirect && <small>via peers</small>}
     </>
   );
   if (choice === undefined) return <div {...classes}>{words}</div>;

@@ -5,6 +5,8 @@ export interface ClusterEvent {
   /** Position of the scene that first shows it. */
   readonly position: number;
   readonly atMs: number;
+  /** Whether it happened at an unknown time before `atMs`. */
+  readonly isEarlier?: boolean;
   readonly text: string;
   readonly tone: "good" | "warn" | "bad";
 }
@@ -17,7 +19,27 @@ export interface LeaderTerm {
   readonly toMs: number;
 }
 
-type EventSummary = Pick<ClusterEvent, "text" | "tone">;
+interface EventSummary extends Pick<ClusterEvent, "text" | "tone" | "isEarlier"> {
+  /** Set if the event is known to precede its scene. */
+  readonly atMs?: number;
+  /** Set for the result of an election. */
+  readonly term?: number;
+}
+
+export const obstacleTexts: Readonly<Record<string, { short: string; long: string } | undefined>> =
+  {
+    "disk full": { short: "full", long: "has a full disk" },
+    "disk stalled": { short: "not responding", long: "has a disk that does not complete writes" },
+    "commit stalled": { short: "writes do not commit", long: "has writes that do not commit" },
+  };
+
+/** "has a full disk"; undefined if nothing prevents writes. */
+export const obstacleOf = ({ storage }: SceneMember): string | undefined =>
+  storage?.obstacle && (obstacleTexts[storage.obstacle]?.long ?? `reports: ${storage.obstacle}`);
+
+/** The term in which the member is the leader, by its own report or by that of a peer. */
+export const leaderTermOf = ({ raft, indirect }: SceneMember): number | undefined =>
+  raft?.role === "leader" ? raft.term : indirect?.leaderInTerm;
 
 const healthTexts = {
   up: { text: "recovered", tone: "good" },
@@ -29,13 +51,14 @@ const healthTexts = {
 /** A leader that is partitioned may not know of its successor yet: the highest term counts. */
 export function leaderOf({ members }: Scene): SceneMember | undefined {
   return members
-    .filter(({ health, raft }) => health === "up" && raft?.role === "leader")
-    .sort((a, b) => (b.raft?.term ?? 0) - (a.raft?.term ?? 0))[0];
+    .filter((member) => member.health === "up" && leaderTermOf(member) !== undefined)
+    .sort((a, b) => (leaderTermOf(b) ?? 0) - (leaderTermOf(a) ?? 0))[0];
 }
 
 /** One word for a member: its role, or why it has none. */
-export function statusOf({ health, raft }: SceneMember): string {
+export function statusOf({ health, raft, indirect }: SceneMember): string {
   if (health === "silent") return "unreachable";
+  if (indirect?.leaderInTerm !== undefined) return "leader";
   if (health !== "up" || raft === undefined) return health;
   return raft.role === "preCandidate" ? "pre-vote" : raft.role;
 }
@@ -56,9 +79,10 @@ export function leaderTermsOf(scenes: readonly Scene[]): readonly LeaderTerm[] {
   for (const scene of scenes) {
     const leader = leaderOf(scene);
     if (open !== undefined) open.toMs = scene.atMs;
-    if (leader?.raft === undefined) open = undefined;
-    else if (leader.raft.term !== open?.term) {
-      open = { name: leader.name, term: leader.raft.term, fromMs: scene.atMs, toMs: scene.atMs };
+    const term = leader && leaderTermOf(leader);
+    if (leader === undefined || term === undefined) open = undefined;
+    else if (term !== open?.term) {
+      open = { name: leader.name, term, fromMs: scene.atMs, toMs: scene.atMs };
       leaderTerms.push(open);
     }
   }
@@ -69,18 +93,33 @@ export function leaderTermsOf(scenes: readonly Scene[]): readonly LeaderTerm[] {
 const cachedEvents = new WeakMap<Scene, readonly EventSummary[]>();
 
 export function eventsOf(scenes: readonly Scene[]): readonly ClusterEvent[] {
-  return scenes.flatMap((scene, position) => {
+  // Only the leader knows when it was elected, and its report may arrive after that of a peer.
+  const electedAtMs = new Map<number | undefined, number>();
+  for (const member of scenes.flatMap(({ members }) => members))
+    if (member.electedAtMs !== undefined) electedAtMs.set(leaderTermOf(member), member.electedAtMs);
+  const reportedTerms = new Set<number>();
+  const events = scenes.flatMap((scene, position) => {
+    const before = scenes[position - 1];
     const added =
       cachedEvents.get(scene) ??
-      eventsBetween(scenes[position - 1] ?? withoutRaftState(scene), scene);
+      eventsBetween(before ?? withoutRaftState(scene), scene).map((one) =>
+        before ? one : { ...one, isEarlier: true },
+      );
     cachedEvents.set(scene, added);
-    return added.map((one) => ({ ...one, position, atMs: scene.atMs }));
+    return added.flatMap(({ term, ...one }) => {
+      if (term === undefined) return { atMs: scene.atMs, ...one, position };
+      if (reportedTerms.has(term)) return [];
+      reportedTerms.add(term);
+      const atMs = electedAtMs.get(term);
+      return { ...one, position, ...(atMs ? { atMs, isEarlier: false } : { atMs: scene.atMs }) };
+    });
   });
+  return events.sort((a, b) => a.atMs - b.atMs);
 }
 
 const withoutRaftState = (scene: Scene): Scene => ({
   ...scene,
-  members: scene.members.map((member) => ({ ...member, raft: undefined })),
+  members: scene.members.map(({ id, name, health }) => ({ id, name, health, raft: undefined })),
 });
 
 function eventsBetween(before: Scene, now: Scene): EventSummary[] {
@@ -102,23 +141,38 @@ function eventsBetween(before: Scene, now: Scene): EventSummary[] {
   return added;
 }
 
-function memberEvents(
-  before: SceneMember | undefined,
-  { name, health, raft }: SceneMember,
-): EventSummary[] {
+function memberEvents(before: SceneMember | undefined, member: SceneMember): EventSummary[] {
+  const { name, health, raft, storage } = member;
   if (before === undefined) return [{ text: "A member was added", tone: "good" }];
   const added: EventSummary[] = [];
   const was = before.raft;
-  if (health !== before.health && was !== undefined) added.push(healthTexts[health]);
-  if (raft !== undefined && (raft.role !== was?.role || raft.term !== was.term)) {
-    const { role, term } = raft;
-    if (role === "leader") added.push({ text: `is leader in term ${term}`, tone: "good" });
-    else if (role === "candidate")
-      added.push({ text: `started an election for term ${term}`, tone: "warn" });
+  const silentSinceMs = health === "silent" && !before.indirect ? member.lastSeenAtMs : undefined;
+  if (health !== before.health && (was ?? before.indirect) !== undefined)
+    added.push({ ...healthTexts[health], ...(silentSinceMs && { atMs: silentSinceMs }) });
+  const term = leaderTermOf(member);
+  if (term !== undefined && term !== leaderTermOf(before))
+    added.push({ text: `is leader in term ${term}`, tone: "good", term });
+  const obstacle = obstacleOf(member);
+  if (storage !== undefined && obstacle !== obstacleOf(before)) {
+    const isEarlier = before.storage === undefined;
+    added.push(
+      obstacle
+        ? { text: obstacle, tone: "bad", isEarlier }
+        : { text: "can write again", tone: "good" },
+    );
+  }
+  if (
+    raft !== undefined &&
+    term === undefined &&
+    (raft.role !== was?.role || raft.term !== was.term)
+  ) {
+    const { role } = raft;
+    if (role === "candidate")
+      added.push({ text: `started an election for term ${raft.term}`, tone: "warn" });
     else if (role === "preCandidate") added.push({ text: "started a pre-vote", tone: "warn" });
     else if (was?.role === "leader") added.push({ text: "stepped down", tone: "warn" });
   }
-  return added.map(({ text, tone }) => ({ text: `${name} ${text}`, tone }));
+  return added.map((one) => ({ ...one, text: `${name} ${one.text}` }));
 }
 
 /** "m1 ↔ m2, m1 → m3" */

@@ -29,15 +29,15 @@ export function UsersView({ session }: ViewProps) {
       <Problem text={problem} />
       {!list.isEnabled && (
         <p class="note">
-          Authentication is disabled. All clients have full access until you run{" "}
-          <code>quorlet auth enable</code>.
+          Authentication is disabled. All clients have full access until you add the user root and
+          run <code>quorlet auth enable</code>.
         </p>
       )}
       <div class="tiles">
         <Card title="Users" aside={!session.isRoot.value && "only root can list other users"}>
           {user === undefined ? (
             <Empty>
-              Add one with <code>quorlet user add</code>.
+              Add one with <code>quorlet user add NAME</code>.
             </Empty>
           ) : (
             <Table columns={["User", "Roles"]}>
@@ -68,7 +68,7 @@ export function UsersView({ session }: ViewProps) {
         <Card title="Roles">
           {list.roles.length === 0 ? (
             <Empty>
-              Add one with <code>quorlet role add</code>.
+              Add one with <code>quorlet role add NAME</code>.
             </Empty>
           ) : (
             <Table columns={["Role", "Permissions"]}>

@@ -58,5 +58,10 @@ export class History {
   }
 }
 
-/** The time of day, but never going back. */
-const nowMs = (): number => performance.timeOrigin + performance.now();
+let originMs = performance.timeOrigin;
+
+/** The time of day, but never going back. `performance.now()` alone stops while a laptop sleeps. */
+export function nowMs(): number {
+  originMs = Math.max(originMs, Date.now() - performance.now());
+  return originMs + performance.now();
+}

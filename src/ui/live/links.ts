@@ -39,11 +39,16 @@ export class Links implements Channel {
     return links.find(({ isResponsive }) => isResponsive) ?? links[0];
   }
 
-  /** The sample of the responsive member with the highest applied index. */
+  /** The samples of the responsive members. */
+  currentSamples(): ActivitySample[] {
+    return this.#all().flatMap(({ isResponsive, sample }) =>
+      isResponsive && sample ? [sample] : [],
+    );
+  }
+
+  /** The current sample with the highest applied index. */
   newestSample(): ActivitySample | undefined {
-    return this.#all()
-      .flatMap(({ isResponsive, sample }) => (isResponsive && sample ? [sample] : []))
-      .sort((a, b) => b.raft.applied - a.raft.applied)[0];
+    return this.currentSamples().sort((a, b) => b.raft.applied - a.raft.applied)[0];
   }
 
   /** The newest leader, or else a member that is heard. */
@@ -57,8 +62,10 @@ export class Links implements Channel {
   }
 
   /** Connects to new members, and leaves those that are gone. */
-  follow(directory: readonly MemberDirectoryEntry[]): void {
-    const urls = directory.filter(({ id }) => id !== this.home.id).flatMap(pageUrlOf);
+  follow(directory: readonly MemberDirectoryEntry[], isProxy: boolean): void {
+    const urls = isProxy
+      ? directory.map(({ id }) => new URL(`members/${id}/`, location.href).href)
+      : directory.filter(({ id }) => id !== this.home.id).flatMap(pageUrlOf);
     for (const url of urls) if (!this.#others.has(url)) this.#others.set(url, this.#open(url));
     for (const [url, link] of this.#others) {
       if (urls.includes(url)) continue;

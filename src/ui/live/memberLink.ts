@@ -12,6 +12,7 @@ import {
   inspectPath,
   sampleMs,
 } from "../../server/inspect/protocol.ts";
+import { nowMs } from "./history.ts";
 import { inspect } from "./inspect.ts";
 
 const silentAfterMs = 6 * sampleMs;
@@ -21,7 +22,7 @@ export interface LinkEvents {
   /** @returns whether this is a member of the cluster. Only members are sent a token. */
   onHello(hello: Hello): boolean;
   onSample(sample: ActivitySample, link: MemberLink): void;
-  onError(error: unknown): void;
+  onError(error: unknown, link: MemberLink): void;
 }
 
 export interface LinkLogin {
@@ -38,6 +39,9 @@ export class MemberLink {
   #lastMessageMs = Number.NEGATIVE_INFINITY;
   id: string | undefined;
   sample: ActivitySample | undefined;
+  sampleAtMs: number | undefined;
+  /** Set while the member is the leader. */
+  electedAtMs: number | undefined;
 
   /** @param pageUrl where this member serves the page. */
   constructor(pageUrl: string, { credentials, issuer }: LinkLogin, events: LinkEvents) {
@@ -74,7 +78,7 @@ export class MemberLink {
         const hello = await inspect(this.#socket, "Hello", {});
         if (this.#events.onHello(hello)) await this.#listen(hello);
       } catch (error) {
-        this.#events.onError(error);
+        this.#events.onError(error, this);
       }
       this.#lastMessageMs = Number.NEGATIVE_INFINITY;
       await pause(retryMs, undefined);
@@ -82,6 +86,7 @@ export class MemberLink {
   }
 
   #listen({ id }: Hello): Promise<void> {
+    if (id !== this.id) this.sample = undefined;
     this.id = id;
     return new Promise((resolve, reject) => {
       this.channel.stream(inspectPath("Activity"), {
@@ -93,7 +98,11 @@ export class MemberLink {
 
   #onSample(sample: ActivitySample): void {
     this.#lastMessageMs = performance.now();
+    const isSameTerm = sample.raft.term === this.sample?.raft.term;
+    if (sample.leaderForMs === undefined) this.electedAtMs = undefined;
+    else if (!isSameTerm || !this.electedAtMs) this.electedAtMs = nowMs() - sample.leaderForMs;
     this.sample = sample;
+    this.sampleAtMs = nowMs();
     this.#events.onSample(sample, this);
   }
 }

@@ -1,6 +1,11 @@
 // One user's view of a cluster: the connections and the state that they reported.
 import { signal } from "@preact/signals";
-import { errAuthFailed, errUserEmpty } from "../../base/errors.ts";
+import {
+  errAuthFailed,
+  errInvalidAuthToken,
+  errPermissionDenied,
+  errUserEmpty,
+} from "../../base/errors.ts";
 import { Client } from "../../client/client.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
 import { pause } from "../../client/connection/retry.ts";
@@ -20,6 +25,8 @@ import { messageOf, refreshMs } from "../kit/tasks.ts";
 import { History } from "./history.ts";
 import { inspect } from "./inspect.ts";
 import { Links } from "./links.ts";
+import type { MemberLink } from "./memberLink.ts";
+import { memberState } from "./memberState.ts";
 
 export interface ViewProps {
   readonly session: Session;
@@ -43,17 +50,24 @@ export class Session {
   readonly client: Client;
   readonly #closing = new AbortController();
   readonly #timer = setInterval(() => this.#addScene(), sampleMs);
+  readonly #loginErrors: readonly Error[];
   #directory: readonly MemberDirectoryEntry[] = [];
   #activeFaults: ActiveFaults = { down: [], paused: [], cuts: [] };
 
   constructor(credentials: Credentials | undefined) {
+    // The last two mean that the name in the client certificate is not a user.
+    this.#loginErrors = [
+      errUserEmpty,
+      errAuthFailed,
+      ...(credentials ? [] : [errInvalidAuthToken, errPermissionDenied]),
+    ];
     this.links = new Links(credentials, {
       onHello: (hello) => this.#onHello(hello),
       onSample: (sample, link) => {
         // Two addresses may lead to one member, whose work must count once.
         if (this.links.of(link.id ?? "") === link) this.#onSample(sample);
       },
-      onError: (error) => this.#onError(messageOf(error)),
+      onError: (error, link) => this.#onError(messageOf(error), link),
     });
     this.client = new Client(this.links);
     // The content policy names the members of the time when the page was loaded.
@@ -107,9 +121,12 @@ export class Session {
     if (this.hello.value?.hasFaults) void this.#followFaults();
   }
 
-  #onError(message: string): void {
+  #onError(message: string, link: MemberLink): void {
     this.connectionError.value = message;
-    if (![errUserEmpty, errAuthFailed].some((error) => message.includes(error.message))) return;
+    if (this.#isProxy || !this.#loginErrors.some((error) => message.includes(error.message)))
+      return;
+    // A client certificate identifies its user only to the member that served the page.
+    if (link !== this.links.home && this.links.home.isResponsive) return;
     this.phase.value = "needsLogin";
     this.close();
   }
@@ -134,9 +151,7 @@ export class Session {
     const members = this.#directory.map(({ id, name }) => ({
       id,
       name: name || id.slice(0, 6),
-      health: this.#healthOf(id),
-      raft: this.links.of(id)?.sample?.raft,
-      routes: this.links.of(id)?.sample?.routes,
+      ...this.#stateOf(id),
     }));
     this.history.add({ members, cuts: this.#activeFaults.cuts });
   }
@@ -146,17 +161,23 @@ export class Session {
     this.#directory = directory.toSorted(
       (a, b) => Number(!a.name) - Number(!b.name) || byName.compare(a.name, b.name),
     );
-    this.links.follow(directory);
+    this.links.follow(directory, this.#isProxy);
     this.isRoot.value = isRoot;
     this.alarms.value = alarms.join(", ");
     // Members admit only the pages of members.
-    if (!directory.some(({ id }) => id === this.links.home.id))
+    if (!this.#isProxy && !directory.some(({ id }) => id === this.links.home.id))
       this.reopenAt.value = this.links.otherUrls[0];
   }
 
-  #healthOf(id: Id): SceneMember["health"] {
-    if (this.#activeFaults.down.includes(id)) return "down";
-    if (this.#activeFaults.paused.includes(id)) return "paused";
-    return this.links.of(id)?.isResponsive ? "up" : "silent";
+  #stateOf(id: Id): Omit<SceneMember, "id" | "name"> {
+    const { sample: own, isResponsive = false, electedAtMs, sampleAtMs } = this.links.of(id) ?? {};
+    if (this.#activeFaults.down.includes(id)) return { health: "down", raft: own?.raft };
+    if (this.#activeFaults.paused.includes(id)) return { health: "paused", raft: own?.raft };
+    const state = memberState(id, { own, isResponsive, all: this.links.currentSamples() });
+    return isResponsive ? { ...state, electedAtMs } : { ...state, lastSeenAtMs: sampleAtMs };
+  }
+
+  get #isProxy(): boolean {
+    return this.hello.value?.isProxy === true;
   }
 }

@@ -6,6 +6,7 @@ const small = new Intl.NumberFormat("en", {
   maximumFractionDigits: 2,
   roundingPriority: "lessPrecision",
 });
+const day = new Intl.DateTimeFormat("en", { dateStyle: "medium" });
 const clock = new Intl.DateTimeFormat("en", { timeStyle: "medium", hourCycle: "h23" });
 
 export const numberText = (value: number): string => (value < 10 ? small : whole).format(value);
@@ -13,7 +14,20 @@ export const numberText = (value: number): string => (value < 10 ? small : whole
 export const counted = (count: number, noun: string): string =>
   `${numberText(count)} ${noun}${count === 1 ? "" : "s"}`;
 
-export const clockText = (atMs: number): string => clock.format(atMs);
+/** The time of day, with the date unless that is today. */
+export function clockText(atMs: number): string {
+  const isToday = day.format(atMs) === day.format(Date.now());
+  return isToday ? clock.format(atMs) : `${day.format(atMs)}, ${clock.format(atMs)}`;
+}
+
+export function sizeText(bytes: number): string {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  const power = Math.max(
+    0,
+    units.findLastIndex((_, at) => bytes >= 1_024 ** at),
+  );
+  return `${numberText(bytes / 1_024 ** power)} ${units[power]}`;
+}
 
 /** "45 s", "4:05", "2:00:00" */
 export function durationText(sec: number): string {

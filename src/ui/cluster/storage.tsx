@@ -1,0 +1,58 @@
+// The state of each member's disk, and the size of its store against the quota.
+import type { Scene, StorageView } from "../../server/inspect/scene.ts";
+import { obstacleTexts } from "../drawing/story.ts";
+import { Card, Scroller, Table } from "../kit/parts.tsx";
+import { sizeText } from "../text/numbers.ts";
+
+/** The share of the quota from which `quorlet doctor` warns too. */
+const warningShare = 0.8;
+
+export function Storage({ scene: { members } }: { readonly scene: Scene }) {
+  return (
+    <Card title="Storage" class="whole storage" aside="disk, and store size against the quota">
+      <Scroller label="Table of storage">
+        <Table columns={["Member", "Disk", "Store", "Quota"]}>
+          {members.map(({ id, name, storage }) => (
+            <tr key={id}>
+              <th scope="row">{name}</th>
+              {storage ? (
+                <Cells {...storage} />
+              ) : (
+                <td class="muted" colSpan={3}>
+                  no report from this member
+                </td>
+              )}
+            </tr>
+          ))}
+        </Table>
+      </Scroller>
+    </Card>
+  );
+}
+
+function Cells({ obstacle, usedBytes, quotaBytes }: StorageView) {
+  return (
+    <>
+      <td>
+        <span class={`status ${obstacle ? "bad" : "good"}`}>
+          {obstacle ? (obstacleTexts[obstacle]?.short ?? obstacle) : "ok"}
+        </span>
+      </td>
+      <td>{sizeText(usedBytes)}</td>
+      {quotaBytes === undefined ? (
+        <td class="muted">no limit</td>
+      ) : (
+        <td>
+          <meter
+            aria-label="Used quota"
+            value={usedBytes}
+            max={quotaBytes}
+            high={warningShare * quotaBytes}
+            optimum={0}
+          />{" "}
+          {Math.round((100 * usedBytes) / quotaBytes)}% of {sizeText(quotaBytes)}
+        </td>
+      )}
+    </>
+  );
+}

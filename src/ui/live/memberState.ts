@@ -1,0 +1,24 @@
+// The state of a member: from its own samples, or else from those of the members that the page reaches.
+import type { ActivitySample } from "../../server/inspect/protocol.ts";
+import type { Id, SceneMember } from "../../server/inspect/scene.ts";
+
+type MemberState = Omit<SceneMember, "id" | "name">;
+
+interface Reports {
+  /** The member's last sample, and whether it is current. */
+  readonly own: ActivitySample | undefined;
+  readonly isResponsive: boolean;
+  /** The current samples of all members. */
+  readonly all: readonly ActivitySample[];
+}
+
+export function memberState(id: Id, { own, isResponsive, all }: Reports): MemberState {
+  const last = { raft: own?.raft, routes: own?.routes };
+  if (isResponsive) return { ...last, health: "up", storage: own?.storage };
+  const peers = all.filter(({ routes }) => (routes[id]?.state ?? "down") !== "down");
+  const [newest] = peers.toSorted((a, b) => b.raft.term - a.raft.term);
+  if (newest === undefined) return { ...last, health: "silent" };
+  const { term } = newest.raft;
+  const isLeader = peers.some(({ leader, raft }) => leader === id && raft.term === term);
+  return { health: "up", raft: undefined, indirect: { leaderInTerm: isLeader ? term : undefined } };
+}

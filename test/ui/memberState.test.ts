@@ -1,0 +1,54 @@
+// What the dashboard shows of members that it does not reach, and the times of its events.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { ActivitySample } from "../../src/server/inspect/protocol.ts";
+import type { RaftView, Scene, SceneMember } from "../../src/server/inspect/scene.ts";
+import { eventsOf, leaderOf, statusOf } from "../../src/ui/drawing/story.ts";
+import { memberState } from "../../src/ui/live/memberState.ts";
+
+const raft: RaftView = { role: "follower", term: 4, last: 1, commit: 1, applied: 1, tail: [4] };
+const sceneOf = (atMs: number, ...members: SceneMember[]): Scene => ({
+  atMs,
+  members,
+  flights: [],
+  cuts: [],
+});
+
+/** The cluster as the follower 1 reports it, whose leader is member 2. */
+function seenByFollower(toLeader: "direct" | "relayed" | "down"): SceneMember[] {
+  const routes = { 2: { state: toLeader }, 3: { state: "down" } };
+  const sample = { raft, leader: "2", routes } as unknown as ActivitySample;
+  return ["1", "2", "3"].map((id) => {
+    const own = id === "1" ? sample : undefined;
+    return {
+      id,
+      name: `m${id}`,
+      ...memberState(id, { own, isResponsive: id === "1", all: [sample] }),
+    };
+  });
+}
+
+test("one reachable follower reports the leader and the state of the other members", () => {
+  assert.deepEqual(seenByFollower("direct").map(statusOf), ["follower", "leader", "unreachable"]);
+  assert.equal(leaderOf(sceneOf(0, ...seenByFollower("relayed")))?.name, "m2");
+  assert.equal(leaderOf(sceneOf(0, ...seenByFollower("down"))), undefined);
+});
+
+test("a member is unreachable from the time of its last sample", () => {
+  const member = { id: "1", name: "m1", raft };
+  const up = sceneOf(2_000, { ...member, health: "up" });
+  const silent = sceneOf(2_200, { ...member, health: "silent", lastSeenAtMs: 1_000 });
+  const [event] = eventsOf([up, silent]);
+  assert.deepEqual([event?.text, event?.atMs], ["m1 is unreachable", 1_000]);
+});
+
+test("an election before the page opened has the leader's time, or is marked as earlier", () => {
+  const members = seenByFollower("direct");
+  const first = sceneOf(9_000, ...members);
+  const leader = { id: "2", name: "m2", health: "up", raft: { ...raft, role: "leader" } } as const;
+  const second = sceneOf(9_200, ...members.with(1, { ...leader, electedAtMs: 1_000 }));
+  const times = (...scenes: Scene[]): unknown =>
+    eventsOf(scenes).map(({ text, atMs, isEarlier }) => [text, atMs, isEarlier]);
+  assert.deepEqual(times(first), [["m2 is leader in term 4", 9_000, true]]);
+  assert.deepEqual(times(first, second), [["m2 is leader in term 4", 1_000, false]]);
+});
