@@ -18,10 +18,8 @@ fillTables();
 /** Continues from `seed`, the checksum of the preceding bytes. */
 export type NativeCrc32c = (bytes: Uint8Array, seed: number) => number;
 
-/**
- * For shorter ranges, calling native code costs more than using the table.
- */
-const tableBytesMax = 192;
+/** For shorter ranges, calling native code costs more than using the tables. */
+const tableBytesMax = 128;
 
 /** Module state that only affects speed: the results are the same. */
 const accelerator: { native?: NativeCrc32c } = {};
@@ -79,33 +77,25 @@ function product(a: number, b: number): number {
   return sum >>> 0;
 }
 
+// The indexes are always valid; checking them would cost a third of the loop.
 function byTable(bytes: Uint8Array, from: number, to: number, seed: number): number {
   let crc = ~seed;
   let at = from;
   for (; at + 8 <= to; at += 8) {
-    crc ^= byte(bytes, at) | (byte(bytes, at + 1) << 8);
-    crc ^= (byte(bytes, at + 2) << 16) | (byte(bytes, at + 3) << 24);
+    crc ^= (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+    crc ^= ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24);
     crc =
-      word(table7, crc & 255) ^
-      word(table6, (crc >>> 8) & 255) ^
-      word(table5, (crc >>> 16) & 255) ^
-      word(table4, crc >>> 24) ^
-      word(table3, byte(bytes, at + 4)) ^
-      word(table2, byte(bytes, at + 5)) ^
-      word(table1, byte(bytes, at + 6)) ^
-      word(table0, byte(bytes, at + 7));
+      (table7[crc & 255] as number) ^
+      (table6[(crc >>> 8) & 255] as number) ^
+      (table5[(crc >>> 16) & 255] as number) ^
+      (table4[crc >>> 24] as number) ^
+      (table3[(bytes[at + 4] as number)] as number) ^
+      (table2[(bytes[at + 5] as number)] as number) ^
+      (table1[(bytes[at + 6] as number)] as number) ^
+      (table0[(bytes[at + 7] as number)] as number);
   }
-  for (; at < to; at++) crc = word(table0, (crc ^ byte(bytes, at)) & 255) ^ (crc >>> 8);
+  for (; at < to; at++) crc = (table0[(crc ^ (bytes[at] as number)) & 255] as number) ^ (crc >>> 8);
   return ~crc >>> 0;
-}
-
-// The index is always valid; checking it would cost a third of the loop.
-function byte(bytes: Uint8Array, at: number): number {
-  return bytes[at] as number;
-}
-
-function word(table: Int32Array, at: number): number {
-  return table[at] as number;
 }
 
 function fillTables(): void {
@@ -119,6 +109,6 @@ function fillTables(): void {
     const last = tables[number - 1];
     if (last === undefined) continue;
     // Extend the table by one byte.
-    for (const [i, crc] of last.entries()) table[i] = word(table0, crc & 255) ^ (crc >>> 8);
+    for (const [i, crc] of last.entries()) table[i] = (table0[crc & 255] as number) ^ (crc >>> 8);
   }
 }
