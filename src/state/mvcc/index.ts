@@ -8,7 +8,7 @@ import { type ByteSpan, fromLatin1, spanOf } from "../../base/bytes.ts";
 import type { SlotList } from "./deletedKeys.ts";
 import type { HashSeed } from "./keyHash.ts";
 import { type Drop, KeyHistories, type KeyVersion } from "./keyHistory.ts";
-import { KeyTable, noKey } from "./keyTable.ts";
+import { KeyTable } from "./keyTable.ts";
 import { LongDeletes } from "./longDeletes.ts";
 import { NumberRuns } from "./numberRuns.ts";
 import { sortByKey } from "./sortByKey.ts";
@@ -29,6 +29,8 @@ const noSeed: HashSeed = { low: 0, high: 0 };
 const visitsPerSearch = 2_048;
 
 export class Index {
+  /** Revisions and version of the last `put`; the object is reused. */
+  readonly lastPut = { created: 0, main: 0, version: 0 };
   readonly #table: KeyTable;
   readonly #sorted: SortedKeys;
   readonly #histories: KeyHistories;
@@ -72,17 +74,16 @@ export class Index {
    */
   put(key: ByteSpan, main: number, sub: number): number {
     const table = this.#table;
-    const found = table.find(key);
-    if (found === noKey) return this.#create(key, main, sub);
-    this.#settle(found);
-    this.#histories.remember(found, "put");
-    const version = table.version(found);
-    if (version === 0) {
-      this.#sorted.noteDead(found, -1);
-      table.setGeneration(found, main, 1);
-    } else table.setVersion(found, version + 1);
-    table.setChange(found, main, sub);
-    return found;
+    const slot = table.findOrAdd(key);
+    const isNew = table.main(slot) === 0;
+    if (!isNew) {
+      this.#settle(slot);
+      this.#histories.remember(slot, "put");
+      if (table.version(slot) === 0) this.#sorted.noteDead(slot, -1);
+    }
+    table.recordPut(slot, main, sub, this.lastPut);
+    if (isNew) this.#sorted.add(slot, key);
+    return slot;
   }
 
   /** Records the deletion of a living key. */
@@ -273,7 +274,7 @@ export class Index {
     if (this.#table.main(slot) === 0) {
       // A key joins the order alive.
       this.#table.setVersion(slot, 1);
-      this.#sorted.add(slot);
+      this.#sorted.add(slot, this.#table.span(slot));
     }
     if (this.isAlive(slot) !== isPut) this.#sorted.noteDead(slot, isPut ? -1 : 1);
   }
@@ -300,14 +301,6 @@ export class Index {
       if (this.#table.version(slot) === 0) isDead[slot] = 1;
     sortByKey(this.#table, slots);
     this.#sorted.fill(slots, isDead);
-  }
-
-  #create(key: ByteSpan, main: number, sub: number): number {
-    const slot = this.#table.add(key);
-    this.#table.setChange(slot, main, sub);
-    this.#table.setGeneration(slot, main, 1);
-    this.#sorted.add(slot);
-    return slot;
   }
 
   /** Enters the missing tombstone of the key, if there is one. */

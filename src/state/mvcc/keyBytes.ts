@@ -17,6 +17,8 @@ const sharedBytesMax = slabBytesMax / 4;
 const noBytes = new Uint8Array(0);
 
 export class KeyBytes {
+  /** Length of the common prefix found by the last `compare`. */
+  shared = 0;
   readonly #slabs: Uint8Array[] = [];
   /** Number of the slab with free space, where that starts, and the size of the next slab. */
   #open = -1;
@@ -34,7 +36,7 @@ export class KeyBytes {
     const length = to - from;
     const address = length > sharedBytesMax ? this.#addSlab(length) : this.#place(length);
     const slab = this.#slabs[address >>> 16] ?? noBytes;
-    const at = offsetOf(address);
+    const at = 4 * (address & 0xffff);
     for (let i = 0; i < length; i++) slab[at + i] = bytes[from + i] ?? 0;
     return address;
   }
@@ -52,13 +54,23 @@ export class KeyBytes {
 
   /** Position of the bytes, valid until `free`. */
   span(address: number, length: number): ByteSpan {
-    const from = offsetOf(address);
-    return { bytes: this.slab(address), from, to: from + length };
+    const from = 4 * (address & 0xffff);
+    return { bytes: this.#slabs[address >>> 16] ?? noBytes, from, to: from + length };
   }
 
-  /** The array that contains the bytes, starting at `offsetOf`. */
-  slab(address: number): Uint8Array {
-    return this.#slabs[address >>> 16] ?? noBytes;
+  /**
+   * Compares stored bytes with a key: negative, 0 or positive.
+   *
+   * @param known length of a prefix that both are known to share.
+   */
+  compare(address: number, length: number, { bytes, from, to }: ByteSpan, known: number): number {
+    const slab = this.#slabs[address >>> 16] ?? noBytes;
+    const start = 4 * (address & 0xffff);
+    const end = Math.min(length, to - from);
+    let i = known;
+    while (i < end && slab[start + i] === bytes[from + i]) i++;
+    this.shared = i;
+    return i < end ? (slab[start + i] ?? 0) - (bytes[from + i] ?? 0) : length - (to - from);
   }
 
   #place(length: number): number {
@@ -88,5 +100,3 @@ export class KeyBytes {
 }
 
 const unitsOf = (length: number): number => (length + 3) >>> 2;
-
-export const offsetOf = (address: number): number => (address & 0xffff) << 2;

@@ -25,8 +25,11 @@ export function keyHash(seed: HashSeed, bytes: Uint8Array, from: number, to: num
   // One loop for all rounds: whole words, the rest with the length, then the final rounds.
   for (let step = 0; step <= words + finalRounds; step++) {
     let word = 0;
-    if (step < words) word = wordAt(bytes, from + 4 * step);
-    else if (step === words) word = tailOf(bytes, tailAt, to) | ((to - from) << 24);
+    if (step < words) {
+      const at = from + 4 * step;
+      word = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
+      word |= ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24);
+    } else if (step === words) word = tailOf(bytes, tailAt, to) | ((to - from) << 24);
     else if (step === words + 1) v2 ^= 0xff;
     v3 ^= word;
     v0 = (v0 + v1) | 0;
@@ -42,11 +45,6 @@ export function keyHash(seed: HashSeed, bytes: Uint8Array, from: number, to: num
     v0 ^= word;
   }
   return v1 ^ v3;
-}
-
-function wordAt(bytes: Uint8Array, at: number): number {
-  const low = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
-  return low | ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24);
 }
 
 function tailOf(bytes: Uint8Array, from: number, to: number): number {

@@ -10,7 +10,8 @@
 //   buckets   0 ... split ... size | ... size + split
 //             <-- split --><- not yet ->|<- other halves ->
 import { type ByteSpan, latin1Of } from "../../base/bytes.ts";
-import { KeyBytes, offsetOf } from "./keyBytes.ts";
+import type { RowHead } from "../../protocol/proto/row.ts";
+import { KeyBytes } from "./keyBytes.ts";
 import { type HashSeed, keyHash } from "./keyHash.ts";
 import { SeenHashes } from "./seenHashes.ts";
 
@@ -34,6 +35,8 @@ const freeLength = -1;
 const noDoubles = new Float64Array(0);
 const noWords = new Int32Array(0);
 
+type WritableHead = { -readonly [Field in keyof RowHead]: number };
+
 export class KeyTable {
   readonly #seed: HashSeed;
   readonly #bytes = new KeyBytes();
@@ -52,7 +55,7 @@ export class KeyTable {
   #used = 0;
   #freed = noKey;
   /** Length of the common prefix found by the last `compare`. */
-  #shared = 0;
+  shared = 0;
   /** For `findOrAddAll`: the hash of each key, and a record of its bucket. */
   #hashes = noWords;
   #fetched = noWords;
@@ -103,15 +106,14 @@ export class KeyTable {
 
   /** @returns the slot of a key, or `noKey`. */
   find(key: ByteSpan): number {
-    return this.#find(key, this.#hashOf(key));
+    return this.#find(key, keyHash(this.#seed, key.bytes, key.from, key.to));
   }
 
-  /**
-   * Adds a key that is not in the table.
-   * @returns its slot; all other fields of the record are 0.
-   */
-  add(key: ByteSpan): number {
-    return this.#add(key, this.#hashOf(key));
+  /** @returns the slot of a key. If it is new, its revisions, version and history are 0. */
+  findOrAdd(key: ByteSpan): number {
+    const hash = keyHash(this.#seed, key.bytes, key.from, key.to);
+    const found = this.#find(key, hash);
+    return found === noKey ? this.#add(key, hash) : found;
   }
 
   /**
@@ -156,24 +158,12 @@ export class KeyTable {
     }
   }
 
-  #hashOf({ bytes, from, to }: ByteSpan): number {
-    return keyHash(this.#seed, bytes, from, to);
-  }
-
-  #find({ bytes, from, to }: ByteSpan, hash: number): number {
-    const length = to - from;
-    let slot = this.#head(hash);
+  #find(key: ByteSpan, hash: number): number {
+    let slot = this.#headOf(this.#bucketOf(hash));
     while (slot !== noKey) {
       const page = this.#words[slot >>> pageBits] ?? noWords;
       const at = words * (slot & pageMask);
-      if (page[at + Word.hash] === hash && page[at + Word.length] === length) {
-        const address = page[at + Word.address] ?? 0;
-        const slab = this.#bytes.slab(address);
-        const start = offsetOf(address);
-        let i = 0;
-        while (i < length && slab[start + i] === bytes[from + i]) i++;
-        if (i === length) return slot;
-      }
+      if (page[at + Word.hash] === hash && this.compare(slot, key, 0) === 0) return slot;
       slot = page[at + Word.next] ?? noKey;
     }
     return noKey;
@@ -188,7 +178,9 @@ export class KeyTable {
     page[at + Word.length] = key.to - key.from;
     this.#size++;
     if (this.#size > this.#round + this.#split) this.#splitNext();
-    this.#link(slot, this.#bucketOf(hash));
+    const bucket = this.#bucketOf(hash);
+    page[at + Word.next] = this.#headOf(bucket);
+    this.#setHead(bucket, slot);
     return slot;
   }
 
@@ -247,6 +239,19 @@ export class KeyTable {
     this.#setDouble(slot, Double.version, version);
   }
 
+  /** Records a put, which starts a generation unless the key exists, and describes it in `head`. */
+  recordPut(slot: number, main: number, sub: number, head: WritableHead): void {
+    const page = this.#doubles[slot >>> pageBits] ?? noDoubles;
+    const at = doubles * (slot & pageMask);
+    head.main = main;
+    head.version = (page[at + Double.version] ?? 0) + 1;
+    head.created = head.version === 1 ? main : (page[at + Double.created] ?? 0);
+    page[at + Double.main] = main;
+    page[at + Double.version] = head.version;
+    page[at + Double.created] = head.created;
+    this.#setWord(slot, Word.sub, sub);
+  }
+
   /** The key as latin1. */
   text(slot: number): string {
     const { bytes, from, to } = this.span(slot);
@@ -263,29 +268,18 @@ export class KeyTable {
    *
    * @param known length of a prefix that both are known to share.
    */
-  compare(slot: number, { bytes, from, to }: ByteSpan, known: number): number {
+  compare(slot: number, key: ByteSpan, known: number): number {
     const page = this.#words[slot >>> pageBits] ?? noWords;
     const at = words * (slot & pageMask);
     const address = page[at + Word.address] ?? 0;
-    const slotLength = page[at + Word.length] ?? 0;
-    const slab = this.#bytes.slab(address);
-    const start = offsetOf(address);
-    const length = Math.min(slotLength, to - from);
-    let i = known;
-    while (i < length && slab[start + i] === bytes[from + i]) i++;
-    this.#shared = i;
-    if (i < length) return (slab[start + i] ?? 0) - (bytes[from + i] ?? 0);
-    return slotLength - (to - from);
+    const order = this.#bytes.compare(address, page[at + Word.length] ?? 0, key, known);
+    this.shared = this.#bytes.shared;
+    return order;
   }
 
   /** Whether the key of a slot sorts before that of another. */
   precedes(slot: number, other: number): boolean {
     return this.compare(slot, this.span(other), 0) < 0;
-  }
-
-  /** Length of the common prefix found by the last `compare`. */
-  get shared(): number {
-    return this.#shared;
   }
 
   #freeSlot(): number {
@@ -311,11 +305,6 @@ export class KeyTable {
     return bucket < this.#split ? hash & (2 * this.#round - 1) : bucket;
   }
 
-  /** First record in the bucket of a hash. */
-  #head(hash: number): number {
-    return this.#headOf(this.#bucketOf(hash));
-  }
-
   #headOf(bucket: number): number {
     if (bucket < this.#reservedHeads.length) return this.#reservedHeads[bucket] ?? noKey;
     return this.#heads[bucket >>> headPageBits]?.[bucket & headPageMask] ?? noKey;
@@ -335,23 +324,23 @@ export class KeyTable {
     page[bucket & headPageMask] = slot;
   }
 
-  #link(slot: number, bucket: number): void {
-    this.#setWord(slot, Word.next, this.#headOf(bucket));
-    this.#setHead(bucket, slot);
-  }
-
   /** Distributes the records of one bucket over that and a new one. */
   #splitNext(): void {
-    let slot = this.#headOf(this.#split);
-    this.#setHead(this.#split, noKey);
-    this.#setHead(this.#split + this.#round, noKey);
-    this.#split++;
-    while (slot !== noKey) {
-      const next = this.#word(slot, Word.next);
-      const hash = this.#word(slot, Word.hash);
-      this.#link(slot, hash & (2 * this.#round - 1));
+    let low = noKey;
+    let high = noKey;
+    for (let slot = this.#headOf(this.#split); slot !== noKey; ) {
+      const page = this.#words[slot >>> pageBits] ?? noWords;
+      const at = words * (slot & pageMask);
+      const next = page[at + Word.next] ?? noKey;
+      const moves = ((page[at + Word.hash] ?? 0) & this.#round) !== 0;
+      page[at + Word.next] = moves ? high : low;
+      if (moves) high = slot;
+      else low = slot;
       slot = next;
     }
+    this.#setHead(this.#split, low);
+    this.#setHead(this.#split + this.#round, high);
+    this.#split++;
     if (this.#split < this.#round) return;
     this.#round *= 2;
     this.#split = 0;

@@ -46,8 +46,7 @@ export class SortedKeys {
   }
 
   /** Adds the slot of a living key that is not here yet. */
-  add(slot: number): void {
-    const key = this.#table.span(slot);
+  add(slot: number, key: ByteSpan): void {
     const at = Math.max(0, this.#chunkAt(key));
     const chunk = this.#chunks[at];
     if (chunk === undefined) {
@@ -307,7 +306,10 @@ export class SortedKeys {
    */
   #lowerBound(chunk: Chunk, key: ByteSpan, low = 0, high = 0): number {
     const { slots } = chunk;
-    let [from, to, sharedLow, sharedHigh] = [0, chunk.count, low, high];
+    let from = 0;
+    let to = chunk.count;
+    let sharedLow = low;
+    let sharedHigh = high;
     while (from < to) {
       const middle = (from + to) >>> 1;
       const known = Math.min(sharedLow, sharedHigh);

@@ -71,8 +71,7 @@ export class WriteTxn {
     state.counters.puts++;
     state.counters.putBytes += key.to - key.from + value.to - value.from;
     const slot = index.put(key, main, sub);
-    const head = { created: index.created(slot), main, version: index.version(slot) };
-    const place = state.writer.put(head, pair, lease);
+    const place = state.writer.put(index.lastPut, pair, lease);
     state.revision = main;
     state.rows.recent.append(main, sub, place);
     state.digestRow(place);

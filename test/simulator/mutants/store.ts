@@ -171,8 +171,8 @@ const longDeletions: readonly Mutant[] = [
     name: "a key that is put again loses its tombstone from a large deletion",
     trap: "own",
     file: "src/state/mvcc/index.ts",
-    find: `    if (found === noKey) return this.#create(key, main, sub);\n    this.#settle(found);`,
-    replace: `    if (found === noKey) return this.#create(key, main, sub);`,
+    find: `    if (!isNew) {\n      this.#settle(slot);`,
+    replace: `    if (!isNew) {`,
     focus: long,
   },
   {

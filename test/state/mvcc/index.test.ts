@@ -172,7 +172,7 @@ test("sortByKey sorts nearly sorted keys with some runs out of order", () => {
 
 function sorted(keys: readonly string[]): string[] {
   const table = new KeyTable({ low: 1, high: 2 });
-  for (const key of keys) table.add(span(key));
+  for (const key of keys) table.findOrAdd(span(key));
   const slots = table.slots();
   sortByKey(table, slots);
   return Array.from(slots, (slot) => table.text(slot));
