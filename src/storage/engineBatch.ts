@@ -7,13 +7,14 @@ const engineKeyBytesMax = 511;
 
 /** @throws {AssertionFailure} for a key that is empty or too long. */
 export function checkBatch(batch: EngineBatch): void {
-  for (const { key } of batch.puts) checkKey(key);
-  for (const { key } of batch.deletes) checkKey(key);
+  checkKeys(batch.puts);
+  checkKeys(batch.deletes);
 }
 
-function checkKey(key: Uint8Array): void {
-  // Build the text only on failure: this runs for every row.
-  if (key.length === 0 || key.length > engineKeyBytesMax) {
-    unreachable(`an engine key of ${key.length} bytes`);
+function checkKeys(rows: readonly { readonly key: Uint8Array }[]): void {
+  for (const { key } of rows) {
+    if (key.length === 0 || key.length > engineKeyBytesMax) {
+      unreachable(`an engine key of ${key.length} bytes`);
+    }
   }
 }

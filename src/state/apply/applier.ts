@@ -3,7 +3,7 @@
 // state (snapshot.ts) may replace it.
 
 import { assert } from "../../base/assert.ts";
-import { LogIndex, type MemberId, type Revision, Term } from "../../base/brand.ts";
+import type { LogIndex, MemberId, Revision, Term } from "../../base/brand.ts";
 import { latin1Of } from "../../base/bytes.ts";
 import {
   EtcdError,
@@ -269,12 +269,17 @@ export class Applier {
     to: number,
     wanted: boolean,
   ): Outcome | undefined {
+    if (
+      kind === CommandKind.put &&
+      this.#gateOfPlain !== "all" &&
+      this.#plain.read(data, from, to)
+    ) {
+      const outcome = this.#putPlain(wanted);
+      this.#counters.note(kind, outcome, 0);
+      return outcome;
+    }
     const leaseCount = this.lessor.count;
-    const isPlain =
-      kind === CommandKind.put && this.#gateOfPlain !== "all" && this.#plain.read(data, from, to);
-    const outcome = isPlain
-      ? this.#putPlain(wanted)
-      : this.#timed(kind, viewOf(data, from, to - from), wanted);
+    const outcome = this.#timed(kind, viewOf(data, from, to - from), wanted);
     this.#counters.note(kind, outcome, Math.max(0, leaseCount - this.lessor.count));
     return outcome;
   }
@@ -348,8 +353,8 @@ export class Applier {
   #advance(entry: Entry): boolean {
     if (entry.index <= this.#applied) return false;
     assert(entry.index === this.#applied + 1, `entry ${entry.index} after ${this.#applied}`);
-    this.#applied = LogIndex(entry.index);
-    this.#term = Term(entry.term);
+    this.#applied = entry.index;
+    this.#term = entry.term;
     return true;
   }
 

@@ -66,15 +66,11 @@ const commandHeaderBytes = 5;
 export class BatchBuilder {
   #buffer: Buffer;
   #offset = headerBytes;
-  #count = 0;
+  count = 0;
   #version = formatVersion;
 
   constructor(capacityBytes = 16_384) {
     this.#buffer = Buffer.allocUnsafeSlow(capacityBytes);
-  }
-
-  get count(): number {
-    return this.#count;
   }
 
   /** Size of the entry that `finish` would return now. */
@@ -92,7 +88,7 @@ export class BatchBuilder {
     buffer.writeUInt32LE(body.length, this.#offset + 1);
     buffer.set(body, this.#offset + commandHeaderBytes);
     this.#offset = end;
-    this.#count++;
+    this.count++;
   }
 
   /** @returns an array that owns its memory. The builder is then empty. */
@@ -103,9 +99,9 @@ export class BatchBuilder {
     entry.writeBigUInt64LE(origin.member, 1);
     entry.writeUIntLE(origin.incarnation, incarnationAt, 6);
     entry.writeUIntLE(origin.sequence, sequenceAt, 6);
-    entry.writeUInt32LE(this.#count, countAt);
+    entry.writeUInt32LE(this.count, countAt);
     this.#offset = headerBytes;
-    this.#count = 0;
+    this.count = 0;
     this.#version = formatVersion;
     return entry;
   }

@@ -21,11 +21,7 @@ export class Attachments<Lease extends Holder> {
   readonly #pages = new Map<number, Page<Lease>>();
   /** The last page that became empty, so that a key that comes and goes allocates nothing. */
   #spare: Page<Lease> | undefined;
-  #count = 0;
-
-  get count(): number {
-    return this.#count;
-  }
+  count = 0;
 
   leaseOf(slot: number): Lease | undefined {
     return this.#pages.get(slot >>> pageBits)?.leases[slot & pageMask];
@@ -40,7 +36,7 @@ export class Attachments<Lease extends Holder> {
     page.leases[slot & pageMask] = lease;
     page.positions[slot & pageMask] = typeof lease.slots === "number" ? 0 : lease.slots.length - 1;
     page.count++;
-    this.#count++;
+    this.count++;
   }
 
   detach(slot: number): void {
@@ -54,7 +50,7 @@ export class Attachments<Lease extends Holder> {
       this.#pageOf(last).positions[last & pageMask] = position;
     } else lease.slots = undefined;
     page.leases[slot & pageMask] = undefined;
-    this.#count--;
+    this.count--;
     if (--page.count > 0) return;
     this.#pages.delete(slot >>> pageBits);
     this.#spare = page;

@@ -57,7 +57,8 @@ export class RecentRows {
   #firstRow = 0;
   #nextRow = 0;
   #keptBytes = 0;
-  #pendingBytes = 0;
+  /** Size of the rows that the engine does not have yet, including overhead. */
+  pendingBytes = 0;
   #takenBytes = 0;
   #pendingRows = 0;
   #takenRows = 0;
@@ -73,11 +74,6 @@ export class RecentRows {
     return this.#first;
   }
 
-  /** Size of the rows that the engine does not have yet, including overhead. */
-  get pendingBytes(): number {
-    return this.#pendingBytes;
-  }
-
   /** Rows that are not part of a batch yet. */
   get waitingRows(): number {
     return this.#pendingRows - this.#takenRows;
@@ -85,7 +81,7 @@ export class RecentRows {
 
   /** Size of all rows here, including overhead. */
   get bytes(): number {
-    return this.#keptBytes + this.#pendingBytes;
+    return this.#keptBytes + this.pendingBytes;
   }
 
   /**
@@ -95,7 +91,7 @@ export class RecentRows {
   append(main: number, sub: number, place: RowPlace): void {
     const row = this.#nextRow++;
     if (sub === 0) this.#open(main, row);
-    assert(main === this.#next - 1 && row === this.#rowOf(main, sub), "rows come in order");
+    else assert(main === this.#next - 1 && row === this.#rowOf(main, sub), "rows come in order");
     if (row - this.#firstRow >= this.#slabs.length) this.#growRows();
     const slot = row & (this.#slabs.length - 1);
     const length = place.to - place.from;
@@ -103,7 +99,7 @@ export class RecentRows {
     this.#startOffsets[slot] = place.from;
     this.#lengths[slot] = length;
     this.#pendingRows++;
-    this.#pendingBytes += length + rowOverheadBytes;
+    this.pendingBytes += length + rowOverheadBytes;
   }
 
   /** Appends consecutive rows at once. */
@@ -115,7 +111,7 @@ export class RecentRows {
     );
     this.#runs.push({ main, sub, run });
     this.#pendingRows += run.count;
-    this.#pendingBytes += run.bytes;
+    this.pendingBytes += run.bytes;
   }
 
   /**
@@ -164,7 +160,7 @@ export class RecentRows {
     const slot = this.#slotOf(main, sub);
     if (slot === undefined) return true;
     this.#pendingRows--;
-    this.#pendingBytes -= (this.#lengths[slot] ?? 0) + rowOverheadBytes;
+    this.pendingBytes -= (this.#lengths[slot] ?? 0) + rowOverheadBytes;
     this.#slabs[slot] = noSlab;
     this.#lengths[slot] = dropped;
     return true;
@@ -200,7 +196,7 @@ export class RecentRows {
     this.#isTaken = false;
     this.#written = this.#taken;
     this.#writtenSubs = this.#takenSubs;
-    this.#pendingBytes -= this.#takenBytes;
+    this.pendingBytes -= this.#takenBytes;
     this.#pendingRows -= this.#takenRows;
     this.#keptBytes += this.#takenBytes;
     this.#takenBytes = 0;
@@ -248,17 +244,20 @@ export class RecentRows {
     for (const placed of this.#runs) {
       if (placed.main !== main) continue;
       const end = row + placed.sub - sub;
-      if (!this.#visitRows({ main, sub, row, end }, fromSub, visit)) return false;
+      if (!this.#visitRows(main, sub, row, end, fromSub, visit)) return false;
       if (!visitRun(placed, fromSub, visit)) return false;
       row = end;
       sub = placed.sub + placed.run.count;
     }
-    return this.#visitRows({ main, sub, row, end: this.#endOf(main) }, fromSub, visit);
+    return this.#visitRows(main, sub, row, this.#endOf(main), fromSub, visit);
   }
 
   /** Visits the rows in [row, end). The first one has the sub-revision `sub`. */
   #visitRows(
-    { main, sub, row, end }: { main: number; sub: number; row: number; end: number },
+    main: number,
+    sub: number,
+    row: number,
+    end: number,
     fromSub: number,
     visit: VisitRow,
   ): boolean {

@@ -27,9 +27,13 @@ function writeRevisionKey(target: Buffer, offset: number, revision: RevisionPair
 
 /** The same without an object, for code that runs once per row. */
 export function writeKeyOf(target: Buffer, offset: number, main: number, sub: number): void {
-  writeU32(target, offset, Math.floor(main / two32));
-  writeU32(target, offset + 4, main >>> 0);
-  writeU32(target, offset + 8, sub);
+  const high = Math.floor(main / two32);
+  // Buffer's own methods check their arguments first, which costs more than the write.
+  for (let at = offset, shift = 24; shift >= 0; at++, shift -= 8) {
+    target[at] = high >>> shift;
+    target[at + 4] = main >>> shift;
+    target[at + 8] = sub >>> shift;
+  }
 }
 
 /** @returns a key that owns its memory. */
@@ -51,12 +55,4 @@ function u32(bytes: Uint8Array, at: number): number {
   const high = ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);
   const low = ((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0);
   return high * 0x1_0000 + low;
-}
-
-// Buffer's own method checks its arguments first, which costs more than the write.
-function writeU32(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value >>> 24;
-  bytes[at + 1] = value >>> 16;
-  bytes[at + 2] = value >>> 8;
-  bytes[at + 3] = value;
 }

@@ -43,37 +43,25 @@ export class RowWriter implements RowPlace {
   /** The slab with free space, and where that starts. */
   #open = noSlab;
   #free = 0;
-  #slab = noSlab;
-  #from = 0;
-  #to = 0;
+  slab = noSlab;
+  from = 0;
+  to = 0;
 
   constructor(slabBytes = 262_144) {
     this.#slabBytes = slabBytes;
     this.#nextBytes = Math.min(slabBytesMin, slabBytes);
   }
 
-  get slab(): Buffer {
-    return this.#slab;
-  }
-
-  get from(): number {
-    return this.#from;
-  }
-
-  get to(): number {
-    return this.#to;
-  }
-
   /** Appends a row, which is never changed afterwards. */
   put(head: RowHead, pair: KeyValueSpans, lease: LeaseId): this {
     const { key, value } = pair;
     const from = this.#begin(RowFlag.put, key.to - key.from + value.to - value.from);
-    return this.#end(writeRow(this.#slab, from, head, pair, lease));
+    return this.#end(writeRow(this.slab, from, head, pair, lease));
   }
 
   tombstone(key: ByteSpan, main: number): this {
     const from = this.#begin(RowFlag.tombstone, key.to - key.from);
-    return this.#end(writeTombstone(this.#slab, from, key, main));
+    return this.#end(writeTombstone(this.slab, from, key, main));
   }
 
   /**
@@ -84,15 +72,15 @@ export class RowWriter implements RowPlace {
     const bytesMax = 1 + rowFieldBytesMax + pairBytes;
     // A row that would use much of a slab gets its own buffer.
     if (bytesMax > this.#slabBytes / 4) {
-      this.#slab = Buffer.allocUnsafeSlow(bytesMax);
-      this.#from = 1;
+      this.slab = Buffer.allocUnsafeSlow(bytesMax);
+      this.from = 1;
     } else {
       if (this.#free + bytesMax > this.#open.length) this.#openNext(bytesMax);
-      this.#slab = this.#open;
-      this.#from = this.#free + 1;
+      this.slab = this.#open;
+      this.from = this.#free + 1;
     }
-    this.#slab[this.#from - 1] = flag;
-    return this.#from;
+    this.slab[this.from - 1] = flag;
+    return this.from;
   }
 
   #openNext(bytesMin: number): void {
@@ -103,8 +91,8 @@ export class RowWriter implements RowPlace {
   }
 
   #end(to: number): this {
-    this.#to = to;
-    if (this.#slab === this.#open) this.#free = to;
+    this.to = to;
+    if (this.slab === this.#open) this.#free = to;
     return this;
   }
 }

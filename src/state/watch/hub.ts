@@ -83,8 +83,9 @@ export class WatchHub implements WatchStreamHost {
   readonly #coding: EventCoding;
   #store: Store;
   #stopListening: (() => void) | undefined;
-  #watcherCount = 0;
-  #eventCount = 0;
+  watcherCount = 0;
+  /** Events given to streams since this member started. */
+  eventCount = 0;
   #keyBytes = 0;
   /** Spans with changes of this turn, and the revision of the last change. */
   #fresh: WatchedRange[] = [];
@@ -127,11 +128,6 @@ export class WatchHub implements WatchStreamHost {
     return this.#streams.size;
   }
 
-  /** Events given to streams since this member started. */
-  get eventCount(): number {
-    return this.#eventCount;
-  }
-
   /** Events that wait for the end of this turn, or in streams that accept no more at the moment. */
   get pendingEventCount(): number {
     let count = 0;
@@ -143,10 +139,6 @@ export class WatchHub implements WatchStreamHost {
   /** Whether `turn` has history to read or to release. */
   get isCatchingUp(): boolean {
     return this.#behind.hasWork;
-  }
-
-  get watcherCount(): number {
-    return this.#watcherCount;
   }
 
   /** Watchers that are reading history or waiting for their stream. */
@@ -236,7 +228,7 @@ export class WatchHub implements WatchStreamHost {
     if (spec.id !== 0 && stream.isUsed(spec.id)) return "duplicateId";
     const bytes = keyBytesOf(interval);
     if (
-      this.#watcherCount >= this.#limits.watchersMax ||
+      this.watcherCount >= this.#limits.watchersMax ||
       stream.idCount >= this.#limits.watchersPerStreamMax ||
       this.#keyBytes + bytes > this.#limits.keyBytesMax
     ) {
@@ -250,7 +242,7 @@ export class WatchHub implements WatchStreamHost {
     const watcher = new Watcher({ id, stream, span: this.#spanOf(interval), wants, next });
     stream.watchers.set(id, watcher);
     stream.latestStart = Math.max(stream.latestStart, next);
-    this.#watcherCount++;
+    this.watcherCount++;
     this.#keyBytes += bytes;
     if ((wants & Want.progress) !== 0) this.#notify(watcher);
     if (next > revision) watcher.span.add(watcher);
@@ -274,8 +266,8 @@ export class WatchHub implements WatchStreamHost {
     }
     if (span.isEmpty) this.#tree.delete(span.interval);
     this.#keyBytes -= keyBytesOf(span.interval);
-    this.#watcherCount--;
-    if (this.#watcherCount === 0) {
+    this.watcherCount--;
+    if (this.watcherCount === 0) {
       this.#stopListening?.();
       this.#stopListening = undefined;
     }
@@ -327,7 +319,7 @@ export class WatchHub implements WatchStreamHost {
   }
 
   #listenIfNeeded(): void {
-    if (this.#watcherCount === 0 || this.#stopListening !== undefined) return;
+    if (this.watcherCount === 0 || this.#stopListening !== undefined) return;
     this.#delivered = this.#lastChangeRevision = this.#store.revision;
     this.#stopListening = this.#store.listen({
       onChanges: (revision, changes) => this.#onChanges(revision, changes),
@@ -416,7 +408,7 @@ export class WatchHub implements WatchStreamHost {
         this.#fallBehind(watcher, message.first);
         return bytes;
       }
-      this.#eventCount += message.count;
+      this.eventCount += message.count;
       if (!stream.sink.onEvents(watcher.id, message)) stream.stalled = true;
       if (stream.stalled) stream.waitingEvents += message.count;
       watcher.hasSentEvent = true;

@@ -19,6 +19,7 @@ export class RowFramer {
   #arena = Buffer.allocUnsafeSlow(64 * 1024);
   /** The arena's memory, since asking for it calls the runtime. */
   #memory = this.#arena.buffer;
+  #view = new DataView(this.#memory);
   #length = 0;
 
   /** Invalidates all values framed before. */
@@ -30,6 +31,7 @@ export class RowFramer {
     while (want < bytes) want *= 2;
     this.#arena = Buffer.allocUnsafeSlow(want > keptBytesMax ? bytes : want);
     this.#memory = this.#arena.buffer;
+    this.#view = new DataView(this.#memory);
   }
 
   frame(row: EngineRow): Uint8Array {
@@ -37,11 +39,10 @@ export class RowFramer {
     const arena = this.#arena;
     const at = this.#length;
     const to = at + rowHeadBytes + key.length + value.length;
-    arena[at + 4] = key.length & 255;
-    arena[at + 5] = key.length >>> 8;
+    this.#view.setUint16(at + 4, key.length, true);
     arena.set(key, at + rowHeadBytes);
     arena.set(value, at + rowHeadBytes + key.length);
-    arena.writeUInt32LE(crc32c(arena, at + 4, to), at);
+    this.#view.setUint32(at, crc32c(arena, at + 4, to), true);
     this.#length = to;
     // Costs half as much as Buffer's subarray.
     return new Uint8Array(this.#memory, at, to - at);
