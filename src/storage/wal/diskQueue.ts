@@ -17,16 +17,12 @@ export class DiskQueue {
   /** The first one is in progress. */
   readonly #steps: Step[] = [];
   #barriers = 0;
-  #failure: Error | undefined;
-
   /** The first error. Nothing is written after it. */
-  get failure(): Error | undefined {
-    return this.#failure;
-  }
+  failure: Error | undefined;
 
   /** Whether all steps have finished without an error. */
   get isIdle(): boolean {
-    return this.#steps.length === 0 && this.#failure === undefined;
+    return this.#steps.length === 0 && this.failure === undefined;
   }
 
   /** Whether `step` is the last one and has not started, so that it may take on more work. */
@@ -59,12 +55,12 @@ export class DiskQueue {
   }
 
   #start(step: Step): void {
-    if (this.#failure === undefined || step.isCleanup) step.run(this.#finish);
+    if (this.failure === undefined || step.isCleanup) step.run(this.#finish);
     else setImmediate(this.#finish);
   }
 
   readonly #finish: Finish = (error) => {
-    this.#failure ??= error ?? undefined;
+    this.failure ??= error ?? undefined;
     if (this.#steps.shift()?.isBarrier) this.#barriers--;
     const next = this.#steps[0];
     if (next !== undefined) this.#start(next);

@@ -52,28 +52,19 @@ export interface EntryLocation {
 }
 
 export class EntryIndex {
-  #first = 1;
-  #count = 0;
-  /** Offsets divided by 8. Entry i has slot `#head + i - #first`. */
+  /** Lowest index held; equals `next` if empty. */
+  first = 1;
+  /** One above the highest index held. */
+  next = 1;
+  /** Offsets divided by 8. Entry i has slot `#head + i - first`. */
   #slots = new Uint32Array(1024);
   #head = 0;
   readonly #terms = new Runs();
   readonly #sequences = new Runs();
 
-  /** Lowest index held; equals `next` if empty. */
-  get first(): number {
-    return this.#first;
-  }
-
-  /** One above the highest index held. */
-  get next(): number {
-    return this.#first + this.#count;
-  }
-
   /** Removes all entries; the next one may have any index from `first` on. */
   reset(first: number): void {
-    this.#first = first;
-    this.#count = 0;
+    this.first = this.next = first;
     this.#head = 0;
     this.#terms.clear();
     this.#sequences.clear();
@@ -81,29 +72,28 @@ export class EntryIndex {
 
   /** Adds the entry with index `next`. */
   push(term: number, place: EntryLocation): void {
-    if (this.#head + this.#count === this.#slots.length) this.#prepareTarget();
-    this.#slots[this.#head + this.#count] = place.offset / 8;
+    const count = this.next - this.first;
+    if (this.#head + count === this.#slots.length) this.#prepareTarget(count);
+    this.#slots[this.#head + count] = place.offset / 8;
     this.#terms.push(this.next, term);
     this.#sequences.push(this.next, place.sequence);
-    this.#count++;
+    this.next++;
   }
 
   /** Removes entries from `index` on. */
   truncateFrom(index: number): void {
     if (index >= this.next) return;
-    this.#count = Math.max(0, index - this.#first);
+    this.next = Math.max(this.first, index);
     this.#terms.truncateFrom(index);
     this.#sequences.truncateFrom(index);
   }
 
   /** Removes entries below `index`, which is at most `next`. */
   dropBefore(index: number): void {
-    if (index <= this.#first) return;
-    const drop = index - this.#first;
-    assert(drop <= this.#count, "dropping entries that are not held");
-    this.#head += drop;
-    this.#first = index;
-    this.#count -= drop;
+    if (index <= this.first) return;
+    assert(index <= this.next, "dropping entries that are not held");
+    this.#head += index - this.first;
+    this.first = index;
     this.#terms.dropBefore(index);
     this.#sequences.dropBefore(index);
   }
@@ -115,7 +105,7 @@ export class EntryIndex {
 
   /** @param index within [first, next). */
   place(index: number): EntryLocation {
-    const slot = this.#slots[this.#head + index - this.#first] ?? 0;
+    const slot = this.#slots[this.#head + index - this.first] ?? 0;
     return { sequence: this.#sequences.at(index), offset: slot * 8 };
   }
 
@@ -124,9 +114,9 @@ export class EntryIndex {
    * between. The last entry of a segment and the newest one count as 0, since their end is unknown.
    */
   visitSizes(visit: (index: number, bytes: number) => void): void {
-    if (this.#count === 0) return;
-    let here = this.place(this.#first);
-    for (let index = this.#first; index < this.next; index++) {
+    if (this.next === this.first) return;
+    let here = this.place(this.first);
+    for (let index = this.first; index < this.next; index++) {
       const after = index + 1 < this.next ? this.place(index + 1) : here;
       const isSame = after.sequence === here.sequence;
       visit(index, isSame ? Math.max(0, after.offset - here.offset) : 0);
@@ -136,11 +126,11 @@ export class EntryIndex {
 
   // Moves the used slots to the front: of this array if more than half of it is unused, else of one
   // twice as long.
-  #prepareTarget(): void {
-    const live = this.#slots.subarray(this.#head, this.#head + this.#count);
+  #prepareTarget(count: number): void {
+    const live = this.#slots.subarray(this.#head, this.#head + count);
     const length = this.#slots.length;
     if (this.#head > length / 2) {
-      this.#slots.copyWithin(0, this.#head, this.#head + this.#count);
+      this.#slots.copyWithin(0, this.#head, this.#head + count);
     } else {
       this.#slots = new Uint32Array(length * 2);
       this.#slots.set(live);

@@ -49,7 +49,7 @@ export class LogFile {
   readonly #mode: SyncMode;
   /** In ascending order; the last one is active. */
   readonly #segments: OpenSegment[];
-  #active: OpenSegment;
+  active: OpenSegment;
   #offset: number;
   #nextNumber: number;
   /** Highest batch number known to be synced; each batch records it, see replay.ts. */
@@ -60,14 +60,15 @@ export class LogFile {
   /** Segment after which the next one was last prepared: one attempt for each. */
   #preparedAfter = 0;
   #isPreparing = false;
-  #isOutOfSpace = false;
+  /** The disk has no space for the next segment. */
+  isOutOfSpace = false;
   #fault: LogFault | undefined;
 
   constructor(options: LogFileOptions, tail: LogTail) {
     this.#options = options;
     this.#mode = new SyncMode(options.sync);
     this.#segments = [...tail.segments];
-    this.#active = lastOf(this.#segments);
+    this.active = lastOf(this.#segments);
     this.#offset = tail.offset;
     this.#nextNumber = tail.nextNumber;
     this.#synced = 0;
@@ -78,18 +79,9 @@ export class LogFile {
     return this.#fault;
   }
 
-  /** The disk has no space for the next segment. */
-  get isOutOfSpace(): boolean {
-    return this.#isOutOfSpace;
-  }
-
   /** Retries an allocation that failed with ENOSPC. */
   checkSpace(): void {
-    if (this.#isOutOfSpace && !this.#isPreparing) this.#prepare();
-  }
-
-  get active(): OpenSegment {
-    return this.#active;
+    if (this.isOutOfSpace && !this.#isPreparing) this.#prepare();
   }
 
   /** In ascending order; the last one is active. */
@@ -104,7 +96,7 @@ export class LogFile {
 
   /** Whether a batch of `batchBytes`, without padding, fits into the active segment. */
   fits(batchBytes: number): boolean {
-    return this.#offset + padToSector(batchBytes) <= this.#active.file.bytes;
+    return this.#offset + padToSector(batchBytes) <= this.active.file.bytes;
   }
 
   /**
@@ -118,7 +110,7 @@ export class LogFile {
     batch.finish({ number: this.#nextNumber, synced: this.#synced, summary });
     const offset = this.#offset;
     try {
-      this.#active.file.write(batch.bytes, batch.length, offset);
+      this.active.file.write(batch.bytes, batch.length, offset);
     } catch (error) {
       this.#fail(error);
       return undefined;
@@ -136,7 +128,7 @@ export class LogFile {
    */
   rotate(bytes: number): boolean {
     if (!this.syncNow()) return false;
-    const sequence = this.#active.sequence + 1;
+    const sequence = this.active.sequence + 1;
     const name = segmentName(sequence);
     const { disk, owner, salt } = this.#options;
     const head = encodeSegmentHead({ owner, sequence, salt: salt() });
@@ -148,8 +140,8 @@ export class LogFile {
       this.#fail(error, name);
       return false;
     }
-    this.#active = { sequence, file, seed: segmentSeed(head) };
-    this.#segments.push(this.#active);
+    this.active = { sequence, file, seed: segmentSeed(head) };
+    this.#segments.push(this.active);
     this.#offset = segmentHeadBytes;
     return true;
   }
@@ -161,7 +153,7 @@ export class LogFile {
   syncNow(): boolean {
     if (this.#fault) return false;
     try {
-      this.#active.file.syncNow();
+      this.active.file.syncNow();
     } catch (error) {
       this.#fail(error);
       return false;
@@ -203,7 +195,7 @@ export class LogFile {
   dropOldest(isObsolete: (sequence: number) => boolean): void {
     const dropped: OpenSegment[] = [];
     for (const segment of this.#segments) {
-      if (segment === this.#active || !isObsolete(segment.sequence)) break;
+      if (segment === this.active || !isObsolete(segment.sequence)) break;
       dropped.push(segment);
     }
     this.#segments.splice(0, dropped.length);
@@ -240,7 +232,7 @@ export class LogFile {
   #startSync(): void {
     const covers = this.#nextNumber - 1;
     this.#busy = true;
-    this.#active.file.sync((error) => {
+    this.active.file.sync((error) => {
       if (error !== undefined) this.#fail(error);
       if (this.#fault) {
         this.#failWaiters();
@@ -284,7 +276,7 @@ export class LogFile {
 
   // A write may be incomplete, and after a failed sync the page cache may show data that the disk
   // lost. Write nothing after either.
-  #fail(error: unknown, file: string = this.#active.file.name): void {
+  #fail(error: unknown, file: string = this.active.file.name): void {
     const code = codeOf(error);
     const failure =
       code === "ENOSPC"
@@ -294,14 +286,14 @@ export class LogFile {
   }
 
   #nextBytes(): number {
-    const doubled = Math.max(firstSegmentBytes, this.#active.file.bytes * 2);
+    const doubled = Math.max(firstSegmentBytes, this.active.file.bytes * 2);
     return Math.min(this.#options.segmentBytesMax, doubled);
   }
 
   // Prepare the next segment halfway through this one: early enough to have it ready, and to notice
   // a full disk in time.
   #prepareNext(): void {
-    const { sequence, file } = this.#active;
+    const { sequence, file } = this.active;
     if (this.#preparedAfter === sequence || this.#offset < file.bytes / 2) return;
     this.#preparedAfter = sequence;
     this.#prepare();
@@ -312,12 +304,12 @@ export class LogFile {
     this.#isPreparing = true;
     disk.prepare(this.#nextBytes(), (error) => {
       this.#isPreparing = false;
-      const wasOutOfSpace = this.#isOutOfSpace;
-      this.#isOutOfSpace = error !== undefined && codeOf(error) === "ENOSPC";
-      if (this.#isOutOfSpace && !wasOutOfSpace) log.warn("no space left on the disk for the log");
+      const wasOutOfSpace = this.isOutOfSpace;
+      this.isOutOfSpace = error !== undefined && codeOf(error) === "ENOSPC";
+      if (this.isOutOfSpace && !wasOutOfSpace) log.warn("no space left on the disk for the log");
       else if (error === undefined && wasOutOfSpace)
         log.info("disk space for the log is available again");
-      else if (error !== undefined && !this.#isOutOfSpace) {
+      else if (error !== undefined && !this.isOutOfSpace) {
         log.warn("the next log segment could not be prepared", { why: codeOf(error) });
       }
     });

@@ -33,10 +33,16 @@ export class LogState {
     return this.entries.next - 1;
   }
 
-  /** Summary of the log for the head of a batch; see record.ts. */
-  summary(): LogSummary {
-    const { hardState, repair, lastIndex } = this;
-    const end = { index: LogIndex(lastIndex), term: this.term(lastIndex) ?? Term(0) };
+  /**
+   * Summary of the log for the head of a batch; see record.ts.
+   * @param newest the batch's last entry, which is not appended yet.
+   */
+  summary(newest?: RepairFloor): LogSummary {
+    const { hardState, repair } = this;
+    const end = newest ?? {
+      index: LogIndex(this.lastIndex),
+      term: this.term(this.lastIndex) ?? Term(0),
+    };
     return {
       term: hardState.term,
       vote: hardState.vote,
@@ -61,7 +67,7 @@ export class LogState {
     // each other. `hole` checks the result at the end.
     if (empty || index < entries.first) entries.reset(index);
     if (term < (this.term(index - 1) ?? 0)) return "termBackwards";
-    this.#truncateFrom(index);
+    if (index < entries.next) this.#truncateFrom(index);
     entries.push(term, place);
     this.#indexMax.set(place.sequence, index);
     return undefined;
@@ -97,7 +103,6 @@ export class LogState {
   }
 
   #truncateFrom(index: number): void {
-    if (index >= this.entries.next) return;
     this.entries.truncateFrom(index);
     for (const [sequence, max] of this.#indexMax) {
       if (max >= index) this.#indexMax.set(sequence, index - 1);

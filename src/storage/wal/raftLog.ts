@@ -22,7 +22,6 @@ import {
   batchHeadBytes,
   entryRecordBytes,
   hardStateRecordBytes,
-  type LogSummary,
   padToSector,
   RecordBuilder,
   RecordType,
@@ -91,7 +90,7 @@ export class DiskRaftLog implements RaftLog {
   }
 
   lastIndex(): LogIndex {
-    return LogIndex(this.#state.lastIndex);
+    return LogIndex(this.#state.entries.next - 1);
   }
 
   term(index: LogIndex): Term | undefined {
@@ -100,7 +99,7 @@ export class DiskRaftLog implements RaftLog {
 
   entries(range: { from: LogIndex; to: LogIndex; bytesMax: number }): readonly Entry[] {
     const { from, to, bytesMax } = range;
-    const inside = from >= this.firstIndex() && from <= to && to <= this.#state.lastIndex + 1;
+    const inside = from > this.#state.base.index && from <= to && to <= this.#state.entries.next;
     assert(inside, `entries [${from}, ${to}) are not in the log`);
     const found: Entry[] = [];
     let bytes = 0;
@@ -197,23 +196,25 @@ export class DiskRaftLog implements RaftLog {
     const { snapshot, entries, repair, repaired } = write;
     const hardState = write.hardState ?? (this.#heldHardState ? this.#state.hardState : undefined);
     const isVote = !onlyCommitMoves({ hardState, entries: [] }, this.#state.hardState);
-    this.#begin(recordsBytes({ snapshot, hardState, entries, repair, repaired }));
+    this.#begin(recordsBytes(write, hardState !== undefined));
     if (snapshot) this.#batch.addBase(RecordType.snapshot, snapshot);
     if (hardState) this.#batch.addHardState(hardState);
     if (repair || repaired) this.#batch.addRepair(repair);
-    const offsets = entries.map((entry) => this.#batch.addEntry(entry));
+    const offsets: number[] = [];
+    for (const entry of entries) offsets.push(this.#batch.addEntry(entry));
     const { sequence } = this.#file.active;
     if (repair || repaired) this.#setFloor(repair);
     if (hardState) this.#state.hardState = hardState;
     if (snapshot) this.#reset(snapshot);
-    const batchOffset = this.#file.write(this.#batch, this.#summaryWith(entries));
+    const batchOffset = this.#file.write(this.#batch, this.#state.summary(entries.at(-1)));
     // Entries of a failed write are not on disk, but Raft may read them until it learns of the error.
     if (batchOffset === undefined) this.#recent.keepAll();
     this.#heldHardState = false;
-    for (const [i, entry] of entries.entries()) {
-      const offset = (batchOffset ?? 0) + (offsets[i] ?? 0);
+    let position = 0;
+    for (const entry of entries) {
+      const offset = (batchOffset ?? 0) + (offsets[position++] ?? 0);
       const rejection = this.#state.append(entry.index, entry.term, { sequence, offset });
-      assert(rejection === undefined, `entry ${entry.index} was checked`);
+      assert(rejection === undefined, "the entries were checked");
       this.#recent.push(entry);
     }
     if (isVote) this.#repeatVote();
@@ -229,16 +230,6 @@ export class DiskRaftLog implements RaftLog {
         { lastIndex, acknowledgedIndex: floor.index },
       );
     }
-  }
-
-  #summaryWith(entries: readonly Entry[]): LogSummary {
-    const summary = this.#state.summary();
-    const newest = entries.at(-1);
-    if (newest === undefined) return summary;
-    const { repair } = this.#state;
-    const { term, vote, isRepairing } = summary;
-    const last = repair === undefined ? newest : higherFloor(newest, repair);
-    return { term, vote, last, isRepairing };
   }
 
   // Write each vote twice: a member that lost its vote could vote again in the same term. One bad
@@ -302,10 +293,10 @@ export class DiskRaftLog implements RaftLog {
   }
 }
 
-function recordsBytes(write: LogWrite): number {
+function recordsBytes(write: LogWrite, hasHardState: boolean): number {
   let bytes = 0;
   if (write.snapshot) bytes += baseRecordBytes(write.snapshot);
-  if (write.hardState) bytes += hardStateRecordBytes;
+  if (hasHardState) bytes += hardStateRecordBytes;
   if (write.repair || write.repaired) bytes += repairRecordBytes;
   for (const entry of write.entries) bytes += entryRecordBytes(entry);
   return bytes;

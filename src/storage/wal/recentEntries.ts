@@ -17,7 +17,7 @@ export class RecentEntries {
 
   /** Adds an entry after the last one, in place of everything from its index on. */
   push(entry: Entry): void {
-    this.truncateFrom(entry.index);
+    if (entry.index <= (this.#entries.at(-1)?.index ?? 0)) this.truncateFrom(entry.index);
     this.#entries.push(entry);
     this.#bytes += costOf(entry);
     // Always keep the newest entry, whatever its size.

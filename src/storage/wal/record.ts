@@ -181,21 +181,13 @@ const bufferBytesMin = 8 * 1024;
 
 /** Builds batches one after the other in its own buffer. */
 export class RecordBuilder {
-  #bytes = new Uint8Array(bufferBytesMin);
-  #view = dataViewOf(this.#bytes);
-  #length = 0;
+  /** The batch so far; only the first `length` bytes are to be written. */
+  bytes = new Uint8Array(bufferBytesMin);
+  #view = dataViewOf(this.bytes);
+  /** A multiple of the sector size after `finish`. */
+  length = 0;
   #recordCount = 0;
   #seed = 0;
-
-  /** The batch so far; only the first `length` bytes are to be written. */
-  get bytes(): Uint8Array {
-    return this.#bytes;
-  }
-
-  /** A multiple of the sector size after `finish`. */
-  get length(): number {
-    return this.#length;
-  }
 
   /**
    * @param recordsBytes total size of the records to come.
@@ -203,30 +195,30 @@ export class RecordBuilder {
    */
   start(recordsBytes: number, seed: number): void {
     this.#reserve(padToSector(batchHeadBytes + recordsBytes));
-    this.#length = batchHeadBytes;
+    this.length = batchHeadBytes;
     this.#recordCount = 0;
     this.#seed = seed;
   }
 
   /** @returns the record's offset within the batch. */
   addEntry(entry: Entry): number {
-    const at = this.#length;
+    const at = this.length;
     const { data } = entry;
-    this.#bytes.set(data, at + recordHeadBytes);
+    this.bytes.set(data, at + recordHeadBytes);
     this.#view.setUint8(at + 13, entry.kind);
     this.#endRecord(RecordType.entry, entry.index, entry.term, data.length);
     return at;
   }
 
   addHardState(state: HardState): void {
-    const at = this.#length;
+    const at = this.length;
     this.#view.setBigUint64(at + recordHeadBytes, state.vote, true);
     this.#view.setUint8(at + 13, 0);
     this.#endRecord(RecordType.hardState, state.commit, state.term, 8);
   }
 
   addBase(type: RecordType, meta: SnapshotMeta): void {
-    const at = this.#length;
+    const at = this.length;
     const { voters, outgoing, learners } = meta.membership;
     let to = at + recordHeadBytes;
     this.#view.setUint16(to, voters.length, true);
@@ -245,7 +237,7 @@ export class RecordBuilder {
 
   /** @param floor undefined ends the repair. */
   addRepair(floor: RepairFloor | undefined): void {
-    this.#view.setUint8(this.#length + 13, 0);
+    this.#view.setUint8(this.length + 13, 0);
     this.#endRecord(RecordType.repair, floor?.index ?? 0, floor?.term ?? 0, 0);
   }
 
@@ -254,46 +246,46 @@ export class RecordBuilder {
     const view = this.#view;
     const { term, vote, last, isRepairing } = head.summary;
     view.setUint32(0, batchMagic, true);
-    view.setUint32(8, this.#length, true);
+    view.setUint32(8, this.length, true);
     view.setUint32(12, this.#recordCount + (isRepairing ? repairBit : 0), true);
     writeInteger(view, 16, head.number);
     writeInteger(view, 24, head.synced);
     writeInteger(view, 32, term);
     view.setBigUint64(40, vote, true);
     writeFloor(view, 48, last);
-    view.setUint32(4, crc32c(this.#bytes, 8, batchHeadBytes, this.#seed), true);
-    const padded = padToSector(this.#length);
-    this.#bytes.fill(0, this.#length, padded);
-    this.#length = padded;
+    view.setUint32(4, crc32c(this.bytes, 8, batchHeadBytes, this.#seed), true);
+    const padded = padToSector(this.length);
+    this.bytes.fill(0, this.length, padded);
+    this.length = padded;
   }
 
   // Completes a record: its head except the entry kind, the padding after its payload, and both
   // checksums.
   #endRecord(type: RecordType, index: number, term: number, payloadBytes: number): void {
-    const at = this.#length;
+    const at = this.length;
     const view = this.#view;
     const payloadTo = at + recordHeadBytes + payloadBytes;
-    view.setUint32(at + 4, crc32c(this.#bytes, at + recordHeadBytes, payloadTo, this.#seed), true);
+    view.setUint32(at + 4, crc32c(this.bytes, at + recordHeadBytes, payloadTo, this.#seed), true);
     view.setUint32(at + 8, payloadBytes, true);
     view.setUint8(at + 12, type);
     view.setUint16(at + 14, 0, true);
     writeInteger(view, at + 16, index);
     writeInteger(view, at + 24, term);
-    view.setUint32(at, crc32c(this.#bytes, at + 4, at + recordHeadBytes, this.#seed), true);
-    this.#length = at + recordHeadBytes + padTo8(payloadBytes);
-    this.#bytes.fill(0, payloadTo, this.#length);
+    view.setUint32(at, crc32c(this.bytes, at + 4, at + recordHeadBytes, this.#seed), true);
+    this.length = at + recordHeadBytes + padTo8(payloadBytes);
+    this.bytes.fill(0, payloadTo, this.length);
     this.#recordCount++;
   }
 
   // Grows by doubling. A rare huge buffer is released with the next batch of ordinary size.
   #reserve(bytes: number): void {
     assert(bytes <= recordBatchBytesMax, `a log batch of ${bytes} bytes`);
-    const have = this.#bytes.length;
+    const have = this.bytes.length;
     if (bytes <= have && (have <= keptBytesMax || bytes > keptBytesMax)) return;
     let want = bufferBytesMin;
     while (want < bytes) want *= 2;
-    this.#bytes = new Uint8Array(want);
-    this.#view = dataViewOf(this.#bytes);
+    this.bytes = new Uint8Array(want);
+    this.#view = dataViewOf(this.bytes);
   }
 }
 
