@@ -65,12 +65,14 @@ const commandHeaderBytes = 5;
 /** Collects the commands of a turn; `finish` returns the data of one entry. */
 export class BatchBuilder {
   #buffer: Buffer;
+  #view: DataView;
   #offset = headerBytes;
   count = 0;
   #version = formatVersion;
 
   constructor(capacityBytes = 16_384) {
     this.#buffer = Buffer.allocUnsafeSlow(capacityBytes);
+    this.#view = new DataView(this.#buffer.buffer);
   }
 
   /** Size of the entry that `finish` would return now. */
@@ -85,7 +87,7 @@ export class BatchBuilder {
     const buffer = this.#buffer;
     if (kind === CommandKind.called || kind === CommandKind.auth) this.#version = formatVersionMax;
     buffer[this.#offset] = kind;
-    buffer.writeUInt32LE(body.length, this.#offset + 1);
+    this.#view.setUint32(this.#offset + 1, body.length, true);
     buffer.set(body, this.#offset + commandHeaderBytes);
     this.#offset = end;
     this.count++;
@@ -93,13 +95,14 @@ export class BatchBuilder {
 
   /** @returns an array that owns its memory. The builder is then empty. */
   finish(origin: BatchOrigin): Uint8Array {
+    const view = this.#view;
+    view.setUint8(0, this.#version);
+    view.setBigUint64(1, origin.member, true);
+    setUint48(view, incarnationAt, origin.incarnation);
+    setUint48(view, sequenceAt, origin.sequence);
+    view.setUint32(countAt, this.count, true);
     const entry = Buffer.allocUnsafeSlow(this.#offset);
-    this.#buffer.copy(entry, headerBytes, headerBytes, this.#offset);
-    entry[0] = this.#version;
-    entry.writeBigUInt64LE(origin.member, 1);
-    entry.writeUIntLE(origin.incarnation, incarnationAt, 6);
-    entry.writeUIntLE(origin.sequence, sequenceAt, 6);
-    entry.writeUInt32LE(this.count, countAt);
+    entry.set(new Uint8Array(view.buffer, 0, this.#offset));
     this.#offset = headerBytes;
     this.count = 0;
     this.#version = formatVersion;
@@ -110,6 +113,7 @@ export class BatchBuilder {
     const larger = Buffer.allocUnsafeSlow(Math.max(neededBytes, this.#buffer.length * 2));
     this.#buffer.copy(larger, 0, 0, this.#offset);
     this.#buffer = larger;
+    this.#view = new DataView(larger.buffer);
   }
 }
 
@@ -158,6 +162,11 @@ export function forEachCommand(
 
 function uint48At(view: DataView, at: number): number {
   return view.getUint32(at, true) + view.getUint16(at + 4, true) * 0x1_0000_0000;
+}
+
+function setUint48(view: DataView, at: number, value: number): void {
+  view.setUint32(at, value >>> 0, true);
+  view.setUint16(at + 4, Math.floor(value / 0x1_0000_0000), true);
 }
 
 function viewOf(data: Uint8Array): DataView {
