@@ -46,6 +46,7 @@ export function bootMember(
     readBounds,
     longDeletes,
     chunkKeys,
+    hasDigest: ports.onState !== undefined,
     hashSeed: drawHashSeed(ports.random),
     counters: counters.apply,
     times,

@@ -82,8 +82,9 @@ export class StoreState {
   compacted: number;
   /** Last compaction whose rows are all deleted, or will be with the next batch. */
   swept: number;
-  /** Digest of all changes since the store was created; see `stateDigest`. */
+  /** Digest of all changes since the store was created, if `hasDigest`; see `Store.stateHash`. */
   digest: number;
+  readonly hasDigest: boolean;
   /** Revisions of compacted rows that the next batch deletes, as pairs of main and sub. */
   deletions: number[] = [];
   /** Whether something other than rows changed since the last batch. */
@@ -101,7 +102,9 @@ export class StoreState {
     leases: LeaseIndex;
     saved: { revision: number; compacted: number; swept: number; digest: number };
     longDeletes: LongDeleteBounds;
+    hasDigest: boolean;
   }) {
+    this.hasDigest = parts.hasDigest;
     this.longDeletes = parts.longDeletes;
     this.engine = parts.engine;
     this.index = parts.index;

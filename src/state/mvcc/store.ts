@@ -38,6 +38,8 @@ export interface StoreOptions {
   readonly leases?: LeaseIndex;
   readonly recentBytesMax?: number | undefined;
   readonly longDeletes?: LongDeleteBounds | undefined;
+  /** False saves the work for `stateHash`, which only tests and the simulator use. Default: true. */
+  readonly hasDigest?: boolean;
   /** Most keys in a chunk of the sorted index. */
   readonly chunkKeys?: number | undefined;
   /** Secret bits for the hash function of keys, since clients choose the keys. */
@@ -118,8 +120,17 @@ export class Store {
     const recent = new RecentRows(saved.revision + 1, options.recentBytesMax ?? recentBytesMax);
     const rows = new Rows(engine, recent);
     const writer = new RowWriter();
-    const { longDeletes = defaultLongDeletes } = options;
-    const state = new StoreState({ engine, index, rows, writer, leases, saved, longDeletes });
+    const { longDeletes = defaultLongDeletes, hasDigest = true } = options;
+    const state = new StoreState({
+      engine,
+      index,
+      rows,
+      writer,
+      leases,
+      saved,
+      longDeletes,
+      hasDigest,
+    });
     return new Store(state, saved, builder.leftovers);
   }
 
@@ -180,6 +191,7 @@ export class Store {
    * applied the same changes with the same release. Of long values it includes only start and end.
    */
   stateHash(): number {
+    assert(this.#state.hasDigest, "the store has a digest");
     return finished(this.#state.digest);
   }
 

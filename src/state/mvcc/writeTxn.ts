@@ -74,7 +74,7 @@ export class WriteTxn {
     const place = state.writer.put(index.lastPut, pair, lease);
     state.revision = main;
     state.rows.recent.append(main, sub, place);
-    state.digestRow(place);
+    if (state.hasDigest) state.digestRow(place);
     if (lease !== noLease) leases.attach(lease, slot);
     else if (leases.attachedCount > 0) leases.detach(slot);
     this.#changes?.push({ kind: "put", key: index.text(slot), row: rowAt(place) });
@@ -182,7 +182,7 @@ export class WriteTxn {
     state.revision = main;
     const run = new TombstoneRun(slots, main, (slot) => index.key(slot));
     state.rows.recent.appendRun(main, sub, run);
-    state.digestRun({ main, sub, count });
+    if (state.hasDigest) state.digestRun({ main, sub, count });
     return count;
   }
 
@@ -197,7 +197,7 @@ export class WriteTxn {
     const place = state.writer.tombstone(index.key(slot), main);
     state.revision = main;
     state.rows.recent.append(main, sub, place);
-    state.digestRow(place);
+    if (state.hasDigest) state.digestRow(place);
     if (leases.attachedCount > 0) leases.detach(slot);
     this.#changes?.push({ kind: "delete", key: index.text(slot), row: rowAt(place) });
   }
