@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { silentLog } from "../../src/base/ports.ts";
+import { systemClock } from "../../src/base/system.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 import { LogFault } from "../../src/storage/wal/log.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
@@ -163,7 +164,7 @@ test("in the background, saving, rotating and compacting never block", async (t)
   const { disk, log } = backgroundLog(directory);
   // No sync is recent enough to allow a direct write.
   let nowMs = 0;
-  t.mock.method(performance, "now", () => (nowMs += 100));
+  t.mock.method(systemClock, "nowMs", () => (nowMs += 100));
   const blocking = (["writeSync", "fsyncSync", "fdatasyncSync", "renameSync"] as const).map(
     (name) => t.mock.method(fs, name),
   );
@@ -191,11 +192,11 @@ test("in the background, a save takes one pool operation under load and two afte
   const log = openRaftLog(options(disk, { segmentBytesMax: 4 << 20 }));
   disk.runInBackground(silentLog);
   let nowMs = 0;
-  t.mock.method(performance, "now", () => nowMs);
+  t.mock.method(systemClock, "nowMs", () => nowMs);
   await save(log, 1, 2, 10);
   const [writes, syncs] = [t.mock.method(fs, "write").mock, t.mock.method(fs, "fdatasync").mock];
   for (const [pauseMs, bytes, pooledWrites] of [
-    [4, 10, 0],
+    [14, 10, 0],
     [20, 10, 1],
     [20, 100_000, 0],
     [50, 100_000, 1],

@@ -1,5 +1,6 @@
 // One segment of the log as a real file.
 import fs from "node:fs";
+import { systemClock } from "../../base/system.ts";
 import type { DiskQueue, Finish, Step } from "./diskQueue.ts";
 import type { SegmentFile } from "./logDisk.ts";
 
@@ -8,10 +9,10 @@ export type Check = () => void;
 
 /**
  * For this long after a sync has shown that the device responds, a write to the page cache is made
- * on the calling thread. Under load this halves the thread switches, and a device that then hangs
- * blocks the next sync rather than the write.
+ * on the calling thread. An append then takes one pool operation instead of two, and a device that
+ * hangs blocks the next sync rather than the write.
  */
-const responsiveMs = 5;
+const responsiveMs = 15;
 /**
  * Large batches are further apart, so the time grows with the size of the write. In the pool, such a
  * write would be copied, and its sync could not start before the end of a long turn.
@@ -90,14 +91,14 @@ export class FsSegmentFile implements SegmentFile {
 
   readonly #sync = (finish: Finish): void => {
     fs.fdatasync(this.fd, (error) => {
-      this.#syncedMs = performance.now();
+      this.#syncedMs = systemClock.nowMs();
       finish(error ?? failureOf(this.#check));
     });
   };
 
   #isResponsive(bytes: number): boolean {
     const limitMs = Math.min(responsiveMs + bytes / bytesPerExtraMs, responsiveMsMax);
-    return performance.now() - this.#syncedMs < limitMs;
+    return systemClock.nowMs() - this.#syncedMs < limitMs;
   }
 
   #readFile(into: Uint8Array, offset: number): number {
