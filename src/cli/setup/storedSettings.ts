@@ -3,7 +3,7 @@
 import { existsSync, realpathSync } from "node:fs";
 import path from "node:path";
 import { StartError } from "../../base/startError.ts";
-import { parseBool } from "../flags/values.ts";
+import { parseBool, partsOf } from "../flags/values.ts";
 import { ConfigError } from "../serve/configError.ts";
 import { serverFlagGroups, serverFlags } from "../serve/flags.ts";
 import type { Settings } from "../serve/settings.ts";
@@ -11,13 +11,8 @@ import { parseServerUrl } from "../serve/urls.ts";
 import type { Flags, LocalMember } from "./localMember.ts";
 
 /** `--listen-metrics-urls` is absent: those listeners serve no keys. */
-const urlFlags = [
-  "listen-client-urls",
-  "listen-client-http-urls",
-  "advertise-client-urls",
-  "listen-peer-urls",
-  "initial-advertise-peer-urls",
-];
+const clientUrlFlags = ["listen-client-urls", "listen-client-http-urls", "advertise-client-urls"];
+const urlFlags = [...clientUrlFlags, "listen-peer-urls", "initial-advertise-peer-urls"];
 
 /** Once stored, these change only with another `init` or `join`. */
 const isProtected = (flag: string): boolean =>
@@ -66,8 +61,17 @@ export function applyStoredSettings(settings: Settings, stored: Flags, local: Lo
     if (!settings.isSet(flag)) settings.set(flag, { text, source: `${flag} in ${file}` });
   }
   for (const flag of urlFlags) {
-    const plain = settings.list(flag).find((url) => !parseServerUrl(flag, url).isTls);
-    if (plain) reject(flag, `${requirement}, so the URL must start with https://`, plain);
+    // Only `init` and `join` can add a client URL without TLS.
+    const allowed = clientUrlFlags.includes(flag) ? partsOf(stored[flag] ?? "") : [];
+    for (const url of settings.list(flag).filter((one) => !parseServerUrl(flag, one).isTls)) {
+      if (!allowed.includes(url)) {
+        reject(flag, `${requirement}, so the URL must start with https://`, url);
+      }
+      const effect = flag.startsWith("listen") ? "need no certificate" : "are not encrypted";
+      settings.warnings.push(
+        `--${flag} has ${url}, which does not use TLS: connections to it ${effect}; to remove it, repeat init or join without it`,
+      );
+    }
   }
   for (const flag of given.filter(isProtected)) {
     if (!contradicts(settings, flag, stored[flag] ?? "")) continue;

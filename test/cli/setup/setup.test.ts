@@ -169,7 +169,6 @@ test("invalid command lines are rejected before anything is written", async () =
     ["init", "--advertise localhost:2380", /without a scheme or port/],
     ["init", `${self} --client-cert-auth=false`, /cannot be used with init or join/],
     ["init", `${self} --listen-peer-urls http://127.0.0.1:1`, /must start with https/],
-    ["init", `${self} --listen-client-urls http://127.0.0.1:1`, /requires mutual TLS/],
     ["init", `${self} --cert-ttl 1s`, /from 5s/],
     ["init", `${self} --election-timeout 1`, /election-timeout/],
     ["join", self, /a token is required/],
