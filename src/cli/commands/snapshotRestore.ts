@@ -1,9 +1,12 @@
 // snapshot restore: the data directory of a member of a new cluster, from a file.
 import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { StartError } from "../../base/startError.ts";
 import { type ClusterSeed, type MemberSeed, seedMembers } from "../../cluster/identity.ts";
 import { restoreSnapshot } from "../../cluster/restore/restore.ts";
 import { SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
+import { pkiName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
 import { type Call, command } from "../command.ts";
@@ -14,13 +17,17 @@ import { ProgressLine } from "../output/progressLine.ts";
 import { ConfigError } from "../serve/configError.ts";
 import { initialMembers } from "../serve/initialMembers.ts";
 import { parseServerUrl } from "../serve/urls.ts";
+import { withStoredMember } from "../setup/restoreFlags.ts";
 import { systemText } from "./snapshot.ts";
 
 /** More than any cluster writes between a snapshot and its loss. */
 const bumpDefault = 1_000_000_000;
 
 const flags = {
-  "data-dir": { kind: "text", help: "data directory to create; it must be absent or empty" },
+  "data-dir": {
+    kind: "text",
+    help: "data directory to create; it must be absent, empty, or hold only quorlet-pki",
+  },
   "wal-dir": { kind: "text", help: "directory for the write-ahead log (default: in --data-dir)" },
   name: { kind: "text", fallback: "default", help: "name of the member" },
   "initial-cluster": {
@@ -72,7 +79,9 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
   const walDir = wanted["wal-dir"] || undefined;
   const progress = new ProgressLine(io, "restore");
   try {
-    const cluster = clusterOf(wanted);
+    const hasKeys = existsSync(join(dataDir, pkiName));
+    const stored = hasKeys && (await withStoredMember(dataDir, wanted, line.given));
+    const cluster = clusterOf({ ...wanted, ...stored });
     if (!isFree(dataDir)) {
       throw new Failure(`data-dir ${quoted(dataDir)} not empty or could not be read`);
     }
@@ -90,6 +99,11 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
     });
     progress.end();
     io.writeError(`restored ${file} to ${dataDir}, at revision ${revision}`);
+    if (hasKeys) {
+      io.writeError(
+        "This is a new cluster with the same CAs. Stop any members of the previous one before you start it; they must join again with empty data directories.",
+      );
+    }
   } catch (error) {
     progress.end();
     throw failureOf(error);
@@ -130,7 +144,8 @@ function clusterOf(given: Flags): { readonly seed: ClusterSeed; readonly self: M
 
 function isFree(directory: string): boolean {
   try {
-    return !existsSync(directory) || readdirSync(directory).every((name) => name.startsWith("."));
+    const names = existsSync(directory) ? readdirSync(directory) : [];
+    return names.every((name) => name.startsWith(".") || name === pkiName || name === "lost+found");
   } catch {
     return false;
   }
@@ -138,9 +153,14 @@ function isFree(directory: string): boolean {
 
 function failureOf(error: unknown): unknown {
   if (error instanceof Failure || !(error instanceof Error)) return error;
-  const isOwn = [BoltFileError, ConfigError, DataDirError, EngineFault, SnapshotFileError].some(
-    (kind) => error instanceof kind,
-  );
+  const isOwn = [
+    BoltFileError,
+    ConfigError,
+    DataDirError,
+    EngineFault,
+    SnapshotFileError,
+    StartError,
+  ].some((kind) => error instanceof kind);
   if (isOwn) return new Failure(error.message, undefined, { cause: error });
   if ("syscall" in error) return new Failure(systemText(error), undefined, { cause: error });
   return error;

@@ -1,0 +1,48 @@
+// `snapshot restore` into a directory that still has the keys of `init` or `join`.
+import { randomUUID } from "node:crypto";
+import { Failure } from "../failure.ts";
+import { LocalMember } from "./localMember.ts";
+
+interface MembershipFlags {
+  readonly name: string;
+  readonly "initial-cluster": readonly string[];
+  readonly "initial-cluster-token": string;
+  readonly "initial-advertise-peer-urls": readonly string[];
+}
+
+/** By default, the stored member becomes the only one of a new cluster with the same CAs. */
+export async function withStoredMember(
+  dataDir: string,
+  flags: MembershipFlags,
+  given: { has(flag: string): boolean },
+): Promise<MembershipFlags> {
+  const local = new LocalMember(dataDir);
+  const { config, peerUrls, removed } = await local.record();
+  if (peerUrls === undefined || removed || !local.pki.hasAuthorities) {
+    throw new Failure(`${local.pki.path} does not have the keys of a member: remove it first`);
+  }
+  const pick = <Flag extends keyof MembershipFlags>(flag: Flag, stored: MembershipFlags[Flag]) =>
+    given.has(flag) ? flags[flag] : stored;
+  const name = pick("name", config?.flags.name ?? flags.name);
+  const urls = pick("initial-advertise-peer-urls", peerUrls);
+  const members = pick(
+    "initial-cluster",
+    urls.map((url) => `${name}=${url}`),
+  );
+  const plain = members.find((member) => !member.includes("=https://"));
+  if (plain !== undefined) {
+    throw new Failure(
+      `peer URLs must start with https:// because of the keys in ${local.pki.path}; received ${plain}`,
+    );
+  }
+  return {
+    name,
+    "initial-advertise-peer-urls": urls,
+    "initial-cluster": members,
+    // Members of the previous cluster trust the same CA, so only the cluster ID keeps them out.
+    "initial-cluster-token": pick(
+      "initial-cluster-token",
+      members.length > 1 ? flags["initial-cluster-token"] : randomUUID(),
+    ),
+  };
+}
