@@ -9,17 +9,30 @@ import { badArguments } from "./failure.ts";
 import { type Globals, globalFlags, variableOf } from "./globals.ts";
 import { requireUtf8 } from "./words.ts";
 
+/** The value of --data-dir, and the other flags on the command line. */
+export interface LocalFlags {
+  readonly dataDir: string;
+  readonly given: ReadonlyMap<string, string>;
+}
+
+interface SettingsContext {
+  readonly tool: ClientLine["tool"];
+  readonly io: CommandIo;
+  readonly local?: LocalFlags | undefined;
+}
+
 export async function settingsOf(
   globals: Globals,
-  { tool, io }: { readonly tool: ClientLine["tool"]; readonly io: CommandIo },
+  { tool, io, local }: SettingsContext,
 ): Promise<ClusterSettings> {
   if (globals.debug) {
     for (const name of Object.keys(globalFlags).sort()) {
       io.writeError(`${variableOf(name)}=${globals[name as keyof Globals]}`);
     }
   }
-  const endpoints = await endpointsOf(globals);
-  const tls = await tlsOf(globals);
+  const { endpoints, tls } = local
+    ? await localConnection(globals, local)
+    : { endpoints: await endpointsOf(globals), tls: await tlsOf(globals) };
   const isSecure = tls !== undefined;
   const usesTls = endpoints.some((endpoint) => parseEndpoint(endpoint, isSecure)?.isSecure);
   return {
@@ -35,6 +48,19 @@ export async function settingsOf(
     responseBytesMax: globals["max-recv-bytes"],
     hasDetailedErrors: tool === "quorlet",
   };
+}
+
+/** The directory overrides ETCDCTL_ variables, which may describe another cluster. */
+async function localConnection(
+  globals: Globals,
+  { dataDir, given }: LocalFlags,
+): Promise<Pick<ClusterSettings, "endpoints" | "tls">> {
+  if (dataDir === "") throw badArguments("--data-dir must not be empty");
+  const other = ["cacert", "cert", "key", "discovery-srv"].find((flag) => given.has(flag));
+  if (other !== undefined) throw badArguments(`--${other} cannot be used with --data-dir`);
+  const { localAccess } = await import("./setup/localAccess.ts");
+  const access = await localAccess(dataDir);
+  return given.has("endpoints") ? { ...access, endpoints: globals.endpoints } : access;
 }
 
 /** With a single endpoint there is no member to fail over to, so the command waits longer. */

@@ -38,6 +38,11 @@ export const helpFlag = {
   help: { kind: "bool", short: "h", help: "this text" },
 } as const satisfies FlagTable;
 
+/** For the commands of `quorlet` that have no --data-dir of their own. It has no variable. */
+export const dataDirFlag = {
+  "data-dir": { kind: "text", help: "connect as root with the keys of this host's member" },
+} as const satisfies FlagTable;
+
 export type Globals = FlagValues<typeof globalFlags>;
 
 /** For example, --write-out has the variable ETCDCTL_WRITE_OUT. */

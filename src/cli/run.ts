@@ -3,13 +3,20 @@
 import { EtcdError } from "../base/errors.ts";
 import type { ClientLine } from "./clientLine.ts";
 import { Cluster } from "./cluster.ts";
-import { settingsOf } from "./clusterSettings.ts";
+import { type LocalFlags, settingsOf } from "./clusterSettings.ts";
 import type { Call } from "./command.ts";
 import type { CommandIo } from "./environment.ts";
 import { badFeature, ExitCode, Failure } from "./failure.ts";
 import { resolveCommand } from "./findCommand.ts";
 import { type ParsedLine, parseLine, UsageError } from "./flags/clientSyntax.ts";
-import { type Globals, globalFlags, globalsOf, helpFlag, variableOf } from "./globals.ts";
+import {
+  dataDirFlag,
+  type Globals,
+  globalFlags,
+  globalsOf,
+  helpFlag,
+  variableOf,
+} from "./globals.ts";
 import { type Printer, printerFor, unsupported } from "./output/printer.ts";
 import { type Format, formats } from "./output/report.ts";
 import { commandsOf } from "./toolCommands.ts";
@@ -35,7 +42,9 @@ export async function run(
     const { helpFor } = await import("./help.ts");
     return helpFor(found, { tool, args, io });
   }
-  const { flags, run: runCommand } = await found.row.load();
+  const { flags: own, run: runCommand } = await found.row.load();
+  const acceptsDataDir = tool === "quorlet" && !("data-dir" in own);
+  const flags = acceptsDataDir ? { ...own, ...dataDirFlag } : own;
   const open: Open[] = [];
   try {
     const line = parseLine(found.args, { ...globalFlags, ...helpFlag, ...flags });
@@ -44,7 +53,8 @@ export async function run(
       io.write(commandHelp(found, { tool, flags }));
     } else {
       validateEncoding(line, found.row.binaryFrom);
-      await runCommand(callOf(line, { tool, io, open, isLinked }));
+      const dataDir = acceptsDataDir ? line.given.get("data-dir") : undefined;
+      await runCommand(callOf(line, { tool, io, open, isLinked, dataDir }));
     }
     return ExitCode.success;
   } catch (error) {
@@ -80,13 +90,15 @@ interface Open {
 
 interface Context {
   readonly isLinked: boolean;
+  readonly dataDir: string | undefined;
   readonly tool: ClientLine["tool"];
   readonly io: CommandIo;
   /** Clusters that are closed at the end. */
   readonly open: Open[];
 }
 
-function callOf(line: ParsedLine, { tool, io, open, isLinked }: Context): Omit<Call, "flags"> {
+function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
+  const { tool, io, open, isLinked, dataDir } = context;
   let typed: Globals | undefined;
   let cluster: Promise<Cluster> | undefined;
   let printer: Promise<Printer> | undefined;
@@ -104,15 +116,18 @@ function callOf(line: ParsedLine, { tool, io, open, isLinked }: Context): Omit<C
     (line.given.has(name) || io.environment[variableOf(name)]) && settings()[name] > 0
       ? settings()[name]
       : undefined;
-  const openCluster = async (globals: Globals): Promise<Cluster> => {
+  const openCluster = async (globals: Globals, local?: LocalFlags): Promise<Cluster> => {
     format();
     const timeouts = { commandMs: explicit("command-timeout"), dialMs: explicit("dial-timeout") };
-    const opened = new Cluster(await settingsOf(globals, { tool, io }), timeouts);
+    const opened = new Cluster(await settingsOf(globals, { tool, io, local }), timeouts);
     open.push(opened);
     return opened;
   };
   const ownCluster = (): Promise<Cluster> => {
-    cluster ??= openCluster(settings());
+    cluster ??= openCluster(
+      settings(),
+      dataDir === undefined ? undefined : { dataDir, given: line.given },
+    );
     return cluster;
   };
   return {

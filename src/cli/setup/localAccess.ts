@@ -1,0 +1,44 @@
+// `--data-dir` on a client command: connects to the member on this host with the directory's keys.
+import { readFileSync } from "node:fs";
+import { StartError } from "../../base/startError.ts";
+import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
+import { issueCertificate, yearMs } from "../../server/tls/issue.ts";
+import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import { Failure } from "../failure.ts";
+import { partsOf } from "../flags/values.ts";
+import { isHttpsUrl } from "./joinToken.ts";
+import { LocalMember } from "./localMember.ts";
+
+interface LocalAccess {
+  readonly endpoints: readonly string[];
+  readonly tls: TlsOptions;
+}
+
+/** Whoever can read the CA's key has full access, so the certificate is for root. It is not stored. */
+export async function localAccess(dataDir: string): Promise<LocalAccess> {
+  const local = new LocalMember(dataDir);
+  try {
+    await local.localUrl();
+    const { config, clientUrls = [] } = await local.record();
+    const values = (flag: string): readonly string[] => partsOf(config?.flags[flag] ?? "");
+    // An advertised address may belong to a NAT gateway, so loopback is preferred.
+    const viaLoopback = values("listen-client-urls")
+      .map((url) => url.replace(/\/\/(0\.0\.0\.0|\[::\]):/, "//127.0.0.1:"))
+      .filter((url) => /^https:\/\/(127\.0\.0\.1|localhost|\[::1\]):/.test(url));
+    const pair = issueCertificate({
+      commonName: "root",
+      hosts: values("client-cert-allowed-hostname"),
+      purposes: ["clientAuth"],
+      issuer: local.pki.read("client-ca"),
+      validMs: yearMs,
+    });
+    return {
+      endpoints: [...viaLoopback, ...clientUrls.filter(isHttpsUrl), ...clientUrls].slice(0, 1),
+      tls: { ...pair, ca: readFileSync(local.pki.file("client-ca.crt"), "utf8") },
+    };
+  } catch (cause) {
+    if (!(cause instanceof StartError || cause instanceof DataDirError)) throw cause;
+    const hint = cause.message.includes("EACCES") ? "; run this as root or as its owner" : "";
+    throw new Failure(cause.message + hint, undefined, { cause });
+  }
+}
