@@ -4,6 +4,7 @@
 import type { LookupAddress } from "node:dns";
 import { connect, isIP, type NetConnectOpts, type Socket } from "node:net";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import { validityDetail } from "./certificateDates.ts";
 
 /** Time before the next address is tried. RFC 8305 recommends this value. */
 const attemptDelayMs = 250;
@@ -42,7 +43,18 @@ export async function dial(url: URL, options: DialOptions = {}): Promise<Socket>
   try {
     const secure = connectTls({ host, ...(isName && { servername: host }), ...tls, socket });
     const handshake = new Promise<Socket>((resolve, reject) => {
-      secure.on("secureConnect", () => resolve(secure)).on("error", reject);
+      let dates = "";
+      // Node discards the certificate before it reports that verification failed.
+      if (tls?.rejectUnauthorized !== false) {
+        secure.prependOnceListener("secure", () => {
+          dates = validityDetail(secure.getPeerCertificate());
+        });
+      }
+      secure.on("secureConnect", () => resolve(secure));
+      secure.on("error", (error) => {
+        if (/^CERT_(HAS_EXPIRED|NOT_YET_VALID)$/.test(error.code)) error.message += dates;
+        reject(error);
+      });
     });
     return await limit(handshake, options);
   } catch (error) {

@@ -2,6 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import type { TLSSocket } from "node:tls";
+import { validityDetail } from "../../protocol/net/certificateDates.ts";
 import { commonNameOf, remoteChain, remoteFields } from "./remoteCertificate.ts";
 import type { TlsFiles } from "./tlsFiles.ts";
 
@@ -43,7 +44,7 @@ export function certificateError(
   // Parsing is expensive, and most connections do not need it.
   const parsed = (): X509Certificate => new X509Certificate(fields.raw);
   if (!socket.authorized && !isAcceptedByGo(socket, parsed(), files.issuers)) {
-    return `failed to verify client certificate: ${reasonOf(socket)}`;
+    return `failed to verify client certificate: ${reasonOf(socket)}${validityDetail(socket.getPeerCertificate())}`;
   }
   const revocationFault = crlFile === undefined ? undefined : checkRevocation(socket, files);
   if (revocationFault !== undefined) return revocationFault;

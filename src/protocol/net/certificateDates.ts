@@ -1,0 +1,16 @@
+// Explains certificate date errors, which a wrong clock causes as often as an old certificate.
+import type { PeerCertificate } from "node:tls";
+
+/** To the minute, so that repeated errors have the same text. */
+const timeText = (ms: number): string => `${new Date(ms).toISOString().slice(0, 16)}Z`;
+
+/** @returns a suffix for an error message; "" if the certificate is missing or valid now. */
+export function validityDetail(certificate: Partial<PeerCertificate> | null): string {
+  const [fromMs, toMs] = [
+    Date.parse(certificate?.valid_from ?? ""),
+    Date.parse(certificate?.valid_to ?? ""),
+  ];
+  const nowMs = Date.now();
+  if (!(nowMs < fromMs || nowMs > toMs)) return "";
+  return `: it is valid from ${timeText(fromMs)} to ${timeText(toMs)}, and this host's time is ${timeText(nowMs)}`;
+}
