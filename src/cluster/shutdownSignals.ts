@@ -1,7 +1,22 @@
 // Ends a server's process on a signal after closing everything, from the first moment on. It
 // handles the signals because they do not end a process with PID 1, which a server in a container
 // usually is, unless it has a handler.
+import { constants } from "node:os";
 import type { ServiceManager } from "./serviceManager.ts";
+
+const signals = ["SIGINT", "SIGTERM"] as const;
+
+/**
+ * For a wait before the server starts, when there is nothing to close.
+ * @returns a function that removes the handlers.
+ */
+export function exitOnSignal(): () => void {
+  const exit = (signal: NodeJS.Signals): void => process.exit(128 + constants.signals[signal]);
+  for (const signal of signals) process.on(signal, exit);
+  return () => {
+    for (const signal of signals) process.off(signal, exit);
+  };
+}
 
 export class GracefulShutdown {
   readonly #controller = new AbortController();
@@ -10,7 +25,7 @@ export class GracefulShutdown {
 
   constructor(manager: ServiceManager | undefined) {
     this.#manager = manager;
-    for (const signal of ["SIGINT", "SIGTERM"] as const) {
+    for (const signal of signals) {
       process.once(signal, () => void this.#leave());
     }
   }

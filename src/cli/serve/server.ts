@@ -286,7 +286,7 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
         void member
           .close()
           .then(() => secured?.onRemoved())
-          .then(() => process.exit(0));
+          .then(() => process.exit());
     },
   });
   shutdown.closes(async () => {

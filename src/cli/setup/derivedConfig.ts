@@ -1,14 +1,19 @@
 // Derives the configuration of a member whose `init` or `join` stored only its URLs.
 import { X509Certificate } from "node:crypto";
+import { parseDuration } from "../../base/duration.ts";
 import { StartError } from "../../base/startError.ts";
 import type { Address } from "../../server/host/address.ts";
 import { backdateMs } from "../../server/tls/issue.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
 import type { DataMarker } from "../../storage/directory/markerFile.ts";
+import { ownName } from "../serve/help.ts";
 import { parseServerUrl } from "../serve/urls.ts";
+import { setupCommands } from "./commandTable.ts";
+import { listenHost, localNames } from "./hostName.ts";
 import { isHttpsUrl } from "./joinToken.ts";
 import type { LocalMember, MemberConfig } from "./localMember.ts";
-import { httpsUrl, listenHost } from "./memberFlags.ts";
+import { httpsUrl } from "./memberFlags.ts";
+import { shellWord } from "./setupLine.ts";
 
 const addressOf = (url: string): Address => parseServerUrl("initial-cluster", url).address;
 
@@ -41,4 +46,31 @@ export async function derivedConfig(local: LocalMember, marker: DataMarker): Pro
     tlsSans: [...names].map(([, name = ""]) => name.replace(/^(0:){7}1$/, "::1")),
     certTtlMs: Date.parse(certificate.validTo) - Date.parse(certificate.validFrom) - backdateMs,
   };
+}
+
+/** Lists the restrictions that a derived configuration lacks, and the command that stores them. */
+export function derivedConfigWarning(
+  dataDir: string,
+  { flags, tlsSans, certTtlMs }: MemberConfig,
+  { members: [own] }: DataMarker,
+): string {
+  const first = (flag: string): Address => addressOf(flags[flag]?.split(",")[0] ?? "");
+  const [client, peer] = [first("advertise-client-urls"), first("initial-advertise-peer-urls")];
+  const names = tlsSans.filter((name) => ![peer.host, ...localNames].includes(name));
+  const hasDefaultTtl = certTtlMs === parseDuration(setupCommands.init.flags["cert-ttl"].fallback);
+  const words = [
+    ...[own?.joined ? "join" : "init", "--data-dir", dataDir, "--name", flags.name ?? ""],
+    ...["--advertise", peer.host, "--client-port", `${client.port}`, "--peer-port", `${peer.port}`],
+    ...(names.length > 0 ? ["--tls-san", names.join()] : []),
+    ...(hasDefaultTtl ? [] : ["--cert-ttl", `${certTtlMs / 1000}s`]),
+  ];
+  return [
+    `${dataDir} was set up by an earlier release, which did not store its flags.`,
+    "Any access restrictions that it was started with are NOT in effect, unless this start repeats them:",
+    "allowed certificate names (--client-cert-allowed-hostname, --peer-cert-allowed-cn, --peer-cert-allowed-hostname),",
+    "revocation lists (--client-crl-file, --peer-crl-file), --tls-min-version, --cipher-suites, --cors, --host-whitelist,",
+    `and a listener on loopback or one interface only (--listen-client-urls, by default ${flags["listen-client-urls"]}).`,
+    "To restore them, stop the member and run this once, followed by your other original flags:",
+    [ownName(process.env), ...words.map(shellWord)].join(" "),
+  ].join(" ");
 }

@@ -15,13 +15,15 @@ import {
   reasonOf,
 } from "../../server/enrollment/protocol.ts";
 import { hashOf } from "../../server/enrollment/tokenStore.ts";
-import { pkiName } from "../../storage/directory/dataDir.ts";
+import { type DataDirState, inspectDataDir, pkiName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import type { DataDirLock } from "../../storage/directory/dataDirLock.ts";
 import { lockWithRetry } from "../../storage/directory/dataDirWait.ts";
 import { readJson, writeJsonFile } from "../../storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import { formatToken, isHttpsUrl, newSecret } from "./joinToken.ts";
-import { send } from "./request.ts";
+import { send, type Target } from "./request.ts";
+import { shellWord } from "./setupLine.ts";
 
 /** Values of server flags, by name. */
 export type Flags = Readonly<Record<string, string>>;
@@ -49,11 +51,13 @@ export interface SetupRecord {
   readonly localUrl?: string;
   /** Set when the member first has a leader. From then on, `init` never replaces the CAs. */
   readonly hasServed?: boolean;
+  /** Set from a change of `peerUrls` until the membership has them. */
+  readonly isMoving?: true | undefined;
   readonly removed?: boolean;
 }
 
 /** The key directories that this process has locked. */
-const locked = new Set<string>();
+const locked = new Map<string, DataDirLock>();
 
 interface LockWait {
   readonly signal: AbortSignal;
@@ -89,18 +93,38 @@ export class LocalMember {
     const directory = this.pki.path;
     if (locked.has(directory)) return;
     await makeDirectoryDurably(directory);
-    await lockWithRetry(directory, {
+    const lock = await lockWithRetry(directory, {
       holder: "",
       isOpen: async () => false,
       lockTimeout: wait && { ms: directoryWaitMsMax, signal: wait.signal },
       log: { ...silentLog, ...(wait && { warn: wait.onWaiting }) },
     });
-    locked.add(directory);
+    locked.set(directory, lock);
+  }
+
+  /** Lets another process run the member. */
+  async unlock(): Promise<void> {
+    await locked.get(this.pki.path)?.release();
+    locked.delete(this.pki.path);
+  }
+
+  /** As `inspectDataDir`, whose advice to use --from-etcd does not apply to this member. */
+  async inspect(): Promise<DataDirState> {
+    return inspectDataDir(this.dataDir).catch((cause) => {
+      if (!reasonOf(cause).includes("--from-etcd")) throw cause;
+      const flags = this.pki.hasAuthorities
+        ? ""
+        : " --name NAME --initial-cluster NAME=https://HOST:2380 --initial-advertise-peer-urls https://HOST:2380";
+      throw new StartError(
+        `${this.dataDir} holds data in etcd's format: move that data away, and restore a snapshot with quorlet snapshot restore FILE --data-dir ${shellWord(this.dataDir)}${flags}`,
+        { cause },
+      );
+    });
   }
 
   lostData(): StartError {
     return new StartError(
-      `${this.dataDir} has the keys of a cluster but not its data: restore the data, use join --replace, or remove ${this.pki.path} to create a new cluster`,
+      `${this.dataDir} has the keys of a cluster but not its data: if other members are running, use join --replace; otherwise run quorlet snapshot restore FILE --data-dir ${shellWord(this.dataDir)}, or remove ${this.pki.path} to create a new cluster`,
     );
   }
 
@@ -122,14 +146,14 @@ export class LocalMember {
     );
   }
 
+  /** Settings for a request to `url` with this member's peer certificate. */
+  target(url: string): Target {
+    return { url, ...this.pki.read("peer"), ca: readFileSync(this.pki.file("peer-ca.crt")) };
+  }
+
   async request(operation: Operation, body: Json = {}): Promise<Json> {
     const url = await this.localUrl();
-    const target = {
-      url,
-      ...this.pki.read("peer"),
-      ca: readFileSync(this.pki.file("peer-ca.crt")),
-    };
-    return send(target, operation, body).catch((cause) => {
+    return send(this.target(url), operation, body).catch((cause) => {
       if (cause instanceof EnrollmentError) throw cause;
       const message = `the member in ${this.dataDir} must be running, but ${url} does not respond`;
       throw new StartError(`${message}: ${reasonOf(cause)}`, { cause });
@@ -139,7 +163,8 @@ export class LocalMember {
   async createToken(ttlMs: number): Promise<string> {
     const secret = newSecret();
     const record = { hash: hashOf(secret), expiresMs: Math.ceil(Date.now() + ttlMs) };
-    const urls = voterUrls(await this.request("token-create", record), "peerUrls");
+    const voters = voterUrls(await this.request("token-create", record), "peerUrls");
+    const urls = voters.length > 0 ? voters : ((await this.record()).peerUrls ?? []);
     const fingerprint = fingerprintOf(this.pki.read("peer-ca").cert);
     return formatToken({ urls, fingerprint, secret });
   }

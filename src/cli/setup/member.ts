@@ -4,9 +4,10 @@ import { readFileSync } from "node:fs";
 import { StartError } from "../../base/startError.ts";
 import { seedMembers } from "../../cluster/identity.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
+import { exitOnSignal } from "../../cluster/shutdownSignals.ts";
 import { type Json, reasonOf } from "../../server/enrollment/protocol.ts";
 import { parseAddress } from "../../server/host/address.ts";
-import { inspectDataDir, isInUse } from "../../storage/directory/dataDir.ts";
+import { isInUse } from "../../storage/directory/dataDir.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { ownName } from "../serve/help.ts";
@@ -17,6 +18,7 @@ import { enroll } from "./enroll.ts";
 import { isHttpsUrl, type JoinToken, parseToken, redactTokens } from "./joinToken.ts";
 import type { LocalMember } from "./localMember.ts";
 import { memberFlags } from "./memberFlags.ts";
+import { checkStoppedAt } from "./ownEntry.ts";
 import { urlsOf } from "./securedMember.ts";
 import { lifetimeMs, type SetupLine, shellWord } from "./setupLine.ts";
 import { applyStoredSettings } from "./storedSettings.ts";
@@ -25,7 +27,7 @@ export async function initMember(local: LocalMember, line: SetupLine): Promise<S
   const tokenMs = lifetimeMs(line.settings, "token-ttl", 0);
   const { name, peerUrls, finish } = await begin(local, line);
   const { joinId, localUrl, hasServed } = await local.record();
-  const found = await inspectDataDir(local.dataDir);
+  const found = await local.inspect();
   const isNew = found.kind === "empty" || localUrl === undefined;
   if (isNew) {
     if (hasServed === true) throw local.lostData();
@@ -77,6 +79,7 @@ export async function joinMember(local: LocalMember, line: SetupLine): Promise<S
     }
     return finish(undefined, 0);
   }
+  const restoreSignals = exitOnSignal();
   const firstStart = await enroll(local, {
     token,
     name,
@@ -84,7 +87,7 @@ export async function joinMember(local: LocalMember, line: SetupLine): Promise<S
     replace: settings.text("replace"),
     timeoutMs,
     onRetry: (reason) => printError(`cannot join yet, retrying: ${reason}`),
-  });
+  }).finally(restoreSignals);
   return finish(firstStart, 0);
 }
 
@@ -143,35 +146,39 @@ async function begin(local: LocalMember, line: SetupLine): Promise<Preparation> 
     ({ text }) => !isHttpsUrl(text),
   );
   if (other) throw usageError(`peer URLs must start with https://; received ${other.text}`);
-  const { kind } = await inspectDataDir(local.dataDir);
+  const { kind } = await local.inspect();
   // Rejects the inner directory of another member.
   await isSecured(local.dataDir);
   await local.lock();
   await local.checkNotRemoved();
-  const { peerUrls: stored = peerUrls } = await local.record();
-  if (kind !== "empty" && stored.join() !== peerUrls.join()) {
-    throw new StartError(
-      `the member in ${local.dataDir} has the peer URL ${stored.join()}, not ${peerUrls.join()}: to move it, run join --replace with an empty data directory`,
-    );
-  }
+  const { peerUrls: stored = peerUrls, config: previous } = await local.record();
+  const isMoving = kind !== "empty" && stored.join() !== peerUrls.join();
+  if (isMoving) await checkStoppedAt(local, stored);
   return {
     name: server.name,
     peerUrls,
     finish: async (firstStart, tokenMs) => {
-      await local.update({ ...urlsOf(server), config, firstStart });
-      return { ...command, printNextSteps: () => printNextSteps(local, tokenMs) };
+      const dropped = Object.keys(previous?.flags ?? {}).filter((flag) => !(flag in config.flags));
+      if (previous?.tlsSans.length && config.tlsSans.length === 0) dropped.push("tls-san");
+      if (dropped.length > 0) {
+        printWarning(`removing stored flags that this command omits: --${dropped.join(", --")}`);
+      }
+      await local.update({ ...urlsOf(server), config, firstStart, ...(isMoving && { isMoving }) });
+      return { ...command, printNextSteps: () => printNextSteps(local, line, tokenMs) };
     },
   };
 }
 
-async function printNextSteps(local: LocalMember, tokenMs: number): Promise<void> {
+async function printNextSteps(local: LocalMember, line: SetupLine, tokenMs: number): Promise<void> {
   const quorlet = ownName(process.env);
   const directory = `--data-dir ${shellWord(local.dataDir)}`;
   try {
     if (tokenMs > 0) {
       const token = await local.createToken(tokenMs);
       printInfo("To add a member, run this on another host. Keep the token secret.");
-      printInfo(`  ${quorlet} join ${token} ${directory} --advertise HOST`);
+      // Without --data-dir, the other hosts also run their members as a service.
+      const place = line.settings.isSet("data-dir") ? ` ${directory}` : "";
+      printInfo(`  ${quorlet} join ${token}${place} --advertise HOST`);
     } else printInfo(`To add a member, create a token:\n  ${quorlet} token create ${directory}`);
   } catch (error) {
     printError(`cannot create a join token: ${reasonOf(error)}`);

@@ -1,6 +1,4 @@
 // Derives the configuration to store from the flags of `init` and `join`.
-import { isIP, isIPv4, isIPv6 } from "node:net";
-import { networkInterfaces } from "node:os";
 import { resolve } from "node:path";
 import { addressText } from "../../server/host/address.ts";
 import { usageError } from "../flags/serverSyntax.ts";
@@ -8,6 +6,7 @@ import { partsOf } from "../flags/values.ts";
 import { serverFlags } from "../serve/flags.ts";
 import { isStream } from "../serve/logging.ts";
 import type { Settings } from "../serve/settings.ts";
+import { listenHost, parseHost } from "./hostName.ts";
 import type { Flags, MemberConfig } from "./localMember.ts";
 import { lifetimeMs, required, type SetupLine } from "./setupLine.ts";
 
@@ -79,16 +78,7 @@ function defaults(settings: Settings): Flags {
 }
 
 function checkHost(settings: Settings, flag: string, text: string): string {
-  const host = text.replace(/^\[(.*)\]$/, "$1").toLowerCase();
-  const isName = /^(?![\d.]+$)[\w-]+(\.[\w-]+)*$/.test(host) && host.length <= 253;
-  if (isName || (isIP(host) !== 0 && !/^[0.:]+$|%/.test(host))) return host;
+  const host = parseHost(text);
+  if (host !== undefined) return host;
   throw settings.invalid(flag, "a host name or a specific IP address, without a scheme or port");
-}
-
-/** All interfaces, since an advertised address may belong to a NAT gateway; loopback stays local. */
-export function listenHost(host: string): string {
-  if (/^(localhost|127\.[\d.]+|::1)$/.test(host)) return host;
-  if (isIPv4(host)) return "0.0.0.0";
-  const addresses = Object.values(networkInterfaces()).flat();
-  return isIPv6(host) || addresses.some((one) => one?.family === "IPv6") ? "::" : "0.0.0.0";
 }

@@ -10,14 +10,15 @@ import type { SoloOptions } from "../../cluster/solo.ts";
 import type { MemberSubject } from "../../server/enrollment/pkiDirectory.ts";
 import { addressText } from "../../server/host/address.ts";
 import { serverSettings } from "../../server/host/settings.ts";
-import { inspectDataDir } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
-import { printWarning } from "../serve/print.ts";
+import { printError, printWarning } from "../serve/print.ts";
 import type { ServeConfig } from "../serve/serve.ts";
 import type { Settings } from "../serve/settings.ts";
 import { parseServerUrl } from "../serve/urls.ts";
-import { derivedConfig } from "./derivedConfig.ts";
+import { derivedConfig, derivedConfigWarning } from "./derivedConfig.ts";
+import { localNames } from "./hostName.ts";
 import { LocalMember, type MemberConfig, type SetupRecord } from "./localMember.ts";
+import { hasDuplicateName, publishPeerUrls } from "./ownEntry.ts";
 import { applyStoredSettings } from "./storedSettings.ts";
 
 const promotionPollMs = 250;
@@ -40,7 +41,7 @@ export class SecuredMember {
     const local = new LocalMember(dataDir);
     await local.checkNotRemoved();
     const record = await local.record();
-    const found = await inspectDataDir(dataDir);
+    const found = await local.inspect();
     const planned = found.kind === "empty" ? plannedIn(record) : undefined;
     if (found.kind === "empty" && planned === undefined) {
       throw record.hasServed === true ? local.lostData() : unfinished(local);
@@ -54,9 +55,7 @@ export class SecuredMember {
     if (config === undefined) {
       if (found.kind === "empty") throw unfinished(local);
       config = await derivedConfig(local, found.marker);
-      settings.warnings.push(
-        `${dataDir} was set up by an earlier release, which stored only the name and addresses: run its init or join command once to store any other flags`,
-      );
+      settings.warnings.push(derivedConfigWarning(dataDir, config, found.marker));
     }
     applyStoredSettings(settings, config.flags, local);
     if (planned !== undefined && settings.isSet("from-etcd")) throw unfinished(local);
@@ -99,9 +98,23 @@ export class SecuredMember {
   async untilReady(): Promise<void> {
     const local = this.#local;
     if ((await local.record()).hasServed !== true) await local.update({ hasServed: true });
+    if (this.planned?.self.joined && (await hasDuplicateName(local))) await this.#withdraw();
+    await publishPeerUrls(local);
     while (this.#becomesVoter) {
       const response = await local.request("members").catch(() => undefined);
       if (response?.isVoter === true) return;
+      await sleep(promotionPollMs);
+    }
+  }
+
+  /** Never resolves: the process exits when the member has been removed. */
+  async #withdraw(): Promise<never> {
+    printError(
+      `cannot join: another member has joined with the name ${this.#config.flags.name}: empty ${this.#local.dataDir}, and join with another --name`,
+    );
+    process.exitCode = 1;
+    for (;;) {
+      await this.#local.request("leave").catch(() => undefined);
       await sleep(promotionPollMs);
     }
   }
@@ -118,7 +131,7 @@ export class SecuredMember {
       parseServerUrl("advertise-client-urls", url),
     );
     const advertised = [...config.advertisePeerUrls, ...clients].map(({ address }) => address.host);
-    const hosts = [...new Set([...advertised, ...tlsSans, "localhost", "127.0.0.1", "::1"])];
+    const hosts = [...new Set([...advertised, ...tlsSans, ...localNames])];
     return { commonName: config.name.slice(0, 64), hosts, validMs };
   }
 }

@@ -68,6 +68,11 @@ export class JoinController {
     }
   }
 
+  /** Changes this member's own peer URLs. */
+  async move(peerUrls: readonly string[]): Promise<void> {
+    await this.#change({ kind: "update", id: this.#member.id, peerUrls });
+  }
+
   /** Removes a member that does not respond. */
   async removeStopped(id: MemberId): Promise<void> {
     const member = this.#member.service.members().find((one) => one.id === id);

@@ -16,6 +16,7 @@ export type Operation =
   | "members"
   | "health"
   | "leave"
+  | "move"
   | "remove-stopped"
   | "ca-finish"
   | "ca-rotate"

@@ -209,6 +209,9 @@ export class EnrollmentService {
       case "leave":
         await this.#joinController.leave();
         return {};
+      case "move":
+        await this.#joinController.move(listOf(body.peerUrls).map(String));
+        return {};
       case "remove-stopped":
         await this.#joinController.removeStopped(idField(body, "id"));
         return {};
@@ -300,7 +303,8 @@ export class EnrollmentService {
       .map(({ id, name, peerUrls, clientUrls, isLearner }) => {
         return { id: id.toString(16), name, peerUrls, clientUrls, isLearner };
       });
-    return { clusterId: this.#member.service.clusterId.toString(16), members };
+    const clusterId = this.#member.service.clusterId.toString(16);
+    return { clusterId, memberId: this.#member.id.toString(16), members };
   }
 
   async #becomeVoter(electionMs: number): Promise<void> {

@@ -8,7 +8,7 @@ import {
   sign,
   X509Certificate,
 } from "node:crypto";
-import { isIP } from "node:net";
+import { isIPv4, isIPv6 } from "node:net";
 import type { Extension, Name, SubjectPublicKeyInfo, TBSCertificate } from "@peculiar/asn1-x509";
 import { loadX509 } from "../libraries.ts";
 import type { CertificatePair } from "./certificateFiles.ts";
@@ -56,7 +56,8 @@ export function issueCertificate(request: CertificateRequest): CertificatePair {
     issuer: parent?.subject ?? subject,
     subject,
     validity: new x509.Validity({
-      notBefore: wholeSecond(nowMs - backdateMs),
+      // A CA outlives any error of the clock at its creation.
+      notBefore: wholeSecond(request.isCa ? 0 : nowMs - backdateMs),
       notAfter: wholeSecond(nowMs + validMs),
     }),
     subjectPublicKeyInfo,
@@ -107,12 +108,16 @@ function extensionsFor(
   }
   const oids = purposes.map((purpose) => x509[`id_kp_${purpose}`]);
   if (oids.length > 0) add(x509.id_ce_extKeyUsage, new x509.ExtendedKeyUsage(oids));
-  const names = hosts.map(
-    (host) =>
-      new x509.GeneralName(isIP(host) ? { iPAddress: host.replace(/%.*/, "") } : { dNSName: host }),
-  );
+  const names = hosts.map((host) => new x509.GeneralName(alternativeName(host)));
   if (names.length > 0) add(x509.id_ce_subjectAltName, new x509.SubjectAlternativeName(names));
   return extensions;
+}
+
+function alternativeName(host: string): { iPAddress: string } | { dNSName: string } {
+  if (isIPv4(host)) return { iPAddress: host };
+  if (!isIPv6(host)) return { dNSName: host.replace(/\.$/, "") };
+  // The URL parser converts a dotted end, as in 64:ff9b::192.0.2.33, which the encoder misreads.
+  return { iPAddress: new URL(`https://[${host.replace(/%.*/, "")}]`).hostname.slice(1, -1) };
 }
 
 /** Method 1 of RFC 7093. Stored CA certificates depend on it. */

@@ -162,7 +162,13 @@ test("a directory without a stored configuration restarts from its URLs and cert
   const lifetimeMs = ({ validFrom, validTo }: X509Certificate): number =>
     Date.parse(validTo) - Date.parse(validFrom);
   const before = certificate();
-  await ready(run(`--data-dir ${dataDir} --force-new-cluster`, {}));
+  const { output } = await ready(run(`--data-dir ${dataDir} --force-new-cluster`, {}));
+  assert.match(
+    output,
+    /NOT in effect.*--client-cert-allowed-hostname.*--client-crl-file.*loopback/,
+  );
+  const command = `init --data-dir ${dataDir} --name one ${addresses} --tls-san db.test --cert-ttl 172800s`;
+  assert.ok(output.includes(command), output);
   assert.match(await succeeds(run("member list")), /started, one, https:/);
   assert.notEqual(certificate().serialNumber, before.serialNumber);
   assert.equal(certificate().subjectAltName, before.subjectAltName);

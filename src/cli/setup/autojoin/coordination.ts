@@ -8,7 +8,8 @@ import { createServer, type TLSSocket } from "node:tls";
 import { StartError } from "../../../base/startError.ts";
 import { dial } from "../../../protocol/net/dial.ts";
 import { type Json, readBody, reasonOf } from "../../../server/enrollment/protocol.ts";
-import { httpsUrl, listenHost } from "../memberFlags.ts";
+import { listenHost } from "../hostName.ts";
+import { httpsUrl } from "../memberFlags.ts";
 
 /** `state` is the response of this container alone; the others need a quorum. */
 export type Question = "state" | "members" | "token";
