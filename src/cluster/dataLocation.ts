@@ -133,7 +133,12 @@ class DiskLocation implements DataLocation {
     return {
       incarnation: boot.incarnation,
       logId: boot.logId,
-      folders: { log: boot.logDirectory, store: boot.storeDirectory, engine: this.#engine },
+      folders: {
+        log: boot.logDirectory,
+        store: boot.storeDirectory,
+        engine: this.#engine,
+        isLocked: boot.isLocked,
+      },
       mayCreate: boot.mayCreate,
       started: () => {
         const noted = boot.markStarted().then(() => this.#onOpened(id));

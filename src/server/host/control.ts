@@ -204,4 +204,6 @@ export interface MemberFolders {
   readonly store: string;
   /** Package that opens the store. */
   readonly engine: EngineName;
+  /** Whether the lock of the data directory excludes processes in other containers too. */
+  readonly isLocked: boolean;
 }

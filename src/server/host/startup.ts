@@ -124,7 +124,8 @@ function openLog(
 ): Pick<OpenData, "raftLog" | "logDisk"> {
   const { id, clusterId } = host.data;
   const { folders, members, initialVoters, mayCreate } = message;
-  const logDisk = folders && new FsLogDisk(folders.log, () => guard?.check());
+  const check = folders?.isLocked ? undefined : () => guard?.check();
+  const logDisk = folders && new FsLogDisk(folders.log, check);
   const raftLog = openRaftLog({
     disk: host.pages.watchDisk(logDisk ?? sharedDisk(host)),
     clock: systemClock,

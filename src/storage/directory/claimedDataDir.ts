@@ -38,6 +38,8 @@ export interface MemberBoot {
   readonly logId: number;
   readonly logDirectory: string;
   readonly storeDirectory: string;
+  /** Whether the lock excludes processes in other containers too. */
+  readonly isLocked: boolean;
   /** False once `markStarted` was ever called: a missing log has then been lost. */
   readonly mayCreate: boolean;
   /** Call it when log and store are open, before the member sends any response. */
@@ -99,6 +101,7 @@ export class ClaimedDataDir {
       logId: birth,
       logDirectory: await this.#placeLog(id, { identity, lastIncarnation, wanted: logDirectory }),
       storeDirectory: storeIn(directory),
+      isLocked: this.#lock.isVisibleToAll,
       mayCreate: !started,
       markStarted: async () => {
         if (!started) await this.#change(id, (before) => ({ ...before, started: true }));

@@ -1,7 +1,7 @@
-// Protects the log if no lock does: an earlier release in another container, or a file system
-// without locks. Each start of a member rewrites its identity before it reads the log. Whatever was
-// durable while the identity was still ours is therefore found by the other process; afterwards
-// this process must neither write nor respond.
+// Protects the log if no lock does, as on a file system without locks. Each start of a member
+// rewrites its identity before it reads the log. Whatever was durable while the identity was still
+// ours is therefore found by the other process; afterwards this process must neither write nor
+// respond. With a lock, a member only checks at each tick.
 import fs from "node:fs";
 import path from "node:path";
 import { DataDirError } from "./dataDirError.ts";
