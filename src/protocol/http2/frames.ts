@@ -130,7 +130,7 @@ export class Http2FrameReader {
     const frame = this.#frame;
     frame.type = bytes[at + 3] as number;
     frame.flags = bytes[at + 4] as number;
-    frame.streamId = bytes.readUInt32BE(at + 5) & streamIdMax;
+    frame.streamId = uint32At(bytes, at + 5) & streamIdMax;
     frame.bytes = bytes;
     frame.from = at + frameHeaderBytes;
     frame.to = to;
@@ -172,8 +172,14 @@ export class Http2FrameReader {
   }
 }
 
+/** `readUInt32BE` without the calls that validate its arguments. The caller checks the bounds. */
+export function uint32At(bytes: Uint8Array, at: number): number {
+  const high = ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);
+  return high * 0x1_0000 + (((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0));
+}
+
 function payloadLength(bytes: Buffer, at: number): number {
-  const length = bytes.readUInt32BE(at) >>> 8;
+  const length = uint32At(bytes, at) >>> 8;
   if (length > framePayloadBytesMax) {
     throw new ConnectionFault(ErrorCode.frameSizeError, `frame of ${length} bytes`);
   }

@@ -54,14 +54,13 @@ export class HpackDecoder {
     this.#listBytes = 0;
     this.count = 0;
     this.#sizeUpdates();
-    while (this.#at < to) this.#emit(this.#field());
+    while (this.#at < to) {
+      const field = this.#field(bytes[this.#at] as number);
+      this.#listBytes += field.sizeBytes;
+      if (this.#listBytes <= this.#listBytesMax) this.fields[this.count++] = field;
+    }
     this.#bytes = this.#scratch;
     return this.#listBytes <= this.#listBytesMax;
-  }
-
-  #emit(field: HeaderField): void {
-    this.#listBytes += field.sizeBytes;
-    if (this.#listBytes <= this.#listBytesMax) this.fields[this.count++] = field;
   }
 
   #sizeUpdates(): void {
@@ -72,9 +71,8 @@ export class HpackDecoder {
     }
   }
 
-  #field(): HeaderField {
-    const first = this.#peek();
-    if (first >= 0x80) return this.#lookUp(this.#integer(7));
+  #field(first: number): HeaderField {
+    if (first >= 0x80) return this.#lookUp(this.#integer(7, first));
     if (first >= 0x40) {
       const field = this.#literal(6);
       this.#table.insert(field);
@@ -109,9 +107,9 @@ export class HpackDecoder {
   }
 
   // RFC 7541, 5.1.
-  #integer(prefixBits: number): number {
+  #integer(prefixBits: number, first = this.#peek()): number {
     const prefixMax = (1 << prefixBits) - 1;
-    let value = this.#peek() & prefixMax;
+    let value = first & prefixMax;
     this.#at += 1;
     if (value < prefixMax) return value;
     for (let scale = 1; ; scale *= 128) {

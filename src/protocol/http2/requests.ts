@@ -9,6 +9,7 @@ import {
   type Frame,
   FrameType,
   initialWindowBytes,
+  uint32At,
   windowBytesMax,
 } from "./frames.ts";
 import { type Fragment, HeaderAssembly, stripPadding } from "./headerAssembly.ts";
@@ -167,7 +168,7 @@ export class Requests implements StreamHost {
   onWindowUpdate(frame: Frame): void {
     if (frame.to - frame.from !== 4) throw sizeFault("WINDOW_UPDATE is not 4 bytes long");
     this.#countIdle(1);
-    const increment = frame.bytes.readUInt32BE(frame.from) & windowBytesMax;
+    const increment = uint32At(frame.bytes, frame.from) & windowBytesMax;
     const { streamId } = frame;
     if (streamId === 0) {
       if (increment === 0) throw idFault("WINDOW_UPDATE of 0");

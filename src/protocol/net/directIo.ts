@@ -52,7 +52,7 @@ export function writeDirectly(socket: Duplex, bytes: Uint8Array, length: number)
   const fd = (socket as Duplex as SocketInternals)._handle?.fd ?? -1;
   if (fd < 0) return 0;
   try {
-    return writeSync(fd, bytes, 0, length);
+    return writeSync(fd, bytes, undefined, length);
   } catch {
     // The kernel's buffer is full, or the connection has failed, which `socket.write` then reports.
     return 0;

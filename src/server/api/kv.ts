@@ -235,8 +235,8 @@ class ResponseEncoder {
       }
       // The command is already executed, since the log does not know the listener's limit.
       const rowBytes = outcome.kind === "txn" ? rowBytesOf(outcome) : 0;
-      const { responseBytesMax } = call;
-      if (rowBytes > responseBytesMax) call.fail(errResponseTooLarge(rowBytes, responseBytesMax));
+      if (rowBytes > 0 && rowBytes > call.responseBytesMax)
+        call.fail(errResponseTooLarge(rowBytes, call.responseBytesMax));
       else call.respond(this.#encode(outcome));
     } catch (error) {
       call.fail(rejectionOf(error));

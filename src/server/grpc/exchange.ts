@@ -54,9 +54,9 @@ export interface CallHead {
 }
 
 /** Fills the shared prefix for an uncompressed message; valid until the next call. */
-export function messagePrefix(context: CallContext, lengthBytes: number): Buffer {
-  context.prefix.writeUInt32BE(lengthBytes, 1);
-  return context.prefix;
+export function messagePrefix({ prefix }: CallContext, lengthBytes: number): Buffer {
+  for (let i = 1; i <= 4; i++) prefix[i] = lengthBytes >>> (32 - 8 * i);
+  return prefix;
 }
 
 /** First value of a header. A `-bin` header is decoded, with one character per byte. */

@@ -3,9 +3,10 @@
 import { assert } from "../../base/assert.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import { type EtcdError, errDeadlineExceeded, StatusCode } from "../../base/errors.ts";
-import { ErrorCode } from "../../protocol/http2/frames.ts";
+import { ErrorCode, uint32At } from "../../protocol/http2/frames.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
+import { viewOf } from "../../protocol/proto/reader.ts";
 import type { UnaryCall, UnaryMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "./deadlines.ts";
 import {
@@ -101,11 +102,11 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     // The usual request is a single frame and needs no reader.
     const length = to - from - messagePrefixBytes;
     if (ended && this.#reader === undefined && length >= 0) {
-      const announced = bytes.readUInt32BE(from + 1);
+      const announced = uint32At(bytes, from + 1);
       const flag = bytes[from] ?? 0;
       const { messageBytesMax } = this.#call.context.limits;
       if (announced === length && prefixRejection(flag, length, messageBytesMax) === undefined) {
-        this.#dispatch(bytes.subarray(from + messagePrefixBytes, to));
+        this.#dispatch(viewOf(bytes, from + messagePrefixBytes, length));
         return;
       }
     }
@@ -165,7 +166,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     else this.#dispatch(message);
   }
 
-  #dispatch(message: Buffer): void {
+  #dispatch(message: Uint8Array): void {
     const { context, stats } = this.#call;
     stats.received++;
     context.stats.receivedBytes += message.length;
