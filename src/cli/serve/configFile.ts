@@ -1,6 +1,7 @@
 // etcd's configuration file: YAML whose keys are the names of the flags, some of them in groups.
-import { parseDocument, YAMLError } from "yaml";
+import type { YAMLError } from "yaml";
 import { decodeText } from "../../base/text.ts";
+import { loadYaml } from "../../server/libraries.ts";
 import { nearestFlag } from "../flags/flag.ts";
 import { resolveFlag } from "../flags/serverFlag.ts";
 import { parseInteger } from "../flags/values.ts";
@@ -125,6 +126,7 @@ function parseYaml(
   path: string,
   readFile: (path: string) => Uint8Array,
 ): { readonly errors: readonly YAMLError[]; readonly root: unknown } {
+  const { parseDocument, YAMLError } = loadYaml();
   try {
     const text = plainText(decodeText(readFile(path)));
     const document = parseDocument(text, { schema: "failsafe", merge: true });

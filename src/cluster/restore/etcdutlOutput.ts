@@ -16,7 +16,7 @@ import { syncDirectoryAsync } from "../../storage/syncDirectory.ts";
 import { clusterId, type MemberSeed } from "../identity.ts";
 import { fieldsOf } from "./etcdLog.ts";
 import { EtcdRecordType, etcdRecords } from "./etcdRecords.ts";
-import { type RestoreOptions, restoreSnapshot } from "./restore.ts";
+import type { RestoreOptions } from "./restore.ts";
 
 type Options = Pick<RestoreOptions, "dataDir" | "storeEngine" | "onProgress">;
 type Identity = Pick<RestoreOptions, "seed" | "self">;
@@ -62,6 +62,7 @@ async function stage(member: string, options: Options): Promise<void> {
     const identity = lock && (await restoredIdentity(member));
     if (identity === undefined) throw new Error("it is in use by a running etcd: stop it first");
     await fs.rm(options.dataDir, { recursive: true, force: true });
+    const { restoreSnapshot } = await import("./restore.ts");
     // etcdutl has verified and removed the checksum.
     await restoreSnapshot({ ...options, ...identity, file, skipHashCheck: true, bumpRevision: 0 });
     let original = `${member}.etcd`;

@@ -2,9 +2,8 @@
 
 import { httpRequest } from "../../protocol/net/httpRequest.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
-import { protocolHeader, rejectionOf } from "./handshake.ts";
+import { membersPath, protocolHeader, rejectionOf } from "./handshake.ts";
 import { peerNames } from "./nameResolver.ts";
-import { membersPath } from "./peerListener.ts";
 import { ownVersions, versionsText } from "./protocolVersion.ts";
 import { parseUnixUrl } from "./unixSocket.ts";
 

@@ -12,6 +12,7 @@ import {
 
 /** Path of the peer endpoint on a member's peer address. */
 export const peerPath = "/quorlet/peer";
+export const membersPath = "/quorlet/members";
 
 const header = {
   protocol: "x-quorlet-protocol",

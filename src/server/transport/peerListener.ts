@@ -15,11 +15,10 @@ import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import { enrollmentMsMax, enrollmentPath, joinProtocol } from "../enrollment/protocol.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import { ConnectionLimit } from "./connectionLimit.ts";
-import { protocolHeader, rejectionHeader, senderIn } from "./handshake.ts";
+import { membersPath, protocolHeader, rejectionHeader, senderIn } from "./handshake.ts";
 import type { Rejected } from "./rejectionLog.ts";
 import { reject } from "./socket.ts";
 
-export const membersPath = "/quorlet/members";
 /** Most connections at once, including those that have not identified themselves. */
 export const peerConnectionsMax = 256;
 /** Time from accepting a connection to the end of its headers, including the TLS handshake. */

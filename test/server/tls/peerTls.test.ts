@@ -10,7 +10,8 @@ import { PeerTls, type PeerTlsSettings } from "../../../src/server/tls/peerTls.t
 import { makeCertificate } from "../../../src/server/tls/selfSigned.ts";
 import type { AutoTls } from "../../../src/server/tls/tlsAcceptor.ts";
 import { fetchMembers } from "../../../src/server/transport/fetchMembers.ts";
-import { listenForPeers, membersPath } from "../../../src/server/transport/peerListener.ts";
+import { membersPath } from "../../../src/server/transport/handshake.ts";
+import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
 import { SocketLink } from "../../../src/server/transport/socket.ts";
 import {
   CertificateFolder,

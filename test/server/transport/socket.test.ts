@@ -9,11 +9,12 @@ import { type Log, silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import {
   handshakeHeaders,
+  membersPath,
   type PeerStatus,
   peerPath,
   peerUrlLengthMax,
 } from "../../../src/server/transport/handshake.ts";
-import { listenForPeers, membersPath } from "../../../src/server/transport/peerListener.ts";
+import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
 import { SocketLink, type SocketLinkLimits } from "../../../src/server/transport/socket.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
