@@ -1,75 +1,80 @@
 // The main thread's side of the log thread. A disk that hangs, or a pipe without a reader, blocks
-// only that thread.
-import { MessageChannel, type MessagePort, Worker } from "node:worker_threads";
+// only that thread. It runs only while there are lines to write, because it needs about 9 MiB.
+import {
+  MessageChannel,
+  type MessagePort,
+  receiveMessageOnPort,
+  Worker,
+} from "node:worker_threads";
 import { LogWriter } from "./logWriter.ts";
-import { type LogFeed, type LogOutputs, waitingBytesAt } from "./outputs.ts";
+import {
+  droppedLinesAt,
+  hasStateAt,
+  type LogFeed,
+  type LogLine,
+  type LogOutputs,
+  waitingBytesAt,
+} from "./outputs.ts";
 
 /** Longest delay of the process's end for writing its last lines. */
 const flushMsMax = 500;
-
-/** Message to the log thread. */
-export interface NewFeed extends Pick<LogFeed, "gauge"> {
-  readonly outputs: LogOutputs;
-  /** Lines that arrived before the thread started. */
-  readonly lines: readonly string[];
-  /** undefined: the sender has ended. */
-  readonly port: MessagePort | undefined;
-}
-
-/** A feed that waits for the thread. */
-interface EarlyFeed extends Pick<LogFeed, "gauge" | "port"> {
-  readonly outputs: LogOutputs;
-  readonly lines: string[];
-  isClosed: boolean;
-}
-
-/**
- * Delay before the thread starts automatically, so that it does not slow down server startup.
- */
+/** Delay before the first start of the thread, so that it does not slow down server startup. */
 const startDelayMs = 1_000;
+/** Time without lines after which the thread ends. It doubles each time, so that regular lines keep the thread. */
+const firstIdleMs = 5_000;
 
 export class LogThread {
-  readonly #gauge = new Int32Array(new SharedArrayBuffer(8));
-  readonly #timer = setTimeout(() => this.begin(), startDelayMs).unref();
+  readonly #gauge = new Int32Array(new SharedArrayBuffer(12));
+  readonly #feeds = new Map<MessagePort, LogOutputs>();
+  #timer = setTimeout(() => this.begin(), startDelayMs).unref();
+  #idleMs: number;
   #worker: Worker | undefined;
-  /** Feeds opened before the thread has started. */
-  #early: EarlyFeed[] = [];
+  /** Writes in the main thread after the log thread has failed, for example because the package was replaced. */
+  #fallback: LogWriter | undefined;
+  /** Lines that wait for `begin`. */
+  #early: LogLine[] | undefined = [];
 
-  /** Feeds whose sender ended before the thread has started. */
-  get endedFeeds(): number {
-    return this.#early.filter(({ isClosed }) => isClosed).length;
+  constructor(idleMs = firstIdleMs) {
+    this.#idleMs = idleMs;
   }
 
-  /** Starts the thread, which then writes the lines collected so far. */
+  get openFeeds(): number {
+    return this.#feeds.size;
+  }
+
+  get isRunning(): boolean {
+    return this.#worker !== undefined;
+  }
+
+  /** Passes the lines collected so far to the thread, and all later ones at once. */
   begin(): void {
-    if (this.#worker !== undefined) return;
-    clearTimeout(this.#timer);
-    this.#worker = new Worker(writerFile(import.meta.url), { name: "log", execArgv: [] });
-    this.#worker.unref();
-    for (const { port, isClosed, ...feed } of this.#early) {
-      port.removeAllListeners();
-      if (isClosed) this.#worker.postMessage({ ...feed, port: undefined });
-      else this.#worker.postMessage({ ...feed, port }, [port]);
-    }
-    this.#early = [];
+    const early = this.#early ?? [];
+    this.#early = undefined;
+    for (const { outputs, text } of early) this.#pass(outputs, text);
   }
 
   /** A feed for one thread. Lines from several feeds to one file are never mixed. */
   feed(outputs: LogOutputs): LogFeed {
     const { port1, port2 } = new MessageChannel();
-    const gauge = this.#gauge;
-    if (this.#worker === undefined) this.#early.push(collect({ port: port2, gauge, outputs }));
-    else this.#worker.postMessage({ port: port2, gauge, outputs, lines: [] }, [port2]);
+    this.#feeds.set(port2, outputs);
+    port2.on("message", (text: string) => this.#pass(outputs, text));
+    // Node crashes when it reads a closed port.
+    port2.on("close", () => this.#feeds.delete(port2));
     port1.unref();
-    return { port: port1, gauge };
+    port2.unref();
+    return { port: port1, gauge: this.#gauge };
   }
 
   /** Waits until all lines are written, at most `flushMsMax`. Call it at the end of the process. */
   flush(): void {
+    // It is too late to start the thread.
+    if (this.#worker === undefined) this.#early ??= [];
+    for (const [port, outputs] of this.#feeds) {
+      for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port))
+        this.#pass(outputs, next.message);
+    }
     const writer = new LogWriter();
-    // Node crashes when it reads a closed port.
-    for (const { port, isClosed, ...feed } of this.#early)
-      writer.drain({ ...feed, port: isClosed ? undefined : port });
+    for (const line of this.#early?.splice(0) ?? []) writer.write(line);
     const endMs = performance.now() + flushMsMax;
     for (;;) {
       const waiting = Atomics.load(this.#gauge, waitingBytesAt);
@@ -78,17 +83,41 @@ export class LogThread {
       Atomics.wait(this.#gauge, waitingBytesAt, waiting, leftMs);
     }
   }
-}
 
-/** Keeps the lines, since closing a port drops its unread messages. */
-function collect(feed: Pick<EarlyFeed, "port" | "gauge" | "outputs">): EarlyFeed {
-  const early: EarlyFeed = { ...feed, lines: [], isClosed: false };
-  feed.port.on("message", (line: string) => early.lines.push(line));
-  feed.port.on("close", () => {
-    early.isClosed = true;
-  });
-  feed.port.unref();
-  return early;
+  #pass(outputs: LogOutputs, text: string): void {
+    const line = { outputs, text, gauge: this.#gauge };
+    if (this.#early !== undefined) this.#early.push(line);
+    else if (this.#fallback !== undefined) this.#fallback.write(line);
+    else {
+      this.#worker ??= this.#start();
+      this.#worker.postMessage(line);
+      this.#timer.refresh();
+    }
+  }
+
+  #start(): Worker {
+    const worker = new Worker(writerFile(import.meta.url), { name: "log", execArgv: [] });
+    worker.unref();
+    worker.on("error", () => {
+      this.#worker = undefined;
+      this.#fallback = new LogWriter();
+      Atomics.store(this.#gauge, waitingBytesAt, 0);
+      Atomics.add(this.#gauge, droppedLinesAt, 1);
+    });
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.#onIdle(), this.#idleMs).unref();
+    return worker;
+  }
+
+  #onIdle(): void {
+    const gauge = this.#gauge;
+    if (Atomics.load(gauge, waitingBytesAt) > 0) this.#timer.refresh();
+    else if (Atomics.load(gauge, hasStateAt) === 0) {
+      void this.#worker?.terminate();
+      this.#worker = undefined;
+      this.#idleMs *= 2;
+    }
+  }
 }
 
 function writerFile(here: string): URL {

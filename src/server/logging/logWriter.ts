@@ -1,13 +1,17 @@
 // The work of the log thread: writes the lines of all feeds to files and streams. A failing target
 // does not affect the others.
 import { writeSync } from "node:fs";
-import { receiveMessageOnPort } from "node:worker_threads";
 import { lineWriter } from "../../base/lineWriter.ts";
 import type { Log } from "../../base/ports.ts";
 import { type LogFormat, systemLog } from "../../base/system.ts";
 import { RotatedFile } from "./logFile.ts";
-import type { NewFeed } from "./logThread.ts";
-import { droppedLinesAt, type LogTarget, waitingBytesAt } from "./outputs.ts";
+import {
+  droppedLinesAt,
+  hasStateAt,
+  type LogLine,
+  type LogTarget,
+  waitingBytesAt,
+} from "./outputs.ts";
 
 /**
  * How long to wait for a reader that is stuck. After a dropped line, the following ones do not
@@ -20,21 +24,14 @@ export class LogWriter {
   readonly #sinks = new Map<string, Sink>();
   readonly #files: RotatedFile[] = [];
 
-  open(feed: NewFeed): void {
-    const take = this.#lineHandlerOf(feed);
-    for (const line of feed.lines) take(line);
-    feed.port?.on("message", take);
-  }
-
-  /** Writes the waiting lines of a feed that was not opened yet. */
-  drain(feed: NewFeed): void {
-    const take = this.#lineHandlerOf(feed);
-    for (const line of feed.lines) take(line);
-    while (feed.port !== undefined) {
-      const waiting = receiveMessageOnPort(feed.port);
-      if (waiting === undefined) return;
-      take(waiting.message);
+  write({ gauge, outputs, text }: LogLine): void {
+    const dropped = Atomics.exchange(gauge, droppedLinesAt, 0);
+    for (const target of outputs.targets) {
+      const isWritten = this.#sinkOf(target, outputs.format).write(text, dropped);
+      if (!isWritten || "path" in target) Atomics.store(gauge, hasStateAt, 1);
     }
+    Atomics.sub(gauge, waitingBytesAt, text.length);
+    Atomics.notify(gauge, waitingBytesAt);
   }
 
   reopenFiles(): void {
@@ -49,16 +46,6 @@ export class LogWriter {
     const file = new RotatedFile(target.path, target.rotation);
     this.#files.push(file);
     return (bytes) => file.write(bytes);
-  }
-
-  #lineHandlerOf({ gauge, outputs }: NewFeed): (line: string) => void {
-    const sinks = outputs.targets.map((target) => this.#sinkOf(target, outputs.format));
-    return (line) => {
-      const dropped = Atomics.exchange(gauge, droppedLinesAt, 0);
-      for (const sink of sinks) sink.write(line, dropped);
-      Atomics.sub(gauge, waitingBytesAt, line.length);
-      Atomics.notify(gauge, waitingBytesAt);
-    };
   }
 
   #sinkOf(target: LogTarget, format: LogFormat): Sink {
@@ -83,7 +70,8 @@ class Sink {
     this.#log = systemLog({ level: "warn", caller: "log", format, write: sayLost });
   }
 
-  write(line: string, droppedBefore: number): void {
+  /** @returns whether the line was written. */
+  write(line: string, droppedBefore: number): boolean {
     this.#lostLines += droppedBefore;
     if (this.#lostLines > 0) {
       this.#log.warn("log lines were lost because their target did not accept them", {
@@ -91,5 +79,6 @@ class Sink {
       });
     }
     if (this.#lostLines > 0 || !this.#write(line)) this.#lostLines++;
+    return this.#lostLines === 0;
   }
 }

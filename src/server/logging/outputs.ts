@@ -31,9 +31,17 @@ export interface LogFeed {
   readonly gauge: Int32Array<SharedArrayBuffer>;
 }
 
+/** Message to the log thread. */
+export interface LogLine extends Pick<LogFeed, "gauge"> {
+  readonly outputs: LogOutputs;
+  readonly text: string;
+}
+
 /** Indexes in the gauge. */
 export const waitingBytesAt = 0;
 export const droppedLinesAt = 1;
+/** 1 once the log thread has opened a file or lost a line. It must then keep running. */
+export const hasStateAt = 2;
 
 /**
  * Limit of bytes that wait for the log thread: some ten thousand lines. Beyond it, lines are

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { type TestContext, test } from "node:test";
 import { LogThread } from "../../../src/server/logging/logThread.ts";
-import { feedWriter, waitingBytesMax } from "../../../src/server/logging/outputs.ts";
+import { feedWriter, hasStateAt, waitingBytesMax } from "../../../src/server/logging/outputs.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 test("lines for an unread pipe are dropped without blocking, and counted when reading resumes", async (t) => {
@@ -64,11 +64,26 @@ test("the last lines of a thread that has ended are kept", async (t) => {
     feed.port.close();
     await once(feed.port, "close");
     // The other side of the channel is notified a moment later.
-    await turnsUntil(() => thread.endedFeeds === 1, "the end is known");
+    await turnsUntil(() => thread.openFeeds === 0, "the end is known");
     if (isLate) thread.begin();
     while (readLength(path) === 0) thread.flush();
     assert.equal(readFileSync(path, "utf8"), "last words\n");
   }
+});
+
+test("the thread ends when it is idle and starts again for the next line, unless it writes a file", async (t) => {
+  const thread = new LogThread(50);
+  thread.begin();
+  const write = feedWriter(thread.feed({ targets: [{ stream: "stderr" }], format: "text" }));
+  for (let i = 0; i < 2; i++) {
+    write("\n");
+    await turnsUntil(() => thread.isRunning, "the thread starts");
+    await turnsUntil(() => !thread.isRunning, "the thread ends");
+  }
+  const path = join(folderFor(t), "log");
+  const feed = thread.feed({ targets: [{ path }], format: "json" });
+  feedWriter(feed)("line\n");
+  await turnsUntil(() => Atomics.load(feed.gauge, hasStateAt) === 1, "the thread is kept");
 });
 
 function folderFor(t: TestContext): string {
