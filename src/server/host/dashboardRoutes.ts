@@ -2,16 +2,11 @@
 import { EtcdError, errTooManyRequests, StatusCode } from "../../base/errors.ts";
 import type { Log } from "../../base/ports.ts";
 import type { MethodTable, StreamHandler, UnaryCall } from "../api/call.ts";
+import { activityPath, dashboardFiles, dashboardPaths } from "../api/dashboardPaths.ts";
 import type { UpgradeHandler } from "../gateway/http1.ts";
 import type { Page } from "../gateway/server.ts";
 import { reject } from "../gateway/webSockets.ts";
-import {
-  type ActiveFaults,
-  type DashboardAction,
-  dashboardFiles,
-  dashboardPaths,
-  inspectPath,
-} from "../inspect/protocol.ts";
+import type { ActiveFaults, DashboardAction } from "../inspect/protocol.ts";
 import type { Site, SiteParts } from "../inspect/site.ts";
 import type { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import type { ActionOutcome, FromMember } from "./control.ts";
@@ -79,11 +74,10 @@ export class DashboardRoutes {
         this.#forCall(call, (site) => site.methods.unary.get(path)?.(call, kept));
       });
     }
-    const path = inspectPath("Activity");
-    const stream = new Map(methods.stream).set(path, (call) => {
+    const stream = new Map(methods.stream).set(activityPath, (call) => {
       let handler: StreamHandler | undefined;
       this.#forCall(call, (site) => {
-        handler = site.methods.stream.get(path)?.(call);
+        handler = site.methods.stream.get(activityPath)?.(call);
         if (handler !== undefined && !call.cancelled) this.#activityStreams.add(handler);
       });
       const onCancel = (): void => {

@@ -4,6 +4,7 @@ import { utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, errCanceled, errNoLeader, StatusCode } from "../../base/errors.ts";
 import type { Access } from "../../state/auth/access.ts";
 import type { MethodTable, StreamMethod, UnaryCall, UnaryMethod } from "../api/call.ts";
+import { dashboardPaths } from "../api/dashboardPaths.ts";
 import type { BoundMethods } from "../api/methods.ts";
 import { Activity, type ActivityParts } from "./activity.ts";
 import { Budget } from "./budget.ts";
@@ -13,7 +14,6 @@ import {
   type ActiveFaults,
   type CallName,
   type DashboardAction,
-  dashboardPaths,
   inspectPath,
   type ResponseOf,
 } from "./protocol.ts";

@@ -6,38 +6,6 @@ import type { Flight, Id, Link, RaftView, Routes, StorageView } from "./scene.ts
 
 export const inspectPath = (name: CallName | "Activity"): string => `/quorlet.Inspect/${name}`;
 
-const queries: readonly CallName[] = [
-  "Hello",
-  "List",
-  "Search",
-  "History",
-  "Leases",
-  "Queues",
-  "Watchers",
-  "Users",
-  "Harm",
-];
-
-/** The methods that the page calls, besides Authenticate. */
-export const dashboardPaths = {
-  reads: [
-    "/etcdserverpb.KV/Range",
-    "/etcdserverpb.Lease/LeaseTimeToLive",
-    "/grpc.health.v1.Health/Check",
-    ...queries.map(inspectPath),
-  ],
-  writes: [
-    "/etcdserverpb.KV/Put",
-    "/etcdserverpb.KV/Txn",
-    "/etcdserverpb.Lease/LeaseRevoke",
-    inspectPath("Order"),
-  ],
-  streams: ["/etcdserverpb.KV/RangeStream", "/etcdserverpb.Watch/Watch", inspectPath("Activity")],
-} as const;
-
-/** The files of the page, besides index.html. */
-export const dashboardFiles = ["page.js", "page.css", "simulator.js", "icon.svg"];
-
 /** Interval of the messages in the stream "Activity". */
 export const sampleMs = 200;
 
