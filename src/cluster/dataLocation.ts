@@ -2,6 +2,7 @@
 // process.
 import { randomBytes } from "node:crypto";
 import type { MemberId } from "../base/brand.ts";
+import { shellWord } from "../base/shellWord.ts";
 import { StartError } from "../base/startError.ts";
 import type { MemberFolders } from "../server/host/control.ts";
 import { type ClaimOptions, claimDataDir } from "../storage/directory/claim.ts";
@@ -54,7 +55,7 @@ export async function planCluster(
 ): Promise<{ readonly seed: ClusterSeed; readonly isNew: boolean }> {
   if (dataDir !== undefined && (await isSecured(dataDir))) {
     throw new StartError(
-      `${dataDir} was set up by quorlet init or join and requires mutual TLS: run quorlet --data-dir ${dataDir}`,
+      `${dataDir} was set up by quorlet init or join and requires mutual TLS: run quorlet --data-dir ${shellWord(dataDir)}`,
     );
   }
   const state = dataDir === undefined ? undefined : await inspectDataDir(dataDir);

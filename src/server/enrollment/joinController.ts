@@ -85,7 +85,7 @@ export class JoinController {
     const responds = await this.#exchange.until((ids) => ids.has(member.id));
     if (responds || this.#member.service.status().leader === member.id) {
       throw conflict(
-        `member ${label(member)} is still running: stop it, or run quorlet leave there`,
+        `member ${label(member)} is still running: stop it, or run quorlet leave --data-dir DIR there`,
       );
     }
   }

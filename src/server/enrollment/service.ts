@@ -194,7 +194,7 @@ export class EnrollmentService {
     const state =
       record === undefined ? "unknown to this cluster" : tokenState(this.#withRotation(record));
     if (record !== undefined && state === "valid") return tokenId(record.hash);
-    const message = `the join token is ${state}: run quorlet token create on a member`;
+    const message = `the join token is ${state}: run quorlet token create --data-dir DIR on a member's host`;
     throw new EnrollmentError(Status.denied, message);
   }
 
@@ -205,7 +205,10 @@ export class EnrollmentService {
       case "health":
         await this.#joinController.catchUp();
         if (this.#member.service.alarms().length === 0) return {};
-        throw new EnrollmentError(Status.unavailable, "an alarm is active: run quorlet alarm list");
+        throw new EnrollmentError(
+          Status.unavailable,
+          "an alarm is active: run quorlet alarm list --data-dir DIR on a member's host",
+        );
       case "leave":
         await this.#joinController.leave();
         return {};
