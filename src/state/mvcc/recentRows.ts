@@ -145,8 +145,21 @@ export class RecentRows {
    * `visit` returns false.
    */
   visit(from: { readonly main: number; readonly sub: number }, visit: VisitRow): void {
-    for (let main = Math.max(from.main, this.#first); main < this.#next; main++) {
-      if (!this.#visitRevision(main, main === from.main ? from.sub : 0, visit)) return;
+    let main = Math.max(from.main, this.#first);
+    for (let row = this.#startOf(main); main < this.#next; main++) {
+      const fromSub = main === from.main ? from.sub : 0;
+      let sub = 0;
+      for (const placed of this.#runs) {
+        if (placed.main !== main) continue;
+        const end = row + placed.sub - sub;
+        if (!this.#visitRows(main, sub, row, end, fromSub, visit)) return;
+        if (!visitRun(placed, fromSub, visit)) return;
+        row = end;
+        sub = placed.sub + placed.run.count;
+      }
+      const end = this.#endOf(main);
+      if (!this.#visitRows(main, sub, row, end, fromSub, visit)) return;
+      row = end;
     }
   }
 
@@ -238,20 +251,6 @@ export class RecentRows {
     return row;
   }
 
-  #visitRevision(main: number, fromSub: number, visit: VisitRow): boolean {
-    let row = this.#startOf(main);
-    let sub = 0;
-    for (const placed of this.#runs) {
-      if (placed.main !== main) continue;
-      const end = row + placed.sub - sub;
-      if (!this.#visitRows(main, sub, row, end, fromSub, visit)) return false;
-      if (!visitRun(placed, fromSub, visit)) return false;
-      row = end;
-      sub = placed.sub + placed.run.count;
-    }
-    return this.#visitRows(main, sub, row, this.#endOf(main), fromSub, visit);
-  }
-
   /** Visits the rows in [row, end). The first one has the sub-revision `sub`. */
   #visitRows(
     main: number,
@@ -297,9 +296,9 @@ export class RecentRows {
 
   #growStarts(): void {
     const starts = new Float64Array(2 * this.#starts.length);
-    for (let main = this.#first; main < this.#next; main++) {
-      starts[main & (starts.length - 1)] = this.#startOf(main);
-    }
+    // Each slot of the old ring becomes one of these two.
+    starts.set(this.#starts);
+    starts.set(this.#starts, this.#starts.length);
     this.#starts = starts;
   }
 

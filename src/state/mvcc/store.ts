@@ -66,8 +66,11 @@ export class Store {
   readonly #compaction: Compaction;
   /** The state in the last complete batch. */
   #saved: SavedState;
-  /** Whether the engine contains a partly written change, also from before a restart. */
-  #isAhead: boolean;
+  /**
+   * Whether the engine contains a partly written change, also from before a restart. Its rows must
+   * then not be used as a state.
+   */
+  isAhead: boolean;
   /**
    * Most rows in a batch during that time, and the number of rows that were waiting at the previous
    * one.
@@ -94,7 +97,7 @@ export class Store {
   private constructor(state: StoreState, saved: SavedState, leftovers: number[]) {
     this.#state = state;
     this.#saved = saved;
-    this.#isAhead = saved.isAhead;
+    this.isAhead = saved.isAhead;
     this.#leftovers = leftovers;
     this.#aheadRowsMax = state.longDeletes.batchRowsMax;
     this.#sweptWritten = this.#sweptTaken = state.swept;
@@ -146,14 +149,6 @@ export class Store {
   /** Applied index and term of the last batch taken; after boot, of the last batch written. */
   get savedApplied(): Applied {
     return this.#saved.applied;
-  }
-
-  /**
-   * Whether the engine contains a partly written change, so that its rows must not be used as a
-   * state.
-   */
-  get isAhead(): boolean {
-    return this.#isAhead;
   }
 
   get counters(): StoreCounters {
@@ -327,7 +322,7 @@ export class Store {
   ): EngineBatch | undefined {
     const state = this.#state;
     const moved = applied.index > this.savedApplied.index;
-    if (!moved && !state.dirty && !this.#isAhead && this.waitingRows === 0) return undefined;
+    if (!moved && !state.dirty && !this.isAhead && this.waitingRows === 0) return undefined;
     const puts: EngineBatch["puts"][number][] = [];
     const deletes: EngineBatch["deletes"][number][] = [];
     const { batchRowsMax } = state.longDeletes;
@@ -336,7 +331,7 @@ export class Store {
       return { puts, deletes };
     }
     if (!this.#takeRows(puts)) {
-      this.#isAhead = true;
+      this.isAhead = true;
       const value = encodeSavedState({ ...this.#saved, isAhead: true });
       puts.push({ table: Table.meta, key: savedStateKey, value });
       return { puts, deletes };
@@ -359,7 +354,7 @@ export class Store {
     puts.push({ table: Table.meta, key: savedStateKey, value: encodeSavedState(this.#saved) });
     this.#staged.clear();
     this.#stagedBytes = 0;
-    this.#isAhead = false;
+    this.isAhead = false;
     this.#sweptTaken = state.swept;
     state.dirty = false;
     return { puts, deletes };
@@ -393,8 +388,8 @@ export class Store {
   #batchRowsMax(): number {
     const { longDeletes, rows } = this.#state;
     const { waitingRows, hasRuns } = rows.recent;
-    if (!this.#isAhead && !hasRuns) return Number.POSITIVE_INFINITY;
-    if (!this.#isAhead) this.#aheadRowsMax = longDeletes.batchRowsMax;
+    if (!this.isAhead && !hasRuns) return Number.POSITIVE_INFINITY;
+    if (!this.isAhead) this.#aheadRowsMax = longDeletes.batchRowsMax;
     // Double the limit, so that the writing ends even if there are many new changes.
     else if (waitingRows >= this.#aheadRowsLeft) this.#aheadRowsMax *= 2;
     this.#aheadRowsLeft = waitingRows;

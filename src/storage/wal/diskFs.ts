@@ -26,7 +26,7 @@ interface Spare {
 
 export class FsLogDisk implements LogDisk {
   readonly #directory: string;
-  readonly #check: Check;
+  readonly #check: Check | undefined;
   /**
    * Random, since another FsLogDisk may open the directory before this one has removed its spare
    * file.
@@ -44,7 +44,7 @@ export class FsLogDisk implements LogDisk {
    * @param check throws if another process owns the files by now. Called before each change and
    * after each sync, which then fails.
    */
-  constructor(directory: string, check: Check = () => {}) {
+  constructor(directory: string, check?: Check) {
     useNativeCrc();
     this.#directory = directory;
     this.#check = check;
@@ -82,7 +82,7 @@ export class FsLogDisk implements LogDisk {
   }
 
   create(name: string, head: Uint8Array, bytes: number): SegmentFile {
-    this.#check();
+    this.#check?.();
     const spare = this.#takeSpare(bytes);
     if (this.isBackground) {
       const file = this.#file(name, -1, bytes);
@@ -126,7 +126,7 @@ export class FsLogDisk implements LogDisk {
   }
 
   rename(from: string, to: string): void {
-    this.#check();
+    this.#check?.();
     fs.renameSync(this.#path(from), this.#path(to));
     syncDirectory(this.#directory);
   }
@@ -136,7 +136,7 @@ export class FsLogDisk implements LogDisk {
       this.#enqueue(() => this.#removeAsync(name));
       return;
     }
-    this.#check();
+    this.#check?.();
     fs.unlinkSync(this.#path(name));
     syncDirectory(this.#directory);
   }
@@ -167,7 +167,7 @@ export class FsLogDisk implements LogDisk {
         await promisify((done: Finish) => new Fill(fd, file.bytes, done).step(() => false))();
       await promisify(writeAsync)(fd, head, 0);
       await promisify(fs.fsync)(fd);
-      this.#check();
+      this.#check?.();
       await fs.promises.rename(temporary, this.#path(file.name));
       await syncDirectoryAsync(this.#directory);
     } catch (error) {
@@ -179,7 +179,7 @@ export class FsLogDisk implements LogDisk {
   }
 
   async #removeAsync(name: string): Promise<void> {
-    this.#check();
+    this.#check?.();
     try {
       await fs.promises.unlink(this.#path(name));
       await syncDirectoryAsync(this.#directory);

@@ -32,13 +32,19 @@ export class FsSegmentFile implements SegmentFile {
   readonly bytes: number;
   /** -1 while the file is being created in the background. */
   fd: number;
-  readonly #check: Check;
+  readonly #check: Check | undefined;
   readonly #queue: DiskQueue;
   readonly #writes: QueuedWrite[] = [];
   #syncedMs = Number.NEGATIVE_INFINITY;
   #closed = false;
 
-  constructor(parts: { name: string; fd: number; bytes: number; check: Check; queue: DiskQueue }) {
+  constructor(parts: {
+    name: string;
+    fd: number;
+    bytes: number;
+    check: Check | undefined;
+    queue: DiskQueue;
+  }) {
     this.name = parts.name;
     this.bytes = parts.bytes;
     this.fd = parts.fd;
@@ -62,7 +68,7 @@ export class FsSegmentFile implements SegmentFile {
     const mayBlock = !this.#queue.isBackground || (this.#queue.isIdle && this.#isResponsive(count));
     if (!mayBlock) this.#enqueue(Buffer.from(from.subarray(0, count)), offset);
     else {
-      this.#check();
+      this.#check?.();
       writeAll(this.fd, from, count, offset);
     }
   }
@@ -71,7 +77,7 @@ export class FsSegmentFile implements SegmentFile {
     if (this.#queue.isBackground) this.#queue.add({ run: this.#sync, isBarrier: true });
     else {
       fs.fdatasyncSync(this.fd);
-      this.#check();
+      this.#check?.();
     }
   }
 
@@ -92,7 +98,7 @@ export class FsSegmentFile implements SegmentFile {
   readonly #sync = (finish: Finish): void => {
     fs.fdatasync(this.fd, (error) => {
       this.#syncedMs = systemClock.nowMs();
-      finish(error ?? failureOf(this.#check));
+      finish(error ?? (this.#check && failureOf(this.#check)));
     });
   };
 
@@ -126,7 +132,7 @@ export class FsSegmentFile implements SegmentFile {
         if (!error) this.#writes.shift();
         finish(error);
       };
-      const lost = failureOf(this.#check);
+      const lost = this.#check && failureOf(this.#check);
       if (lost !== undefined) done(lost);
       else if (!this.#isResponsive(bytes.length)) writeAsync(this.fd, bytes, offset, done);
       else done(failureOf(() => writeAll(this.fd, bytes, bytes.length, offset)));
