@@ -130,6 +130,24 @@ suite("locks of the kernel", { skip: process.platform !== "linux" && "they are L
     assert.equal(lock.isVisibleToAll, true);
     await lock.release();
   });
+
+  test("a member is told whether flock protects its log", async (t) => {
+    const id = MemberId(1n);
+    const marker = { clusterId: 1n, members: [{ name: "m1", id }] };
+    const isLocked = async (): Promise<boolean> => {
+      const claimed = await claimDataDir(freshDirectory(), marker);
+      const boot = await claimed.boot(id);
+      await claimed.release();
+      return boot.isLocked;
+    };
+    assert.equal(await isLocked(), true);
+    const { PATH } = process.env;
+    t.after(() => {
+      process.env.PATH = PATH;
+    });
+    process.env.PATH = folder;
+    assert.equal(await isLocked(), false);
+  });
 });
 
 test("a lock file is stale if its process ID was reused", {
