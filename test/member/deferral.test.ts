@@ -2,7 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Member } from "../../src/member/member.ts";
-import { deferMsMax, steadyGapFactor, steadyRoundsMin } from "../../src/member/turn/writeSeries.ts";
+import {
+  broadcastRoundsMax,
+  deferMsMax,
+  steadyGapFactor,
+  steadyRoundsMin,
+} from "../../src/member/turn/writeSeries.ts";
 import { encodeCompactionRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { deferredBytesMax } from "../../src/raft/deferral.ts";
@@ -123,6 +128,29 @@ test("a follower that stalls delays one write, and is then left out of the quoru
   expire();
   assert.equal(kindOf(result), "put");
   assert.deepEqual(burst(3).slice(1), [2, 2]);
+});
+
+test("after a late commit, steady writes go to all voters for a few rounds", (t) => {
+  const { cluster, leader, followers, near, burst, expire } = start();
+  const saves = followers.map(({ id }) => t.mock.method(cluster.logOf(id), "save").mock);
+  const saveCount = (): number => saves.reduce((sum, each) => sum + each.callCount(), 0);
+  /** @returns for each put, the number of followers that wrote it. */
+  const steady = (count: number): number[] =>
+    Array.from({ length: count }, () => {
+      cluster.pass(deferMsMax);
+      const before = saveCount();
+      burst(1);
+      return saveCount() - before;
+    });
+  steady(steadyRoundsMin + 2);
+  cluster.cut.add(near.id);
+  const result = put(leader, "key", "value");
+  cluster.settleCounting();
+  assert.equal(kindOf(result), "waiting");
+  expire();
+  assert.equal(kindOf(result), "put");
+  cluster.cut.clear();
+  assert.deepEqual(steady(broadcastRoundsMax + 2), [2, 2, 2, 2, 1, 1]);
 });
 
 test("a request at a follower ends its deferral", () => {

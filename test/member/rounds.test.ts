@@ -23,6 +23,7 @@ function setUp(isCongested = () => false) {
     role: "follower" as const,
     step: () => void forwarded++,
     setDeferring: () => {},
+    releaseDeferred: () => {},
   };
   let forwarded = 0;
   let nowMs = 0;

@@ -24,7 +24,7 @@ export const pauseMsMax = 1_000;
 export interface RoundsParts {
   readonly raft: Pick<
     RaftNode,
-    "role" | "isCommitting" | "uncommittedBytes" | "step" | "setDeferring"
+    "role" | "isCommitting" | "uncommittedBytes" | "step" | "setDeferring" | "releaseDeferred"
   >;
   readonly pending: Pending;
   readonly clock: Clock;
@@ -84,8 +84,7 @@ export class Rounds {
     if (!isWaiting && !series.isDeferring) return;
     const nowMs = clock.nowMs();
     const sinceMs = nowMs - this.#beganMs;
-    const isSeriesOver = series.isDeferring && nowMs >= series.dueMs;
-    if (isSeriesOver) series.end();
+    if (series.isDeferring) series.expire(nowMs);
     if (!isWaiting || !this.#mayBegin(sinceMs)) return;
     const forwards = this.#forwards;
     this.#pauseMs = isCongested?.()
@@ -95,10 +94,10 @@ export class Rounds {
     this.#beganMs = nowMs;
     this.#forwards = [];
     this.#forwardBytes = 0;
-    // If the deferral has just ended, this round carries the deferred entries.
-    if (!isSeriesOver) series.onRound(nowMs, sinceMs);
+    const isBroadcast = series.onRound(nowMs, sinceMs);
     for (const message of forwards) raft.step(message);
     pending.proposeTurn(sinceMs);
+    if (isBroadcast) raft.releaseDeferred();
   }
 
   /**

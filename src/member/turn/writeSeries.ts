@@ -1,5 +1,5 @@
 // Decides when a leader defers the messages that no commit needs (raft/deferral.ts): during a series
-// of rounds, until the series pauses or a commit is late.
+// of rounds, until the series pauses. It also releases them when a commit is late.
 import type { RaftNode } from "../../raft/node.ts";
 
 /** Longest time for which a commit waits for the chosen quorum, before the other voters are used. */
@@ -8,15 +8,19 @@ export const deferMsMax = 5;
 export const steadyGapFactor = 3;
 /** ... they become one after this many rounds, so that a short script meets no deferral. */
 export const steadyRoundsMin = 64;
-/** The number of steady rounds that one late commit or longer gap cancels. */
-const irregularWeight = 8;
+/** The number of steady rounds that a gap of that length cancels. */
+const pauseWeight = 8;
+/** After a late commit, so many steady rounds go to all voters, since their speed may vary. */
+export const broadcastRoundsMax = 4;
 
-type Raft = Pick<RaftNode, "role" | "isCommitting" | "setDeferring">;
+type Raft = Pick<RaftNode, "role" | "isCommitting" | "setDeferring" | "releaseDeferred">;
 
 export class WriteSeries {
-  #commitDueMs = 0;
+  /** Infinite while no voter lacks uncommitted entries. */
+  #commitDueMs = Number.POSITIVE_INFINITY;
   #roundDueMs = 0;
   #steadyRounds = 0;
+  #broadcastRounds = 0;
   isDeferring = false;
   readonly #raft: Raft;
   readonly #deferMs: number;
@@ -32,31 +36,44 @@ export class WriteSeries {
     return this.#steadyRounds >= steadyRoundsMin;
   }
 
-  /** Called before a round is proposed, `gapMs` after the previous one. */
-  onRound(nowMs: number, gapMs: number): void {
+  /**
+   * Called before a round is proposed, `gapMs` after the previous one.
+   * @returns whether its entries must be released to all voters.
+   */
+  onRound(nowMs: number, gapMs: number): boolean {
+    const raft = this.#raft;
     const deferMs = this.#deferMs;
+    if (deferMs === 0) return false;
     const steadyGapMs = steadyGapFactor * deferMs;
-    this.#count(gapMs < steadyGapMs ? 1 : (-irregularWeight * gapMs) / (steadyGapMs || 1));
+    const rounds = gapMs < steadyGapMs ? 1 : (-pauseWeight * gapMs) / steadyGapMs;
+    this.#steadyRounds = Math.max(0, Math.min(this.#steadyRounds + rounds, 2 * steadyRoundsMin));
     const isBurst = 2 * gapMs < deferMs;
     this.#roundDueMs = nowMs + (isBurst ? deferMs : steadyGapMs);
-    if (!this.isDeferring || !this.#raft.isCommitting) this.#commitDueMs = nowMs + deferMs;
-    if (this.isDeferring || this.#raft.role !== "leader") return;
-    if (isBurst || this.isSteady) this.#setDeferring(true);
+    if (!this.isDeferring || !raft.isCommitting) this.#commitDueMs = Number.POSITIVE_INFINITY;
+    if (!this.isDeferring && raft.role === "leader" && (isBurst || this.isSteady))
+      this.#setDeferring(true);
+    if (this.#broadcastRounds > 0 && !isBurst) {
+      this.#broadcastRounds--;
+      return true;
+    }
+    this.#commitDueMs = Math.min(this.#commitDueMs, nowMs + deferMs);
+    return false;
   }
 
-  /** While deferring: when that ends, unless a round starts or commits first. */
+  /** While deferring: when `expire` has work, unless a round starts or commits first. */
   get dueMs(): number {
-    return this.#raft.isCommitting ? this.#commitDueMs : this.#roundDueMs;
+    if (!this.#raft.isCommitting) return this.#roundDueMs;
+    return Math.min(this.#commitDueMs, this.#roundDueMs);
   }
 
-  /** Sends the deferred messages. */
-  end(): void {
-    if (this.#raft.isCommitting) this.#count(-irregularWeight);
-    this.#setDeferring(false);
-  }
-
-  #count(rounds: number): void {
-    this.#steadyRounds = Math.max(0, Math.min(this.#steadyRounds + rounds, 2 * steadyRoundsMin));
+  /** Call it in each turn while deferring. */
+  expire(nowMs: number): void {
+    if (nowMs >= this.#commitDueMs && this.#raft.isCommitting) {
+      this.#commitDueMs = Number.POSITIVE_INFINITY;
+      this.#broadcastRounds = broadcastRoundsMax;
+      this.#raft.releaseDeferred();
+    }
+    if (nowMs >= this.#roundDueMs) this.#setDeferring(false);
   }
 
   #setDeferring(isDeferring: boolean): void {
