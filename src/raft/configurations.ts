@@ -18,26 +18,14 @@ export interface ChangedConfiguration extends Configuration {
 export class Configurations {
   /** Ascending. The first is committed; at most one of the others is not. */
   #history: ChangedConfiguration[];
+  /** The last configuration, and the index of its entry. Only this class assigns them. */
+  latest!: Membership;
+  latestIndex!: LogIndex;
 
   /** @param known ascending, committed, not empty. */
   constructor(known: readonly Configuration[]) {
-    assert(known.length > 0, "there is always a configuration");
     this.#history = known.map((one) => ({ ...one, context: emptyBytes }));
-  }
-
-  get #last(): ChangedConfiguration {
-    const last = this.#history.at(-1);
-    assert(last !== undefined, "there is always a configuration");
-    return last;
-  }
-
-  get latest(): Membership {
-    return this.#last.membership;
-  }
-
-  /** Index of the entry that created the latest configuration. */
-  get latestIndex(): LogIndex {
-    return this.#last.index;
+    this.#onChanged();
   }
 
   /** Membership in force at `index`; undefined if that is too old to be known. */
@@ -62,12 +50,16 @@ export class Configurations {
     const membership = decoded ? applyChange(this.latest, decoded.change) : "unknown";
     if (decoded === undefined || typeof membership === "string") return false;
     this.#history.push({ index, membership, context: decoded.context });
+    this.#onChanged();
     return true;
   }
 
   /** Reverts the changes after `last`, the new end of the log. */
   truncate(last: LogIndex): void {
-    while (this.#history.length > 1 && this.#last.index > last) this.#history.pop();
+    while (this.#history.length > 1 && this.latestIndex > last) {
+      this.#history.pop();
+      this.#onChanged();
+    }
   }
 
   /** Drops the configurations that ended before `index`. */
@@ -79,5 +71,13 @@ export class Configurations {
 
   restore({ index, membership }: Configuration): void {
     this.#history = [{ index, membership, context: emptyBytes }];
+    this.#onChanged();
+  }
+
+  #onChanged(): void {
+    const last = this.#history.at(-1);
+    assert(last !== undefined, "there is always a configuration");
+    this.latest = last.membership;
+    this.latestIndex = last.index;
   }
 }

@@ -20,6 +20,7 @@ export class EntryLog {
   /** Last tail index in the present Ready; tailFirst - 1 for none. */
   #readyLast: number;
   #snapshotReady = false;
+  last: LogIndex;
   commit: LogIndex;
   /** Last index given to the caller as committed. */
   handedOut: LogIndex;
@@ -27,7 +28,8 @@ export class EntryLog {
 
   constructor(reader: LogReader, { commit, applied }: { commit: LogIndex; applied: LogIndex }) {
     this.#reader = reader;
-    this.#tailFirst = reader.lastIndex() + 1;
+    this.last = reader.lastIndex();
+    this.#tailFirst = this.last + 1;
     this.#readyLast = this.#tailFirst - 1;
     // Applied entries and snapshots were committed, even if the commit index on disk is older. If
     // it lies beyond the log, whose end was lost, a leader will send it again.
@@ -43,10 +45,6 @@ export class EntryLog {
     return this.pendingSnapshot
       ? LogIndex(this.pendingSnapshot.index + 1)
       : this.#reader.firstIndex();
-  }
-
-  get last(): LogIndex {
-    return LogIndex(this.#tailFirst + this.#tail.length - 1);
   }
 
   get lastTerm(): Term {
@@ -126,6 +124,7 @@ export class EntryLog {
   push(entry: Entry): void {
     assert(entry.index === this.last + 1, "a leader only appends");
     this.#tail.push(entry);
+    this.last = entry.index;
   }
 
   /**
@@ -143,6 +142,7 @@ export class EntryLog {
       this.#tail = entries.slice();
       this.#tailFirst = first;
     }
+    this.last = LogIndex(first + entries.length - 1);
     this.#readyLast = Math.min(this.#readyLast, first - 1);
   }
 
@@ -154,6 +154,7 @@ export class EntryLog {
     this.#tail = [];
     this.#tailFirst = meta.index + 1;
     this.#readyLast = meta.index;
+    this.last = meta.index;
     this.commit = meta.index;
     this.handedOut = meta.index;
   }

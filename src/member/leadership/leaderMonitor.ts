@@ -153,6 +153,7 @@ export class LeaderMonitor {
   }
 
   #considerTransfer(rules: TransferRules, preferred: MemberId | undefined): void {
+    if (!rules.hasSymptoms && preferred === undefined) return;
     const { raft } = this.#context;
     const { voters, outgoing } = raft.latestMembership;
     if (raft.transferee !== noMember || outgoing.length > 0) return;

@@ -92,6 +92,11 @@ export class TransferRules {
     this.#sampler.tick();
   }
 
+  /** False if `prefers` is false for every peer and reason. */
+  get hasSymptoms(): boolean {
+    return this.#blockedTicks > 0 || this.#fasterDisks.length > 0 || this.#parts.probes.isActive;
+  }
+
   /** Whether the peer should take over for this reason. */
   prefers({ id, silentTicks }: PeerStatus, reason: TransferReason): boolean {
     const { probes, timing } = this.#parts;

@@ -73,16 +73,12 @@ export class FrameWriter {
   #counters: number[] = [];
   #payload: Uint8Array[] = [];
   #payloadBytes = 0;
-  #count = 0;
+  /** Number of messages in the frame. */
+  count = 0;
   #entries = 0;
 
   constructor(limits: FrameLimits = defaultFrameLimits) {
     this.#limits = limits;
-  }
-
-  /** Number of messages in the frame. */
-  get count(): number {
-    return this.#count;
   }
 
   /**
@@ -99,12 +95,12 @@ export class FrameWriter {
       payloadBytes += this.#payload[i]?.length ?? 0;
     }
     if (!this.#fits(entries, payloadBytes)) {
-      assert(this.#count > 0, `a ${message.kind} message is larger than a frame may be`);
+      assert(this.count > 0, `a ${message.kind} message is larger than a frame may be`);
       this.#counters.length = countersBefore;
       this.#payload.length = payloadBefore;
       return false;
     }
-    this.#count++;
+    this.count++;
     this.#entries = entries;
     this.#payloadBytes = payloadBytes;
     return true;
@@ -136,9 +132,9 @@ export class FrameWriter {
   #fits(entries: number, payloadBytes: number): boolean {
     const { frameBytesMax, sharedBytesMax, messagesMax, entriesMax } = this.#limits;
     const headerBytesMax = arrayHeadBytesMax + counterBytesMax * this.#counters.length;
-    const bytesMax = this.#count === 0 ? frameBytesMax : sharedBytesMax;
+    const bytesMax = this.count === 0 ? frameBytesMax : sharedBytesMax;
     return (
-      this.#count < messagesMax &&
+      this.count < messagesMax &&
       entries <= entriesMax &&
       prefixBytes + headerBytesMax + payloadBytes <= bytesMax
     );
@@ -148,7 +144,7 @@ export class FrameWriter {
     this.#counters = [];
     this.#payload = [];
     this.#payloadBytes = 0;
-    this.#count = 0;
+    this.count = 0;
     this.#entries = 0;
   }
 }

@@ -34,6 +34,8 @@ export class LogCompaction {
    */
   #durable = 0;
   #flushed = 0;
+  /** A value of `#durable` at which no compaction was due. */
+  #checked = -1;
 
   /**
    * @param parts.applied index of the store's state, unless a power failure has undone its last
@@ -86,13 +88,17 @@ export class LogCompaction {
    * @returns whether entries were removed, which needs a sync.
    */
   tick(keepFrom: number): boolean {
+    if (this.#durable === this.#checked) return false;
     const { snapshotEntries, catchUpEntries, snapshotBytes, catchUpBytes } = this.#bounds;
     const base = this.#base;
     const bytesHeld = this.#bytesAt(this.#durable) - this.#bytesAt(base);
     const isDue =
       this.#durable - base >= snapshotEntries + catchUpEntries ||
       bytesHeld >= snapshotBytes + catchUpBytes;
-    if (!isDue) return false;
+    if (!isDue) {
+      this.#checked = this.#durable;
+      return false;
+    }
     const withinBytes = this.#indexAt(this.#bytesAt(this.#durable) - catchUpBytes);
     const wanted = Math.max(this.#durable - catchUpEntries, withinBytes);
     const to = LogIndex(Math.min(wanted, keepFrom, this.#keptForPeers(wanted)));

@@ -37,8 +37,8 @@ export const membershipMutants: readonly Mutant[] = [
     name: "a truncated membership change stays in effect",
     trap: applyTime,
     file: "src/raft/configurations.ts",
-    find: `    while (this.#history.length > 1 && this.#last.index > last) this.#history.pop();`,
-    replace: `    while (this.#history.length > 1 && this.#last.index > last * 1e9) this.#history.pop();`,
+    find: `this.#history.length > 1 && this.latestIndex > last`,
+    replace: `false`,
     focus: changesAtFailover,
   },
   {
