@@ -34,6 +34,11 @@ export class PartialFaults {
     }
   }
 
+  /** Drops the frames of one direction. */
+  mute(from: SimMember, to: SimMember): void {
+    this.#network.partition(from.id, to.id);
+  }
+
   partition(member: SimMember, peers = this.#peersOf(member)): void {
     for (const { id } of peers) {
       this.#network.partition(member.id, id);

@@ -103,6 +103,11 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     recoveryMs: 3_000,
     inject: ({ faults, leader, follower }) => faults.partition(leader, [follower]),
   },
+  followerCannotSendToLeader: {
+    elections: 0,
+    recoveryMs: 3_000,
+    inject: ({ faults, leader, follower }) => faults.mute(follower, leader),
+  },
   falseExitAtOneFollower: {
     elections: 0,
     recoveryMs: 300,

@@ -141,6 +141,7 @@ export const scenarioNames = [
   "leaderLinksFlapTwice",
   "followerDiskHangs",
   "followerPartitionedFromLeader",
+  "followerCannotSendToLeader",
   "falseExitAtOneFollower",
   "allDisksSlow",
   "allLinksSlow",
@@ -208,9 +209,12 @@ function withinRequestBudget(config: SeedConfig): SeedConfig {
 export function withoutConflicts(config: SeedConfig): SeedConfig {
   const { operator, leaseReads, disk, faults, driftMax } = config;
   const { weights } = faults;
+  const needsRelay =
+    config.scenario === "followerPartitionedFromLeader" ||
+    config.scenario === "followerCannotSendToLeader";
   return {
     ...config,
-    ...(config.scenario === "followerPartitionedFromLeader" && { relay: 1 }),
+    ...(needsRelay && { relay: 1 }),
     // The minority that may be damaged is undefined while the membership changes.
     disk: operator.gapUs === 0 ? disk : { ...disk, damage: 0 },
     // Lease reads assume bounded clock drift and no early campaigns.

@@ -205,7 +205,7 @@ export const failoverMutants: readonly Mutant[] = [
     file: "src/member/peer/relay.ts",
     find: "routes.pingTick >= sinceTick",
     replace: "false",
-    focus: onlyScenario("followerPartitionedFromLeader"),
+    focus: onlyScenario("followerCannotSendToLeader"),
   },
   {
     name: "a relay does not name the origin of a frame",
