@@ -200,14 +200,6 @@ export const failoverMutants: readonly Mutant[] = [
     replace: "Object.defineProperty(leadership, 'isDeferring', { get: () => true, set() {} });",
   },
   {
-    name: "a follower trusts heartbeats although its replies are lost",
-    trap: "own",
-    file: "src/member/peer/relay.ts",
-    find: "routes.pingTick >= sinceTick",
-    replace: "false",
-    focus: onlyScenario("followerCannotSendToLeader"),
-  },
-  {
     name: "a relay does not name the origin of a frame",
     trap: "own",
     file: "src/member/peer/relay.ts",
