@@ -270,8 +270,8 @@ test("an invalid or oversized frame closes only its connection", async (t) => {
     assert.ok(socket instanceof WebSocket, reason);
     socket.send(sent);
     await turnsUntil(() => socket.readyState === WebSocket.CLOSED, reason);
+    await turnsUntil(() => !link.connected(one), `the link notices the end: ${reason}`);
     assert.equal(link.counters.badFrames, i + 1, reason);
-    assert.equal(link.connected(one), false, reason);
   }
 });
 
