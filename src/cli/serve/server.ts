@@ -14,9 +14,7 @@ import type { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.ts";
 import { isWhole } from "../../cluster/identity.ts";
 import { type PlannedMember, planMember, type WantedMember } from "../../cluster/joining.ts";
-import { membersByRegistry } from "../../cluster/registry.ts";
 import { importEtcdutlOutput } from "../../cluster/restore/etcdutlOutput.ts";
-import { importEtcd } from "../../cluster/restore/fromEtcd.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
 import { findServiceManager, type ServiceManager } from "../../cluster/serviceManager.ts";
 import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
@@ -35,7 +33,6 @@ import { withStoredCertificates } from "./autoTls.ts";
 import { requestsHelp, requestsVersion, type ServerCommand, serverCommand } from "./command.ts";
 import { ConfigError } from "./configError.ts";
 import { type DevConfig, devConfig } from "./dev.ts";
-import { startDevCluster } from "./devCluster.ts";
 import { firstSteps, helpOf, ownName } from "./help.ts";
 import { printAsJson, printError, printInfo, printReady, printWarning, table } from "./print.ts";
 import { dataDirOf, type ServeConfig, serveConfig } from "./serve.ts";
@@ -49,6 +46,7 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
     process.exitCode = await runWithCluster(config, scenario, printError);
     return;
   }
+  const { startDevCluster } = await import("./devCluster.ts");
   const { manager, shutdown } = asServer();
   const starting = startDevCluster(
     {
@@ -152,6 +150,7 @@ async function takeOver(
     return;
   }
   const place = { name, dataDir, walDir, storeEngine };
+  const { importEtcd } = await import("../../cluster/restore/fromEtcd.ts");
   const revision = await importEtcd({
     ...place,
     source,
@@ -191,6 +190,7 @@ async function firstMembers(
     printInfo(awaited);
     manager?.starting(awaited);
   };
+  const { membersByRegistry } = await import("../../cluster/registry.ts");
   try {
     return await membersByRegistry(discovery.registry, { self, signal, onWaiting });
   } catch (error) {
