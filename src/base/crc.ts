@@ -89,10 +89,10 @@ function byTable(bytes: Uint8Array, from: number, to: number, seed: number): num
       (table6[(crc >>> 8) & 255] as number) ^
       (table5[(crc >>> 16) & 255] as number) ^
       (table4[crc >>> 24] as number) ^
-      (table3[(bytes[at + 4] as number)] as number) ^
-      (table2[(bytes[at + 5] as number)] as number) ^
-      (table1[(bytes[at + 6] as number)] as number) ^
-      (table0[(bytes[at + 7] as number)] as number);
+      (table3[bytes[at + 4] as number] as number) ^
+      (table2[bytes[at + 5] as number] as number) ^
+      (table1[bytes[at + 6] as number] as number) ^
+      (table0[bytes[at + 7] as number] as number);
   }
   for (; at < to; at++) crc = (table0[(crc ^ (bytes[at] as number)) & 255] as number) ^ (crc >>> 8);
   return ~crc >>> 0;
