@@ -108,6 +108,6 @@ test("the simulator runs in the browser", { skip }, async (t) => {
     );
     await run(1);
     await tab.waitForText(/Failed at .* throws Error: planted/);
-    await tab.waitForText(/Step (\d+) of \1 /);
+    await tab.waitForText(/Step ([\d,]+) of \1 /);
   });
 });
