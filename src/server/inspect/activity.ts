@@ -107,7 +107,7 @@ export class Activity {
       routes: Object.fromEntries(peers.map(({ id }) => [id.toString(16), link.route?.(id)])),
       raft: raftViewOf(member),
       revision: member.internals.applier.revision,
-      directory: member.service
+      roster: member.service
         .members()
         .map(({ id, name, clientUrls }) => ({ id: id.toString(16), name, clientUrls })),
       alarms: [

@@ -57,7 +57,8 @@ export interface ActivitySample {
   readonly storage?: StorageView;
   readonly routes: Routes;
   readonly revision: number;
-  readonly directory: readonly MemberDirectoryEntry[];
+  /** The members of the cluster. Pages of every release read this name. */
+  readonly roster: readonly MemberDirectoryEntry[];
   readonly alarms: readonly string[];
   readonly flights: readonly Flight[];
   readonly work: Work;

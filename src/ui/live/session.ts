@@ -156,8 +156,8 @@ export class Session {
     this.history.add({ members, cuts: this.#activeFaults.cuts });
   }
 
-  #updateFromSample({ directory, isRoot, alarms }: ActivitySample): void {
-    // A member has no name before its first start. It stands last.
+  #updateFromSample({ roster: directory, isRoot, alarms }: ActivitySample): void {
+    // A member has no name before its first start, and is listed last.
     this.#directory = directory.toSorted(
       (a, b) => Number(!a.name) - Number(!b.name) || byName.compare(a.name, b.name),
     );
