@@ -151,7 +151,7 @@ function summary(
     clients,
     row: `pipeline ${members} members${memory ? " in memory" : ""} × ${clients}`,
     conns: 0,
-    errors: found.rejected > 0 ? { rejected: found.rejected } : {},
+    errors: found.rejected > 0 ? { refused: found.rejected } : {},
     elapsedSec: found.elapsedMs / 1000,
     perSec: (done * 1000) / found.elapsedMs,
     latencyMs: latencyMs(found.latencies),
