@@ -195,8 +195,10 @@ export function checkOptions(options: ClusterOptions): void {
  */
 export function settingsOf(options: ClusterOptions): ServerSettings {
   const { snapshotEntries, catchUpEntries } = options;
+  // An unknown option has no effect, even if a server setting has its name.
+  const known = Object.keys(clusterOptions).map((name) => [name, Reflect.get(options, name)]);
   return serverSettings({
-    ...options,
+    ...Object.fromEntries(known),
     watchProgressMs: options.watchProgressMs || undefined,
     autoCompaction: options.autoCompaction || undefined,
     requests: requestLimitsOf(options.requests ?? {}),
