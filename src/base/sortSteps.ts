@@ -24,7 +24,7 @@ export interface Unsorted<T> {
   readonly at: (i: number) => T & NonNullable<unknown>;
   readonly order: (a: T, b: T) => number;
   /** Called when the list is no longer needed. */
-  readonly letGo?: () => void;
+  readonly release?: () => void;
 }
 
 export class SortSteps<T> {
@@ -39,7 +39,7 @@ export class SortSteps<T> {
 
   /** Must be called after the last step, also if the list was not read to its end. */
   end(): void {
-    this.#list.letGo?.();
+    this.#list.release?.();
   }
 
   /**

@@ -592,5 +592,5 @@ export class Cluster implements AsyncDisposable {
 function startupStatusOf(members: readonly Supervisor[]): string {
   const late = members.filter(({ state }) => state === "binding" || state === "bound");
   if (late.length === 0) return "waiting for a leader";
-  return late.map(({ name, doing }) => `${name} ${doing}`).join(", ");
+  return late.map(({ name, startupStatus }) => `${name} ${startupStatus}`).join(", ");
 }

@@ -90,7 +90,7 @@ export class ServiceManager {
     this.#notify({ READY: 1, STATUS: status });
   }
 
-  /** Resolves when the message was sent, or after `lastWordMsMax`, so that the process can end. */
+  /** Resolves when the message was sent, or after `finalMessageMsMax`, so that the process can end. */
   async stopping(): Promise<void> {
     this.#endStart();
     this.#notify({ STOPPING: 1, STATUS: "stops" });

@@ -268,7 +268,7 @@ export class SoloMember {
   #untilStarted(reached: () => boolean): Promise<void> {
     return this.#waiters.untilStarted(
       () => this.#isReached(reached),
-      () => `${this.#supervisor.name} ${this.#supervisor.doing}`,
+      () => `${this.#supervisor.name} ${this.#supervisor.startupStatus}`,
     );
   }
 

@@ -64,7 +64,7 @@ export class Supervisor {
   #port: number;
   #thread: MemberThread | undefined;
   #state: MemberState = "down";
-  #doing = "";
+  #startupStatus = "";
   #fault: Omit<Extract<FromMember, { kind: "fault" }>, "kind"> | undefined;
   #restartTimer: NodeJS.Timeout | undefined;
   #restartDelayMs = restartDelayMsMin;
@@ -104,8 +104,8 @@ export class Supervisor {
   }
 
   /** What the member is doing until it serves, as text for users. */
-  get doing(): string {
-    return this.#doing;
+  get startupStatus(): string {
+    return this.#startupStatus;
   }
 
   /** host:port for clients. The port is known once it is bound, and kept over restarts. */
@@ -118,7 +118,7 @@ export class Supervisor {
     clearTimeout(this.#restartTimer);
     this.#wanted = true;
     this.#state = "binding";
-    this.#doing = "is binding its ports";
+    this.#startupStatus = "is binding its ports";
     this.#fault = undefined;
     const thread = new MemberThread(
       {
@@ -166,7 +166,7 @@ export class Supervisor {
     });
     if (boot === undefined || !isCurrent()) return false;
     this.#boot = boot;
-    this.#doing = "is opening its data";
+    this.#startupStatus = "is opening its data";
     const { incarnation, logId, folders, mayCreate } = boot;
     this.post({ kind: "start", incarnation, logId, folders, mayCreate, ...parameters() });
     return true;
@@ -226,11 +226,11 @@ export class Supervisor {
       case "bound":
         this.#port = message.port;
         this.#state = "bound";
-        this.#doing = "has bound its ports";
+        this.#startupStatus = "has bound its ports";
         this.#hooks.onBound(this);
         break;
       case "progress":
-        this.#doing = progressText(message);
+        this.#startupStatus = progressText(message);
         break;
       case "started":
         this.#state = "serving";

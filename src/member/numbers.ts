@@ -55,7 +55,7 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
   const applier = state.current;
   return {
     status,
-    counters: counters,
+    counters,
     pendingCommands: pending.commands,
     failedCommands: pending.failedCount,
     pendingReads: reads.count,

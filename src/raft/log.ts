@@ -7,7 +7,7 @@ import type { Entry, LogReader, SnapshotMeta } from "./types.ts";
  *    snapshot | first ............ tailFirst-1 | tailFirst ......... last
  *             |  in the reader (handed over)   |  in memory, for the next Ready
  *
- *    applied <= handedOut <= commit <= last
+ *    applied <= applying <= commit <= last
  *
  * Only this class assigns its public fields.
  */
@@ -23,7 +23,7 @@ export class EntryLog {
   last: LogIndex;
   commit: LogIndex;
   /** Last index given to the caller as committed. */
-  handedOut: LogIndex;
+  applying: LogIndex;
   applied: LogIndex;
 
   constructor(reader: LogReader, { commit, applied }: { commit: LogIndex; applied: LogIndex }) {
@@ -37,7 +37,7 @@ export class EntryLog {
     this.commit = LogIndex(Math.min(known, reader.lastIndex()));
     assert(applied >= reader.firstIndex() - 1, "the state machine is older than the log");
     assert(applied <= reader.lastIndex(), "the state machine is ahead of the log");
-    this.handedOut = applied;
+    this.applying = applied;
     this.applied = applied;
   }
 
@@ -156,7 +156,7 @@ export class EntryLog {
     this.#readyLast = meta.index;
     this.last = meta.index;
     this.commit = meta.index;
-    this.handedOut = meta.index;
+    this.applying = meta.index;
   }
 
   /** @returns false if the commit index did not move. */
@@ -192,10 +192,10 @@ export class EntryLog {
 
   /** Next committed entries up to `last`, for the caller to apply. */
   takeCommitted({ last, bytesMax }: { last: LogIndex; bytesMax: number }): readonly Entry[] {
-    if (last <= this.handedOut) return noEntries;
-    const from = LogIndex(this.handedOut + 1);
+    if (last <= this.applying) return noEntries;
+    const from = LogIndex(this.applying + 1);
     const entries = this.entries({ from, to: LogIndex(last + 1), bytesMax });
-    this.handedOut = LogIndex(this.handedOut + entries.length);
+    this.applying = LogIndex(this.applying + entries.length);
     return entries;
   }
 
@@ -210,7 +210,7 @@ export class EntryLog {
   }
 
   appliedTo(index: LogIndex): void {
-    assert(index <= this.handedOut, "only committed entries are applied");
+    assert(index <= this.applying, "only committed entries are applied");
     this.applied = LogIndex(Math.max(this.applied, index));
   }
 }

@@ -301,7 +301,7 @@ export class RaftNode {
     const core = this.#core;
     const { log, leadership, rounds } = core;
     if (!core.outbox.empty || log.hasTail || log.pendingSnapshot !== undefined) return true;
-    if (log.commit > log.handedOut && this.#applicableLast() > log.handedOut) return true;
+    if (log.commit > log.applying && this.#applicableLast() > log.applying) return true;
     if (this.#hardStateDue() || core.isFloorUnsaved) return true;
     if (core.repair !== undefined && isRepaired(core)) return true;
     if (leadership === undefined) return false;
@@ -447,7 +447,7 @@ export class RaftNode {
 
   #takeCommitted(): readonly Entry[] {
     const core = this.#core;
-    if (core.log.commit <= core.log.handedOut) return noEntries;
+    if (core.log.commit <= core.log.applying) return noEntries;
     const bytesMax = core.config.committedBytesMax ?? committedBytesMaxDefault;
     const committed = core.log.takeCommitted({ last: this.#applicableLast(), bytesMax });
     if (core.leadership) releaseUncommitted(core.leadership, committed);

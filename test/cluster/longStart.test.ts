@@ -50,7 +50,7 @@ class SlowStart {
   readonly time = new Seconds();
   readonly lines: LogFields[] = [];
   readonly #engine: Engine;
-  #doing = "is opening its data";
+  #startupStatus = "is opening its data";
   #isOpen = false;
   readonly done: Promise<void>;
   readonly #waiters: Waiters;
@@ -67,7 +67,7 @@ class SlowStart {
     this.#waiters = new Waiters({ eachSecond: this.time.eachSecond, log });
     this.done = this.#waiters.untilStarted(
       () => this.#isOpen,
-      () => `m1 ${this.#doing}`,
+      () => `m1 ${this.#startupStatus}`,
     );
     this.done.catch(() => undefined);
   }
@@ -75,7 +75,7 @@ class SlowStart {
   /** @param onRow simulates disk latency. */
   open(onRow: (row: number) => void): void {
     const reports = new StartReports(this.time, (progress) => {
-      this.#doing = progressText(progress);
+      this.#startupStatus = progressText(progress);
     });
     let row = 0;
     const slow: Pick<Engine, "get" | "rowCount" | "scan"> = {
@@ -165,7 +165,7 @@ test("a restarting member reports its startup progress", async () => {
   await location.release();
   rmSync(join(dataDir, ".."), { recursive: true, force: true });
   // The last progress report before it served; the written keys may still be only in the log.
-  assert.match(supervisor.doing, /^(is checking its store|is loading its keys): 0 of \d+ /);
+  assert.match(supervisor.startupStatus, /^(is checking its store|is loading its keys): 0 of \d+ /);
 });
 
 test("store verification and rewriting report progress during startup", {

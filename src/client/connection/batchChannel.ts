@@ -290,7 +290,7 @@ export class BatchChannel implements Channel {
       reader.onEnd(callAborted(signal));
     };
     signal?.addEventListener("abort", onAbort, { once: true });
-    stream.onOver = () => {
+    stream.onFinished = () => {
       this.#streamCount--;
       signal?.removeEventListener("abort", onAbort);
     };

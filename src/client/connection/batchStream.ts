@@ -28,7 +28,7 @@ export class BatchStream implements ClientStream {
   #halfClosed = false;
   #over = false;
   /** Called when either side has ended the stream. */
-  onOver: (() => void) | undefined;
+  onFinished: (() => void) | undefined;
 
   constructor(spec: StreamSpec, output: StreamOutput) {
     this.#spec = spec;
@@ -91,7 +91,7 @@ export class BatchStream implements ClientStream {
   #finish(): boolean {
     if (this.#over) return false;
     this.#over = true;
-    this.onOver?.();
+    this.onFinished?.();
     return true;
   }
 }

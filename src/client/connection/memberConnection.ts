@@ -20,7 +20,7 @@ import { BatchStream, type StreamSpec } from "./batchStream.ts";
 import type { Transport, TransportListener } from "./transport.ts";
 
 /** The connection counts as lost after this many of the member's heartbeats are missing. */
-const missedBeatsMax = 3;
+const missedHeartbeatsMax = 3;
 /** "Message too big" in RFC 6455. */
 const tooBigCode = 1009;
 
@@ -110,8 +110,8 @@ export class MemberConnection implements TransportListener {
   #quietChecks = 0;
   #progress = 0;
   #retired = false;
-  #beatTimer: { stop(): void } | undefined;
-  #missedBeats = 0;
+  #heartbeatTimer: { stop(): void } | undefined;
+  #missedHeartbeats = 0;
   #closed = false;
 
   constructor(key: string, member: MemberId | undefined, hooks: ConnectionHooks) {
@@ -196,9 +196,10 @@ export class MemberConnection implements TransportListener {
   /** Ends the connection when heartbeats stop. Parts of an incomplete batch count as heartbeats. */
   expectHeartbeats(): void {
     const progress = this.#transport?.progress();
-    this.#beatTimer = quietTimer(() => {
-      if (progress !== this.#transport?.progress()) this.#missedBeats = 0;
-      if (++this.#missedBeats > missedBeatsMax) this.onClose("the member stopped responding");
+    this.#heartbeatTimer = quietTimer(() => {
+      if (progress !== this.#transport?.progress()) this.#missedHeartbeats = 0;
+      if (++this.#missedHeartbeats > missedHeartbeatsMax)
+        this.onClose("the member stopped responding");
       else this.expectHeartbeats();
     }, heartbeatMs);
   }
@@ -274,7 +275,7 @@ export class MemberConnection implements TransportListener {
   onOpen(transport: Transport): void {
     if (this.#closed) return;
     this.#transport = transport;
-    this.#missedBeats = 0;
+    this.#missedHeartbeats = 0;
     transport.hold(this.isBusy);
     for (const write of this.#deferred.splice(0)) write(transport);
     transport.flush();
@@ -283,7 +284,7 @@ export class MemberConnection implements TransportListener {
 
   onActivity(): void {
     this.#quietChecks = 0;
-    this.#missedBeats = 0;
+    this.#missedHeartbeats = 0;
   }
 
   onBatch(batch: unknown): void {
@@ -297,7 +298,7 @@ export class MemberConnection implements TransportListener {
     this.#closed = true;
     this.closeReason = reason;
     this.wasTooLong = code === tooBigCode;
-    this.#beatTimer?.stop();
+    this.#heartbeatTimer?.stop();
     this.#closing.abort();
     const calls = [...this.#calls.values()];
     const streams = [...this.#streams.values()];

@@ -434,7 +434,7 @@ export class Leases implements LeaseRequests {
     const view = this.#view;
     const release = view.hold();
     const order = (a: string, b: string): number => (a < b ? -1 : 1);
-    return new SortSteps({ ...view.lessor.listOf(id), order, letGo: release });
+    return new SortSteps({ ...view.lessor.listOf(id), order, release });
   }
 
   #dropTimedOut(queries: readonly LeaseQuery[]): LeaseQuery[] {

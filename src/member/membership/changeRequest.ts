@@ -127,7 +127,7 @@ function removeRejection(
     if (!isDown && active - 1 < quorumBefore) return errUnhealthy;
   }
   if (found === undefined) return errMemberNotFound;
-  // etcd rejects to remove the last voter even without the strict check.
+  // etcd rejects removing the last voter even without the strict check.
   return voters.every((voter) => voter.id === id) ? errNotEnoughStarted : undefined;
 }
 

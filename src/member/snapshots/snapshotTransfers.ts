@@ -24,7 +24,7 @@ import { takeSnapshot } from "./stateSnapshot.ts";
 /** Most peers to which snapshots are sent at the same time. Others wait until raft asks again. */
 const snapshotTransfersMax = 2;
 
-/** Transfer numbers per start of a member. They repeat after `livesApart` starts. */
+/** Transfer numbers per start of a member. They repeat after `incarnationsMax` starts. */
 const idsPerIncarnation = 2 ** 32;
 const incarnationsMax = 2 ** 20;
 /**

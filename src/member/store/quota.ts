@@ -64,7 +64,7 @@ export class Quota {
   #isChanging = false;
   /** Whether the alarm is from an earlier start with a quota, while there is none now. */
   #isOutdated: boolean;
-  /** Refusals that wait until the alarm is active, so that the rejected clients can see it. */
+  /** Rejections that wait until the alarm is active, so that the rejected clients can see it. */
   #rejected: (() => void)[] = [];
 
   constructor(settings: QuotaSettings, parts: QuotaParts) {

@@ -10,7 +10,7 @@ import type { ReadCompletion } from "../service.ts";
 const readsMax = 200_000;
 
 /**
- * Ids per start of a member. They repeat after `livesApart` starts. A leader may still have a round
+ * Ids per start of a member. They repeat after `incarnationsMax` starts. A leader may still have a round
  * from an earlier start; with the same id, its older index could be used for a new read.
  */
 const idsPerIncarnation = 2 ** 32;

@@ -67,7 +67,7 @@ export interface Http2Limits {
    */
   readonly responseStallMsMax: number;
   /**
-   * Replaces the last two limits for clients with more than `smallAnswerBytes` unread, while other
+   * Replaces the last two limits for clients with more than `smallResponseBytes` unread, while other
    * connections wait for capacity.
    */
   readonly contendedStallMsMax: number;

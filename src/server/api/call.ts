@@ -28,9 +28,9 @@ export interface UnaryCall extends CallMetadata {
    */
   readonly cancelled: boolean;
   /**
-   * Call it before a read starts. A further answer might have to be rejected if too many bytes are
+   * Call it before a read starts. A further response might have to be rejected if too many bytes are
    * waiting for the client.
-   * @returns whether the read has to wait. Then `read.onRoom` is called when it can ask again,
+   * @returns whether the read has to wait. Then `read.onCapacity` is called when it can retry,
    * unless the call has ended.
    */
   mustWait(isLong: boolean, read: { onCapacity(): void }): boolean;

@@ -74,7 +74,7 @@ export class LeaseService {
       if (manyKeys !== undefined) {
         const response = { id, ...times };
         readNow(
-          new LeaseKeysRead(this.#readContext, call, { answer: response, keys: manyKeys }),
+          new LeaseKeysRead(this.#readContext, call, { response, keys: manyKeys }),
           this.#readContext,
         );
         return;

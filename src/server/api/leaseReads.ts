@@ -75,23 +75,23 @@ export class LeaseListRead extends ListRead<LeaseEnd> {
 }
 
 export class LeaseKeysRead extends ListRead<string> {
-  readonly #answer: LeaseTimeToLiveReply;
+  readonly #response: LeaseTimeToLiveReply;
 
   constructor(
     readContext: ReadContext,
     call: UnaryCall,
     {
-      answer: response,
+      response,
       keys,
-    }: { readonly answer: LeaseTimeToLiveReply; readonly keys: () => SortSteps<string> },
+    }: { readonly response: LeaseTimeToLiveReply; readonly keys: () => SortSteps<string> },
   ) {
     super(readContext, call, keys);
-    this.#answer = response;
+    this.#response = response;
   }
 
   protected override head(): Uint8Array {
     const { writer, headers } = this.readContext;
-    return encodeLeaseTimeToLiveResponse(writer, headers.current(), this.#answer);
+    return encodeLeaseTimeToLiveResponse(writer, headers.current(), this.#response);
   }
 
   protected override part(items: readonly string[]): Uint8Array {

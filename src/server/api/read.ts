@@ -61,7 +61,7 @@ export abstract class Read implements ReadCompletion {
     if (!this.#hasStarted && this.call.mustWait(this.#longRead !== undefined, this)) return;
     this.#startedMs ??= this.readContext.member.times.nowMs();
     try {
-      const response = this.#answer();
+      const response = this.#nextResponse();
       if (response === undefined) {
         this.hasMore = true;
         return;
@@ -88,7 +88,7 @@ export abstract class Read implements ReadCompletion {
   }
 
   /** @returns undefined if not everything is read yet. */
-  #answer(): ReadReply | undefined {
+  #nextResponse(): ReadReply | undefined {
     if (this.#longRead === undefined) {
       const started = this.begin();
       if (!("step" in started)) return started;

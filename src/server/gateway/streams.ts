@@ -150,7 +150,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     this.#fail(error, rejectStream);
   }
 
-  /** @param refuseAll sends the error if nothing was sent before. */
+  /** @param rejectAll sends the error if nothing was sent before. */
   #fail(error: EtcdError, rejectAll: typeof rejectRequest): void {
     if (!this.#finish()) return;
     const { reply, stats } = this.#parts;

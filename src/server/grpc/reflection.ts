@@ -53,14 +53,14 @@ class ReflectionService {
     // Questions on one stream may request the same files again: send each only once, as in grpc-go.
     const sent = new Set<string>();
     return {
-      onMessage: (message) => this.#answer(call, message, sent),
+      onMessage: (message) => this.#respond(call, message, sent),
       onHalfClose: () => call.end(),
       onDrain() {},
       onCancel() {},
     } satisfies StreamHandler;
   };
 
-  #answer(call: StreamCall, message: Uint8Array, sent: Set<string>): void {
+  #respond(call: StreamCall, message: Uint8Array, sent: Set<string>): void {
     const request = decodeRequest(message);
     if (request instanceof Malformed) {
       call.fail(errMalformed(request.reason));

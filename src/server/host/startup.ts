@@ -193,7 +193,7 @@ function openMember(start: Start, opened: OpenData): Member {
     log,
     link,
     raftLog,
-    backend: backend,
+    backend,
     ...(folders && { peerLogIds: new LogIdsFile(path.dirname(folders.store)) }),
     requestTurn: loop.requestTurn,
     requestTurnIn: loop.requestTurnIn,

@@ -40,7 +40,7 @@ export const defaultClientSocketLimits: ClientSocketLimits = {
   frameBytesMax: 8 << 20,
   pauseBytes: 4 << 20,
   backlogBytesMax: 256 << 20,
-  heartbeatMs: heartbeatMs,
+  heartbeatMs,
   missedHeartbeatsMax: 3,
   stallMsMax: 600_000,
   session: {

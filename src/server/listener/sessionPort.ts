@@ -22,7 +22,7 @@ export interface SessionPort {
   onClose(closed: () => void): void;
   /** Takes ownership of the bytes. */
   post(batch: Uint8Array): void;
-  /** `hasRoom` is called when few bytes are left unread. */
+  /** `hasSpace` is called when few bytes are left unread. */
   onCapacity(hasSpace: () => void): void;
   /** Bytes that the other side has not read yet, as far as known. */
   readonly backlogBytes: number;

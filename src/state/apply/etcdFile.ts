@@ -57,7 +57,7 @@ export class EtcdFile {
   }
 
   /**
-   * Reads rows until `hasRoom`, which is called after each one, returns false.
+   * Reads rows until `hasSpace`, which is called after each one, returns false.
    *
    * @returns true if rows remain, and false once the file may be completed.
    */

@@ -1,7 +1,7 @@
 // Format of members' attributes: in rows of Table.members, and as context of a membership change.
 //
 //   context: | version u8 = 1 | origin: member u64, incarnation u48, sequence u48 | count u8 | members |
-//   member:  | id u64 | birth u48 | name | peer URLs: count u8, texts | client URLs: count u8, texts |
+//   member:  | id u64 | log ID u48 | name | peer URLs: count u8, texts | client URLs: count u8, texts |
 //   text:    | length u16 | UTF-8 |                                        all integers big endian
 //
 // An origin with member 0 means none: no member requested the change.

@@ -15,7 +15,7 @@ export class UnreadRange implements RangeOutcome, Unread {
   readonly #store: Store;
   readonly #steps: RangeSteps;
   readonly #stepKeys: number;
-  #letGo: (() => void) | undefined;
+  #release: (() => void) | undefined;
 
   /** Call it within the transaction, after the request's revision was checked. */
   constructor(store: Store, request: RangeRequest, stepKeys: number) {
@@ -24,7 +24,7 @@ export class UnreadRange implements RangeOutcome, Unread {
     this.revision = store.revision;
     this.#store = store;
     this.#stepKeys = stepKeys;
-    this.#letGo = store.hold(isOfNow ? write.before : request.revision);
+    this.#release = store.hold(isOfNow ? write.before : request.revision);
     this.#steps = isOfNow
       ? read.steps(request, store.revision, write.changed ? write.nextSub : undefined)
       : read.steps(request, request.revision);
@@ -35,7 +35,7 @@ export class UnreadRange implements RangeOutcome, Unread {
   }
 
   get isRead(): boolean {
-    return this.#letGo === undefined;
+    return this.#release === undefined;
   }
 
   get more(): boolean {
@@ -56,7 +56,7 @@ export class UnreadRange implements RangeOutcome, Unread {
   }
 
   close(): void {
-    this.#letGo?.();
-    this.#letGo = undefined;
+    this.#release?.();
+    this.#release = undefined;
   }
 }

@@ -27,7 +27,7 @@ export class HashRun {
   readonly #state: StoreState;
   readonly #revision: number;
   readonly #compacted: number;
-  readonly #letGo: () => void;
+  readonly #release: () => void;
   readonly #head = new StoredHead();
   readonly #sum: RowSum;
   #nextMain = 0;
@@ -44,7 +44,7 @@ export class HashRun {
     this.#state = state;
     this.#revision = revision === 0 ? state.revision : revision;
     this.#compacted = state.compacted;
-    this.#letGo = state.holds.hold(state.compacted);
+    this.#release = state.holds.hold(state.compacted);
     this.#sum =
       kind === "peer"
         ? new PeerSum()
@@ -58,7 +58,7 @@ export class HashRun {
    * no longer needed.
    */
   end(): void {
-    this.#letGo();
+    this.#release();
   }
 
   /**

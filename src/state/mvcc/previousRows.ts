@@ -14,7 +14,7 @@ interface Unread {
   /** Revision of the first change; the others follow with consecutive sub-revisions. */
   readonly main: number;
   readonly sub: number;
-  readonly letGo: () => void;
+  readonly release: () => void;
   next: number;
 }
 
@@ -57,8 +57,8 @@ export class PreviousRows {
     slots: Unread["slots"],
     first: { readonly main: number; readonly sub: number },
   ): void {
-    const letGo = state.holds.hold(first.main - 1);
-    this.#unread = { state, slots, ...first, letGo, next: 0 };
+    const release = state.holds.hold(first.main - 1);
+    this.#unread = { state, slots, ...first, release, next: 0 };
   }
 
   /**
@@ -92,7 +92,7 @@ export class PreviousRows {
 
   /** Ends the reading and releases the history. */
   close(): void {
-    this.#unread?.letGo();
+    this.#unread?.release();
     this.#unread = undefined;
   }
 }

@@ -20,12 +20,12 @@ export class RevisionHolds {
     this.#counts.set(revision, (this.#counts.get(revision) ?? 0) + 1);
     let isHeld = true;
     return () => {
-      if (isHeld) this.#letGo(revision);
+      if (isHeld) this.#release(revision);
       isHeld = false;
     };
   }
 
-  #letGo(revision: number): void {
+  #release(revision: number): void {
     const count = this.#counts.get(revision) ?? 0;
     if (count > 1) this.#counts.set(revision, count - 1);
     else this.#counts.delete(revision);

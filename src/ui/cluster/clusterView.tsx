@@ -75,7 +75,7 @@ export function ClusterView({ session }: ViewProps) {
         )}
       </Card>
       <Logs scene={scene} />
-      <Events events={eventsOf(scenes)} timeText={clockText} onGo={goTo} />
+      <Events events={eventsOf(scenes)} timeText={clockText} onSeek={goTo} />
       <Changes changes={scene.changes} />
       <Card title="Recent activity" class="whole" aside={clock}>
         <Timeline

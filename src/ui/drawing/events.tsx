@@ -7,10 +7,10 @@ const shownMax = 50;
 interface EventsProps {
   readonly events: readonly ClusterEvent[];
   readonly timeText: (atMs: number) => string;
-  readonly onGo: (position: number) => void;
+  readonly onSeek: (position: number) => void;
 }
 
-export function Events({ events, timeText, onGo }: EventsProps) {
+export function Events({ events, timeText, onSeek }: EventsProps) {
   return (
     <Card title="Events" class="feed">
       <Scroller label="List of events">
@@ -22,7 +22,7 @@ export function Events({ events, timeText, onGo }: EventsProps) {
             .map(({ position, atMs, isEarlier, text, tone }) => (
               <li key={`${atMs} ${text}`}>
                 <span class={`status ${tone}`}>{text}</span>
-                <button type="button" class="link" onClick={() => onGo(position)}>
+                <button type="button" class="link" onClick={() => onSeek(position)}>
                   {isEarlier && "before "}
                   {timeText(atMs)}
                 </button>

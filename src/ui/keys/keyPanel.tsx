@@ -70,7 +70,7 @@ export function KeyPanel({ session, name }: { readonly session: Session; readonl
         session={session}
         name={name}
         current={pair?.modRevision}
-        onPutBack={mayWrite ? write : undefined}
+        onRevert={mayWrite ? write : undefined}
       />
     </>
   );

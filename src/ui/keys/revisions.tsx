@@ -15,7 +15,7 @@ interface RevisionsProps {
   readonly name: string;
   /** The key's revision; undefined if it does not exist. */
   readonly current: number | undefined;
-  readonly onPutBack: ((value: Uint8Array) => void) | undefined;
+  readonly onRevert: ((value: Uint8Array) => void) | undefined;
 }
 
 export function Revisions(props: RevisionsProps) {
@@ -78,7 +78,7 @@ interface ComparisonProps extends RevisionsProps {
   readonly items: readonly KeyRevision[];
 }
 
-function Comparison({ session, name, current, onPutBack, chosen, items }: ComparisonProps) {
+function Comparison({ session, name, current, onRevert, chosen, items }: ComparisonProps) {
   const others = items.filter((item) => item !== chosen).map(({ revision }) => revision);
   const [base, setBase] = useState(others.find((revision) => revision < chosen.revision));
   async function valueAt(revision: number | undefined): Promise<Uint8Array> {
@@ -104,8 +104,8 @@ function Comparison({ session, name, current, onPutBack, chosen, items }: Compar
           textOf={(revision) => (revision === undefined ? "nothing" : numberText(revision))}
           onInput={setBase}
         />
-        {onPutBack && sides && isPastPut && (
-          <button type="button" class="apart" onClick={() => onPutBack(sides.after)}>
+        {onRevert && sides && isPastPut && (
+          <button type="button" class="apart" onClick={() => onRevert(sides.after)}>
             Restore
           </button>
         )}

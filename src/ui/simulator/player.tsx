@@ -96,7 +96,7 @@ export function Player({
         <Events
           events={events.filter((each) => each.position <= position)}
           timeText={secondsText}
-          onGo={go}
+          onSeek={go}
         />
         <Trace steps={steps.slice(Math.max(0, position - tracedStepsMax), position + 1)} />
       </div>

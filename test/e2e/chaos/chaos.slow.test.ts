@@ -48,7 +48,7 @@ test("the same seed draws the same fault schedule, and another seed a different 
   const all = Array.from({ length: 200 }, (_, seed) => received(seed));
   assert.equal(new Set(all).size, 200, "seeds differ");
   for (const [seed, text] of all.entries()) assert.equal(received(seed), text, `seed ${seed}`);
-  for (const harm of [
+  for (const fault of [
     "kill -9",
     "kill leader",
     "pause m",
@@ -59,8 +59,8 @@ test("the same seed draws the same fault schedule, and another seed a different 
     "learner",
   ]) {
     assert.ok(
-      all.some((text) => text.includes(harm)),
-      `${harm} happens`,
+      all.some((text) => text.includes(fault)),
+      `${fault} happens`,
     );
   }
 });

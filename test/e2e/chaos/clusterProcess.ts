@@ -62,8 +62,8 @@ async function handleRequest({ id, order }: Request): Promise<void> {
 /** @returns whom it met, for the protocol of the round. */
 async function execute(order: ControlCommand): Promise<string> {
   switch (order.kind) {
-    case "mend":
-      cluster.faults.mend();
+    case "healLinks":
+      cluster.faults.heal();
       return "all";
     case "join":
       return change(async () => void (await cluster.addMember({ learner: order.learner })));
@@ -127,7 +127,7 @@ function change(act: () => Promise<void>): string {
 }
 
 async function heal(): Promise<string> {
-  cluster.faults.mend();
+  cluster.faults.heal();
   await Promise.all(kills);
   await restartAll();
   await changes;

@@ -15,7 +15,7 @@ import type { Kind } from "./schedule.ts";
 export const mutantRoundsMax = 60;
 
 const pauses: readonly Kind[] = ["pauseOne", "pauseLeader", "pauseAll"];
-const cuts: readonly Kind[] = ["isolate", "isolateLeader", "mute", "deafen", "mend"];
+const cuts: readonly Kind[] = ["isolate", "isolateLeader", "mute", "deafen", "healLinks"];
 
 export interface ChaosMutant extends Mutant {
   /** The fault kinds to inject; all of them by default. */

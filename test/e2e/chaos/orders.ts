@@ -22,7 +22,7 @@ export type ControlCommand =
       readonly peer: Target | undefined;
       readonly direction: PartitionDirection | "deaf";
     }
-  | { readonly kind: "mend" }
+  | { readonly kind: "healLinks" }
   /** One more member, a thread with an empty log. Done at once: it comes when the cluster lets it. */
   | { readonly kind: "join"; readonly learner: boolean }
   /** The member that came last is to go. Done at once. */

@@ -160,5 +160,5 @@ export function describeResult({
   starts,
   joined,
 }: RunResult): string {
-  return `${rounds} rounds, ${faults} acts of harm and healing, ${joined} members that joined, ${starts} lives of the process, ${calls} calls, ${revisions} revisions, ${events} events, ${leases} answers about leases, ${storeRebuilds} stores built anew`;
+  return `${rounds} rounds, ${faults} faults and recoveries, ${joined} members that joined, ${starts} process starts, ${calls} calls, ${revisions} revisions, ${events} events, ${leases} lease responses, ${storeRebuilds} store rebuilds`;
 }

@@ -36,7 +36,7 @@ const kinds = {
   cutOneWay: 2,
   mute: 2,
   deafen: 2,
-  mend: 1,
+  healLinks: 1,
   joinVoter: 2,
   joinLearner: 1,
 } as const;
@@ -92,8 +92,8 @@ function drawFault(random: Prng, faultKinds: readonly Kind[]): readonly Step[] {
       return cut(atMs, { target: leaderOr(target, random), direction: "oneWay" }, random);
     case "deafen":
       return cut(atMs, { target: leaderOr(target, random), direction: "deaf" }, random);
-    case "mend":
-      return [{ atMs, act: { kind: "mend" } }];
+    case "healLinks":
+      return [{ atMs, act: { kind: "healLinks" } }];
     case "joinVoter":
       return joined(atMs, { learner: false }, random);
     case "joinLearner":
@@ -131,7 +131,7 @@ const cut = (
   random: Prng,
 ): readonly Step[] => [
   { atMs, act: { kind: "cut", target, peer, direction } },
-  { atMs: atMs + cutMsMin + random.integer(cutMsSpread), act: { kind: "mend" } },
+  { atMs: atMs + cutMsMin + random.integer(cutMsSpread), act: { kind: "healLinks" } },
 ];
 
 const anyMember = (random: Prng): Target => memberNames[random.integer(memberNames.length)] ?? "m1";

@@ -61,16 +61,19 @@ test("acknowledged writes survive kill -9", async (t) => {
 test("the checker detects a lost key and a value that was never written", async () => {
   await using server = await Server.start({ members: 1 });
   const rows = [
-    { harm: (client: KvClient) => client.remove("w0k0"), want: /w0k0 is gone/ },
-    { harm: (client: KvClient) => client.put("w0k0", "x"), want: /w0k0 holds x, which no writer/ },
+    { damage: (client: KvClient) => client.remove("w0k0"), want: /w0k0 is gone/ },
+    {
+      damage: (client: KvClient) => client.put("w0k0", "x"),
+      want: /w0k0 holds x, which no writer/,
+    },
   ];
-  for (const { harm, want } of rows) {
+  for (const { damage, want } of rows) {
     const load = new AckedLoad();
     // The first write goes to w0k0.
     await load.write(server.endpoints, (count) => count < 200);
     await load.verify(server.endpoints);
     const client = new KvClient(server.endpoints[0] ?? "");
-    await harm(client);
+    await damage(client);
     client.close();
     await assert.rejects(load.verify(server.endpoints), want);
   }

@@ -185,10 +185,10 @@ test("large lists of leases and of a lease's keys are sorted and sent in steps",
   let isHeld = false;
   const manyKeys = (): SortSteps<string> => {
     isHeld = true;
-    const letGo = (): void => {
+    const release = (): void => {
       isHeld = false;
     };
-    return new SortSteps({ count, at: (i) => keys[i] ?? assert.fail(), order, letGo });
+    return new SortSteps({ count, at: (i) => keys[i] ?? assert.fail(), order, release });
   };
   const requesting = new FakeCall();
   service.timeToLive(requesting, encodeMessage("LeaseTimeToLiveRequest", { ID: 5, keys: true }));
