@@ -4,7 +4,7 @@ import { flag, list, type ServerFlagTable } from "../flags/serverFlag.ts";
 const directory = { "data-dir": flag("", "data directory of the member on this host (required)") };
 
 const member = {
-  ...directory,
+  "data-dir": flag("", "data directory; without it, init and join set up the systemd service"),
   advertise: flag("", "host name or IP address of this host (required)"),
   name: flag("", "name of the member; by default, the value of --advertise"),
   "client-port": flag(2379, "port for clients", [1, 65_535]),

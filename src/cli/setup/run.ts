@@ -16,6 +16,7 @@ import { LocalMember } from "./localMember.ts";
 import { initMember, joinMember } from "./member.ts";
 import { isFinal } from "./request.ts";
 import { lifetimeMs, parseSetupLine, required, type SetupLine } from "./setupLine.ts";
+import { setUpService } from "./systemService.ts";
 
 /** Time for a member to stop after its removal. */
 const stopMsMax = 10_000;
@@ -57,6 +58,10 @@ async function dispatch(name: SetupName, line: SetupLine): Promise<ServerCommand
   const is = (words: string, count: number): boolean =>
     command === words && operands.length === count;
   if (is("probe", 0)) return probe(settings.text("data-dir")).then(() => undefined);
+  if (!settings.isSet("data-dir") && (is("init", 0) || is("join", 0) || is("join", 1))) {
+    await setUpService(line, name === "init" ? initMember : joinMember);
+    return undefined;
+  }
   const local = new LocalMember(required(settings, "data-dir"));
   if (is("init", 0)) return initMember(local, line);
   if (is("join", 0) || is("join", 1)) return joinMember(local, line);

@@ -1,65 +1,122 @@
 #!/usr/bin/env bash
-# The part of debian.sh that runs in the scratch root. It does what systemd does with the unit.
+# The part of debian.sh that runs in the container, once per boot. The service is the member at
+# 127.0.0.1. Transient units run two more members.
 set -Eeuo pipefail
-trap 'echo "failed in line $LINENO: $BASH_COMMAND" >&2' ERR
-ip link set lo up
-setting() { sed -n "s/^$1=-\?//p" /usr/lib/systemd/system/quorlet.service; }
-
-# Returns when the service has sent READY=1.
-start() {
-  exec 3< <(perl -MSocket -e '
-    $| = 1; alarm 120; umask 0; unlink "/run/notify";
-    socket(my $socket, PF_UNIX, SOCK_DGRAM, 0) or die;
-    bind($socket, pack_sockaddr_un("/run/notify")) or die;
-    print "bound\n";
-    while (defined recv($socket, my $told, 4096, 0)) {
-      print "ready\n" if $told =~ /^READY=1$/m;
-      exit if $told =~ /^STOPPING=1$/m;
-    }')
-  read -r -u 3
-  (
-    set -a +u
-    export NOTIFY_SOCKET=/run/notify
-    eval "$(setting Environment)"
-    source "$(setting EnvironmentFile)"
-    cd "$(setting WorkingDirectory)"
-    eval "exec setpriv --reuid $(setting User) --regid $(setting Group) --clear-groups --no-new-privs $(setting ExecStart)"
-  ) &
-  service=$!
-  read -r -u 3
+trap 'echo "failed in line $LINENO: $BASH_COMMAND"; journalctl -u quorlet -n 20 -o cat' ERR
+# An operator's shell has no such variable.
+unset JOURNAL_STREAM
+data=/var/lib/quorlet
+has_greeting() { [[ $(quorlet get greeting --print-value-only "$@") == hello ]]; }
+empty_data() { systemctl stop quorlet && find $data -mindepth 1 -delete; }
+# fails PATTERN COMMAND...
+fails() {
+  local output
+  if output=$("${@:2}" 2>&1); then return 1; fi
+  grep -- "$1" <<<"$output"
 }
-stop() { kill "$service" && wait "$service"; }
-has_greeting() { [[ $(/usr/lib/quorlet/bin/etcdctl get greeting --print-value-only) == hello ]]; }
+other() { systemd-run --quiet --unit "other$1" --service-type notify quorlet "${@:2}" --data-dir "/srv/other$1"; }
+eventually() {
+  for _ in {1..30}; do "$@" >/dev/null 2>&1 && return; sleep 1; done
+  "$@"
+}
+has_three_voters() { [[ $(quorlet member list --data-dir $data | grep -c 'started.*false$') == 3 ]]; }
 
-echo "== install"
-apt-get -qq install -y /quorlet.deb
-[[ -z $(command -v node || true) ]]
-[[ -z $(dpkg --verify quorlet) ]]
-[[ -L /etc/systemd/system/multi-user.target.wants/quorlet.service ]]
-[[ $(stat -c '%U %a' /var/lib/quorlet) == "quorlet 700" ]]
-start
-quorlet put greeting hello
-quorlet snapshot save /var/backups/backup.db
-stop
+plain() {
+  echo "== install, and start without settings ($(systemctl --version | head -1))"
+  apt-get -qq install -y /quorlet.deb >/dev/null
+  [[ -z $(command -v node || true) && -z $(dpkg --verify quorlet) ]]
+  [[ $(systemctl is-enabled quorlet) == enabled && $(stat -c '%U %a' $data) == "quorlet 700" ]]
+  systemctl start quorlet
+  quorlet put greeting hello
+  quorlet snapshot save /var/backups/backup.db
+  fails "already runs a member" quorlet init --advertise 127.0.0.1
 
-echo "== install again, with settings; defragment as root"
-echo 'DAEMON_ARGS="--listen-client-urls http://127.0.0.1:4001 --advertise-client-urls http://127.0.0.1:4001"' >>/etc/default/quorlet
-export ETCDCTL_ENDPOINTS=127.0.0.1:4001
-dpkg --install /quorlet.deb
-/usr/lib/quorlet/bin/etcdutl defrag --data-dir /var/lib/quorlet
-start
-has_greeting
-stop
+  echo "== install again, with etcd's flags; defragment and restore as root"
+  echo 'DAEMON_ARGS="--listen-client-urls http://127.0.0.1:4001 --advertise-client-urls http://127.0.0.1:4001"' >>/etc/default/quorlet
+  dpkg --install /quorlet.deb >/dev/null
+  has_greeting --endpoints 127.0.0.1:4001
+  systemctl stop quorlet
+  /usr/lib/quorlet/bin/etcdutl defrag --data-dir $data
+  systemctl start quorlet
+  has_greeting --endpoints 127.0.0.1:4001
+  empty_data
+  fails "sets DAEMON_ARGS" quorlet init --advertise 127.0.0.1
+  quorlet snapshot restore /var/backups/backup.db --data-dir $data
+  systemctl start quorlet
+  has_greeting --endpoints 127.0.0.1:4001
 
-echo "== restore as root"
-find /var/lib/quorlet -mindepth 1 -delete
-quorlet snapshot restore /var/backups/backup.db --data-dir /var/lib/quorlet
-start
-has_greeting
-stop
+  echo "== purge"
+  apt-get -qq purge -y quorlet >/dev/null
+  [[ ! -e /usr/lib/quorlet && ! -e /etc/default/quorlet && -f $data/member/quorlet.json ]]
+  [[ ! -L /etc/systemd/system/multi-user.target.wants/quorlet.service ]]
+  rm -r $data
+}
 
-echo "== purge"
-apt-get -qq purge -y quorlet
-[[ ! -e /usr/lib/quorlet && ! -e /etc/default/quorlet && -f /var/lib/quorlet/member/quorlet.json ]]
-[[ ! -L /etc/systemd/system/multi-user.target.wants/quorlet.service ]]
-echo "the package works"
+create() {
+  echo "== install and init"
+  apt-get -qq install -y /quorlet.deb >/dev/null
+  fails "run this as root" runuser -u nobody -- quorlet init --advertise 127.0.0.1
+  quorlet init --advertise 127.0.0.1 --name one >/root/init.out
+  sed 's/qjt1[^ ]*/TOKEN/' /root/init.out
+  [[ $(stat -c %U "/proc/$(systemctl show --value -p MainPID quorlet)") == quorlet ]]
+  for n in 2 3; do other $n join "$(grep -o 'qjt1[^ ]*' /root/init.out)" --advertise 127.0.0.$n; done
+  eventually has_three_voters
+  quorlet put greeting hello --data-dir $data
+  [[ $(journalctl -u quorlet) != *qjt1* ]]
+}
+
+rebooted() {
+  echo "== reboot"
+  systemctl is-active quorlet
+  for n in 2 3; do other $n; done
+  eventually has_greeting --data-dir $data
+  eventually quorlet doctor --data-dir $data
+
+  echo "== restart after a crash; a rejected init leaves the service running"
+  systemctl kill --signal KILL quorlet
+  eventually has_greeting --data-dir $data
+  fails election-timeout quorlet init --advertise 127.0.0.1 --election-timeout 1
+  eventually has_greeting --data-dir $data
+
+  echo "== move"
+  quorlet init --advertise 127.0.0.4 --name one
+  quorlet member list --data-dir /srv/other2 | grep 'one, https://127.0.0.4:2380'
+
+  echo "== an upgrade protects a directory that was prepared by hand"
+  rm -r /etc/systemd/system/quorlet.service.d
+  dpkg --install /quorlet.deb >/dev/null
+  eventually has_greeting --data-dir $data
+  empty_data
+  fails Assertion systemctl start quorlet
+}
+
+lost_disk() {
+  echo "== reboot with an empty disk"
+  fails inactive systemctl is-active quorlet
+  [[ -z $(ls -A $data) ]]
+  for n in 2 3; do other $n; done
+  eventually has_greeting --data-dir /srv/other2
+
+  echo "== replace the member on a new file system, which belongs to root"
+  chown root: $data
+  rm -r /etc/systemd/system/quorlet.service.d
+  quorlet token create --data-dir /srv/other2 >/root/token
+  quorlet join --token-file /root/token --advertise 127.0.0.1 --name one --replace one
+  has_three_voters
+  has_greeting --data-dir $data
+
+  echo "== restore beside the keys"
+  quorlet snapshot save /var/backups/backup.db --data-dir $data
+  systemctl stop quorlet other2 other3
+  rm -r $data/member
+  fails "control process exited" systemctl start quorlet
+  systemctl stop quorlet
+  quorlet snapshot restore /var/backups/backup.db --data-dir $data
+  systemctl start quorlet
+  has_greeting --data-dir $data
+  empty_data
+  fails Assertion systemctl start quorlet
+}
+
+"$1"
+echo "passed: $1"

@@ -1,0 +1,128 @@
+// `init` and `join` without --data-dir: prepares the directory of the systemd unit, and starts it.
+import { execFile } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { chmod, mkdir } from "node:fs/promises";
+import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+import { StartError } from "../../base/startError.ts";
+import { isSecured } from "../../cluster/securedDirectory.ts";
+import { reasonOf } from "../../server/enrollment/protocol.ts";
+import { isInUse } from "../../storage/directory/dataDir.ts";
+import { inheritOwner } from "../../storage/fileOwner.ts";
+import { writeFileDurably } from "../../storage/jsonFile.ts";
+import { usageError } from "../flags/serverSyntax.ts";
+import type { ServerCommand } from "../serve/command.ts";
+import { printInfo, printReady } from "../serve/print.ts";
+import { LocalMember } from "./localMember.ts";
+import { memberFlags } from "./memberFlags.ts";
+import type { SetupLine } from "./setupLine.ts";
+
+const unit = "quorlet.service";
+const dataDir = "/var/lib/quorlet";
+const environmentFile = "/etc/default/quorlet";
+/** Outside the data directory, so that it survives the loss of that disk. See also debian/postinst. */
+const dropIn = `/etc/systemd/system/${unit}.d/member.conf`;
+const dropInText = `# Without its data, the service must not create a new cluster. Run quorlet join --replace.
+[Unit]
+AssertPathExists=${dataDir}/quorlet-pki/member.json
+`;
+/** Variables with which the unit would run another member than the prepared one. */
+const conflictingSetting =
+  /^[ \t]*(ETCD_(DATA_DIR|CONFIG_FILE|FROM_ETCD|NAME|INITIAL_(CLUSTER|ADVERTISE_PEER_URLS)|(LISTEN|ADVERTISE)_(CLIENT|PEER)_URLS)(?==["']?[^\s"'])|DAEMON_ARGS(?==.*-(data-dir|config-file|name|(client|peer)-urls)))/m;
+const readyMsMax = 120_000;
+const pollMs = 250;
+
+type Prepare = (local: LocalMember, line: SetupLine) => Promise<ServerCommand>;
+
+export async function setUpService(line: SetupLine, prepare: Prepare): Promise<void> {
+  await checkService(line);
+  const local = new LocalMember(dataDir);
+  const wasRunning = await isRunning();
+  await systemctl("stop", unit);
+  let command: ServerCommand;
+  try {
+    command = await prepare(local, line).finally(async () => {
+      await local.unlock();
+      if (existsSync(local.pki.path)) inheritOwner({ file: local.pki.path, reference: dataDir });
+    });
+  } catch (error) {
+    if (wasRunning) await systemctl("start", "--no-block", unit);
+    throw error;
+  }
+  await mkdir(path.dirname(dropIn), { recursive: true });
+  await writeFileDurably(dropIn, dropInText);
+  await chmod(dropIn, 0o644);
+  await systemctl("daemon-reload");
+  await systemctl("enable", unit);
+  printInfo(`Starting ${unit} with the data in ${dataDir}. Its log: journalctl -u quorlet\n`);
+  await start(local);
+  await command.printNextSteps?.();
+  printReady((await local.record()).clientUrls?.join() ?? "");
+}
+
+/** Everything that can be checked while the service keeps running. */
+async function checkService(line: SetupLine): Promise<void> {
+  if ((await property("LoadState").catch(() => "")) !== "loaded") {
+    throw usageError(`--data-dir is required, because systemd has no ${unit} on this host`);
+  }
+  if (process.geteuid?.() !== 0) {
+    throw usageError(
+      `run this as root to set up ${unit}, or pass --data-dir to run in the foreground`,
+    );
+  }
+  memberFlags(line);
+  const unstored = ["force-new-cluster", "wal-dir"].find((flag) => line.settings.isChanged(flag));
+  if (unstored !== undefined) {
+    throw usageError(`--${unstored} is not stored: pass it in DAEMON_ARGS in ${environmentFile}`);
+  }
+  const variables = existsSync(environmentFile) ? readFileSync(environmentFile, "utf8") : "";
+  const conflict = conflictingSetting.exec(variables)?.[1];
+  if (conflict !== undefined) {
+    throw new StartError(
+      `${environmentFile} sets ${conflict}: remove it, since init and join store the member's name and addresses in ${dataDir}`,
+    );
+  }
+  if (isInUse(dataDir) && !(await isSecured(dataDir)) && (await isRunning())) {
+    throw new StartError(
+      `${unit} already runs a member that init or join did not create: to discard its data, run systemctl stop quorlet and empty ${dataDir}`,
+    );
+  }
+}
+
+/** The unit becomes active without a leader too, so this waits for the member itself. */
+async function start(local: LocalMember): Promise<void> {
+  const since = `--since=@${Math.floor(Date.now() / 1000)}`;
+  const failure = async (message: string): Promise<StartError> => {
+    const log = await output("journalctl", ["-u", unit, since, "-n", "8", "-o", "cat"]).catch(
+      reasonOf,
+    );
+    return new StartError(`${message}. Its log ends with:\n${log}`);
+  };
+  await systemctl("start", unit).catch(async () => {
+    throw await failure(`${unit} failed to start`);
+  });
+  const deadlineMs = performance.now() + readyMsMax;
+  while (!(await property("StatusText")).startsWith("serving clients")) {
+    if ((await property("ActiveState")) !== "active") throw await failure(`${unit} has stopped`);
+    if (performance.now() > deadlineMs) {
+      throw await failure(
+        `the member in ${local.dataDir} is not ready yet, and ${unit} keeps trying`,
+      );
+    }
+    await sleep(pollMs);
+  }
+}
+
+const isRunning = async (): Promise<boolean> =>
+  ["active", "activating"].includes(await property("ActiveState"));
+
+const property = (name: string): Promise<string> =>
+  systemctl("show", "--value", `--property=${name}`, unit);
+
+const systemctl = (...args: readonly string[]): Promise<string> => output("systemctl", args);
+
+async function output(program: string, args: readonly string[]): Promise<string> {
+  const { stdout } = await promisify(execFile)(program, args);
+  return stdout.trim();
+}
