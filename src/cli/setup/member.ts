@@ -12,11 +12,11 @@ import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { ownName } from "../serve/help.ts";
 import { printError, printInfo, printWarning } from "../serve/print.ts";
-import { serveConfig } from "../serve/serve.ts";
+import { type ServeConfig, serveConfig } from "../serve/serve.ts";
 import { gatherSettings } from "../serve/settings.ts";
 import { enroll } from "./enroll.ts";
 import { isHttpsUrl, type JoinToken, parseToken, redactTokens } from "./joinToken.ts";
-import type { LocalMember } from "./localMember.ts";
+import type { LocalMember, MemberConfig } from "./localMember.ts";
 import { memberFlags } from "./memberFlags.ts";
 import { checkStoppedAt } from "./ownEntry.ts";
 import { urlsOf } from "./securedMember.ts";
@@ -133,19 +133,31 @@ interface Preparation {
   finish(firstStart: Json | undefined, tokenMs: number): Promise<ServerCommand>;
 }
 
-/** Validates all flags before anything is written, and locks the keys. */
-async function begin(local: LocalMember, line: SetupLine): Promise<Preparation> {
+interface ValidFlags {
+  readonly command: ServerCommand;
+  readonly config: MemberConfig;
+  readonly server: ServeConfig;
+}
+
+/** Writes nothing, and works while the member is running. */
+export function validateFlags(local: LocalMember, line: SetupLine): ValidFlags {
   const { args, config } = memberFlags(line);
   const command = { args, environment: process.env };
   const sources = { ...command, readFile: readFileSync, isInUse };
   const settings = gatherSettings(sources);
   applyStoredSettings(settings, config.flags, local);
   const server = serveConfig(sources, settings);
-  const peerUrls = server.advertisePeerUrls.map(({ text }) => text);
   const other = [...server.listenPeers, ...server.advertisePeerUrls].find(
     ({ text }) => !isHttpsUrl(text),
   );
   if (other) throw usageError(`peer URLs must start with https://; received ${other.text}`);
+  return { command, config, server };
+}
+
+/** Validates all flags before anything is written, and locks the keys. */
+async function begin(local: LocalMember, line: SetupLine): Promise<Preparation> {
+  const { command, config, server } = validateFlags(local, line);
+  const peerUrls = server.advertisePeerUrls.map(({ text }) => text);
   const { kind } = await local.inspect();
   // Rejects the inner directory of another member.
   await isSecured(local.dataDir);

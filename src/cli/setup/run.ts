@@ -59,7 +59,7 @@ async function dispatch(name: SetupName, line: SetupLine): Promise<ServerCommand
     command === words && operands.length === count;
   if (is("probe", 0)) return probe(settings.text("data-dir")).then(() => undefined);
   if (!settings.isSet("data-dir") && (is("init", 0) || is("join", 0) || is("join", 1))) {
-    await setUpService(line, name === "init" ? initMember : joinMember);
+    await setUpService(name === "init" ? "init" : "join", line);
     return undefined;
   }
   const local = new LocalMember(required(settings, "data-dir"));

@@ -15,7 +15,7 @@ import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { printInfo, printReady } from "../serve/print.ts";
 import { LocalMember } from "./localMember.ts";
-import { memberFlags } from "./memberFlags.ts";
+import { initMember, joinMember, validateFlags } from "./member.ts";
 import type { SetupLine } from "./setupLine.ts";
 
 const unit = "quorlet.service";
@@ -33,11 +33,16 @@ const conflictingSetting =
 const readyMsMax = 120_000;
 const pollMs = 250;
 
-type Prepare = (local: LocalMember, line: SetupLine) => Promise<ServerCommand>;
-
-export async function setUpService(line: SetupLine, prepare: Prepare): Promise<void> {
-  await checkService(line);
+export async function setUpService(name: "init" | "join", line: SetupLine): Promise<void> {
   const local = new LocalMember(dataDir);
+  await checkService(local, line);
+  // Provisioning tools repeat their commands, also after a disk is lost.
+  if (name === "init" && existsSync(dropIn) && !isInUse(dataDir) && !local.pki.hasAuthorities) {
+    throw new StartError(
+      `this host had a member, but ${dataDir} has no data: mount its disk, use join --replace, or remove ${dropIn} to create a new cluster`,
+    );
+  }
+  const prepare = name === "init" ? initMember : joinMember;
   const wasRunning = await isRunning();
   await systemctl("stop", unit);
   let command: ServerCommand;
@@ -62,7 +67,7 @@ export async function setUpService(line: SetupLine, prepare: Prepare): Promise<v
 }
 
 /** Everything that can be checked while the service keeps running. */
-async function checkService(line: SetupLine): Promise<void> {
+async function checkService(local: LocalMember, line: SetupLine): Promise<void> {
   if ((await property("LoadState").catch(() => "")) !== "loaded") {
     throw usageError(`--data-dir is required, because systemd has no ${unit} on this host`);
   }
@@ -71,7 +76,7 @@ async function checkService(line: SetupLine): Promise<void> {
       `run this as root to set up ${unit}, or pass --data-dir to run in the foreground`,
     );
   }
-  memberFlags(line);
+  validateFlags(local, line);
   const unstored = ["force-new-cluster", "wal-dir"].find((flag) => line.settings.isChanged(flag));
   if (unstored !== undefined) {
     throw usageError(`--${unstored} is not stored: pass it in DAEMON_ARGS in ${environmentFile}`);

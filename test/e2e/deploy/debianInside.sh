@@ -75,8 +75,9 @@ rebooted() {
   echo "== restart after a crash; a rejected init leaves the service running"
   systemctl kill --signal KILL quorlet
   eventually has_greeting --data-dir $data
+  pid=$(systemctl show --value -p MainPID quorlet)
   fails election-timeout quorlet init --advertise 127.0.0.1 --election-timeout 1
-  eventually has_greeting --data-dir $data
+  kill -0 "$pid"
 
   echo "== move"
   quorlet init --advertise 127.0.0.4 --name one
@@ -93,6 +94,7 @@ rebooted() {
 lost_disk() {
   echo "== reboot with an empty disk"
   fails inactive systemctl is-active quorlet
+  fails "this host had a member" quorlet init --advertise 127.0.0.1
   [[ -z $(ls -A $data) ]]
   for n in 2 3; do other $n; done
   eventually has_greeting --data-dir /srv/other2
