@@ -23,6 +23,7 @@ const serverWords: ReadonlySet<string> = new Set([
   "leave",
   "token",
   "credentials",
+  "ca",
   "probe",
 ]);
 /**

@@ -81,6 +81,11 @@ function changeOf(method: "MemberRemove" | "MemberPromote", action: string): Com
       encoded: result.encoded,
       simple: () => changed(ID, action, result.message),
     });
+    const { cacert } = call.globals();
+    if (method !== "MemberRemove" || cacert === "") return;
+    const { isInitAuthority, rotationAdvice } = await import("../setup/rotationAdvice.ts");
+    if (isInitAuthority(cacert))
+      for (const line of rotationAdvice.split("\n")) call.io.writeError(line);
   });
 }
 

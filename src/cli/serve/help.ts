@@ -20,7 +20,7 @@ const commandsByTopic = [
   ["Keys", "get, put, del, txn, watch, ls, history, import, export, revert"],
   ["Leases", "lease, lock, elect"],
   ["Members", "member, move-leader, autojoin, leave, token, downgrade"],
-  ["Access", "auth, user, role, credentials"],
+  ["Access", "auth, user, role, credentials, ca"],
   ["Diagnosis", "doctor, top, endpoint, probe, alarm"],
   ["Storage", "snapshot, compaction, defrag, hashkv, make-mirror"],
   ["Testing", "bench, check, fault"],

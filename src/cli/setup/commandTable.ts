@@ -62,12 +62,21 @@ export const setupCommands = {
     flags: { ...directory, ttl: flag("24h", "lifetime of a new token") },
   },
   credentials: {
-    summary: "Write a client certificate and print the ETCDCTL_ variables",
-    operands: "NAME",
+    summary: "Write a client certificate, or list or revoke certificates",
+    operands: "NAME|list|revoke NAME|revoke SERIAL",
     flags: {
       ...directory,
-      out: flag("", "directory for ca.crt, client.crt and client.key (required)"),
+      out: flag("", "directory for ca.crt, client.crt and client.key (required with NAME)"),
       ttl: flag("8760h", "lifetime of the certificate"),
+    },
+  },
+  ca: {
+    summary: "Replace the cluster's certificate authorities without downtime",
+    operands: "rotate|status|finish",
+    flags: {
+      ...directory,
+      overlap: flag("168h", "how long the old client CA stays valid; ca finish ends this early"),
+      timeout: flag("30s", "how long rotate waits for all members; the rotation continues anyway"),
     },
   },
   probe: {

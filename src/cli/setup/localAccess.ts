@@ -2,7 +2,8 @@
 import { readFileSync } from "node:fs";
 import { StartError } from "../../base/startError.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
-import { issueCertificate, yearMs } from "../../server/tls/issue.ts";
+import { localCommandHost } from "../../server/enrollment/pkiDirectory.ts";
+import { yearMs } from "../../server/tls/issue.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { Failure } from "../failure.ts";
 import { partsOf } from "../flags/values.ts";
@@ -25,13 +26,8 @@ export async function localAccess(dataDir: string): Promise<LocalAccess> {
     const viaLoopback = values("listen-client-urls")
       .map((url) => url.replace(/\/\/(0\.0\.0\.0|\[::\]):/, "//127.0.0.1:"))
       .filter((url) => /^https:\/\/(127\.0\.0\.1|localhost|\[::1\]):/.test(url));
-    const pair = issueCertificate({
-      commonName: "root",
-      hosts: values("client-cert-allowed-hostname"),
-      purposes: ["clientAuth"],
-      issuer: local.pki.read("client-ca"),
-      validMs: yearMs,
-    });
+    const hosts = [...values("client-cert-allowed-hostname"), localCommandHost];
+    const pair = local.pki.issueClientCertificate("root", yearMs, hosts);
     return {
       endpoints: [...viaLoopback, ...clientUrls.filter(isHttpsUrl), ...clientUrls].slice(0, 1),
       tls: { ...pair, ca: readFileSync(local.pki.file("client-ca.crt"), "utf8") },

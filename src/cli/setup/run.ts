@@ -1,4 +1,5 @@
 // Runs a setup command.
+
 import { setTimeout as sleep } from "node:timers/promises";
 import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
@@ -8,6 +9,7 @@ import { flagSection } from "../flags/helpLayout.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { printInfo, table } from "../serve/print.ts";
+import { finishRotation, printAuthorities, rotateAuthorities } from "./authorities.ts";
 import { autojoinMember } from "./autojoin/autojoin.ts";
 import { runsMember, type SetupName, setupCommands } from "./commandTable.ts";
 import { writeCredentials } from "./credentials.ts";
@@ -15,6 +17,8 @@ import { parseToken, redactTokens } from "./joinToken.ts";
 import { LocalMember } from "./localMember.ts";
 import { initMember, joinMember } from "./member.ts";
 import { isFinal } from "./request.ts";
+import { listCredentials, revokeCredentials } from "./revocation.ts";
+import { rotationAdvice } from "./rotationAdvice.ts";
 import { lifetimeMs, parseSetupLine, required, type SetupLine } from "./setupLine.ts";
 import { setUpService } from "./systemService.ts";
 
@@ -54,7 +58,11 @@ const usage = (name: SetupName): string =>
 async function dispatch(name: SetupName, line: SetupLine): Promise<ServerCommand | undefined> {
   const { operands, settings } = line;
   const [first = "", second = ""] = operands;
-  const command = name === "token" ? `token ${first}` : name;
+  // With --out, "list" and "revoke" are the names of users.
+  const managesCredentials =
+    name === "credentials" && /^(list|revoke)$/.test(first) && !settings.isSet("out");
+  const command =
+    name === "token" || name === "ca" || managesCredentials ? `${name} ${first}` : name;
   const is = (words: string, count: number): boolean =>
     command === words && operands.length === count;
   if (is("probe", 0)) return probe(settings.text("data-dir")).then(() => undefined);
@@ -68,6 +76,11 @@ async function dispatch(name: SetupName, line: SetupLine): Promise<ServerCommand
   if (is("autojoin", 0)) return autojoinMember(local, line);
   if (is("leave", 0)) await leave(local);
   else if (is("credentials", 1)) await writeCredentials(local, first, settings);
+  else if (is("credentials list", 1)) await listCredentials(local);
+  else if (is("credentials revoke", 2)) await revokeCredentials(local, second);
+  else if (is("ca rotate", 1)) await rotateAuthorities(local, settings);
+  else if (is("ca finish", 1)) await finishRotation(local);
+  else if (is("ca status", 1)) await printAuthorities(local);
   else if (is("token create", 1)) printInfo(await local.createToken(lifetimeMs(settings, "ttl")));
   else if (is("token list", 1)) await listTokens(local);
   else if (is("token revoke", 2)) await revokeToken(local, second);
@@ -121,4 +134,5 @@ async function leave(local: LocalMember): Promise<void> {
   }
   await local.pki.deleteSecrets();
   printInfo(`The member has left the cluster. You can delete ${local.dataDir}.`);
+  printInfo(rotationAdvice);
 }

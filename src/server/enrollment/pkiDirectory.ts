@@ -23,6 +23,9 @@ type PairName = (typeof pairNames)[number];
 
 const authorityValidMs = 100 * yearMs;
 
+/** A name in the certificates that commands with --data-dir issue themselves, which are not listed. */
+export const localCommandHost = "local-command.invalid";
+
 export interface MemberSubject {
   readonly commonName: string;
   readonly hosts: readonly string[];
@@ -99,12 +102,23 @@ export class PkiDirectory {
     return [...current, ...formerFingerprints].includes(fingerprint);
   }
 
-  issueClientCertificate(name: string, validMs: number): CertificatePair {
+  issueClientCertificate(
+    commonName: string,
+    validMs: number,
+    hosts: readonly string[] = [],
+  ): CertificatePair {
     // It is dated after a revocation of the name, whatever this host's clock shows.
-    const revocation = this.readTrust().names.find((one) => one.name === name);
+    const revocation = this.readTrust().names.find((one) => one.name === commonName);
     const nowMs = Math.max(Date.now(), (revocation?.untilMs ?? 0) + 1000);
     const issuer = this.read("client-ca");
-    return issueCertificate({ commonName: name, purposes: ["clientAuth"], issuer, nowMs, validMs });
+    return issueCertificate({
+      commonName,
+      hosts,
+      purposes: ["clientAuth"],
+      issuer,
+      nowMs,
+      validMs,
+    });
   }
 
   /**

@@ -29,6 +29,7 @@ export interface Unconfirmed {
 export interface RotationStatus extends Unconfirmed {
   readonly generation: number;
   readonly phase: number;
+  readonly overlapMs: number;
   readonly overlapEndsMs: number | undefined;
   /** Whether a member that may have the current CA keys has been removed. */
   readonly isExposed: boolean;
@@ -147,6 +148,7 @@ export class TrustController {
     return {
       generation: generationOf(store.state),
       phase: rotation?.phase ?? Phase.complete,
+      overlapMs: rotation?.overlapMs ?? 0,
       overlapEndsMs: rotation?.overlapEndsMs,
       isExposed: removedMembers().some((id) => !rotation?.removedMembers.includes(id)),
       ...this.#unconfirmed(responded),

@@ -5,7 +5,7 @@ import type { Log } from "../../base/ports.ts";
 import { backdateMs } from "../tls/issue.ts";
 import { OpenConnections } from "../tls/openConnections.ts";
 import { commonNameIn } from "../tls/remoteCertificate.ts";
-import type { MemberSubject, PkiDirectory } from "./pkiDirectory.ts";
+import { localCommandHost, type MemberSubject, type PkiDirectory } from "./pkiDirectory.ts";
 import {
   type AuthorityName,
   acceptedAuthorities,
@@ -18,8 +18,6 @@ import {
 
 /** The limit of listed certificates, and separately that of revocations. */
 export const certificateRecordsMax = 10_000;
-/** Commands that use a data directory issue themselves such certificates, which are not listed. */
-const transientMsMax = 3_600_000;
 
 export class TrustStore {
   readonly clients = new OpenConnections((certificate) => this.#clientError(certificate));
@@ -139,7 +137,7 @@ export class TrustStore {
     if (this.#bySerial.get(serialOf(certificate))?.revoked || issuedMs <= (untilMs ?? -Infinity)) {
       return `client certificate ${serialOf(certificate)} is revoked`;
     }
-    if (Date.parse(certificate.validTo) - issuedMs > transientMsMax) this.record(certificate);
+    if (!certificate.subjectAltName?.includes(localCommandHost)) this.record(certificate);
     return undefined;
   }
 

@@ -1,0 +1,108 @@
+// `quorlet ca`: rotates the certificate authorities and reports the progress.
+import { setTimeout as sleep } from "node:timers/promises";
+import { StartError } from "../../base/startError.ts";
+import { type Json, listOf, reasonOf } from "../../server/enrollment/protocol.ts";
+import type { RotationStatus, Unconfirmed } from "../../server/enrollment/trustController.ts";
+import { Phase } from "../../server/enrollment/trustState.ts";
+import { printInfo, printWarning } from "../serve/print.ts";
+import type { Settings } from "../serve/settings.ts";
+import type { LocalMember } from "./localMember.ts";
+import { isFinal } from "./request.ts";
+import { lifetimeMs, shellWord } from "./setupLine.ts";
+
+const pollMs = 250;
+
+export const unconfirmedIn = (json: Json): Unconfirmed => ({
+  unreachable: listOf(json.unreachable).map(String),
+  outdated: listOf(json.outdated).map(String),
+});
+
+async function statusOf(local: LocalMember): Promise<RotationStatus> {
+  const json = await local.request("ca-status");
+  return {
+    ...unconfirmedIn(json),
+    generation: Number(json.generation),
+    phase: Number(json.phase),
+    overlapMs: Number(json.overlapMs),
+    overlapEndsMs: Number(json.overlapEndsMs ?? 0),
+    isExposed: json.isExposed === true,
+  };
+}
+
+export async function rotateAuthorities(local: LocalMember, settings: Settings): Promise<void> {
+  const overlapMs = lifetimeMs(settings, "overlap", 0);
+  const deadlineMs = performance.now() + lifetimeMs(settings, "timeout");
+  let status = await statusOf(local);
+  if (status.phase === Phase.overlap) {
+    // Repeating the command of an interrupted rotation is not an error.
+    if (status.isExposed || (settings.isSet("overlap") && overlapMs !== status.overlapMs)) {
+      throw new StartError(`the last rotation is not finished.\n${describe(local, status)}`);
+    }
+    return printInfo(`No new rotation was started.\n${describe(local, status)}`);
+  }
+  if (status.phase < Phase.overlap) printInfo("Resuming the last rotation, with its overlap.");
+  else await local.request("ca-rotate", { overlapMs });
+  let report = "";
+  do {
+    try {
+      status = await statusOf(local);
+      const isDue = status.phase === Phase.overlap && Number(status.overlapEndsMs) <= Date.now();
+      if (status.phase >= Phase.overlap && !isDue) return printInfo(describe(local, status));
+      const previous = report;
+      report = obstacles(status).join("\n");
+      const hasChanged = report !== previous && report !== "";
+      if (hasChanged && performance.now() < deadlineMs) printWarning(report);
+    } catch (error) {
+      // The member closes this command's connection when it retires the old peer CA.
+      if (isFinal(error)) throw error;
+      report = reasonOf(error);
+    }
+    await sleep(pollMs);
+  } while (performance.now() < deadlineMs);
+  throw new StartError(
+    `the rotation is not complete, and the old CAs are still accepted.\n${report}\nIt continues automatically. To check it, run:\n  ${command(local, "status")}`,
+  );
+}
+
+export async function finishRotation(local: LocalMember): Promise<void> {
+  await local.request("ca-finish");
+  const status = await statusOf(local);
+  if (status.phase !== Phase.complete) throw new StartError(describe(local, status));
+  printInfo(describe(local, status));
+}
+
+export async function printAuthorities(local: LocalMember): Promise<void> {
+  printInfo(describe(local, await statusOf(local)));
+}
+
+const command = ({ dataDir }: LocalMember, name: string): string =>
+  `quorlet ca ${name} --data-dir ${shellWord(dataDir)}`;
+
+const obstacles = ({ unreachable, outdated }: Unconfirmed): readonly string[] => [
+  ...unreachable.map((name) => `Member ${name} does not respond: start it or remove it.`),
+  ...outdated.map((name) => `Member ${name} runs an earlier release: upgrade it.`),
+];
+
+function describe(local: LocalMember, status: RotationStatus): string {
+  const { generation, phase, overlapEndsMs = 0, isExposed } = status;
+  const lines: string[] = [];
+  if (phase < Phase.overlap) {
+    lines.push(`The rotation to CA generation ${generation} waits for all members to confirm it.`);
+  } else if (phase === Phase.overlap) {
+    lines.push(
+      `The members use CA generation ${generation}. Old peer keys and join tokens are rejected.`,
+      `The old client CA is accepted until ${new Date(overlapEndsMs).toISOString()}.`,
+      "Renew each client with quorlet credentials before then. To end the overlap now:",
+      `  ${command(local, "finish")}`,
+    );
+  } else lines.push(`The cluster accepts only CA generation ${generation}.`);
+  lines.push(...obstacles(status));
+  if (isExposed) {
+    lines.push(
+      "A removed member may have the current CA keys.",
+      `Unless its disk was erased, run${phase === Phase.complete ? "" : " after the overlap"}:`,
+      `  ${command(local, "rotate")}`,
+    );
+  }
+  return lines.join("\n");
+}

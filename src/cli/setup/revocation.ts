@@ -1,0 +1,54 @@
+// `quorlet credentials list` and `quorlet credentials revoke`.
+import { escapeControls } from "../../base/controlCharacters.ts";
+import { StartError } from "../../base/startError.ts";
+import { type CertificateRecord, isTrustState } from "../../server/enrollment/trustState.ts";
+import { printInfo, printWarning, table } from "../serve/print.ts";
+import { unconfirmedIn } from "./authorities.ts";
+import type { LocalMember } from "./localMember.ts";
+
+export async function listCredentials(local: LocalMember): Promise<void> {
+  const response = await local.request("credentials-list");
+  const current = Number(response.generation);
+  if (!isTrustState(response)) throw new StartError("the member sent a malformed list");
+  const stateOf = ({ revoked, expiresMs, generation }: CertificateRecord): string => {
+    if (revoked) return "revoked";
+    if (expiresMs <= Date.now()) return "expired";
+    return generation < current ? "old-ca" : "valid";
+  };
+  const rows = response.certificates
+    .toSorted((a, b) => a.name.localeCompare(b.name) || a.expiresMs - b.expiresMs)
+    .map((one) => [
+      one.serial,
+      escapeControls(one.name) || "-",
+      stateOf(one),
+      one.expiresMs > 0 ? new Date(one.expiresMs).toISOString().replace(".000", "") : "-",
+    ]);
+  printInfo(table([["SERIAL", "NAME", "STATE", "EXPIRES"], ...rows]));
+}
+
+/** @param target a user's name or a certificate's serial number. */
+export async function revokeCredentials(local: LocalMember, target: string): Promise<void> {
+  const response = await local.request("credentials-revoke", { target });
+  const { unreachable, outdated } = unconfirmedIn(response);
+  if (response.listed === 0) {
+    printWarning(`no listed certificate matches "${target}": check the spelling`);
+  }
+  if (outdated.length > 0) {
+    throw new StartError(
+      `the revocation is stored, but members that run an earlier release ignore it until you upgrade them: ${outdated.join(", ")}`,
+    );
+  }
+  if (response.hasMajority !== true) {
+    throw new StartError(
+      `the revocation is stored on less than a majority of the members: repeat the command when these respond: ${unreachable.join(", ")}`,
+    );
+  }
+  for (const name of unreachable) {
+    printWarning(`member ${name} does not respond; it applies the revocation when it reconnects`);
+  }
+  printInfo(
+    response.isSerial === true
+      ? `Certificate ${target} is revoked.`
+      : `All certificates issued to ${target} so far are revoked.`,
+  );
+}
