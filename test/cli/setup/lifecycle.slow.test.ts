@@ -1,14 +1,19 @@
-// Interrupted joins, restarts, departures and recovery of a cluster on the loopback interface.
+// Interrupted joins, restarts, departures, rotation and recovery of a cluster on the loopback interface.
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import type { Child, Environment } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { LocalMember } from "../../../src/cli/setup/localMember.ts";
+import { send } from "../../../src/cli/setup/request.ts";
 import { serverEntry } from "../../support/paths.ts";
+import { buildRelease } from "../../support/release.ts";
+import { put, SecuredLoad, securedClient } from "../../support/securedLoad.ts";
 import {
   exportedVariables,
   fails,
@@ -18,6 +23,7 @@ import {
   succeeds,
   timeoutMs,
 } from "../../support/setupHost.ts";
+import { retryTransient } from "../../support/turns.ts";
 
 const hosts = [new SetupHost(), new SetupHost(), new SetupHost(), new SetupHost()] as const;
 const [a, b, c, d] = hosts;
@@ -27,11 +33,14 @@ const portsOf = (host: SetupHost): readonly number[] => ports.slice(2 * hosts.in
 
 const lastStarted = new Map<SetupHost, Child>();
 
-function start(host: SetupHost, line: string, env: Environment = {}): Child {
+function flagsOf(host: SetupHost, address = "127.0.0.1"): string {
   const [client, peer] = portsOf(host);
   const name = "abcd"[hosts.indexOf(host)];
-  const flags = `--advertise 127.0.0.1 --name ${name} --client-port ${client} --peer-port ${peer}`;
-  const child = host.quorlet(`${line} ${flags}`.split(" "), env);
+  return `--advertise ${address} --name ${name} --client-port ${client} --peer-port ${peer}`;
+}
+
+function start(host: SetupHost, line: string, env: Environment = {}): Child {
+  const child = host.quorlet(`${line} ${flagsOf(host)}`.split(" "), env);
   lastStarted.set(host, child);
   return child;
 }
@@ -204,3 +213,146 @@ test("leave reports a missing quorum", async () => {
   await Promise.all([b.kill(), c.kill()]);
   await fails(a.quorlet(["leave"]), /cannot leave without a quorum/);
 });
+
+test("three hosts are operated under continuous writes, and no acknowledged write is lost", async (t) => {
+  await Promise.all(hosts.map((host) => host.kill()));
+  for (const host of hosts) rmSync(host.dataDir, { recursive: true, force: true });
+  const release = await buildRelease("46d0862f");
+  const trio = [a, b, c];
+  const addresses = new Map(trio.map((host) => [host, "127.0.0.1"]));
+  const endpointOf = (host: SetupHost): string => `${addresses.get(host)}:${portsOf(host)[0]}`;
+  const run = (host: SetupHost, line: string): Promise<string> =>
+    succeeds(host.quorlet(line.split(" ")));
+  const runRelease = (host: SetupHost, line: string): Child =>
+    host.spawn([
+      process.execPath,
+      release ?? serverEntry,
+      ...line.split(" "),
+      "--data-dir",
+      host.dataDir,
+    ]);
+  const running = new Map<SetupHost, Child>();
+  const serve = async (host: SetupHost, child: Child): Promise<Child> => {
+    running.set(host, child);
+    return ready(child);
+  };
+  /** The systemd unit and the image start the server with the data directory alone. */
+  const restart = async (host: SetupHost): Promise<void> => {
+    await running.get(host)?.stop();
+    await serve(host, host.quorlet([]));
+  };
+  const accepts = async (host: SetupHost, directory: string): Promise<boolean> => {
+    const client = securedClient(endpointOf(host), directory);
+    return put(client, "probe").finally(() => client.close());
+  };
+
+  const first = printedToken(await serve(a, runRelease(a, `init ${flagsOf(a)}`)));
+  await Promise.all(
+    [b, c].map((host) => serve(host, runRelease(host, `join ${first} ${flagsOf(host)}`))),
+  );
+  const [app, leaver] = [tempDir(), tempDir()];
+  await succeeds(runRelease(a, `credentials app --out ${app}`));
+  await succeeds(runRelease(a, `credentials leaver --out ${leaver}`));
+  const load = new SecuredLoad(
+    trio.map((host) => () => endpointOf(host)),
+    app,
+  );
+  t.after(() => load.stop());
+  const step = (
+    name: string,
+    body: () => Promise<void>,
+    skip: string | false = false,
+  ): Promise<void> => t.test(name, { skip }, () => body().then(() => load.progress()));
+  await load.progress();
+
+  await step(
+    "a rotation waits for members of 46d0862f, and completes after their upgrade",
+    async () => {
+      await restart(a);
+      await restart(b);
+      await fails(a.quorlet(["credentials", "revoke", "nobody"]), /earlier release .*: c/);
+      await fails(a.quorlet(["ca", "rotate", "--timeout", "1s"]), /c runs an earlier release/);
+      await restart(c);
+      await retryTransient(
+        async () => assert.match(await run(c, "ca status"), /use CA generation 2/),
+        "the rotation",
+      );
+    },
+    release === undefined && "the checkout lacks the commit 46d0862f",
+  );
+
+  await step("a revocation reaches a member that was down", async () => {
+    assert.ok(await accepts(c, leaver));
+    await running.get(c)?.stop();
+    assert.match(await run(b, "credentials revoke leaver"), /member c does not respond/);
+    await restart(c);
+    for (const host of trio) assert.equal(await accepts(host, leaver), false);
+  });
+
+  await step("a replacement for a lost host receives the revocation", async () => {
+    await a.kill();
+    cpSync(a.dataDir, d.dataDir, { recursive: true });
+    rmSync(a.dataDir, { recursive: true });
+    await serve(a, start(a, `join ${await run(b, "token create")} --replace a`));
+    assert.equal(await accepts(a, leaver), false);
+    assert.ok(await accepts(a, app));
+    assert.match(await run(b, "ca status"), /removed member may have the current CA keys/);
+  });
+
+  await step("a host moves to another address", async () => {
+    await running.get(c)?.stop();
+    addresses.set(c, "127.0.0.2");
+    await serve(c, c.quorlet(`join ${flagsOf(c, "127.0.0.2")}`.split(" ")));
+    assert.match(await ctl(a, "member list"), /c, https:\/\/127\.0\.0\.2:/);
+  });
+
+  await step("clients renew their credentials during the overlap", async () => {
+    load.credentials = await credentialsOf(b);
+    await load.progress();
+    await run(b, "ca finish");
+  });
+
+  await step(
+    "a rotation resumes after a crash, and then rejects the lost host's keys",
+    async () => {
+      await c.kill();
+      await fails(b.quorlet(["ca", "rotate", "--timeout", "1s"]), /c does not respond/);
+      await b.kill();
+      await Promise.all([restart(b), restart(c)]);
+      await retryTransient(
+        async () => assert.match(await run(a, "ca status"), /The members use/),
+        "the rotation",
+      );
+      const stolen = new LocalMember(d.dataDir).pki;
+      const ca = new LocalMember(a.dataDir).pki.read("peer-ca").cert;
+      const url = `https://127.0.0.1:${portsOf(a)[1]}`;
+      await assert.rejects(send({ url, ca, ...stolen.read("peer") }, "members"));
+      const old = load.credentials;
+      load.credentials = await credentialsOf(a);
+      await load.progress();
+      await run(c, "ca finish");
+      for (const host of trio) assert.equal(await accepts(host, old), false);
+    },
+  );
+
+  await step("a rotation of a healthy cluster fails no write", async () => {
+    const { failures } = load;
+    await run(a, "ca rotate --overlap 1h");
+    await load.progress();
+    assert.equal(load.failures, failures);
+  });
+
+  await step("the original join command restarts a member after the rotations", async () => {
+    await running.get(b)?.stop();
+    await serve(b, start(b, `join ${first}`));
+  });
+
+  await load.stop();
+  t.diagnostic(`${await load.verify()} acknowledged writes are on all three members`);
+});
+
+async function credentialsOf(host: SetupHost): Promise<string> {
+  const out = tempDir();
+  await succeeds(host.quorlet(["credentials", "app", "--out", out]));
+  return out;
+}
