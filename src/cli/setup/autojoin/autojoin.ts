@@ -4,6 +4,7 @@ import { rename, rm } from "node:fs/promises";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { StartError } from "../../../base/startError.ts";
+import { exitOnSignal } from "../../../cluster/shutdownSignals.ts";
 import { type Json, reasonOf, textField } from "../../../server/enrollment/protocol.ts";
 import { inspectDataDir, isInUse, nestedName } from "../../../storage/directory/dataDir.ts";
 import { usageError } from "../../flags/serverSyntax.ts";
@@ -82,7 +83,8 @@ async function prepare(local: LocalMember, line: SetupLine, group: Group): Promi
   if (!removed && localUrl !== undefined && isInUse(local.dataDir)) {
     return joinMember(local, lineOf("join", []));
   }
-  const step = await waitForStep(local, group);
+  const restoreSignals = exitOnSignal();
+  const step = await waitForStep(local, group).finally(restoreSignals);
   if (step.kind === "create") {
     printInfo("No other member has data: creating the cluster.");
     return initMember(local, lineOf("init", []));
@@ -94,15 +96,9 @@ async function prepare(local: LocalMember, line: SetupLine, group: Group): Promi
 }
 
 async function waitForStep(local: LocalMember, group: Group): Promise<Step> {
-  // A process with PID 1 ignores the signals that it does not handle.
-  const exit = (): never => process.exit(0);
-  const signals = ["SIGINT", "SIGTERM"] as const;
-  for (const signal of signals) process.on(signal, exit);
   for (let previous = ""; ; await sleep(retryMs)) {
     try {
-      const step = await nextStep(local, group);
-      for (const signal of signals) process.off(signal, exit);
-      return step;
+      return await nextStep(local, group);
     } catch (error) {
       const reason = reasonOf(error);
       if (reason !== previous) printWarning(`waiting: ${reason}`);
