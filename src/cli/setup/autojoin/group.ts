@@ -2,9 +2,13 @@
 import { fieldsOf, type Json, listOf } from "../../../server/enrollment/protocol.ts";
 import { usageError } from "../../flags/serverSyntax.ts";
 import type { Settings } from "../../serve/settings.ts";
+import { parseHost } from "../hostName.ts";
 import { required } from "../setupLine.ts";
 import { Coordination } from "./coordination.ts";
 import { type Platform, SharedDirectory, StatefulSet, sizeMax } from "./platform.ts";
+
+/** The spelling that `init` and `join` put in the membership. */
+const canonical = (host: string): string => parseHost(host) ?? host;
 
 export class Group {
   readonly ordinal: number;
@@ -14,10 +18,12 @@ export class Group {
   readonly #hosts: readonly string[];
 
   constructor(settings: Settings) {
-    const pattern = required(settings, "hosts").toLowerCase();
+    const pattern = required(settings, "hosts");
     if (!pattern.includes("{}")) throw settings.invalid("hosts", "a host name that contains {}");
-    this.#hosts = Array.from({ length: sizeMax }, (_, at) => pattern.replace("{}", `${at}`));
-    this.host = required(settings, "advertise").toLowerCase();
+    this.#hosts = Array.from({ length: sizeMax }, (_, at) =>
+      canonical(pattern.replace("{}", `${at}`)),
+    );
+    this.host = canonical(required(settings, "advertise"));
     this.ordinal = this.#hosts.indexOf(this.host);
     if (this.ordinal === -1) {
       throw settings.invalid("advertise", `${pattern} with a number below ${sizeMax} for {}`);
