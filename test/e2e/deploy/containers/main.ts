@@ -1,12 +1,14 @@
 // npm run test:containers, as root: runs the commands that the Helm chart and compose.tls.yml render.
 // It needs helm, kubectl, kube-apiserver, kube-controller-manager, docker-compose and ip.
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import { readFileSync, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Child } from "../../../../bench/harness/child.ts";
 import { currentMembers } from "../../../../src/cli/setup/autojoin/resizer.ts";
 import { LocalMember } from "../../../../src/cli/setup/localMember.ts";
 import { fieldsOf, listOf } from "../../../../src/server/enrollment/protocol.ts";
+import { Phase } from "../../../../src/server/enrollment/trustState.ts";
 import { exportedVariables, succeeds } from "../../../support/setupHost.ts";
 import {
   addName,
@@ -64,11 +66,15 @@ async function startWriter(dataDir: string, servername: string): Promise<() => P
   };
 }
 
-/** Asks member 0 through its own network namespace's address. */
-async function hasVoters(dataDir: string, count: number): Promise<boolean> {
+/** Member 0, whose loopback address is in another network namespace. */
+function memberIn(dataDir: string): LocalMember {
   const local = new LocalMember(dataDir);
   local.localUrl = async () => `https://${addressOf(0)}:2380`;
-  const members = listOf((await currentMembers(local)).members).map(fieldsOf);
+  return local;
+}
+
+async function hasVoters(dataDir: string, count: number): Promise<boolean> {
+  const members = listOf((await currentMembers(memberIn(dataDir))).members).map(fieldsOf);
   return members.length === count && members.every((member) => !member.isLearner);
 }
 
@@ -127,8 +133,18 @@ async function checkChart(): Promise<void> {
   await scale(3);
   await settles("kubectl scales down to 3 while pod 4 is down", 3);
   down.clear();
+  const reachesPhase = (title: string, phase: number): Promise<void> =>
+    until(title, async () => {
+      const status = await memberIn(first()).request("ca-status");
+      return status.generation === 2 && status.phase === phase;
+    });
+  await memberIn(first()).request("ca-rotate", { overlapMs: 3_600_000 });
+  await reachesPhase("the CAs are rotated", Phase.overlap);
+  const replaced = JSON.stringify({ stringData: { secret: randomUUID() } });
+  await run("kubectl patch secret quorlet --patch", replaced);
+  await kubelet.mountSecrets();
   await loseVolume();
-  await settles("pod 0 replaces its member after losing its volume", 3);
+  await settles("with new CAs and a new secret, pod 0 replaces its lost member", 3);
   await scale(1);
   await settles("kubectl scales down to 1", 1);
   await scale(5);
@@ -149,6 +165,10 @@ async function checkChart(): Promise<void> {
   await scale(3);
   await settles("pod 0 joins when the others return", 3);
   await checkWrites();
+  await memberIn(first()).request("ca-finish");
+  await reachesPhase("the overlap ends", Phase.complete);
+  await loseVolume();
+  await settles("it does so again after the old CAs are retired", 3);
   await restoreBackup(first());
   await settles("a restored backup becomes a cluster of 3", 3);
   assert.match(await asClient(first(), "get saved"), /before-the-backup/);
