@@ -7,9 +7,11 @@ import type { Child } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Coordination } from "../../../src/cli/setup/autojoin/coordination.ts";
-import { currentMembers } from "../../../src/cli/setup/autojoin/resizer.ts";
+import { Group } from "../../../src/cli/setup/autojoin/group.ts";
+import { currentMembers, Resizer } from "../../../src/cli/setup/autojoin/resizer.ts";
 import { LocalMember } from "../../../src/cli/setup/localMember.ts";
 import { runSetup } from "../../../src/cli/setup/run.ts";
+import { parseSetupLine } from "../../../src/cli/setup/setupLine.ts";
 import { fieldsOf, listOf } from "../../../src/server/enrollment/protocol.ts";
 import { ready, SetupHost, succeeds, timeoutMs } from "../../support/setupHost.ts";
 
@@ -52,10 +54,8 @@ test("containers form one cluster, replace a lost volume and follow the size", a
   assert.match(first.output, /Replacing the lost member/);
   assert.deepEqual(await membership(), formed);
 
-  // Member 2 cannot leave by itself, and member 1 does so when it is stopped.
+  // Member 1 is stopped by a scale-down, but can leave only after member 0 has removed member 2.
   await hosts[2].kill();
-  writeFileSync(join(shared, "size"), "2");
-  await prints(first, /removed member/);
   writeFileSync(join(shared, "size"), "1");
   process.kill(second.pid, "SIGTERM");
   await succeeds(second);
@@ -64,6 +64,22 @@ test("containers form one cluster, replace a lost volume and follow the size", a
   writeFileSync(join(shared, "size"), "2");
   assert.match((await ready(start(1))).output, /Deleting the data of the member that was removed/);
   assert.deepEqual(await membership(), { ...formed, names: ["m0", "m1"] });
+});
+
+test("a surplus member that is running does not delay the removal of one that is down", async () => {
+  const line = "--hosts m{} --advertise m0 --shared-dir d --size 1".split(" ");
+  const group = new Group(parseSetupLine("autojoin", line, {}).settings);
+  group.platform.size = async () => 1;
+  const members = [0, 1, 2].map((n) => ({ id: `${n}`, peerUrls: [`https://m${n}:2380`] }));
+  const removed: unknown[] = [];
+  const local = new LocalMember(tempDir());
+  local.request = async (operation, body) => {
+    if (body?.id === "1") throw new Error("it is still running");
+    if (operation === "remove-stopped") removed.push(body?.id);
+    return { members };
+  };
+  await assert.rejects(new Resizer(local, group).check(), AggregateError);
+  assert.deepEqual(removed, ["2"]);
 });
 
 test("the coordination port responds only to a caller with the same secret", async () => {

@@ -33,7 +33,7 @@ export class Resizer {
   async run(): Promise<void> {
     for (;;) {
       await sleep(checkIntervalMs, undefined, { ref: false });
-      await this.#check().then(
+      await this.check().then(
         () => {
           this.#lastWarning = "";
         },
@@ -63,7 +63,7 @@ export class Resizer {
     }
   }
 
-  async #check(): Promise<void> {
+  async check(): Promise<void> {
     const [local, group] = [this.#local, this.#group];
     // The size is read last, so that it is never older than a member that a scale-up added.
     const listed = await local.request("members").catch(() => undefined);
@@ -72,12 +72,14 @@ export class Resizer {
     const size = await group.platform.size();
     if (isExcluded(group.ordinal, size)) return void (await local.request("leave"));
     await local.request("health").catch(() => this.#stopIfRemoved(size));
+    const errors: unknown[] = [];
     for (const { id, ordinal } of group.membersIn(listed)) {
-      // The size may have changed during an earlier removal. A running member leaves by itself.
-      if (isExcluded(ordinal, size) && isExcluded(ordinal, await group.platform.size())) {
-        await local.request("remove-stopped", { id });
-      }
+      // The size may have changed during an earlier removal.
+      if (!isExcluded(ordinal, size) || !isExcluded(ordinal, await group.platform.size())) continue;
+      // A running member is rejected here. It leaves by itself, once those that are down are gone.
+      await local.request("remove-stopped", { id }).catch((error) => errors.push(error));
     }
+    if (errors.length > 0) throw new AggregateError(errors);
   }
 
   /** Peers cannot report a removal to a member whose CAs they no longer trust. */
