@@ -76,6 +76,10 @@ export class Cluster {
     return this.#settings.endpoints;
   }
 
+  get usesTls(): boolean {
+    return [...this.#parsed.values()].some((endpoint) => endpoint?.isSecure);
+  }
+
   /** Starts to connect on first use. */
   get channel(): Channel {
     this.#channel ??= this.#openChannel();

@@ -378,6 +378,12 @@ export const commands: CommandTable = {
     example: "txn --interactive",
     load: async () => (await import("./commands/txn.ts")).txn,
   },
+  ui: {
+    usage: "",
+    summary: "Serve the dashboard on this machine",
+    example: "ui --port=8379",
+    load: async () => (await import("./commands/ui.ts")).ui,
+  },
   "user add": {
     usage: "<user>",
     summary: "Create a user",

@@ -13,7 +13,7 @@ export interface OwnCall {
   readonly input?: string;
   readonly environment?: Readonly<Record<string, string>>;
   /** Called before each output. */
-  readonly onWrite?: () => void;
+  readonly onWrite?: (output: string | Uint8Array) => void;
   /** Called after each error or warning. */
   readonly onError?: () => void;
   /** Replaces the programs that the command runs. */
@@ -44,7 +44,7 @@ export async function ownCtl({
       input: bytes(),
       isTerminal: false,
       write: (output) => {
-        onWrite?.();
+        onWrite?.(output);
         stdout.push(Buffer.from(output));
       },
       writeError: (text) => {

@@ -34,7 +34,7 @@ export async function runSetup(
   if (args.some((arg) => /^--?(h|help)$/.test(arg))) {
     const { summary, flags } = setupCommands[name];
     const more = runsMember(name)
-      ? "\nOther flags are passed to the server; see quorlet --help.\n"
+      ? "\nOther flags are passed to the server; see quorlet serve --help.\n"
       : "";
     process.stdout.write(
       `${summary}.\n\nUsage: ${usage(name)}\n\n${flagSection("Flags", flags)}${more}`,

@@ -62,7 +62,7 @@ export class TrustController {
     await store.merge();
     const { certificates, names } = store.state;
     if (certificates.filter((one) => one.revoked).length + names.length >= certificateRecordsMax) {
-      const message = `the cluster has ${certificateRecordsMax} revocations, which is the limit: run quorlet ca rotate`;
+      const message = `the cluster has ${certificateRecordsMax} revocations, which is the limit: run quorlet ca rotate --data-dir DIR`;
       throw new EnrollmentError(Status.conflict, message);
     }
     const generation = generationOf(store.state);

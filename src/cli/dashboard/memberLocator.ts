@@ -1,0 +1,72 @@
+// Finds a working address of a member, among the given endpoints and the advertised client URLs.
+import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { type ActivitySample, type Hello, inspectPath } from "../../server/inspect/protocol.ts";
+import type { Id } from "../../server/inspect/scene.ts";
+import type { Cluster } from "../cluster.ts";
+
+export interface LocatedMember {
+  readonly connection: Cluster;
+  readonly hello: Hello;
+}
+
+export class MemberLocator {
+  readonly #cluster: Cluster;
+  readonly #connections = new Map<string, Cluster>();
+  #advertised: readonly { readonly id: Id; readonly url: string }[] = [];
+  #applied = 0;
+  #clusterId: string | undefined;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  /**
+   * @param id undefined for any member.
+   * @throws {EtcdError} with the error of each address.
+   */
+  async locate(id: Id | undefined): Promise<LocatedMember> {
+    const advertised = this.#advertised.filter((one) => id === undefined || one.id === id);
+    const urls = new Set([...this.#cluster.endpoints, ...advertised.map(({ url }) => url)]);
+    try {
+      return await Promise.any([...urls].map((url) => this.#greet(url, id)));
+    } catch (error) {
+      const messages = (error as AggregateError).errors.map(({ message }: Error) => message);
+      throw new EtcdError(StatusCode.unavailable, [...new Set(messages)].join("; "));
+    }
+  }
+
+  /** Adopts the newest member list, and disconnects from addresses that are no longer in it. */
+  onSample({ roster, raft }: ActivitySample): void {
+    if (raft.applied < this.#applied) return;
+    this.#applied = raft.applied;
+    this.#advertised = roster
+      .flatMap(({ id, clientUrls }) => clientUrls.map((url) => ({ id, url })))
+      // Credentials that the user sends over TLS must never be sent without it.
+      .filter(({ url }) => url.startsWith("https:") || !this.#cluster.usesTls);
+    const urls = new Set([...this.#cluster.endpoints, ...this.#advertised.map(({ url }) => url)]);
+    for (const [url, connection] of this.#connections) {
+      if (urls.has(url)) continue;
+      connection.close();
+      this.#connections.delete(url);
+    }
+  }
+
+  close(): void {
+    for (const connection of this.#connections.values()) connection.close();
+  }
+
+  async #greet(url: string, id: Id | undefined): Promise<LocatedMember> {
+    const connection = this.#connections.get(url) ?? this.#cluster.at(url);
+    this.#connections.set(url, connection);
+    const response = await connection.call(inspectPath("Hello"), utf8Bytes("{}")).catch((error) => {
+      if (error?.code !== StatusCode.unimplemented) throw error;
+      throw new Error(`${url} runs etcd or a release of Quorlet without quorlet ui`);
+    });
+    const hello: Hello = JSON.parse(utf8Text(response));
+    this.#clusterId ??= hello.clusterId;
+    if (hello.clusterId !== this.#clusterId) throw new Error(`${url} leads to another cluster`);
+    if (id !== undefined && hello.id !== id) throw new Error(`${url} leads to another member`);
+    return { connection, hello };
+  }
+}
