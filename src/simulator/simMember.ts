@@ -36,7 +36,11 @@ import type { World } from "./world.ts";
 const watchProgressMs = 700;
 
 /** Every range has steps, between which others write. */
-const readBounds = { keysAtOnce: 1, bytesAtOnce: 1_000, step: { keys: 2, rows: 1, bytes: 1_000 } };
+const readBounds = {
+  singleStepKeysMax: 1,
+  singleStepBytesMax: 1_000,
+  step: { keys: 2, rows: 1, bytes: 1_000 },
+};
 
 export interface SimMemberParts {
   readonly id: MemberId;
@@ -433,5 +437,5 @@ export class SimMember implements EventOwner {
 /** Small steps give many crash points, but a slow store must still finish. */
 function longDeletesOf({ longDeleteKeysMin, disk }: SeedConfig): LongDeleteBounds {
   const batchRowsMax = Math.max(8, disk.storeUsMax / 10_000);
-  return { keysMin: longDeleteKeysMin, stepKeys: 1, batchRowsMax };
+  return { keysMin: longDeleteKeysMin, keysPerStep: 1, batchRowsMax };
 }

@@ -69,7 +69,7 @@ async function beginWithDirectory(file: string, wanted: EtcdImport): Promise<num
   try {
     const database = new BoltFile(opened);
     await opened.checkIntegrity(onProgress);
-    const { lastEntry, compacted, swept } = etcdMetaOf(database);
+    const { lastEntry, compacted, sweptRevision: swept } = etcdMetaOf(database);
     const logFolder = path.join(source, "member", "wal");
     const log = existsSync(logFolder) ? new EtcdLog(logFolder, lastEntry) : undefined;
     const count = log?.count ?? 0;

@@ -100,15 +100,15 @@ export class Applier {
    * Which check applies to a simple put. A permission check needs only its key, other gates the
    * whole request.
    */
-  #gateOfPlain: "none" | "permission" | "all" = "none";
+  #plainPutCheck: "none" | "permission" | "all" = "none";
   readonly #counters: ApplyCounters;
   readonly #times: ApplyTimes | undefined;
   readonly #readBounds: ReadBounds;
-  readonly #plain = new PlainPut();
+  readonly #plainPut = new PlainPut();
   #applied: LogIndex;
   #term: Term;
 
-  readonly #stage: StageRow = (table, key, value) => this.store.stage(table, key, value);
+  readonly #stageRow: StageRow = (table, key, value) => this.store.stage(table, key, value);
 
   private constructor(
     store: Store,
@@ -271,8 +271,8 @@ export class Applier {
   ): Outcome | undefined {
     if (
       kind === CommandKind.put &&
-      this.#gateOfPlain !== "all" &&
-      this.#plain.read(data, from, to)
+      this.#plainPutCheck !== "all" &&
+      this.#plainPut.read(data, from, to)
     ) {
       const outcome = this.#putPlain(wanted);
       this.#counters.note(kind, outcome, 0);
@@ -285,19 +285,19 @@ export class Applier {
   }
 
   #putPlain(wanted: boolean): Outcome | undefined {
-    if (this.#gateOfPlain === "permission") {
-      const { bytes, from, to } = this.#plain.key;
+    if (this.#plainPutCheck === "permission") {
+      const { bytes, from, to } = this.#plainPut.key;
       const rejection = this.#permission.access.writeKey(latin1Of(bytes, from, to));
       if (rejection !== undefined) return rejected(rejection);
     }
-    return putPlain(this.store, this.#plain, wanted);
+    return putPlain(this.store, this.#plainPut, wanted);
   }
 
   /** Applies the entry that changed raft's membership to `membership`. */
   applyMembership(entry: Entry, change: ChangeContext & { readonly membership: Membership }): void {
     if (!this.#advance(entry)) return;
     const { index } = entry;
-    this.members.apply({ index, membership: change.membership }, change, this.#stage);
+    this.members.apply({ index, membership: change.membership }, change, this.#stageRow);
   }
 
   /** Records an entry that does not concern the state machine. */
@@ -311,7 +311,7 @@ export class Applier {
    */
   takeBatch(): EngineBatch | undefined {
     this.#origins.takeChanged((key, value) => this.store.stage(Table.meta, key, value));
-    this.members.takeChanged(this.#stage);
+    this.members.takeChanged(this.#stageRow);
     const applied = { index: this.#applied, term: this.#term };
     return this.store.takeBatch(applied, { hasUsers: this.auth.isUsed });
   }
@@ -466,7 +466,7 @@ export class Applier {
   #publish(body: Uint8Array): Outcome {
     const member = decodeAttributes(body);
     if (member === undefined) return rejected(errMalformed("not a member's attributes"));
-    const known = this.members.publish(member, this.#stage);
+    const known = this.members.publish(member, this.#stageRow);
     const { revision } = this;
     return known ? { kind: "memberPublished", revision } : rejected(errMemberNotFound);
   }
@@ -481,7 +481,7 @@ export class Applier {
       ? this.#permission.rejection({ kind: "alarm", isReadOnly })
       : undefined;
     if (error !== undefined) return rejected(error);
-    const alarms = this.alarms.apply(request, this.#stage);
+    const alarms = this.alarms.apply(request, this.#stageRow);
     if (alarms instanceof EtcdError) return rejected(alarms);
     this.#renewGates();
     return { kind: "alarm", revision: this.revision, alarms };
@@ -489,7 +489,7 @@ export class Applier {
 
   #changeDowngrade(request: DowngradeRequest | Malformed): Outcome {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
-    const error = this.#downgrade.apply(request, this.#stage);
+    const error = this.#downgrade.apply(request, this.#stageRow);
     return error === undefined ? { kind: "downgrade", revision: this.revision } : rejected(error);
   }
 
@@ -500,7 +500,7 @@ export class Applier {
     const isOfToken = change.kind === "logIn" || change.kind === "renew";
     const error =
       (isOfToken ? undefined : this.#permission.access.root()) ??
-      this.auth.apply(change, this.#stage);
+      this.auth.apply(change, this.#stageRow);
     if (error !== undefined) return rejected(error);
     this.#renewGates();
     return { kind: "auth", revision: this.revision, index: this.#applied };
@@ -510,7 +510,7 @@ export class Applier {
     this.#gates = this.#gatesNow();
     const [first, second] = this.#gates;
     const isPermissionAlone = first === this.#permission && second === undefined;
-    this.#gateOfPlain = first === undefined ? "none" : isPermissionAlone ? "permission" : "all";
+    this.#plainPutCheck = first === undefined ? "none" : isPermissionAlone ? "permission" : "all";
   }
 
   #gatesNow(): readonly Gate[] {

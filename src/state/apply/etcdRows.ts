@@ -59,7 +59,7 @@ export interface EtcdMeta {
   /** -1 if it was never compacted. */
   readonly compacted: number;
   /** The last compaction whose rows are gone; -1 if there is none. */
-  readonly swept: number;
+  readonly sweptRevision: number;
 }
 
 /** @throws {BoltFileError} */
@@ -74,7 +74,7 @@ export function etcdMetaOf(file: BoltFile): EtcdMeta {
       else if (text === "finishedCompactRev") swept = integerOf(value, 0);
     }
   }
-  return { lastEntry, compacted: Math.max(scheduled, swept), swept };
+  return { lastEntry, compacted: Math.max(scheduled, swept), sweptRevision: swept };
 }
 
 export class EtcdRows {
@@ -87,7 +87,7 @@ export class EtcdRows {
   #revision = 1;
   #digest = 0;
   /** Of the leases and alarms. */
-  #namesDigest = 0;
+  #leaseAndAlarmDigest = 0;
   #isAuthEnabled = false;
   #authRevision = firstAuthRevision;
 
@@ -109,7 +109,7 @@ export class EtcdRows {
    */
   get fingerprint(): string {
     const facts = [this.#meta.compacted, this.#isAuthEnabled, this.#authRevision];
-    const bytes = utf8Bytes(`${facts} ${this.#namesDigest}`);
+    const bytes = utf8Bytes(`${facts} ${this.#leaseAndAlarmDigest}`);
     return `${this.#revision}-${crc32c(bytes, 0, bytes.length, this.#digest).toString(16)}`;
   }
 
@@ -133,7 +133,7 @@ export class EtcdRows {
   #rowOf(bucket: string, entry: BoltEntry): TableRow | undefined {
     const { key, value } = entry;
     if (bucket === "lease" || bucket === "alarm") {
-      this.#namesDigest = crc32c(key, 0, key.length, this.#namesDigest);
+      this.#leaseAndAlarmDigest = crc32c(key, 0, key.length, this.#leaseAndAlarmDigest);
     }
     switch (bucket) {
       case "key":
@@ -237,7 +237,7 @@ export class EtcdRows {
         revision: this.#revision,
         compacted,
         // The member removes the rest after its start.
-        swept: this.#meta.swept,
+        swept: this.#meta.sweptRevision,
         digest: this.#digest | 0,
         hasUsers,
         isAhead: false,

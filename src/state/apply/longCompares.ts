@@ -43,7 +43,7 @@ export function hasLongCompares(store: Store, request: TxnRequest, bounds: ReadB
   for (const guard of guards) {
     const { all, dead } = store.read.countDead(keyRange(guard.key, guard.rangeEnd));
     keys += all;
-    if (keys >= bounds.keysAtOnce) return true;
+    if (keys >= bounds.singleStepKeysMax) return true;
     if (readsRows(guard)) rows += all - dead;
   }
   if (rows <= rowsPerStep) return false;
@@ -51,7 +51,7 @@ export function hasLongCompares(store: Store, request: TxnRequest, bounds: ReadB
   let bytes = 0;
   const fits = (version: KeyVersion): boolean => {
     bytes += store.read.rowOf(version).length;
-    return bytes <= bounds.bytesAtOnce;
+    return bytes <= bounds.singleStepBytesMax;
   };
   return guards
     .filter(readsRows)
@@ -120,38 +120,38 @@ class Scan {
   readonly #store: Store;
   readonly #guard: Compare;
   readonly #interval: Interval;
-  readonly #failed = new Set<string>();
-  #hasMoreFailed = false;
-  #next: string | undefined;
+  readonly #failedKeys = new Set<string>();
+  #hasMoreFailedKeys = false;
+  #nextKey: string | undefined;
 
   constructor(store: Store, guard: Compare) {
     this.#store = store;
     this.#guard = guard;
     this.#interval = intervalOf(guard);
-    this.#next = this.#interval.from;
+    this.#nextKey = this.#interval.from;
   }
 
   get isDone(): boolean {
-    return this.#next === undefined || this.#hasMoreFailed;
+    return this.#nextKey === undefined || this.#hasMoreFailedKeys;
   }
 
   get compareResult(): CompareResult {
-    return { failed: [...this.#failed].map(fromLatin1), isComplete: !this.#hasMoreFailed };
+    return { failed: [...this.#failedKeys].map(fromLatin1), isComplete: !this.#hasMoreFailedKeys };
   }
 
   advance(left: StepBudget): void {
-    if (this.#next === undefined) return;
-    const from = fromLatin1(this.#next);
+    if (this.#nextKey === undefined) return;
+    const from = fromLatin1(this.#nextKey);
     const { to } = keyRange(this.#guard.key, this.#guard.rangeEnd);
-    this.#next = undefined;
+    this.#nextKey = undefined;
     this.#store.read.visitVersions({ from, to }, (key, version) => {
       if (isSpent(left)) {
-        this.#next = key();
+        this.#nextKey = key();
         return false;
       }
       left.keys--;
       if (version !== undefined && !this.#passes(version, left)) this.#fail(key());
-      return !this.#hasMoreFailed;
+      return !this.#hasMoreFailedKeys;
     });
   }
 
@@ -159,7 +159,7 @@ class Scan {
     if (!isWithin(key, this.#interval)) return;
     const version = this.#store.read.version(fromLatin1(key));
     if (version === undefined || holdsFor(this.#store, this.#guard, version))
-      this.#failed.delete(key);
+      this.#failedKeys.delete(key);
     else this.#fail(key);
   }
 
@@ -172,7 +172,7 @@ class Scan {
   }
 
   #fail(key: string): void {
-    if (this.#failed.size < failedKeysMax) this.#failed.add(key);
-    else if (!this.#failed.has(key)) this.#hasMoreFailed = true;
+    if (this.#failedKeys.size < failedKeysMax) this.#failedKeys.add(key);
+    else if (!this.#failedKeys.has(key)) this.#hasMoreFailedKeys = true;
   }
 }

@@ -74,12 +74,13 @@ export function beginRange(
   const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), step: bounds.step };
   if (request.rangeEnd.length === 0)
     return range(store, request, new ResponseBytes(parts.bytesMax));
-  if (keysToScan(store, request) >= bounds.keysAtOnce) return startLongRange(store, request, parts);
+  if (keysToScan(store, request) >= bounds.singleStepKeysMax)
+    return startLongRange(store, request, parts);
   const responseBytes = bytesOfAttempt(parts.bytesMax, bounds);
   try {
     return range(store, request, responseBytes);
   } catch (error) {
-    if (!responseBytes.isOver || parts.bytesMax <= bounds.bytesAtOnce) throw error;
+    if (!responseBytes.isOver || parts.bytesMax <= bounds.singleStepBytesMax) throw error;
     return startLongRange(store, request, parts);
   }
 }

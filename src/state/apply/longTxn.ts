@@ -64,14 +64,14 @@ export function beginTxn(
 ): TxnOutcome | LongTxn {
   const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), step: bounds.step };
   const isLong =
-    txnKeysToScan(store, request) >= bounds.keysAtOnce ||
+    txnKeysToScan(store, request) >= bounds.singleStepKeysMax ||
     (mayHaveLongCompares(request) && hasLongCompares(store, request, bounds));
   if (isLong) return taskOf(request, parts);
   const responseBytes = bytesOfAttempt(parts.bytesMax, bounds);
   try {
     return readTxn(store, request, responseBytes);
   } catch (error) {
-    if (!responseBytes.isOver || parts.bytesMax <= bounds.bytesAtOnce) throw error;
+    if (!responseBytes.isOver || parts.bytesMax <= bounds.singleStepBytesMax) throw error;
     return taskOf(request, parts);
   }
 }

@@ -16,10 +16,10 @@ export class PermissionGate implements Gate {
   readonly #lessor: Lessor;
   readonly #anonymousAccess: Access;
   /** By the caller's encoded head in the log, without the kind of the command. */
-  readonly #known = new Map<string, Access>();
+  readonly #accessByCaller = new Map<string, Access>();
   #access: Access;
   /** Consecutive commands mostly have one caller, who is then found without a new string. */
-  #lastHead = "";
+  #lastCallerHeader = "";
   #lastAccess: Access;
 
   constructor(state: AuthState, lessor: Lessor) {
@@ -35,11 +35,12 @@ export class PermissionGate implements Gate {
    * @param from start of the command's head, which ends before `to`.
    */
   enter(data: Uint8Array, from: number, to: number): void {
-    if (!equalsLatin1(this.#lastHead, data, from + 1, to)) {
+    if (!equalsLatin1(this.#lastCallerHeader, data, from + 1, to)) {
       const head = latin1Of(data, from + 1, to);
-      this.#lastHead = head;
+      this.#lastCallerHeader = head;
       this.#lastAccess =
-        this.#known.get(head) ?? this.#cacheAccess(head, readAuthenticated(data, from).caller);
+        this.#accessByCaller.get(head) ??
+        this.#cacheAccess(head, readAuthenticated(data, from).caller);
     }
     this.#access = this.#lastAccess;
   }
@@ -51,8 +52,8 @@ export class PermissionGate implements Gate {
 
   #cacheAccess(head: string, caller: Caller): Access {
     const access = this.#accessOf(caller);
-    if (this.#known.size >= callersMax) this.#known.clear();
-    this.#known.set(head, access);
+    if (this.#accessByCaller.size >= callersMax) this.#accessByCaller.clear();
+    this.#accessByCaller.set(head, access);
     return access;
   }
 

@@ -10,19 +10,22 @@ export interface ReadBounds {
    * Reads that visit fewer keys than this, including deleted ones, are done at once, unless they
    * return many bytes.
    */
-  readonly keysAtOnce: number;
+  readonly singleStepKeysMax: number;
   /** A read that exceeds this starts again in steps. */
-  readonly bytesAtOnce: number;
+  readonly singleStepBytesMax: number;
   readonly step: StepBounds;
 }
 
 /** A step takes about a millisecond; a put beside it waits for one in each of its turns. */
 export const defaultReadBounds: ReadBounds = {
-  keysAtOnce: 2_048,
-  bytesAtOnce: 2 * partBytesMin,
+  singleStepKeysMax: 2_048,
+  singleStepBytesMax: 2 * partBytesMin,
   step: { keys: 1_024, rows: 256, bytes: partBytesMin },
 };
 
 /** Measures a read that is tried at once, for a response of at most `bytesMax`. */
-export const bytesOfAttempt = (bytesMax: number, { bytesAtOnce }: ReadBounds): ResponseBytes =>
-  bytesMax <= bytesAtOnce ? new ResponseBytes(bytesMax) : new ReadBytes(bytesAtOnce);
+export const bytesOfAttempt = (
+  bytesMax: number,
+  { singleStepBytesMax }: ReadBounds,
+): ResponseBytes =>
+  bytesMax <= singleStepBytesMax ? new ResponseBytes(bytesMax) : new ReadBytes(singleStepBytesMax);

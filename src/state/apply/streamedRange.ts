@@ -14,7 +14,7 @@ interface StartedRange {
   readonly store: Store;
   readonly steps: RangeSteps;
   /** The revision that all parts show. */
-  readonly at: number;
+  readonly readRevision: number;
   readonly revision: number;
 }
 
@@ -36,7 +36,7 @@ export class StreamedRange {
    */
   step(store: Store, bounds: StepBounds): RangePart {
     this.#started ??= this.#begin(store);
-    const { steps, at, revision, ...started } = this.#started;
+    const { steps, readRevision: at, revision, ...started } = this.#started;
     // A snapshot has replaced the store after parts of the old one were sent.
     if (store !== started.store) throw errLeaderChanged;
     if (at < store.compactedRevision) throw errCompacted;
@@ -51,6 +51,6 @@ export class StreamedRange {
     if (rejection !== undefined) throw rejection;
     const { revision } = store;
     const at = this.request.revision > 0 ? this.request.revision : revision;
-    return { store, steps: store.read.steps(this.request, at), at, revision };
+    return { store, steps: store.read.steps(this.request, at), readRevision: at, revision };
   }
 }

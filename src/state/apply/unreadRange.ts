@@ -14,16 +14,16 @@ export class UnreadRange implements RangeOutcome, Unread {
   readonly rows: Uint8Array[] = [];
   readonly #store: Store;
   readonly #steps: RangeSteps;
-  readonly #stepKeys: number;
+  readonly #keysPerStep: number;
   #release: (() => void) | undefined;
 
   /** Call it within the transaction, after the request's revision was checked. */
-  constructor(store: Store, request: RangeRequest, stepKeys: number) {
+  constructor(store: Store, request: RangeRequest, keysPerStep: number) {
     const { read, write } = store;
     const isOfNow = request.revision <= 0;
     this.revision = store.revision;
     this.#store = store;
-    this.#stepKeys = stepKeys;
+    this.#keysPerStep = keysPerStep;
     this.#release = store.hold(isOfNow ? write.before : request.revision);
     this.#steps = isOfNow
       ? read.steps(request, store.revision, write.changed ? write.nextSub : undefined)
@@ -50,7 +50,7 @@ export class UnreadRange implements RangeOutcome, Unread {
   read(rowsMax: number, bytesMax: number): number {
     if (this.#store.isReplaced) throw errTimeoutLeaderFail;
     const from = this.rows.length;
-    const bounds = { keys: this.#stepKeys, rows: rowsMax, bytes: bytesMax };
+    const bounds = { keys: this.#keysPerStep, rows: rowsMax, bytes: bytesMax };
     if (!this.#steps.step(bounds, this.rows)) this.close();
     return totalBytes(this.rows.slice(from));
   }

@@ -138,7 +138,7 @@ export class AuthState implements AuthTables {
     const stageToken: StageToken = (hash, token) =>
       stage(Table.auth, tokenKey(hash), token && tokenRow(token));
     for (const [name, user] of users) {
-      if (name === edit.loggedOut || !this.#users.has(name)) {
+      if (name === edit.loggedOutUser || !this.#users.has(name)) {
         replace(this.#passwordRevisions, name, user && this.#revision + 1);
       }
       replace(this.#users, name, user);
@@ -149,7 +149,7 @@ export class AuthState implements AuthTables {
       stage(Table.auth, roleKey(name), role && roleRow(role));
     }
     if (edit.token !== undefined) this.#tokens.apply(edit.token, stageToken);
-    if (edit.loggedOut !== undefined) this.#tokens.drop(edit.loggedOut, stageToken);
+    if (edit.loggedOutUser !== undefined) this.#tokens.drop(edit.loggedOutUser, stageToken);
     const isOff = this.#isEnabled && !isEnabled;
     if (isOff) this.#tokens.drop(undefined, stageToken);
     // As in etcd, enabling authentication does not change the revision.

@@ -49,7 +49,7 @@ export interface Edit {
   readonly users?: readonly (readonly [string, User | undefined])[];
   readonly roles?: readonly (readonly [string, Role | undefined])[];
   /** User whose tokens become invalid. */
-  readonly loggedOut?: string;
+  readonly loggedOutUser?: string;
   readonly token?: TokenChange;
 }
 
@@ -106,7 +106,7 @@ function addUser(
 function deleteUser({ isEnabled, users }: AuthTables, name: string): Edit | EtcdError {
   if (isEnabled && name === rootName) return errInvalidAuthManagement;
   if (!users.has(name)) return errUserNotFound;
-  return { users: [[name, undefined]], loggedOut: name };
+  return { users: [[name, undefined]], loggedOutUser: name };
 }
 
 /** A user without a password stays without one. */
@@ -118,7 +118,7 @@ function changePassword(
   const user = users.get(name);
   if (user === undefined) return errUserNotFound;
   const changed = user.hasNoPassword ? user : { ...user, passwordHash };
-  return { users: [[name, changed]], loggedOut: name };
+  return { users: [[name, changed]], loggedOutUser: name };
 }
 
 interface RoleOfUser {

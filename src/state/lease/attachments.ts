@@ -20,7 +20,7 @@ const pageMask = pageSlots - 1;
 export class Attachments<Lease extends Holder> {
   readonly #pages = new Map<number, Page<Lease>>();
   /** The last page that became empty, so that a key that comes and goes allocates nothing. */
-  #spare: Page<Lease> | undefined;
+  #sparePage: Page<Lease> | undefined;
   count = 0;
 
   leaseOf(slot: number): Lease | undefined {
@@ -53,18 +53,18 @@ export class Attachments<Lease extends Holder> {
     this.count--;
     if (--page.count > 0) return;
     this.#pages.delete(slot >>> pageBits);
-    this.#spare = page;
+    this.#sparePage = page;
   }
 
   #pageOf(slot: number): Page<Lease> {
     const found = this.#pages.get(slot >>> pageBits);
     if (found !== undefined) return found;
-    const page = this.#spare ?? {
+    const page = this.#sparePage ?? {
       leases: new Array<Lease | undefined>(pageSlots).fill(undefined),
       positions: new Array<number>(pageSlots).fill(0),
       count: 0,
     };
-    this.#spare = undefined;
+    this.#sparePage = undefined;
     this.#pages.set(slot >>> pageBits, page);
     return page;
   }

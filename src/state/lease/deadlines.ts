@@ -7,9 +7,9 @@ interface Slot {
   readonly id: LeaseId;
   endMs: number;
   /** Sort key of the heap; never later than `endMs`. */
-  heapMs: number;
+  heapKeyMs: number;
   /** Index in the heap; `taken` after the lease was reported as due. */
-  place: number;
+  heapIndex: number;
 }
 
 const taken = -1;
@@ -30,14 +30,14 @@ export class Deadlines {
   set(id: LeaseId, endMs: number): void {
     const slot = this.#slots.get(id);
     if (slot === undefined) {
-      const added = { id, endMs, heapMs: endMs, place: taken };
+      const added = { id, endMs, heapKeyMs: endMs, heapIndex: taken };
       this.#slots.set(id, added);
       this.#push(added);
       return;
     }
     slot.endMs = endMs;
-    if (slot.place === taken || endMs >= slot.heapMs) return;
-    slot.heapMs = endMs;
+    if (slot.heapIndex === taken || endMs >= slot.heapKeyMs) return;
+    slot.heapKeyMs = endMs;
     this.#rise(slot);
   }
 
@@ -45,7 +45,7 @@ export class Deadlines {
     const slot = this.#slots.get(id);
     if (slot === undefined) return;
     this.#slots.delete(id);
-    if (slot.place !== taken) this.#removeFromHeap(slot);
+    if (slot.heapIndex !== taken) this.#removeFromHeap(slot);
   }
 
   /**
@@ -56,9 +56,9 @@ export class Deadlines {
   takeDue(nowMs: number, countMax: number): LeaseId[] {
     const due: LeaseId[] = [];
     for (let first = this.#heap[0]; first !== undefined; first = this.#heap[0]) {
-      if (first.heapMs > nowMs || due.length >= countMax) break;
-      if (first.endMs > first.heapMs) {
-        first.heapMs = first.endMs;
+      if (first.heapKeyMs > nowMs || due.length >= countMax) break;
+      if (first.endMs > first.heapKeyMs) {
+        first.heapKeyMs = first.endMs;
         this.#sink(first);
       } else {
         this.#removeFromHeap(first);
@@ -74,51 +74,51 @@ export class Deadlines {
    */
   reinsert(id: LeaseId): void {
     const slot = this.#slots.get(id);
-    if (slot === undefined || slot.place !== taken) return;
-    slot.heapMs = slot.endMs;
+    if (slot === undefined || slot.heapIndex !== taken) return;
+    slot.heapKeyMs = slot.endMs;
     this.#push(slot);
   }
 
   #push(slot: Slot): void {
-    slot.place = this.#heap.length;
+    slot.heapIndex = this.#heap.length;
     this.#heap.push(slot);
     this.#rise(slot);
   }
 
   #removeFromHeap(slot: Slot): void {
-    const { place } = slot;
-    slot.place = taken;
+    const { heapIndex: place } = slot;
+    slot.heapIndex = taken;
     const last = this.#heap.pop();
     if (last === undefined || last === slot) return;
-    last.place = place;
+    last.heapIndex = place;
     this.#heap[place] = last;
     this.#rise(last);
     this.#sink(last);
   }
 
   #rise(slot: Slot): void {
-    while (slot.place > 0) {
-      const parent = this.#heap[(slot.place - 1) >> 1];
-      if (parent === undefined || parent.heapMs <= slot.heapMs) return;
+    while (slot.heapIndex > 0) {
+      const parent = this.#heap[(slot.heapIndex - 1) >> 1];
+      if (parent === undefined || parent.heapKeyMs <= slot.heapKeyMs) return;
       this.#swap(parent, slot);
     }
   }
 
   #sink(slot: Slot): void {
     for (;;) {
-      const left = this.#heap[2 * slot.place + 1];
-      const right = this.#heap[2 * slot.place + 2];
-      const child = right !== undefined && left && right.heapMs < left.heapMs ? right : left;
-      if (child === undefined || child.heapMs >= slot.heapMs) return;
+      const left = this.#heap[2 * slot.heapIndex + 1];
+      const right = this.#heap[2 * slot.heapIndex + 2];
+      const child = right !== undefined && left && right.heapKeyMs < left.heapKeyMs ? right : left;
+      if (child === undefined || child.heapKeyMs >= slot.heapKeyMs) return;
       this.#swap(slot, child);
     }
   }
 
   #swap(upper: Slot, lower: Slot): void {
-    const { place } = upper;
-    upper.place = lower.place;
-    lower.place = place;
-    this.#heap[upper.place] = upper;
-    this.#heap[lower.place] = lower;
+    const { heapIndex: place } = upper;
+    upper.heapIndex = lower.heapIndex;
+    lower.heapIndex = place;
+    this.#heap[upper.heapIndex] = upper;
+    this.#heap[lower.heapIndex] = lower;
   }
 }

@@ -23,9 +23,9 @@ interface Dropped {
 export class Compaction {
   readonly #state: StoreState;
   #dropped: Dropped[] = [];
-  readonly #dead = new DeadRows();
+  readonly #deadRows = new DeadRows();
   /** Compacted revision of the present pass; undefined between passes. */
-  #pass: number | undefined = undefined;
+  #passRevision: number | undefined = undefined;
   /** The pass continues with the first key at or above this. */
   #cursor = emptyBytes;
 
@@ -59,20 +59,20 @@ export class Compaction {
   step(unitsMax: number): boolean {
     const state = this.#state;
     if (this.done) return false;
-    this.#pass ??= this.#begin();
-    if (this.#pass === undefined || !state.mayRemove(this.#pass)) return false;
+    this.#passRevision ??= this.#begin();
+    if (this.#passRevision === undefined || !state.mayRemove(this.#passRevision)) return false;
     let units = this.#noteDropped(unitsMax);
     while (units < unitsMax && this.#dropped.length === 0) {
-      const visited = this.#visitKeys(unitsMax - units, this.#pass);
+      const visited = this.#visitKeys(unitsMax - units, this.#passRevision);
       if (visited === 0) break;
       units += visited + this.#noteDropped(unitsMax - units);
     }
     if (units >= unitsMax || this.#dropped.length > 0) return true;
     this.#deleteDead(unitsMax - units);
-    if (this.#dead.count > 0) return state.deletions.length < 2 * deletionsMax;
-    state.swept = this.#pass;
+    if (this.#deadRows.count > 0) return state.deletions.length < 2 * deletionsMax;
+    state.swept = this.#passRevision;
     state.dirty = true;
-    this.#pass = undefined;
+    this.#passRevision = undefined;
     return !this.done;
   }
 
@@ -97,7 +97,7 @@ export class Compaction {
       const dropped = this.#dropped.at(-1);
       if (dropped === undefined) break;
       const { pairs, next } = dropped;
-      this.#dead.add(pairs[next] ?? 0, pairs[next + 1] ?? 0);
+      this.#deadRows.add(pairs[next] ?? 0, pairs[next + 1] ?? 0);
       dropped.next += 2;
       if (dropped.next >= pairs.length) this.#dropped.pop();
     }
@@ -108,7 +108,7 @@ export class Compaction {
   #deleteDead(max: number): void {
     const { rows, deletions, counters } = this.#state;
     const capacity = deletionsMax - deletions.length / 2;
-    counters.compactedRows += this.#dead.take(Math.min(max, capacity), (main, sub) => {
+    counters.compactedRows += this.#deadRows.take(Math.min(max, capacity), (main, sub) => {
       if (!rows.recent.drop(main, sub)) deletions.push(main, sub);
     });
   }

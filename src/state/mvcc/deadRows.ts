@@ -22,16 +22,16 @@ interface OpenPage {
   readonly number: number;
   readonly page: Page;
   /** Names of the words of its other rows, ascending. */
-  readonly names: Float64Array;
+  readonly wordKeys: Float64Array;
   /** Position in the bits, and in the names. */
-  place: number;
+  position: number;
   next: number;
 }
 
 export class DeadRows {
   readonly #pages = new Map<number, Page>();
   #count = 0;
-  #open: OpenPage | undefined;
+  #openPage: OpenPage | undefined;
 
   get count(): number {
     return this.#count;
@@ -64,16 +64,16 @@ export class DeadRows {
   take(max: number, give: (main: number, sub: number) => void): number {
     let count = 0;
     while (count < max) {
-      const open = this.#open ?? this.#openNext();
+      const open = this.#openPage ?? this.#openNext();
       if (open === undefined) break;
-      const { page, place } = open;
+      const { page, position: place } = open;
       if (place === pageRevisions) {
         this.#pages.delete(open.number);
-        this.#open = undefined;
+        this.#openPage = undefined;
         continue;
       }
       const word = page.bits[place >>> 5] ?? 0;
-      const other = open.names[open.next];
+      const other = open.wordKeys[open.next];
       if ((word & (1 << (place & 31))) !== 0) {
         page.bits[place >>> 5] = word & ~(1 << (place & 31));
         give(open.number * pageRevisions + place, 0);
@@ -81,7 +81,7 @@ export class DeadRows {
       } else if (other !== undefined && Math.floor(other / two32) === place) {
         give(open.number * pageRevisions + place, takeSub(open, other));
         count++;
-      } else open.place = word === 0 && other === undefined ? (place | 31) + 1 : place + 1;
+      } else open.position = word === 0 && other === undefined ? (place | 31) + 1 : place + 1;
     }
     this.#count -= count;
     if (this.#count === 0) this.#close();
@@ -90,7 +90,7 @@ export class DeadRows {
 
   // Forget the open page, since rows added later may lie before its position.
   #close(): void {
-    this.#open = undefined;
+    this.#openPage = undefined;
     this.#pages.clear();
   }
 
@@ -99,8 +99,8 @@ export class DeadRows {
     const page = this.#pages.get(number);
     if (page === undefined) return undefined;
     const names = new Float64Array(page.others.keys()).sort();
-    this.#open = { number, page, names, place: 0, next: 0 };
-    return this.#open;
+    this.#openPage = { number, page, wordKeys: names, position: 0, next: 0 };
+    return this.#openPage;
   }
 }
 

@@ -12,9 +12,9 @@ export interface DeletedChunk {
   readonly slots: Uint32Array;
   readonly count: number;
   /** The deletion that has yet to mark the keys of this chunk. Until then, only dead keys may leave. */
-  ending: DeletedKeys | undefined;
+  pendingDeletion: DeletedKeys | undefined;
   /** Position of the first of those keys in that deletion. */
-  endingFrom: number;
+  offsetInDeletion: number;
 }
 
 export interface Marks {
@@ -29,9 +29,9 @@ export class DeletedKeys implements SlotList {
   readonly #marks: Marks;
   readonly #chunks: DeletedChunk[] = [];
   /** Position of the first key of each chunk. */
-  readonly #starts: number[] = [];
+  readonly #chunkOffsets: number[] = [];
   /** The chunks before this one are marked. */
-  #next = 0;
+  #nextChunkToMark = 0;
 
   constructor(length: number, marks: Marks) {
     this.#slots = new Uint32Array(length);
@@ -43,7 +43,7 @@ export class DeletedKeys implements SlotList {
   }
 
   get isMarked(): boolean {
-    return this.#next === this.#chunks.length;
+    return this.#nextChunkToMark === this.#chunks.length;
   }
 
   at(position: number): number {
@@ -59,38 +59,38 @@ export class DeletedKeys implements SlotList {
 
   /** Adds all living keys of a chunk, from this position on. */
   add(chunk: DeletedChunk, position: number): void {
-    chunk.ending = this;
-    chunk.endingFrom = position;
+    chunk.pendingDeletion = this;
+    chunk.offsetInDeletion = position;
     this.#chunks.push(chunk);
-    this.#starts.push(position);
+    this.#chunkOffsets.push(position);
   }
 
   markNext(chunksMax: number): void {
     for (let left = chunksMax; left > 0 && !this.isMarked; left--) {
-      const chunk = this.#chunks[this.#next++];
-      if (chunk?.ending === this) this.mark(chunk);
+      const chunk = this.#chunks[this.#nextChunkToMark++];
+      if (chunk?.pendingDeletion === this) this.mark(chunk);
     }
   }
 
   mark(chunk: DeletedChunk): void {
-    chunk.ending = undefined;
-    const { slots, count, endingFrom } = chunk;
-    let to = endingFrom;
+    chunk.pendingDeletion = undefined;
+    const { slots, count, offsetInDeletion } = chunk;
+    let to = offsetInDeletion;
     for (let i = 0; i < count; i++) {
       const slot = slots[i] ?? 0;
       if (this.#marks.existsUnlessMarked(slot)) this.#slots[to++] = slot;
     }
-    this.#marks.mark(this.#slots.subarray(endingFrom, to), endingFrom);
+    this.#marks.mark(this.#slots.subarray(offsetInDeletion, to), offsetInDeletion);
   }
 
   #markAt(position: number): void {
-    let [low, high] = [this.#next, this.#chunks.length];
+    let [low, high] = [this.#nextChunkToMark, this.#chunks.length];
     while (high - low > 1) {
       const middle = (low + high) >>> 1;
-      if ((this.#starts[middle] ?? 0) <= position) low = middle;
+      if ((this.#chunkOffsets[middle] ?? 0) <= position) low = middle;
       else high = middle;
     }
     const chunk = this.#chunks[low];
-    if (chunk?.ending === this) this.mark(chunk);
+    if (chunk?.pendingDeletion === this) this.mark(chunk);
   }
 }

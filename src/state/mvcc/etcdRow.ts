@@ -9,13 +9,13 @@ const tombstoneMark = 0x74;
 const underscore = 0x5f;
 
 export class EtcdKeyWriter {
-  readonly #ofTombstone = Buffer.alloc(revisionBytes + 1, tombstoneMark);
-  readonly #ofPut = this.#ofTombstone.subarray(0, revisionBytes);
+  readonly #tombstoneKey = Buffer.alloc(revisionBytes + 1, tombstoneMark);
+  readonly #putKey = this.#tombstoneKey.subarray(0, revisionBytes);
 
   /** @returns bytes that are valid until the next call. */
   write(main: number, sub: number, stored: Uint8Array): Uint8Array {
-    writeRevision(this.#ofPut, main, sub);
-    return isTombstone(stored) ? this.#ofTombstone : this.#ofPut;
+    writeRevision(this.#putKey, main, sub);
+    return isTombstone(stored) ? this.#tombstoneKey : this.#putKey;
   }
 }
 

@@ -30,8 +30,8 @@ export class HashRun {
   readonly #release: () => void;
   readonly #head = new StoredHead();
   readonly #sum: RowSum;
-  #nextMain = 0;
-  #nextSub = 0;
+  #nextMainRevision = 0;
+  #nextSubRevision = 0;
 
   /**
    * @param revision 0: the current one; negative: before all changes, which gives the hash of
@@ -69,7 +69,7 @@ export class HashRun {
     let rows = 0;
     let bytes = 0;
     let complete = true;
-    const from = { main: this.#nextMain, sub: this.#nextSub };
+    const from = { main: this.#nextMainRevision, sub: this.#nextSubRevision };
     const source = { engine: this.#state.engine, recent: this.#state.rows.recent };
     visitHistory(source, from, (main, sub, stored) => {
       if (main > this.#revision) return false;
@@ -79,8 +79,8 @@ export class HashRun {
       }
       rows++;
       bytes += stored.length;
-      this.#nextMain = main;
-      this.#nextSub = sub + 1;
+      this.#nextMainRevision = main;
+      this.#nextSubRevision = sub + 1;
       const isKept = main > this.#compacted || this.#isValueAt(this.#compacted, main, sub, stored);
       if (isKept) this.#sum.add(main, sub, stored);
       return true;

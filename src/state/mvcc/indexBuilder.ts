@@ -33,9 +33,9 @@ export class IndexBuilder {
    * Rows after the revision, as pairs of main and sub. They belong to a long change that was not
    * completely written.
    */
-  readonly leftovers: number[] = [];
+  readonly uncommittedRevisions: number[] = [];
   readonly #index: Index;
-  readonly #sortsLast: boolean;
+  readonly #sortsKeysAtEnd: boolean;
   readonly #slots = new Int32Array(groupRows);
   /** The lease in the last row of each slot, in pages by their number. */
   readonly #leasePages = new Map<number, BigInt64Array>();
@@ -44,7 +44,7 @@ export class IndexBuilder {
   constructor({ revision, hashSeed, chunkKeys, rows }: IndexPlan) {
     this.revision = revision;
     this.#index = new Index(hashSeed, chunkKeys);
-    this.#sortsLast = rows !== undefined;
+    this.#sortsKeysAtEnd = rows !== undefined;
     if (rows !== undefined) this.#index.reserve(rows);
   }
 
@@ -99,7 +99,7 @@ export class IndexBuilder {
 
   /** Does what is left after the last row. */
   finish(leases: LeaseIndex): Index {
-    if (this.#sortsLast) this.#index.seal();
+    if (this.#sortsKeysAtEnd) this.#index.seal();
     while (this.attachNext(leases));
     return this.#index;
   }
@@ -110,7 +110,7 @@ export class IndexBuilder {
     let kept = count;
     while (kept > 0 && mainOf(kept - 1) > this.revision) kept--;
     for (let row = kept; row < count; row++) {
-      this.leftovers.push(mainOf(row), numbers[headFields * row + HeadField.sub] ?? 0);
+      this.uncommittedRevisions.push(mainOf(row), numbers[headFields * row + HeadField.sub] ?? 0);
     }
     return kept;
   }
@@ -123,7 +123,7 @@ export class IndexBuilder {
       const sub = numbers[headFields * row + HeadField.sub] ?? 0;
       const created = numbers[headFields * row + HeadField.created] ?? 0;
       const version = numbers[headFields * row + HeadField.version] ?? 0;
-      if (!this.#sortsLast) index.place(slot, version > 0);
+      if (!this.#sortsKeysAtEnd) index.place(slot, version > 0);
       if (version === 0) index.restoreTombstone(slot, main, sub);
       else index.restorePut(slot, { main, sub, created, version });
     }

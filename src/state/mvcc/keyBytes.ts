@@ -18,14 +18,14 @@ const noBytes = new Uint8Array(0);
 
 export class KeyBytes {
   /** Length of the common prefix found by the last `compare`. */
-  shared = 0;
+  commonPrefixLength = 0;
   readonly #slabs: Uint8Array[] = [];
   /** Number of the slab with free space, where that starts, and the size of the next slab. */
-  #open = -1;
-  #free = 0;
-  #nextBytes = slabBytesMin;
+  #currentSlabIndex = -1;
+  #freeOffset = 0;
+  #nextSlabBytes = slabBytesMin;
   /** Freed addresses by number of units, and numbers of freed slabs. */
-  readonly #freed = new Map<number, number[]>();
+  readonly #freeAddressesBySize = new Map<number, number[]>();
   readonly #freedSlabs: number[] = [];
 
   /**
@@ -47,8 +47,8 @@ export class KeyBytes {
       this.#freedSlabs.push(address >>> 16);
       return;
     }
-    const freed = this.#freed.get(unitsOf(length));
-    if (freed === undefined) this.#freed.set(unitsOf(length), [address]);
+    const freed = this.#freeAddressesBySize.get(unitsOf(length));
+    if (freed === undefined) this.#freeAddressesBySize.set(unitsOf(length), [address]);
     else freed.push(address);
   }
 
@@ -69,26 +69,30 @@ export class KeyBytes {
     const end = Math.min(length, to - from);
     let i = known;
     while (i < end && slab[start + i] === bytes[from + i]) i++;
-    this.shared = i;
+    this.commonPrefixLength = i;
     return i < end ? (slab[start + i] ?? 0) - (bytes[from + i] ?? 0) : length - (to - from);
   }
 
   #place(length: number): number {
     const units = unitsOf(length);
-    const freed = this.#freed.size === 0 ? undefined : this.#freed.get(units)?.pop();
+    const freed =
+      this.#freeAddressesBySize.size === 0
+        ? undefined
+        : this.#freeAddressesBySize.get(units)?.pop();
     if (freed !== undefined) return freed;
-    const open = this.#slabs[this.#open];
-    if (open === undefined || 4 * (this.#free + units) > open.length) this.#openNext(4 * units);
-    const address = (this.#open << 16) | this.#free;
-    this.#free += units;
+    const open = this.#slabs[this.#currentSlabIndex];
+    if (open === undefined || 4 * (this.#freeOffset + units) > open.length)
+      this.#openNext(4 * units);
+    const address = (this.#currentSlabIndex << 16) | this.#freeOffset;
+    this.#freeOffset += units;
     return address;
   }
 
   #openNext(bytesMin: number): void {
-    while (this.#nextBytes < bytesMin) this.#nextBytes *= 2;
-    this.#open = this.#addSlab(this.#nextBytes) >>> 16;
-    this.#free = 0;
-    this.#nextBytes = Math.min(2 * this.#nextBytes, slabBytesMax);
+    while (this.#nextSlabBytes < bytesMin) this.#nextSlabBytes *= 2;
+    this.#currentSlabIndex = this.#addSlab(this.#nextSlabBytes) >>> 16;
+    this.#freeOffset = 0;
+    this.#nextSlabBytes = Math.min(2 * this.#nextSlabBytes, slabBytesMax);
   }
 
   #addSlab(bytes: number): number {

@@ -40,29 +40,29 @@ type WritableHead = { -readonly [Field in keyof RowHead]: number };
 export class KeyTable {
   readonly #seed: HashSeed;
   readonly #bytes = new KeyBytes();
-  readonly #doubles: Float64Array[] = [];
-  readonly #words: Int32Array[] = [];
+  readonly #float64Pages: Float64Array[] = [];
+  readonly #int32Pages: Int32Array[] = [];
   /** First record of each bucket. */
-  readonly #heads: Int32Array[] = [];
+  readonly #bucketHeads: Int32Array[] = [];
   /**
    * Buckets at the start of this round of splits, a power of two, and the number of those already
    * split.
    */
-  #round = 1;
-  #split = 0;
+  #bucketsAtRoundStart = 1;
+  #splitBucketCount = 0;
   #size = 0;
   /** Number of slots ever used, and the first free one among them. */
-  #used = 0;
-  #freed = noKey;
+  #allocatedSlotCount = 0;
+  #firstFreeSlot = noKey;
   /** Length of the common prefix found by the last `compare`. */
-  shared = 0;
+  commonPrefixLength = 0;
   /** For `findOrAddAll`: the hash of each key, and a record of its bucket. */
   #hashes = noWords;
-  #fetched = noWords;
-  /** The reserved pages of `#heads` as one array, which spares a cache miss. */
-  #reservedHeads = noWords;
+  #prefetchedRecords = noWords;
+  /** The reserved pages of `#bucketHeads` as one array, which spares a cache miss. */
+  #reservedBucketHeads = noWords;
   /** From `reserve` to `filled`. */
-  #seen: SeenHashes | undefined;
+  #seenHashes: SeenHashes | undefined;
 
   constructor(seed: HashSeed) {
     this.#seed = seed;
@@ -74,7 +74,7 @@ export class KeyTable {
 
   /** Greater than all slots in use. */
   get slotEnd(): number {
-    return this.#used + 1;
+    return this.#allocatedSlotCount + 1;
   }
 
   /**
@@ -82,23 +82,23 @@ export class KeyTable {
    * `filled`, only `findOrAddAll` may add keys.
    */
   reserve(keys: number): void {
-    while (this.#round < Math.min(keys, reservedMax)) this.#round *= 2;
-    this.#seen = new SeenHashes(this.#round);
-    this.#reservedHeads = new Int32Array(this.#round & ~headPageMask);
-    for (let at = 0; at < this.#reservedHeads.length; at += headPageMask + 1) {
-      this.#heads.push(this.#reservedHeads.subarray(at, at + headPageMask + 1));
+    while (this.#bucketsAtRoundStart < Math.min(keys, reservedMax)) this.#bucketsAtRoundStart *= 2;
+    this.#seenHashes = new SeenHashes(this.#bucketsAtRoundStart);
+    this.#reservedBucketHeads = new Int32Array(this.#bucketsAtRoundStart & ~headPageMask);
+    for (let at = 0; at < this.#reservedBucketHeads.length; at += headPageMask + 1) {
+      this.#bucketHeads.push(this.#reservedBucketHeads.subarray(at, at + headPageMask + 1));
     }
   }
 
   filled(): void {
-    this.#seen = undefined;
+    this.#seenHashes = undefined;
   }
 
   /** All slots in use, unordered. */
   slots(): Uint32Array {
     const slots = new Uint32Array(this.#size);
     let count = 0;
-    for (let slot = 1; slot <= this.#used; slot++) {
+    for (let slot = 1; slot <= this.#allocatedSlotCount; slot++) {
       if (this.#word(slot, Word.length) !== freeLength) slots[count++] = slot;
     }
     return slots;
@@ -124,15 +124,15 @@ export class KeyTable {
     const count = offsets.length - 1;
     if (this.#hashes.length < count) {
       this.#hashes = new Int32Array(count);
-      this.#fetched = new Int32Array(count);
+      this.#prefetchedRecords = new Int32Array(count);
     }
     const hashes = this.#hashes;
     for (let i = 0; i < count; i++) {
       hashes[i] = keyHash(this.#seed, bytes, offsets[i] ?? 0, offsets[i + 1] ?? 0);
     }
     // Until its look-up, a key's place in `slots` says whether the table may have it.
-    if (this.#seen === undefined) slots.fill(1);
-    else this.#seen.addAll(hashes, count, slots);
+    if (this.#seenHashes === undefined) slots.fill(1);
+    else this.#seenHashes.addAll(hashes, count, slots);
     this.#fetch(count, slots);
     for (let i = 0; i < count; i++) {
       const key = { bytes, from: offsets[i] ?? 0, to: offsets[i + 1] ?? 0 };
@@ -148,8 +148,8 @@ export class KeyTable {
    */
   #fetch(count: number, wasSeen: Int32Array): void {
     const hashes = this.#hashes;
-    const fetched = this.#fetched;
-    const heads = this.#reservedHeads;
+    const fetched = this.#prefetchedRecords;
+    const heads = this.#reservedBucketHeads;
     if (heads.length === 0) return;
     const mask = heads.length - 1;
     for (let i = 0; i < count; i++) fetched[i] = heads[(hashes[i] ?? 0) & mask] ?? noKey;
@@ -161,7 +161,7 @@ export class KeyTable {
   #find(key: ByteSpan, hash: number): number {
     let slot = this.#headOf(this.#bucketOf(hash));
     while (slot !== noKey) {
-      const page = this.#words[slot >>> pageBits] ?? noWords;
+      const page = this.#int32Pages[slot >>> pageBits] ?? noWords;
       const at = words * (slot & pageMask);
       if (page[at + Word.hash] === hash && this.compare(slot, key, 0) === 0) return slot;
       slot = page[at + Word.next] ?? noKey;
@@ -171,13 +171,13 @@ export class KeyTable {
 
   #add(key: ByteSpan, hash: number): number {
     const slot = this.#freeSlot();
-    const page = this.#words[slot >>> pageBits] ?? noWords;
+    const page = this.#int32Pages[slot >>> pageBits] ?? noWords;
     const at = words * (slot & pageMask);
     page[at + Word.hash] = hash;
     page[at + Word.address] = this.#bytes.add(key);
     page[at + Word.length] = key.to - key.from;
     this.#size++;
-    if (this.#size > this.#round + this.#split) this.#splitNext();
+    if (this.#size > this.#bucketsAtRoundStart + this.#splitBucketCount) this.#splitNext();
     const bucket = this.#bucketOf(hash);
     page[at + Word.next] = this.#headOf(bucket);
     this.#setHead(bucket, slot);
@@ -194,9 +194,9 @@ export class KeyTable {
       this.#setWord(before, Word.next, next);
     }
     this.#bytes.free(this.#word(slot, Word.address), this.#word(slot, Word.length));
-    this.#setWord(slot, Word.next, this.#freed);
+    this.#setWord(slot, Word.next, this.#firstFreeSlot);
     this.#setWord(slot, Word.length, freeLength);
-    this.#freed = slot;
+    this.#firstFreeSlot = slot;
     this.#size--;
   }
 
@@ -241,7 +241,7 @@ export class KeyTable {
 
   /** Records a put, which starts a generation unless the key exists, and describes it in `head`. */
   recordPut(slot: number, main: number, sub: number, head: WritableHead): void {
-    const page = this.#doubles[slot >>> pageBits] ?? noDoubles;
+    const page = this.#float64Pages[slot >>> pageBits] ?? noDoubles;
     const at = doubles * (slot & pageMask);
     head.main = main;
     head.version = (page[at + Double.version] ?? 0) + 1;
@@ -269,11 +269,11 @@ export class KeyTable {
    * @param known length of a prefix that both are known to share.
    */
   compare(slot: number, key: ByteSpan, known: number): number {
-    const page = this.#words[slot >>> pageBits] ?? noWords;
+    const page = this.#int32Pages[slot >>> pageBits] ?? noWords;
     const at = words * (slot & pageMask);
     const address = page[at + Word.address] ?? 0;
     const order = this.#bytes.compare(address, page[at + Word.length] ?? 0, key, known);
-    this.shared = this.#bytes.shared;
+    this.commonPrefixLength = this.#bytes.commonPrefixLength;
     return order;
   }
 
@@ -283,43 +283,44 @@ export class KeyTable {
   }
 
   #freeSlot(): number {
-    const slot = this.#freed;
+    const slot = this.#firstFreeSlot;
     if (slot !== noKey) {
-      this.#freed = this.#word(slot, Word.next);
+      this.#firstFreeSlot = this.#word(slot, Word.next);
       for (let word = 0; word < words; word++) this.#setWord(slot, word, 0);
       return slot;
     }
-    this.#used++;
-    if (this.#used >>> pageBits === this.#words.length) this.#addPage();
-    return this.#used;
+    this.#allocatedSlotCount++;
+    if (this.#allocatedSlotCount >>> pageBits === this.#int32Pages.length) this.#addPage();
+    return this.#allocatedSlotCount;
   }
 
   #addPage(): void {
     const page = new ArrayBuffer(8 * doubles * (pageMask + 1));
-    this.#doubles.push(new Float64Array(page));
-    this.#words.push(new Int32Array(page));
+    this.#float64Pages.push(new Float64Array(page));
+    this.#int32Pages.push(new Int32Array(page));
   }
 
   #bucketOf(hash: number): number {
-    const bucket = hash & (this.#round - 1);
-    return bucket < this.#split ? hash & (2 * this.#round - 1) : bucket;
+    const bucket = hash & (this.#bucketsAtRoundStart - 1);
+    return bucket < this.#splitBucketCount ? hash & (2 * this.#bucketsAtRoundStart - 1) : bucket;
   }
 
   #headOf(bucket: number): number {
-    if (bucket < this.#reservedHeads.length) return this.#reservedHeads[bucket] ?? noKey;
-    return this.#heads[bucket >>> headPageBits]?.[bucket & headPageMask] ?? noKey;
+    if (bucket < this.#reservedBucketHeads.length)
+      return this.#reservedBucketHeads[bucket] ?? noKey;
+    return this.#bucketHeads[bucket >>> headPageBits]?.[bucket & headPageMask] ?? noKey;
   }
 
   #setHead(bucket: number, slot: number): void {
-    if (bucket < this.#reservedHeads.length) {
-      this.#reservedHeads[bucket] = slot;
+    if (bucket < this.#reservedBucketHeads.length) {
+      this.#reservedBucketHeads[bucket] = slot;
       return;
     }
     const number = bucket >>> headPageBits;
-    let page = this.#heads[number];
+    let page = this.#bucketHeads[number];
     if (page === undefined) {
       page = new Int32Array(headPageMask + 1);
-      this.#heads[number] = page;
+      this.#bucketHeads[number] = page;
     }
     page[bucket & headPageMask] = slot;
   }
@@ -328,39 +329,39 @@ export class KeyTable {
   #splitNext(): void {
     let low = noKey;
     let high = noKey;
-    for (let slot = this.#headOf(this.#split); slot !== noKey; ) {
-      const page = this.#words[slot >>> pageBits] ?? noWords;
+    for (let slot = this.#headOf(this.#splitBucketCount); slot !== noKey; ) {
+      const page = this.#int32Pages[slot >>> pageBits] ?? noWords;
       const at = words * (slot & pageMask);
       const next = page[at + Word.next] ?? noKey;
-      const moves = ((page[at + Word.hash] ?? 0) & this.#round) !== 0;
+      const moves = ((page[at + Word.hash] ?? 0) & this.#bucketsAtRoundStart) !== 0;
       page[at + Word.next] = moves ? high : low;
       if (moves) high = slot;
       else low = slot;
       slot = next;
     }
-    this.#setHead(this.#split, low);
-    this.#setHead(this.#split + this.#round, high);
-    this.#split++;
-    if (this.#split < this.#round) return;
-    this.#round *= 2;
-    this.#split = 0;
+    this.#setHead(this.#splitBucketCount, low);
+    this.#setHead(this.#splitBucketCount + this.#bucketsAtRoundStart, high);
+    this.#splitBucketCount++;
+    if (this.#splitBucketCount < this.#bucketsAtRoundStart) return;
+    this.#bucketsAtRoundStart *= 2;
+    this.#splitBucketCount = 0;
   }
 
   #word(slot: number, word: number): number {
-    return this.#words[slot >>> pageBits]?.[words * (slot & pageMask) + word] ?? 0;
+    return this.#int32Pages[slot >>> pageBits]?.[words * (slot & pageMask) + word] ?? 0;
   }
 
   #setWord(slot: number, word: number, value: number): void {
-    const page = this.#words[slot >>> pageBits] ?? noWords;
+    const page = this.#int32Pages[slot >>> pageBits] ?? noWords;
     page[words * (slot & pageMask) + word] = value;
   }
 
   #double(slot: number, double: number): number {
-    return this.#doubles[slot >>> pageBits]?.[doubles * (slot & pageMask) + double] ?? 0;
+    return this.#float64Pages[slot >>> pageBits]?.[doubles * (slot & pageMask) + double] ?? 0;
   }
 
   #setDouble(slot: number, double: number, value: number): void {
-    const page = this.#doubles[slot >>> pageBits] ?? noDoubles;
+    const page = this.#float64Pages[slot >>> pageBits] ?? noDoubles;
     page[doubles * (slot & pageMask) + double] = value;
   }
 }

@@ -18,7 +18,7 @@ interface LongDelete {
   readonly sub: number;
   readonly keys: DeletedKeys;
   /** Number of places used by earlier deletions. */
-  readonly before: number;
+  readonly earlierKeyCount: number;
   /** Position of the next slot; all before it are settled. */
   next: number;
 }
@@ -32,15 +32,15 @@ export class LongDeletes {
   readonly #table: KeyTable;
   readonly #sorted: SortedKeys;
   /** Deletions that may have unmarked keys. */
-  readonly #unmarked: DeletedKeys[] = [];
+  readonly #unmarkedDeletions: DeletedKeys[] = [];
   /**
    * For each slot, its place among the slots of all deletions, starting with 1; 0 if no tombstone
    * is missing.
    */
-  #places = noPlaces;
+  #positionBySlot = noPlaces;
   /** Oldest first. */
   #deletes: LongDelete[] = [];
-  #placeCount = 0;
+  #positionCount = 0;
 
   constructor(table: KeyTable, sorted: SortedKeys) {
     this.#table = table;
@@ -58,49 +58,52 @@ export class LongDeletes {
   /** Begins a deletion of this many existing keys. The caller adds them to the result. */
   begin(count: number, first: PendingTombstone): DeletedKeys {
     const { slotEnd } = this.#table;
-    if (slotEnd > this.#places.length) {
+    if (slotEnd > this.#positionBySlot.length) {
       // Leave spare capacity, or each new key would make the next deletion copy all places.
       const places = new Uint32Array(slotEnd + (slotEnd >>> 3));
-      places.set(this.#places);
-      this.#places = places;
+      places.set(this.#positionBySlot);
+      this.#positionBySlot = places;
     }
-    const before = this.#placeCount;
+    const before = this.#positionCount;
     const keys = new DeletedKeys(count, {
       existsUnlessMarked: (slot) => this.existsUnlessMarked(slot),
-      mark: (slots, position) => numberSlots(slots, this.#places, before + position + 1),
+      mark: (slots, position) => numberSlots(slots, this.#positionBySlot, before + position + 1),
     });
-    this.#placeCount += count;
-    this.#deletes.push({ ...first, keys, before, next: 0 });
-    this.#unmarked.push(keys);
+    this.#positionCount += count;
+    this.#deletes.push({ ...first, keys, earlierKeyCount: before, next: 0 });
+    this.#unmarkedDeletions.push(keys);
     return keys;
   }
 
   has(slot: number): boolean {
     if (this.#deletes.length === 0) return false;
-    if (this.#unmarked.some(isUnmarked) && this.existsUnlessMarked(slot))
+    if (this.#unmarkedDeletions.some(isUnmarked) && this.existsUnlessMarked(slot))
       this.#sorted.markAround(slot);
-    return (this.#places[slot] ?? 0) !== 0;
+    return (this.#positionBySlot[slot] ?? 0) !== 0;
   }
 
   /** The missing tombstone of a key for which `has` is true. */
   tombstone(slot: number): PendingTombstone {
-    const place = (this.#places[slot] ?? 0) - 1;
-    const pendingDeletes = this.#deletes.findLast(({ before }) => before <= place);
+    const place = (this.#positionBySlot[slot] ?? 0) - 1;
+    const pendingDeletes = this.#deletes.findLast(({ earlierKeyCount: before }) => before <= place);
     assert(place >= 0 && pendingDeletes !== undefined, "a tombstone is pending");
-    return { main: pendingDeletes.main, sub: pendingDeletes.sub + place - pendingDeletes.before };
+    return {
+      main: pendingDeletes.main,
+      sub: pendingDeletes.sub + place - pendingDeletes.earlierKeyCount,
+    };
   }
 
   /** Called when the tombstone was entered into the history of the key. */
   settled(slot: number): void {
-    this.#places[slot] = 0;
+    this.#positionBySlot[slot] = 0;
   }
 
   /** The next slots of the oldest deletion, including those that were settled earlier. */
   next(slotsMax: number): Uint32Array {
     const oldest = this.#deletes[0];
     if (oldest === undefined) return noPlaces;
-    this.#unmarked[0]?.markNext(Math.ceil(slotsMax / slotsPerChunk));
-    while (this.#unmarked[0]?.isMarked === true) this.#unmarked.shift();
+    this.#unmarkedDeletions[0]?.markNext(Math.ceil(slotsMax / slotsPerChunk));
+    while (this.#unmarkedDeletions[0]?.isMarked === true) this.#unmarkedDeletions.shift();
     const { keys, next } = oldest;
     return new Uint32Array(Math.min(slotsMax, keys.length - next)).map((_, i) => keys.at(next + i));
   }
@@ -113,14 +116,14 @@ export class LongDeletes {
     if (oldest.next < oldest.keys.length) return;
     this.#deletes.shift();
     if (this.#deletes.length > 0) return;
-    this.#places = noPlaces;
-    this.#placeCount = 0;
-    this.#unmarked.length = 0;
+    this.#positionBySlot = noPlaces;
+    this.#positionCount = 0;
+    this.#unmarkedDeletions.length = 0;
   }
 
   /** See `Marks.existsUnlessMarked`. */
   existsUnlessMarked(slot: number): boolean {
-    return (this.#places[slot] ?? 0) === 0 && this.#table.version(slot) > 0;
+    return (this.#positionBySlot[slot] ?? 0) === 0 && this.#table.version(slot) > 0;
   }
 }
 

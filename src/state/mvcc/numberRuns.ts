@@ -19,18 +19,18 @@ interface PageUse {
   readonly number: number;
   readonly bits: number;
   /** Number of runs in use. */
-  taken: number;
+  usedRunCount: number;
   /** Place of the first free run; each free run starts with the place of the next. */
-  free: number;
+  firstFreeRun: number;
   /** Position among the open pages of its size, while it has a free run. */
-  openAt: number;
+  openListIndex: number;
 }
 
 export class NumberRuns {
   readonly #pages: Float64Array[] = [none];
-  readonly #uses: (PageUse | undefined)[] = [undefined];
+  readonly #pageUsage: (PageUse | undefined)[] = [undefined];
   /** Pages with a free run, by the size of their runs. */
-  readonly #open: PageUse[][] = [];
+  readonly #pagesWithFreeRuns: PageUse[][] = [];
   readonly #freedPages: number[] = [];
 
   /** Total size of all pages, in numbers. */
@@ -41,26 +41,26 @@ export class NumberRuns {
   /** @returns the address of 2^bits places with undefined content. */
   take(bits: number): number {
     const use = this.#openOf(bits).at(-1) ?? this.#addPage(bits);
-    const address = (use.number << unitBits) | (use.free >>> runBitsMin);
-    use.free = (this.page(address)[use.free] ?? noPlace) | 0;
-    use.taken++;
-    if (use.free === noPlace) this.#close(use);
+    const address = (use.number << unitBits) | (use.firstFreeRun >>> runBitsMin);
+    use.firstFreeRun = (this.page(address)[use.firstFreeRun] ?? noPlace) | 0;
+    use.usedRunCount++;
+    if (use.firstFreeRun === noPlace) this.#close(use);
     return address;
   }
 
   /** Frees a run that is no longer read. */
   free(address: number): void {
-    const use = this.#uses[address >>> unitBits] ?? unreachable("a run is freed once");
+    const use = this.#pageUsage[address >>> unitBits] ?? unreachable("a run is freed once");
     const open = this.#openOf(use.bits);
-    if (use.free === noPlace) use.openAt = open.push(use) - 1;
-    this.page(address)[placeOf(address)] = use.free;
-    use.free = placeOf(address);
-    use.taken--;
+    if (use.firstFreeRun === noPlace) use.openListIndex = open.push(use) - 1;
+    this.page(address)[placeOf(address)] = use.firstFreeRun;
+    use.firstFreeRun = placeOf(address);
+    use.usedRunCount--;
     // One empty page stays, so that a list that comes and goes allocates nothing.
-    if (use.taken > 0 || (open.length === 1 && use.bits <= pageBits)) return;
+    if (use.usedRunCount > 0 || (open.length === 1 && use.bits <= pageBits)) return;
     this.#close(use);
     this.#pages[use.number] = none;
-    this.#uses[use.number] = undefined;
+    this.#pageUsage[use.number] = undefined;
     this.#freedPages.push(use.number);
   }
 
@@ -70,16 +70,16 @@ export class NumberRuns {
   }
 
   #openOf(bits: number): PageUse[] {
-    this.#open[bits] ??= [];
-    return this.#open[bits];
+    this.#pagesWithFreeRuns[bits] ??= [];
+    return this.#pagesWithFreeRuns[bits];
   }
 
   #close(use: PageUse): void {
     const open = this.#openOf(use.bits);
     const last = open.pop();
     if (last === undefined || last === use) return;
-    open[use.openAt] = last;
-    last.openAt = use.openAt;
+    open[use.openListIndex] = last;
+    last.openListIndex = use.openListIndex;
   }
 
   #addPage(bits: number): PageUse {
@@ -90,10 +90,10 @@ export class NumberRuns {
     for (let place = 0; place < page.length; place += places) page[place] = place + places;
     page[page.length - places] = noPlace;
     const open = this.#openOf(bits);
-    const use = { number, bits, taken: 0, free: 0, openAt: open.length };
+    const use = { number, bits, usedRunCount: 0, firstFreeRun: 0, openListIndex: open.length };
     open.push(use);
     this.#pages[number] = page;
-    this.#uses[number] = use;
+    this.#pageUsage[number] = use;
     return use;
   }
 }

@@ -24,21 +24,21 @@ export class RangeSteps {
   readonly #state: StoreState;
   readonly #query: RangeQuery;
   readonly #revision: number;
-  readonly #subEnd: number | undefined;
+  readonly #subRevisionEnd: number | undefined;
   readonly #range: KeyBounds;
   readonly #rowsMax: number;
   readonly #hasFilter: boolean;
   /** Undefined if the response is in the order of keys. */
-  readonly #best: TopResults | undefined;
+  readonly #topResults: TopResults | undefined;
   /** Number of matching keys after which only counting is left. */
-  readonly #matchedMax: number;
+  readonly #matchingKeysMax: number;
   /** Whether the keys were counted at the start. */
-  readonly #isCounted: boolean;
+  readonly #wasCountedAtStart: boolean;
   #count: number;
   #matched = 0;
   #returnedCount = 0;
   /** Key at which the next step continues; undefined if nothing relevant is left. */
-  #next: Uint8Array | undefined;
+  #nextKey: Uint8Array | undefined;
   /** Counted within a step. */
   #rowsRead = 0;
   #bytesRead = 0;
@@ -52,19 +52,19 @@ export class RangeSteps {
     this.#state = state;
     this.#query = query;
     this.#revision = revision;
-    this.#subEnd = subEnd;
+    this.#subRevisionEnd = subEnd;
     this.#range = keyRange(query.key, query.rangeEnd);
-    this.#next = this.#range.from;
+    this.#nextKey = this.#range.from;
     this.#rowsMax = query.countOnly ? 0 : limit > 0 ? limit : Number.POSITIVE_INFINITY;
     this.#hasFilter = hasFilter(query);
-    this.#isCounted = revision === state.revision;
-    this.#count = this.#isCounted ? state.index.countAlive(this.#range) : 0;
+    this.#wasCountedAtStart = revision === state.revision;
+    this.#count = this.#wasCountedAtStart ? state.index.countAlive(this.#range) : 0;
     const isDown = sortOrder === Order.descend;
     const isByKey = query.countOnly || (query.sortTarget === Target.key && !isDown);
     // As in etcd, order NONE with a target other than KEY applies the limit before sorting.
     const isCut = isByKey || (sortOrder === Order.none && !this.#hasFilter);
-    this.#matchedMax = isCut ? this.#rowsMax + 1 : Number.POSITIVE_INFINITY;
-    if (!isByKey) this.#best = new TopResults({ isDown, limit: this.#rowsMax });
+    this.#matchingKeysMax = isCut ? this.#rowsMax + 1 : Number.POSITIVE_INFINITY;
+    if (!isByKey) this.#topResults = new TopResults({ isDown, limit: this.#rowsMax });
   }
 
   /** Living keys in the whole range; correct after the last step. */
@@ -80,7 +80,7 @@ export class RangeSteps {
   /** Bytes of rows that were read for sorting and will all be returned. */
   get waitingBytes(): number {
     const returnsAll = !this.#query.keysOnly && this.#matched <= this.#rowsMax;
-    return returnsAll ? (this.#best?.bytes ?? 0) : 0;
+    return returnsAll ? (this.#topResults?.bytes ?? 0) : 0;
   }
 
   /**
@@ -90,33 +90,33 @@ export class RangeSteps {
   step(bounds: StepBounds, rows: Uint8Array[]): boolean {
     this.#rowsRead = 0;
     this.#bytesRead = 0;
-    const best = this.#best;
+    const best = this.#topResults;
     if (best?.needsPruning === true) best.pick(bounds.rows);
-    else if (this.#next !== undefined) this.#scan(this.#next, bounds, rows);
+    else if (this.#nextKey !== undefined) this.#scan(this.#nextKey, bounds, rows);
     else if (best !== undefined) return this.#tell(best, bounds, rows);
-    return this.#next !== undefined || best !== undefined;
+    return this.#nextKey !== undefined || best !== undefined;
   }
 
   #scan(from: Uint8Array, bounds: StepBounds, rows: Uint8Array[]): void {
     const { index } = this.#state;
     const matches: Match[] = [];
     let seen = 0;
-    this.#next = undefined;
+    this.#nextKey = undefined;
     index.visit({ from, to: this.#range.to }, (slot) => {
-      if (this.#isCounted && this.#matched >= this.#matchedMax) return false;
+      if (this.#wasCountedAtStart && this.#matched >= this.#matchingKeysMax) return false;
       if (seen === bounds.keys || this.#isFull(bounds)) {
-        this.#next = copyOf(index.key(slot));
+        this.#nextKey = copyOf(index.key(slot));
         return false;
       }
       seen++;
       const version =
-        this.#subEnd === undefined
+        this.#subRevisionEnd === undefined
           ? index.at(slot, this.#revision)
-          : index.before(slot, { main: this.#revision, sub: this.#subEnd });
+          : index.before(slot, { main: this.#revision, sub: this.#subRevisionEnd });
       if (version !== undefined) this.#take(version, rows, matches);
       return true;
     });
-    this.#best?.add(matches);
+    this.#topResults?.add(matches);
   }
 
   #isFull({ rows, bytes }: StepBounds): boolean {
@@ -124,11 +124,11 @@ export class RangeSteps {
   }
 
   #take(version: KeyVersion, rows: Uint8Array[], matches: Match[]): void {
-    if (!this.#isCounted) this.#count++;
-    if (this.#matched >= this.#matchedMax) return;
+    if (!this.#wasCountedAtStart) this.#count++;
+    if (this.#matched >= this.#matchingKeysMax) return;
     if (this.#hasFilter && !passes(this.#query, version)) return;
     this.#matched++;
-    if (this.#best !== undefined) matches.push(this.#matchOf(version));
+    if (this.#topResults !== undefined) matches.push(this.#matchOf(version));
     else if (this.#matched <= this.#rowsMax)
       rows.push(this.#responseRow(this.#read(version.modified, version.sub)));
   }

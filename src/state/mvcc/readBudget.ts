@@ -4,9 +4,9 @@ export class ReadBudget {
   #keys: number;
   #bytes: number;
 
-  constructor(bounds: { readonly keysAtOnce: number; readonly bytesAtOnce: number }) {
-    this.#keys = bounds.keysAtOnce;
-    this.#bytes = bounds.bytesAtOnce;
+  constructor(bounds: { readonly singleStepKeysMax: number; readonly singleStepBytesMax: number }) {
+    this.#keys = bounds.singleStepKeysMax;
+    this.#bytes = bounds.singleStepBytesMax;
   }
 
   get bytes(): number {

@@ -43,45 +43,49 @@ export class RecentRows {
   #slabs: Buffer[] = new Array<Buffer>(slotsMin).fill(noSlab);
   #startOffsets = new Uint32Array(slotsMin);
   #lengths = new Uint32Array(slotsMin);
-  #first: number;
-  #written: number;
-  #taken: number;
-  #next: number;
-  /** If `#written` or `#taken` is reached only partially: the number of rows of that revision. */
-  #writtenSubs = 0;
-  #takenSubs = 0;
-  #isTaken = false;
+  #firstRevision: number;
+  #writtenUpToRevision: number;
+  #batchedUpToRevision: number;
+  #nextRevision: number;
+  /** If `#writtenUpToRevision` or `#batchedUpToRevision` is reached only partially: the number of rows of that revision. */
+  #writtenSubRevisions = 0;
+  #batchedSubRevisions = 0;
+  #isBatchInProgress = false;
   /** Oldest first. */
   readonly #runs: PlacedRun[] = [];
   /** Numbers of the oldest row and of the next one. */
   #firstRow = 0;
   #nextRow = 0;
-  #keptBytes = 0;
+  #retainedBytes = 0;
   /** Size of the rows that the engine does not have yet, including overhead. */
   pendingBytes = 0;
-  #takenBytes = 0;
+  #bytesInBatch = 0;
   #pendingRows = 0;
-  #takenRows = 0;
+  #rowsInBatch = 0;
 
   /** @param nextMain the next main revision. */
   constructor(nextMain: number, budgetBytes: number) {
-    this.#first = this.#written = this.#taken = this.#next = nextMain;
+    this.#firstRevision =
+      this.#writtenUpToRevision =
+      this.#batchedUpToRevision =
+      this.#nextRevision =
+        nextMain;
     this.#budgetBytes = budgetBytes;
   }
 
   /** Oldest main revision whose rows are all here. */
   get first(): number {
-    return this.#first;
+    return this.#firstRevision;
   }
 
   /** Rows that are not part of a batch yet. */
   get waitingRows(): number {
-    return this.#pendingRows - this.#takenRows;
+    return this.#pendingRows - this.#rowsInBatch;
   }
 
   /** Size of all rows here, including overhead. */
   get bytes(): number {
-    return this.#keptBytes + this.pendingBytes;
+    return this.#retainedBytes + this.pendingBytes;
   }
 
   /**
@@ -91,7 +95,11 @@ export class RecentRows {
   append(main: number, sub: number, place: RowPlace): void {
     const row = this.#nextRow++;
     if (sub === 0) this.#open(main, row);
-    else assert(main === this.#next - 1 && row === this.#rowOf(main, sub), "rows come in order");
+    else
+      assert(
+        main === this.#nextRevision - 1 && row === this.#rowOf(main, sub),
+        "rows come in order",
+      );
     if (row - this.#firstRow >= this.#slabs.length) this.#growRows();
     const slot = row & (this.#slabs.length - 1);
     const length = place.to - place.from;
@@ -106,7 +114,7 @@ export class RecentRows {
   appendRun(main: number, sub: number, run: RowRun): void {
     if (sub === 0) this.#open(main, this.#nextRow);
     assert(
-      main === this.#next - 1 && this.#nextRow === this.#rowOf(main, sub),
+      main === this.#nextRevision - 1 && this.#nextRow === this.#rowOf(main, sub),
       "rows come in order",
     );
     this.#runs.push({ main, sub, run });
@@ -145,8 +153,8 @@ export class RecentRows {
    * `visit` returns false.
    */
   visit(from: { readonly main: number; readonly sub: number }, visit: VisitRow): void {
-    let main = Math.max(from.main, this.#first);
-    for (let row = this.#startOf(main); main < this.#next; main++) {
+    let main = Math.max(from.main, this.#firstRevision);
+    for (let row = this.#startOf(main); main < this.#nextRevision; main++) {
       const fromSub = main === from.main ? from.sub : 0;
       let sub = 0;
       for (const placed of this.#runs) {
@@ -169,7 +177,11 @@ export class RecentRows {
    * @returns false if a batch contains it; the engine must then delete it.
    */
   drop(main: number, sub: number): boolean {
-    if (main < this.#taken || (main === this.#taken && sub < this.#takenSubs)) return false;
+    if (
+      main < this.#batchedUpToRevision ||
+      (main === this.#batchedUpToRevision && sub < this.#batchedSubRevisions)
+    )
+      return false;
     const slot = this.#slotOf(main, sub);
     if (slot === undefined) return true;
     this.#pendingRows--;
@@ -185,53 +197,56 @@ export class RecentRows {
    * @returns false if there are more than `rowsMax`, so that some are left.
    */
   take(rowsMax: number, visit: (main: number, sub: number, stored: Uint8Array) => void): boolean {
-    assert(!this.#isTaken, "one batch at a time");
-    this.#isTaken = true;
-    this.#taken = this.#next;
-    this.#takenSubs = 0;
-    const from = { main: this.#written, sub: this.#writtenSubs };
+    assert(!this.#isBatchInProgress, "one batch at a time");
+    this.#isBatchInProgress = true;
+    this.#batchedUpToRevision = this.#nextRevision;
+    this.#batchedSubRevisions = 0;
+    const from = { main: this.#writtenUpToRevision, sub: this.#writtenSubRevisions };
     this.visit(from, (main, sub, stored, bytes) => {
-      if (this.#takenRows === rowsMax) {
-        this.#taken = main;
-        this.#takenSubs = sub;
+      if (this.#rowsInBatch === rowsMax) {
+        this.#batchedUpToRevision = main;
+        this.#batchedSubRevisions = sub;
         return false;
       }
-      this.#takenRows++;
-      this.#takenBytes += bytes;
+      this.#rowsInBatch++;
+      this.#bytesInBatch += bytes;
       visit(main, sub, stored);
       return true;
     });
-    return this.#taken === this.#next;
+    return this.#batchedUpToRevision === this.#nextRevision;
   }
 
   /** The batch was written to the engine. */
   flushed(): void {
-    this.#isTaken = false;
-    this.#written = this.#taken;
-    this.#writtenSubs = this.#takenSubs;
-    this.pendingBytes -= this.#takenBytes;
-    this.#pendingRows -= this.#takenRows;
-    this.#keptBytes += this.#takenBytes;
-    this.#takenBytes = 0;
-    this.#takenRows = 0;
-    while (this.#first < this.#written && (this.#isOverBudget || this.#hasWrittenRun))
+    this.#isBatchInProgress = false;
+    this.#writtenUpToRevision = this.#batchedUpToRevision;
+    this.#writtenSubRevisions = this.#batchedSubRevisions;
+    this.pendingBytes -= this.#bytesInBatch;
+    this.#pendingRows -= this.#rowsInBatch;
+    this.#retainedBytes += this.#bytesInBatch;
+    this.#bytesInBatch = 0;
+    this.#rowsInBatch = 0;
+    while (
+      this.#firstRevision < this.#writtenUpToRevision &&
+      (this.#isOverBudget || this.#hasWrittenRun)
+    )
       this.#evict();
   }
 
   get #isOverBudget(): boolean {
-    return this.#keptBytes > this.#budgetBytes;
+    return this.#retainedBytes > this.#budgetBytes;
   }
 
   get #hasWrittenRun(): boolean {
     const [oldest] = this.#runs;
-    return oldest !== undefined && oldest.main < this.#written;
+    return oldest !== undefined && oldest.main < this.#writtenUpToRevision;
   }
 
   #open(main: number, row: number): void {
-    assert(main === this.#next, "main revisions have no gaps");
-    if (main - this.#first >= this.#starts.length) this.#growStarts();
+    assert(main === this.#nextRevision, "main revisions have no gaps");
+    if (main - this.#firstRevision >= this.#starts.length) this.#growStarts();
     this.#starts[main & (this.#starts.length - 1)] = row;
-    this.#next = main + 1;
+    this.#nextRevision = main + 1;
   }
 
   #startOf(main: number): number {
@@ -239,7 +254,7 @@ export class RecentRows {
   }
 
   #endOf(main: number): number {
-    return main + 1 < this.#next ? this.#startOf(main + 1) : this.#nextRow;
+    return main + 1 < this.#nextRevision ? this.#startOf(main + 1) : this.#nextRow;
   }
 
   /** Number of a row that does not belong to a run. */
@@ -274,7 +289,7 @@ export class RecentRows {
   }
 
   #slotOf(main: number, sub: number): number | undefined {
-    if (main < this.#first || main >= this.#next) return undefined;
+    if (main < this.#firstRevision || main >= this.#nextRevision) return undefined;
     const row = this.#rowOf(main, sub);
     if (row >= this.#endOf(main)) return undefined;
     const slot = row & (this.#slabs.length - 1);
@@ -282,16 +297,16 @@ export class RecentRows {
   }
 
   #evict(): void {
-    const end = this.#endOf(this.#first);
+    const end = this.#endOf(this.#firstRevision);
     for (; this.#firstRow < end; this.#firstRow++) {
       const slot = this.#firstRow & (this.#slabs.length - 1);
       const length = this.#lengths[slot] ?? dropped;
-      if (length !== dropped) this.#keptBytes -= length + rowOverheadBytes;
+      if (length !== dropped) this.#retainedBytes -= length + rowOverheadBytes;
       this.#slabs[slot] = noSlab;
     }
-    while (this.#runs[0]?.main === this.#first)
-      this.#keptBytes -= this.#runs.shift()?.run.bytes ?? 0;
-    this.#first++;
+    while (this.#runs[0]?.main === this.#firstRevision)
+      this.#retainedBytes -= this.#runs.shift()?.run.bytes ?? 0;
+    this.#firstRevision++;
   }
 
   #growStarts(): void {

@@ -39,17 +39,17 @@ const noSlab = Buffer.alloc(0);
 export class RowWriter implements RowPlace {
   readonly #slabBytes: number;
   /** Size of the next slab. Sizes grow, since most stores stay small. */
-  #nextBytes: number;
+  #nextSlabBytes: number;
   /** The slab with free space, and where that starts. */
-  #open = noSlab;
-  #free = 0;
+  #currentSlab = noSlab;
+  #freeOffset = 0;
   slab = noSlab;
   from = 0;
   to = 0;
 
   constructor(slabBytes = 262_144) {
     this.#slabBytes = slabBytes;
-    this.#nextBytes = Math.min(slabBytesMin, slabBytes);
+    this.#nextSlabBytes = Math.min(slabBytesMin, slabBytes);
   }
 
   /** Appends a row, which is never changed afterwards. */
@@ -75,24 +75,24 @@ export class RowWriter implements RowPlace {
       this.slab = Buffer.allocUnsafeSlow(bytesMax);
       this.from = 1;
     } else {
-      if (this.#free + bytesMax > this.#open.length) this.#openNext(bytesMax);
-      this.slab = this.#open;
-      this.from = this.#free + 1;
+      if (this.#freeOffset + bytesMax > this.#currentSlab.length) this.#openNext(bytesMax);
+      this.slab = this.#currentSlab;
+      this.from = this.#freeOffset + 1;
     }
     this.slab[this.from - 1] = flag;
     return this.from;
   }
 
   #openNext(bytesMin: number): void {
-    while (this.#nextBytes < bytesMin) this.#nextBytes *= 2;
-    this.#open = Buffer.allocUnsafeSlow(this.#nextBytes);
-    this.#free = 0;
-    this.#nextBytes = Math.min(2 * this.#nextBytes, this.#slabBytes);
+    while (this.#nextSlabBytes < bytesMin) this.#nextSlabBytes *= 2;
+    this.#currentSlab = Buffer.allocUnsafeSlow(this.#nextSlabBytes);
+    this.#freeOffset = 0;
+    this.#nextSlabBytes = Math.min(2 * this.#nextSlabBytes, this.#slabBytes);
   }
 
   #end(to: number): this {
     this.to = to;
-    if (this.slab === this.#open) this.#free = to;
+    if (this.slab === this.#currentSlab) this.#freeOffset = to;
     return this;
   }
 }

@@ -41,7 +41,7 @@ export class EtcdSum implements RowSum {
   readonly #isPresent: IsPresent;
   readonly #keys = new EtcdKeyWriter();
   #sum = bucketNameChecksum;
-  #sumIfNonePresent: number | undefined = bucketNameChecksum;
+  #sumIfNoKeyPresent: number | undefined = bucketNameChecksum;
 
   constructor(compacted: number, isPresent: IsPresent) {
     this.#compacted = compacted;
@@ -54,14 +54,14 @@ export class EtcdSum implements RowSum {
     if (main > this.#compacted || this.#isPresent(main, sub, stored)) {
       this.#sum = extended(extended(this.#sum, key), value);
     }
-    if (this.#sumIfNonePresent === undefined) return;
-    this.#sumIfNonePresent = this.#isPresent(main, sub, stored)
+    if (this.#sumIfNoKeyPresent === undefined) return;
+    this.#sumIfNoKeyPresent = this.#isPresent(main, sub, stored)
       ? undefined
-      : extended(extended(this.#sumIfNonePresent, key), value);
+      : extended(extended(this.#sumIfNoKeyPresent, key), value);
   }
 
   get value(): number {
-    return this.#sumIfNonePresent ?? this.#sum;
+    return this.#sumIfNoKeyPresent ?? this.#sum;
   }
 }
 

@@ -15,21 +15,21 @@ const slabBytes = 65_536;
 
 interface RowCache {
   readonly rows: (Uint8Array | undefined)[];
-  readonly mains: Float64Array;
-  readonly subs: Float64Array;
+  readonly mainRevisions: Float64Array;
+  readonly subRevisions: Float64Array;
 }
 
 const newCache = (): RowCache => ({
   rows: new Array<Uint8Array | undefined>(cachedRows).fill(undefined),
-  mains: new Float64Array(cachedRows),
-  subs: new Float64Array(cachedRows),
+  mainRevisions: new Float64Array(cachedRows),
+  subRevisions: new Float64Array(cachedRows),
 });
 
 export class Rows {
   readonly recent: RecentRows;
   readonly #engine: Engine;
   readonly #key = Buffer.alloc(revisionKeyBytes);
-  readonly #large = new LargeRows();
+  readonly #largeRows = new LargeRows();
   /** Created by the first read of an older row, since many stores have none. */
   #cache: RowCache | undefined;
   /** Memory for the rows of `readInBulk`, used up to `#slabEnd`. */
@@ -68,11 +68,11 @@ export class Rows {
 
   #readWritten(main: number, sub: number): Uint8Array {
     this.#cache ??= newCache();
-    const { rows, mains, subs } = this.#cache;
+    const { rows, mainRevisions: mains, subRevisions: subs } = this.#cache;
     const slot = (main + 31 * sub) & (cachedRows - 1);
     const cached = rows[slot];
     if (cached !== undefined && mains[slot] === main && subs[slot] === sub) return cached;
-    const large = this.#large.get(main, sub);
+    const large = this.#largeRows.get(main, sub);
     if (large !== undefined) return large;
     writeKeyOf(this.#key, 0, main, sub);
     const stored =
@@ -83,7 +83,7 @@ export class Rows {
       rows[slot] = row;
       mains[slot] = main;
       subs[slot] = sub;
-    } else if (row.length >= largeRowBytesMin) this.#large.add(main, sub, row);
+    } else if (row.length >= largeRowBytesMin) this.#largeRows.add(main, sub, row);
     return row;
   }
 }

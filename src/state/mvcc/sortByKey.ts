@@ -31,15 +31,15 @@ export function sortByKey(table: KeyTable, slots: Uint32Array): void {
 class KeySort {
   readonly #table: KeyTable;
   readonly #items: Int32Array;
-  readonly #spare: Int32Array;
+  readonly #scratchItems: Int32Array;
   /** By the value of a byte: first a number of items, then their place. Zeros between two splits. */
-  readonly #places = new Int32Array(256);
+  readonly #bucketOffsets = new Int32Array(256);
   readonly #unsorted: Group[] = [];
 
   constructor(table: KeyTable, count: number) {
     this.#table = table;
     this.#items = new Int32Array(itemWords * count);
-    this.#spare = new Int32Array(itemWords * count);
+    this.#scratchItems = new Int32Array(itemWords * count);
   }
 
   run(slots: Uint32Array): void {
@@ -75,7 +75,7 @@ class KeySort {
     const prefix = { ...table.span(this.#slot(from)) };
     for (let i = from + 1; i < to && prefix.to > prefix.from + skip; i++) {
       table.compare(this.#slot(i), prefix, skip);
-      prefix.to = prefix.from + table.shared;
+      prefix.to = prefix.from + table.commonPrefixLength;
     }
     return prefix.to - prefix.from;
   }
@@ -83,7 +83,7 @@ class KeySort {
   /** Divides a group by the byte `digit` of its windows. */
   #split(group: Group): void {
     const { from, to, skip, digit } = group;
-    const places = this.#places;
+    const places = this.#bucketOffsets;
     const { low, high } = this.#count(group);
     if (low === high) {
       places[low] = 0;
@@ -110,7 +110,7 @@ class KeySort {
   /** @returns the lowest and highest byte. */
   #count({ from, to, digit }: Group): { low: number; high: number } {
     const items = this.#items;
-    const places = this.#places;
+    const places = this.#bucketOffsets;
     let low = 255;
     let high = 0;
     for (let at = itemWords * from; at < itemWords * to; at += itemWords) {
@@ -124,8 +124,8 @@ class KeySort {
 
   #scatter({ from, to, digit }: Group): void {
     const items = this.#items;
-    const spare = this.#spare;
-    const places = this.#places;
+    const spare = this.#scratchItems;
+    const places = this.#bucketOffsets;
     for (let at = itemWords * from; at < itemWords * to; at += itemWords) {
       const byte = byteOf(items, at, digit);
       const place = places[byte] ?? 0;
@@ -139,7 +139,7 @@ class KeySort {
   #sortSmallGroup(from: number, to: number, skip: number): void {
     const table = this.#table;
     const items = this.#items;
-    const held = this.#spare;
+    const held = this.#scratchItems;
     for (let next = from + 1; next < to; next++) {
       copyItem(items, itemWords * next, held, 0);
       let i = next;

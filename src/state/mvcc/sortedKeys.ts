@@ -26,21 +26,21 @@ export class SortedKeys {
   readonly #isAlive: (slot: number) => boolean;
   readonly #slotsMax: number;
   /** Chunks start three quarters full, so that new keys do not split them at once. */
-  readonly #sealedSlots: number;
+  readonly #initialSlotsPerChunk: number;
   #chunks: Chunk[] = [];
   /** First slot of each chunk, so that the search uses a single array. */
-  #firsts: number[] = [];
+  #firstSlots: number[] = [];
   /**
    * Results of the search for a chunk: lengths of the prefixes that the key shares with the first
    * keys of that chunk and the next.
    */
-  #sharedLow = 0;
-  #sharedHigh = 0;
+  #lowerBoundPrefixLength = 0;
+  #upperBoundPrefixLength = 0;
 
   /** @param isAlive is asked only about keys of chunks that no deletion has yet to mark. */
   constructor(table: KeyTable, isAlive: (slot: number) => boolean, slotsMax = chunkSlotsMax) {
     this.#slotsMax = Math.min(slotsMax, chunkSlotsMax);
-    this.#sealedSlots = Math.ceil((this.#slotsMax * 3) / 4);
+    this.#initialSlotsPerChunk = Math.ceil((this.#slotsMax * 3) / 4);
     this.#table = table;
     this.#isAlive = isAlive;
   }
@@ -51,15 +51,15 @@ export class SortedKeys {
     const chunk = this.#chunks[at];
     if (chunk === undefined) {
       this.#chunks.push(chunkOf([slot], 0));
-      this.#firsts.push(slot);
+      this.#firstSlots.push(slot);
       return;
     }
-    chunk.ending?.mark(chunk);
+    chunk.pendingDeletion?.mark(chunk);
     const position = this.#within(chunk, key);
     chunk.slots.copyWithin(position + 1, position, chunk.count);
     chunk.slots[position] = slot;
     chunk.count++;
-    if (position === 0) this.#firsts[at] = slot;
+    if (position === 0) this.#firstSlots[at] = slot;
     if (chunk.count > this.#slotsMax) this.#split(at, chunk, position);
   }
 
@@ -75,10 +75,10 @@ export class SortedKeys {
     chunk.dead--;
     if (chunk.count === 0) {
       this.#chunks.splice(at, 1);
-      this.#firsts.splice(at, 1);
+      this.#firstSlots.splice(at, 1);
       return;
     }
-    this.#firsts[at] = chunk.slots[0] ?? noKey;
+    this.#firstSlots[at] = chunk.slots[0] ?? noKey;
     this.#mergeWithNext(at);
   }
 
@@ -86,7 +86,7 @@ export class SortedKeys {
   noteDead(slot: number, change: 1 | -1): void {
     const chunk = this.#chunks[this.#chunkAt(this.#table.span(slot))];
     assert(chunk !== undefined, "a known key has a chunk");
-    chunk.ending?.mark(chunk);
+    chunk.pendingDeletion?.mark(chunk);
     chunk.dead += change;
   }
 
@@ -140,7 +140,7 @@ export class SortedKeys {
   /** Lets a deletion that has ended the chunk of this slot mark its keys. */
   markAround(slot: number): void {
     const chunk = this.#chunks[this.#chunkAt(this.#table.span(slot))];
-    chunk?.ending?.mark(chunk);
+    chunk?.pendingDeletion?.mark(chunk);
   }
 
   /**
@@ -204,13 +204,13 @@ export class SortedKeys {
    */
   fill(slots: Uint32Array, isDead: Uint8Array): void {
     this.#chunks = [];
-    this.#firsts = [];
-    for (let from = 0; from < slots.length; from += this.#sealedSlots) {
-      const part = slots.subarray(from, from + this.#sealedSlots);
+    this.#firstSlots = [];
+    for (let from = 0; from < slots.length; from += this.#initialSlotsPerChunk) {
+      const part = slots.subarray(from, from + this.#initialSlotsPerChunk);
       let dead = 0;
       for (const slot of part) dead += isDead[slot] ?? 0;
       this.#chunks.push(chunkOf(part, dead));
-      this.#firsts.push(part[0] ?? noKey);
+      this.#firstSlots.push(part[0] ?? noKey);
     }
   }
 
@@ -245,7 +245,7 @@ export class SortedKeys {
     chunk.count = cut;
     chunk.dead -= dead;
     this.#chunks.splice(at + 1, 0, chunkOf(right, dead));
-    this.#firsts.splice(at + 1, 0, right[0] ?? noKey);
+    this.#firstSlots.splice(at + 1, 0, right[0] ?? noKey);
   }
 
   #mergeWithNext(at: number): void {
@@ -253,18 +253,18 @@ export class SortedKeys {
     const next = this.#chunks[at + 1];
     if (chunk === undefined || next === undefined) return;
     if (chunk.count + next.count > this.#slotsMax / 2) return;
-    chunk.ending?.mark(chunk);
-    next.ending?.mark(next);
+    chunk.pendingDeletion?.mark(chunk);
+    next.pendingDeletion?.mark(next);
     chunk.slots.set(next.slots.subarray(0, next.count), chunk.count);
     chunk.count += next.count;
     chunk.dead += next.dead;
     this.#chunks.splice(at + 1, 1);
-    this.#firsts.splice(at + 1, 1);
+    this.#firstSlots.splice(at + 1, 1);
   }
 
   /** The last chunk whose first key is at or below `key`; -1 if there is none. */
   #chunkAt(key: ByteSpan): number {
-    const firsts = this.#firsts;
+    const firsts = this.#firstSlots;
     let low = 0;
     let high = firsts.length;
     let sharedLow = 0;
@@ -274,26 +274,26 @@ export class SortedKeys {
       const known = Math.min(sharedLow, sharedHigh);
       if (this.#table.compare(firsts[middle] ?? noKey, key, known) <= 0) {
         low = middle + 1;
-        sharedLow = this.#table.shared;
+        sharedLow = this.#table.commonPrefixLength;
       } else {
         high = middle;
-        sharedHigh = this.#table.shared;
+        sharedHigh = this.#table.commonPrefixLength;
       }
     }
-    this.#sharedLow = sharedLow;
-    this.#sharedHigh = sharedHigh;
+    this.#lowerBoundPrefixLength = sharedLow;
+    this.#upperBoundPrefixLength = sharedHigh;
     return low - 1;
   }
 
   /** Position in the chunk that `#chunkAt` has just found. */
   #within(chunk: Chunk, key: ByteSpan): number {
-    return this.#lowerBound(chunk, key, this.#sharedLow, this.#sharedHigh);
+    return this.#lowerBound(chunk, key, this.#lowerBoundPrefixLength, this.#upperBoundPrefixLength);
   }
 
   #endWithin(at: number, chunk: Chunk, to: ByteSpan | undefined): number {
     if (to === undefined) return chunk.count;
     // Compare with the next chunk first: usually the whole chunk is in the range.
-    const next = this.#firsts[at + 1];
+    const next = this.#firstSlots[at + 1];
     if (next !== undefined && this.#table.compare(next, to, 0) <= 0) return chunk.count;
     return this.#lowerBound(chunk, to);
   }
@@ -315,10 +315,10 @@ export class SortedKeys {
       const known = Math.min(sharedLow, sharedHigh);
       if (this.#table.compare(slots[middle] ?? noKey, key, known) < 0) {
         from = middle + 1;
-        sharedLow = this.#table.shared;
+        sharedLow = this.#table.commonPrefixLength;
       } else {
         to = middle;
-        sharedHigh = this.#table.shared;
+        sharedHigh = this.#table.commonPrefixLength;
       }
     }
     return from;
@@ -351,5 +351,5 @@ function chunkOf(slots: ArrayLike<number>, dead: number): Chunk {
   // One more slot than the limit, since a chunk is split only after it exceeded that.
   const own = new Uint32Array(chunkSlotsMax + 1);
   own.set(slots);
-  return { slots: own, count: slots.length, dead, ending: undefined, endingFrom: 0 };
+  return { slots: own, count: slots.length, dead, pendingDeletion: undefined, offsetInDeletion: 0 };
 }

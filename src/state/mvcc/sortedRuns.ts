@@ -10,7 +10,7 @@ export class Match {
   /** Sort key; for values, a number made from their first bytes. */
   readonly rank: number;
   /** Order of finds that are otherwise equal, ascending. */
-  readonly place: number;
+  readonly tieBreaker: number;
   readonly main: number;
   readonly sub: number;
   /** Empty unless rows are sorted by value. */
@@ -23,7 +23,7 @@ export class Match {
     row = emptyBytes,
   ) {
     this.rank = rank;
-    this.place = place;
+    this.tieBreaker = place;
     this.main = at.modified;
     this.sub = at.sub;
     this.row = row;
@@ -80,7 +80,7 @@ export class SortedRuns {
   /** Negative if `a` comes first. */
   compare(a: Match, b: Match): number {
     const up = a.rank - b.rank || compareRows(a.row, b.row);
-    return (this.#isDescending ? -up : up) || a.place - b.place;
+    return (this.#isDescending ? -up : up) || a.tieBreaker - b.tieBreaker;
   }
 }
 
@@ -105,7 +105,7 @@ class PackedRun implements Run<Match> {
     this.#rows = new ArrayBuffer(bytes);
     const rows = new Uint8Array(this.#rows);
     let end = 0;
-    for (const [at, { rank, place, main, sub, row }] of matches.entries()) {
+    for (const [at, { rank, tieBreaker: place, main, sub, row }] of matches.entries()) {
       if (row.length > 0) rows.set(row, end);
       end += row.length;
       this.#numbers.set([rank, place, main, sub, end], fields * at);

@@ -42,7 +42,7 @@ export interface LongDeleteBounds {
   /** Least number of keys for which a deletion counts as long. */
   readonly keysMin: number;
   /** Keys whose tombstones are entered into the histories in one step. */
-  readonly stepKeys: number;
+  readonly keysPerStep: number;
   /**
    * Most rows in a batch while the deletion is written, since passing on a large batch blocks the
    * thread.
@@ -52,7 +52,7 @@ export interface LongDeleteBounds {
 
 export const defaultLongDeletes: LongDeleteBounds = {
   keysMin: 512,
-  stepKeys: 256,
+  keysPerStep: 256,
   batchRowsMax: 1_024,
 };
 
@@ -92,7 +92,7 @@ export class StoreState {
   /** Whether another store has replaced this one, whose engine is closed. */
   isReplaced = false;
   onWork = (): void => {};
-  #workedKeys = 0;
+  #processedKeyCount = 0;
 
   constructor(parts: {
     engine: Engine;
@@ -140,8 +140,8 @@ export class StoreState {
 
   /** Counts a key of work that cannot be cut into steps. */
   countWork(): void {
-    this.#workedKeys = (this.#workedKeys + 1) % keysPerWorkCallback;
-    if (this.#workedKeys === 0) this.onWork();
+    this.#processedKeyCount = (this.#processedKeyCount + 1) % keysPerWorkCallback;
+    if (this.#processedKeyCount === 0) this.onWork();
   }
 
   /**

@@ -75,16 +75,16 @@ export class Store {
    * Most rows in a batch during that time, and the number of rows that were waiting at the previous
    * one.
    */
-  #aheadRowsMax: number;
-  #aheadRowsLeft = 0;
+  #partialBatchRowsMax: number;
+  #partialChangeRowsLeft = 0;
   /**
    * Rows of a change that was not completed before the restart, as pairs of main and sub. They are
    * deleted before anything is written.
    */
-  #leftovers: number[];
+  #uncommittedRevisions: number[];
   /** `swept` in the engine, and in the batch in progress. */
-  #sweptWritten: number;
-  #sweptTaken: number;
+  #sweptRevisionInEngine: number;
+  #sweptRevisionInBatch: number;
   /**
    * By table and key. Only the last change of a row counts, since the changes of a batch have no
    * order.
@@ -92,15 +92,15 @@ export class Store {
   #staged = new Map<string, Staged>();
   #stagedBytes = 0;
   /** The count of puts at the last `settle`, if that left work. */
-  #putsAtSettle: number | undefined;
+  #putCountAtLastSettle: number | undefined;
 
   private constructor(state: StoreState, saved: SavedState, leftovers: number[]) {
     this.#state = state;
     this.#saved = saved;
     this.isAhead = saved.isAhead;
-    this.#leftovers = leftovers;
-    this.#aheadRowsMax = state.longDeletes.batchRowsMax;
-    this.#sweptWritten = this.#sweptTaken = state.swept;
+    this.#uncommittedRevisions = leftovers;
+    this.#partialBatchRowsMax = state.longDeletes.batchRowsMax;
+    this.#sweptRevisionInEngine = this.#sweptRevisionInBatch = state.swept;
     this.read = new ReadView(state);
     this.write = new WriteTxn(state);
     this.#compaction = new Compaction(state);
@@ -134,7 +134,7 @@ export class Store {
       longDeletes,
       hasDigest,
     });
-    return new Store(state, saved, builder.leftovers);
+    return new Store(state, saved, builder.uncommittedRevisions);
   }
 
   get revision(): Revision {
@@ -173,7 +173,7 @@ export class Store {
   /** Rows and deletions that the next batch would contain. */
   get waitingRows(): number {
     const { rows, deletions } = this.#state;
-    const deletionCount = (deletions.length + this.#leftovers.length) / 2;
+    const deletionCount = (deletions.length + this.#uncommittedRevisions.length) / 2;
     return rows.recent.waitingRows + this.#staged.size + deletionCount;
   }
 
@@ -248,13 +248,14 @@ export class Store {
     const { counters, index, leases, longDeletes } = this.#state;
     if (index.isSettled) return false;
     const isAttached = leases.attachedCount > 0;
-    let left = longDeletes.stepKeys + counters.puts - (this.#putsAtSettle ?? counters.puts);
+    let left =
+      longDeletes.keysPerStep + counters.puts - (this.#putCountAtLastSettle ?? counters.puts);
     while (left > 0 && !index.isSettled) {
       const slots = index.settleNext(left);
       for (const slot of slots) if (isAttached && !index.isAlive(slot)) leases.detach(slot);
       left -= slots.length;
     }
-    this.#putsAtSettle = index.isSettled ? undefined : counters.puts;
+    this.#putCountAtLastSettle = index.isSettled ? undefined : counters.puts;
     return !index.isSettled;
   }
 
@@ -280,12 +281,12 @@ export class Store {
 
   /** Whether the rows of the last compaction were deleted from the engine. */
   get compactionSettled(): boolean {
-    return this.#sweptWritten >= this.#state.compacted;
+    return this.#sweptRevisionInEngine >= this.#state.compacted;
   }
 
   /** Last compaction whose rows were deleted from the engine; -1 if there is none. */
   get sweptRevision(): number {
-    return this.#sweptWritten;
+    return this.#sweptRevisionInEngine;
   }
 
   /**
@@ -326,8 +327,8 @@ export class Store {
     const puts: EngineBatch["puts"][number][] = [];
     const deletes: EngineBatch["deletes"][number][] = [];
     const { batchRowsMax } = state.longDeletes;
-    if (this.#leftovers.length > 0) {
-      this.#takeDeletions(this.#leftovers.splice(0, 2 * batchRowsMax), deletes);
+    if (this.#uncommittedRevisions.length > 0) {
+      this.#takeDeletions(this.#uncommittedRevisions.splice(0, 2 * batchRowsMax), deletes);
       return { puts, deletes };
     }
     if (!this.#takeRows(puts)) {
@@ -355,7 +356,7 @@ export class Store {
     this.#staged.clear();
     this.#stagedBytes = 0;
     this.isAhead = false;
-    this.#sweptTaken = state.swept;
+    this.#sweptRevisionInBatch = state.swept;
     state.dirty = false;
     return { puts, deletes };
   }
@@ -363,7 +364,7 @@ export class Store {
   /** The last batch taken was written to the engine. */
   flushed(): void {
     this.#state.rows.recent.flushed();
-    this.#sweptWritten = this.#sweptTaken;
+    this.#sweptRevisionInEngine = this.#sweptRevisionInBatch;
   }
 
   /** @returns false if some rows are left for the next batch. */
@@ -389,11 +390,11 @@ export class Store {
     const { longDeletes, rows } = this.#state;
     const { waitingRows, hasRuns } = rows.recent;
     if (!this.isAhead && !hasRuns) return Number.POSITIVE_INFINITY;
-    if (!this.isAhead) this.#aheadRowsMax = longDeletes.batchRowsMax;
+    if (!this.isAhead) this.#partialBatchRowsMax = longDeletes.batchRowsMax;
     // Double the limit, so that the writing ends even if there are many new changes.
-    else if (waitingRows >= this.#aheadRowsLeft) this.#aheadRowsMax *= 2;
-    this.#aheadRowsLeft = waitingRows;
-    return this.#aheadRowsMax;
+    else if (waitingRows >= this.#partialChangeRowsLeft) this.#partialBatchRowsMax *= 2;
+    this.#partialChangeRowsLeft = waitingRows;
+    return this.#partialBatchRowsMax;
   }
 
   /** @param pairs main and sub of each row. */

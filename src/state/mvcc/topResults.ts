@@ -7,19 +7,19 @@ const spareMatches = 8_192;
 const spareBytes = 16 << 20;
 
 export class TopResults {
-  readonly #isDown: boolean;
+  readonly #isDescending: boolean;
   readonly #limit: number;
   #runs: SortedRuns;
   /** During a clean-up: the best finds of `#runs`, which they will replace. */
-  #picked: SortedRuns | undefined;
+  #retainedRuns: SortedRuns | undefined;
   /** Size of the rows after the last clean-up. */
-  #pickedBytes = 0;
+  #retainedBytes = 0;
   /** The last find that can still be returned: enough better ones are known. */
-  #worst: Match | undefined;
+  #cutoffMatch: Match | undefined;
 
   /** @param parts.limit number of finds to return; may be infinite. */
   constructor({ isDown, limit }: { readonly isDown: boolean; readonly limit: number }) {
-    this.#isDown = isDown;
+    this.#isDescending = isDown;
     this.#limit = limit;
     this.#runs = new SortedRuns(isDown);
   }
@@ -31,15 +31,15 @@ export class TopResults {
 
   /** Whether `pick` must be called before more finds are added. */
   get needsPruning(): boolean {
-    if (this.#picked !== undefined) return true;
+    if (this.#retainedRuns !== undefined) return true;
     const { count, bytes } = this.#runs;
     if (count <= this.#limit) return false;
-    return count >= 2 * this.#limit + spareMatches || bytes >= 2 * this.#pickedBytes + spareBytes;
+    return count >= 2 * this.#limit + spareMatches || bytes >= 2 * this.#retainedBytes + spareBytes;
   }
 
   /** Takes ownership of the array. */
   add(matches: Match[]): void {
-    const worst = this.#worst;
+    const worst = this.#cutoffMatch;
     const isGood = (find: Match): boolean =>
       worst === undefined || this.#runs.compare(find, worst) < 0;
     this.#runs.add(worst === undefined ? matches : matches.filter(isGood));
@@ -47,21 +47,21 @@ export class TopResults {
 
   /** One step of reducing the finds to the limit. */
   pick(max: number): void {
-    this.#picked ??= new SortedRuns(this.#isDown);
+    this.#retainedRuns ??= new SortedRuns(this.#isDescending);
     const best: Match[] = [];
-    const wanted = Math.min(max, this.#limit - this.#picked.count);
+    const wanted = Math.min(max, this.#limit - this.#retainedRuns.count);
     while (best.length < wanted) {
       const find = this.#runs.take();
       if (find === undefined) break;
       best.push(find);
     }
     const last = best.at(-1);
-    this.#picked.add(best);
-    if (this.#picked.count < this.#limit) return;
-    this.#worst = last;
-    this.#runs = this.#picked;
-    this.#pickedBytes = this.#runs.bytes;
-    this.#picked = undefined;
+    this.#retainedRuns.add(best);
+    if (this.#retainedRuns.count < this.#limit) return;
+    this.#cutoffMatch = last;
+    this.#runs = this.#retainedRuns;
+    this.#retainedBytes = this.#runs.bytes;
+    this.#retainedRuns = undefined;
   }
 
   /** The next find in order, after all were added; undefined at the end. */

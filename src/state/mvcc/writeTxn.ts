@@ -21,8 +21,8 @@ const runKeysMin = 16;
 export class WriteTxn {
   readonly #state: StoreState;
   #open = false;
-  #before = 0;
-  #sub = 0;
+  #revisionAtBegin = 0;
+  #nextSubRevision = 0;
   #changes: Change[] | undefined = undefined;
   /** First and last keys of the long deletions. */
   #deleted: LongChange["deleted"][number][] = [];
@@ -34,14 +34,14 @@ export class WriteTxn {
   begin(): void {
     assert(!this.#open, "one transaction at a time");
     this.#open = true;
-    this.#before = this.#state.revision;
-    this.#sub = 0;
+    this.#revisionAtBegin = this.#state.revision;
+    this.#nextSubRevision = 0;
     this.#changes = this.#state.sinks.length === 0 ? undefined : [];
   }
 
   /** Revision before the transaction. */
   get before(): Revision {
-    return Revision(this.#before);
+    return Revision(this.#revisionAtBegin);
   }
 
   /** Revision of its changes; without changes, the revision before it. */
@@ -50,11 +50,11 @@ export class WriteTxn {
   }
 
   get nextSub(): number {
-    return this.#sub;
+    return this.#nextSubRevision;
   }
 
   get changed(): boolean {
-    return this.#sub > 0;
+    return this.#nextSubRevision > 0;
   }
 
   /**
@@ -65,8 +65,8 @@ export class WriteTxn {
     const state = this.#state;
     const { index, leases } = state;
     const { key, value } = pair;
-    const main = this.#before + 1;
-    const sub = this.#sub++;
+    const main = this.#revisionAtBegin + 1;
+    const sub = this.#nextSubRevision++;
     state.countWork();
     state.counters.puts++;
     state.counters.putBytes += key.to - key.from + value.to - value.from;
@@ -85,7 +85,10 @@ export class WriteTxn {
     const { index } = this.#state;
     const slot = index.find(spanOf(key));
     if (slot === noKey || !index.isAlive(slot)) return;
-    previous.add(this.#state, slot, { main: this.#before + 1, sub: this.#sub });
+    previous.add(this.#state, slot, {
+      main: this.#revisionAtBegin + 1,
+      sub: this.#nextSubRevision,
+    });
   }
 
   /**
@@ -101,8 +104,8 @@ export class WriteTxn {
     if (count === 0) return 0;
     // Many short deletions in one transaction add up to a long one.
     const { keysMin } = longDeletes;
-    if (this.#sub + count >= keysMin && count >= Math.min(keysMin, runKeysMin)) {
-      const first = { main: this.#before + 1, sub: this.#sub };
+    if (this.#nextSubRevision + count >= keysMin && count >= Math.min(keysMin, runKeysMin)) {
+      const first = { main: this.#revisionAtBegin + 1, sub: this.#nextSubRevision };
       return this.#deleteLong(index.endAll(range, first, count), deleted);
     }
     const doomed: number[] = [];
@@ -122,7 +125,7 @@ export class WriteTxn {
     const { counters, index, longDeletes } = this.#state;
     counters.deletes += slots.length;
     if (slots.length >= longDeletes.keysMin) {
-      const first = { main: this.#before + 1, sub: this.#sub };
+      const first = { main: this.#revisionAtBegin + 1, sub: this.#nextSubRevision };
       this.#deleteLong(index.deleteMany(slots, first), undefined);
       return;
     }
@@ -152,8 +155,8 @@ export class WriteTxn {
     this.#open = false;
     const changes = this.#changes;
     this.#changes = undefined;
-    if (this.#sub > 1) this.#state.counters.txns++;
-    if (this.#sub > 0 && changes !== undefined) {
+    if (this.#nextSubRevision > 1) this.#state.counters.txns++;
+    if (this.#nextSubRevision > 0 && changes !== undefined) {
       const revision = Revision(this.#state.revision);
       const deleted = this.#deleted;
       for (const sink of this.#state.sinks) {
@@ -172,11 +175,11 @@ export class WriteTxn {
   #deleteLong(slots: SlotList, deleted: PreviousRows | undefined): number {
     const state = this.#state;
     const { index } = state;
-    const main = this.#before + 1;
-    const sub = this.#sub;
+    const main = this.#revisionAtBegin + 1;
+    const sub = this.#nextSubRevision;
     const count = slots.length;
     deleted?.addLong(state, slots, { main, sub });
-    this.#sub += count;
+    this.#nextSubRevision += count;
     const [first, last] = [slots.at(0), slots.at(count - 1)];
     this.#deleted.push({ first: index.text(first), last: index.text(last) });
     state.revision = main;
@@ -189,8 +192,8 @@ export class WriteTxn {
   #delete(slot: number, deleted: PreviousRows | undefined): void {
     const state = this.#state;
     const { index, leases } = state;
-    const main = this.#before + 1;
-    const sub = this.#sub++;
+    const main = this.#revisionAtBegin + 1;
+    const sub = this.#nextSubRevision++;
     deleted?.add(state, slot, { main, sub });
     state.countWork();
     index.tombstone(slot, main, sub);

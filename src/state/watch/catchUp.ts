@@ -45,19 +45,19 @@ class HistoryChunk {
   readonly end: () => void;
   readonly spans: WatchedRange[] = [];
   /** Those of them with a watcher that wants previous pairs. */
-  readonly withPrevious = new Set<WatchedRange>();
+  readonly rangesWithPrevKv = new Set<WatchedRange>();
   last: number;
   /** Position of the next row. */
   position: { readonly main: number; readonly sub: number };
   /** Whether it is one revision that is too long for one round. */
-  isLong = false;
+  isOversizedRevision = false;
   isRead = false;
   revisions = 0;
   rows = 0;
   bytes = 0;
   matches = 0;
   /** Watchers that were added after the piece was started. They get none of it. */
-  readonly late = new Set<Watcher>();
+  readonly lateWatchers = new Set<Watcher>();
 
   constructor(store: Store, from: number) {
     this.store = store;
@@ -69,11 +69,11 @@ class HistoryChunk {
 
   /** Leaves out a revision that turned out to be long; the piece consists of it if it is the first. */
   onLongRevision(main: number): void {
-    for (const { found } of this.spans) {
+    for (const { catchUpBacklog: found } of this.spans) {
       while (found?.events.at(-1)?.revision === main) found.events.pop();
     }
-    this.isLong = this.revisions === 1;
-    this.last = this.isLong ? main : main - 1;
+    this.isOversizedRevision = this.revisions === 1;
+    this.last = this.isOversizedRevision ? main : main - 1;
   }
 
   /** Whether the piece must end with the current revision. */
@@ -104,7 +104,7 @@ export class CatchUp {
 
   add(watcher: Watcher): void {
     this.#queue.add(watcher);
-    this.#chunk?.late.add(watcher);
+    this.#chunk?.lateWatchers.add(watcher);
   }
 
   delete(watcher: Watcher): void {
@@ -124,11 +124,12 @@ export class CatchUp {
     const chunk = this.#chunk ?? this.#begin(store);
     if (chunk === undefined) return false;
     this.#chunk = chunk;
-    if (!chunk.isRead) chunk.isRead = chunk.isLong ? this.#readLong(chunk) : this.#read(chunk);
+    if (!chunk.isRead)
+      chunk.isRead = chunk.isOversizedRevision ? this.#readLong(chunk) : this.#read(chunk);
     if (!chunk.isRead) return true;
     const isServed = this.#distribute(chunk, store.revision);
     // Keep a long piece for the remaining watchers, since reading it again takes many rounds.
-    if (isServed || !chunk.isLong) this.#drop(chunk);
+    if (isServed || !chunk.isOversizedRevision) this.#drop(chunk);
     this.#host.onDistributed();
     return this.#queue.size > 0;
   }
@@ -141,7 +142,7 @@ export class CatchUp {
 
   #drop(chunk: HistoryChunk): void {
     chunk.end();
-    for (const span of chunk.spans) span.found = undefined;
+    for (const span of chunk.spans) span.catchUpBacklog = undefined;
     this.#chunk = undefined;
   }
 
@@ -176,7 +177,7 @@ export class CatchUp {
       this.#find(chunk, main, stored);
       return true;
     });
-    return !chunk.isLong;
+    return !chunk.isOversizedRevision;
   }
 
   /** @returns false if the next round must continue. */
@@ -204,26 +205,27 @@ export class CatchUp {
       if (span.behind.length === 0) return;
       if (event === undefined) chunk.bytes += stored.length;
       event ??= new KeyEvent({ revision, kind, key, row: Buffer.from(borrowed) });
-      if (span.found !== undefined) span.found.events.push(event);
+      if (span.catchUpBacklog !== undefined) span.catchUpBacklog.events.push(event);
       else {
-        span.found = new Backlog([event]);
+        span.catchUpBacklog = new Backlog([event]);
         chunk.spans.push(span);
-        if (span.behind.some(wantsPrevious)) chunk.withPrevious.add(span);
+        if (span.behind.some(wantsPrevious)) chunk.rangesWithPrevKv.add(span);
       }
       chunk.matches++;
       // Encode now, since the previous pair counts for the size of the round.
-      const withPrevious = chunk.withPrevious.has(span);
-      if (withPrevious || chunk.isLong)
+      const withPrevious = chunk.rangesWithPrevKv.has(span);
+      if (withPrevious || chunk.isOversizedRevision)
         chunk.bytes += event.encoded(withPrevious, coding).length - event.row.length;
-      if (!chunk.isLong) return;
-      const isFull = span.found.events.length >= this.#longRowsMax || chunk.bytes >= roundBytesMax;
-      if (isFull) span.found.pack(span.behind, coding);
+      if (!chunk.isOversizedRevision) return;
+      const isFull =
+        span.catchUpBacklog.events.length >= this.#longRowsMax || chunk.bytes >= roundBytesMax;
+      if (isFull) span.catchUpBacklog.pack(span.behind, coding);
     });
     chunk.rows++;
   }
 
   /** @returns false if some watchers have to wait for the next round. */
-  #distribute({ from, last, late }: HistoryChunk, revision: number): boolean {
+  #distribute({ from, last, lateWatchers: late }: HistoryChunk, revision: number): boolean {
     const ready: Watcher[] = [];
     for (const watcher of this.#queue) {
       const { next } = watcher;
@@ -239,7 +241,8 @@ export class CatchUp {
   }
 
   #advance(watcher: Watcher, last: number, revision: number): number {
-    const messages = watcher.span.found?.messages(watcher, this.#host.coding, revision) ?? [];
+    const messages =
+      watcher.span.catchUpBacklog?.messages(watcher, this.#host.coding, revision) ?? [];
     const sentBytes = this.#host.send(watcher, messages);
     // Its stream stopped accepting, so the watcher is parked at its position.
     if (watcher.pace === Pace.parked) return sentBytes;

@@ -17,7 +17,7 @@ interface Deferral {
   /** Ticks in which a compaction waited for this stream while its client was not reading. */
   stalledTicks: number;
   /** Ticks since the stream last accepted messages. */
-  unreadTicks: number;
+  ticksSinceLastRead: number;
 }
 
 export class Deferrals {
@@ -45,7 +45,7 @@ export class Deferrals {
       watchers: new Set(),
       progressRequests: 0,
       stalledTicks: 0,
-      unreadTicks: 0,
+      ticksSinceLastRead: 0,
     });
   }
 
@@ -74,7 +74,7 @@ export class Deferrals {
 
   onDrained(stream: WatchStream): void {
     const deferral = this.#streams.get(stream);
-    if (deferral !== undefined) deferral.unreadTicks = 0;
+    if (deferral !== undefined) deferral.ticksSinceLastRead = 0;
   }
 
   /** Ends the protection of clients that have stopped reading, or delayed a compaction too long. */
@@ -83,8 +83,8 @@ export class Deferrals {
     for (const [stream, deferral] of this.#streams) {
       const isBlocking = stream.stalled && oldestNeeded(deferral) < store.compactedRevision;
       if (isBlocking) deferral.stalledTicks++;
-      if (stream.stalled) deferral.unreadTicks++;
-      const ticks = Math.max(deferral.stalledTicks, deferral.unreadTicks / unreadFactor);
+      if (stream.stalled) deferral.ticksSinceLastRead++;
+      const ticks = Math.max(deferral.stalledTicks, deferral.ticksSinceLastRead / unreadFactor);
       if (ticks > this.#stalledTicksMax) this.#streams.delete(stream);
     }
     this.update(store);

@@ -25,8 +25,8 @@ export class KeyEvent {
   readonly key: string;
   /** Encoded mvccpb.KeyValue; never changed any more. */
   readonly row: Uint8Array;
-  #plain: Uint8Array | undefined;
-  #withPrev: Uint8Array | undefined;
+  #encodedWithoutPrevKv: Uint8Array | undefined;
+  #encodedWithPrevKv: Uint8Array | undefined;
 
   constructor(parts: {
     readonly revision: number;
@@ -43,11 +43,11 @@ export class KeyEvent {
   /** @param prevKv whether to include the previous pair, if there was one. */
   encoded(prevKv: boolean, coding: EventCoding): Uint8Array {
     if (prevKv) {
-      this.#withPrev ??= this.#encodeWithPrev(coding);
-      return this.#withPrev;
+      this.#encodedWithPrevKv ??= this.#encodeWithPrev(coding);
+      return this.#encodedWithPrevKv;
     }
-    this.#plain ??= coding.encode(this.kind, this.row, undefined);
-    return this.#plain;
+    this.#encodedWithoutPrevKv ??= coding.encode(this.kind, this.row, undefined);
+    return this.#encodedWithoutPrevKv;
   }
 
   #encodeWithPrev(coding: EventCoding): Uint8Array {

@@ -77,8 +77,8 @@ export class WatchHub implements WatchStreamHost {
   readonly #tree = new RangeTree<WatchedRange>();
   readonly #streams = new Set<WatchStream>();
   /** Streams with watchers that want progress messages. */
-  readonly #notified = new Set<WatchStream>();
-  readonly #behind: CatchUp;
+  readonly #progressStreams = new Set<WatchStream>();
+  readonly #catchUp: CatchUp;
   readonly #deferrals: Deferrals;
   readonly #coding: EventCoding;
   #store: Store;
@@ -88,16 +88,16 @@ export class WatchHub implements WatchStreamHost {
   eventCount = 0;
   #keyBytes = 0;
   /** Spans with changes of this turn, and the revision of the last change. */
-  #fresh: WatchedRange[] = [];
+  #changedRanges: WatchedRange[] = [];
   #lastChangeRevision = 0;
   /** Live watchers have received everything up to this revision. */
-  #delivered = 0;
+  #deliveredRevision = 0;
   /** Size of the previous pairs that were read for this delivery. */
-  #previousBytes = 0;
-  readonly #mayReadPrevious = (): boolean =>
-    this.#previousBytes < (this.#options.bytesAtOnceMax ?? bytesAtOnceMax);
+  #prevKvBytes = 0;
+  readonly #mayReadPrevKv = (): boolean =>
+    this.#prevKvBytes < (this.#options.bytesAtOnceMax ?? bytesAtOnceMax);
   #ticks = 0;
-  #progressDue = Number.POSITIVE_INFINITY;
+  #nextProgressTick = Number.POSITIVE_INFINITY;
 
   constructor(options: WatchHubOptions) {
     this.#options = options;
@@ -109,7 +109,7 @@ export class WatchHub implements WatchStreamHost {
       readRow: (key, revision) => this.#readRow(key, revision),
       fragmentBytesMax: options.fragmentBytesMax ?? messageBytesMax(defaultRequestLimits),
     };
-    this.#behind = new CatchUp({
+    this.#catchUp = new CatchUp({
       tree: this.#tree,
       roundRowsMax: options.roundRowsMax ?? roundRowsMax,
       send: (watcher, messages) => this.#send(watcher, messages),
@@ -131,20 +131,21 @@ export class WatchHub implements WatchStreamHost {
   /** Events that wait for the end of this turn, or in streams that accept no more at the moment. */
   get pendingEventCount(): number {
     let count = 0;
-    for (const span of this.#fresh) count += (span.fresh?.length ?? 0) * span.live.length;
+    for (const span of this.#changedRanges)
+      count += (span.newEvents?.length ?? 0) * span.live.length;
     for (const stream of this.#streams) count += stream.waitingEvents;
     return count;
   }
 
   /** Whether `turn` has history to read or to release. */
   get isCatchingUp(): boolean {
-    return this.#behind.hasWork;
+    return this.#catchUp.hasWork;
   }
 
   /** Watchers that are reading history or waiting for their stream. */
   get behindCount(): number {
     let count = 0;
-    for (const stream of this.#streams) count += stream.behindCount;
+    for (const stream of this.#streams) count += stream.laggingWatcherCount;
     return count;
   }
 
@@ -161,7 +162,7 @@ export class WatchHub implements WatchStreamHost {
    */
   turn(): boolean {
     this.deliver();
-    return this.#behind.round(this.#store);
+    return this.#catchUp.round(this.#store);
   }
 
   /** Counts one tick of the member, and sends progress messages to idle watchers that are due. */
@@ -169,31 +170,31 @@ export class WatchHub implements WatchStreamHost {
     this.#ticks++;
     this.deliver();
     this.#deferrals.tick(this.#store);
-    if (this.#ticks < this.#progressDue) return;
-    this.#progressDue = Number.POSITIVE_INFINITY;
-    for (const stream of this.#notified) {
-      if (stream.progressDue <= this.#ticks) {
-        stream.progressDue += this.#options.progressTicks;
+    if (this.#ticks < this.#nextProgressTick) return;
+    this.#nextProgressTick = Number.POSITIVE_INFINITY;
+    for (const stream of this.#progressStreams) {
+      if (stream.nextProgressTick <= this.#ticks) {
+        stream.nextProgressTick += this.#options.progressTicks;
         this.#notifyProgress(stream);
       }
-      this.#progressDue = Math.min(this.#progressDue, stream.progressDue);
+      this.#nextProgressTick = Math.min(this.#nextProgressTick, stream.nextProgressTick);
     }
   }
 
   /** The state was replaced by a newer one: all live watchers catch up from their positions. */
   rebind(store: Store): void {
-    for (const span of this.#fresh) span.fresh = undefined;
-    this.#fresh = [];
+    for (const span of this.#changedRanges) span.newEvents = undefined;
+    this.#changedRanges = [];
     this.#stopListening?.();
     this.#stopListening = undefined;
     this.#store = store;
     this.#deferrals.clear(store);
     for (const stream of this.#streams) {
       for (const watcher of stream.watchers.values()) {
-        if (watcher.pace === Pace.live) this.#fallBehind(watcher, this.#delivered + 1);
+        if (watcher.pace === Pace.live) this.#fallBehind(watcher, this.#deliveredRevision + 1);
       }
     }
-    this.#delivered = store.revision;
+    this.#deliveredRevision = store.revision;
     this.#listenIfNeeded();
     this.#options.wake();
   }
@@ -241,7 +242,7 @@ export class WatchHub implements WatchStreamHost {
     const wants = bitsOf(spec.wants);
     const watcher = new Watcher({ id, stream, span: this.#spanOf(interval), wants, next });
     stream.watchers.set(id, watcher);
-    stream.latestStart = Math.max(stream.latestStart, next);
+    stream.startRevisionMax = Math.max(stream.startRevisionMax, next);
     this.watcherCount++;
     this.#keyBytes += bytes;
     if ((wants & Want.progress) !== 0) this.#notify(watcher);
@@ -255,14 +256,14 @@ export class WatchHub implements WatchStreamHost {
   remove(watcher: Watcher): void {
     const { stream, span } = watcher;
     stream.watchers.delete(watcher.id);
-    if (stream.notified.delete(watcher) && stream.notified.size === 0)
-      this.#notified.delete(stream);
+    if (stream.progressWatchers.delete(watcher) && stream.progressWatchers.size === 0)
+      this.#progressStreams.delete(stream);
     span.remove(watcher);
     if (watcher.pace !== Pace.live) {
-      stream.behindCount--;
-      stream.parked.delete(watcher);
+      stream.laggingWatcherCount--;
+      stream.blockedWatchers.delete(watcher);
       this.#deferrals.delete(watcher);
-      this.#behind.delete(watcher);
+      this.#catchUp.delete(watcher);
     }
     if (span.isEmpty) this.#tree.delete(span.interval);
     this.#keyBytes -= keyBytesOf(span.interval);
@@ -278,14 +279,14 @@ export class WatchHub implements WatchStreamHost {
     this.deliver();
     const { revision } = this.#store;
     this.#deferrals.queueProgress(stream);
-    if (stream.behindCount > 0 || stream.watchers.size === 0) return;
-    if (stream.latestStart > revision + 1) {
+    if (stream.laggingWatcherCount > 0 || stream.watchers.size === 0) return;
+    if (stream.startRevisionMax > revision + 1) {
       // The watcher with this start may be gone: compute it again.
-      stream.latestStart = 0;
+      stream.startRevisionMax = 0;
       for (const { next } of stream.watchers.values()) {
-        stream.latestStart = Math.max(stream.latestStart, next);
+        stream.startRevisionMax = Math.max(stream.startRevisionMax, next);
       }
-      if (stream.latestStart > revision + 1) return;
+      if (stream.startRevisionMax > revision + 1) return;
     }
     if (!stream.sink.onProgress(undefined, revision)) stream.stalled = true;
   }
@@ -295,12 +296,12 @@ export class WatchHub implements WatchStreamHost {
     stream.stalled = false;
     stream.waitingEvents = 0;
     this.#deferrals.onDrained(stream);
-    if (stream.parked.size === 0) return;
-    for (const watcher of stream.parked) {
+    if (stream.blockedWatchers.size === 0) return;
+    for (const watcher of stream.blockedWatchers) {
       watcher.pace = Pace.behind;
-      this.#behind.add(watcher);
+      this.#catchUp.add(watcher);
     }
-    stream.parked.clear();
+    stream.blockedWatchers.clear();
     this.#options.wake();
   }
 
@@ -320,7 +321,7 @@ export class WatchHub implements WatchStreamHost {
 
   #listenIfNeeded(): void {
     if (this.watcherCount === 0 || this.#stopListening !== undefined) return;
-    this.#delivered = this.#lastChangeRevision = this.#store.revision;
+    this.#deliveredRevision = this.#lastChangeRevision = this.#store.revision;
     this.#stopListening = this.#store.listen({
       onChanges: (revision, changes) => this.#onChanges(revision, changes),
       onLongChange: (revision, change) => this.#onLongChange(revision, change),
@@ -334,10 +335,10 @@ export class WatchHub implements WatchStreamHost {
       this.#tree.visit(key, (span) => {
         if (span.live.length === 0) return;
         event ??= new KeyEvent({ revision, kind, key, row });
-        if (span.fresh !== undefined) span.fresh.push(event);
+        if (span.newEvents !== undefined) span.newEvents.push(event);
         else {
-          span.fresh = [event];
-          this.#fresh.push(span);
+          span.newEvents = [event];
+          this.#changedRanges.push(span);
         }
       });
     }
@@ -352,32 +353,32 @@ export class WatchHub implements WatchStreamHost {
     for (const keys of deleted) this.#tree.visitWithin(keys, (span) => spans.add(span));
     for (const { key } of changes) this.#tree.visit(key, (span) => spans.add(span));
     for (const { live } of spans) for (const watcher of [...live]) this.#defer(watcher, revision);
-    this.#lastChangeRevision = this.#delivered = revision;
+    this.#lastChangeRevision = this.#deliveredRevision = revision;
   }
 
   /** Sends the changes of this turn to the live watchers. */
   deliver(): void {
-    if (this.#fresh.length > 0) {
-      const spans = this.#fresh;
-      this.#fresh = [];
-      this.#previousBytes = 0;
+    if (this.#changedRanges.length > 0) {
+      const spans = this.#changedRanges;
+      this.#changedRanges = [];
+      this.#prevKvBytes = 0;
       for (const span of spans) this.#deliverTo(span);
     }
-    this.#delivered = this.#lastChangeRevision;
+    this.#deliveredRevision = this.#lastChangeRevision;
   }
 
   #deliverTo(span: WatchedRange): void {
-    const backlog = new Backlog(span.fresh ?? []);
-    span.fresh = undefined;
+    const backlog = new Backlog(span.newEvents ?? []);
+    span.newEvents = undefined;
     // A watcher that falls behind is removed from `live`, and the last one moves to its place.
     for (let i = 0; i < span.live.length; ) {
       const watcher = span.live[i];
       if (watcher === undefined) break;
       const isShort =
         (watcher.wants & Want.prevKv) === 0 ||
-        backlog.readPrevious(watcher, this.#coding, this.#mayReadPrevious);
+        backlog.readPrevious(watcher, this.#coding, this.#mayReadPrevKv);
       if (isShort) this.#sendLive(watcher, backlog.messages(watcher, this.#coding, undefined));
-      else this.#defer(watcher, this.#delivered + 1);
+      else this.#defer(watcher, this.#deliveredRevision + 1);
       if (span.live[i] === watcher) i++;
     }
   }
@@ -386,11 +387,12 @@ export class WatchHub implements WatchStreamHost {
   #sendLive(watcher: Watcher, messages: readonly EventMessage[]): void {
     const { stream } = watcher;
     const bytes = this.#send(watcher, messages);
-    stream.burstBytes =
-      bytes + (stream.burstRevision === this.#lastChangeRevision ? stream.burstBytes : 0);
-    stream.burstRevision = this.#lastChangeRevision;
+    stream.lastDeliveryBytes =
+      bytes +
+      (stream.lastDeliveryRevision === this.#lastChangeRevision ? stream.lastDeliveryBytes : 0);
+    stream.lastDeliveryRevision = this.#lastChangeRevision;
     if (!stream.stalled) return;
-    if (stream.burstBytes < (this.#options.bytesAtOnceMax ?? burstBytesMin)) return;
+    if (stream.lastDeliveryBytes < (this.#options.bytesAtOnceMax ?? burstBytesMin)) return;
     this.#deferrals.begin(stream);
     if (watcher.pace !== Pace.live) this.#deferrals.add(watcher, this.#store);
   }
@@ -432,7 +434,7 @@ export class WatchHub implements WatchStreamHost {
       this.#addBehind(watcher);
       this.#deferrals.add(watcher, this.#store);
     } else {
-      this.#behind.delete(watcher);
+      this.#catchUp.delete(watcher);
       this.#queue(watcher);
     }
   }
@@ -440,16 +442,16 @@ export class WatchHub implements WatchStreamHost {
   #addBehind(watcher: Watcher): void {
     watcher.pace = Pace.behind;
     watcher.span.add(watcher);
-    watcher.stream.behindCount++;
+    watcher.stream.laggingWatcherCount++;
     this.#queue(watcher);
   }
 
   #queue(watcher: Watcher): void {
     if (watcher.stream.stalled) {
       watcher.pace = Pace.parked;
-      watcher.stream.parked.add(watcher);
+      watcher.stream.blockedWatchers.add(watcher);
     } else {
-      this.#behind.add(watcher);
+      this.#catchUp.add(watcher);
       this.#options.wake();
     }
   }
@@ -458,7 +460,7 @@ export class WatchHub implements WatchStreamHost {
     watcher.span.remove(watcher);
     watcher.pace = Pace.live;
     watcher.span.add(watcher);
-    watcher.stream.behindCount--;
+    watcher.stream.laggingWatcherCount--;
     this.#deferrals.delete(watcher);
   }
 
@@ -473,17 +475,17 @@ export class WatchHub implements WatchStreamHost {
   #notify(watcher: Watcher): void {
     const { stream } = watcher;
     const { random, progressTicks } = this.#options;
-    stream.notified.add(watcher);
-    if (this.#notified.has(stream)) return;
-    this.#notified.add(stream);
+    stream.progressWatchers.add(watcher);
+    if (this.#progressStreams.has(stream)) return;
+    this.#progressStreams.add(stream);
     const jitter = random.integer(Math.floor(progressTicks / 10) + 1);
-    stream.progressDue = this.#ticks + progressTicks + jitter;
-    this.#progressDue = Math.min(this.#progressDue, stream.progressDue);
+    stream.nextProgressTick = this.#ticks + progressTicks + jitter;
+    this.#nextProgressTick = Math.min(this.#nextProgressTick, stream.nextProgressTick);
   }
 
   #notifyProgress(stream: WatchStream): void {
     const { revision } = this.#store;
-    for (const watcher of stream.notified) {
+    for (const watcher of stream.progressWatchers) {
       if (stream.stalled) return;
       const idle = !watcher.hasSentEvent;
       watcher.hasSentEvent = false;
@@ -496,7 +498,7 @@ export class WatchHub implements WatchStreamHost {
     const oldest = Math.min(this.#store.compactedRevision, this.#deferrals.heldRevision);
     if (revision <= 0 || revision < oldest) return undefined;
     const row = this.#store.read.rowAt(key, Revision(revision));
-    this.#previousBytes += row?.length ?? 0;
+    this.#prevKvBytes += row?.length ?? 0;
     return row;
   }
 }

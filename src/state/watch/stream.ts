@@ -59,26 +59,26 @@ export class WatchStream {
   readonly #host: WatchStreamHost;
   readonly watchers = new Map<WatcherId, Watcher>();
   /** Watchers that want progress messages. */
-  readonly notified = new Set<Watcher>();
+  readonly progressWatchers = new Set<Watcher>();
   /** Watchers that are behind and wait for `drained`. */
-  readonly parked = new Set<Watcher>();
+  readonly blockedWatchers = new Set<Watcher>();
   /**
    * Ids of watchers cancelled by a compaction: in use until the client cancels them, as in etcd.
    */
   readonly compacted = new Set<WatcherId>();
   /** Watchers that are not live. */
-  behindCount = 0;
+  laggingWatcherCount = 0;
   /** Events written since the client stopped accepting more. */
   waitingEvents = 0;
   /** The client accepts nothing at the moment. */
   stalled = false;
   /** Bytes of the latest delivery to live watchers, and the revision at which it took place. */
-  burstBytes = 0;
-  burstRevision = 0;
+  lastDeliveryBytes = 0;
+  lastDeliveryRevision = 0;
   /** No watcher starts after this revision. May be too high after a watcher was removed. */
-  latestStart = 0;
+  startRevisionMax = 0;
   /** Tick of the next progress messages. */
-  progressDue = 0;
+  nextProgressTick = 0;
   #nextId = 0;
 
   constructor(host: WatchStreamHost, sink: WatchSink, guard: WatchGuard) {

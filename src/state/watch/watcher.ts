@@ -52,9 +52,9 @@ export class WatchedRange {
   live: Watcher[] = noWatchers;
   behind: Watcher[] = noWatchers;
   /** Changes of this turn for the live watchers. */
-  fresh: KeyEvent[] | undefined = undefined;
+  newEvents: KeyEvent[] | undefined = undefined;
   /** Changes that a round of catching up found for the others. */
-  found: Backlog | undefined = undefined;
+  catchUpBacklog: Backlog | undefined = undefined;
 
   constructor(interval: Interval) {
     this.interval = interval;

@@ -19,15 +19,15 @@ const keyCount = 1_000;
 const valueBytes = 2_000;
 
 const atOnce = {
-  longDeletes: { keysMin: 1e9, stepKeys: 64, batchRowsMax: 64 },
-  readBounds: { ...defaultReadBounds, keysAtOnce: 1e9, bytesAtOnce: 1e9 },
+  longDeletes: { keysMin: 1e9, keysPerStep: 64, batchRowsMax: 64 },
+  readBounds: { ...defaultReadBounds, singleStepKeysMax: 1e9, singleStepBytesMax: 1e9 },
 };
 
 /** A machine with many keys, and one that does not take the same deletion for a long one. */
 function machines(): readonly [Machine, Machine] {
   const long = new Machine({
-    longDeletes: { keysMin: 10, stepKeys: 64, batchRowsMax: 64 },
-    readBounds: { ...defaultReadBounds, keysAtOnce: 10 },
+    longDeletes: { keysMin: 10, keysPerStep: 64, batchRowsMax: 64 },
+    readBounds: { ...defaultReadBounds, singleStepKeysMax: 10 },
   });
   const short = new Machine(atOnce);
   for (const machine of [long, short]) {

@@ -23,8 +23,8 @@ import { encodeMessage } from "../../support/messages.ts";
 import { FakeCall, FakeMember } from "./fakeMember.ts";
 
 const valueBytes = 300;
-const { keysAtOnce, step } = defaultReadBounds;
-const keyCount = 2 * keysAtOnce;
+const { singleStepKeysMax, step } = defaultReadBounds;
+const keyCount = 2 * singleStepKeysMax;
 const request = { ...query({ from: "k", to: "l" }), serializable: false };
 const message = encodeRangeRequest(new Writer(), request).slice();
 

@@ -60,7 +60,7 @@ export const watchMutants: readonly Mutant[] = [
     name: "progress is reported although watchers are behind",
     trap: "own",
     file: "src/state/watch/hub.ts",
-    find: `    if (stream.behindCount > 0 || stream.watchers.size === 0) return;`,
+    find: `    if (stream.laggingWatcherCount > 0 || stream.watchers.size === 0) return;`,
     replace: `    if (stream.watchers.size === 0) return;`,
     focus: slow,
   },
@@ -69,7 +69,7 @@ export const watchMutants: readonly Mutant[] = [
     trap: "own",
     file: "src/state/watch/hub.ts",
     find: `      watcher.pace = Pace.behind;
-      this.#behind.add(watcher);`,
+      this.#catchUp.add(watcher);`,
     replace: `      watcher.pace = Pace.behind;`,
     focus: slow,
   },

@@ -7,8 +7,8 @@ import { StoreHarness } from "../mvcc/support.ts";
 export const keyOf = (i: number): string => `k${String(i).padStart(6, "0")}`;
 
 export const small: ReadBounds = {
-  keysAtOnce: 1,
-  bytesAtOnce: 1,
+  singleStepKeysMax: 1,
+  singleStepBytesMax: 1,
   step: { keys: 16, rows: 5, bytes: 400 },
 };
 

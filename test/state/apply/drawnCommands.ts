@@ -2,7 +2,7 @@
 import type { Prng } from "../../../src/base/prng.ts";
 import { type Command, command, op } from "./support.ts";
 
-export const smallLongDeletes = { keysMin: 8, stepKeys: 4, batchRowsMax: 16 };
+export const smallLongDeletes = { keysMin: 8, keysPerStep: 4, batchRowsMax: 16 };
 
 export function drawCommand(random: Prng, revision: number): Command {
   const key = `k${random.integer(3_000)}`;

@@ -82,7 +82,7 @@ function perform(machine: Machine, what: Command | "compact" | "flush" | "restar
 test("precomputed compare results never change the result of a txn", () => {
   const acts = fc.array(act, { maxLength: 8 });
   const property = fc.property(txn, acts, acts, (request, during, after) => {
-    const longDeletes = { keysMin: 2, stepKeys: 2, batchRowsMax: 3 };
+    const longDeletes = { keysMin: 2, keysPerStep: 2, batchRowsMax: 3 };
     const machine = new Machine({ longDeletes, recentBytesMax: 0, leases: leasesOf(7n) });
     machine.apply(...keys.map((one) => command.put(one, "1")));
     const compares = new LongCompares(request);

@@ -181,19 +181,19 @@ test("an incremental range continues after the store is replaced", () => {
 
 test("reads of few keys and small rows complete in one step", () => {
   const harness = new StoreHarness();
-  const { keysAtOnce, bytesAtOnce } = defaultReadBounds;
-  for (let i = 0; i < 2 * keysAtOnce; i++) harness.put(keyOf(i), `${i}`);
+  const { singleStepKeysMax, singleStepBytesMax } = defaultReadBounds;
+  for (let i = 0; i < 2 * singleStepKeysMax; i++) harness.put(keyOf(i), `${i}`);
   const { revision } = harness.store;
   harness.put(keyOf(0));
   const begin = (fields: Partial<RangeRequest>, bytesMax = unbounded) =>
     beginRange(harness.store, ask(fields), { bytesMax });
-  const half = { rangeEnd: bytes(keyOf(keysAtOnce - 1)) };
+  const half = { rangeEnd: bytes(keyOf(singleStepKeysMax - 1)) };
   const short: readonly Partial<RangeRequest>[] = [
     { rangeEnd: new Uint8Array() },
     half,
     { ...half, revision },
     { ...half, sortOrder: 2 },
-    { limit: keysAtOnce - 1 },
+    { limit: singleStepKeysMax - 1 },
     { countOnly: true },
   ];
   for (const fields of short)
@@ -201,7 +201,7 @@ test("reads of few keys and small rows complete in one step", () => {
   const long: readonly Partial<RangeRequest>[] = [
     {},
     { keysOnly: true },
-    { limit: keysAtOnce },
+    { limit: singleStepKeysMax },
     { limit: 1, revision },
     { limit: 1, sortOrder: 2 },
     { limit: 1, minModRevision: revision },
@@ -213,10 +213,10 @@ test("reads of few keys and small rows complete in one step", () => {
     assert.ok(range instanceof ReadTask, JSON.stringify(fields));
     range.end();
   }
-  for (let i = 0; i < 2 * keysAtOnce; i++) harness.delete(keyOf(i));
+  for (let i = 0; i < 2 * singleStepKeysMax; i++) harness.delete(keyOf(i));
   assert.ok(begin({ limit: 1 }) instanceof ReadTask, "dead keys have to be passed");
-  for (let i = 0; i < 8; i++) harness.put(keyOf(i), "v".repeat(bytesAtOnce / 4));
+  for (let i = 0; i < 8; i++) harness.put(keyOf(i), "v".repeat(singleStepBytesMax / 4));
   const few = { rangeEnd: bytes(keyOf(100)) };
   assert.ok(begin(few) instanceof ReadTask, "long rows");
-  assert.throws(() => begin(few, bytesAtOnce), { code: 8 });
+  assert.throws(() => begin(few, singleStepBytesMax), { code: 8 });
 });

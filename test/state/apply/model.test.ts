@@ -29,11 +29,15 @@ const leaseIds = [7n, -8n];
 /** As users have them, where nothing here is long; everything is; some are. */
 const longDeletes = [
   undefined,
-  { keysMin: 1, stepKeys: 1, batchRowsMax: 1 },
-  { keysMin: 2, stepKeys: 2, batchRowsMax: 3 },
+  { keysMin: 1, keysPerStep: 1, batchRowsMax: 1 },
+  { keysMin: 2, keysPerStep: 2, batchRowsMax: 3 },
 ];
 
-const readBounds = { keysAtOnce: 2, bytesAtOnce: 1_000, step: { keys: 2, rows: 1, bytes: 1_000 } };
+const readBounds = {
+  singleStepKeysMax: 2,
+  singleStepBytesMax: 1_000,
+  step: { keys: 2, rows: 1, bytes: 1_000 },
+};
 /** What happens to both. Revisions are chosen relative to the current one, so that they often fit. */
 type Act =
   | { readonly kind: "put"; readonly request: PutRequest }

@@ -6,7 +6,7 @@ import { coveredKeysMin, filtersMax } from "../../../src/state/lease/coverage.ts
 import { command, Machine } from "../apply/support.ts";
 
 test("the keys of a large lease are scanned once per key set, and later keys are also checked", () => {
-  const machine = new Machine({ longDeletes: { keysMin: 1, stepKeys: 1, batchRowsMax: 1 } });
+  const machine = new Machine({ longDeletes: { keysMin: 1, keysPerStep: 1, batchRowsMax: 1 } });
   const put = (key: string) => machine.do(command.put(key, "", { lease: 7n }));
   machine.do(command.grant(7n, 60));
   for (let i = 0; i < coveredKeysMin; i++) put(`a${i}`);

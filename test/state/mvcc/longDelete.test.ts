@@ -11,7 +11,7 @@ import type { Store } from "../../../src/state/mvcc/store.ts";
 import { Table } from "../../../src/storage/engine.ts";
 import { bytes, keysOf, query, StoreHarness } from "./support.ts";
 
-const longDeletes = { keysMin: 3, stepKeys: 2, batchRowsMax: 2 };
+const longDeletes = { keysMin: 3, keysPerStep: 2, batchRowsMax: 2 };
 const all = { from: "\0", to: "\0" };
 const keys = (store: Store, revision = 0): string =>
   keysOf(store.read.range(query({ ...all, revision })).rows);

@@ -5,7 +5,7 @@ import { Want } from "../../../src/state/watch/flags.ts";
 import { spec, WatchHarness } from "./support.ts";
 
 function afterLargeDeletion() {
-  const longDeletes = { keysMin: 2, stepKeys: 1, batchRowsMax: 8 };
+  const longDeletes = { keysMin: 2, keysPerStep: 1, batchRowsMax: 8 };
   const harness = new WatchHarness({ longDeletes, roundRowsMax: 1 });
   for (const key of "bcd") harness.put(key, key);
   const { sink, stream } = harness.open();

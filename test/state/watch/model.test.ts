@@ -100,7 +100,7 @@ class Model {
   readonly harness = new WatchHarness({
     progressTicks: 3,
     roundRowsMax: 2,
-    longDeletes: { keysMin: 2, stepKeys: 1, batchRowsMax: 2 },
+    longDeletes: { keysMin: 2, keysPerStep: 1, batchRowsMax: 2 },
   });
   readonly events: SentEvent[] = [];
   readonly values = new Map<string, string>();
