@@ -26,7 +26,7 @@ function emptyStore(pageBytes: number, form: PageLayout): Buffer {
   for (const number of [0, 1]) {
     const page = number * pageBytes;
     file.writeUInt32LE(number, page);
-    file.writeUInt16LE(PageFlag.meta, page + form.flagsAt);
+    file.writeUInt16LE(PageFlag.meta, page + form.flagsOffset);
     const meta = page + form.headBytes;
     file.writeUInt32LE(metaMagic, meta);
     file.writeUInt32LE(form.version, meta + 4);

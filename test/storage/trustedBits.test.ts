@@ -34,7 +34,7 @@ async function testBits(engine: EngineName): Promise<void> {
   await submit(backend.engine, { puts: numbered(0, 1, 8, Table.meta), deletes: numbered(3, 4, 0) });
   await backend.close();
   const whole = fs.readFileSync(file);
-  const { form } = readMeta(whole) ?? assert.fail("no meta page");
+  const { layout } = readMeta(whole) ?? assert.fail("no meta page");
   const pages = Array.from({ length: whole.length / pageBytes }, (_, i) => i * pageBytes);
 
   /** Whether the check detects these bytes, written at `at`, as damage. */
@@ -64,15 +64,16 @@ async function testBits(engine: EngineName): Promise<void> {
   const used = pages.slice(2).filter((page) => unnoticed(page, 1).length === 0);
 
   const u16 = (at: number): number => whole.readUInt16LE(at);
-  const kindOf = (page: number): number => u16(page + form.flagsAt);
+  const kindOf = (page: number): number => u16(page + layout.flagsOffset);
   /** The end of the offsets of nodes, from the start of the page. */
-  const lowerOf = (page: number): number => u16(page + form.flagsAt + 2) + form.offsetsFrom;
+  const lowerOf = (page: number): number =>
+    u16(page + layout.flagsOffset + 2) + layout.nodeOffsetBase;
 
   /** Where the nodes of a leaf or branch are. */
   const nodesOf = (page: number): number[] =>
     Array.from(
-      { length: (lowerOf(page) - form.headBytes) / 2 },
-      (_, i) => page + u16(page + form.headBytes + 2 * i) + form.offsetsFrom,
+      { length: (lowerOf(page) - layout.headBytes) / 2 },
+      (_, i) => page + u16(page + layout.headBytes + 2 * i) + layout.nodeOffsetBase,
     );
 
   const kind = { branch: 1, leaf: 2, overflow: 4 };
@@ -85,7 +86,7 @@ async function testBits(engine: EngineName): Promise<void> {
     for (const each of Object.values(kind)) {
       const those = used.filter((page) => kindOf(page) === each);
       assert.ok(those.length > 0, `kind ${each}`);
-      for (const page of those) assert.deepEqual(unnoticed(page + form.flagsAt, 2), []);
+      for (const page of those) assert.deepEqual(unnoticed(page + layout.flagsOffset, 2), []);
     }
   });
 
@@ -106,7 +107,10 @@ async function testBits(engine: EngineName): Promise<void> {
   test(`${engine}: a page scan detects flags that were damaged after the check`, () => {
     const rows = leaves.filter((page) => nodesOf(page).length > 8);
     assert.ok(rows.length > 0);
-    for (const at of rows.flatMap((page) => [page + form.flagsAt, (nodesOf(page)[0] ?? 0) + 4])) {
+    for (const at of rows.flatMap((page) => [
+      page + layout.flagsOffset,
+      (nodesOf(page)[0] ?? 0) + 4,
+    ])) {
       for (let bit = 0; bit < 16; bit++) {
         const damaged = path.join(folder, "harmed");
         const image = Buffer.from(whole);
@@ -125,7 +129,7 @@ async function testBits(engine: EngineName): Promise<void> {
   });
 
   test(`${engine}: the check detects a transaction ID that is too large or in the wrong meta page`, () => {
-    for (const at of [0, pageBytes].map((page) => page + form.headBytes + 128)) {
+    for (const at of [0, pageBytes].map((page) => page + layout.headBytes + 128)) {
       const missed = unnoticed(at, 8).map((bit) => Number(bit.split(" ").at(-1)) - at);
       assert.ok(!missed.includes(7), "more than a number counts");
       assert.ok(isDetected(at, Buffer.of((whole[at] ?? 0) ^ 1)), "out of turn");
@@ -134,17 +138,17 @@ async function testBits(engine: EngineName): Promise<void> {
 
   test(`${engine}: the check detects a table record that extends beyond its page`, () => {
     const page = Buffer.from(whole.subarray(namesPage, namesPage + pageBytes));
-    const upperAt = form.flagsAt + 4;
-    const [nodes, from] = [nodesOf(namesPage), u16(namesPage + upperAt) + form.offsetsFrom];
+    const upperAt = layout.flagsOffset + 4;
+    const [nodes, from] = [nodesOf(namesPage), u16(namesPage + upperAt) + layout.nodeOffsetBase];
     const last = Math.max(...nodes) - namesPage;
     // What a long row takes in its page is shorter than a record, which has 48 bytes.
-    const less = 48 - form.longBytes;
+    const less = 48 - layout.overflowReferenceBytes;
     page.writeUInt16LE(3, last + 4);
     page.copyWithin(from + less, from, pageBytes - less);
-    page.writeUInt16LE(from + less - form.offsetsFrom, upperAt);
+    page.writeUInt16LE(from + less - layout.nodeOffsetBase, upperAt);
     for (const [i, node] of nodes.entries()) {
-      const at = node - namesPage + less - form.offsetsFrom;
-      page.writeUInt16LE(at, form.headBytes + 2 * i);
+      const at = node - namesPage + less - layout.nodeOffsetBase;
+      page.writeUInt16LE(at, layout.headBytes + 2 * i);
     }
     assert.ok(isDetected(namesPage, page));
   });

@@ -48,7 +48,7 @@ export class BoltFile {
   /** Number of pages that belong to the state. */
   readonly #pages: number;
   /** One bit per page: whether the present iteration has reached it. */
-  #reached = emptyBytes;
+  #visitedPages = emptyBytes;
 
   /** @throws {BoltFileError} */
   constructor(source: ByteSource) {
@@ -77,7 +77,7 @@ export class BoltFile {
    * @throws {BoltFileError} also during the iteration.
    */
   *buckets(): Generator<{ readonly name: Buffer; readonly rows: Iterable<BoltEntry> }, void> {
-    this.#reached = new Uint8Array(Math.ceil(this.#pages / 8));
+    this.#visitedPages = new Uint8Array(Math.ceil(this.#pages / 8));
     for (const { key, value, flag } of this.#entries(this.#page(this.#root), 0)) {
       if (flag !== LeafFlag.bucket) throw new BoltFileError("a row outside of all buckets");
       if (value.length < bucketHeadBytes) throw new BoltFileError("a bucket without a root");
@@ -133,9 +133,9 @@ export class BoltFile {
 
   #reach(id: number): void {
     const [at, bit] = [Math.floor(id / 8), 1 << (id % 8)];
-    const before = this.#reached[at] ?? 0;
+    const before = this.#visitedPages[at] ?? 0;
     if ((before & bit) !== 0) throw new BoltFileError(`page ${id} is referenced twice`);
-    this.#reached[at] = before | bit;
+    this.#visitedPages[at] = before | bit;
   }
 }
 

@@ -42,7 +42,7 @@ export class PageDraft {
   /** Keys and values; offsets in the entries count from its start until the page is built. */
   #data: Buffer = Buffer.allocUnsafeSlow(pageBytes);
   #dataBytes = 0;
-  #made: Buffer = Buffer.allocUnsafeSlow(pageBytes);
+  #pageBuffer: Buffer = Buffer.allocUnsafeSlow(pageBytes);
 
   constructor(flag: BoltPageFlag) {
     this.#flag = flag;
@@ -100,8 +100,8 @@ export class PageDraft {
    */
   take(id: number): Buffer {
     const length = this.bytes;
-    if (length > this.#made.length) this.#made = Buffer.allocUnsafeSlow(length);
-    const made = this.#made.subarray(0, length);
+    if (length > this.#pageBuffer.length) this.#pageBuffer = Buffer.allocUnsafeSlow(length);
+    const made = this.#pageBuffer.subarray(0, length);
     const overflow = Math.ceil(length / pageBytes) - 1;
     writePageHead(made, { id, flag: this.#flag, count: this.#count, overflow });
     const dataAt = pageHeadBytes + this.#count * entryBytes;
@@ -116,7 +116,7 @@ export class PageDraft {
     this.#dataBytes = 0;
     if (this.#data.length > keptBytesMax) {
       this.#data = Buffer.allocUnsafeSlow(pageBytes);
-      this.#made = Buffer.allocUnsafeSlow(pageBytes);
+      this.#pageBuffer = Buffer.allocUnsafeSlow(pageBytes);
     }
     return made;
   }

@@ -12,7 +12,7 @@ export class IncarnationGuard {
   readonly #file: string;
   readonly #incarnation: number;
   /** The file as it was last read. It is replaced, never changed in place. */
-  #seen = { ino: 0, mtimeMs: 0 };
+  #lastFileStat = { ino: 0, mtimeMs: 0 };
 
   /** @param directory the member's directory. */
   constructor(directory: string, incarnation: number) {
@@ -25,11 +25,11 @@ export class IncarnationGuard {
   check(): void {
     const file = this.#file;
     const { ino, mtimeMs } = fs.statSync(file);
-    if (ino === this.#seen.ino && mtimeMs === this.#seen.mtimeMs) return;
+    if (ino === this.#lastFileStat.ino && mtimeMs === this.#lastFileStat.mtimeMs) return;
     const identity: { readonly incarnation?: unknown } = JSON.parse(fs.readFileSync(file, "utf8"));
     if (identity.incarnation !== this.#incarnation) {
       throw new DataDirError({ kind: "inUse", directory: this.#directory });
     }
-    this.#seen = { ino, mtimeMs };
+    this.#lastFileStat = { ino, mtimeMs };
   }
 }

@@ -95,14 +95,14 @@ type OnLeaf = (page: NodePage) => void;
 class Check {
   readonly #reader: PageReader;
   readonly #meta: Meta;
-  readonly #form: PageLayout;
+  readonly #layout: PageLayout;
   readonly #pageBytes: number;
   readonly #filePages: number;
   /** One bit for each page that is referenced. */
-  readonly #seen: Uint8Array;
+  readonly #referencedPages: Uint8Array;
   /** One bit for each page in the list of free pages. */
-  readonly #free: Uint8Array;
-  #freeBeyond = 0;
+  readonly #freePages: Uint8Array;
+  #freePagesPastEnd = 0;
   readonly #onProgress: OnProgress | undefined;
   #pagesRead = 0;
   /** Page buffers by level of the tree, leaves first. */
@@ -115,12 +115,12 @@ class Check {
     this.#reader = new PageReader(fd);
     this.#pageBytes = 4096;
     this.#meta = this.#newestMeta();
-    this.#form = this.#meta.form;
+    this.#layout = this.#meta.layout;
     this.#pageBytes = this.#meta.pageBytes;
     this.#checksums = new PageChecksums(this.#pageBytes);
     this.#filePages = Math.floor(fs.fstatSync(fd).size / this.#pageBytes);
-    this.#seen = new Uint8Array((this.#filePages >>> 3) + 1);
-    this.#free = new Uint8Array(this.#seen.length);
+    this.#referencedPages = new Uint8Array((this.#filePages >>> 3) + 1);
+    this.#freePages = new Uint8Array(this.#referencedPages.length);
   }
 
   run(keyRows: RowSink | undefined): void {
@@ -129,7 +129,7 @@ class Check {
       for (const node of page.nodes()) this.#takeFree(node, page);
     });
     // The file may be shorter than its meta page says if only free pages are missing at the end.
-    if (this.#meta.lastPage + 1 > this.#filePages + this.#freeBeyond) {
+    if (this.#meta.lastPage + 1 > this.#filePages + this.#freePagesPastEnd) {
       this.#fail(this.#filePages, "the file ends before its last page");
     }
     const tables: NamedTable[] = [];
@@ -138,8 +138,8 @@ class Check {
         const isRecord = node.flags === NodeFlag.database && node.dataBytes === databaseBytes;
         if (!isRecord) this.#fail(page.number, "invalid record of a table");
         tables.push({
-          name: tableNameOf(node.key, this.#form),
-          record: readDatabase(page.bytes, node.dataAt),
+          name: tableNameOf(node.key, this.#layout),
+          record: readDatabase(page.bytes, node.dataOffset),
         });
       }
     });
@@ -168,9 +168,9 @@ class Check {
   #newestMeta(): Meta {
     const first = readMeta(this.#reader.read(0, this.#pageBytes));
     if (first === undefined) return this.#fail(0, "invalid meta page");
-    const { form, pageBytes } = first;
+    const { layout, pageBytes } = first;
     const second = readMeta(this.#reader.read(pageBytes, pageBytes));
-    if (second?.pageBytes !== pageBytes || second.form !== form)
+    if (second?.pageBytes !== pageBytes || second.layout !== layout)
       return this.#fail(1, "invalid meta page");
     // The two meta pages alternate; in a new file both have transaction 0.
     for (const [page, { transaction }] of [first, second].entries()) {
@@ -212,7 +212,7 @@ class Check {
     onLeaf: OnLeaf,
   ): void {
     const { level, isIndexed } = at;
-    this.#levels[level] ??= new NodePage(this.#form, this.#pageBytes);
+    this.#levels[level] ??= new NodePage(this.#layout, this.#pageBytes);
     const page = this.#levels[level];
     const isLeaf = level === 1;
     const damage = page.load(number, this.#take(number, 1), isLeaf);
@@ -263,7 +263,7 @@ class Check {
     const count = list.length >= 8 ? readNumber(list, 0) : -1;
     if (count < 0 || 8 * (count + 1) > list.length)
       this.#fail(page.number, "invalid list of free pages");
-    const hasBlocks = this.#form.version === 2;
+    const hasBlocks = this.#layout.version === 2;
     for (let i = 1; i <= count; i++) {
       let pages = 1;
       if (hasBlocks) {
@@ -290,9 +290,9 @@ class Check {
       return;
     }
     for (let i = 0; sink !== undefined && i < page.count; i++) {
-      const dataAt = page.dataAt(i);
-      const keyAt = dataAt + rowHeadBytes;
-      sink.addWithin(page.bytes, keyAt, keyAt + page.keyBytes(i), dataAt + page.dataBytes(i));
+      const dataOffset = page.dataOffset(i);
+      const keyAt = dataOffset + rowHeadBytes;
+      sink.addWithin(page.bytes, keyAt, keyAt + page.keyBytes(i), dataOffset + page.dataBytes(i));
     }
   }
 
@@ -301,10 +301,10 @@ class Check {
     this.#checksums.begin(page.bytes);
     for (let i = 0; i < page.count; i++) {
       if (!page.isPlainRow(i)) return false;
-      const from = page.dataAt(i);
+      const from = page.dataOffset(i);
       this.#checksums.add(page.nodeAt(i), from, from + page.dataBytes(i));
     }
-    return this.#checksums.passes(page.nodesFrom);
+    return this.#checksums.passes(page.nodesOffset);
   }
 
   #checkedRow(node: Node, page: NodePage): Buffer {
@@ -321,19 +321,20 @@ class Check {
   }
 
   #dataOf(node: Node, page: NodePage): Buffer {
-    const { dataBytes: length, dataAt } = node;
-    if (this.#isInline(node, page.number)) return page.bytes.subarray(dataAt, dataAt + length);
-    const first = readNumber(page.bytes, dataAt);
-    const { headBytes, flagsAt } = this.#form;
+    const { dataBytes: length, dataOffset } = node;
+    if (this.#isInline(node, page.number))
+      return page.bytes.subarray(dataOffset, dataOffset + length);
+    const first = readNumber(page.bytes, dataOffset);
+    const { headBytes, flagsOffset } = this.#layout;
     const count = Math.floor((headBytes - 1 + length) / this.#pageBytes) + 1;
     const head = this.#take(first, count);
-    const isOverflow = head.readUInt16LE(flagsAt) === PageFlag.overflow;
-    const isAsLong = head.readUInt32LE(flagsAt + 2) === count;
+    const isOverflow = head.readUInt16LE(flagsOffset) === PageFlag.overflow;
+    const isAsLong = head.readUInt32LE(flagsOffset + 2) === count;
     if (!isOverflow || !isAsLong) this.#fail(first, "invalid overflow page");
-    if (this.#form.version === 2) {
+    if (this.#layout.version === 2) {
       // LMDB uses these numbers to free or rewrite the pages when the row changes.
-      const isNamed = readNumber(page.bytes, dataAt + 16) === count;
-      const isOfState = readNumber(page.bytes, dataAt + 8) === readNumber(head, 8);
+      const isNamed = readNumber(page.bytes, dataOffset + 16) === count;
+      const isOfState = readNumber(page.bytes, dataOffset + 8) === readNumber(head, 8);
       if (!isNamed || !isOfState) this.#fail(page.number, "wrong reference to an overflow page");
     }
     this.#counts.overflowPages += count;
@@ -353,7 +354,7 @@ class Check {
     const bytes = this.#bytesOf(first);
     if (readNumber(bytes, 0) !== first) this.#fail(first, "page number mismatch");
     // LMDB would take the page for a new one of its next transaction, and overwrite it in place.
-    const isLater = this.#form.version === 2 && readNumber(bytes, 8) > this.#meta.transaction;
+    const isLater = this.#layout.version === 2 && readNumber(bytes, 8) > this.#meta.transaction;
     if (isLater) this.#fail(first, "the page is newer than the file's state");
     return bytes;
   }
@@ -366,22 +367,22 @@ class Check {
 
   #markSeen(page: number, from: number): void {
     const [bit, at] = [1 << (page & 7), page >>> 3];
-    const seen = this.#seen[at] ?? 0;
-    if (((seen | (this.#free[at] ?? 0)) & bit) !== 0)
+    const seen = this.#referencedPages[at] ?? 0;
+    if (((seen | (this.#freePages[at] ?? 0)) & bit) !== 0)
       this.#fail(from, `page ${page} is used twice`);
-    this.#seen[at] = seen | bit;
+    this.#referencedPages[at] = seen | bit;
   }
 
   #markFree(page: number, from: number): void {
     if (page >= this.#filePages) {
-      this.#freeBeyond++;
+      this.#freePagesPastEnd++;
       return;
     }
     const [bit, at] = [1 << (page & 7), page >>> 3];
-    const free = this.#free[at] ?? 0;
-    if (((free | (this.#seen[at] ?? 0)) & bit) !== 0)
+    const free = this.#freePages[at] ?? 0;
+    if (((free | (this.#referencedPages[at] ?? 0)) & bit) !== 0)
       this.#fail(from, `page ${page} is used twice`);
-    this.#free[at] = free | bit;
+    this.#freePages[at] = free | bit;
   }
 
   #fail(page: number, reason: string): never {

@@ -26,7 +26,7 @@ interface Page {
 
 export class LmdbLookup {
   readonly #fd: number;
-  readonly #layout: TreeLayout;
+  readonly #tree: TreeLayout;
   readonly #pages = new Map<number, Page>();
   /** The position after the last row that was found. */
   #leaf: Page | undefined;
@@ -36,7 +36,7 @@ export class LmdbLookup {
 
   private constructor(fd: number, layout: TreeLayout) {
     this.#fd = fd;
-    this.#layout = layout;
+    this.#tree = layout;
   }
 
   /** @returns undefined if the file cannot be read, for example for lack of descriptors. */
@@ -66,8 +66,8 @@ export class LmdbLookup {
   }
 
   #search(key: Uint8Array): Uint8Array | undefined {
-    let number = this.#layout.root;
-    for (let level = Math.min(this.#layout.depth, depthMax); level > 0; level--) {
+    let number = this.#tree.root;
+    for (let level = Math.min(this.#tree.depth, depthMax); level > 0; level--) {
       const page = this.#read(level, number);
       if (page === undefined) return undefined;
       const { bytes } = page;
@@ -103,7 +103,7 @@ export class LmdbLookup {
   }
 
   #read(level: number, number: number): Page | undefined {
-    const { pageBytes, fileBytes } = this.#layout;
+    const { pageBytes, fileBytes } = this.#tree;
     const slot = level * levelSlots + (number % levelSlots);
     const page = this.#pages.get(slot) ?? newPage(pageBytes);
     if (page.number === number) return page;
@@ -116,13 +116,13 @@ export class LmdbLookup {
   }
 
   #count(page: Buffer): number {
-    const { flagsAt, offsetsFrom, headBytes } = this.#layout.form;
-    return (readU16(page, flagsAt + 2) + offsetsFrom - headBytes) >> 1;
+    const { flagsOffset, nodeOffsetBase, headBytes } = this.#tree.layout;
+    return (readU16(page, flagsOffset + 2) + nodeOffsetBase - headBytes) >> 1;
   }
 
   #nodeAt(page: Buffer, position: number): number {
-    const { headBytes, offsetsFrom } = this.#layout.form;
-    return readU16(page, headBytes + 2 * position) + offsetsFrom;
+    const { headBytes, nodeOffsetBase } = this.#tree.layout;
+    return readU16(page, headBytes + 2 * position) + nodeOffsetBase;
   }
 }
 

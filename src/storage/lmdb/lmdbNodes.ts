@@ -7,7 +7,7 @@ import { NodeFlag, nodeHeadBytes, PageFlag, type PageLayout } from "./lmdbPages.
 export interface Node {
   readonly flags: number;
   readonly key: Buffer;
-  readonly dataAt: number;
+  readonly dataOffset: number;
   readonly dataBytes: number;
 }
 
@@ -22,15 +22,15 @@ export interface NodeKey {
 export class NodePage {
   readonly bytes: Buffer;
   readonly #view: DataView;
-  readonly #form: PageLayout;
+  readonly #layout: PageLayout;
   readonly #offsets: Int32Array;
   number = 0;
   count = 0;
   /** The nodes fill the page from here on. */
-  nodesFrom = 0;
+  nodesOffset = 0;
 
   constructor(form: PageLayout, pageBytes: number) {
-    this.#form = form;
+    this.#layout = form;
     this.bytes = Buffer.alloc(pageBytes);
     this.#view = new DataView(this.bytes.buffer);
     this.#offsets = new Int32Array(pageBytes / 2);
@@ -40,24 +40,25 @@ export class NodePage {
   load(number: number, bytes: Uint8Array, isLeaf: boolean): string | undefined {
     this.number = number;
     this.bytes.set(bytes);
-    const { headBytes, flagsAt, offsetsFrom, longBytes } = this.#form;
+    const { headBytes, flagsOffset, nodeOffsetBase, overflowReferenceBytes } = this.#layout;
     const pageBytes = this.bytes.length;
-    if (this.#u16(flagsAt) !== (isLeaf ? PageFlag.leaf : PageFlag.branch))
+    if (this.#u16(flagsOffset) !== (isLeaf ? PageFlag.leaf : PageFlag.branch))
       return "wrong type of page";
-    const lower = this.#u16(flagsAt + 2) + offsetsFrom;
-    const upper = this.#u16(flagsAt + 4) + offsetsFrom;
+    const lower = this.#u16(flagsOffset + 2) + nodeOffsetBase;
+    const upper = this.#u16(flagsOffset + 4) + nodeOffsetBase;
     const isSound = lower > headBytes && lower % 2 === 0 && lower <= upper;
     if (!isSound || upper > pageBytes) return "invalid node area";
     this.count = (lower - headBytes) >>> 1;
-    this.nodesFrom = upper;
+    this.nodesOffset = upper;
     let length = 0;
     for (let i = 0; i < this.count; i++) {
-      const at = this.#u16(headBytes + 2 * i) + offsetsFrom;
+      const at = this.#u16(headBytes + 2 * i) + nodeOffsetBase;
       if (at < upper || at % 2 !== 0 || at + nodeHeadBytes > pageBytes)
         return "invalid position of a row";
       this.#offsets[i] = at;
-      let end = this.dataAt(i);
-      if (isLeaf) end += (this.#flags(i) & NodeFlag.big) !== 0 ? longBytes : this.dataBytes(i);
+      let end = this.dataOffset(i);
+      if (isLeaf)
+        end += (this.#flags(i) & NodeFlag.big) !== 0 ? overflowReferenceBytes : this.dataBytes(i);
       if (end > pageBytes) return "a row exceeds its page";
       length += (end - at + 1) & ~1;
     }
@@ -70,14 +71,14 @@ export class NodePage {
   }
 
   key(i: number): NodeKey {
-    return { view: this.#view, from: this.nodeAt(i) + nodeHeadBytes, to: this.dataAt(i) };
+    return { view: this.#view, from: this.nodeAt(i) + nodeHeadBytes, to: this.dataOffset(i) };
   }
 
   keyBytes(i: number): number {
     return this.#u16(this.nodeAt(i) + 6);
   }
 
-  dataAt(i: number): number {
+  dataOffset(i: number): number {
     const at = this.nodeAt(i);
     return at + nodeHeadBytes + this.#u16(at + 6);
   }
@@ -118,7 +119,7 @@ export class NodePage {
     return Array.from({ length: this.count }, (_, i) => {
       const { from, to } = this.key(i);
       const key = this.bytes.subarray(from, to);
-      return { flags: this.#flags(i), key, dataAt: to, dataBytes: this.dataBytes(i) };
+      return { flags: this.#flags(i), key, dataOffset: to, dataBytes: this.dataBytes(i) };
     });
   }
 

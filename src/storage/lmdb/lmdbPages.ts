@@ -39,17 +39,17 @@ export interface PageLayout {
   readonly version: DataVersion;
   readonly headBytes: number;
   /** Offset of the flags; the node bounds, or the number of pages, follow them. */
-  readonly flagsAt: number;
+  readonly flagsOffset: number;
   /** Offsets within a page count from here. */
-  readonly offsetsFrom: number;
+  readonly nodeOffsetBase: number;
   /** Length of the reference that a row holds if its data have pages of their own. */
-  readonly longBytes: number;
+  readonly overflowReferenceBytes: number;
 }
 
 /** Of version 1 and 2. */
 export const pageLayouts: readonly [PageLayout, PageLayout] = [
-  { version: 1, headBytes: 16, flagsAt: 10, offsetsFrom: 0, longBytes: 8 },
-  { version: 2, headBytes: 24, flagsAt: 18, offsetsFrom: 24, longBytes: 24 },
+  { version: 1, headBytes: 16, flagsOffset: 10, nodeOffsetBase: 0, overflowReferenceBytes: 8 },
+  { version: 2, headBytes: 24, flagsOffset: 18, nodeOffsetBase: 24, overflowReferenceBytes: 24 },
 ];
 /** Root of an empty table. */
 export const noRoot: number = 2 ** 64;
@@ -71,7 +71,7 @@ export interface Database {
 }
 
 export interface Meta {
-  readonly form: PageLayout;
+  readonly layout: PageLayout;
   readonly pageBytes: number;
   readonly free: Database;
   readonly names: Database;
@@ -96,17 +96,17 @@ export function readDatabase(bytes: Buffer, at: number): Database {
 
 /** @returns undefined if the bytes are not a meta page. */
 export function readMeta(bytes: Buffer): Meta | undefined {
-  for (const form of pageLayouts) {
-    const at = form.headBytes;
-    if (bytes.length < at + metaBytes || bytes.readUInt16LE(form.flagsAt) !== PageFlag.meta)
+  for (const layout of pageLayouts) {
+    const at = layout.headBytes;
+    if (bytes.length < at + metaBytes || bytes.readUInt16LE(layout.flagsOffset) !== PageFlag.meta)
       continue;
     if (bytes.readUInt32LE(at) !== metaMagic) continue;
-    if (bytes.readUInt32LE(at + 4) !== form.version) continue;
+    if (bytes.readUInt32LE(at + 4) !== layout.version) continue;
     const pageBytes = bytes.readUInt32LE(at + 24);
     const isPower = (pageBytes & (pageBytes - 1)) === 0;
     if (!isPower || pageBytes < pageBytesMin || pageBytes > pageBytesMax) continue;
     return {
-      form,
+      layout,
       pageBytes,
       free: readDatabase(bytes, at + 24),
       names: readDatabase(bytes, at + 72),
@@ -123,7 +123,7 @@ export function dataVersionOf(file: string): DataVersion | undefined {
   const fd = fs.openSync(file, "r");
   try {
     const bytes = Buffer.alloc(pageBytesMin);
-    return readMeta(bytes.subarray(0, fs.readSync(fd, bytes)))?.form.version;
+    return readMeta(bytes.subarray(0, fs.readSync(fd, bytes)))?.layout.version;
   } finally {
     fs.closeSync(fd);
   }

@@ -31,7 +31,7 @@ export type VisitRow = (key: Uint8Array, value: Uint8Array) => boolean;
 /** Data of this length or more have their own pages, which are read at once. */
 const longBytesMin = 32 * 1024;
 
-export type TreeLayout = Pick<TreeParts, "form" | "pageBytes" | "fileBytes"> &
+export type TreeLayout = Pick<TreeParts, "layout" | "pageBytes" | "fileBytes"> &
   Pick<Database, "root" | "depth">;
 
 /** The newest state of an open file. */
@@ -61,9 +61,9 @@ export class LmdbTrees {
 
   /** Where a table's tree starts. @throws {EngineFault} damaged. */
   layout(table: Table): TreeLayout {
-    const { form, pageBytes, fileBytes } = this.#parts(table, false);
+    const { layout, pageBytes, fileBytes } = this.#parts(table, false);
     const { root, depth } = this.#recordOf(tableNames[table], table);
-    return { form, pageBytes, fileBytes, root, depth };
+    return { layout, pageBytes, fileBytes, root, depth };
   }
 
   /** Rows of the owner's table (lmdbOwner.ts). */
@@ -101,24 +101,24 @@ export class LmdbTrees {
 
   /** Visits the tables' records until `visit` returns false. */
   #eachTable(table: Table, visit: (name: string, record: Database) => boolean): void {
-    const { form, names, pageBytes } = this.#meta ?? fail(table);
+    const { layout, names, pageBytes } = this.#meta ?? fail(table);
     const nodes = new TreeNodes({ ...this.#parts(table, false), record: names });
     nodes.next((page, at) => {
-      const dataAt = at + nodeHeadBytes + readU16(page, at + 6);
+      const dataOffset = at + nodeHeadBytes + readU16(page, at + 6);
       const isRecord = readU16(page, at + 4) === NodeFlag.database;
-      if (!isRecord || dataAt + databaseBytes > pageBytes) nodes.fail();
-      const name = tableNameOf(page.subarray(at + nodeHeadBytes, dataAt), form);
-      return visit(name, readDatabase(page, dataAt));
+      if (!isRecord || dataOffset + databaseBytes > pageBytes) nodes.fail();
+      const name = tableNameOf(page.subarray(at + nodeHeadBytes, dataOffset), layout);
+      return visit(name, readDatabase(page, dataOffset));
     });
   }
 
   #parts(table: Table, isChecked: boolean): Omit<TreeParts, "record"> {
-    const { form, pageBytes } = this.#meta ?? fail(table);
+    const { layout, pageBytes } = this.#meta ?? fail(table);
     return {
       reader: this.#reader,
       fd: this.#fd,
       fileBytes: this.#fileBytes,
-      form,
+      layout,
       pageBytes,
       table,
       isChecked,
@@ -141,7 +141,7 @@ interface TreeParts {
   /** No reachable page lies beyond this. */
   readonly fileBytes: number;
   readonly reader: PageReader;
-  readonly form: PageLayout;
+  readonly layout: PageLayout;
   readonly pageBytes: number;
   readonly table: Table;
   readonly isChecked: boolean;
@@ -173,7 +173,7 @@ class TreeNodes {
    */
   next(visit: (page: Buffer, at: number) => boolean): boolean {
     const { depth } = this.#parts.record;
-    const { form, pageBytes } = this.#parts;
+    const { layout, pageBytes } = this.#parts;
     while (this.#level > 0) {
       const i = this.#level - 1;
       const page = this.#pages[i] ?? this.fail();
@@ -190,7 +190,7 @@ class TreeNodes {
         continue;
       }
       while (next < end) {
-        const at = readU16(page, next) + form.offsetsFrom;
+        const at = readU16(page, next) + layout.nodeOffsetBase;
         if (at + nodeHeadBytes > pageBytes) this.fail();
         next += 2;
         this.#next[i] = next;
@@ -206,13 +206,13 @@ class TreeNodes {
   }
 
   #nodeAt(page: Buffer, next: number): number {
-    const { form, pageBytes } = this.#parts;
-    const at = readU16(page, next) + form.offsetsFrom;
+    const { layout, pageBytes } = this.#parts;
+    const at = readU16(page, next) + layout.nodeOffsetBase;
     return at + nodeHeadBytes > pageBytes ? this.fail() : at;
   }
 
   #enter(number: number): void {
-    const { reader, form, pageBytes, fileBytes, record } = this.#parts;
+    const { reader, layout, pageBytes, fileBytes, record } = this.#parts;
     if ((number + 1) * pageBytes > fileBytes) this.fail();
     const i = this.#level++;
     const page = this.#pages[i] ?? Buffer.alloc(pageBytes);
@@ -220,11 +220,11 @@ class TreeNodes {
     const read = reader.read(number * pageBytes, pageBytes);
     page.set(read);
     if (read.length < pageBytes || readNumber(page, 0) !== number) this.fail();
-    const flags = readU16(page, form.flagsAt);
+    const flags = readU16(page, layout.flagsOffset);
     if (flags !== (this.#level === record.depth ? PageFlag.leaf : PageFlag.branch)) this.fail();
-    const end = readU16(page, form.flagsAt + 2) + form.offsetsFrom;
+    const end = readU16(page, layout.flagsOffset + 2) + layout.nodeOffsetBase;
     if (end > pageBytes) this.fail();
-    this.#next[i] = form.headBytes;
+    this.#next[i] = layout.headBytes;
     this.#ends[i] = end;
   }
 }
@@ -236,7 +236,7 @@ export class TreeRows {
   #data = Buffer.alloc(0);
   #count = 0;
   /** The bytes of the last row and their memory, since asking for that calls the runtime. */
-  #viewedData: Buffer = this.#data;
+  #lastRowData: Buffer = this.#data;
   #memory: ArrayBufferLike = this.#data.buffer;
 
   constructor(parts: TreeParts) {
@@ -258,22 +258,22 @@ export class TreeRows {
   next(visit: VisitRow): boolean {
     const more = this.#nodes.next((page, at) => {
       this.#count++;
-      const dataAt = at + nodeHeadBytes + readU16(page, at + 6);
+      const dataOffset = at + nodeHeadBytes + readU16(page, at + 6);
       const length = readU16(page, at) + readU16(page, at + 2) * 65_536;
       const flags = readU16(page, at + 4);
       if (flags !== 0 && flags !== NodeFlag.big) this.#nodes.fail();
       return flags === 0
-        ? this.#row(page, { from: dataAt, to: dataAt + length }, visit)
-        : this.#row(this.#overflow(page, dataAt, length), { from: 0, to: length }, visit);
+        ? this.#row(page, { from: dataOffset, to: dataOffset + length }, visit)
+        : this.#row(this.#overflow(page, dataOffset, length), { from: 0, to: length }, visit);
     });
     if (!more && this.#count !== this.#parts.record.rows) this.#nodes.fail();
     return more;
   }
 
-  #overflow(page: Buffer, dataAt: number, length: number): Buffer {
-    const { fd, fileBytes, form, pageBytes, reader } = this.#parts;
-    if (dataAt + form.longBytes > pageBytes) this.#nodes.fail();
-    const first = readNumber(page, dataAt) * pageBytes + form.headBytes;
+  #overflow(page: Buffer, dataOffset: number, length: number): Buffer {
+    const { fd, fileBytes, layout, pageBytes, reader } = this.#parts;
+    if (dataOffset + layout.overflowReferenceBytes > pageBytes) this.#nodes.fail();
+    const first = readNumber(page, dataOffset) * pageBytes + layout.headBytes;
     if (first + length > fileBytes) this.#nodes.fail();
     if (this.#data.length < length) this.#data = Buffer.allocUnsafeSlow(length);
     const data = this.#data;
@@ -301,8 +301,8 @@ export class TreeRows {
     if (keyTo > to || !passes) {
       this.#nodes.fail(bytes.subarray(keyFrom, Math.min(keyFrom + 16, to)));
     }
-    if (bytes !== this.#viewedData) {
-      this.#viewedData = bytes;
+    if (bytes !== this.#lastRowData) {
+      this.#lastRowData = bytes;
       this.#memory = bytes.buffer;
     }
     // Pages and long data start their memory. These views cost half as much as Buffer's subarray.

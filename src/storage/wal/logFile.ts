@@ -38,7 +38,7 @@ export interface LogTail {
   /** In ascending order; the last one is active. */
   readonly segments: readonly OpenSegment[];
   /** Number of the next batch, and its offset in the active segment. */
-  readonly nextNumber: number;
+  readonly nextBatchNumber: number;
   readonly offset: number;
 }
 
@@ -51,14 +51,14 @@ export class LogFile {
   readonly #segments: OpenSegment[];
   active: OpenSegment;
   #offset: number;
-  #nextNumber: number;
+  #nextBatchNumber: number;
   /** Highest batch number known to be synced; each batch records it, see replay.ts. */
-  #synced: number;
+  #syncedBatchNumber: number;
   #waiters: { readonly number: number; readonly done: Done }[] = [];
   /** A sync on the pool is in progress, or its callbacks are running. */
   #busy = false;
   /** Segment after which the next one was last prepared: one attempt for each. */
-  #preparedAfter = 0;
+  #lastPreparedAfterSegment = 0;
   #isPreparing = false;
   /** The disk has no space for the next segment. */
   isOutOfSpace = false;
@@ -70,8 +70,8 @@ export class LogFile {
     this.#segments = [...tail.segments];
     this.active = lastOf(this.#segments);
     this.#offset = tail.offset;
-    this.#nextNumber = tail.nextNumber;
-    this.#synced = 0;
+    this.#nextBatchNumber = tail.nextBatchNumber;
+    this.#syncedBatchNumber = 0;
   }
 
   /** Set after a failed write or sync; nothing is written from then on. */
@@ -107,7 +107,7 @@ export class LogFile {
    */
   write(batch: RecordBuilder, summary: LogSummary): number | undefined {
     if (this.#fault) return undefined;
-    batch.finish({ number: this.#nextNumber, synced: this.#synced, summary });
+    batch.finish({ number: this.#nextBatchNumber, synced: this.#syncedBatchNumber, summary });
     const offset = this.#offset;
     try {
       this.active.file.write(batch.bytes, batch.length, offset);
@@ -115,7 +115,7 @@ export class LogFile {
       this.#fail(error);
       return undefined;
     }
-    this.#nextNumber++;
+    this.#nextBatchNumber++;
     this.#offset += batch.length;
     this.#prepareNext();
     return offset;
@@ -158,7 +158,7 @@ export class LogFile {
       this.#fail(error);
       return false;
     }
-    this.#synced = this.#nextNumber - 1;
+    this.#syncedBatchNumber = this.#nextBatchNumber - 1;
     return true;
   }
 
@@ -226,11 +226,11 @@ export class LogFile {
   }
 
   #wait(done: Done): void {
-    this.#waiters.push({ number: this.#nextNumber - 1, done });
+    this.#waiters.push({ number: this.#nextBatchNumber - 1, done });
   }
 
   #startSync(): void {
-    const covers = this.#nextNumber - 1;
+    const covers = this.#nextBatchNumber - 1;
     this.#busy = true;
     this.active.file.sync((error) => {
       if (error !== undefined) this.#fail(error);
@@ -238,7 +238,7 @@ export class LogFile {
         this.#failWaiters();
         return;
       }
-      this.#synced = Math.max(this.#synced, covers);
+      this.#syncedBatchNumber = Math.max(this.#syncedBatchNumber, covers);
       this.#completeWaiters();
     });
   }
@@ -248,7 +248,7 @@ export class LogFile {
   #completeWaiters(): void {
     let count = 0;
     for (const waiter of this.#waiters) {
-      if (waiter.number > this.#synced) break;
+      if (waiter.number > this.#syncedBatchNumber) break;
       count++;
     }
     for (const { done } of this.#waiters.splice(0, count)) done();
@@ -294,8 +294,8 @@ export class LogFile {
   // a full disk in time.
   #prepareNext(): void {
     const { sequence, file } = this.active;
-    if (this.#preparedAfter === sequence || this.#offset < file.bytes / 2) return;
-    this.#preparedAfter = sequence;
+    if (this.#lastPreparedAfterSegment === sequence || this.#offset < file.bytes / 2) return;
+    this.#lastPreparedAfterSegment = sequence;
     this.#prepare();
   }
 

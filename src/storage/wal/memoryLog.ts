@@ -44,7 +44,7 @@ export class MemoryLog implements RaftLog {
   readonly isOutOfSpace = false;
   readonly #options: MemoryLogOptions;
   /** State for reading. */
-  #now: Contents;
+  #current: Contents;
   /** State after a crash; the same object if completions are never delayed. */
   #durable: Contents;
   #pending: PendingSave[] = [];
@@ -59,8 +59,8 @@ export class MemoryLog implements RaftLog {
   constructor(options: MemoryLogOptions, contents?: Contents) {
     const base = { index: LogIndex(0), term: Term(0), membership: options.membership };
     this.#options = options;
-    this.#now = contents ?? { hardState: noHardState, base, entries: [] };
-    this.#durable = options.delay ? copyOf(this.#now) : this.#now;
+    this.#current = contents ?? { hardState: noHardState, base, entries: [] };
+    this.#durable = options.delay ? copyOf(this.#current) : this.#current;
   }
 
   /**
@@ -84,24 +84,24 @@ export class MemoryLog implements RaftLog {
   }
 
   initialState(): InitialState {
-    const { hardState, base, repair } = this.#now;
+    const { hardState, base, repair } = this.#current;
     return { hardState, membership: base.membership, repair };
   }
 
   base(): SnapshotMeta {
-    return this.#now.base;
+    return this.#current.base;
   }
 
   firstIndex(): LogIndex {
-    return LogIndex(this.#now.base.index + 1);
+    return LogIndex(this.#current.base.index + 1);
   }
 
   lastIndex(): LogIndex {
-    return LogIndex(this.#now.base.index + this.#now.entries.length);
+    return LogIndex(this.#current.base.index + this.#current.entries.length);
   }
 
   term(index: LogIndex): Term | undefined {
-    const { base, entries } = this.#now;
+    const { base, entries } = this.#current;
     return index === base.index ? base.term : entries[index - base.index - 1]?.term;
   }
 
@@ -109,7 +109,7 @@ export class MemoryLog implements RaftLog {
     const { from, to, bytesMax } = range;
     const inside = from >= this.firstIndex() && from <= to && to <= this.lastIndex() + 1;
     assert(inside, `entries [${from}, ${to}) are not in the log`);
-    const { base, entries } = this.#now;
+    const { base, entries } = this.#current;
     const start = from - base.index - 1;
     let bytes = 0;
     let count = 0;
@@ -121,15 +121,15 @@ export class MemoryLog implements RaftLog {
   }
 
   visitSizes(visit: (index: number, bytes: number) => void): void {
-    for (const { index, data } of this.#now.entries) visit(index, data.length);
+    for (const { index, data } of this.#current.entries) visit(index, data.length);
   }
 
   save(write: LogWrite, mustSync: boolean, done: Done): boolean {
     assert(!this.#hasCrashed, "a save after the crash");
     checkEntries(write, this);
     const { delay } = this.#options;
-    const needsSync = mustSync || !onlyCommitMoves(write, this.#now.hardState);
-    apply(this.#now, write);
+    const needsSync = mustSync || !onlyCommitMoves(write, this.#current.hardState);
+    apply(this.#current, write);
     // A crash loses a moved commit index unless other saves are waiting.
     if (!delay || (!needsSync && this.#pending.length === 0)) return true;
     this.#pending.push({ write, done });
@@ -138,21 +138,21 @@ export class MemoryLog implements RaftLog {
   }
 
   compact(index: LogIndex, membership: Membership): void {
-    const { base } = this.#now;
+    const { base } = this.#current;
     if (index <= base.index) return;
     const term = this.term(index);
     assert(term !== undefined, `compaction up to ${index}, beyond the last entry`);
     const next = { index, term, membership };
-    trim(this.#now, next);
+    trim(this.#current, next);
     this.#settle();
   }
 
   restart(base: SnapshotMeta, floor: RepairFloor): void {
-    const { hardState, repair } = this.#now;
-    this.#now.base = base;
-    this.#now.entries = [];
-    this.#now.hardState = { ...hardState, commit: base.index };
-    this.#now.repair = repair === undefined ? floor : higherFloor(repair, floor);
+    const { hardState, repair } = this.#current;
+    this.#current.base = base;
+    this.#current.entries = [];
+    this.#current.hardState = { ...hardState, commit: base.index };
+    this.#current.repair = repair === undefined ? floor : higherFloor(repair, floor);
     this.#settle();
   }
 
@@ -162,8 +162,8 @@ export class MemoryLog implements RaftLog {
 
   // As on disk, everything is durable on return, but completions are still called one by one.
   #settle(): void {
-    if (this.#durable === this.#now) return;
-    this.#durable = copyOf(this.#now);
+    if (this.#durable === this.#current) return;
+    this.#durable = copyOf(this.#current);
     this.#pending = this.#pending.map(({ done }) => ({ write: { entries: [] }, done }));
   }
 

@@ -60,17 +60,21 @@ export class DiskRaftLog implements RaftLog {
   readonly #recent: RecentEntries;
   readonly #reader: EntryReader;
   /** A hard state that only moved `commit` waits until something else is written. */
-  #heldHardState = false;
+  #hasUnwrittenHardState = false;
   /** Whether recovery cut off a write that was never acknowledged. */
   readonly tornTail: boolean;
 
   /** Use `openRaftLog`. */
   constructor(options: RaftLogOptions, segments: readonly OpenSegment[], recovered: Recovered) {
-    const { state, nextNumber, tailOffset } = recovered;
+    const { state, nextBatchNumber: nextNumber, tailOffset } = recovered;
     this.#state = state;
     this.#log = options.log;
     this.tornTail = recovered.torn;
-    this.#file = new LogFile(options, { segments, nextNumber, offset: tailOffset });
+    this.#file = new LogFile(options, {
+      segments,
+      nextBatchNumber: nextNumber,
+      offset: tailOffset,
+    });
     this.#recent = new RecentEntries(options.recentBytesMax);
     this.#reader = new EntryReader(state.entries, (sequence) => this.#segment(sequence));
     this.#sealTail();
@@ -136,7 +140,7 @@ export class DiskRaftLog implements RaftLog {
     this.#batch.addBase(RecordType.base, base);
     this.#batch.addHardState(this.#state.hardState);
     this.#file.write(this.#batch, this.#state.summary());
-    this.#heldHardState = false;
+    this.#hasUnwrittenHardState = false;
     this.#state.trim(base);
     this.#recent.dropBefore(index + 1);
     if (this.#file.syncNow()) this.#dropObsolete();
@@ -152,7 +156,7 @@ export class DiskRaftLog implements RaftLog {
     this.#batch.addHardState(this.#state.hardState);
     this.#batch.addRepair(this.#state.repair);
     this.#file.write(this.#batch, this.#state.summary());
-    this.#heldHardState = false;
+    this.#hasUnwrittenHardState = false;
     if (this.#file.syncNow()) this.#dropObsolete();
   }
 
@@ -187,14 +191,15 @@ export class DiskRaftLog implements RaftLog {
   #hold(write: LogWrite, done: Done): boolean {
     if (write.hardState) {
       this.#state.hardState = write.hardState;
-      this.#heldHardState = true;
+      this.#hasUnwrittenHardState = true;
     }
     return this.#file.afterEarlier(done);
   }
 
   #append(write: LogWrite): void {
     const { snapshot, entries, repair, repaired } = write;
-    const hardState = write.hardState ?? (this.#heldHardState ? this.#state.hardState : undefined);
+    const hardState =
+      write.hardState ?? (this.#hasUnwrittenHardState ? this.#state.hardState : undefined);
     const isVote = !onlyCommitMoves({ hardState, entries: [] }, this.#state.hardState);
     this.#begin(recordsBytes(write, hardState !== undefined));
     if (snapshot) this.#batch.addBase(RecordType.snapshot, snapshot);
@@ -209,7 +214,7 @@ export class DiskRaftLog implements RaftLog {
     const batchOffset = this.#file.write(this.#batch, this.#state.summary(entries.at(-1)));
     // Entries of a failed write are not on disk, but Raft may read them until it learns of the error.
     if (batchOffset === undefined) this.#recent.keepAll();
-    this.#heldHardState = false;
+    this.#hasUnwrittenHardState = false;
     let position = 0;
     for (const entry of entries) {
       const offset = (batchOffset ?? 0) + (offsets[position++] ?? 0);
@@ -266,7 +271,7 @@ export class DiskRaftLog implements RaftLog {
     this.#batch.addHardState(this.#state.hardState);
     this.#batch.addRepair(this.#state.repair);
     this.#file.write(this.#batch, this.#state.summary());
-    this.#heldHardState = false;
+    this.#hasUnwrittenHardState = false;
   }
 
   // A further batch proves that the last one was synced; see replay.ts. The first sync makes that

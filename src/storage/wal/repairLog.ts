@@ -50,7 +50,7 @@ interface RepairOptions extends LogFileOptions {
  */
 export function repairOf(options: RepairOptions, recovered: Recovered): RecoveredForRepair {
   const { disk, log, mayRepair } = options;
-  const { damage, state, nextNumber } = recovered;
+  const { damage, state, nextBatchNumber: nextNumber } = recovered;
   const found = readNote(disk);
   const isUnfinished = found !== undefined && nextNumber <= found.number;
   if (damage === undefined && !isUnfinished) return recovered;
@@ -66,12 +66,12 @@ export function repairOf(options: RepairOptions, recovered: Recovered): Recovere
   state.hardState = { ...state.hardState, term: note.term, vote: note.vote };
   return {
     ...recovered,
-    nextNumber: Math.max(nextNumber, note.number),
+    nextBatchNumber: Math.max(nextNumber, note.number),
     repair: { note, isNew: !isUnfinished },
   };
 }
 
-function noteOf({ damage, state, nextNumber }: Recovered): RepairNote {
+function noteOf({ damage, state, nextBatchNumber: nextNumber }: Recovered): RepairNote {
   const summary = damage?.summary;
   if (summary === undefined) throw new LogFault(damage?.failure ?? { kind: "missing" });
   const { hardState } = state;

@@ -66,7 +66,7 @@ export interface Recovered {
   /** Offset of the next batch in that segment. */
   readonly tailOffset: number;
   /** Number of the next batch. */
-  readonly nextNumber: number;
+  readonly nextBatchNumber: number;
   /** Whether no intact batch was found. */
   readonly isEmpty: boolean;
   /** Whether the tail has an incomplete batch that was never synced. */
@@ -98,12 +98,12 @@ export function replay(
 class Walk {
   readonly #segments: readonly OpenSegment[];
   readonly #state: LogState;
-  #at: OpenSegment;
+  #currentSegment: OpenSegment;
   #position = 0;
   readonly #window: SegmentWindow;
   #offset = segmentHeadBytes;
   /** Undefined before the first batch: the first segment may start with any number. */
-  #expected: number | undefined;
+  #expectedBatchNumber: number | undefined;
   #torn = false;
   /** Summary in the last intact batch. */
   #summary: LogSummary | undefined;
@@ -112,8 +112,8 @@ class Walk {
   constructor(segments: readonly OpenSegment[], emptyBase: SnapshotMeta) {
     this.#segments = segments;
     this.#state = new LogState(emptyBase);
-    this.#at = segmentAt(segments, 0);
-    this.#window = new SegmentWindow(this.#at.file);
+    this.#currentSegment = segmentAt(segments, 0);
+    this.#window = new SegmentWindow(this.#currentSegment.file);
   }
 
   run(onRead: (segments: number) => void): void {
@@ -146,7 +146,7 @@ class Walk {
     this.#damage = { failure, summary };
     this.#state.reset(this.#state.base);
     this.#position = 0;
-    this.#at = first;
+    this.#currentSegment = first;
     this.#offset = segmentHeadBytes;
     this.#torn = false;
   }
@@ -156,8 +156,8 @@ class Walk {
       state: this.#state,
       tail: this.#position,
       tailOffset: this.#offset,
-      nextNumber: this.#expected ?? 1,
-      isEmpty: this.#expected === undefined,
+      nextBatchNumber: this.#expectedBatchNumber ?? 1,
+      isEmpty: this.#expectedBatchNumber === undefined,
       torn: this.#torn,
       damage: this.#damage,
     };
@@ -170,19 +170,24 @@ class Walk {
     if (this.#firstBadRecord(head) !== undefined) return false;
     this.#applyBatch(head);
     this.#summary = head.summary;
-    this.#expected = head.number + 1;
+    this.#expectedBatchNumber = head.number + 1;
     this.#offset += padToSector(head.bytes);
     return true;
   }
 
   #isExpected(head: BatchHead): boolean {
-    return this.#expected === undefined || head.number === this.#expected;
+    return this.#expectedBatchNumber === undefined || head.number === this.#expectedBatchNumber;
   }
 
   #headAt(offset: number): BatchHead | undefined {
     const window = this.#window;
     if (!window.cover(offset, batchHeadBytes)) return undefined;
-    return readBatchHead(window.bytes, window.view, offset - window.offset, this.#at.seed);
+    return readBatchHead(
+      window.bytes,
+      window.view,
+      offset - window.offset,
+      this.#currentSegment.seed,
+    );
   }
 
   /** Offset of the first damaged record; undefined if all are intact. */
@@ -191,7 +196,7 @@ class Walk {
     const start = this.#offset;
     if (!window.cover(start, head.bytes)) return start;
     const { bytes, view, offset } = window;
-    const { seed } = this.#at;
+    const { seed } = this.#currentSegment;
     const to = start + head.bytes;
     let at = start + batchHeadBytes;
     let last: RecordHead | undefined;
@@ -210,7 +215,7 @@ class Walk {
     const { bytes, view, offset } = this.#window;
     let at = this.#offset + batchHeadBytes;
     for (let i = 0; i < head.recordCount; i++) {
-      const record = readRecordHead(bytes, view, at - offset, this.#at.seed);
+      const record = readRecordHead(bytes, view, at - offset, this.#currentSegment.seed);
       if (record === undefined) return;
       this.#applyRecord(record, at, at - offset);
       at += recordHeadBytes + padTo8(record.payloadBytes);
@@ -237,15 +242,19 @@ class Walk {
       default:
         // An intact record of an unknown type: a later version would have raised the format
         // version.
-        throw new LogFault({ kind: "damaged", file: this.#at.file.name, offset });
+        throw new LogFault({ kind: "damaged", file: this.#currentSegment.file.name, offset });
     }
   }
 
   #applyEntry(record: RecordHead, offset: number): void {
-    const place = { sequence: this.#at.sequence, offset };
+    const place = { sequence: this.#currentSegment.sequence, offset };
     const rejection = this.#state.append(record.index, record.term, place);
     if (rejection === undefined) return;
-    throw new LogFault({ kind: rejection, file: this.#at.file.name, index: record.index });
+    throw new LogFault({
+      kind: rejection,
+      file: this.#currentSegment.file.name,
+      index: record.index,
+    });
   }
 
   #applyHardState(record: RecordHead, inWindow: number): void {
@@ -262,13 +271,13 @@ class Walk {
   // If the segment was full, the next one starts with the expected batch.
   #nextSegmentContinues(): boolean {
     const next = this.#segments[this.#position + 1];
-    if (next === undefined || this.#expected === undefined) return false;
+    if (next === undefined || this.#expectedBatchNumber === undefined) return false;
     const first = new Uint8Array(batchHeadBytes);
     if (next.file.read(first, segmentHeadBytes) < batchHeadBytes) return false;
     const head = readBatchHead(first, dataViewOf(first), 0, next.seed);
-    if (head === undefined || head.number !== this.#expected) return false;
+    if (head === undefined || head.number !== this.#expectedBatchNumber) return false;
     this.#position++;
-    this.#at = next;
+    this.#currentSegment = next;
     this.#window.switchTo(next.file);
     this.#offset = segmentHeadBytes;
     return true;
@@ -276,11 +285,11 @@ class Walk {
 
   // Applies the rule at the top of this file.
   #classifyTail(): void {
-    const expected = this.#expected ?? 1;
+    const expected = this.#expectedBatchNumber ?? 1;
     const behind = this.#scanRemainder();
     // Older segments are removed only after a batch in a newer one was synced, so the first batch
     // here cannot be torn.
-    const neverTorn = this.#expected === undefined && this.#at.sequence > 1;
+    const neverTorn = this.#expectedBatchNumber === undefined && this.#currentSegment.sequence > 1;
     if (neverTorn || behind.synced >= expected) {
       this.#damage = { failure: this.#describeDamage(), summary: behind.newest?.summary };
       return;
@@ -313,14 +322,14 @@ class Walk {
 
   #beginsBatch(): boolean {
     const window = this.#window;
-    const count = Math.min(sectorBytes, this.#at.file.bytes - this.#offset);
+    const count = Math.min(sectorBytes, this.#currentSegment.file.bytes - this.#offset);
     if (count === 0 || !window.cover(this.#offset, count)) return false;
     const from = this.#offset - window.offset;
     return window.bytes.subarray(from, from + count).some((byte) => byte !== 0);
   }
 
   #describeDamage(): LogFailure {
-    const file = this.#at.file.name;
+    const file = this.#currentSegment.file.name;
     const head = this.#headAt(this.#offset);
     const offset =
       head !== undefined && this.#isExpected(head)
@@ -339,7 +348,7 @@ class Walk {
       const window = this.#window;
       if (!window.cover(at, recordHeadBytes)) continue;
       const { bytes, view } = window;
-      const record = readRecordHead(bytes, view, at - window.offset, this.#at.seed);
+      const record = readRecordHead(bytes, view, at - window.offset, this.#currentSegment.seed);
       if (record?.type === RecordType.entry) return record;
     }
     return undefined;

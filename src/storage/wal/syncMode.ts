@@ -26,8 +26,8 @@ export class SyncMode {
   readonly #forced: boolean;
   #inline: boolean;
   #meanMs = 0;
-  #syncsSinceFast = recentSyncs;
-  #pooledCount = 0;
+  #syncsSinceLastFastSync = recentSyncs;
+  #pooledSyncCount = 0;
   #fastProbes = 0;
 
   constructor(choice: SyncChoice) {
@@ -39,21 +39,22 @@ export class SyncMode {
   next(): "inline" | "pooled" {
     if (this.#inline) return "inline";
     if (this.#forced) return "pooled";
-    this.#pooledCount++;
-    return this.#pooledCount % probeEvery === 0 ? "inline" : "pooled";
+    this.#pooledSyncCount++;
+    return this.#pooledSyncCount % probeEvery === 0 ? "inline" : "pooled";
   }
 
   /** Records the duration of an inline sync. */
   measured(tookMs: number): void {
     if (this.#forced) return;
-    this.#syncsSinceFast = tookMs < fastMs ? 0 : this.#syncsSinceFast + 1;
+    this.#syncsSinceLastFastSync = tookMs < fastMs ? 0 : this.#syncsSinceLastFastSync + 1;
     if (this.#inline) this.#onSync(tookMs);
     else this.#onProbe(tookMs);
   }
 
   #onSync(tookMs: number): void {
     this.#meanMs += (Math.min(tookMs, stallMs) - this.#meanMs) * weight;
-    this.#inline = this.#meanMs <= (this.#syncsSinceFast < recentSyncs ? blockingMs : slowMs);
+    this.#inline =
+      this.#meanMs <= (this.#syncsSinceLastFastSync < recentSyncs ? blockingMs : slowMs);
   }
 
   #onProbe(tookMs: number): void {

@@ -229,8 +229,8 @@ const log: readonly Mutant[] = [
     name: "records after a torn write reappear",
     trap: "own",
     file: "src/storage/wal/replay.ts",
-    find: `    return this.#expected === undefined || head.number === this.#expected;`,
-    replace: `    return this.#expected === undefined || head.number >= this.#expected;`,
+    find: `    return this.#expectedBatchNumber === undefined || head.number === this.#expectedBatchNumber;`,
+    replace: `    return this.#expectedBatchNumber === undefined || head.number >= this.#expectedBatchNumber;`,
     // Clearing the truncated bytes would hide the defect.
     also: {
       file: "src/storage/wal/openLog.ts",
