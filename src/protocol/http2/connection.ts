@@ -70,9 +70,9 @@ export class Connection {
   readonly #idleFrames: TokenBucket;
   // A plain socket has copied the bytes when its write completes; other streams may still use our
   // buffer.
-  readonly #socketCopies: boolean;
+  readonly #socketCopiesWrites: boolean;
   #phase: Phase = "preface";
-  #prefaceMatched = 0;
+  #prefaceBytesMatched = 0;
   #acknowledged = false;
   #dirty = false;
   #blocked = false;
@@ -80,7 +80,7 @@ export class Connection {
   #unsent: Buffer[] = [];
   #sinceMs: number;
   #isDraining = false;
-  #finalGoaway = false;
+  #hasSentFinalGoaway = false;
   /** Upper estimate of the bytes that were written to the socket and not read by the client. */
   #unreadBytes = 0;
   readonly #ping = new HeldPing();
@@ -95,7 +95,7 @@ export class Connection {
     this.#host = host;
     this.#limits = limits;
     this.#sinceMs = host.timers.nowMs();
-    this.#socketCopies = socket.constructor === Socket;
+    this.#socketCopiesWrites = socket.constructor === Socket;
     this.#out = new Output(host.pool);
     this.#idleFrames = new TokenBucket({
       burstMax: limits.idleFramesBurstMax,
@@ -157,7 +157,7 @@ export class Connection {
     this.#sender.pump();
     this.#respondToPing();
     this.#write();
-    if (this.#finalGoaway && this.#requests.size === 0) this.#end();
+    if (this.#hasSentFinalGoaway && this.#requests.size === 0) this.#end();
     else if (!this.#blocked && this.#sender.hasWork) this.#markDirty();
   }
 
@@ -255,12 +255,12 @@ export class Connection {
 
   #matchPreface(chunk: Buffer): number {
     let at = 0;
-    while (at < chunk.length && this.#prefaceMatched < connectionPreface.length) {
-      if (chunk[at++] !== connectionPreface[this.#prefaceMatched++]) {
+    while (at < chunk.length && this.#prefaceBytesMatched < connectionPreface.length) {
+      if (chunk[at++] !== connectionPreface[this.#prefaceBytesMatched++]) {
         throw new ConnectionFault(ErrorCode.protocolError, "bad connection preface");
       }
     }
-    if (this.#prefaceMatched === connectionPreface.length) this.#phase = "settings";
+    if (this.#prefaceBytesMatched === connectionPreface.length) this.#phase = "settings";
     return at;
   }
 
@@ -354,7 +354,7 @@ export class Connection {
       if (drainProbe.equals(payload)) this.#onDrained();
       return;
     }
-    if (this.#ping.holds) this.#writePing();
+    if (this.#ping.isDelayed) this.#writePing();
     this.#ping.take(payload);
     this.#markDirty();
   }
@@ -362,7 +362,7 @@ export class Connection {
   // Send the response after other output of the turn: a separate one would only trigger the next
   // PING.
   #respondToPing(): void {
-    if (!this.#ping.holds) return;
+    if (!this.#ping.isDelayed) return;
     if (this.#out.bytes > 0 || this.#requests.size === 0) this.#writePing();
     else this.#host.heldPings.hold(this.#ping, this);
   }
@@ -374,13 +374,13 @@ export class Connection {
   }
 
   #writePing(): void {
-    this.#ping.holds = false;
+    this.#ping.isDelayed = false;
     this.#out.frame(FrameType.ping, Flag.ack, 0, this.#ping.payload);
   }
 
   #onDrained(): void {
-    if (this.#finalGoaway) return;
-    this.#finalGoaway = true;
+    if (this.#hasSentFinalGoaway) return;
+    this.#hasSentFinalGoaway = true;
     this.#requests.rejectNew();
     this.#out.goaway(this.#requests.lastId, ErrorCode.noError, "shutting down");
     this.#markDirty();
@@ -409,17 +409,17 @@ export class Connection {
     this.#host.writtenBytes += bytes;
     this.#out.writeDirectly(this.#socket);
     if (this.#out.bytes === 0) return;
-    const chunks = this.#socketCopies ? this.#out.take() : this.#out.takeOwned();
+    const chunks = this.#socketCopiesWrites ? this.#out.take() : this.#out.takeOwned();
     const socket = this.#socket;
     const several = chunks.length > 1;
     if (several) socket.cork();
     for (const chunk of chunks) socket.write(chunk, this.#onWritten);
     if (several) socket.uncork();
     if (socket.writableLength === 0) {
-      if (this.#socketCopies) this.#out.giveBack(chunks);
+      if (this.#socketCopiesWrites) this.#out.giveBack(chunks);
       return;
     }
-    if (this.#socketCopies) this.#unsent = chunks;
+    if (this.#socketCopiesWrites) this.#unsent = chunks;
     this.#blocked = true;
     this.#sender.unsentBytes = socket.writableLength;
     if (this.#phase === "open") this.#sinceMs = this.#host.timers.nowMs();
@@ -453,7 +453,7 @@ export class Connection {
   #close(): void {
     if (this.#phase === "closed") return;
     this.#phase = "closed";
-    this.#ping.holds = false;
+    this.#ping.isDelayed = false;
     this.#requests.abortAll();
     this.#out.giveBack(this.#out.take());
     this.#host.onClosed(this);

@@ -103,13 +103,13 @@ export class Http2FrameReader {
     from: 0,
     to: 0,
   };
-  #carry: Buffer = this.#header;
-  #carried = 0;
+  #partialFrame: Buffer = this.#header;
+  #partialFrameBytes = 0;
 
   /** @throws {ConnectionFault} FRAME_SIZE_ERROR, as soon as the length is known. */
   push(chunk: Buffer, from: number, sink: FrameSink): void {
     let at = from;
-    if (this.#carried > 0) {
+    if (this.#partialFrameBytes > 0) {
       at = this.#complete(chunk, at);
       if (at < 0) return;
       if (!sink.onFrame(this.#frame)) return;
@@ -139,35 +139,38 @@ export class Http2FrameReader {
   #keep(chunk: Buffer, at: number): void {
     const length = chunk.length - at;
     if (length < frameHeaderBytes) {
-      this.#carry = this.#header;
+      this.#partialFrame = this.#header;
     } else {
-      this.#carry = Buffer.allocUnsafe(frameHeaderBytes + payloadLength(chunk, at));
+      this.#partialFrame = Buffer.allocUnsafe(frameHeaderBytes + payloadLength(chunk, at));
     }
-    chunk.copy(this.#carry, 0, at);
-    this.#carried = length;
+    chunk.copy(this.#partialFrame, 0, at);
+    this.#partialFrameBytes = length;
   }
 
   // Returns the offset after the completed frame, or -1 if more bytes are needed.
   #complete(chunk: Buffer, from: number): number {
     let at = this.#grow(chunk, from);
-    if (this.#carried < this.#carry.length) return -1;
-    if (this.#carry === this.#header) {
+    if (this.#partialFrameBytes < this.#partialFrame.length) return -1;
+    if (this.#partialFrame === this.#header) {
       const length = payloadLength(this.#header, 0);
-      this.#carry = Buffer.allocUnsafe(frameHeaderBytes + length);
-      this.#header.copy(this.#carry);
+      this.#partialFrame = Buffer.allocUnsafe(frameHeaderBytes + length);
+      this.#header.copy(this.#partialFrame);
       at = this.#grow(chunk, at);
-      if (this.#carried < this.#carry.length) return -1;
+      if (this.#partialFrameBytes < this.#partialFrame.length) return -1;
     }
-    this.#fill(this.#carry, 0, this.#carry.length);
-    this.#carry = this.#header;
-    this.#carried = 0;
+    this.#fill(this.#partialFrame, 0, this.#partialFrame.length);
+    this.#partialFrame = this.#header;
+    this.#partialFrameBytes = 0;
     return at;
   }
 
   #grow(chunk: Buffer, from: number): number {
-    const count = Math.min(this.#carry.length - this.#carried, chunk.length - from);
-    chunk.copy(this.#carry, this.#carried, from, from + count);
-    this.#carried += count;
+    const count = Math.min(
+      this.#partialFrame.length - this.#partialFrameBytes,
+      chunk.length - from,
+    );
+    chunk.copy(this.#partialFrame, this.#partialFrameBytes, from, from + count);
+    this.#partialFrameBytes += count;
     return from + count;
   }
 }

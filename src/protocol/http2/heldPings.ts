@@ -12,16 +12,16 @@ export interface PingHolder {
 /** The held response of one connection, if any. */
 export class HeldPing {
   readonly payload = Buffer.alloc(8);
-  holds = false;
+  isDelayed = false;
   /** Beat at which the delay began. */
-  since = 0;
+  delayedSinceTick = 0;
   /** Whether the connection is in the list of `HeldPings`. */
   isListed = false;
 
   take(payload: Uint8Array): void {
     this.payload.set(payload);
-    this.holds = true;
-    this.since = -1;
+    this.isDelayed = true;
+    this.delayedSinceTick = -1;
   }
 }
 
@@ -46,7 +46,7 @@ export class HeldPings {
 
   /** Starts the delay, unless the response is already waiting. */
   hold(ping: HeldPing, holder: PingHolder): void {
-    if (ping.since < 0) ping.since = this.#tick;
+    if (ping.delayedSinceTick < 0) ping.delayedSinceTick = this.#tick;
     if (ping.isListed) return;
     ping.isListed = true;
     this.#held.push({ ping, holder });
@@ -64,10 +64,10 @@ export class HeldPings {
     this.#held = [];
     for (const each of held) {
       const { ping, holder } = each;
-      if (ping.holds && ping.since === this.#tick) this.#held.push(each);
+      if (ping.isDelayed && ping.delayedSinceTick === this.#tick) this.#held.push(each);
       else {
         ping.isListed = false;
-        if (ping.holds) holder.releasePing();
+        if (ping.isDelayed) holder.releasePing();
       }
     }
     this.#tick++;

@@ -11,16 +11,18 @@ const spareChunksMax = 256;
 
 /** Chunks shared by the connections of a server. A returned chunk must no longer be in use. */
 export class ChunkPool {
-  readonly #spare: Buffer[] = [];
+  readonly #spareChunks: Buffer[] = [];
 
   take(): Buffer {
-    return this.#spare.pop() ?? Buffer.allocUnsafeSlow(chunkBytes);
+    return this.#spareChunks.pop() ?? Buffer.allocUnsafeSlow(chunkBytes);
   }
 
   /** @param part a chunk of this pool, or a view from its start. */
   release(part: Buffer): void {
-    if (this.#spare.length >= spareChunksMax) return;
-    this.#spare.push(part.length === chunkBytes ? part : Buffer.from(part.buffer, 0, chunkBytes));
+    if (this.#spareChunks.length >= spareChunksMax) return;
+    this.#spareChunks.push(
+      part.length === chunkBytes ? part : Buffer.from(part.buffer, 0, chunkBytes),
+    );
   }
 }
 
@@ -28,8 +30,8 @@ const noChunk = Buffer.alloc(0);
 
 export class Output {
   readonly #pool: ChunkPool;
-  readonly #full: Buffer[] = [];
-  #fullBytes = 0;
+  readonly #fullChunks: Buffer[] = [];
+  #fullChunkBytes = 0;
   #at = 0;
   /** The chunk in which `reserve` and `begin` reserve space; each call may replace it. */
   chunk: Buffer = noChunk;
@@ -40,7 +42,7 @@ export class Output {
 
   /** Bytes written and not yet taken. */
   get bytes(): number {
-    return this.#fullBytes + this.#at;
+    return this.#fullChunkBytes + this.#at;
   }
 
   /**
@@ -89,7 +91,7 @@ export class Output {
 
   /** Removes what the kernel accepts at once, if the output is a single chunk. */
   writeDirectly(socket: Duplex): void {
-    if (this.#at === 0 || this.#fullBytes > 0) return;
+    if (this.#at === 0 || this.#fullChunkBytes > 0) return;
     const written = writeDirectly(socket, this.chunk, this.#at);
     if (written > 0) this.chunk.copyWithin(0, written, this.#at);
     this.#at -= written;
@@ -100,11 +102,11 @@ export class Output {
 
   /** Returns everything written, in order; the chunks belong to the caller. */
   take(): Buffer[] {
-    if (this.#at > 0) this.#full.push(this.chunk.subarray(0, this.#at));
-    this.#fullBytes = 0;
+    if (this.#at > 0) this.#fullChunks.push(this.chunk.subarray(0, this.#at));
+    this.#fullChunkBytes = 0;
     this.#at = 0;
     this.chunk = noChunk;
-    return this.#full.splice(0);
+    return this.#fullChunks.splice(0);
   }
 
   /** Like `take`, for a receiver that keeps the bytes. A few bytes do not cost it a whole chunk. */
@@ -123,8 +125,8 @@ export class Output {
   }
 
   #next(): void {
-    if (this.#at > 0) this.#full.push(this.chunk.subarray(0, this.#at));
-    this.#fullBytes += this.#at;
+    if (this.#at > 0) this.#fullChunks.push(this.chunk.subarray(0, this.#at));
+    this.#fullChunkBytes += this.#at;
     this.#at = 0;
     this.chunk = this.#pool.take();
   }

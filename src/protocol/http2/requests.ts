@@ -68,8 +68,8 @@ export class Requests implements StreamHost {
   readonly #fragment: Fragment = { from: 0, to: 0 };
   /** Limits streams that end before their response because of the peer. */
   readonly resets: TokenBucket;
-  readonly #recent: RoutedRequest[] = [];
-  #recentNext = 0;
+  readonly #recentRoutes: RoutedRequest[] = [];
+  #nextRecentRouteIndex = 0;
   #request = noRequest;
   #rejecting = false;
 
@@ -340,7 +340,7 @@ export class Requests implements StreamHost {
   #cachedRequest(): RoutedRequest | undefined {
     const { fields, count } = this.#decoder;
     if (this.#request.head.matches(fields, count)) return this.#request;
-    return this.#recent.find(({ head }) => head.matches(fields, count));
+    return this.#recentRoutes.find(({ head }) => head.matches(fields, count));
   }
 
   #newRequest(): RoutedRequest {
@@ -350,9 +350,9 @@ export class Requests implements StreamHost {
     const route = head.fault === undefined ? handler.route(head, isSecure, caller) : noRoute;
     const request = { head, route };
     if (this.#headBytes > 0) return request;
-    if (this.#recent.length < recentRequestsMax) this.#recent.push(request);
-    else this.#recent[this.#recentNext] = request;
-    this.#recentNext = (this.#recentNext + 1) % recentRequestsMax;
+    if (this.#recentRoutes.length < recentRequestsMax) this.#recentRoutes.push(request);
+    else this.#recentRoutes[this.#nextRecentRouteIndex] = request;
+    this.#nextRecentRouteIndex = (this.#nextRecentRouteIndex + 1) % recentRequestsMax;
     return request;
   }
 

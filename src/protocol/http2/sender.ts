@@ -46,12 +46,12 @@ export class Sender {
   readonly #responses: ResponseCapacity;
   readonly #idleFrames: TokenBucket;
   readonly #ready = new Fifo<Http2Stream>();
-  readonly #parked = new Set<Http2Stream>();
+  readonly #blockedStreams = new Set<Http2Stream>();
   #drained: Http2Stream[] = [];
   #window = initialWindowBytes;
   #initialWindow = initialWindowBytes;
   // Upper bound for the credit of any open stream.
-  #creditPeak = 0;
+  #peakSendCredit = 0;
   /** Bytes that the socket has not accepted yet; set by the connection. */
   unsentBytes = 0;
 
@@ -135,7 +135,7 @@ export class Sender {
     if (stream.queue === undefined) return;
     this.#responses.release(stream.queue.length);
     stream.queue.clear();
-    this.#parked.delete(stream);
+    this.#blockedStreams.delete(stream);
   }
 
   /** @throws {ConnectionFault} above 2^31-1. */
@@ -151,7 +151,7 @@ export class Sender {
   onStreamWindow(stream: Http2Stream, increment: number): boolean {
     stream.sendCredit += increment;
     if (this.#initialWindow + stream.sendCredit > windowBytesMax) return false;
-    if (stream.sendCredit > this.#creditPeak) this.#creditPeak = stream.sendCredit;
+    if (stream.sendCredit > this.#peakSendCredit) this.#peakSendCredit = stream.sendCredit;
     if (stream.schedule === Schedule.parked) this.#unpark(stream);
     return true;
   }
@@ -163,8 +163,8 @@ export class Sender {
   onInitialWindow(bytes: number, open: Iterable<Http2Stream>): void {
     const grown = bytes > this.#initialWindow;
     this.#initialWindow = bytes;
-    if (bytes + this.#creditPeak > windowBytesMax) this.#measureCredit(open);
-    if (grown) for (const stream of [...this.#parked]) this.#unpark(stream);
+    if (bytes + this.#peakSendCredit > windowBytesMax) this.#measureCredit(open);
+    if (grown) for (const stream of [...this.#blockedStreams]) this.#unpark(stream);
   }
 
   onTableSize(bytes: number): void {
@@ -200,7 +200,7 @@ export class Sender {
           unread.push({ stream, code: ErrorCode.enhanceYourCalm });
       }
     };
-    for (const stream of this.#parked) look(stream, true);
+    for (const stream of this.#blockedStreams) look(stream, true);
     // A socket that accepts nothing has its own limit.
     this.#ready.visit((stream) => look(stream, this.#window <= 0));
     return unread;
@@ -269,13 +269,13 @@ export class Sender {
       this.#ready.push(stream);
     } else {
       stream.schedule = Schedule.parked;
-      this.#parked.add(stream);
+      this.#blockedStreams.add(stream);
     }
   }
 
   #unpark(stream: Http2Stream): void {
     if (this.#initialWindow + stream.sendCredit <= 0) return;
-    this.#parked.delete(stream);
+    this.#blockedStreams.delete(stream);
     this.#schedule(stream);
     this.#host.onOutput();
   }
@@ -330,7 +330,7 @@ export class Sender {
   #measureCredit(open: Iterable<Http2Stream>): void {
     let peak = 0;
     for (const stream of open) peak = Math.max(peak, stream.sendCredit);
-    this.#creditPeak = peak;
+    this.#peakSendCredit = peak;
     if (this.#initialWindow + peak > windowBytesMax) {
       throw new ConnectionFault(ErrorCode.flowControlError, "initial window beyond 2^31-1");
     }

@@ -19,7 +19,7 @@ export class StreamTable {
   readonly #open = new Map<number, Http2Stream>();
   readonly #closedIds = new Uint32Array(closedStreamsMax);
   readonly #closedBy = new Uint8Array(closedStreamsMax);
-  #closedNext = 0;
+  #nextClosedIndex = 0;
   /** Highest id that the peer has used. */
   lastId = 0;
 
@@ -41,10 +41,10 @@ export class StreamTable {
 
   close(id: number, by: ClosedBy): void {
     this.#open.delete(id);
-    const slot = this.#closedNext;
+    const slot = this.#nextClosedIndex;
     this.#closedIds[slot] = id;
     this.#closedBy[slot] = by;
-    this.#closedNext = (slot + 1) % closedStreamsMax;
+    this.#nextClosedIndex = (slot + 1) % closedStreamsMax;
   }
 
   /** For an id up to `lastId` whose stream is not open. */
