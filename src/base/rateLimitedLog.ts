@@ -12,7 +12,7 @@ export class RateLimitedLog {
   readonly #log: Log;
   readonly #clock: Clock;
   /** End of each kind's interval; ascending, since all intervals have the same length. */
-  readonly #quietUntilMs = new Map<string, number>();
+  readonly #suppressedUntilMs = new Map<string, number>();
   #fullUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(log: Log, clock: Clock) {
@@ -28,23 +28,23 @@ export class RateLimitedLog {
 
   /** Logs kinds with this prefix as warnings again the next time. */
   forget(prefix: string): void {
-    for (const kind of this.#quietUntilMs.keys()) {
-      if (kind.startsWith(prefix)) this.#quietUntilMs.delete(kind);
+    for (const kind of this.#suppressedUntilMs.keys()) {
+      if (kind.startsWith(prefix)) this.#suppressedUntilMs.delete(kind);
     }
   }
 
   #shouldLog(kind: string): boolean {
     const nowMs = this.#clock.nowMs();
-    for (const [known, untilMs] of this.#quietUntilMs) {
+    for (const [known, untilMs] of this.#suppressedUntilMs) {
       if (untilMs > nowMs) break;
-      this.#quietUntilMs.delete(known);
+      this.#suppressedUntilMs.delete(known);
     }
-    if (this.#quietUntilMs.has(kind)) return false;
-    if (this.#quietUntilMs.size >= trackedKindsMax) {
+    if (this.#suppressedUntilMs.has(kind)) return false;
+    if (this.#suppressedUntilMs.size >= trackedKindsMax) {
       this.#warnFull(nowMs);
       return false;
     }
-    this.#quietUntilMs.set(kind, nowMs + repeatIntervalMs);
+    this.#suppressedUntilMs.set(kind, nowMs + repeatIntervalMs);
     return true;
   }
 
