@@ -44,7 +44,7 @@ export class Callers {
   readonly #requiresKnownUser: boolean;
   readonly #tables = new Map<string, MethodTable>();
   /** The same tables by caller, for tokens that are used repeatedly. */
-  readonly #tablesOf = new WeakMap<Caller, MethodTable>();
+  readonly #tablesByCaller = new WeakMap<Caller, MethodTable>();
   readonly #rejectingTables = new Map<EtcdError, MethodTable>();
   #ownerTable: MethodTable | undefined;
 
@@ -203,11 +203,11 @@ export class Callers {
   }
 
   #tableFor(caller: Caller): MethodTable {
-    const known = this.#tablesOf.get(caller);
+    const known = this.#tablesByCaller.get(caller);
     if (known !== undefined) return known;
     const passwordHash = this.#member.auth.users.get(caller.user)?.passwordHash;
     const table = this.#tableByName({ ...caller, passwordHash });
-    this.#tablesOf.set(caller, table);
+    this.#tablesByCaller.set(caller, table);
     return table;
   }
 

@@ -102,9 +102,9 @@ export class WaitQueue implements WatchSink {
   #pendingDeletes = 0;
   /** Views of the queues in which calls are waiting on this member, by name. */
   readonly #views = new Map<string, WatchedView>();
-  readonly #watched = new Map<WatchId, WatchedView>();
+  readonly #viewsByWatchId = new Map<WatchId, WatchedView>();
   #stream: WatchCalls | undefined;
-  #due: Waiter[] = [];
+  #readyWaiters: Waiter[] = [];
 
   constructor(member: MemberService, commands: QueueCommands, options: QueueOptions = {}) {
     const { waitingMax = waitingCallsMax, defer = queueMicrotask } = options;
@@ -133,8 +133,8 @@ export class WaitQueue implements WatchSink {
 
   /** Checks the queue for this call after the member has finished its current work. */
   scheduleCheck(waiter: Waiter): void {
-    this.#due.push(waiter);
-    if (this.#due.length === 1) this.#defer(() => this.#checkAll());
+    this.#readyWaiters.push(waiter);
+    if (this.#readyWaiters.length === 1) this.#defer(() => this.#checkAll());
   }
 
   /** @returns the place of a key in its queue; undefined if there are too many watchers. */
@@ -161,7 +161,7 @@ export class WaitQueue implements WatchSink {
     found.view.leave(place.key, waiter);
     if (!found.view.isIdle) return;
     this.#views.delete(name);
-    this.#watched.delete(found.id);
+    this.#viewsByWatchId.delete(found.id);
     this.#stream?.cancel(found.id);
   }
 
@@ -189,7 +189,7 @@ export class WaitQueue implements WatchSink {
   }
 
   onEvents(id: WatchId, { events, last }: EventMessage): boolean {
-    const found = this.#watched.get(id);
+    const found = this.#viewsByWatchId.get(id);
     if (found === undefined) return true;
     for (const event of events) {
       const { isDelete, row } = eventRow(event);
@@ -204,10 +204,10 @@ export class WaitQueue implements WatchSink {
 
   /** Events may be among the compacted revisions, so all waiting calls read the queue again. */
   onCompacted(id: WatchId): boolean {
-    const found = this.#watched.get(id);
+    const found = this.#viewsByWatchId.get(id);
     if (found === undefined) return true;
     this.#views.delete(found.name);
-    this.#watched.delete(id);
+    this.#viewsByWatchId.delete(id);
     this.#defer(() => this.#stream?.cancel(id));
     for (const waiter of found.view.waiters) this.scheduleCheck(waiter);
     return true;
@@ -225,7 +225,7 @@ export class WaitQueue implements WatchSink {
   onStopped(): void {
     this.#stream = undefined;
     this.#views.clear();
-    this.#watched.clear();
+    this.#viewsByWatchId.clear();
     for (const waiter of [...this.#waiters]) waiter.stop();
   }
 
@@ -250,13 +250,13 @@ export class WaitQueue implements WatchSink {
     for (const row of rows) view.add(rowKey(row), rowCreateRevision(row));
     const found = { name: toLatin1(name), view, id };
     this.#views.set(found.name, found);
-    this.#watched.set(id, found);
+    this.#viewsByWatchId.set(id, found);
     return found;
   }
 
   #checkAll(): void {
-    const waiters = this.#due;
-    this.#due = [];
+    const waiters = this.#readyWaiters;
+    this.#readyWaiters = [];
     for (const waiter of waiters) waiter.check();
   }
 }

@@ -248,7 +248,7 @@ class WatchResponses {
   /** Contains the events of `#message`. The head of each watcher is written before them. */
   readonly #eventWriter = new Writer();
   #message: EventMessage | undefined;
-  #eventsMark = 0;
+  #encodedEventsLength = 0;
 
   constructor(headers: Headers, writer: Writer) {
     this.#headers = headers;
@@ -270,7 +270,7 @@ class WatchResponses {
   /** @throws {EtcdError} if the message exceeds the send limit. */
   events(watchId: WatchId, message: EventMessage): Uint8Array {
     if (message !== this.#message) this.#writeEvents(message);
-    this.#eventWriter.rewind(this.#eventsMark);
+    this.#eventWriter.rewind(this.#encodedEventsLength);
     const { fragment } = message;
     const head = fragment ? { ...plainHead, watchId, fragment } : { ...plainHead, watchId };
     writeWatchHead(this.#eventWriter, this.#headers.at(message.revision), head);
@@ -291,7 +291,7 @@ class WatchResponses {
       const part = message.parts[i];
       if (part !== undefined) this.#eventWriter.raw(part);
     }
-    this.#eventsMark = this.#eventWriter.mark();
+    this.#encodedEventsLength = this.#eventWriter.mark();
     this.#message = message;
   }
 }

@@ -22,7 +22,7 @@ const none: Fields = [];
 export class SiteAccess {
   readonly #origins: ReadonlySet<string>;
   readonly #hosts: ReadonlySet<string>;
-  readonly #forAll: Fields = corsFields("*");
+  readonly #anyOriginHeaders: Fields = corsFields("*");
 
   constructor(rules: AccessRules) {
     this.#origins = new Set(rules.cors);
@@ -44,7 +44,7 @@ export class SiteAccess {
 
   /** Headers for every response to the request. */
   corsFields(request: HttpRequest): Fields {
-    if (allows(this.#origins, "*")) return this.#forAll;
+    if (allows(this.#origins, "*")) return this.#anyOriginHeaders;
     const origin = request.header("origin");
     return origin !== undefined && this.#origins.has(origin) ? corsFields(origin) : none;
   }

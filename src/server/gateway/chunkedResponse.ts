@@ -16,7 +16,7 @@ export interface ChunkedResponseParts {
 export class ChunkedResponse implements Expiring {
   readonly #parts: ChunkedResponseParts;
   /** In reverse order. */
-  readonly #left: Uint8Array[];
+  readonly #unsentParts: Uint8Array[];
   /** Set while sending waits for the client to read. */
   #deadline: Deadline | undefined;
   /** Backlog when the deadline was set. */
@@ -24,7 +24,7 @@ export class ChunkedResponse implements Expiring {
 
   constructor(parts: ChunkedResponseParts) {
     this.#parts = parts;
-    this.#left = parts.message.toReversed();
+    this.#unsentParts = parts.message.toReversed();
   }
 
   start(): void {
@@ -48,7 +48,7 @@ export class ChunkedResponse implements Expiring {
   #step(): void {
     const { reply, json } = this.#parts;
     if (reply.isOver) return;
-    const part = this.#left.pop();
+    const part = this.#unsentParts.pop();
     if (part === undefined) {
       reply.write(json.end());
       reply.end();

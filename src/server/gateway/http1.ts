@@ -53,7 +53,7 @@ export class Http1Server {
   /** Number of pipelined requests on each socket that wait for an earlier response. */
   readonly #waiting = new WeakMap<Duplex, number>();
   /** Sockets that serve only metrics and health. */
-  readonly #pagesOnly = new WeakSet<Duplex>();
+  readonly #metricsOnlySockets = new WeakSet<Duplex>();
   #onEmpty: (() => void) | undefined;
 
   constructor({ gateway, upgrades }: Http1Options) {
@@ -112,7 +112,7 @@ export class Http1Server {
       this.#sockets.delete(socket);
       if (this.#sockets.size === 0) this.#onEmpty?.();
     });
-    if (pagesOnly) this.#pagesOnly.add(socket);
+    if (pagesOnly) this.#metricsOnlySockets.add(socket);
     this.#passToHttpServer(socket, first);
   }
 
@@ -158,7 +158,8 @@ export class Http1Server {
   // Node has released the socket, whatever protocol the client requested.
   #onUpgrade(request: IncomingMessage, socket: Duplex, head: Buffer): void {
     const httpRequest = new Http1Request(request);
-    const mayNot = this.#gateway.hasDisallowedHost(httpRequest) || this.#pagesOnly.has(socket);
+    const mayNot =
+      this.#gateway.hasDisallowedHost(httpRequest) || this.#metricsOnlySockets.has(socket);
     const isWebSocket = request.headers.upgrade?.toLowerCase() === "websocket";
     const handler = mayNot || !isWebSocket ? undefined : this.#upgradeOf(httpRequest);
     const destroySocket = (): void => void socket.destroy();
@@ -233,7 +234,8 @@ export class Http1Server {
       common: this.#gateway.commonFields(request),
       backlogBytesMax: this.#gateway.limits.streamBacklogBytesMax,
     });
-    const isHidden = this.#pagesOnly.has(incoming.socket) && !isHealthOrMetricsPath(request.path);
+    const isHidden =
+      this.#metricsOnlySockets.has(incoming.socket) && !isHealthOrMetricsPath(request.path);
     const consumer = isHidden
       ? this.#gateway.notFound(reply)
       : this.#gateway.handle(request, reply);
@@ -363,7 +365,7 @@ class Http1Request implements HttpRequest {
 class Http1Reply implements HttpReply {
   readonly #response: ServerResponse;
   readonly #socket: Duplex;
-  readonly #common: Fields;
+  readonly #commonHeaders: Fields;
   readonly #backlogBytesMax: number;
   /** Whether the last `write` returned false. */
   #isFull = false;
@@ -378,7 +380,7 @@ class Http1Reply implements HttpReply {
   ) {
     this.#response = response;
     this.#socket = options.socket;
-    this.#common = options.common;
+    this.#commonHeaders = options.common;
     this.#backlogBytesMax = options.backlogBytesMax;
   }
 
@@ -390,7 +392,7 @@ class Http1Reply implements HttpReply {
     if (this.isOver) return;
     const length = Buffer.byteLength(body);
     const head: string[] = [];
-    for (const [name, value] of this.#common) head.push(name, value);
+    for (const [name, value] of this.#commonHeaders) head.push(name, value);
     for (const [name, value] of fields) head.push(name, headerValue(value));
     head.push("Content-Length", `${length}`);
     this.#response.writeHead(status, head).end(body);
@@ -399,7 +401,8 @@ class Http1Reply implements HttpReply {
   begin(status: number, fields: Fields): void {
     if (this.isOver) return;
     const head: string[] = [];
-    for (const [name, value] of [...this.#common, ...fields]) head.push(name, headerValue(value));
+    for (const [name, value] of [...this.#commonHeaders, ...fields])
+      head.push(name, headerValue(value));
     this.#response.writeHead(status, head).flushHeaders();
   }
 

@@ -16,7 +16,7 @@ export class JsonSockets {
   readonly #gateway: Gateway;
   readonly #sockets: WebSockets;
   /** Sockets with a request for a finite method. They close after its response. */
-  readonly #finite = new WeakSet<WebSocket>();
+  readonly #closeAfterResponse = new WeakSet<WebSocket>();
 
   constructor(gateway: Gateway) {
     const { bodyBytesMax } = gateway.limits;
@@ -35,13 +35,13 @@ export class JsonSockets {
       const exchange = new SocketExchange(opened, streamBacklogBytesMax);
       exchange.start(this.#gateway, asSocketRequest(httpRequest));
       if (this.#gateway.isFinite(httpRequest.path))
-        opened.once("message", () => this.#finite.add(opened));
+        opened.once("message", () => this.#closeAfterResponse.add(opened));
     });
   }
 
   /** Rejects new clients, and closes all sockets that do not wait for a finite method. */
   goAway(): void {
-    this.#sockets.goAway((socket) => this.#finite.has(socket));
+    this.#sockets.goAway((socket) => this.#closeAfterResponse.has(socket));
   }
 }
 

@@ -56,7 +56,7 @@ class Scanner {
   /** Open objects and arrays, outermost first. */
   readonly #open: number[] = [];
   /** Whether the innermost one was just opened. */
-  #isFresh = false;
+  #isContainerJustOpened = false;
 
   constructor(bytes: Uint8Array, from: number) {
     this.#bytes = bytes;
@@ -93,8 +93,8 @@ class Scanner {
   // clients decide how deeply they nest.
   #next(): void {
     const inObject = this.#open.at(-1) === openBrace;
-    const isFresh = this.#isFresh;
-    this.#isFresh = false;
+    const isFresh = this.#isContainerJustOpened;
+    this.#isContainerJustOpened = false;
     this.#space();
     const byte = this.#peek();
     if (byte === (inObject ? closeBrace : closeBracket)) {
@@ -111,7 +111,7 @@ class Scanner {
   #enter(bracket: number): void {
     if (this.#open.push(bracket) > jsonNestingMax) this.#fault("exceeded max depth");
     this.#at++;
-    this.#isFresh = true;
+    this.#isContainerJustOpened = true;
   }
 
   #member(where: string): void {

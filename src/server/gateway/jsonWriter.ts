@@ -54,7 +54,7 @@ export function writeJson(
 interface OpenMessage {
   readonly type: MessageDescriptor;
   /** Offset from the first byte of the first part. */
-  readonly endsAt: number;
+  readonly endOffset: number;
   /** Index of the member written last; its array is still open. */
   last: number;
 }
@@ -71,7 +71,7 @@ export class JsonParts {
   #at = 0;
 
   constructor(type: MessageDescriptor, options: JsonWriteOptions) {
-    this.#open = [{ type, endsAt: Number.POSITIVE_INFINITY, last: -1 }];
+    this.#open = [{ type, endOffset: Number.POSITIVE_INFINITY, last: -1 }];
     this.#options = options;
   }
 
@@ -83,7 +83,7 @@ export class JsonParts {
       const { field, type, from, length } = head;
       text += this.#member(field.index, `"${field.name}":${field.repeated ? "[" : ""}{`);
       this.#at += from;
-      this.#open.push({ type, endsAt: this.#at + length, last: -1 });
+      this.#open.push({ type, endOffset: this.#at + length, last: -1 });
       rest = rest.subarray(from);
     }
     const reader = new Reader(rest);
@@ -93,7 +93,7 @@ export class JsonParts {
       if (member !== undefined) text += this.#member(i, member);
     }
     this.#at += rest.length;
-    while (this.#innermost.endsAt === this.#at) {
+    while (this.#innermost.endOffset === this.#at) {
       text += `${this.#closing()}}`;
       this.#open.pop();
     }

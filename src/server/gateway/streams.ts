@@ -35,11 +35,11 @@ const noBody = Buffer.alloc(0);
 /** Reads the request's body as it arrives. */
 export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expiring {
   readonly #parts: StreamParts;
-  readonly #asEvents: boolean;
+  readonly #usesServerSentEvents: boolean;
   #handler: StreamHandler | undefined;
   #deadline: Deadline | undefined;
   /** The part of the body that is not a complete message yet. */
-  #rest: Buffer = noBody;
+  #incompleteMessage: Buffer = noBody;
   /** Set while a long message is sent. */
   #lines: StreamLines | undefined;
   #endsAfterLines = false;
@@ -51,7 +51,9 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   constructor(parts: StreamParts) {
     super(parts.request);
     this.#parts = parts;
-    this.#asEvents = (parts.request.header("accept") ?? "").includes("text/event-stream");
+    this.#usesServerSentEvents = (parts.request.header("accept") ?? "").includes(
+      "text/event-stream",
+    );
     const { timeoutMs, environment } = parts;
     if (timeoutMs !== undefined) this.#deadline = environment.deadlines.add(timeoutMs, this);
   }
@@ -112,7 +114,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   }
 
   get #frame(): typeof lineFrame {
-    return this.#asEvents ? eventFrame : lineFrame;
+    return this.#usesServerSentEvents ? eventFrame : lineFrame;
   }
 
   #countSent(bytes: number): void {
@@ -165,7 +167,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       return;
     }
     const line = streamRejection(error);
-    reply.write(this.#asEvents ? `event: error\ndata: ${line}\n` : line);
+    reply.write(this.#usesServerSentEvents ? `event: error\ndata: ${line}\n` : line);
     reply.end();
   }
 
@@ -177,10 +179,13 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   /** Handles bytes of the body; `ended` with the last ones. */
   onBody(chunk: Buffer, ended: boolean): void {
     if (this.#isEnded) return;
-    this.#rest = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
+    this.#incompleteMessage =
+      this.#incompleteMessage.length === 0
+        ? chunk
+        : Buffer.concat([this.#incompleteMessage, chunk]);
     let at = 0;
     while (!this.#isEnded) {
-      const scanned = scanValue(this.#rest, at);
+      const scanned = scanValue(this.#incompleteMessage, at);
       if (scanned.kind === "fault") {
         this.#abort(jsonRejection(scanned.reason), rejectRequest);
         return;
@@ -191,13 +196,13 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       at = scanned.end;
     }
     if (this.#isEnded) return;
-    this.#rest = Buffer.from(this.#rest.subarray(at));
+    this.#incompleteMessage = Buffer.from(this.#incompleteMessage.subarray(at));
     if (ended) this.#onEnd();
     else this.#checkSize();
   }
 
   #onEnd(): void {
-    if (scanValue(this.#rest, 0).kind === "cut")
+    if (scanValue(this.#incompleteMessage, 0).kind === "cut")
       this.#abort(jsonRejection(unexpectedEnd), rejectRequest);
     else {
       // For a method with a single request, an empty body is an empty message.
@@ -211,8 +216,8 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
 
   #checkSize(): void {
     const { bodyBytesMax, messageBytesMax } = this.#parts.environment.limits;
-    if (this.#rest.length <= bodyBytesMax) return;
-    this.#abort(errMessageTooLarge(this.#rest.length, messageBytesMax), rejectRequest);
+    if (this.#incompleteMessage.length <= bodyBytesMax) return;
+    this.#abort(errMessageTooLarge(this.#incompleteMessage.length, messageBytesMax), rejectRequest);
   }
 
   #message(at: number): void {
@@ -233,7 +238,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     const { environment, messages, utf8 } = this.#parts;
     const { messageBytesMax } = environment.limits;
     try {
-      const read = environment.reader(utf8).read(this.#rest, messages.request, at);
+      const read = environment.reader(utf8).read(this.#incompleteMessage, messages.request, at);
       const bytes = read?.bytes ?? noBody;
       if (bytes.length <= messageBytesMax) return bytes;
       return errMessageTooLarge(bytes.length, messageBytesMax);
@@ -246,7 +251,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   #begin(): void {
     if (this.#hasStarted) return;
     this.#hasStarted = true;
-    this.#parts.reply.begin(200, this.#asEvents ? eventFields : responseFields);
+    this.#parts.reply.begin(200, this.#usesServerSentEvents ? eventFields : responseFields);
   }
 
   // Ends the call on behalf of the method, and notifies it. Invalid requests are handled like those

@@ -49,7 +49,7 @@ export class GrpcStats {
   receivedBytes = 0;
   sentBytes = 0;
   #replies: { readonly isOver: boolean }[] = [];
-  #pruneAt = 0;
+  #pruneThreshold = 0;
   readonly #methods = new Map<string, MethodStats>();
   /** Number of calls by their kind and the client's version. */
   readonly clients = new Map<string, ClientCount>();
@@ -74,9 +74,9 @@ export class GrpcStats {
 
   /** Tracks a request of the JSON gateway, which does not report every way in which one ends. */
   track(reply: { readonly isOver: boolean }): void {
-    if (this.#replies.push(reply) < this.#pruneAt) return;
+    if (this.#replies.push(reply) < this.#pruneThreshold) return;
     this.#replies = this.#replies.filter(({ isOver }) => !isOver);
-    this.#pruneAt = 2 * this.#replies.length + 2;
+    this.#pruneThreshold = 2 * this.#replies.length + 2;
   }
 
   of(path: string): MethodStats {

@@ -30,7 +30,7 @@ export class IdleMemory {
   readonly #log: Log;
   readonly #trimStore: () => boolean;
   #idleChecks = 0;
-  #leastBytes = Number.POSITIVE_INFINITY;
+  #lowestUsedBytes = Number.POSITIVE_INFINITY;
 
   /** @param trimStore see Engine.trim. */
   constructor(log: Log, memory: ThreadMemory, trimStore = (): boolean => false) {
@@ -51,12 +51,12 @@ export class IdleMemory {
     const isQuiet = this.#memory.busyShare() <= busyShareMax;
     this.#idleChecks = isQuiet ? this.#idleChecks + 1 : 0;
     const usedBytes = this.#memory.usedBytes();
-    this.#leastBytes = Math.min(this.#leastBytes, usedBytes);
+    this.#lowestUsedBytes = Math.min(this.#lowestUsedBytes, usedBytes);
     if (this.#idleChecks < idleChecksMin) return;
-    if (!this.#trimStore() && usedBytes - this.#leastBytes < grownBytesMin) return;
+    if (!this.#trimStore() && usedBytes - this.#lowestUsedBytes < grownBytesMin) return;
     this.#memory.collect(() => {
-      this.#leastBytes = this.#memory.usedBytes();
-      this.#log.debug("released unused memory", { usedBytes, leastBytes: this.#leastBytes });
+      this.#lowestUsedBytes = this.#memory.usedBytes();
+      this.#log.debug("released unused memory", { usedBytes, leastBytes: this.#lowestUsedBytes });
     });
   }
 }

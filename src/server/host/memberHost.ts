@@ -30,7 +30,7 @@ export class MemberHost implements Lifecycle {
   #running: RunningMember | undefined;
   #shutdown: Shutdown | undefined;
   /** Messages that wait until the start has finished. */
-  #held: ToMember[] | undefined;
+  #messagesBeforeStart: ToMember[] | undefined;
   #diskFaults: DiskFaults | undefined;
   #isStopping = false;
   #isRemoved = false;
@@ -75,8 +75,12 @@ export class MemberHost implements Lifecycle {
 
   onMessage(message: ToMember): void {
     if (this.#isClosed) return;
-    if (this.#held !== undefined && message.kind !== "stop" && message.kind !== "crash") {
-      this.#held.push(message);
+    if (
+      this.#messagesBeforeStart !== undefined &&
+      message.kind !== "stop" &&
+      message.kind !== "crash"
+    ) {
+      this.#messagesBeforeStart.push(message);
       return;
     }
     const { peers, embedded, clock, post } = this.#host;
@@ -163,12 +167,12 @@ export class MemberHost implements Lifecycle {
 
   async #start(message: StartMessage): Promise<void> {
     const held: ToMember[] = [];
-    this.#held = held;
+    this.#messagesBeforeStart = held;
     const running = await startMember(this.#host, message, this).catch((error: unknown) =>
       this.fail(error, { permanent: isPermanent(error, "start") }),
     );
     if (running && !this.#isClosed) this.#onStarted(running);
-    this.#held = undefined;
+    this.#messagesBeforeStart = undefined;
     for (const each of held) this.onMessage(each);
   }
 

@@ -45,7 +45,7 @@ export class PasswordPool implements Passwords {
   /** Secret key, so that the cache in memory does not help to guess passwords. */
   readonly #key = randomBytes(32);
   /** Verified passwords, and the time until which they are cached. */
-  readonly #known = new Map<string, number>();
+  readonly #verifiedUntilMs = new Map<string, number>();
   /** Callers that wait for the same check. */
   readonly #waiting = new Map<
     string,
@@ -75,7 +75,7 @@ export class PasswordPool implements Passwords {
       .digest("base64");
     const nowMs = systemClock.nowMs();
     const waiting = this.#waiting.get(name);
-    if (nowMs < (this.#known.get(name) ?? 0)) done(true);
+    if (nowMs < (this.#verifiedUntilMs.get(name) ?? 0)) done(true);
     else if (waiting !== undefined) waiting.push({ requester, done });
     else {
       const requesters = [{ requester, done }];
@@ -96,8 +96,8 @@ export class PasswordPool implements Passwords {
   }
 
   #remember(name: string, untilMs: number): void {
-    if (this.#known.size >= knownMax) this.#known.clear();
-    this.#known.set(name, untilMs);
+    if (this.#verifiedUntilMs.size >= knownMax) this.#verifiedUntilMs.clear();
+    this.#verifiedUntilMs.set(name, untilMs);
   }
 
   #add<T>(name: string, task: HashTask | CheckTask, asked: PasswordTask<T>): void {

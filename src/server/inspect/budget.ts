@@ -14,8 +14,8 @@ export class Budget {
   readonly #untilMs: number;
   #items = 0;
   #itemBytes = 0;
-  #unclockedBytes = 0;
-  #isLate = false;
+  #bytesSinceClockCheck = 0;
+  #isPastDeadline = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -24,7 +24,7 @@ export class Budget {
 
   /** Never true before the first step, so every call makes progress. */
   get isSpent(): boolean {
-    return this.#isLate || this.isFull;
+    return this.#isPastDeadline || this.isFull;
   }
 
   get isFull(): boolean {
@@ -33,10 +33,10 @@ export class Budget {
 
   /** Records work on about so many bytes. */
   onStep(bytes: number): void {
-    this.#unclockedBytes += stepBytes + bytes;
-    if (this.#unclockedBytes < bytesPerClockCheck) return;
-    this.#unclockedBytes = 0;
-    this.#isLate = this.#clock.nowMs() >= this.#untilMs;
+    this.#bytesSinceClockCheck += stepBytes + bytes;
+    if (this.#bytesSinceClockCheck < bytesPerClockCheck) return;
+    this.#bytesSinceClockCheck = 0;
+    this.#isPastDeadline = this.#clock.nowMs() >= this.#untilMs;
   }
 
   /** Records an item of the response. */

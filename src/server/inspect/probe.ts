@@ -14,7 +14,7 @@ export class Probe implements MemberObserver {
   #batchCommands = { total: 0, count: 0 };
   #latencyMs = { total: 0, count: 0 };
   /** One batch is timed at a time. */
-  #timed: { readonly sequence: number; readonly sinceMs: number } | undefined;
+  #timedBatch: { readonly sequence: number; readonly sinceMs: number } | undefined;
 
   constructor(self: MemberId, clock: Clock) {
     this.#self = self;
@@ -31,13 +31,13 @@ export class Probe implements MemberObserver {
   onBatch(sequence: number, commands: number): void {
     this.#batchCommands.total += commands;
     this.#batchCommands.count++;
-    this.#timed ??= { sequence, sinceMs: this.#clock.nowMs() };
+    this.#timedBatch ??= { sequence, sinceMs: this.#clock.nowMs() };
   }
 
   onOutcome(sequence: number): void {
-    const timed = this.#timed;
+    const timed = this.#timedBatch;
     if (timed === undefined || sequence < timed.sequence) return;
-    this.#timed = undefined;
+    this.#timedBatch = undefined;
     // The outcome of a later batch means that the timed one was lost.
     if (sequence > timed.sequence) return;
     this.#latencyMs.total += this.#clock.nowMs() - timed.sinceMs;

@@ -110,13 +110,13 @@ export class SessionStream implements StreamCall {
   readonly id: number;
   readonly #owner: CallOwner;
   readonly #requiresLeader: boolean;
-  readonly #takesParts: boolean;
+  readonly #acceptsPartialMessages: boolean;
   readonly #overdraftBytesMax: number;
   readonly #creditBytesMax: number;
   #handler: StreamHandler | undefined;
   #creditBytes: number;
   /** Of messages in parts since there was credit. The limit of responses bounds them, not the overdraft. */
-  #partsBytes = 0;
+  #partialMessageBytes = 0;
   #stalled = false;
   #ended = false;
 
@@ -128,7 +128,7 @@ export class SessionStream implements StreamCall {
     this.id = head.id;
     this.#owner = owner;
     this.#requiresLeader = (head.flags & StreamFlag.requiresLeader) !== 0;
-    this.#takesParts = (head.flags & StreamFlag.takesParts) !== 0;
+    this.#acceptsPartialMessages = (head.flags & StreamFlag.takesParts) !== 0;
     this.#creditBytes = head.creditBytes;
     this.#creditBytesMax = limits.creditBytesMax;
     this.#overdraftBytesMax = limits.overdraftBytesMax;
@@ -166,7 +166,7 @@ export class SessionStream implements StreamCall {
   write(message: Uint8Array): boolean {
     if (this.#ended) return false;
     this.#creditBytes -= messageCostBytes(message);
-    if (-this.#creditBytes > this.#overdraftBytesMax + this.#partsBytes) {
+    if (-this.#creditBytes > this.#overdraftBytesMax + this.#partialMessageBytes) {
       this.abort(errResponseBacklog);
       return false;
     }
@@ -176,14 +176,14 @@ export class SessionStream implements StreamCall {
 
   writeInParts(parts: readonly Uint8Array[]): boolean {
     if (this.#ended) return false;
-    if (!this.#takesParts) return this.write(joinBytes(parts));
+    if (!this.#acceptsPartialMessages) return this.write(joinBytes(parts));
     if (!this.#owner.onStreamMessageInParts(this.id, parts)) {
       this.abort(errResponseBacklog);
       return false;
     }
     const length = totalBytes(parts);
     this.#creditBytes -= messageCostBytes({ length });
-    if (this.#creditBytes <= 0) this.#partsBytes += length;
+    if (this.#creditBytes <= 0) this.#partialMessageBytes += length;
     return this.#hasCredit();
   }
 
@@ -222,7 +222,7 @@ export class SessionStream implements StreamCall {
     if (this.#creditBytes > this.#creditBytesMax) return false;
     if (this.#stalled && this.#creditBytes > 0) {
       this.#stalled = false;
-      this.#partsBytes = 0;
+      this.#partialMessageBytes = 0;
       this.#run((handler) => handler.onDrain());
     }
     return true;

@@ -32,7 +32,7 @@ export class LogThread {
   /** Writes in the main thread after the log thread has failed, for example because the package was replaced. */
   #fallback: LogWriter | undefined;
   /** Lines that wait for `begin`. */
-  #early: LogLine[] | undefined = [];
+  #linesBeforeStart: LogLine[] | undefined = [];
 
   constructor(idleMs = firstIdleMs) {
     this.#idleMs = idleMs;
@@ -48,8 +48,8 @@ export class LogThread {
 
   /** Passes the lines collected so far to the thread, and all later ones at once. */
   begin(): void {
-    const early = this.#early ?? [];
-    this.#early = undefined;
+    const early = this.#linesBeforeStart ?? [];
+    this.#linesBeforeStart = undefined;
     for (const { outputs, text } of early) this.#pass(outputs, text);
   }
 
@@ -68,13 +68,13 @@ export class LogThread {
   /** Waits until all lines are written, at most `flushMsMax`. Call it at the end of the process. */
   flush(): void {
     // It is too late to start the thread.
-    if (this.#worker === undefined) this.#early ??= [];
+    if (this.#worker === undefined) this.#linesBeforeStart ??= [];
     for (const [port, outputs] of this.#feeds) {
       for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port))
         this.#pass(outputs, next.message);
     }
     const writer = new LogWriter();
-    for (const line of this.#early?.splice(0) ?? []) writer.write(line);
+    for (const line of this.#linesBeforeStart?.splice(0) ?? []) writer.write(line);
     const endMs = performance.now() + flushMsMax;
     for (;;) {
       const waiting = Atomics.load(this.#gauge, waitingBytesAt);
@@ -86,7 +86,7 @@ export class LogThread {
 
   #pass(outputs: LogOutputs, text: string): void {
     const line = { outputs, text, gauge: this.#gauge };
-    if (this.#early !== undefined) this.#early.push(line);
+    if (this.#linesBeforeStart !== undefined) this.#linesBeforeStart.push(line);
     else if (this.#fallback !== undefined) this.#fallback.write(line);
     else {
       this.#worker ??= this.#start();

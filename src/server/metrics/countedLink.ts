@@ -14,7 +14,7 @@ export class PeerCounters {
   disconnects = 0;
   wasConnected = false;
   /** Time of the sent frame whose answer is awaited; negative without one. */
-  probeMs = -1;
+  probeSentAtMs = -1;
   readonly roundTripSec = new Histogram(roundTripBoundsSec);
 }
 
@@ -53,7 +53,7 @@ export class CountedLink implements PeerLink {
       ((from, frame) => {
         const peer = this.peers.get(from) ?? this.#add(from);
         peer.receivedBytes += frame.length;
-        if (peer.probeMs >= 0) this.#onResponse(peer);
+        if (peer.probeSentAtMs >= 0) this.#onResponse(peer);
         onFrame(from, frame);
       });
   }
@@ -68,10 +68,10 @@ export class CountedLink implements PeerLink {
     if (this.#link.connected(to)) {
       peer.wasConnected = true;
       peer.sentBytes += frame.length;
-      if (peer.probeMs < 0 && this.isLeader) peer.probeMs = this.#clock.nowMs();
+      if (peer.probeSentAtMs < 0 && this.isLeader) peer.probeSentAtMs = this.#clock.nowMs();
     } else {
       peer.sendFailures++;
-      peer.probeMs = -1;
+      peer.probeSentAtMs = -1;
       if (peer.wasConnected) peer.disconnects++;
       peer.wasConnected = false;
     }
@@ -93,8 +93,8 @@ export class CountedLink implements PeerLink {
   }
 
   #onResponse(peer: PeerCounters): void {
-    peer.roundTripSec.observe((this.#clock.nowMs() - peer.probeMs) / 1000);
-    peer.probeMs = -1;
+    peer.roundTripSec.observe((this.#clock.nowMs() - peer.probeSentAtMs) / 1000);
+    peer.probeSentAtMs = -1;
   }
 
   #add(id: MemberId): PeerCounters {

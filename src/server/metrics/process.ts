@@ -14,7 +14,7 @@ export interface ProcessNumbers {
   readonly openFds: number;
   readonly maxFds: number;
   /** -1 without a limit. */
-  readonly addressMax: number;
+  readonly virtualBytesMax: number;
   /** Bytes on all interfaces of the host or container. */
   readonly networkIn: number;
   readonly networkOut: number;
@@ -38,7 +38,7 @@ export function readProcess(): ProcessNumbers | undefined {
       startSec: bootSec() + startTicks / ticksPerSec,
       openFds: readdirSync("/proc/self/fd").length,
       maxFds: limitOf("Max open files") ?? 0,
-      addressMax: limitOf("Max address space") ?? -1,
+      virtualBytesMax: limitOf("Max address space") ?? -1,
       ...network(),
     };
   } catch {
@@ -60,7 +60,7 @@ export function writeProcess(text: MetricsText, numbers: ProcessNumbers | undefi
   text.gauge(
     addressMax,
     "Limit of virtual memory in bytes; -1 if there is none.",
-    numbers.addressMax,
+    numbers.virtualBytesMax,
   );
   const network = "process_network";
   text.counter(

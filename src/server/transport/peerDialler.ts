@@ -65,7 +65,7 @@ export class PeerDialler {
   #redialTimer: NodeJS.Timeout | undefined;
   #failures = 0;
   /** Index of the address to try next, or of the last one that worked. */
-  #at = 0;
+  #addressIndex = 0;
   /** Last failure of each address since a connection last opened. */
   readonly #reasons = new Map<string, string>();
   #closed = false;
@@ -81,7 +81,7 @@ export class PeerDialler {
     if (this.#closed || this.#attempt !== undefined || !this.#options.isWanted()) return;
     clearTimeout(this.#redialTimer);
     const { self, peer, addresses, tls, peerStatus, onExcluded } = this.#target;
-    const address = addresses[this.#at % addresses.length] ?? "";
+    const address = addresses[this.#addressIndex % addresses.length] ?? "";
     const unix = parseUnixUrl(address);
     const url = new URL(`${(unix?.origin ?? address).replace(/^http/, "ws")}${peerPath}`);
     // Share the time among the addresses: one that never responds must not delay the next.
@@ -157,7 +157,7 @@ export class PeerDialler {
   }
 
   #onFailure(address: string, reason: string): void {
-    this.#at++;
+    this.#addressIndex++;
     const { log, peer } = this.#target;
     const { connectionKind } = this.#options;
     // Log each address once for each reason, not once for each attempt: a peer may be down for

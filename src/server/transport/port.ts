@@ -36,7 +36,7 @@ export class PortLink implements PeerLink {
   readonly #ports = new Map<MemberId, PeerPort>();
   /** Peers to which frames are dropped: an injected fault. */
   #muted: ReadonlySet<MemberId> = new Set();
-  #slowed: ReadonlyMap<bigint, LinkConditions> = new Map();
+  #slowLinks: ReadonlyMap<bigint, LinkConditions> = new Map();
   #attachedCount = 0;
   #droppedFrames = 0;
   #badFrames = 0;
@@ -54,7 +54,7 @@ export class PortLink implements PeerLink {
     this.detach(peer);
     const peerPort = new PeerPort(port, { number: ++this.#attachedCount, limits: this.#limits });
     this.#ports.set(peer, peerPort);
-    peerPort.slow(this.#slowed.get(peer));
+    peerPort.slow(this.#slowLinks.get(peer));
     port.on("message", (message: unknown) => this.#onMessage(peer, peerPort, message));
     port.on("messageerror", () => {
       this.#badFrames++;
@@ -81,7 +81,7 @@ export class PortLink implements PeerLink {
 
   /** Delays frames to these peers, and to no others, from now on. */
   slow(peers: ReadonlyMap<bigint, LinkConditions>): void {
-    this.#slowed = peers;
+    this.#slowLinks = peers;
     for (const [peer, port] of this.#ports) port.slow(peers.get(peer));
   }
 
