@@ -62,7 +62,7 @@ export class ServiceManager {
   readonly #endStart: () => void;
   /** Unsent values by name; newer ones replace older ones. */
   readonly #unsent = new Map<string, string | number>();
-  #quietSec = 0;
+  #secondsSinceLastMessage = 0;
   #sending: Promise<void> | undefined;
   #hasWarned = false;
 
@@ -74,8 +74,8 @@ export class ServiceManager {
     this.#isRoot = isRoot;
     this.#run = run;
     this.#endStart = eachSecond(() => {
-      this.#quietSec++;
-      if (this.#quietSec >= extendEverySec) this.#extend();
+      this.#secondsSinceLastMessage++;
+      if (this.#secondsSinceLastMessage >= extendEverySec) this.#extend();
     });
   }
 
@@ -103,7 +103,7 @@ export class ServiceManager {
   }
 
   #extend(unsent: Readonly<Record<string, string>> = {}): void {
-    this.#quietSec = 0;
+    this.#secondsSinceLastMessage = 0;
     this.#notify({ EXTEND_TIMEOUT_USEC: extendByUsec, ...unsent });
   }
 

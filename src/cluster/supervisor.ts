@@ -60,7 +60,7 @@ export class Supervisor {
   /** The log of a member without a disk, which must survive a crash of its thread. */
   readonly #sharedFiles: SharedFiles = new Map();
   /** Callers of `advance`, in the order of their calls. */
-  readonly #advances: ((isBehind: boolean | undefined) => void)[] = [];
+  readonly #advanceCallbacks: ((isBehind: boolean | undefined) => void)[] = [];
   #port: number;
   #thread: MemberThread | undefined;
   #state: MemberState = "down";
@@ -72,7 +72,7 @@ export class Supervisor {
   #boot: Boot | undefined;
   /** Settles when the latest `boot` has finished writing to the data directory. */
   #booting: Promise<unknown> = Promise.resolve();
-  #wanted = false;
+  #shouldRun = false;
   #isHeld = true;
   role: RaftRole = "follower";
   leader = 0n;
@@ -116,7 +116,7 @@ export class Supervisor {
   /** Starts a thread. It first binds its port, and does nothing else before `boot`. */
   spawn(): void {
     clearTimeout(this.#restartTimer);
-    this.#wanted = true;
+    this.#shouldRun = true;
     this.#state = "binding";
     this.#startupStatus = "is binding its ports";
     this.#fault = undefined;
@@ -157,7 +157,7 @@ export class Supervisor {
   ): Promise<boolean> {
     const thread = this.#thread;
     const isCurrent = (): boolean =>
-      this.#wanted && thread !== undefined && thread === this.#thread;
+      this.#shouldRun && thread !== undefined && thread === this.#thread;
     const booting = this.#booting.then(() => (isCurrent() ? location.boot(this.id) : undefined));
     this.#booting = booting.catch(() => undefined);
     const boot = await booting.catch((error: unknown) => {
@@ -179,7 +179,7 @@ export class Supervisor {
 
   /** @param options.handOver whether the other members of the cluster continue. */
   async stop(options: { readonly handOver: boolean }): Promise<void> {
-    this.#wanted = false;
+    this.#shouldRun = false;
     clearTimeout(this.#restartTimer);
     await this.#thread?.stop(options);
     // The caller releases the data directory next, so no write may still be pending.
@@ -195,7 +195,7 @@ export class Supervisor {
   advance(ms: number): Promise<boolean | undefined> {
     if (this.#state !== "serving") return Promise.resolve(undefined);
     this.post({ kind: "advance", ms });
-    return new Promise((resolve) => this.#advances.push(resolve));
+    return new Promise((resolve) => this.#advanceCallbacks.push(resolve));
   }
 
   /** Lets the member finish its open requests before `stop`. */
@@ -205,7 +205,7 @@ export class Supervisor {
 
   /** Crashes the thread, which stays down until `spawn`. */
   async kill(): Promise<void> {
-    this.#wanted = false;
+    this.#shouldRun = false;
     clearTimeout(this.#restartTimer);
     await this.#thread?.kill();
   }
@@ -245,7 +245,7 @@ export class Supervisor {
         this.#hooks.onLeader(this);
         break;
       case "advanced":
-        this.#advances.shift()?.(message.isBehind);
+        this.#advanceCallbacks.shift()?.(message.isBehind);
         break;
       case "actionRequest":
         void this.#onAction(message);
@@ -279,7 +279,7 @@ export class Supervisor {
   #onExit(thread: MemberThread, error: Error | undefined): void {
     if (this.#thread !== thread) return;
     this.#thread = undefined;
-    for (const resolve of this.#advances.splice(0)) resolve(undefined);
+    for (const resolve of this.#advanceCallbacks.splice(0)) resolve(undefined);
     const lived = this.#state === "serving" ? performance.now() - this.#servingSinceMs : 0;
     this.role = "follower";
     this.leader = 0n;
@@ -288,7 +288,7 @@ export class Supervisor {
     if (this.#fault?.removed === true) {
       this.#state = "removed";
       this.#hooks.onRemoved(this, reason);
-    } else if (!this.#wanted) {
+    } else if (!this.#shouldRun) {
       this.#hooks.onDown(this, reason);
     } else if (this.#fault?.permanent === true) {
       this.#state = "failed";

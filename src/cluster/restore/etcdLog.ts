@@ -29,7 +29,7 @@ interface Place {
 
 export class EtcdLog {
   readonly #applied: number;
-  #places: Place[] = [];
+  #entryLocations: Place[] = [];
   #committed = 0;
 
   /**
@@ -50,13 +50,13 @@ export class EtcdLog {
   }
 
   get count(): number {
-    return this.#places.length;
+    return this.#entryLocations.length;
   }
 
   /** Each is an etcdserverpb.InternalRaftRequest. */
   *requests(): Generator<Uint8Array, void> {
     let open = { file: "", bytes: emptyBytes };
-    for (const { file, at, length } of this.#places) {
+    for (const { file, at, length } of this.#entryLocations) {
       if (length === 0) continue;
       if (file !== open.file) open = { file, bytes: readFileSync(file) };
       yield open.bytes.subarray(at, at + length);
@@ -76,7 +76,8 @@ export class EtcdLog {
       } else if (record.type === EtcdRecordType.snapshot) {
         const [index, term] = numbers;
         // A snapshot from a later leader has replaced these entries.
-        if (index <= this.#applied && term > (this.#places[0]?.term ?? term)) this.#places = [];
+        if (index <= this.#applied && term > (this.#entryLocations[0]?.term ?? term))
+          this.#entryLocations = [];
       }
     }
   }
@@ -85,8 +86,8 @@ export class EtcdLog {
   #add(index: number, place: Place): void {
     const before = index - this.#applied - 1;
     if (before > this.count) throw this.#gap();
-    this.#places.length = Math.max(0, before);
-    if (before >= 0) this.#places.push(place);
+    this.#entryLocations.length = Math.max(0, before);
+    if (before >= 0) this.#entryLocations.push(place);
   }
 
   #gap(): SnapshotFileError {
