@@ -15,8 +15,8 @@ export class Observer {
   readonly #terms = new Set<number>();
   #position: Position | undefined;
   #respondedMs = 0;
-  #silentMsMax = 0;
-  #anonMiBMax = 0;
+  #longestSilenceMs = 0;
+  #peakAnonymousMiB = 0;
   readonly #ended: Promise<void>;
 
   /** @param pidOf of its process as it is now; 0: there is none. */
@@ -33,12 +33,12 @@ export class Observer {
 
   /** The slowest request after the first response. */
   get silentMsMax(): number {
-    return this.#silentMsMax;
+    return this.#longestSilenceMs;
   }
 
   /** Of its process, memory excluding mapped files; the most that was seen. */
   get anonMiBMax(): number {
-    return this.#anonMiBMax;
+    return this.#peakAnonymousMiB;
   }
 
   get termCount(): number {
@@ -53,13 +53,13 @@ export class Observer {
 
   async #run(): Promise<void> {
     while (!this.#isOver) {
-      this.#anonMiBMax = Math.max(this.#anonMiBMax, anonMiB(this.#pidOf()));
+      this.#peakAnonymousMiB = Math.max(this.#peakAnonymousMiB, anonMiB(this.#pidOf()));
       const askedMs = performance.now();
       const position = await this.#readPosition().catch(() => undefined);
       const now = performance.now();
       if (position !== undefined) {
         if (this.#respondedMs > 0) {
-          this.#silentMsMax = Math.max(this.#silentMsMax, now - askedMs);
+          this.#longestSilenceMs = Math.max(this.#longestSilenceMs, now - askedMs);
         }
         this.#respondedMs = now;
         this.#position = position;

@@ -23,7 +23,7 @@ export class SteadyPuts {
   readonly #timer: NodeJS.Timeout;
   #open = 0;
   #failed = 0;
-  #onQuiet: (() => void) | undefined;
+  #onIdle: (() => void) | undefined;
 
   constructor(caller: Caller, { message, everyMs }: { message: Uint8Array; everyMs: number }) {
     this.#caller = caller;
@@ -37,7 +37,7 @@ export class SteadyPuts {
     clearInterval(this.#timer);
     if (this.#open > 0) {
       await new Promise<void>((resolve) => {
-        this.#onQuiet = resolve;
+        this.#onIdle = resolve;
       });
     }
     const ownDelayMs = Math.max(0, this.#loop.max / 1e6 - loopResolutionMs);
@@ -55,7 +55,7 @@ export class SteadyPuts {
       if (reply === undefined) this.#failed++;
       // Failed puts count too.
       recordMs(this.#latencies, performance.now() - sentMs);
-      if (this.#open === 0) this.#onQuiet?.();
+      if (this.#open === 0) this.#onIdle?.();
     });
     this.#caller.flush();
   }

@@ -47,7 +47,7 @@ export async function runApply(options: ApplyOptions, round: number): Promise<Be
 class ApplyPath {
   readonly #applier: Applier;
   readonly #writer: StoreWriter | undefined;
-  readonly #wanted: boolean;
+  readonly #needsResults: boolean;
   readonly latencies = newLatencies();
   readonly timeline: number[] = [];
   #sequence = 0;
@@ -55,7 +55,7 @@ class ApplyPath {
 
   /** @param engine undefined: batches are taken and thrown away. */
   constructor(engine: Engine | undefined, wanted: boolean) {
-    this.#wanted = wanted;
+    this.#needsResults = wanted;
     const behind = engine ?? new MemoryEngine({ defer: (run) => void setImmediate(run) });
     this.#applier = Applier.open(behind);
     if (engine === undefined) return;
@@ -101,7 +101,7 @@ class ApplyPath {
   #apply(data: Uint8Array): void {
     const index = LogIndex(this.#applier.applied + 1);
     stamp(data, ++this.#sequence);
-    this.#applier.apply({ term: Term(1), index, kind: EntryKind.normal, data }, this.#wanted);
+    this.#applier.apply({ term: Term(1), index, kind: EntryKind.normal, data }, this.#needsResults);
   }
 
   get #isWriting(): boolean {

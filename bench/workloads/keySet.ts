@@ -55,8 +55,8 @@ export class KeySet {
   readonly #value: Buffer;
   /** Of the last acknowledged write to each permanent key. */
   readonly #revisions: number[];
-  #nextPermanent: number;
-  #nextTemporary = firstTemporary;
+  #nextPermanentKey: number;
+  #nextTemporaryKey = firstTemporary;
 
   constructor(
     spec: KeySetSpec,
@@ -68,7 +68,7 @@ export class KeySet {
     this.#random = random;
     this.directory = directory;
     this.count = Math.ceil(spec.count / task.generators);
-    this.#nextPermanent = this.count;
+    this.#nextPermanentKey = this.count;
     this.#initialCount = this.count;
     this.#revisions = Array<number>(this.count).fill(0);
     this.#rankOf = zipfian(this.count);
@@ -108,11 +108,11 @@ export class KeySet {
   }
 
   newPermanent(): number {
-    return this.#nextPermanent++;
+    return this.#nextPermanentKey++;
   }
 
   newTemporary(): number {
-    return this.#nextTemporary++;
+    return this.#nextTemporaryKey++;
   }
 
   key(n: number): Buffer {
