@@ -15,8 +15,8 @@ function pooled(): { disk: FaultyDisk; log: DiskRaftLog } {
   return { disk, log: openRaftLog(options(disk, { sync: "pooled", segmentBytesMax })) };
 }
 
-describe("pooled syncs", () => {
-  test("saves during a sync share the next one", () => {
+describe("log syncs that run on the thread pool", () => {
+  test("saves issued during a sync share the next sync", () => {
     const { disk, log } = pooled();
     const done: number[] = [];
     for (const i of [1, 2, 3]) {
@@ -95,8 +95,8 @@ describe("pooled syncs", () => {
   });
 });
 
-describe("a slow disk", () => {
-  test("moves syncs to the thread pool, and a fast disk moves them back", () => {
+describe("log syncs on a slow disk", () => {
+  test("a slow disk moves syncs to the thread pool, and a fast disk moves them back", () => {
     const disk = new FaultyDisk();
     let nowMs = 0;
     // Each clock reading advances time by half of the current sync duration.
@@ -119,7 +119,7 @@ describe("a slow disk", () => {
   });
 });
 
-describe("a failing disk", () => {
+describe("log writes on a failing disk", () => {
   interface Failure {
     readonly name: string;
     readonly sync: "inline" | "pooled";

@@ -43,7 +43,7 @@ function logOf(disk: FaultyDisk, runs: readonly (readonly [from: number, to: num
   return log;
 }
 
-describe("a torn tail", () => {
+describe("recovery of a log with a torn tail", () => {
   const disk = new FaultyDisk();
   const log = logOf(disk, [
     [1, 4],
@@ -64,7 +64,7 @@ describe("a torn tail", () => {
     state: { ...pictureBefore.state, term: Term(2), vote: MemberId(0xa2n) },
   };
 
-  test("is truncated wherever the write ended", () => {
+  test("a torn tail is truncated wherever the write ended", () => {
     assert.ok(written && written.length > 2 * sector);
     for (let length = 0; length <= written.length; length++) {
       const torn = before.clone();
@@ -81,7 +81,7 @@ describe("a torn tail", () => {
     }
   });
 
-  test("is truncated whichever sectors reached the disk", () => {
+  test("a torn tail is truncated whichever sectors reached the disk", () => {
     const sectors = last.bytes / sector;
     for (let subset = 0; subset < 2 ** sectors; subset++) {
       const torn = before.clone();
@@ -100,7 +100,7 @@ describe("a torn tail", () => {
     }
   });
 
-  test("leaves no data that a later recovery could restore", () => {
+  test("a torn tail leaves no data that a later recovery could restore", () => {
     const torn = before.clone();
     torn.patch(first, last.offset + sector, written?.subarray(sector) ?? assert.fail());
     open(torn);
@@ -109,7 +109,7 @@ describe("a torn tail", () => {
   });
 });
 
-describe("several unsynced batches", () => {
+describe("recovery of a log with several unsynced batches", () => {
   // Five saves in flight: the pool never finishes, so none of them was acknowledged.
   function inFlight(): { disk: FaultyDisk; acknowledged: unknown } {
     const disk = new FaultyDisk();
@@ -121,19 +121,19 @@ describe("several unsynced batches", () => {
     return { disk, acknowledged };
   }
 
-  test("are all truncated if the first one is missing", () => {
+  test("several unsynced batches are all truncated if the first one is missing", () => {
     const { disk, acknowledged } = inFlight();
     const log = open(disk.crash((write) => write > 0));
     assert.deepEqual(contentsOf(log), acknowledged);
   });
 
-  test("are kept up to the first missing one", () => {
+  test("several unsynced batches are kept up to the first missing one", () => {
     const { disk } = inFlight();
     assert.equal(open(disk.crash((write) => write !== 2)).lastIndex(), 4);
     assert.equal(open(disk.crash(() => true)).lastIndex(), 7);
   });
 
-  test("do not reappear after a new batch of the same length replaces a truncated one", () => {
+  test("several unsynced batches do not reappear after a new batch of the same length replaces a truncated one", () => {
     const { disk } = inFlight();
     const after = disk.crash((write) => write > 0);
     const log = open(after);
@@ -145,7 +145,7 @@ describe("several unsynced batches", () => {
   });
 });
 
-describe("log damage", () => {
+describe("recovery of a log with damaged records", () => {
   const disk = new FaultyDisk();
   const log = logOf(disk, [
     [1, 3],
@@ -156,7 +156,7 @@ describe("log damage", () => {
   log.close();
   const recordBytes = recordHeadBytes + 24;
 
-  test("in any byte of a synced batch is reported instead of truncated", () => {
+  test("log damage in any byte of a synced batch is reported instead of truncated", () => {
     const to = write.offset + batchHeadBytes + 3 * recordBytes;
     for (let offset = write.offset; offset < to; offset++) {
       const bad = disk.clone();
@@ -178,7 +178,7 @@ describe("log damage", () => {
     }
   });
 
-  test("in the last batch is distinguished from a torn write once the log was closed or reopened", () => {
+  test("log damage in the last batch is distinguished from a torn write once the log was closed or reopened", () => {
     const last = disk.writes.at(-2) ?? assert.fail();
     const closed = disk.clone();
     closed.flip(first, last.offset - sector + batchHeadBytes + 40, 3);
@@ -194,7 +194,7 @@ describe("log damage", () => {
     assert.equal(failureOf(() => open(before)).kind, "damaged", "opened after a crash");
   });
 
-  test("is reported in one line with its cause and location", () => {
+  test("log damage is reported in one line with its cause and location", () => {
     const bad = disk.clone();
     bad.flip(first, write.offset + batchHeadBytes + recordHeadBytes, 0);
     const at = write.offset + batchHeadBytes;
@@ -205,7 +205,7 @@ describe("log damage", () => {
     });
   });
 
-  test("found while reading an old entry throws a LogFault", () => {
+  test("log damage found while reading an old entry throws a LogFault", () => {
     const worn = disk.clone();
     const reader = open(worn, { recentBytesMax: 0 });
     worn.flip(first, write.offset + batchHeadBytes + recordHeadBytes, 0);
@@ -221,7 +221,7 @@ describe("log damage", () => {
   });
 });
 
-describe("log segments", () => {
+describe("recovery of a log with several segments", () => {
   // Small segments, so that twenty saves fill several.
   function several(): FaultyDisk {
     const disk = new FaultyDisk();
@@ -231,7 +231,7 @@ describe("log segments", () => {
   }
   const names = several().list();
 
-  test("are replayed in order", () => {
+  test("log segments are replayed in the order in which they were written", () => {
     assert.ok(names.length > 2);
     assert.equal(open(several()).lastIndex(), 20);
   });
@@ -297,14 +297,14 @@ describe("log segments", () => {
   });
 });
 
-describe("a log is rejected", () => {
+describe("recovery rejects a log that it cannot use", () => {
   const disk = new FaultyDisk();
   logOf(disk, [[1, 4]]).close();
   const head = disk.files.get(first)?.current.slice(0, segmentHeadBytes) ?? assert.fail();
 
   const headOffsets = [0, 2048];
 
-  test("if it belongs to another member or cluster", () => {
+  test("a log is rejected if it belongs to another member or cluster", () => {
     const owner = { clusterId: 0xc1n, memberId: 0xa1n };
     const rows = [
       { owner: { ...owner, clusterId: 1n }, want: "foreignCluster" },
@@ -315,7 +315,7 @@ describe("a log is rejected", () => {
     }
   });
 
-  test("if it has an unknown format version", () => {
+  test("a log is rejected if it has an unknown format version", () => {
     const other = disk.clone();
     for (const offset of headOffsets) other.patch(first, offset + 8, Uint8Array.of(1));
     assert.deepEqual(
@@ -324,7 +324,7 @@ describe("a log is rejected", () => {
     );
   });
 
-  test("if both copies of its header are damaged", () => {
+  test("a log is rejected if both copies of its header are damaged", () => {
     for (const offset of [0, 7, 12, 16, 24, 32, 40, 63]) {
       const bad = disk.clone();
       bad.flip(first, offset, 1);
@@ -334,14 +334,14 @@ describe("a log is rejected", () => {
     }
   });
 
-  test("if it is missing and creation is not allowed", () => {
+  test("a log is rejected if it is missing and creation is not allowed", () => {
     assert.deepEqual(
       failureOf(() => open(new FaultyDisk())),
       { kind: "missing" },
     );
   });
 
-  test("if it was never initialized and creation is not allowed", () => {
+  test("a log is rejected if it was never initialized and creation is not allowed", () => {
     const begun = new FaultyDisk();
     begun.create(first, head, 65536);
     assert.equal(failureOf(() => open(begun)).kind, "damaged");
@@ -354,7 +354,7 @@ describe("a log is rejected", () => {
     { add: entry(4, 0), want: "termBackwards", reason: "3 was of term 1" },
   ] as const;
   for (const { add, want, reason } of rows) {
-    test(`if its entries are inconsistent: ${reason}`, () => {
+    test(`a log is rejected if its entries are inconsistent: ${reason}`, () => {
       const odd = disk.clone();
       const end = disk.writes.at(-1) ?? assert.fail();
       const batch = new RecordBuilder();

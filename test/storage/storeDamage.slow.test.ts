@@ -185,29 +185,32 @@ function failureOf(run: () => unknown): EngineFailure & { message: string } {
   return assert.fail("the store opened");
 }
 
-describe("a lost store", () => {
+describe("starting with a missing or damaged store", () => {
   for (const [name, lose] of Object.entries(losses)) {
-    onEachEngine(`is recreated if its state can be recovered: ${name}`, async (engine) => {
-      const directory = await lostStore(engine, lose);
-      const { log, lines } = recordingLog();
-      const backend = openLmdbBackend(backendOptions(directory, { engine, logBase: image, log }));
-      assert.equal(rowsOf(backend.engine), "none");
-      await submit(backend.engine, { puts: numbered(0, 3, 10) });
-      await backend.close();
-      const asides = fs.readdirSync(path.dirname(directory)).filter((each) => each !== "store");
-      const isThere = !/missing|empty/.test(name);
-      assert.deepEqual(asides, isThere ? ["store.damaged-1"] : []);
-      assert.equal(lines.length, 1);
-      // Afterwards the store works normally.
-      const again = openLmdbBackend(
-        backendOptions(directory, { engine, logBase: image, mayRebuild: false }),
-      );
-      assert.notEqual(rowsOf(again.engine), "none");
-      await again.close();
-    });
+    onEachEngine(
+      `a lost store is recreated if its state can be recovered: ${name}`,
+      async (engine) => {
+        const directory = await lostStore(engine, lose);
+        const { log, lines } = recordingLog();
+        const backend = openLmdbBackend(backendOptions(directory, { engine, logBase: image, log }));
+        assert.equal(rowsOf(backend.engine), "none");
+        await submit(backend.engine, { puts: numbered(0, 3, 10) });
+        await backend.close();
+        const asides = fs.readdirSync(path.dirname(directory)).filter((each) => each !== "store");
+        const isThere = !/missing|empty/.test(name);
+        assert.deepEqual(asides, isThere ? ["store.damaged-1"] : []);
+        assert.equal(lines.length, 1);
+        // Afterwards the store works normally.
+        const again = openLmdbBackend(
+          backendOptions(directory, { engine, logBase: image, mayRebuild: false }),
+        );
+        assert.notEqual(rowsOf(again.engine), "none");
+        await again.close();
+      },
+    );
 
     onEachEngine(
-      `is refused where nobody has the state, and nothing changes: ${name}`,
+      `a lost store is rejected and left unchanged if its state cannot be recovered: ${name}`,
       async (engine) => {
         const directory = await lostStore(engine, lose);
         const before = treeOf(directory);
@@ -222,7 +225,7 @@ describe("a lost store", () => {
     );
   }
 
-  onEachEngine("is rebuilt from the log if nothing was compacted", async (engine) => {
+  onEachEngine("a lost store is rebuilt from the log if nothing was compacted", async (engine) => {
     const directory = await lostStore(engine, losses["a missing file"] ?? assert.fail());
     const { log, lines } = recordingLog();
     await openLmdbBackend(backendOptions(directory, { engine, mayRebuild: false, log })).close();
@@ -240,7 +243,7 @@ describe("a lost store", () => {
     }
   });
 
-  onEachEngine("is replaced by a completely received snapshot", async (engine) => {
+  onEachEngine("a lost store is replaced by a completely received snapshot", async (engine) => {
     const directory = await lostStore(engine, () => {});
     const backend = openLmdbBackend(backendOptions(directory, { engine }));
     const incoming = backend.begin();
@@ -256,13 +259,13 @@ describe("a lost store", () => {
   });
 });
 
-describe("a foreign store", () => {
+describe("starting with the store of another member or cluster", () => {
   const rows = [
     { owner: { ...storeOwner, clusterId: 1n }, kind: "foreignCluster", says: "cluster" },
     { owner: { ...storeOwner, memberId: 1n }, kind: "foreignMember", says: "member" },
   ] as const;
   for (const { owner, kind, says } of rows) {
-    onEachEngine(`is rejected if its ${says} ID differs`, async (engine) => {
+    onEachEngine(`a foreign store is rejected if its ${says} ID differs`, async (engine) => {
       const directory = await lostStore(engine, () => {});
       const before = fs.readFileSync(dataOf(directory));
       const failure = failureOf(() =>

@@ -61,7 +61,7 @@ describe("the dashboard shows a live cluster", { skip }, () => {
       await tab.button("Go live").click();
     });
 
-    await t.test("the killed member is restarted", async () => {
+    await t.test("the dashboard restarts the killed member", async () => {
       await tab.button("Restart").click();
       await tab.waitForText(`${name} recovered`, "Events");
     });

@@ -182,7 +182,7 @@ for (const { name, open } of [
         assert.ok(frame.buffer.byteLength <= 600, "pins a larger array");
     });
 
-    test("rejects bulk frames while the backlog is full, and resumes without loss", async (t) => {
+    test("a peer link rejects bulk frames while the backlog is full, and resumes without loss", async (t) => {
       const pair = await open();
       t.after(pair.close);
       assert.equal(pair.one.sendBulk(second, frameOf(0)), false, "no peer yet");
@@ -238,7 +238,7 @@ for (const { name, open } of [
       assert.deepEqual(received.map(numberOf), [1, 2]);
     });
 
-    test("keeps a bounded backlog for a peer that does not read, and then resumes", async (t) => {
+    test("a peer link keeps a bounded backlog for a peer that does not read, and then resumes", async (t) => {
       const pair = await open();
       t.after(pair.close);
       await pair.connect();
@@ -261,7 +261,7 @@ for (const { name, open } of [
       assert.equal(numberOf(received.at(-1) ?? frameOf(0)), 4_000);
     });
 
-    test("leaves no handle behind when closed, and ignores later sends", async (t) => {
+    test("a peer link leaves no handle behind when closed, and ignores later sends", async (t) => {
       const before = handles();
       const pair = await open();
       t.after(pair.close);

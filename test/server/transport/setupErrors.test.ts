@@ -68,13 +68,13 @@ describe("both ends log the cause of a connection failure", {
   });
   const [tls, foreign] = [tlsOf(own.issue("valid")), tlsOf(other.issue("foreign"))];
 
-  test("different cluster tokens", () =>
+  test("both members log the cause when their cluster tokens differ", () =>
     connect(
       { logs: /--initial-cluster-token/ },
       { clusterId: 2n, logs: /127\.0\.0\.1 .*--initial-cluster-token/ },
     ));
 
-  test("a missing SAN", () => {
+  test("both members log the cause when a certificate lacks the required SAN", () => {
     const misnamed = tlsOf(own.issue("misnamed", { extensions: "subjectAltName=IP:127.0.0.9" }));
     return connect(
       { tls, logs: /must list the host/ },
@@ -82,19 +82,19 @@ describe("both ends log the cause of a connection failure", {
     );
   });
 
-  test("a dialling member with the wrong CA", () =>
+  test("both members log the cause when the dialling member has the wrong CA", () =>
     connect(
       { tls: foreign, logs: /peer does not trust this member's CA/ },
       { tls, logs: /not in this member's trusted CA file/ },
     ));
 
-  test("a listening member with the wrong CA", () =>
+  test("both members log the cause when the listening member has the wrong CA", () =>
     connect(
       { tls, logs: /does not trust the peer's CA/ },
       { tls: foreign, logs: /rejected this member's certificate/ },
     ));
 
-  test("a server-only certificate", () => {
+  test("both members log the cause when a certificate is valid only for servers", () => {
     const serverOnly = tlsOf(own.issue("server", { extensions: "extendedKeyUsage=serverAuth" }));
     return connect(
       { tls: serverOnly, logs: /only valid for servers/ },
@@ -102,9 +102,9 @@ describe("both ends log the cause of a connection failure", {
     );
   });
 
-  test("an http URL for a TLS port", () =>
+  test("both members log the cause when an http URL points to a TLS port", () =>
     connect({ logs: /must start with https/ }, { tls, logs: /this port requires TLS/ }));
 
-  test("an https URL for a port without TLS", () =>
+  test("both members log the cause when an https URL points to a port without TLS", () =>
     connect({ tls, logs: /port does not use it/ }, { logs: /use https in --listen-peer-urls/ }));
 });
