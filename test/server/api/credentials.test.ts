@@ -106,7 +106,7 @@ for (const [kind, options, rejected] of [
     assert.equal(await auth(root, "UserChangePassword", { name: "root", password: "root" }), "ok");
     assert.equal(await (await anonymous.logIn("root")).put("a"), "ok");
 
-    await t.test("open streams lose their access", async () => {
+    await t.test("open streams lose their access after a password change", async () => {
       assert.match(watchReason(await watch.next()), rejected);
       watch.send(encodeMessage("WatchRequest", fields));
       assert.match(watchReason(await watch.next()), rejected);
