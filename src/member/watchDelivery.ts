@@ -20,7 +20,7 @@ export class WatchDelivery {
   readonly #catchUp: Job;
   /** The users and roles against which the watchers were last checked. */
   #checkedAuth: AuthState;
-  #checkedChanges = 0;
+  #checkedAuthChangeCount = 0;
 
   constructor(context: MemberContext, localClients: LocalClients) {
     const { settings, ports, state, scheduler } = context;
@@ -69,9 +69,9 @@ export class WatchDelivery {
 
   #reauthorize(): void {
     const { auth } = this.#context.state.current;
-    if (auth === this.#checkedAuth && auth.changes === this.#checkedChanges) return;
+    if (auth === this.#checkedAuth && auth.changes === this.#checkedAuthChangeCount) return;
     this.#checkedAuth = auth;
-    this.#checkedChanges = auth.changes;
+    this.#checkedAuthChangeCount = auth.changes;
     this.hub.reauthorize();
   }
 }

@@ -30,7 +30,7 @@ interface Probe {
   readonly sequence: number;
   readonly sentMs: number;
   /** Delay that this member's own load explains. */
-  readonly allowanceMs: number;
+  readonly localDelayMs: number;
   /** When a quorum had echoed this probe or a later one. */
   echoedMs: number | undefined;
 }
@@ -39,29 +39,31 @@ export class LinkProbes {
   readonly #parts: LinkProbesParts;
   /** One per tick, oldest first. */
   #probes: Probe[] = [];
-  readonly #echoed = new Map<MemberId, number>();
-  readonly #largeEchoTicks = new Map<MemberId, number>();
+  readonly #echoedSequenceByPeer = new Map<MemberId, number>();
+  readonly #lastLargeEchoTickByPeer = new Map<MemberId, number>();
   readonly #reports = new Map<MemberId, { readonly echo: ProbeFrame; readonly tick: number }>();
   readonly #slowDisks = new Set<MemberId>();
   /** Set by a leader: the peers to which its replication makes no progress. */
   stuckPeers: readonly MemberId[] = [];
   #sequence = 0;
   #tick = 0;
-  #untilTick = 0;
-  #largeUntilTick = 0;
+  #probingEndsAtTick = 0;
+  #largeProbingEndsAtTick = 0;
 
   constructor(parts: LinkProbesParts) {
     this.#parts = parts;
   }
 
   get isActive(): boolean {
-    return this.#tick < this.#untilTick;
+    return this.#tick < this.#probingEndsAtTick;
   }
 
   /** Whether a quorum has echoed large probes within the last election timeout. */
   get largeReachesQuorum(): boolean {
     const { self, raft } = this.#parts;
-    const ids = [...this.#largeEchoTicks].flatMap(([id, tick]) => (this.#isRecent(tick) ? id : []));
+    const ids = [...this.#lastLargeEchoTickByPeer].flatMap(([id, tick]) =>
+      this.#isRecent(tick) ? id : [],
+    );
     return areQuorum(this.#storesEntries ? [self, ...ids] : ids, raft.latestMembership);
   }
 
@@ -86,16 +88,16 @@ export class LinkProbes {
   /** Starts or prolongs the measurement. */
   request({ large }: { readonly large: boolean }): void {
     const { electionTicks } = this.#parts;
-    this.#untilTick = this.#tick + lingerTimeouts * electionTicks;
-    if (large) this.#largeUntilTick = this.#tick + electionTicks;
+    this.#probingEndsAtTick = this.#tick + lingerTimeouts * electionTicks;
+    if (large) this.#largeProbingEndsAtTick = this.#tick + electionTicks;
   }
 
   /** Stops and discards the measurement. */
   reset(): void {
-    this.#untilTick = this.#largeUntilTick = 0;
+    this.#probingEndsAtTick = this.#largeProbingEndsAtTick = 0;
     this.#probes = [];
-    this.#echoed.clear();
-    this.#largeEchoTicks.clear();
+    this.#echoedSequenceByPeer.clear();
+    this.#lastLargeEchoTickByPeer.clear();
     this.#reports.clear();
     this.#slowDisks.clear();
     this.stuckPeers = [];
@@ -115,14 +117,14 @@ export class LinkProbes {
     for (let end = this.#probes.length; end >= electionTicks; end -= electionTicks) {
       let sumMs = 0;
       for (const probe of this.#probes.slice(end - electionTicks, end))
-        sumMs += (probe.echoedMs ?? nowMs) - probe.sentMs - probe.allowanceMs;
+        sumMs += (probe.echoedMs ?? nowMs) - probe.sentMs - probe.localDelayMs;
       delays.push(sumMs / electionTicks);
     }
     return delays;
   }
 
   /** @param allowanceMs is subtracted from the round trip of this tick's probe. */
-  tick(allowanceMs: number): void {
+  tick(localDelayMs: number): void {
     const { self, raft, clock, electionTicks } = this.#parts;
     this.#tick++;
     if (!this.isActive || this.#sequence === sequenceMax) {
@@ -132,9 +134,9 @@ export class LinkProbes {
     }
     const sequence = ++this.#sequence;
     this.#noteEcho(self, sequence, this.#isDiskSlow);
-    this.#probes.push({ sequence, sentMs: clock.nowMs(), allowanceMs, echoedMs: undefined });
+    this.#probes.push({ sequence, sentMs: clock.nowMs(), localDelayMs, echoedMs: undefined });
     if (this.#probes.length > windowTimeouts * electionTicks) this.#probes.shift();
-    const large = this.#tick < this.#largeUntilTick;
+    const large = this.#tick < this.#largeProbingEndsAtTick;
     const isLargeDue = this.#tick % Math.floor(electionTicks / largeProbesPerTimeout) === 0;
     for (const peer of raft.latestMembership.voters) {
       if (peer === self) continue;
@@ -149,7 +151,7 @@ export class LinkProbes {
       if (this.#storesEntries) this.send(from, { type: "largeEcho", urgent: frame.urgent });
     } else if (!this.isActive) return;
     else if (frame.type === "echo") this.#onEcho(from, frame);
-    else if (frame.type === "largeEcho") this.#largeEchoTicks.set(from, this.#tick);
+    else if (frame.type === "largeEcho") this.#lastLargeEchoTickByPeer.set(from, this.#tick);
   }
 
   /** Large frames use the same connection as log entries, unless they are urgent. */
@@ -182,10 +184,14 @@ export class LinkProbes {
 
   #onEcho(from: MemberId, echo: Required<ProbeFrame>): void {
     const { raft, clock } = this.#parts;
-    if (echo.sequence > this.#sequence || echo.sequence <= (this.#echoed.get(from) ?? 0)) return;
+    if (
+      echo.sequence > this.#sequence ||
+      echo.sequence <= (this.#echoedSequenceByPeer.get(from) ?? 0)
+    )
+      return;
     this.#noteEcho(from, echo.sequence, echo.slowDisk);
     this.#reports.set(from, { echo, tick: this.#tick });
-    const counted = new Map([...this.#echoed].filter(([id]) => this.counts(id)));
+    const counted = new Map([...this.#echoedSequenceByPeer].filter(([id]) => this.counts(id)));
     const confirmed = jointNumber(counted, raft.latestMembership);
     for (const probe of this.#probes) {
       if (probe.sequence <= confirmed) probe.echoedMs ??= clock.nowMs();
@@ -193,7 +199,7 @@ export class LinkProbes {
   }
 
   #noteEcho(id: MemberId, sequence: number, isDiskSlow: boolean): void {
-    this.#echoed.set(id, sequence);
+    this.#echoedSequenceByPeer.set(id, sequence);
     if (isDiskSlow) this.#slowDisks.add(id);
     else this.#slowDisks.delete(id);
   }

@@ -66,7 +66,7 @@ export class PriorityRule {
   readonly #ownPriority: number;
   readonly #offers = new Map<MemberId, Offer>();
   /** The commit index at each tick of the last half election timeout, oldest first. */
-  readonly #commits: number[] = [];
+  readonly #recentCommitIndexes: number[] = [];
 
   constructor(parts: TransferRulesParts, ownPriority: number) {
     this.#parts = parts;
@@ -89,7 +89,8 @@ export class PriorityRule {
   tick(commitMs: number): MemberId | undefined {
     if (this.#offers.size === 0) return undefined;
     const { raft, probes, timing } = this.#parts;
-    if (this.#commits.push(raft.status().commit) > timing.electionTicks / 2) this.#commits.shift();
+    if (this.#recentCommitIndexes.push(raft.status().commit) > timing.electionTicks / 2)
+      this.#recentCommitIndexes.shift();
     for (const [id, offer] of this.#offers) {
       const isVoter = raft.latestMembership.voters.includes(id);
       if (!isVoter || ++offer.ageTicks > timing.electionTicks) this.#offers.delete(id);
@@ -114,7 +115,8 @@ export class PriorityRule {
     const { raft, probes, timing } = this.#parts;
     const { delayMs, large } = probes.reportOf(id) ?? {};
     if (delayMs === undefined || !large) return false;
-    if (silentTicks > timing.heartbeatTicks + 1 || match < (this.#commits[0] ?? 0)) return false;
+    if (silentTicks > timing.heartbeatTicks + 1 || match < (this.#recentCommitIndexes[0] ?? 0))
+      return false;
     const others = raft.latestMembership.voters.flatMap(
       (voter) => probes.reportOf(voter)?.delayMs ?? [],
     );

@@ -42,13 +42,13 @@ export class TransferRules {
   #lastTickMs: number;
   #commit = 0;
   /** Ticks without a commit while entries wait. */
-  #waitTicks = 0;
+  #ticksWithoutCommit = 0;
   /** Consecutive ticks in which a peer's large probes reached a quorum and the leader's did not. */
-  #blockedTicks = 0;
+  #largeProbeFailureTicks = 0;
   /** Those peers. Their last report does not expire, since an urgent probe may block further ones. */
   readonly #unblockedPeers = new Set<MemberId>();
   /** Ticks for which a follower's report of stalled writes still counts. */
-  #reportedTicks = 0;
+  #stallReportTicksLeft = 0;
   /** For each peer, the ticks for which it has lacked committed entries and acknowledged none. */
   #idlePeers = new Map<MemberId, { readonly match: number; readonly ticks: number }>();
   #slowSamples = 0;
@@ -72,7 +72,7 @@ export class TransferRules {
 
   /** A follower's forwarded writes are not committed; they may not even arrive here. */
   onStallReported(): void {
-    this.#reportedTicks = this.#parts.timing.electionTicks;
+    this.#stallReportTicksLeft = this.#parts.timing.electionTicks;
   }
 
   tick(isSendingSnapshot: boolean): void {
@@ -87,21 +87,25 @@ export class TransferRules {
     );
     if (isStalled || !hasQuorum) probes.request({ large: isStalled });
     probes.stuckPeers = this.#checkStuck(peers);
-    probes.tick(this.#allowanceMs(isSendingSnapshot ? Number.POSITIVE_INFINITY : transmitMs));
+    probes.tick(this.#localDelayMs(isSendingSnapshot ? Number.POSITIVE_INFINITY : transmitMs));
     this.#checkBlocked(peers, isStalled && !probes.largeReachesQuorum);
     this.#sampler.tick();
   }
 
   /** False if `prefers` is false for every peer and reason. */
   get hasSymptoms(): boolean {
-    return this.#blockedTicks > 0 || this.#fasterDisks.length > 0 || this.#parts.probes.isActive;
+    return (
+      this.#largeProbeFailureTicks > 0 ||
+      this.#fasterDisks.length > 0 ||
+      this.#parts.probes.isActive
+    );
   }
 
   /** Whether the peer should take over for this reason. */
   prefers({ id, silentTicks }: PeerStatus, reason: TransferReason): boolean {
     const { probes, timing } = this.#parts;
     if (reason === "stalled")
-      return this.#blockedTicks >= timing.electionTicks && this.#unblockedPeers.has(id);
+      return this.#largeProbeFailureTicks >= timing.electionTicks && this.#unblockedPeers.has(id);
     if (silentTicks > timing.heartbeatTicks) return false;
     if (reason === "slowDisk") return this.#fasterDisks.includes(id);
     const delayMs = probes.reportOf(id)?.delayMs;
@@ -117,7 +121,7 @@ export class TransferRules {
   #checkBlocked(peers: readonly PeerStatus[], isBlocked: boolean): void {
     const { probes } = this.#parts;
     if (!isBlocked) {
-      this.#blockedTicks = 0;
+      this.#largeProbeFailureTicks = 0;
       this.#unblockedPeers.clear();
       return;
     }
@@ -127,8 +131,9 @@ export class TransferRules {
       if (report?.large) this.#unblockedPeers.add(id);
       else if (report !== undefined) this.#unblockedPeers.delete(id);
     }
-    this.#blockedTicks = this.#unblockedPeers.size === 0 ? 0 : this.#blockedTicks + 1;
-    if (this.#blockedTicks !== urgentProbeTick) return;
+    this.#largeProbeFailureTicks =
+      this.#unblockedPeers.size === 0 ? 0 : this.#largeProbeFailureTicks + 1;
+    if (this.#largeProbeFailureTicks !== urgentProbeTick) return;
     for (const { id } of peers) probes.send(id, { type: "largeProbe", urgent: true });
   }
 
@@ -149,14 +154,15 @@ export class TransferRules {
   #checkStall(): boolean {
     const { raft, timing } = this.#parts;
     const { commit } = raft.status();
-    this.#waitTicks = commit === this.#commit && raft.isCommitting ? this.#waitTicks + 1 : 0;
+    this.#ticksWithoutCommit =
+      commit === this.#commit && raft.isCommitting ? this.#ticksWithoutCommit + 1 : 0;
     this.#commit = commit;
-    this.#reportedTicks--;
-    return this.#waitTicks >= (this.#reportedTicks > 0 ? 0 : timing.electionTicks);
+    this.#stallReportTicksLeft--;
+    return this.#ticksWithoutCommit >= (this.#stallReportTicksLeft > 0 ? 0 : timing.electionTicks);
   }
 
   /** The delay that any leader would have: a busy event loop, and its own data on the links. */
-  #allowanceMs(transmitMs: number): number {
+  #localDelayMs(transmitMs: number): number {
     const { clock, timing } = this.#parts;
     const nowMs = clock.nowMs();
     const lateMs = Math.max(0, nowMs - this.#lastTickMs - timing.tickMs);

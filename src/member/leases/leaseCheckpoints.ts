@@ -29,7 +29,7 @@ export class LeaseCheckpoints {
   readonly #parts: LeaseCheckpointsParts;
   readonly #checkIntervalTicks: number;
   /** Leases whose checkpoint is due but not proposed. */
-  #due: readonly LeaseId[] = [];
+  #leasesToCheckpoint: readonly LeaseId[] = [];
   /**
    * Leases with a proposed checkpoint. If the result of a proposal is unknown, they stay here,
    * since it may still be applied.
@@ -37,8 +37,8 @@ export class LeaseCheckpoints {
   readonly #checkpointing = new Set<LeaseId>();
   #checkpointsInFlight = false;
   /** Leases whose remainder must be cleared, and those for which this is already proposed. */
-  readonly #clears = new Set<LeaseId>();
-  readonly #clearing = new Set<LeaseId>();
+  readonly #checkpointsToClear = new Set<LeaseId>();
+  readonly #checkpointsBeingCleared = new Set<LeaseId>();
   #tick = 0;
   #nextCheckTick: number;
   #retryTick = 0;
@@ -57,14 +57,15 @@ export class LeaseCheckpoints {
    */
   mayRenew({ id, remainingSec }: GrantedLease): boolean {
     const isClear = remainingSec === 0 && !this.#checkpointing.has(id);
-    if (isClear && !this.#clears.has(id) && !this.#clearing.has(id)) return true;
-    if (!this.#clearing.has(id)) this.#clears.add(id);
+    if (isClear && !this.#checkpointsToClear.has(id) && !this.#checkpointsBeingCleared.has(id))
+      return true;
+    if (!this.#checkpointsBeingCleared.has(id)) this.#checkpointsToClear.add(id);
     return false;
   }
 
   forget(id: LeaseId): void {
     this.#checkpointing.delete(id);
-    this.#clears.delete(id);
+    this.#checkpointsToClear.delete(id);
   }
 
   tick(): void {
@@ -72,19 +73,20 @@ export class LeaseCheckpoints {
     if (this.#tick >= this.#nextCheckTick) {
       this.#nextCheckTick = this.#tick + this.#checkIntervalTicks;
       const { lessor, leftMs, period } = this.#parts;
-      this.#due = dueCheckpoints(lessor.all(), leftMs, period.sec);
+      this.#leasesToCheckpoint = dueCheckpoints(lessor.all(), leftMs, period.sec);
     }
-    if (this.#due.length > 0 && !this.#checkpointsInFlight) this.#proposeCheckpoints();
+    if (this.#leasesToCheckpoint.length > 0 && !this.#checkpointsInFlight)
+      this.#proposeCheckpoints();
   }
 
   turn(): void {
-    const isIdle = this.#clears.size > 0 && this.#clearing.size === 0;
+    const isIdle = this.#checkpointsToClear.size > 0 && this.#checkpointsBeingCleared.size === 0;
     if (isIdle && this.#tick >= this.#retryTick) this.#proposeClears();
   }
 
   #proposeCheckpoints(): void {
-    const ids = this.#due.slice(0, checkpointsPerCommandMax);
-    this.#due = this.#due.slice(ids.length);
+    const ids = this.#leasesToCheckpoint.slice(0, checkpointsPerCommandMax);
+    this.#leasesToCheckpoint = this.#leasesToCheckpoint.slice(ids.length);
     const checkpoints = ids.flatMap((id) => this.#checkpointOf(id));
     if (checkpoints.length === 0) return;
     for (const { id } of checkpoints) this.#checkpointing.add(id);
@@ -97,25 +99,28 @@ export class LeaseCheckpoints {
 
   #checkpointOf(id: LeaseId): readonly Checkpoint[] {
     const leftMs = this.#parts.leftMs(id) ?? 0;
-    const isBusy = this.#clears.has(id) || this.#clearing.has(id) || this.#parts.isExpiring(id);
+    const isBusy =
+      this.#checkpointsToClear.has(id) ||
+      this.#checkpointsBeingCleared.has(id) ||
+      this.#parts.isExpiring(id);
     return isBusy || leftMs <= 0 ? [] : [{ id, remainingSec: Math.ceil(leftMs / 1_000) }];
   }
 
   #proposeClears(): void {
-    const ids = [...this.#clears].slice(0, checkpointsPerCommandMax);
+    const ids = [...this.#checkpointsToClear].slice(0, checkpointsPerCommandMax);
     for (const id of ids) {
-      this.#clears.delete(id);
-      this.#clearing.add(id);
+      this.#checkpointsToClear.delete(id);
+      this.#checkpointsBeingCleared.add(id);
     }
     const checkpoints = ids.map((id) => ({ id, remainingSec: 0 }));
     this.#propose(checkpoints, (applied) => {
       if (!applied) this.#retryTick = this.#tick + retryTicks;
       for (const id of ids) {
-        this.#clearing.delete(id);
+        this.#checkpointsBeingCleared.delete(id);
         // A checkpoint that is applied after this clearing has no effect, since it was proposed
         // before it.
         if (applied) this.#checkpointing.delete(id);
-        else this.#clears.add(id);
+        else this.#checkpointsToClear.add(id);
       }
     });
   }

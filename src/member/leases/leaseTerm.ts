@@ -54,10 +54,10 @@ export class LeaseTerm implements LeaseSink {
   #tick = 0;
   #ended = false;
   /** Times of the ticks of the last election timeout, oldest first. */
-  readonly #ticksMs: number[] = [];
+  readonly #recentTickTimesMs: number[] = [];
   /** Ticks that the present command has taken, and the tick until which leases are spared for it. */
   #busyTicks = 0;
-  #graceTick = 0;
+  #graceEndsAtTick = 0;
 
   /**
    * Restarts the time of every lease and adds an election timeout, since the renewals by the
@@ -130,14 +130,16 @@ export class LeaseTerm implements LeaseSink {
   onBusy(): void {
     const { heartbeatTicks, electionTicks, tickMs } = this.#parts.timing;
     this.#busyTicks += heartbeatTicks;
-    if (this.#busyTicks * tickMs > this.#graceMs / 2) this.#graceTick = this.#tick + electionTicks;
+    if (this.#busyTicks * tickMs > this.#graceMs / 2)
+      this.#graceEndsAtTick = this.#tick + electionTicks;
   }
 
   tick(): void {
     const { clock, timing } = this.#parts;
     this.#tick++;
     this.#busyTicks = 0;
-    if (this.#ticksMs.push(clock.nowMs()) > timing.electionTicks) this.#ticksMs.shift();
+    if (this.#recentTickTimesMs.push(clock.nowMs()) > timing.electionTicks)
+      this.#recentTickTimesMs.shift();
     this.expireDue();
     this.#checkpoints.tick();
   }
@@ -169,7 +171,9 @@ export class LeaseTerm implements LeaseSink {
   #takeDue(): readonly LeaseId[] {
     // Leases in a grace period use an earlier tick, so they expire even if long commands continue.
     const nowMs =
-      this.#tick < this.#graceTick ? (this.#ticksMs[0] ?? 0) : this.#parts.clock.nowMs();
+      this.#tick < this.#graceEndsAtTick
+        ? (this.#recentTickTimesMs[0] ?? 0)
+        : this.#parts.clock.nowMs();
     const due = this.#deadlines.takeDue(nowMs - this.#graceMs, expiryLeasesMax);
     let keys = 0;
     for (const [i, id] of due.entries()) {

@@ -54,12 +54,12 @@ export class Leases implements LeaseRequests {
   readonly #forwards: LeaseForwards;
   readonly #graceMs: number;
   readonly #waitTicksMax: number;
-  #ledTerm: LeaseTerm | undefined;
+  #leaderTermState: LeaseTerm | undefined;
   readonly #proof: LeaderProof;
   /** Queries for the next turn. */
-  #collected: LeaseQuery[] = [];
+  #queuedQueries: LeaseQuery[] = [];
   /** Renewals that wait for the expiry of the lease or for the clearing of its checkpoint. */
-  #parked: LeaseQuery[] = [];
+  #waitingRenewals: LeaseQuery[] = [];
   #count = 0;
   #tick = 0;
   #leader: MemberId = noMember;
@@ -160,13 +160,14 @@ export class Leases implements LeaseRequests {
   /** Call it before the quorum round of the turn is requested. */
   turn(): void {
     const { raft } = this.#context;
-    const isTermCurrent = this.#ledTerm?.term === (raft.role === "leader" ? raft.term : undefined);
+    const isTermCurrent =
+      this.#leaderTermState?.term === (raft.role === "leader" ? raft.term : undefined);
     if (this.#count === 0 && isTermCurrent && !this.#proof.isDue) return;
     this.#checkLeaderChange();
     this.#leadership()?.turn();
     if (this.#leader === this.#context.identity.id) {
-      if (this.#collected.length > 0 || this.#proof.isDue) this.#confirm();
-    } else if (this.#collected.length > 0 && this.#leader !== noMember) this.#forward();
+      if (this.#queuedQueries.length > 0 || this.#proof.isDue) this.#confirm();
+    } else if (this.#queuedQueries.length > 0 && this.#leader !== noMember) this.#forward();
   }
 
   /** Sends the replies to peers. Call it after the reads of the turn. */
@@ -198,14 +199,14 @@ export class Leases implements LeaseRequests {
     this.#leadership()?.tick();
     if (this.#count === 0) return;
     const silent = this.#forwards.takeOlder(this.#context.ports.clock.nowMs() - retryMs);
-    for (const query of silent) this.#collected.push(query);
-    this.#collected = this.#dropTimedOut(this.#collected);
-    this.#parked = this.#dropTimedOut(this.#parked);
+    for (const query of silent) this.#queuedQueries.push(query);
+    this.#queuedQueries = this.#dropTimedOut(this.#queuedQueries);
+    this.#waitingRenewals = this.#dropTimedOut(this.#waitingRenewals);
   }
 
   /** @see LeaseTerm.onBusy */
   onBusy(): void {
-    this.#ledTerm?.onBusy();
+    this.#leaderTermState?.onBusy();
   }
 
   onTimePassed(): void {
@@ -220,9 +221,9 @@ export class Leases implements LeaseRequests {
   stop(): void {
     this.#isStopped = true;
     this.#endTerm();
-    const waiting = [...this.#collected, ...this.#parked, ...this.#forwards.takeAll()];
-    this.#collected = [];
-    this.#parked = [];
+    const waiting = [...this.#queuedQueries, ...this.#waitingRenewals, ...this.#forwards.takeAll()];
+    this.#queuedQueries = [];
+    this.#waitingRenewals = [];
     for (const query of waiting) this.#reject(query, errStopped);
   }
 
@@ -233,13 +234,13 @@ export class Leases implements LeaseRequests {
   #leadership(): LeaseTerm | undefined {
     const view = this.#view;
     const term = view.ledTerm;
-    const counted = this.#ledTerm;
+    const counted = this.#leaderTermState;
     if (counted?.term === term && (counted === undefined || counted.lessor === view.lessor)) {
       return counted;
     }
     this.#endTerm();
     if (term === undefined || this.#isStopped) return undefined;
-    this.#ledTerm = new LeaseTerm({
+    this.#leaderTermState = new LeaseTerm({
       term,
       lessor: view.lessor,
       clock: this.#context.ports.clock,
@@ -250,12 +251,12 @@ export class Leases implements LeaseRequests {
       onSettled: () => this.#unpark(),
       onExpired: this.#context.ports.onLeaseExpired,
     });
-    return this.#ledTerm;
+    return this.#leaderTermState;
   }
 
   #endTerm(): void {
-    this.#ledTerm?.end();
-    this.#ledTerm = undefined;
+    this.#leaderTermState?.end();
+    this.#leaderTermState = undefined;
     this.#proof.end();
   }
 
@@ -283,7 +284,7 @@ export class Leases implements LeaseRequests {
     else if (this.#count >= leaseRequestsMax) rejectLocal(query, errTooManyRequests);
     else {
       this.#count++;
-      this.#collected.push(query);
+      this.#queuedQueries.push(query);
       this.#context.ports.requestTurn();
     }
   }
@@ -311,10 +312,10 @@ export class Leases implements LeaseRequests {
    */
   #confirm(): void {
     const { clock } = this.#context.ports;
-    const queries = this.#collected;
+    const queries = this.#queuedQueries;
     const term = this.#leaderTerm;
     const beganMs = clock.nowMs();
-    this.#collected = [];
+    this.#queuedQueries = [];
     this.#proof.onRoundStarted();
     this.#admission.readIndex({
       onReady: () => {
@@ -343,7 +344,7 @@ export class Leases implements LeaseRequests {
     const ttlSec = this.#counted(counted.renew(query.id));
     if (ttlSec !== "wait") this.#respond(query, { ttlSec, grantedTtlSec: ttlSec });
     else {
-      this.#parked.push(query);
+      this.#waitingRenewals.push(query);
       // The next turn may have to propose something for this renewal.
       this.#context.ports.requestTurn();
     }
@@ -359,19 +360,19 @@ export class Leases implements LeaseRequests {
   }
 
   #collectAgain(query: LeaseQuery): void {
-    this.#collected.push(query);
+    this.#queuedQueries.push(query);
     this.#context.ports.requestTurn();
   }
 
   #unpark(): void {
-    const parked = this.#parked;
-    this.#parked = [];
+    const parked = this.#waitingRenewals;
+    this.#waitingRenewals = [];
     for (const query of parked) this.#collectAgain(query);
   }
 
   #forward(): void {
-    const queries = this.#collected.filter((query) => query.kind !== "peer");
-    this.#collected = [];
+    const queries = this.#queuedQueries.filter((query) => query.kind !== "peer");
+    this.#queuedQueries = [];
     this.#forwards.request(this.#leader, queries, this.#context.ports.clock.nowMs());
   }
 
@@ -387,7 +388,7 @@ export class Leases implements LeaseRequests {
       this.#forwards.reply(peer, { request, isLeader: true, ttlSec, grantedTtlSec: ttlSec });
     } else if (this.#count < leaseRequestsMax) {
       this.#count++;
-      this.#collected.push(query);
+      this.#queuedQueries.push(query);
     }
   }
 
@@ -421,12 +422,12 @@ export class Leases implements LeaseRequests {
     this.#leader = leader;
     this.#leaderTerm = term;
     this.#leadership();
-    for (const forward of this.#forwards.takeAll()) this.#collected.push(forward);
+    for (const forward of this.#forwards.takeAll()) this.#queuedQueries.push(forward);
     this.#unpark();
     if (leader === this.#context.identity.id) return;
     // Peers send their queries to the new leader themselves.
-    const forwarded = this.#collected.filter((query) => query.kind === "peer");
-    this.#collected = this.#collected.filter((query) => query.kind !== "peer");
+    const forwarded = this.#queuedQueries.filter((query) => query.kind === "peer");
+    this.#queuedQueries = this.#queuedQueries.filter((query) => query.kind !== "peer");
     for (const query of forwarded) this.#reject(query, errLeaderChanged);
   }
 

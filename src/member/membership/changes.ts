@@ -61,15 +61,15 @@ export class Changes {
   #sequence = 0;
   #isRequested = false;
   /** Tick at which the first request is sent again. */
-  #dueTick = 0;
+  #resendAtTick = 0;
   /** On the leader: the latest request of each member. */
   readonly #inbox = new Map<MemberId, ReceivedChange>();
   #tick = 0;
   #mayPromote = false;
   /** Ticks in which each learner responded to this leader since it last reported as a replica. */
-  readonly #promotableTicks = new Map<MemberId, number>();
+  readonly #responsiveTicksByLearner = new Map<MemberId, number>();
   /** Tick of the last change of leader. */
-  #ledSinceTick = 0;
+  #leaderChangeTick = 0;
   #electionTick = Number.NEGATIVE_INFINITY;
 
   constructor(context: MemberContext, directory: MemberDirectory) {
@@ -125,8 +125,8 @@ export class Changes {
   /** Called for a new leader or when there is none. Requests to the old leader must be repeated. */
   onLeader(): void {
     this.#electionTick = this.#tick;
-    this.#ledSinceTick = this.#tick;
-    this.#dueTick = this.#tick;
+    this.#leaderChangeTick = this.#tick;
+    this.#resendAtTick = this.#tick;
     this.#inbox.clear();
   }
 
@@ -169,8 +169,8 @@ export class Changes {
     if (!this.#isRequested) {
       this.#isRequested = true;
       this.#sequence++;
-    } else if (this.#tick < this.#dueTick) return;
-    this.#dueTick = this.#tick + this.#repeatTicks;
+    } else if (this.#tick < this.#resendAtTick) return;
+    this.#resendAtTick = this.#tick + this.#repeatTicks;
     const requested = { number: { incarnation, sequence: this.#sequence }, request: first.request };
     if (leader === self) this.#inbox.set(self, requested);
     else this.#context.ports.link.send(leader, encodeRequest(requested.number, requested.request));
@@ -190,7 +190,7 @@ export class Changes {
     const { timing } = this.#context.settings;
     const rejection = changeRejectionOf(request, this.#view());
     // A new leader has not heard from every member yet. Wait before rejecting.
-    const isFresh = this.#tick - this.#ledSinceTick < timing.electionTicks;
+    const isFresh = this.#tick - this.#leaderChangeTick < timing.electionTicks;
     if (rejection === errUnhealthy && isFresh) return false;
     const origin = { member: from, ...number };
     const result =
@@ -230,17 +230,17 @@ export class Changes {
   }
 
   onReplica(id: MemberId): void {
-    this.#promotableTicks.delete(id);
+    this.#responsiveTicksByLearner.delete(id);
   }
 
   #observeLearners(): void {
     const { raft } = this.#context;
     const { timing } = this.#context.settings;
     const { learners } = raft.latestMembership;
-    if (raft.role !== "leader" || learners.length === 0) this.#promotableTicks.clear();
+    if (raft.role !== "leader" || learners.length === 0) this.#responsiveTicksByLearner.clear();
     for (const { id, silentTicks } of raft.peers()) {
       if (learners.includes(id) && silentTicks <= timing.heartbeatTicks)
-        this.#promotableTicks.set(id, (this.#promotableTicks.get(id) ?? 0) + 1);
+        this.#responsiveTicksByLearner.set(id, (this.#responsiveTicksByLearner.get(id) ?? 0) + 1);
     }
   }
 
@@ -249,7 +249,9 @@ export class Changes {
     this.#mayPromote = false;
     const view = this.#view();
     for (const { id, name, isLearner } of view.members) {
-      if ((this.#promotableTicks.get(id) ?? 0) < this.#context.settings.timing.electionTicks)
+      if (
+        (this.#responsiveTicksByLearner.get(id) ?? 0) < this.#context.settings.timing.electionTicks
+      )
         continue;
       const isReady = isLearner && name !== "" && view.isActive(id);
       if (!isReady || changeRejectionOf({ kind: "promote", id }, view) !== undefined) continue;

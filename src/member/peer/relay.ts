@@ -45,26 +45,26 @@ interface Pong {
 interface Routes {
   direct: Pong;
   /** Last ticks in which a heartbeat reply, or a heartbeat, proved the direct route. */
-  replyTick: number;
-  heartbeatTick: number;
+  lastHeartbeatReplyTick: number;
+  lastHeartbeatTick: number;
   /** Last ticks in which a ping was sent, arrived, and arrived soon after another. */
   pingSentTick: number;
-  pingTick: number;
-  repeatedPingTick: number;
+  lastPingReceivedTick: number;
+  lastRepeatedPingTick: number;
   /** Last tick in which the direct route was down. */
-  downTick: number;
+  lastDirectFailureTick: number;
   /** Set while frames are relayed. */
   relay: (Pong & { readonly via: MemberId }) | undefined;
 }
 
 const newRoutes = (tick: number): Routes => ({
   direct: { tick, roundTripMs: undefined },
-  replyTick: never,
-  heartbeatTick: never,
+  lastHeartbeatReplyTick: never,
+  lastHeartbeatTick: never,
   pingSentTick: tick,
-  pingTick: never,
-  repeatedPingTick: never,
-  downTick: 0,
+  lastPingReceivedTick: never,
+  lastRepeatedPingTick: never,
+  lastDirectFailureTick: 0,
   relay: undefined,
 });
 
@@ -96,7 +96,7 @@ export class RelayLink implements PeerLink {
   tick(): void {
     this.#tick++;
     for (const [peer, routes] of this.#peers) {
-      if (!this.#isDirectUp(peer)) routes.downTick = this.#tick;
+      if (!this.#isDirectUp(peer)) routes.lastDirectFailureTick = this.#tick;
       this.#checkRelay(peer, routes);
       if (this.#isPingDue(routes)) this.#ping(peer, routes);
     }
@@ -152,23 +152,24 @@ export class RelayLink implements PeerLink {
     const routes = this.#peers.get(peer);
     // Frames that were sent through a relay prove nothing about the direct route.
     if (routes === undefined || routes.relay !== undefined) return;
-    if (kind === Kind.heartbeatReply) routes.replyTick = this.#tick;
-    else if (!this.#isRecent(routes.repeatedPingTick)) routes.heartbeatTick = this.#tick;
+    if (kind === Kind.heartbeatReply) routes.lastHeartbeatReplyTick = this.#tick;
+    else if (!this.#isRecent(routes.lastRepeatedPingTick)) routes.lastHeartbeatTick = this.#tick;
   }
 
   /** A leader's second ping shows that it has received no reply for two intervals. */
   #onDirectPing(routes: Routes): void {
     const sinceTick = this.#tick - 2 * this.#pingTicks;
-    if (routes.pingTick >= sinceTick) {
-      routes.repeatedPingTick = this.#tick;
-      routes.heartbeatTick = Math.min(routes.heartbeatTick, sinceTick);
+    if (routes.lastPingReceivedTick >= sinceTick) {
+      routes.lastRepeatedPingTick = this.#tick;
+      routes.lastHeartbeatTick = Math.min(routes.lastHeartbeatTick, sinceTick);
     }
-    routes.pingTick = this.#tick;
+    routes.lastPingReceivedTick = this.#tick;
   }
 
-  #isPingDue({ direct, replyTick, heartbeatTick, pingSentTick }: Routes): boolean {
+  #isPingDue({ direct, lastHeartbeatReplyTick, lastHeartbeatTick, pingSentTick }: Routes): boolean {
     if (this.#tick - pingSentTick < this.#pingTicks) return false;
-    if (this.#tick - Math.max(replyTick, heartbeatTick) >= this.#pingTicks) return true;
+    if (this.#tick - Math.max(lastHeartbeatReplyTick, lastHeartbeatTick) >= this.#pingTicks)
+      return true;
     const measureTicks = measureTimeouts * this.#options.timeoutTicks;
     return direct.roundTripMs === undefined || this.#tick - direct.tick >= measureTicks;
   }
@@ -212,11 +213,11 @@ export class RelayLink implements PeerLink {
 
   /** Ends relaying when the relay fails, or the direct route has been up for a whole timeout. */
   #checkRelay(peer: MemberId, routes: Routes): void {
-    const { relay, downTick } = routes;
+    const { relay, lastDirectFailureTick } = routes;
     if (relay === undefined) return;
     const { log } = this.#options;
     const isRelayUp = this.#isRecent(relay.tick) && this.#canCarry(relay.via);
-    if (isRelayUp && this.#isRecent(downTick)) return;
+    if (isRelayUp && this.#isRecent(lastDirectFailureTick)) return;
     routes.relay = undefined;
     if (this.#isDirectUp(peer)) log.info("direct link to peer is restored", { peer });
     else log.warn("peer is no longer reachable through its relay", { peer, via: relay.via });
@@ -239,7 +240,11 @@ export class RelayLink implements PeerLink {
     if (!this.#link.connected(peer)) return false;
     const routes = this.#peers.get(peer);
     if (routes === undefined) return true;
-    const provedTick = Math.max(routes.direct.tick, routes.replyTick, routes.heartbeatTick);
+    const provedTick = Math.max(
+      routes.direct.tick,
+      routes.lastHeartbeatReplyTick,
+      routes.lastHeartbeatTick,
+    );
     // A peer of version 1 answers no pings.
     return this.#isRecent(provedTick) || !supportsVersion2(this.#link, peer);
   }

@@ -47,22 +47,22 @@ export class SnapshotReceiver {
   readonly meta: SnapshotMeta;
   readonly #ports: ReceiverPorts;
   readonly #rows = new ChunksToRows();
-  /** Chunks that have arrived and are not decoded; the first has sequence number `#decoded`. */
+  /** Chunks that have arrived and are not decoded; the first has sequence number `#decodedSequence`. */
   #chunks: ChunkFrame[] = [];
   #step: Step = "building";
   #isAdding = false;
   /** Rows of the last batch that the state does not have yet. */
-  #unindexed: TableRow[] = [];
+  #rowsToIndex: TableRow[] = [];
   /**
    * Sequence numbers up to which chunks are written to the store, decoded, and received. The offer
    * has number 0.
    */
-  #written = 1;
-  #decoded = 1;
+  #writtenSequence = 1;
+  #decodedSequence = 1;
   #nextExpected = 1;
   #end: EndFrame | undefined;
   #isAckDue = true;
-  #ackedTicks = 0;
+  #ticksSinceAck = 0;
   #silentTicks = 0;
   #reason = "";
   readonly #startMs: number;
@@ -71,8 +71,8 @@ export class SnapshotReceiver {
    * Seconds from the offer until the store is durable, and the part of them that its last sync
    * took.
    */
-  savedSec = 0;
-  finishedSec = 0;
+  saveDurationSec = 0;
+  syncDurationSec = 0;
 
   constructor(ports: ReceiverPorts) {
     this.#ports = ports;
@@ -108,7 +108,10 @@ export class SnapshotReceiver {
   }
 
   onChunk(chunk: ChunkFrame): void {
-    if (!this.#isNext(chunk.sequence) || this.#nextExpected - this.#written >= windowFramesMax)
+    if (
+      !this.#isNext(chunk.sequence) ||
+      this.#nextExpected - this.#writtenSequence >= windowFramesMax
+    )
       return;
     this.#nextExpected++;
     this.#chunks.push(chunk);
@@ -123,7 +126,7 @@ export class SnapshotReceiver {
   /** @returns whether there is more to do now. */
   turn(): boolean {
     if (this.#step === "building") {
-      if (this.#unindexed.length > 0) this.#index();
+      if (this.#rowsToIndex.length > 0) this.#index();
       else if (!this.#isAdding) this.#build();
     }
     if (this.#isAckDue) this.#ack();
@@ -132,8 +135,8 @@ export class SnapshotReceiver {
 
   tick(): void {
     this.#silentTicks++;
-    this.#ackedTicks++;
-    if (this.#ackedTicks >= ackTicks) this.#isAckDue = true;
+    this.#ticksSinceAck++;
+    if (this.#ticksSinceAck >= ackTicks) this.#isAckDue = true;
     // After "finishing", nothing more is needed from the leader.
     if (this.#step === "building" && this.#silentTicks > leaderSilentTicksMax) {
       this.cancel("the leader stopped responding");
@@ -193,7 +196,7 @@ export class SnapshotReceiver {
     }
     if (rows.length > 0) this.#add(rows);
     else {
-      this.#note(this.#decoded);
+      this.#note(this.#decodedSequence);
       if (this.#end !== undefined) this.#finish(this.#end);
     }
   }
@@ -210,7 +213,8 @@ export class SnapshotReceiver {
         continue;
       }
       // The last pushed chunk is completely decoded.
-      this.#decoded = this.#nextExpected - this.#chunks.length - (this.#end === undefined ? 0 : 1);
+      this.#decodedSequence =
+        this.#nextExpected - this.#chunks.length - (this.#end === undefined ? 0 : 1);
       const chunk = this.#chunks.shift();
       if (chunk === undefined) break;
       this.#rows.push(chunk.bytes, chunk.checksum);
@@ -220,7 +224,7 @@ export class SnapshotReceiver {
 
   #add(rows: readonly TableRow[]): void {
     this.#isAdding = true;
-    const decoded = this.#decoded;
+    const decoded = this.#decodedSequence;
     this.#ports.incoming.add(rows, (error) => {
       if (this.#step === "over") return;
       this.#isAdding = false;
@@ -228,19 +232,19 @@ export class SnapshotReceiver {
       else this.#note(decoded);
       this.#ports.wake();
     });
-    this.#unindexed = rows.slice(indexedRowsMax);
+    this.#rowsToIndex = rows.slice(indexedRowsMax);
     this.state.add(rows.slice(0, indexedRowsMax));
-    if (this.#unindexed.length > 0) this.#ports.wake();
+    if (this.#rowsToIndex.length > 0) this.#ports.wake();
   }
 
   #index(): void {
-    this.state.add(this.#unindexed.splice(0, indexedRowsMax));
+    this.state.add(this.#rowsToIndex.splice(0, indexedRowsMax));
     this.#ports.wake();
   }
 
   #note(written: number): void {
-    if (written <= this.#written) return;
-    this.#written = written;
+    if (written <= this.#writtenSequence) return;
+    this.#writtenSequence = written;
     this.#isAckDue = true;
   }
 
@@ -270,16 +274,16 @@ export class SnapshotReceiver {
   #onFinished(): void {
     const nowMs = this.#ports.clock.nowMs();
     this.#step = "finished";
-    this.savedSec = (nowMs - this.#startMs) / 1000;
-    this.finishedSec = (nowMs - this.#endMs) / 1000;
+    this.saveDurationSec = (nowMs - this.#startMs) / 1000;
+    this.syncDurationSec = (nowMs - this.#endMs) / 1000;
   }
 
   #ack(): void {
     if (this.#step === "over") return;
     this.#isAckDue = false;
-    this.#ackedTicks = 0;
+    this.#ticksSinceAck = 0;
     const { transfer } = this;
-    const [next, nextExpected] = [this.#written, this.#nextExpected];
+    const [next, nextExpected] = [this.#writtenSequence, this.#nextExpected];
     this.#ports.send(
       encodeSnapshotFrame({ kind: "ack", transfer, next, nextExpected, done: false }),
     );

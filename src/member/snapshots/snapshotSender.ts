@@ -77,14 +77,14 @@ export class SnapshotSender {
   readonly #snapshot: StateSnapshot;
   readonly #ports: SenderPorts;
   readonly #chunks: RowsToChunks;
-  /** Frames that are not acknowledged; the first has sequence number `#base`. */
+  /** Frames that are not acknowledged; the first has sequence number `#firstUnackedSequence`. */
   #window: Uint8Array[];
-  #base = 0;
-  /** Sequence number of the next frame to send; at most `#base` plus the length of the window. */
+  #firstUnackedSequence = 0;
+  /** Sequence number of the next frame to send; at most `#firstUnackedSequence` plus the length of the window. */
   #cursor = 0;
   /** The peer has reported that it has all frames before this one. */
   #nextExpected = 0;
-  #isEndBuilt = false;
+  #isEndFrameBuilt = false;
   #resendTicks = resendTicksMin;
   #waitedTicks = 0;
   #silentTicks = 0;
@@ -119,16 +119,16 @@ export class SnapshotSender {
 
   /** Whether rows of the store still have to be read. */
   get isReading(): boolean {
-    return !this.#isEndBuilt && this.#snapshot.rows.isOpen;
+    return !this.#isEndFrameBuilt && this.#snapshot.rows.isOpen;
   }
 
   /** Whether chunks are reaching the peer. The offer is small, and may arrive when they do not. */
   get isDelivering(): boolean {
-    return this.#base > 1 && this.#stalledTicks < silentTicksMax;
+    return this.#firstUnackedSequence > 1 && this.#stalledTicks < silentTicksMax;
   }
 
   get framesInFlight(): number {
-    return this.#cursor - this.#base;
+    return this.#cursor - this.#firstUnackedSequence;
   }
 
   /** Bytes sent, including repeated frames. */
@@ -146,12 +146,12 @@ export class SnapshotSender {
   turn(hasTime: () => boolean = () => true): boolean {
     this.#detectLoss();
     for (let frames = 0; frames < framesPerTurnMax && this.#end === undefined; frames++) {
-      if (this.#cursor === this.#base + this.#window.length) {
+      if (this.#cursor === this.#firstUnackedSequence + this.#window.length) {
         if (frames > 0 && !hasTime()) return true;
         const built = this.#build(hasTime);
         if (built !== "built") return built === "more";
       }
-      const frame = this.#window[this.#cursor - this.#base];
+      const frame = this.#window[this.#cursor - this.#firstUnackedSequence];
       if (frame === undefined || !this.#ports.sendBulk(frame)) return false;
       this.#sentBytes += frame.length;
       this.#cursor++;
@@ -174,13 +174,14 @@ export class SnapshotSender {
   }
 
   onAck({ next, nextExpected, done }: AckFrame): void {
-    if (this.#end !== undefined || nextExpected > this.#base + this.#window.length) return;
+    if (this.#end !== undefined || nextExpected > this.#firstUnackedSequence + this.#window.length)
+      return;
     this.#silentTicks = 0;
     this.#nextExpected = Math.max(this.#nextExpected, nextExpected);
     if (done) this.#end = { kind: "done" };
-    if (next <= this.#base) return;
-    this.#window.splice(0, next - this.#base);
-    this.#base = next;
+    if (next <= this.#firstUnackedSequence) return;
+    this.#window.splice(0, next - this.#firstUnackedSequence);
+    this.#firstUnackedSequence = next;
     this.#cursor = Math.max(this.#cursor, next);
     this.#stalledTicks = 0;
     this.#waitedTicks = 0;
@@ -200,11 +201,13 @@ export class SnapshotSender {
   /** @returns "more" if another turn must read more rows; "full" if the peer must answer first. */
   #build(hasTime: () => boolean): "built" | "more" | "full" {
     // Send nothing after the offer until the peer has accepted it.
-    const isFull = this.#window.length >= windowFramesMax || (this.#base === 0 && this.#cursor > 0);
-    if (isFull || this.#isEndBuilt) return "full";
+    const isFull =
+      this.#window.length >= windowFramesMax ||
+      (this.#firstUnackedSequence === 0 && this.#cursor > 0);
+    if (isFull || this.#isEndFrameBuilt) return "full";
     const { rows } = this.#snapshot;
     const { transfer, leaderTerm } = this;
-    const sequence = this.#base + this.#window.length;
+    const sequence = this.#firstUnackedSequence + this.#window.length;
     if (!rows.isOpen) {
       this.#fail("the store released the snapshot");
       return "full";
@@ -220,7 +223,7 @@ export class SnapshotSender {
     this.#window.push(
       encodeSnapshotFrame({ kind: "end", transfer, sequence, leaderTerm, ...totals }),
     );
-    this.#isEndBuilt = true;
+    this.#isEndFrameBuilt = true;
     return "built";
   }
 
@@ -238,7 +241,7 @@ export class SnapshotSender {
    */
   #probeIfIdle(): void {
     if (this.#silentTicks % probeTicks !== 0) return;
-    this.#cursor = Math.min(this.#cursor, this.#base + this.#window.length - 1);
+    this.#cursor = Math.min(this.#cursor, this.#firstUnackedSequence + this.#window.length - 1);
   }
 
   /**
@@ -246,8 +249,8 @@ export class SnapshotSender {
    * the response to it may have been lost.
    */
   #rewind(): void {
-    const last = this.#base + this.#window.length - 1;
-    const from = Math.max(this.#base, Math.min(this.#nextExpected, last));
+    const last = this.#firstUnackedSequence + this.#window.length - 1;
+    const from = Math.max(this.#firstUnackedSequence, Math.min(this.#nextExpected, last));
     this.#cursor = Math.min(this.#cursor, from);
   }
 

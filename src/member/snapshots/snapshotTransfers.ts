@@ -54,10 +54,10 @@ export class SnapshotTransfers {
   readonly #job: Job;
   readonly #senders = new Map<MemberId, SnapshotSender>();
   /** Peers for which raft requested a snapshot in this turn. */
-  readonly #wanted = new Set<MemberId>();
+  readonly #peersNeedingSnapshot = new Set<MemberId>();
   #receiver: SnapshotReceiver | undefined;
   /** The last successful transfer, for a leader that did not receive the final response. */
-  #lastDone: Transfer | undefined;
+  #lastCompletedTransfer: Transfer | undefined;
   #lastTransfer: number;
 
   constructor(context: MemberContext, parts: SnapshotTransfersParts) {
@@ -102,7 +102,7 @@ export class SnapshotTransfers {
 
   /** Called by raft if a peer needs entries that the log no longer has. */
   want(peer: MemberId): void {
-    this.#wanted.add(peer);
+    this.#peersNeedingSnapshot.add(peer);
     this.#job.start();
   }
 
@@ -118,7 +118,11 @@ export class SnapshotTransfers {
   }
 
   *#run(): Task {
-    while (this.#wanted.size > 0 || this.#senders.size > 0 || this.#receiver !== undefined)
+    while (
+      this.#peersNeedingSnapshot.size > 0 ||
+      this.#senders.size > 0 ||
+      this.#receiver !== undefined
+    )
       yield this.#step() ? undefined : nextEvent;
   }
 
@@ -167,8 +171,8 @@ export class SnapshotTransfers {
       identity: { id: self },
       ports: { backend, link, log, clock },
     } = this.#context;
-    for (const peer of this.#wanted) {
-      this.#wanted.delete(peer);
+    for (const peer of this.#peersNeedingSnapshot) {
+      this.#peersNeedingSnapshot.delete(peer);
       if (raft.role !== "leader" || this.#senders.has(peer)) continue;
       const snapshot =
         this.#senders.size < snapshotTransfersMax ? takeSnapshot(backend.engine, raft) : undefined;
@@ -287,7 +291,10 @@ export class SnapshotTransfers {
       // A complete snapshot is a committed state, even if another member leads now.
       else if (receiver.step === "building") receiver.cancel("the leader cancelled the transfer");
     } else if (frame.kind === "abort") return;
-    else if (this.#lastDone?.from === from && this.#lastDone.transfer === transfer) {
+    else if (
+      this.#lastCompletedTransfer?.from === from &&
+      this.#lastCompletedTransfer.transfer === transfer
+    ) {
       this.#acknowledgeDone(from, transfer);
     } else this.#reject(from, { transfer, reason: Rejection.unknown });
   }
@@ -336,10 +343,10 @@ export class SnapshotTransfers {
     receiver.close();
     const counters = this.#context.counters.snapshots;
     SnapshotCounters.add(counters.received, from);
-    SnapshotCounters.observe(counters.receiveSec, from, receiver.savedSec);
-    counters.saveSec.observe(receiver.savedSec);
-    counters.syncSec.observe(receiver.finishedSec);
-    this.#lastDone = { from, transfer };
+    SnapshotCounters.observe(counters.receiveSec, from, receiver.saveDurationSec);
+    counters.saveSec.observe(receiver.saveDurationSec);
+    counters.syncSec.observe(receiver.syncDurationSec);
+    this.#lastCompletedTransfer = { from, transfer };
     this.#receiver = undefined;
   }
 

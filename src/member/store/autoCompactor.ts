@@ -129,17 +129,17 @@ class PeriodicRule implements Rule {
 /** Keeps the given number of revisions. */
 class RevisionRule implements Rule {
   readonly gapMs = revisionGapMs;
-  readonly #kept: number;
+  readonly #retainedRevisions: number;
   #compacted = 0;
 
   constructor(kept: number) {
-    this.#kept = kept;
+    this.#retainedRevisions = kept;
   }
 
   note(): void {}
 
   due(revision: number): number | undefined {
-    const oldest = revision - this.#kept;
+    const oldest = revision - this.#retainedRevisions;
     return oldest <= 0 || oldest === this.#compacted ? undefined : oldest;
   }
 

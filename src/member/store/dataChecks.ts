@@ -57,10 +57,10 @@ interface PeerRequest {
 export class DataChecks {
   readonly #settings: DataCheckSettings;
   readonly #parts: DataCheckParts;
-  #startTries: number;
-  #startDueMs: number;
-  #allMs: number;
-  #compactedMs: number;
+  #startupAttemptsLeft: number;
+  #nextStartupCheckMs: number;
+  #lastFullCheckMs: number;
+  #lastCompactedCheckMs: number;
   #comparedRevision = 0;
   #isHashing = false;
   #comparison: Comparison | undefined;
@@ -77,10 +77,10 @@ export class DataChecks {
     const nowMs = parts.clock.nowMs();
     this.#settings = settings;
     this.#parts = parts;
-    this.#startTries = settings.atStart ? startTriesMax : 0;
-    this.#startDueMs = nowMs;
-    this.#allMs = nowMs;
-    this.#compactedMs = nowMs;
+    this.#startupAttemptsLeft = settings.atStart ? startTriesMax : 0;
+    this.#nextStartupCheckMs = nowMs;
+    this.#lastFullCheckMs = nowMs;
+    this.#lastCompactedCheckMs = nowMs;
   }
 
   tick(): void {
@@ -112,18 +112,18 @@ export class DataChecks {
 
   #due(nowMs: number): Cause | undefined {
     const { everyMs, compactedEveryMs } = this.#settings;
-    if (this.#startTries > 0 && nowMs >= this.#startDueMs) {
-      this.#startTries--;
-      this.#startDueMs = nowMs + startGapMs;
+    if (this.#startupAttemptsLeft > 0 && nowMs >= this.#nextStartupCheckMs) {
+      this.#startupAttemptsLeft--;
+      this.#nextStartupCheckMs = nowMs + startGapMs;
       return "start";
     }
     if (!this.#parts.isLeader()) return undefined;
-    if (everyMs > 0 && nowMs - this.#allMs >= everyMs) {
-      this.#allMs = nowMs;
+    if (everyMs > 0 && nowMs - this.#lastFullCheckMs >= everyMs) {
+      this.#lastFullCheckMs = nowMs;
       return "all";
     }
-    if (compactedEveryMs > 0 && nowMs - this.#compactedMs >= compactedEveryMs) {
-      this.#compactedMs = nowMs;
+    if (compactedEveryMs > 0 && nowMs - this.#lastCompactedCheckMs >= compactedEveryMs) {
+      this.#lastCompactedCheckMs = nowMs;
       const compacted = this.#parts.compactedRevision();
       if (compacted > this.#comparedRevision) return "compacted";
     }
@@ -132,7 +132,7 @@ export class DataChecks {
 
   #begin(cause: Cause): void {
     const { peers, isConnected, compactedRevision, hash } = this.#parts;
-    if (peers().length === 0) this.#startTries = 0;
+    if (peers().length === 0) this.#startupAttemptsLeft = 0;
     if (!peers().some(isConnected)) return;
     this.#isHashing = true;
     hash(cause === "compacted" ? compactedRevision() : 0, {
@@ -178,7 +178,7 @@ export class DataChecks {
     const comparable = [...responses].filter(([, { revision, compactRevision }]) => {
       return revision === own.revision && compactRevision === own.compactRevision;
     });
-    if (comparable.length > 0) this.#startTries = 0;
+    if (comparable.length > 0) this.#startupAttemptsLeft = 0;
     if (cause === "compacted" && comparable.length > 0) this.#comparedRevision = own.revision;
     const isAgreed = comparable.every(([, { hash }]) => hash === own.hash);
     const isConfirmed = this.#suspectedCause === cause;

@@ -32,10 +32,10 @@ export class LogCompaction {
   /**
    * Index that the batch before the last one contains, since a power failure may undo the last one.
    */
-  #durable = 0;
-  #flushed = 0;
-  /** A value of `#durable` at which no compaction was due. */
-  #checked = -1;
+  #durableIndex = 0;
+  #flushedIndex = 0;
+  /** A value of `#durableIndex` at which no compaction was due. */
+  #lastCheckedIndex = -1;
 
   /**
    * @param parts.applied index of the store's state, unless a power failure has undone its last
@@ -60,7 +60,7 @@ export class LogCompaction {
     parts.log.visitSizes((index, bytes) => {
       if (index <= parts.applied) this.#add(index, bytes);
     });
-    this.#flushed = parts.applied;
+    this.#flushedIndex = parts.applied;
   }
 
   get #base(): number {
@@ -73,14 +73,14 @@ export class LogCompaction {
 
   /** Called when the store contains everything up to `applied`. */
   onFlushed(applied: LogIndex): void {
-    this.#durable = this.#flushed;
-    this.#flushed = applied;
+    this.#durableIndex = this.#flushedIndex;
+    this.#flushedIndex = applied;
   }
 
   /** Called when the log was restarted at a snapshot. */
   onRestored(index: LogIndex): void {
     this.#checkpoints = [{ index, bytes: this.#bytes }];
-    this.#durable = this.#flushed = 0;
+    this.#durableIndex = this.#flushedIndex = 0;
   }
 
   /**
@@ -88,19 +88,19 @@ export class LogCompaction {
    * @returns whether entries were removed, which needs a sync.
    */
   tick(keepFrom: number): boolean {
-    if (this.#durable === this.#checked) return false;
+    if (this.#durableIndex === this.#lastCheckedIndex) return false;
     const { snapshotEntries, catchUpEntries, snapshotBytes, catchUpBytes } = this.#bounds;
     const base = this.#base;
-    const bytesHeld = this.#bytesAt(this.#durable) - this.#bytesAt(base);
+    const bytesHeld = this.#bytesAt(this.#durableIndex) - this.#bytesAt(base);
     const isDue =
-      this.#durable - base >= snapshotEntries + catchUpEntries ||
+      this.#durableIndex - base >= snapshotEntries + catchUpEntries ||
       bytesHeld >= snapshotBytes + catchUpBytes;
     if (!isDue) {
-      this.#checked = this.#durable;
+      this.#lastCheckedIndex = this.#durableIndex;
       return false;
     }
-    const withinBytes = this.#indexAt(this.#bytesAt(this.#durable) - catchUpBytes);
-    const wanted = Math.max(this.#durable - catchUpEntries, withinBytes);
+    const withinBytes = this.#indexAt(this.#bytesAt(this.#durableIndex) - catchUpBytes);
+    const wanted = Math.max(this.#durableIndex - catchUpEntries, withinBytes);
     const to = LogIndex(Math.min(wanted, keepFrom, this.#keptForPeers(wanted)));
     // Do not remove a few entries at every tick because a peer limits the removal.
     const isWorth =
@@ -128,8 +128,8 @@ export class LogCompaction {
     const entriesMax = laggingFactorMax * (snapshotEntries + catchUpEntries);
     const bytesMax = laggingFactorMax * (snapshotBytes + catchUpBytes);
     const floor = Math.max(
-      this.#durable - entriesMax,
-      this.#indexAt(this.#bytesAt(this.#durable) - bytesMax),
+      this.#durableIndex - entriesMax,
+      this.#indexAt(this.#bytesAt(this.#durableIndex) - bytesMax),
     );
     let kept = wanted;
     for (const peer of this.#raft.peers()) {

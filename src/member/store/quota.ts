@@ -61,9 +61,9 @@ export class Quota {
   #storeBytes: number;
   #lastCheckMs: number;
   #sizeWarningBytes = sizeWarningBytes;
-  #isChanging = false;
+  #isAlarmChangePending = false;
   /** Whether the alarm is from an earlier start with a quota, while there is none now. */
-  #isOutdated: boolean;
+  #isAlarmOutdated: boolean;
   /** Rejections that wait until the alarm is active, so that the rejected clients can see it. */
   #rejected: (() => void)[] = [];
 
@@ -74,7 +74,7 @@ export class Quota {
     this.#storeBytes = parts.storeBytes();
     this.#lastCheckMs = parts.clock.nowMs();
     this.#growth.note(this.#lastCheckMs, this.#storeBytes);
-    this.#isOutdated = !this.#hasQuota && this.#clearsAutomatically && this.#isRaised;
+    this.#isAlarmOutdated = !this.#hasQuota && this.#clearsAutomatically && this.#isRaised;
   }
 
   get numbers(): QuotaNumbers {
@@ -111,8 +111,8 @@ export class Quota {
     const nowMs = this.#parts.clock.nowMs();
     if (nowMs - this.#lastCheckMs >= sampleIntervalMs) this.#check(nowMs);
     if (!this.#hasQuota) {
-      this.#isOutdated &&= this.#isRaised;
-      if (this.#isOutdated) this.#change(false);
+      this.#isAlarmOutdated &&= this.#isRaised;
+      if (this.#isAlarmOutdated) this.#change(false);
       return;
     }
     if (!this.#isRaised) {
@@ -149,12 +149,12 @@ export class Quota {
   }
 
   #change(isOn: boolean): void {
-    if (this.#isChanging) return;
-    this.#isChanging = true;
+    if (this.#isAlarmChangePending) return;
+    this.#isAlarmChangePending = true;
     const { self: member, log, setAlarm } = this.#parts;
     setAlarm({ member, isOn }, (error) => {
-      this.#isChanging = false;
-      if (error === undefined) this.#isOutdated = false;
+      this.#isAlarmChangePending = false;
+      if (error === undefined) this.#isAlarmOutdated = false;
       const numbers = { quota: this.#settings.bytes, used: this.#usedBytes };
       // Without a leader, writes are impossible anyway. A later tick tries again.
       if (error !== undefined)
@@ -167,12 +167,12 @@ export class Quota {
 
   /** Ends the alarms of removed members, which cannot end them. */
   #clearOrphanedAlarms(): void {
-    if (this.#isChanging) return;
+    if (this.#isAlarmChangePending) return;
     const member = this.#parts.raised().find(this.#parts.isOrphaned);
     if (member === undefined) return;
-    this.#isChanging = true;
+    this.#isAlarmChangePending = true;
     this.#parts.setAlarm({ member, isOn: false }, () => {
-      this.#isChanging = false;
+      this.#isAlarmChangePending = false;
     });
   }
 

@@ -49,7 +49,7 @@ export class StoreCopy {
   readonly #parts: StoreCopyParts;
   #isReplacing = false;
   /** Position in `tables`, and the last key read from that table. */
-  #at = 0;
+  #tableIndex = 0;
   #lastKey: Uint8Array | undefined;
   /**
    * Rows that were in the store at the start and are not read yet. Rows added since may make it
@@ -57,7 +57,7 @@ export class StoreCopy {
    */
   #rowsLeft: number;
   /** Start of the wait for readers. */
-  #heldSinceMs: number | undefined;
+  #waitingForReadersSinceMs: number | undefined;
   /** Changed keys in the format of `nameOf`. */
   readonly #changed = new Set<string>();
 
@@ -76,7 +76,7 @@ export class StoreCopy {
    * restart, or writes must pause.
    */
   get hasTooManyChanges(): boolean {
-    return this.#at < tables.length && this.#isFull;
+    return this.#tableIndex < tables.length && this.#isFull;
   }
 
   /** Called when the engine has completed a batch. */
@@ -99,7 +99,7 @@ export class StoreCopy {
   *#copy(): CopyTask {
     const { locks } = this.#parts;
     locks.exclude("sweep");
-    while (this.#at < tables.length) {
+    while (this.#tableIndex < tables.length) {
       // After the rows that existed at the start, new ones may be written as fast as they are read.
       if (this.#rowsLeft < 0 || this.#isFull) locks.exclude("sweep", "write");
       const error = yield* this.#write(this.#readNext());
@@ -161,12 +161,12 @@ export class StoreCopy {
   get #canFinish(): boolean {
     const { clock, locks } = this.#parts;
     if (!locks.isPinned()) return true;
-    this.#heldSinceMs ??= clock.nowMs();
-    return clock.nowMs() - this.#heldSinceMs >= heldMsMax;
+    this.#waitingForReadersSinceMs ??= clock.nowMs();
+    return clock.nowMs() - this.#waitingForReadersSinceMs >= heldMsMax;
   }
 
   #note(table: Table, key: Uint8Array): void {
-    const at = tables[this.#at];
+    const at = tables[this.#tableIndex];
     if (at !== undefined) {
       const isAhead = table === at ? !this.#hasRead(key) : table > at;
       if (isAhead) return;
@@ -184,7 +184,11 @@ export class StoreCopy {
     let bytes = 0;
     const isFull = (): boolean =>
       rows.length >= copyRowsMax || bytes >= copyBytesMax || !scheduler.hasTime();
-    for (let table = tables[this.#at]; table !== undefined; table = tables[++this.#at]) {
+    for (
+      let table = tables[this.#tableIndex];
+      table !== undefined;
+      table = tables[++this.#tableIndex]
+    ) {
       const last = this.#lastKey;
       const from = last ?? Buffer.of(0);
       let isCut = false;

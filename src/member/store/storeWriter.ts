@@ -64,16 +64,16 @@ export class StoreWriter {
   #seriesEndMs = Number.NEGATIVE_INFINITY;
   #pausedUntilMs = 0;
   /** Unwritten bytes when the last batch was taken. */
-  #lastBytes = 0;
-  #taken = 0;
-  #written = 0;
+  #unflushedBytesAtLastBatch = 0;
+  #startedBatchCount = 0;
+  #writtenBatchCount = 0;
   #lastFlushMs: number;
   /** The disk had no space for it. */
-  #waiting: EngineBatch | undefined;
+  #batchAwaitingSpace: EngineBatch | undefined;
   #isInProgress = false;
   readonly #log: LogPosition;
   /** A batch that waits until the log is durable up to `index`. */
-  #held: { readonly batch: EngineBatch; readonly index: number } | undefined;
+  #batchAwaitingLogSync: { readonly batch: EngineBatch; readonly index: number } | undefined;
 
   constructor(parts: {
     clock: Clock;
@@ -102,12 +102,12 @@ export class StoreWriter {
 
   /** Number of batches passed to the engine. */
   get taken(): number {
-    return this.#taken;
+    return this.#startedBatchCount;
   }
 
   /** Number of batches that the engine has completed. */
   get written(): number {
-    return this.#written;
+    return this.#writtenBatchCount;
   }
 
   /** Whether no batch is being written and the engine contains no partial change. */
@@ -117,18 +117,18 @@ export class StoreWriter {
 
   /** Number of the batch that the engine is writing, if any. */
   get batchInProgress(): number | undefined {
-    return this.#isInProgress ? this.#taken : undefined;
+    return this.#isInProgress ? this.#startedBatchCount : undefined;
   }
 
   /** The disk had no space for the last batch. */
   get isOutOfSpace(): boolean {
-    return this.#waiting !== undefined;
+    return this.#batchAwaitingSpace !== undefined;
   }
 
   /** Called once per turn and per tick. */
   turn(): void {
-    if (this.#waiting !== undefined) this.#tryAgain(this.#waiting);
-    if (this.#held !== undefined) this.#submitHeld();
+    if (this.#batchAwaitingSpace !== undefined) this.#tryAgain(this.#batchAwaitingSpace);
+    if (this.#batchAwaitingLogSync !== undefined) this.#submitHeld();
     // One batch at a time.
     if (this.#isBusy) return;
     const nowMs = this.#clock.nowMs();
@@ -140,9 +140,9 @@ export class StoreWriter {
     }
     const batch = this.#source.takeBatch();
     if (batch === undefined) return;
-    this.#taken++;
-    this.#lastBytes = this.#source.unflushedBytes;
-    this.#held = { batch, index: this.#log.appliedIndex };
+    this.#startedBatchCount++;
+    this.#unflushedBytesAtLastBatch = this.#source.unflushedBytes;
+    this.#batchAwaitingLogSync = { batch, index: this.#log.appliedIndex };
     this.#submitHeld();
   }
 
@@ -161,16 +161,18 @@ export class StoreWriter {
   }
 
   #submitHeld(): void {
-    const held = this.#held;
+    const held = this.#batchAwaitingLogSync;
     if (held === undefined || held.index > this.#log.durableIndex) return;
-    this.#held = undefined;
+    this.#batchAwaitingLogSync = undefined;
     this.#submit(held.batch, this.#clock.nowMs());
   }
 
   /** Not while later changes pile up behind the deletion. */
   #mayPause(nowMs: number): boolean {
     const { isAhead, unflushedBytes } = this.#source;
-    return isAhead && nowMs < this.#pausedUntilMs && unflushedBytes <= this.#lastBytes;
+    return (
+      isAhead && nowMs < this.#pausedUntilMs && unflushedBytes <= this.#unflushedBytesAtLastBatch
+    );
   }
 
   #tryAgain(batch: EngineBatch): void {
@@ -187,12 +189,12 @@ export class StoreWriter {
       this.#flushSec?.observe(tookMs / 1000);
       this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);
       if (error !== undefined && isOutOfSpace(error)) {
-        this.#waiting = batch;
+        this.#batchAwaitingSpace = batch;
         return;
       }
-      this.#waiting = undefined;
+      this.#batchAwaitingSpace = undefined;
       if (error === undefined) {
-        this.#written++;
+        this.#writtenBatchCount++;
         this.#source.batchWritten();
       }
       this.#onDone(error, batch);
@@ -200,6 +202,6 @@ export class StoreWriter {
   }
 
   get #isBusy(): boolean {
-    return this.#taken !== this.#written;
+    return this.#startedBatchCount !== this.#writtenBatchCount;
   }
 }

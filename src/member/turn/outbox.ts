@@ -14,8 +14,8 @@ export class Outbox {
   readonly #link: PeerLink;
   readonly #writers: Writers = new Map();
   readonly #longWriters: Writers = new Map();
-  readonly #lastBeats = new Map<MemberId, Message>();
-  readonly #wantSnapshot: (peer: MemberId) => void;
+  readonly #lastHeartbeats = new Map<MemberId, Message>();
+  readonly #requestSnapshot: (peer: MemberId) => void;
   #isEmpty = true;
 
   /**
@@ -24,12 +24,12 @@ export class Outbox {
    */
   constructor(link: PeerLink, wantSnapshot: (peer: MemberId) => void) {
     this.#link = link;
-    this.#wantSnapshot = wantSnapshot;
+    this.#requestSnapshot = wantSnapshot;
   }
 
   /** For each peer, the last heartbeat or answer to one. */
   get lastBeats(): readonly Message[] {
-    return [...this.#lastBeats.values()];
+    return [...this.#lastHeartbeats.values()];
   }
 
   add(messages: readonly Message[]): void {
@@ -38,11 +38,11 @@ export class Outbox {
     this.observer?.onMessages(messages);
     for (const message of messages) {
       if (message.kind === "snapshot") {
-        this.#wantSnapshot(message.to);
+        this.#requestSnapshot(message.to);
         continue;
       }
       const isBeat = message.kind === "heartbeat" || message.kind === "heartbeatReply";
-      if (isBeat) this.#lastBeats.set(message.to, message);
+      if (isBeat) this.#lastHeartbeats.set(message.to, message);
       const isLong = message.kind === "append" || message.kind === "forward";
       const writers =
         isLong && this.#link.sendLong !== undefined ? this.#longWriters : this.#writers;

@@ -58,7 +58,7 @@ interface Batch {
    * Whether the log of this member, as leader, contains the batch. It is then committed, or lost
    * when this member no longer leads.
    */
-  isKept: boolean;
+  isInLeaderLog: boolean;
 }
 
 /**
@@ -78,17 +78,17 @@ export class Pending {
   readonly #waitTicksMax: number;
   readonly #resendTicksMin: number;
   readonly #builder = new BatchBuilder();
-  #collected: ProposalCompletion[] = [];
+  #openBatchCompletions: ProposalCompletion[] = [];
   /** Complete batches of this turn that are not proposed yet. */
-  #sealed: Batch[] = [];
+  #sealedBatches: Batch[] = [];
   /** Proposed batches, in order of their sequence numbers. */
   readonly #waiting = new Map<number, Batch>();
   #sequence = 0;
   #bodyBytes = 0;
   #openBodyBytes = 0;
   /** Tick of the first command in the open batch. */
-  #openTick = 0;
-  #openMs = 0;
+  #batchOpenedAtTick = 0;
+  #batchOpenedAtMs = 0;
   #commands = 0;
   #tick = 0;
   #electionTick = Number.NEGATIVE_INFINITY;
@@ -137,14 +137,17 @@ export class Pending {
       completion.onRejected(errTooManyRequests);
       return;
     }
-    if (this.#collected.length > 0 && this.#builder.byteLength + body.length > batchBytesMax)
+    if (
+      this.#openBatchCompletions.length > 0 &&
+      this.#builder.byteLength + body.length > batchBytesMax
+    )
       this.#seal();
-    if (this.#collected.length === 0) {
-      this.#openTick = this.#tick;
-      this.#openMs = this.#times?.nowMs() ?? 0;
+    if (this.#openBatchCompletions.length === 0) {
+      this.#batchOpenedAtTick = this.#tick;
+      this.#batchOpenedAtMs = this.#times?.nowMs() ?? 0;
     }
     this.#builder.add(kind, body);
-    this.#collected.push(completion);
+    this.#openBatchCompletions.push(completion);
     this.#commands++;
     this.#bodyBytes += body.length;
     this.#openBodyBytes += body.length;
@@ -152,13 +155,13 @@ export class Pending {
 
   /** Whether some commands are not proposed yet. */
   get hasOpen(): boolean {
-    return this.#sealed.length > 0 || this.#collected.length > 0;
+    return this.#sealedBatches.length > 0 || this.#openBatchCompletions.length > 0;
   }
 
   /** Bytes of the commands that are not proposed yet. */
   get openBytes(): number {
     let bytes = this.#openBodyBytes;
-    for (const batch of this.#sealed) bytes += batch.bodyBytes;
+    for (const batch of this.#sealedBatches) bytes += batch.bodyBytes;
     return bytes;
   }
 
@@ -181,15 +184,18 @@ export class Pending {
    * @param sinceMs time since the start of the last round.
    */
   canPropose(sinceMs: number): boolean {
-    return this.#sealed.length > 0 || (this.#collected.length > 0 && this.#hasSpace(sinceMs));
+    return (
+      this.#sealedBatches.length > 0 ||
+      (this.#openBatchCompletions.length > 0 && this.#hasSpace(sinceMs))
+    );
   }
 
   /** Closes the open batch, unless too many are in progress, and proposes all closed batches. */
   proposeTurn(sinceMs = 0): void {
-    if (this.#collected.length > 0 && this.#hasSpace(sinceMs)) this.#seal();
-    if (this.#sealed.length === 0) return;
-    const batches = this.#sealed;
-    this.#sealed = [];
+    if (this.#openBatchCompletions.length > 0 && this.#hasSpace(sinceMs)) this.#seal();
+    if (this.#sealedBatches.length === 0) return;
+    const batches = this.#sealedBatches;
+    this.#sealedBatches = [];
     for (const batch of batches) this.#waiting.set(batch.sequence, batch);
     proposeInGroups(batches, this.#propose);
   }
@@ -229,7 +235,7 @@ export class Pending {
     batch.sequence = this.#sequence;
     batch.data = restampBatch(batch.data, batch.sequence);
     batch.sentTick = this.#tick;
-    this.#sealed.push(batch);
+    this.#sealedBatches.push(batch);
   }
 
   /**
@@ -271,15 +277,15 @@ export class Pending {
       if (this.#isLate(batch.createdTick)) {
         this.#waiting.delete(batch.sequence);
         this.#rejectLate(batch);
-      } else if (!batch.isKept && this.#tick - batch.sentTick >= batch.resendTicks) {
+      } else if (!batch.isInLeaderLog && this.#tick - batch.sentTick >= batch.resendTicks) {
         resend = true;
       }
     }
     // The timeout also applies to commands that wait for a free batch.
-    if (this.#collected.length > 0 && this.#isLate(this.#openTick))
+    if (this.#openBatchCompletions.length > 0 && this.#isLate(this.#batchOpenedAtTick))
       this.#rejectLate(this.#closeOpen());
     if (resend) {
-      const lost = [...this.#waiting.values()].filter(({ isKept }) => !isKept);
+      const lost = [...this.#waiting.values()].filter(({ isInLeaderLog }) => !isInLeaderLog);
       for (const batch of lost) batch.resendTicks *= 2;
       this.#proposeAgain(lost);
     }
@@ -287,10 +293,10 @@ export class Pending {
 
   /** Rejects all commands, including those not proposed yet. */
   rejectAll(error: EtcdError): void {
-    if (this.#collected.length > 0) this.#seal();
-    const batches = [...this.#waiting.values(), ...this.#sealed];
+    if (this.#openBatchCompletions.length > 0) this.#seal();
+    const batches = [...this.#waiting.values(), ...this.#sealedBatches];
     this.#waiting.clear();
-    this.#sealed = [];
+    this.#sealedBatches = [];
     this.#bodyBytes = 0;
     this.#commands = 0;
     for (const batch of batches) rejectAll(batch.completions, error);
@@ -303,13 +309,13 @@ export class Pending {
   }
 
   #seal(): void {
-    this.#sealed.push(this.#closeOpen());
+    this.#sealedBatches.push(this.#closeOpen());
   }
 
   #closeOpen(): Batch {
-    this.#onBatch?.(this.#collected.length);
+    this.#onBatch?.(this.#openBatchCompletions.length);
     this.#sequence++;
-    this.observer?.onBatch(this.#sequence, this.#collected.length);
+    this.observer?.onBatch(this.#sequence, this.#openBatchCompletions.length);
     const origin = {
       member: this.#self,
       incarnation: this.#incarnation,
@@ -318,15 +324,15 @@ export class Pending {
     const batch = {
       sequence: this.#sequence,
       data: this.#builder.finish(origin),
-      completions: this.#collected,
+      completions: this.#openBatchCompletions,
       bodyBytes: this.#openBodyBytes,
-      createdTick: this.#openTick,
-      createdMs: this.#openMs,
+      createdTick: this.#batchOpenedAtTick,
+      createdMs: this.#batchOpenedAtMs,
       sentTick: this.#tick,
       resendTicks: this.#resendTicksMin + Math.floor(this.#bodyBytes / forwardBytesPerTick),
-      isKept: false,
+      isInLeaderLog: false,
     };
-    this.#collected = [];
+    this.#openBatchCompletions = [];
     this.#openBodyBytes = 0;
     return batch;
   }
@@ -367,8 +373,8 @@ function proposeInGroups(batches: readonly Batch[], propose: ProposeBatches): vo
   let group: Batch[] = [];
   let bytes = 0;
   const proposeGroup = (): void => {
-    const isKept = propose(group.map(({ data }) => data));
-    for (const batch of group) batch.isKept = isKept;
+    const isInLeaderLog = propose(group.map(({ data }) => data));
+    for (const batch of group) batch.isInLeaderLog = isInLeaderLog;
   };
   for (const batch of batches) {
     const { length } = batch.data;

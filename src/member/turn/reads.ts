@@ -38,18 +38,18 @@ export class Reads {
   readonly #requestReadIndex: RequestReadIndex;
   readonly #waitTicksMax: number;
   readonly #retryTicks: number;
-  #collected: ReadCompletion[] = [];
+  #queuedReads: ReadCompletion[] = [];
   readonly #rounds = new Map<number, Round>();
   /** Confirmed reads that wait for the applied index, in order of confirmation. */
   #confirmed: Confirmed[] = [];
-  /** Reads that may be served now; those before `#dueFrom` have been served. */
-  #due: ReadCompletion[] = [];
-  #dueFrom = 0;
+  /** Reads that may be served now; those before `#nextReadyIndex` have been served. */
+  #readyReads: ReadCompletion[] = [];
+  #nextReadyIndex = 0;
   /**
    * Reads that have started and have more to do. Only the first continues in each turn, so that at
    * most one holds partial results.
    */
-  #long: ReadCompletion[] = [];
+  #longReads: ReadCompletion[] = [];
   #lastRequestId: number;
   #count = 0;
   #tick = 0;
@@ -76,12 +76,12 @@ export class Reads {
 
   /** Whether `serveDue` has something to do. */
   get hasDue(): boolean {
-    return this.#due.length > 0;
+    return this.#readyReads.length > 0;
   }
 
   /** Whether `serveLong` has something to do. */
   get hasLong(): boolean {
-    return this.#long.length > 0;
+    return this.#longReads.length > 0;
   }
 
   /** Rounds that were repeated because no response came in time. */
@@ -100,7 +100,7 @@ export class Reads {
       return;
     }
     this.#count++;
-    this.#collected.push(completion);
+    this.#queuedReads.push(completion);
   }
 
   /** Adds a read that has already started and needs no quorum round. */
@@ -110,14 +110,14 @@ export class Reads {
       return;
     }
     this.#count++;
-    this.#long.push(completion);
+    this.#longReads.push(completion);
   }
 
   /** Starts one round for all reads requested since the last turn. */
   startRound(): void {
-    if (this.#collected.length === 0) return;
-    const completions = this.#collected;
-    this.#collected = [];
+    if (this.#queuedReads.length === 0) return;
+    const completions = this.#queuedReads;
+    this.#queuedReads = [];
     this.#sendRequest({ completions, createdTick: this.#tick, requestedTick: this.#tick });
   }
 
@@ -162,10 +162,10 @@ export class Reads {
 
   /** Continues the reads that take several steps, one after the other. */
   *serveLong(): Task {
-    for (let read = this.#long[0]; read !== undefined; read = this.#long[0]) {
+    for (let read = this.#longReads[0]; read !== undefined; read = this.#longReads[0]) {
       serve(read);
       if (read.hasMore !== true) {
-        this.#long.shift();
+        this.#longReads.shift();
         this.#count--;
       }
       if (this.hasLong) yield;
@@ -204,8 +204,8 @@ export class Reads {
    * at the moment.
    */
   rejectUnconfirmed(error: EtcdError): void {
-    const rejected = this.#collected.filter(failsWithoutLeader);
-    this.#collected = this.#collected.filter((read) => !failsWithoutLeader(read));
+    const rejected = this.#queuedReads.filter(failsWithoutLeader);
+    this.#queuedReads = this.#queuedReads.filter((read) => !failsWithoutLeader(read));
     for (const [id, round] of [...this.#rounds]) {
       for (const read of round.completions) if (failsWithoutLeader(read)) rejected.push(read);
       const completions = round.completions.filter((read) => !failsWithoutLeader(read));
@@ -217,32 +217,32 @@ export class Reads {
 
   rejectAll(error: EtcdError = errLeaderChanged): void {
     const waiting = [
-      this.#collected,
+      this.#queuedReads,
       ...[...this.#rounds.values()].map((round) => round.completions),
       ...this.#confirmed.map((read) => read.completions),
-      this.#due.slice(this.#dueFrom),
-      this.#long,
+      this.#readyReads.slice(this.#nextReadyIndex),
+      this.#longReads,
     ];
-    this.#collected = [];
+    this.#queuedReads = [];
     this.#rounds.clear();
     this.#confirmed = [];
-    this.#due = [];
-    this.#dueFrom = 0;
-    this.#long = [];
+    this.#readyReads = [];
+    this.#nextReadyIndex = 0;
+    this.#longReads = [];
     for (const completions of waiting) this.#reject(completions, error);
   }
 
   #serveShort(hasTime: () => boolean): void {
-    if (this.#due.length === 0) return;
+    if (this.#readyReads.length === 0) return;
     do {
-      const read = this.#due[this.#dueFrom++];
+      const read = this.#readyReads[this.#nextReadyIndex++];
       if (read !== undefined) serve(read);
-      if (read?.hasMore === true) this.#long.push(read);
+      if (read?.hasMore === true) this.#longReads.push(read);
       else this.#count--;
-    } while (this.#dueFrom < this.#due.length && hasTime());
-    if (this.#dueFrom < this.#due.length) return;
-    this.#due = [];
-    this.#dueFrom = 0;
+    } while (this.#nextReadyIndex < this.#readyReads.length && hasTime());
+    if (this.#nextReadyIndex < this.#readyReads.length) return;
+    this.#readyReads = [];
+    this.#nextReadyIndex = 0;
   }
 
   #isLate({ createdTick }: { readonly createdTick: number }): boolean {
@@ -269,7 +269,7 @@ export class Reads {
 
   // Push one by one, since a round may contain more reads than a call can have arguments.
   #makeDue(completions: readonly ReadCompletion[]): void {
-    for (const completion of completions) this.#due.push(completion);
+    for (const completion of completions) this.#readyReads.push(completion);
   }
 
   #reject(completions: readonly ReadCompletion[], error: EtcdError): void {

@@ -20,7 +20,7 @@ export class WriteSeries {
   #commitDueMs = Number.POSITIVE_INFINITY;
   #roundDueMs = 0;
   #steadyRounds = 0;
-  #broadcastRounds = 0;
+  #broadcastRoundsLeft = 0;
   isDeferring = false;
   readonly #raft: Raft;
   readonly #deferMs: number;
@@ -52,8 +52,8 @@ export class WriteSeries {
     if (!this.isDeferring || !raft.isCommitting) this.#commitDueMs = Number.POSITIVE_INFINITY;
     if (!this.isDeferring && raft.role === "leader" && (isBurst || this.isSteady))
       this.#setDeferring(true);
-    if (this.#broadcastRounds > 0 && !isBurst) {
-      this.#broadcastRounds--;
+    if (this.#broadcastRoundsLeft > 0 && !isBurst) {
+      this.#broadcastRoundsLeft--;
       return true;
     }
     this.#commitDueMs = Math.min(this.#commitDueMs, nowMs + deferMs);
@@ -70,7 +70,7 @@ export class WriteSeries {
   expire(nowMs: number): void {
     if (nowMs >= this.#commitDueMs && this.#raft.isCommitting) {
       this.#commitDueMs = Number.POSITIVE_INFINITY;
-      this.#broadcastRounds = broadcastRoundsMax;
+      this.#broadcastRoundsLeft = broadcastRoundsMax;
       this.#raft.releaseDeferred();
     }
     if (nowMs >= this.#roundDueMs) this.#setDeferring(false);

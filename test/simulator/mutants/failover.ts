@@ -108,7 +108,7 @@ export const failoverMutants: readonly Mutant[] = [
     name: "a follower's stalled writes are ignored",
     trap: "own",
     file: "src/member/leadership/transferRules.ts",
-    find: "this.#reportedTicks > 0 ? 0 : timing.electionTicks",
+    find: "this.#stallReportTicksLeft > 0 ? 0 : timing.electionTicks",
     replace: "timing.electionTicks",
     focus: onlyScenario("leaderCannotReceiveLargeFrames"),
   },

@@ -42,12 +42,12 @@ const state: readonly Mutant[] = [
       this.#flushSec?.observe(tookMs / 1000);
       this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);
       if (error !== undefined && isOutOfSpace(error)) {
-        this.#waiting = batch;
+        this.#batchAwaitingSpace = batch;
         return;
       }
-      this.#waiting = undefined;
+      this.#batchAwaitingSpace = undefined;
       if (error === undefined) {
-        this.#written++;
+        this.#writtenBatchCount++;
         this.#source.batchWritten();
 `,
     replace: `    this.#source.batchWritten();
@@ -57,12 +57,12 @@ const state: readonly Mutant[] = [
       this.#flushSec?.observe(tookMs / 1000);
       this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);
       if (error !== undefined && isOutOfSpace(error)) {
-        this.#waiting = batch;
+        this.#batchAwaitingSpace = batch;
         return;
       }
-      this.#waiting = undefined;
+      this.#batchAwaitingSpace = undefined;
       if (error === undefined) {
-        this.#written++;
+        this.#writtenBatchCount++;
 `,
     focus: coldReads,
   },
