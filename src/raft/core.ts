@@ -40,13 +40,13 @@ export interface LeaderState {
   /** Last durable index of each member, the leader's own included. */
   readonly acked: Map<MemberId, LogIndex>;
   /** Newest read round that each member acknowledged. */
-  readonly readAcked: Map<MemberId, number>;
+  readonly ackedReadRounds: Map<MemberId, number>;
   /** The barrier of this term. Until it is committed, `commit` may lag behind the cluster's. */
   readonly barrierIndex: LogIndex;
   /** Index that must be committed before the next change of membership. */
   membershipIndex: LogIndex;
   /** Some peers may no longer be members. */
-  peersLeaving: boolean;
+  mayHaveRemovedPeers: boolean;
   uncommittedBytes: number;
   /** There may be something to send: new entries, a new commit index, an open window. */
   appendsDue: boolean;
@@ -89,7 +89,7 @@ export class Core {
   /** While set, this member grants no vote and does not campaign. */
   repair: RepairFloor | undefined;
   /** `repair` was set or raised since the last Ready. */
-  isFloorUnsaved = false;
+  isRepairFloorUnsaved = false;
   /** Follower: highest index acknowledged to the present leader. */
   acceptedIndex = LogIndex(0);
   /** Highest index that this member can have acknowledged in this term, even before a restart. */

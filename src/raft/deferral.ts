@@ -41,8 +41,8 @@ const hasClients = (core: Core, peer: Progress): boolean =>
 
 /** A leader defers only if it is itself part of the quorum, and expects to remain so. */
 function mayDefer(core: Core, leadership: LeaderState): boolean {
-  const { isDeferring, transferee, peersLeaving } = leadership;
-  if (!isDeferring || peersLeaving || transferee !== noMember) return false;
+  const { isDeferring, transferee, mayHaveRemovedPeers } = leadership;
+  if (!isDeferring || mayHaveRemovedPeers || transferee !== noMember) return false;
   const { voters, outgoing } = core.membership;
   return outgoing.length === 0 && voters.includes(core.id) && !core.durability.isSlow(core.now);
 }
@@ -62,4 +62,4 @@ function isInQuorum(core: Core, { peers }: LeaderState, peer: Progress): boolean
 }
 
 const precedes = (a: Progress, b: Progress): boolean =>
-  a.match === b.match ? a.matchOrder < b.matchOrder : a.match > b.match;
+  a.match === b.match ? a.lastAckOrder < b.lastAckOrder : a.match > b.match;

@@ -24,12 +24,12 @@ export function becomeLeader(core: Core): void {
   core.leadership = {
     peers: new Map(),
     acked: new Map([[core.id, core.durability.index]]),
-    readAcked: new Map(),
+    ackedReadRounds: new Map(),
     barrierIndex,
     // Entries of earlier leaders may hold a change of membership; the barrier comes after them.
     membershipIndex: barrierIndex,
     uncommittedBytes: 0,
-    peersLeaving: false,
+    mayHaveRemovedPeers: false,
     appendsDue: true,
     heartbeatDue: false,
     isDeferring: false,
@@ -57,14 +57,14 @@ function addPeers(core: Core, leadership: LeaderState, { next }: { next: LogInde
 
 /** Keep replicating to a removed member until its removal commits, so that it learns of it. */
 export function dropPeers(core: Core, leadership: LeaderState): void {
-  if (!leadership.peersLeaving || core.log.commit < leadership.membershipIndex) return;
-  leadership.peersLeaving = false;
+  if (!leadership.mayHaveRemovedPeers || core.log.commit < leadership.membershipIndex) return;
+  leadership.mayHaveRemovedPeers = false;
   const members = everyMember(core.membership);
   for (const id of leadership.peers.keys()) {
     if (members.includes(id)) continue;
     leadership.peers.delete(id);
     leadership.acked.delete(id);
-    leadership.readAcked.delete(id);
+    leadership.ackedReadRounds.delete(id);
   }
 }
 
@@ -113,7 +113,7 @@ export function appendChange(core: Core, leadership: LeaderState, data: Uint8Arr
   leadership.membershipIndex = entry.index;
   core.configurations.append(entry);
   addPeers(core, leadership, { next: entry.index });
-  leadership.peersLeaving = true;
+  leadership.mayHaveRemovedPeers = true;
   leadership.appendsDue = true;
   abandonTransferTo(leadership, (id) => !core.membership.voters.includes(id));
 }
@@ -266,7 +266,7 @@ function onAccepted(core: Core, leadership: LeaderState, peer: Progress, index: 
   const isNew = peer.accepted(index, log.first);
   if (isNew) {
     leadership.acked.set(peer.id, index);
-    peer.matchOrder = ++leadership.matchCount;
+    peer.lastAckOrder = ++leadership.matchCount;
     if (index > log.commit) advanceCommit(core, leadership);
     continueTransfer(core, leadership, peer);
   }

@@ -14,11 +14,11 @@ import type { Entry, LogReader, SnapshotMeta } from "./types.ts";
 export class EntryLog {
   readonly #reader: LogReader;
   #tail: Entry[] = [];
-  #tailFirst: number;
+  #firstTailIndex: number;
   /** Accepted from a leader, not yet handed over. It replaces everything in the reader. */
   pendingSnapshot: SnapshotMeta | undefined;
   /** Last tail index in the present Ready; tailFirst - 1 for none. */
-  #readyLast: number;
+  #lastIndexInReady: number;
   #snapshotReady = false;
   last: LogIndex;
   commit: LogIndex;
@@ -29,8 +29,8 @@ export class EntryLog {
   constructor(reader: LogReader, { commit, applied }: { commit: LogIndex; applied: LogIndex }) {
     this.#reader = reader;
     this.last = reader.lastIndex();
-    this.#tailFirst = this.last + 1;
-    this.#readyLast = this.#tailFirst - 1;
+    this.#firstTailIndex = this.last + 1;
+    this.#lastIndexInReady = this.#firstTailIndex - 1;
     // Applied entries and snapshots were committed, even if the commit index on disk is older. If
     // it lies beyond the log, whose end was lost, a leader will send it again.
     const known = Math.max(commit, applied, reader.firstIndex() - 1);
@@ -57,7 +57,7 @@ export class EntryLog {
 
   /** Term of an index in [first - 1, last]; undefined outside. */
   term(index: LogIndex): Term | undefined {
-    if (index >= this.#tailFirst) return this.#tail[index - this.#tailFirst]?.term;
+    if (index >= this.#firstTailIndex) return this.#tail[index - this.#firstTailIndex]?.term;
     if (this.pendingSnapshot)
       return index === this.pendingSnapshot.index ? this.pendingSnapshot.term : undefined;
     return this.#reader.term(index);
@@ -91,8 +91,8 @@ export class EntryLog {
   entries(range: { from: LogIndex; to: LogIndex; bytesMax: number }): readonly Entry[] {
     const { from, to, bytesMax } = range;
     if (from >= to) return [];
-    if (from >= this.#tailFirst) return this.#tailEntries(range);
-    const stableTo = LogIndex(Math.min(to, this.#tailFirst));
+    if (from >= this.#firstTailIndex) return this.#tailEntries(range);
+    const stableTo = LogIndex(Math.min(to, this.#firstTailIndex));
     const stable = this.#reader.entries({ from, to: stableTo, bytesMax });
     if (stable.length < stableTo - from || to === stableTo) return stable;
     const bytesLeft = bytesMax - dataBytes(stable);
@@ -110,8 +110,8 @@ export class EntryLog {
     to: LogIndex;
     bytesMax: number;
   }): Entry[] {
-    const start = from - this.#tailFirst;
-    const end = to - this.#tailFirst;
+    const start = from - this.#firstTailIndex;
+    const end = to - this.#firstTailIndex;
     let bytes = 0;
     for (let i = start; i < end; i++) {
       bytes += this.#tail[i]?.data.length ?? 0;
@@ -134,16 +134,16 @@ export class EntryLog {
     const first = entries[0]?.index ?? assertNever();
     assert(first > this.commit, "a committed entry never changes");
     assert(first <= this.last + 1, "the log has no gaps");
-    const keep = first - this.#tailFirst;
+    const keep = first - this.#firstTailIndex;
     if (keep >= 0) {
       this.#tail.length = keep;
       for (const entry of entries) this.#tail.push(entry);
     } else {
       this.#tail = entries.slice();
-      this.#tailFirst = first;
+      this.#firstTailIndex = first;
     }
     this.last = LogIndex(first + entries.length - 1);
-    this.#readyLast = Math.min(this.#readyLast, first - 1);
+    this.#lastIndexInReady = Math.min(this.#lastIndexInReady, first - 1);
   }
 
   /** Replaces the whole log with this snapshot. */
@@ -152,8 +152,8 @@ export class EntryLog {
     this.pendingSnapshot = meta;
     this.#snapshotReady = false;
     this.#tail = [];
-    this.#tailFirst = meta.index + 1;
-    this.#readyLast = meta.index;
+    this.#firstTailIndex = meta.index + 1;
+    this.#lastIndexInReady = meta.index;
     this.last = meta.index;
     this.commit = meta.index;
     this.applying = meta.index;
@@ -169,7 +169,7 @@ export class EntryLog {
 
   /** The tail and the snapshot for a Ready; both stay here until `handedOver`. */
   handOver(): { readonly entries: readonly Entry[]; readonly snapshot: SnapshotMeta | undefined } {
-    this.#readyLast = this.last;
+    this.#lastIndexInReady = this.last;
     this.#snapshotReady = this.pendingSnapshot !== undefined;
     return {
       entries: this.#tail.length === 0 ? noEntries : this.#tail.slice(),
@@ -183,11 +183,11 @@ export class EntryLog {
   handedOver(): void {
     if (this.#snapshotReady) this.pendingSnapshot = undefined;
     this.#snapshotReady = false;
-    const count = this.#readyLast - this.#tailFirst + 1;
+    const count = this.#lastIndexInReady - this.#firstTailIndex + 1;
     if (count <= 0) return;
     if (count === this.#tail.length) this.#tail = [];
     else this.#tail.splice(0, count);
-    this.#tailFirst += count;
+    this.#firstTailIndex += count;
   }
 
   /** Next committed entries up to `last`, for the caller to apply. */

@@ -13,13 +13,13 @@ export function detectRollback(core: Core, commit: LogIndex): void {
   const floor = { index: commit, term: core.term };
   core.acceptedIndexMax = commit;
   core.repair = higherFloor(core.repair ?? floor, floor);
-  core.isFloorUnsaved = true;
+  core.isRepairFloorUnsaved = true;
 }
 
 /** @returns a new floor once, when the log has to store it. */
 export function takeUnsavedFloor(core: Core): RepairFloor | undefined {
-  if (!core.isFloorUnsaved) return undefined;
-  core.isFloorUnsaved = false;
+  if (!core.isRepairFloorUnsaved) return undefined;
+  core.isRepairFloorUnsaved = false;
   return core.repair;
 }
 

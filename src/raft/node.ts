@@ -302,7 +302,7 @@ export class RaftNode {
     const { log, leadership, rounds } = core;
     if (!core.outbox.empty || log.hasTail || log.pendingSnapshot !== undefined) return true;
     if (log.commit > log.applying && this.#applicableLast() > log.applying) return true;
-    if (this.#hardStateDue() || core.isFloorUnsaved) return true;
+    if (this.#hardStateDue() || core.isRepairFloorUnsaved) return true;
     if (core.repair !== undefined && isRepaired(core)) return true;
     if (leadership === undefined) return false;
     if (leadership.appendsDue || leadership.heartbeatDue) return true;

@@ -47,7 +47,7 @@ export class Progress {
   /** Tick at which the peer last showed that it serves clients. */
   lastClientTick = Number.NEGATIVE_INFINITY;
   /** The leader's `matchCount` when `match` was last raised. */
-  matchOrder = 0;
+  lastAckOrder = 0;
 
   constructor(id: MemberId, { next, bounds }: { next: LogIndex; bounds: WindowBounds }) {
     this.id = id;

@@ -58,15 +58,15 @@ export function confirmReads(
   leadership: LeaderState,
   { from, readId }: { from: MemberId; readId: number },
 ): void {
-  const before = leadership.readAcked.get(from) ?? 0;
+  const before = leadership.ackedReadRounds.get(from) ?? 0;
   if (readId <= before || readId > core.rounds.lastId) return;
-  leadership.readAcked.set(from, readId);
+  leadership.ackedReadRounds.set(from, readId);
   if (core.rounds.waiting) settle(core, leadership);
 }
 
 function settle(core: Core, leadership: LeaderState): void {
-  leadership.readAcked.set(core.id, core.rounds.lastId);
-  const confirmed = jointNumber(leadership.readAcked, core.membership);
+  leadership.ackedReadRounds.set(core.id, core.rounds.lastId);
+  const confirmed = jointNumber(leadership.ackedReadRounds, core.membership);
   for (const round of core.rounds.confirm(confirmed)) {
     leadership.leaseTick = Math.max(leadership.leaseTick, round.sentTick);
     respond(core, round.requests, round.index);

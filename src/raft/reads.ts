@@ -18,13 +18,13 @@ export interface ReadRound {
 
 /** The leader's side: requests gather until the turn ends, then wait in a round. */
 export class ReadRounds {
-  #gathered: ReadRequest[] = [];
+  #queuedRequests: ReadRequest[] = [];
   #rounds: ReadRound[] = [];
   #lastId = 0;
   #count = 0;
 
   get hasGathered(): boolean {
-    return this.#gathered.length > 0;
+    return this.#queuedRequests.length > 0;
   }
 
   get waiting(): boolean {
@@ -39,15 +39,15 @@ export class ReadRounds {
   /** @returns false when `readsPendingMax` are waiting already. */
   gather(request: ReadRequest): boolean {
     if (this.#count >= readsPendingMax) return false;
-    this.#gathered.push(request);
+    this.#queuedRequests.push(request);
     this.#count++;
     return true;
   }
 
   /** Takes the gathered requests if they need no round (lease, or a cluster of one). */
   takeGathered(): readonly ReadRequest[] {
-    const requests = this.#gathered;
-    this.#gathered = [];
+    const requests = this.#queuedRequests;
+    this.#queuedRequests = [];
     this.#count -= requests.length;
     return requests;
   }
@@ -55,8 +55,8 @@ export class ReadRounds {
   /** @returns the id to send with the heartbeats of this turn. */
   open({ index, tick }: { index: LogIndex; tick: number }): number {
     this.#lastId++;
-    const requests = this.#gathered;
-    this.#gathered = [];
+    const requests = this.#queuedRequests;
+    this.#queuedRequests = [];
     this.#rounds.push({ id: this.#lastId, index, sentTick: tick, requests });
     return this.#lastId;
   }
@@ -77,9 +77,9 @@ export class ReadRounds {
    * @returns all waiting requests.
    */
   abandon(): readonly ReadRequest[] {
-    const requests = [...this.#rounds.flatMap((round) => round.requests), ...this.#gathered];
+    const requests = [...this.#rounds.flatMap((round) => round.requests), ...this.#queuedRequests];
     this.#rounds = [];
-    this.#gathered = [];
+    this.#queuedRequests = [];
     this.#count = 0;
     return requests;
   }

@@ -277,8 +277,8 @@ const reads: readonly Mutant[] = [
     name: "a reply to an earlier read round confirms a later one",
     trap: freshReads,
     file: "src/raft/readIndex.ts",
-    find: `  leadership.readAcked.set(from, readId);`,
-    replace: `  leadership.readAcked.set(from, core.rounds.lastId);`,
+    find: `  leadership.ackedReadRounds.set(from, readId);`,
+    replace: `  leadership.ackedReadRounds.set(from, core.rounds.lastId);`,
     focus: readsAtOldLeader,
   },
   {
