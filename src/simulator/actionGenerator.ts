@@ -19,7 +19,7 @@ export class ActionGenerator {
   readonly keys: readonly string[];
   readonly #random: Prng;
   readonly #config: LoadConfig;
-  readonly #clearOneIn: number;
+  readonly #clearAllOdds: number;
   readonly #history: History;
   readonly #observations = new Map<string, Observation>();
   #lastValue = 0;
@@ -28,7 +28,7 @@ export class ActionGenerator {
   constructor(random: Prng, { load: config, features }: SeedConfig, history: History) {
     this.#random = random;
     this.#config = config;
-    this.#clearOneIn = features.clear;
+    this.#clearAllOdds = features.clear;
     this.#history = history;
     this.keys = Array.from({ length: config.keys }, (_, i) => `${keysFrom}${i}`);
   }
@@ -44,7 +44,8 @@ export class ActionGenerator {
     const kind = random.integer(100);
     const key = this.#key();
     if (kind < 10) return { kind: "delete", key };
-    if (kind < 12 || random.oneIn(this.#clearOneIn)) return { kind: "clear", value: this.#value() };
+    if (kind < 12 || random.oneIn(this.#clearAllOdds))
+      return { kind: "clear", value: this.#value() };
     if (kind < 20) return this.#pair();
     if (kind < 36)
       return { kind: "swap", key, guard: this.#guard(client, key), value: this.#value() };

@@ -53,9 +53,9 @@ export class SimDisk {
   #backend: MemoryBackend;
   #isStoreLost = false;
   /** When the last save so far will be durable. */
-  #syncedUs = 0;
+  #lastSyncEndsAtUs = 0;
   /** When the store will have done the slowest of what it was given. */
-  #storedUs = 0;
+  #storeIdleAtUs = 0;
   /** Everything takes this many times longer. */
   slowness = 1;
   #extraSyncUs = 0;
@@ -70,7 +70,7 @@ export class SimDisk {
 
   /** When log and store will have done what they were given so far. */
   get idleUs(): number {
-    return Math.max(this.#syncedUs, this.#storedUs);
+    return Math.max(this.#lastSyncEndsAtUs, this.#storeIdleAtUs);
   }
 
   /** Rows of keys that the store holds. */
@@ -99,8 +99,8 @@ export class SimDisk {
   /** @returns what survived of unfinished writes. @throws {LogFault} when the log is not trusted. */
   crash(): string {
     const { durable, onDurable } = this.#parts;
-    this.#syncedUs = 0;
-    this.#storedUs = 0;
+    this.#lastSyncEndsAtUs = 0;
+    this.#storeIdleAtUs = 0;
     const survived = this.#store.crash();
     this.#backend = this.#backend.afterCrash(this.#store.log.base());
     durable.reload(this.#store.log);
@@ -167,7 +167,7 @@ export class SimDisk {
     return new MemoryBackend({
       defer: (run) => {
         const us = this.#delayUs(this.#config.storeUsMax);
-        this.#storedUs = Math.max(this.#storedUs, queue.nowUs + us);
+        this.#storeIdleAtUs = Math.max(this.#storeIdleAtUs, queue.nowUs + us);
         later(us, run);
       },
     });
@@ -180,7 +180,7 @@ export class SimDisk {
 
   /** No further sync of the log completes during the next `us`. */
   hang(us: number): void {
-    this.#syncedUs = Math.max(this.#syncedUs, this.#parts.queue.nowUs + us);
+    this.#lastSyncEndsAtUs = Math.max(this.#lastSyncEndsAtUs, this.#parts.queue.nowUs + us);
   }
 
   heal(): void {
@@ -205,11 +205,11 @@ export class SimDisk {
   /** Saves become durable in order. */
   #syncDelayUs(): number {
     const { nowUs } = this.#parts.queue;
-    this.#syncedUs = Math.max(
-      this.#syncedUs,
+    this.#lastSyncEndsAtUs = Math.max(
+      this.#lastSyncEndsAtUs,
       nowUs + this.#extraSyncUs + this.#delayUs(this.#config.syncUsMax),
     );
-    return this.#syncedUs - nowUs;
+    return this.#lastSyncEndsAtUs - nowUs;
   }
 
   #delayUs(usMax: number): number {

@@ -13,11 +13,11 @@ export class DurableRecord {
   /** Held and acknowledged once, then lost by damage: a leader may still count on it, and be right. */
   #lost = new Map<number, Term>();
   #hardState: HardState = { term: Term(0), vote: noMember, commit: LogIndex(0) };
-  #forgotten: RepairFloor | undefined;
+  #rolledBackPosition: RepairFloor | undefined;
 
   /** The end of the log before a rollback, until the log or its repair floor covers it again. */
   get forgotten(): RepairFloor | undefined {
-    return this.#forgotten;
+    return this.#rolledBackPosition;
   }
 
   get end(): RepairFloor {
@@ -68,15 +68,15 @@ export class DurableRecord {
   onRollback(): void {
     this.onDamage();
     this.wasRolledBack = true;
-    this.#forgotten = this.end;
+    this.#rolledBackPosition = this.end;
   }
 
   #checkRecovered(floor: RepairFloor | undefined): void {
-    const lost = this.#forgotten;
+    const lost = this.#rolledBackPosition;
     if (lost === undefined) return;
     const covers = ({ index, term }: RepairFloor): boolean =>
       term > lost.term || (term === lost.term && index >= lost.index);
-    if (covers(floor ?? this.end)) this.#forgotten = undefined;
+    if (covers(floor ?? this.end)) this.#rolledBackPosition = undefined;
   }
 
   /** The disk is about to lose some of what it holds. */

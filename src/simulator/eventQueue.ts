@@ -31,7 +31,7 @@ export class EventQueue {
   #number = 0;
   #steps = 0;
   /** Steps when the present instant began. */
-  #instantFrom = 0;
+  #stepsAtLastTimeChange = 0;
 
   /** Whole microseconds since the start. */
   get nowUs(): number {
@@ -69,10 +69,10 @@ export class EventQueue {
   /** Separate from the loop, whose exit would deoptimize this code. */
   #runEvent({ atUs, number, run, owner, epoch }: Event): void {
     this.#dropFirst();
-    if (atUs > this.#nowUs) this.#instantFrom = this.#steps;
+    if (atUs > this.#nowUs) this.#stepsAtLastTimeChange = this.#steps;
     this.#nowUs = atUs;
     this.#steps++;
-    if (this.#steps - this.#instantFrom > instantStepsMax) {
+    if (this.#steps - this.#stepsAtLastTimeChange > instantStepsMax) {
       throw new Violation("progress", `event ${number}: virtual time does not advance`);
     }
     if (owner === undefined) run();

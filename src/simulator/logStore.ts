@@ -85,7 +85,7 @@ export class SegmentStore implements LogStore {
   #disk = new FaultyDisk();
   #log: DiskRaftLog;
   /** Syncs of the disk that have a time. */
-  #timed = 0;
+  #scheduledSyncCount = 0;
 
   constructor(parts: LogStoreParts, sync: "inline" | "pooled") {
     this.#parts = parts;
@@ -98,10 +98,10 @@ export class SegmentStore implements LogStore {
   }
 
   afterSave(): void {
-    while (this.#timed < this.#disk.syncs.length) {
-      this.#timed++;
+    while (this.#scheduledSyncCount < this.#disk.syncs.length) {
+      this.#scheduledSyncCount++;
       this.#parts.whenSynced(() => {
-        this.#timed--;
+        this.#scheduledSyncCount--;
         this.#disk.completeSync();
         this.afterSave();
       });
@@ -152,7 +152,7 @@ export class SegmentStore implements LogStore {
   }
 
   #reopen(): void {
-    this.#timed = 0;
+    this.#scheduledSyncCount = 0;
     this.#log = this.#open({ mayCreate: false });
   }
 

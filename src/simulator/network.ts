@@ -31,7 +31,7 @@ export interface NetworkParts {
 interface Link {
   isPartitioned: boolean;
   /** Every frame takes so much longer; still in order. */
-  slowUs: number;
+  extraDelayUs: number;
   /** Larger frames are lost. */
   frameBytesMax: number;
   inFlight: number;
@@ -62,7 +62,7 @@ export class Network {
             to,
             {
               isPartitioned: false,
-              slowUs: 0,
+              extraDelayUs: 0,
               frameBytesMax: Infinity,
               inFlight: 0,
               lastArrivalUs: 0,
@@ -103,7 +103,7 @@ export class Network {
   /** Frames from `from` to `to` stay in flight for `us` more, as on a connection that stalls. */
   slow(from: MemberId, to: MemberId, us: number): void {
     const link = this.#links.get(from)?.get(to);
-    if (link !== undefined) link.slowUs = us;
+    if (link !== undefined) link.extraDelayUs = us;
   }
 
   /** Frames sent during the next `us` arrive after that time. */
@@ -126,7 +126,7 @@ export class Network {
     for (const links of this.#links.values()) {
       for (const link of links.values()) {
         link.isPartitioned = false;
-        link.slowUs = 0;
+        link.extraDelayUs = 0;
         link.frameBytesMax = Infinity;
       }
     }
@@ -180,7 +180,8 @@ export class Network {
   #transmit(from: MemberId, to: MemberId, link: Link, bytes: Uint8Array): void {
     const { queue, random, sites, trace, deliver } = this.#parts;
     const { delayUsMin, delayUsMax, reorder } = this.#config;
-    let atUs = queue.nowUs + link.slowUs + delayUsMin + random.integer(delayUsMax - delayUsMin);
+    let atUs =
+      queue.nowUs + link.extraDelayUs + delayUsMin + random.integer(delayUsMax - delayUsMin);
     if (random.oneIn(reorder)) {
       sites.count("network.reorder");
       atUs += random.integer(4 * delayUsMax);

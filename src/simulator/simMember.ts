@@ -64,7 +64,7 @@ interface Incarnation {
   readonly turn: () => void;
   turnDue: boolean;
   /** When the requested turn is due; infinite without a request. */
-  timerUs: number;
+  nextTurnAtUs: number;
   readonly hub: WatchHub;
 }
 
@@ -175,7 +175,7 @@ export class SimMember implements EventOwner {
       log,
       turn,
       turnDue: false,
-      timerUs: Number.POSITIVE_INFINITY,
+      nextTurnAtUs: Number.POSITIVE_INFINITY,
       hub: member.internals.hub,
     };
     this.#incarnation = incarnation;
@@ -396,11 +396,11 @@ export class SimMember implements EventOwner {
     const incarnation = this.#incarnation;
     const delayUs = this.clock.trueUs(Math.max(1, ms) * 1_000);
     const dueUs = this.#world.queue.nowUs + delayUs;
-    if (incarnation === undefined || dueUs > incarnation.timerUs - 1_000) return;
-    incarnation.timerUs = dueUs;
+    if (incarnation === undefined || dueUs > incarnation.nextTurnAtUs - 1_000) return;
+    incarnation.nextTurnAtUs = dueUs;
     this.later(delayUs, () => {
-      if (incarnation.timerUs !== dueUs) return;
-      incarnation.timerUs = Number.POSITIVE_INFINITY;
+      if (incarnation.nextTurnAtUs !== dueUs) return;
+      incarnation.nextTurnAtUs = Number.POSITIVE_INFINITY;
       this.#world.sites.count("timer.fired");
       this.#requestTurn();
     });

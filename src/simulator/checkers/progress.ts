@@ -18,8 +18,8 @@ const leasesEndUs = 30_000_000;
 export function checkProgress(cluster: SimCluster): void {
   const { workload, members, watchClients } = cluster;
   // What a slow disk was given before it healed still takes its time.
-  const slowUs = Math.max(...members.map(({ disk }) => disk.idleUs - cluster.queue.nowUs), 0);
-  cluster.run(slowUs + cluster.config.load.afterUs);
+  const extraDelayUs = Math.max(...members.map(({ disk }) => disk.idleUs - cluster.queue.nowUs), 0);
+  cluster.run(extraDelayUs + cluster.config.load.afterUs);
   workload.end();
   for (const client of watchClients) client.settle();
   for (const client of cluster.leaseClients) client.end();

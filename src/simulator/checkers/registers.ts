@@ -47,7 +47,7 @@ class Search {
   readonly #seen = new Set<string>();
   #stack: Prefix[] = [];
   /** The furthest that any order came, for the message. */
-  #lowMax = 0;
+  #longestPrefixLength = 0;
 
   constructor(calls: readonly RegisterCall[]) {
     const sorted = [...calls].sort((a, b) => a.callUs - b.callUs || a.op.id - b.op.id);
@@ -67,10 +67,10 @@ class Search {
     this.#push({ low: 0, ahead: [], indeterminate: 0n, value: undefined });
     for (let steps = 0; ; steps++) {
       const prefix = this.#stack.pop();
-      if (prefix === undefined) return this.#completed[this.#lowMax];
+      if (prefix === undefined) return this.#completed[this.#longestPrefixLength];
       if (prefix.low === this.#completed.length) return undefined;
       if (steps > searchStepsMax) return "undecided";
-      this.#lowMax = Math.max(this.#lowMax, prefix.low);
+      this.#longestPrefixLength = Math.max(this.#longestPrefixLength, prefix.low);
       this.#extend(prefix);
     }
   }

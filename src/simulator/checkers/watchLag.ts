@@ -11,7 +11,7 @@ const pollUs = 200_000;
 export class WatchLag {
   readonly #member: SimMember;
   /** Start revisions of all watchers. */
-  readonly #starts = new Map<WatchId, number>();
+  readonly #startRevisions = new Map<WatchId, number>();
   readonly #upToDate = new Set<WatchId>();
   #applier: SimMember["applier"];
   #isStalled = false;
@@ -28,13 +28,13 @@ export class WatchLag {
 
   onCreate(id: WatchId, start: number): void {
     this.#noticeSnapshot();
-    this.#starts.set(id, start);
+    this.#startRevisions.set(id, start);
     this.#pendingProgress = 0;
     if (!this.#isStalled && (start === 0 || start > this.#revision)) this.#upToDate.add(id);
   }
 
   onCancel(id: WatchId): void {
-    this.#starts.delete(id);
+    this.#startRevisions.delete(id);
     this.#upToDate.delete(id);
   }
 
@@ -45,10 +45,10 @@ export class WatchLag {
 
   onProgressRequest(): void {
     this.#noticeSnapshot();
-    const isDue = [...this.#starts].every(
+    const isDue = [...this.#startRevisions].every(
       ([id, start]) => this.#upToDate.has(id) && start <= this.#revision + 1,
     );
-    if (!isDue || this.#starts.size === 0) return;
+    if (!isDue || this.#startRevisions.size === 0) return;
     this.#pendingProgress++;
     this.#member.later(pollUs, () => this.#checkProgress());
   }
@@ -57,7 +57,8 @@ export class WatchLag {
     this.#noticeSnapshot();
     if (id === undefined && this.#pendingProgress > 0) this.#pendingProgress--;
     if (this.#isStalled) return;
-    for (const each of id === undefined ? this.#starts.keys() : [id]) this.#upToDate.add(each);
+    for (const each of id === undefined ? this.#startRevisions.keys() : [id])
+      this.#upToDate.add(each);
   }
 
   onCompacted(id: WatchId): void {
