@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { MemberId } from "../../src/base/brand.ts";
 import { claimDataDir } from "../../src/storage/directory/claim.ts";
-import { IncarnationGuard } from "../../src/storage/directory/incarnationGuard.ts";
+import { IncarnationGuard, leaseMs } from "../../src/storage/directory/incarnationGuard.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 
 const folder = tempDir();
@@ -42,4 +42,25 @@ test("a log rejects entries and votes once a newer incarnation has started", asy
   file.close();
   disk.close();
   await second.release();
+});
+
+test("a check expires before a newer incarnation reads the log", async (t) => {
+  const id = MemberId(1n);
+  const marker = { clusterId: 1n, members: [{ name: "m1", id }] };
+  const claimed = await claimDataDir(path.join(folder, "lease"), marker);
+  t.after(() => claimed.release());
+  const { logDirectory, incarnation } = await claimed.boot(id);
+  let nowMs = 0;
+  const guard = new IncarnationGuard(path.dirname(logDirectory), incarnation, {
+    nowMs: () => nowMs,
+  });
+  guard.checkIfExpired();
+  const next = await claimed.boot(id);
+  nowMs = leaseMs - 1;
+  guard.checkIfExpired();
+  const startMs = performance.now();
+  new IncarnationGuard(path.dirname(logDirectory), next.incarnation).waitForPredecessor();
+  nowMs = performance.now() - startMs;
+  assert.throws(guard.checkIfExpired, /is in use by another process/);
+  assert.throws(guard.checkIfExpired, /is in use by another process/);
 });

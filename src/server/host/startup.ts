@@ -124,7 +124,9 @@ function openLog(
 ): Pick<OpenData, "raftLog" | "logDisk"> {
   const { id, clusterId } = host.data;
   const { folders, members, initialVoters, mayCreate } = message;
-  const check = folders?.isLocked ? undefined : () => guard?.check();
+  if (!mayCreate) guard?.waitForPredecessor();
+  // Without a lock, a takeover by an earlier release, which does not wait, is likely enough to check every time.
+  const check = folders?.isLocked ? guard?.checkIfExpired : () => guard?.check();
   const logDisk = folders && new FsLogDisk(folders.log, check);
   const raftLog = openRaftLog({
     disk: host.pages.watchDisk(logDisk ?? sharedDisk(host)),
