@@ -9,6 +9,7 @@ import {
 import { LogWriter } from "./logWriter.ts";
 import {
   droppedLinesAt,
+  hasStartedAt,
   hasStateAt,
   type LogFeed,
   type LogLine,
@@ -24,7 +25,7 @@ const startDelayMs = 1_000;
 const firstIdleMs = 5_000;
 
 export class LogThread {
-  readonly #gauge = new Int32Array(new SharedArrayBuffer(12));
+  readonly #gauge = new Int32Array(new SharedArrayBuffer(16));
   readonly #feeds = new Map<MessagePort, LogOutputs>();
   #timer = setTimeout(() => this.begin(), startDelayMs).unref();
   #idleMs: number;
@@ -33,8 +34,12 @@ export class LogThread {
   #fallback: LogWriter | undefined;
   /** Lines that wait for `begin`. */
   #linesBeforeStart: LogLine[] | undefined = [];
+  /** Copies of the lines passed to a thread that is starting, since its start can fail. */
+  #unconfirmed: LogLine[] = [];
+  readonly #file: URL;
 
-  constructor(idleMs = firstIdleMs) {
+  constructor(idleMs = firstIdleMs, file = writerFile(import.meta.url)) {
+    this.#file = file;
     this.#idleMs = idleMs;
   }
 
@@ -79,9 +84,14 @@ export class LogThread {
     for (;;) {
       const waiting = Atomics.load(this.#gauge, waitingBytesAt);
       const leftMs = endMs - performance.now();
-      if (waiting <= 0 || leftMs <= 0) return;
+      if (waiting <= 0 || leftMs <= 0) break;
       Atomics.wait(this.#gauge, waitingBytesAt, waiting, leftMs);
     }
+    if (!this.#hasStarted) for (const line of this.#unconfirmed.splice(0)) writer.write(line);
+  }
+
+  get #hasStarted(): boolean {
+    return Atomics.load(this.#gauge, hasStartedAt) === 1;
   }
 
   #pass(outputs: LogOutputs, text: string): void {
@@ -89,24 +99,37 @@ export class LogThread {
     if (this.#linesBeforeStart !== undefined) this.#linesBeforeStart.push(line);
     else if (this.#fallback !== undefined) this.#fallback.write(line);
     else {
-      this.#worker ??= this.#start();
-      this.#worker.postMessage(line);
+      if (this.#worker === undefined) Atomics.store(this.#gauge, hasStartedAt, 0);
+      if (this.#worker === undefined || this.#hasStarted) this.#unconfirmed = [];
+      if (!this.#hasStarted) this.#unconfirmed.push(line);
+      try {
+        this.#worker ??= this.#start();
+        this.#worker.postMessage(line);
+      } catch {
+        // The process has reached its limit of threads.
+        this.#onFailed();
+      }
       this.#timer.refresh();
     }
   }
 
   #start(): Worker {
-    const worker = new Worker(writerFile(import.meta.url), { name: "log", execArgv: [] });
+    const worker = new Worker(this.#file, { name: "log", execArgv: [] });
     worker.unref();
-    worker.on("error", () => {
-      this.#worker = undefined;
-      this.#fallback = new LogWriter();
-      Atomics.store(this.#gauge, waitingBytesAt, 0);
-      Atomics.add(this.#gauge, droppedLinesAt, 1);
-    });
+    worker.on("error", () => this.#onFailed());
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#onIdle(), this.#idleMs).unref();
     return worker;
+  }
+
+  #onFailed(): void {
+    this.#worker = undefined;
+    this.#fallback = new LogWriter();
+    const lines = this.#unconfirmed.splice(0);
+    if (this.#hasStarted) {
+      Atomics.store(this.#gauge, waitingBytesAt, 0);
+      Atomics.add(this.#gauge, droppedLinesAt, 1);
+    } else for (const line of lines) this.#fallback.write(line);
   }
 
   #onIdle(): void {

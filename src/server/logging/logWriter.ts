@@ -7,6 +7,7 @@ import { type LogFormat, systemLog } from "../../base/system.ts";
 import { RotatedFile } from "./logFile.ts";
 import {
   droppedLinesAt,
+  hasStartedAt,
   hasStateAt,
   type LogLine,
   type LogTarget,
@@ -25,6 +26,7 @@ export class LogWriter {
   readonly #files: RotatedFile[] = [];
 
   write({ gauge, outputs, text }: LogLine): void {
+    Atomics.store(gauge, hasStartedAt, 1);
     const dropped = Atomics.exchange(gauge, droppedLinesAt, 0);
     for (const target of outputs.targets) {
       const isWritten = this.#sinkOf(target, outputs.format).write(text, dropped);

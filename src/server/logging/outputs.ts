@@ -42,6 +42,8 @@ export const waitingBytesAt = 0;
 export const droppedLinesAt = 1;
 /** 1 once the log thread has opened a file or lost a line. It must then keep running. */
 export const hasStateAt = 2;
+/** 1 once the present log thread has received a line. */
+export const hasStartedAt = 3;
 
 /**
  * Limit of bytes that wait for the log thread: some ten thousand lines. Beyond it, lines are

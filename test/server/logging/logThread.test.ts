@@ -86,6 +86,25 @@ test("the thread ends when it is idle and starts again for the next line, unless
   await turnsUntil(() => Atomics.load(feed.gauge, hasStateAt) === 1, "the thread is kept");
 });
 
+test("no line is lost if the thread cannot start", async (t) => {
+  // A missing file fails after the constructor of Worker has returned, and this URL fails within it.
+  for (const file of ["file:///missing/logWriter.js", "unknown:logWriter"]) {
+    for (const isExiting of [false, true]) {
+      const path = join(folderFor(t), "log");
+      const thread = new LogThread(undefined, new URL(file));
+      thread.begin();
+      const write = feedWriter(thread.feed({ targets: [{ path }], format: "json" }));
+      write("one\n");
+      write("two\n");
+      if (isExiting) {
+        await turnsUntil(() => thread.isRunning || readLength(path) > 0, "the start is attempted");
+        thread.flush();
+      } else await turnsUntil(() => readLength(path) >= 8, "the lines are written");
+      assert.equal(readFileSync(path, "utf8"), "one\ntwo\n");
+    }
+  }
+});
+
 function folderFor(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), "quorlet-log-"));
   t.after(() => rmSync(folder, { recursive: true }));
