@@ -57,20 +57,20 @@ export class Watch implements AsyncIterable<WatchEvent> {
   readonly #range: ReturnType<typeof rangeOf>;
   readonly #onAbort: () => void;
   /** Last revision that is complete in the buffer or was read; undefined if it is not known yet. */
-  #received: number | undefined;
+  #receivedRevision: number | undefined;
   #read = 0;
   #buffer: WatchBatch[] = [];
   #bufferedBytes = 0;
-  #taken = false;
+  #isAccepted = false;
   /** Revision of the store when a member accepted the watch. */
-  #takenAt = 0;
+  #acceptedAtRevision = 0;
   #parked = false;
   #over = false;
   #failure: EtcdError | undefined;
   /** The same error. It is kept for `ready` after a reader has received it. */
   #endReason: EtcdError | undefined;
   readonly #waiters: Waiter[] = [];
-  readonly #awaitReady: Waiter[] = [];
+  readonly #readyWaiters: Waiter[] = [];
 
   /** @internal */
   constructor(
@@ -84,7 +84,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
     this.#options = options;
     this.#host = host;
     const from = integerOf("from", options.from);
-    if (from > 0) this.#received = from - 1;
+    if (from > 0) this.#receivedRevision = from - 1;
     this.#bufferBytesMax = boundOf(
       "bufferBytesMax",
       options.bufferBytesMax ?? bufferBytesMaxDefault,
@@ -112,21 +112,22 @@ export class Watch implements AsyncIterable<WatchEvent> {
   }
 
   async #accepted(): Promise<number> {
-    if (!this.#taken) await this.#untilAccepted();
+    if (!this.#isAccepted) await this.#untilAccepted();
     const { from = 0 } = this.#options;
     // Members accept a watch in the past before they check whether its history is available.
-    const isPast = from > 0 && from <= this.#takenAt && this.#received === from - 1;
+    const isPast =
+      from > 0 && from <= this.#acceptedAtRevision && this.#receivedRevision === from - 1;
     if (isPast && !(await this.#host.hasHistory(this.#range.key, from))) {
       await this.#untilAccepted();
     }
-    return (this.#received ?? 0) + 1;
+    return (this.#receivedRevision ?? 0) + 1;
   }
 
   /** Resolves when a member accepts the watch, and rejects if the watch fails. */
   async #untilAccepted(): Promise<void> {
     await new Promise<WatchBatch | undefined>((resolve, reject) => {
       if (this.#over) reject(this.#endReason ?? watchClosed());
-      else this.#awaitReady.push({ resolve, reject });
+      else this.#readyWaiters.push({ resolve, reject });
     });
   }
 
@@ -187,7 +188,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   request(watchId: number): WatchCreateRequest {
     return {
       ...this.#range,
-      startRevision: this.#received === undefined ? 0 : this.#received + 1,
+      startRevision: this.#receivedRevision === undefined ? 0 : this.#receivedRevision + 1,
       // Always request progress, so that a watch that is idle for days can resume after a
       // compaction.
       progressNotify: true,
@@ -203,10 +204,10 @@ export class Watch implements AsyncIterable<WatchEvent> {
    * @internal
    */
   onCreated(revision: number): void {
-    this.#taken = true;
-    this.#takenAt = revision;
-    this.#received ??= revision;
-    for (const { resolve } of this.#awaitReady.splice(0)) resolve(undefined);
+    this.#isAccepted = true;
+    this.#acceptedAtRevision = revision;
+    this.#receivedRevision ??= revision;
+    for (const { resolve } of this.#readyWaiters.splice(0)) resolve(undefined);
   }
 
   /** @internal */
@@ -217,7 +218,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
       const event = toEvent(message, this.#scope);
       const { modRevision } = event.pair;
       // The event was already received from another member.
-      if (modRevision <= (this.#received ?? 0)) continue;
+      if (modRevision <= (this.#receivedRevision ?? 0)) continue;
       if (modRevision !== revision && events.length > 0) {
         this.#push({ revision, events });
         events = [];
@@ -227,15 +228,15 @@ export class Watch implements AsyncIterable<WatchEvent> {
     }
     if (events.length > 0) {
       this.#push({ revision, events });
-      this.#received = revision;
+      this.#receivedRevision = revision;
     }
     this.#parkIfFull();
   }
 
   /** @internal */
   onProgress(revision: number): void {
-    if (revision <= (this.#received ?? 0)) return;
-    this.#received = revision;
+    if (revision <= (this.#receivedRevision ?? 0)) return;
+    this.#receivedRevision = revision;
     if (this.#options.progress) {
       this.#push({ revision, events: [] });
       this.#parkIfFull();
@@ -310,7 +311,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
     if (error === undefined) first?.resolve(undefined);
     else first?.reject(error);
     for (const waiter of rest) waiter.resolve(undefined);
-    for (const waiter of this.#awaitReady.splice(0)) waiter.reject(error ?? watchClosed());
+    for (const waiter of this.#readyWaiters.splice(0)) waiter.reject(error ?? watchClosed());
   }
 }
 

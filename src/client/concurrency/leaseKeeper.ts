@@ -39,7 +39,7 @@ export class LeaseKeeper implements LeaseHost {
   readonly #writer = new Writer();
   readonly #leases = new Map<LeaseId, Lease>();
   /** Released leases that have not expired yet. */
-  readonly #left = new Set<Lease>();
+  readonly #releasedLeases = new Set<Lease>();
   /** Send times of pending keep-alives, oldest first. A response confirms only the oldest. */
   readonly #sentMs = new Map<LeaseId, number[]>();
   readonly #backoff = new Backoff();
@@ -120,14 +120,14 @@ export class LeaseKeeper implements LeaseHost {
 
   stopKeepAlive(lease: Lease): void {
     if (!this.#forget(lease)) return;
-    this.#left.add(lease);
+    this.#releasedLeases.add(lease);
     this.#arm();
   }
 
   async revoke(lease: Lease, options: CallOptions): Promise<void> {
     this.stopKeepAlive(lease);
     await this.revokeId(lease.id, options);
-    this.#left.delete(lease);
+    this.#releasedLeases.delete(lease);
   }
 
   async revokeId(id: LeaseId, options: CallOptions): Promise<void> {
@@ -168,9 +168,9 @@ export class LeaseKeeper implements LeaseHost {
    * Stops keeping leases alive, and reports them as lost before other clients can take them over.
    */
   close(): void {
-    const lost = [...this.#leases.values(), ...this.#left];
+    const lost = [...this.#leases.values(), ...this.#releasedLeases];
     this.#leases.clear();
-    this.#left.clear();
+    this.#releasedLeases.clear();
     this.#sentMs.clear();
     this.#closeStream();
     for (const lease of lost) lease.onLost(clientClosed());
@@ -179,7 +179,7 @@ export class LeaseKeeper implements LeaseHost {
   #checkLeases(): void {
     this.#timer = undefined;
     const nowMs = realTime.nowMs();
-    for (const lease of [...this.#left]) if (lease.deadlineMs <= nowMs) this.#lose(lease);
+    for (const lease of [...this.#releasedLeases]) if (lease.deadlineMs <= nowMs) this.#lose(lease);
     for (const lease of [...this.#leases.values()]) {
       if (lease.deadlineMs <= nowMs) this.#lose(lease);
       else if (lease.nextKeepAliveMs <= nowMs && nowMs >= this.#reopenMs) {
@@ -257,21 +257,21 @@ export class LeaseKeeper implements LeaseHost {
       const { ttl } = await this.timeToLive(lease.id, { keys: false });
       if (ttl < 0) this.#lose(lease);
     };
-    await Promise.all([...this.#leases.values(), ...this.#left].map(checkLeases));
+    await Promise.all([...this.#leases.values(), ...this.#releasedLeases].map(checkLeases));
   }
 
   #lose(lease: Lease): void {
     this.#forget(lease);
-    this.#left.delete(lease);
+    this.#releasedLeases.delete(lease);
     lease.onLost(errLeaseNotFound);
   }
 
   #arm(): void {
     this.#timer?.stop();
     this.#timer = undefined;
-    if (this.#leases.size === 0 && this.#left.size === 0) return;
+    if (this.#leases.size === 0 && this.#releasedLeases.size === 0) return;
     let dueMs = Number.POSITIVE_INFINITY;
-    for (const { deadlineMs } of this.#left) dueMs = Math.min(dueMs, deadlineMs);
+    for (const { deadlineMs } of this.#releasedLeases) dueMs = Math.min(dueMs, deadlineMs);
     for (const { nextKeepAliveMs, deadlineMs } of this.#leases.values()) {
       dueMs = Math.min(dueMs, deadlineMs, Math.max(nextKeepAliveMs, this.#reopenMs));
     }

@@ -24,9 +24,9 @@ export class UserStream implements ClientStream {
   readonly #login: StreamLogin;
   #stream: ClientStream | undefined;
   /** Messages sent before the first one arrived; undefined after that. */
-  #early: Uint8Array[] | undefined = [];
-  #earlyBytes = 0;
-  #opensLeft = opensMax;
+  #messagesBeforeFirstResponse: Uint8Array[] | undefined = [];
+  #bytesBeforeFirstResponse = 0;
+  #openAttemptsLeft = opensMax;
   #isHalfClosed = false;
   #isPaused = false;
   #isOver = false;
@@ -50,7 +50,7 @@ export class UserStream implements ClientStream {
 
   cancel(): void {
     this.#isOver = true;
-    this.#early = undefined;
+    this.#messagesBeforeFirstResponse = undefined;
     this.#stream?.cancel();
   }
 
@@ -65,10 +65,11 @@ export class UserStream implements ClientStream {
   }
 
   #keep(message: Uint8Array): void {
-    if (this.#early === undefined) return;
-    this.#earlyBytes += message.length;
-    if (this.#earlyBytes <= earlyBytesMax) this.#early.push(copyBytes(message));
-    else if (this.#stream !== undefined) this.#early = undefined;
+    if (this.#messagesBeforeFirstResponse === undefined) return;
+    this.#bytesBeforeFirstResponse += message.length;
+    if (this.#bytesBeforeFirstResponse <= earlyBytesMax)
+      this.#messagesBeforeFirstResponse.push(copyBytes(message));
+    else if (this.#stream !== undefined) this.#messagesBeforeFirstResponse = undefined;
     else queueMicrotask(() => this.#end(errTooManyRequests));
   }
 
@@ -84,16 +85,16 @@ export class UserStream implements ClientStream {
   }
 
   #open(): void {
-    this.#opensLeft--;
+    this.#openAttemptsLeft--;
     const stream = this.#login.open({
       onMessage: (message) => {
-        this.#early = undefined;
+        this.#messagesBeforeFirstResponse = undefined;
         this.#reader.onMessage(message);
       },
       onEnd: (error) => this.#onEnd(error),
     });
     this.#stream = stream;
-    for (const message of this.#early ?? []) stream.send(message);
+    for (const message of this.#messagesBeforeFirstResponse ?? []) stream.send(message);
     if (this.#isHalfClosed) stream.halfClose();
     if (this.#isPaused) stream.pause();
   }
@@ -101,14 +102,15 @@ export class UserStream implements ClientStream {
   #onEnd(error: EtcdError | undefined): void {
     this.#stream = undefined;
     if (error === undefined || !this.#login.isTokenRejected(error)) this.#end(error);
-    else if (this.#early !== undefined && this.#opensLeft > 0) this.#openLater();
+    else if (this.#messagesBeforeFirstResponse !== undefined && this.#openAttemptsLeft > 0)
+      this.#openLater();
     else this.#end(errLoggedOut);
   }
 
   #end(error: EtcdError | undefined): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#early = undefined;
+    this.#messagesBeforeFirstResponse = undefined;
     this.#reader.onEnd(error);
   }
 }

@@ -433,7 +433,7 @@ export class BatchChannel implements Channel {
       ? unknownOutcome(errTimeoutConnectionLost)
       : this.#noConnection();
     const error = this.#closed ? clientClosed(true) : lost;
-    const tooLong = connection.wasTooLong ? longestOf(calls) : undefined;
+    const tooLong = connection.wasBatchTooLarge ? longestOf(calls) : undefined;
     for (const call of calls) {
       if (call === tooLong) this.#fail(call, errRequestTooLarge);
       else if (this.#mayRepeat(call)) this.#send(call, call.repeat);

@@ -91,7 +91,7 @@ export class MemberConnection implements TransportListener {
   /** Why the connection has ended; empty if that is unknown. */
   closeReason = "";
   /** Whether the member has closed the connection because a batch was too long. */
-  wasTooLong = false;
+  wasBatchTooLarge = false;
   readonly #hooks: ConnectionHooks;
   readonly #closing = new AbortController();
   readonly signal: AbortSignal = this.#closing.signal;
@@ -104,10 +104,10 @@ export class MemberConnection implements TransportListener {
   /** Received parts of incomplete responses, by call. */
   readonly #parts = new Map<number, Uint8Array[]>();
   #member: MemberId | undefined;
-  #definedCount = 0;
+  #definedMethodCount = 0;
   #readiness: Readiness = 1;
   /** Checks since the last activity, while calls or streams are open. */
-  #quietChecks = 0;
+  #checksSinceActivity = 0;
   #progress = 0;
   #retired = false;
   #heartbeatTimer: { stop(): void } | undefined;
@@ -150,16 +150,16 @@ export class MemberConnection implements TransportListener {
 
   /** Whether the member has not even responded to a probe while calls or streams are open. */
   get isSilent(): boolean {
-    return this.#retired || this.#quietChecks > 2 * quietChecksMax;
+    return this.#retired || this.#checksSinceActivity > 2 * quietChecksMax;
   }
 
   get isProbeOverdue(): boolean {
-    return this.#quietChecks > quietChecksMax;
+    return this.#checksSinceActivity > quietChecksMax;
   }
 
   /** Checks in a row that have found the member silent. */
   get quietChecks(): number {
-    return this.#quietChecks;
+    return this.#checksSinceActivity;
   }
 
   /**
@@ -182,15 +182,15 @@ export class MemberConnection implements TransportListener {
    */
   check(probe: () => { readonly id: number; readonly method: number }): boolean {
     const progress = this.#transport?.progress() ?? 0;
-    if (!this.isBusy || !this.wasOpen || progress !== this.#progress) this.#quietChecks = 0;
-    else this.#quietChecks++;
+    if (!this.isBusy || !this.wasOpen || progress !== this.#progress) this.#checksSinceActivity = 0;
+    else this.#checksSinceActivity++;
     this.#progress = progress;
-    if (this.#quietChecks === quietChecksMax) {
+    if (this.#checksSinceActivity === quietChecksMax) {
       const { id, method } = probe();
       this.#define(method);
       this.#write((transport) => transport.call({ id, method, timeoutMs: 1_000 }, emptyBytes));
     }
-    return this.#quietChecks === 2 * quietChecksMax + 1;
+    return this.#checksSinceActivity === 2 * quietChecksMax + 1;
   }
 
   /** Ends the connection when heartbeats stop. Parts of an incomplete batch count as heartbeats. */
@@ -283,7 +283,7 @@ export class MemberConnection implements TransportListener {
   }
 
   onActivity(): void {
-    this.#quietChecks = 0;
+    this.#checksSinceActivity = 0;
     this.#missedHeartbeats = 0;
   }
 
@@ -297,7 +297,7 @@ export class MemberConnection implements TransportListener {
     if (this.#closed) return;
     this.#closed = true;
     this.closeReason = reason;
-    this.wasTooLong = code === tooBigCode;
+    this.wasBatchTooLarge = code === tooBigCode;
     this.#heartbeatTimer?.stop();
     this.#closing.abort();
     const calls = [...this.#calls.values()];
@@ -351,8 +351,8 @@ export class MemberConnection implements TransportListener {
   }
 
   #define(method: number): void {
-    while (this.#definedCount <= method) {
-      const next = this.#definedCount++;
+    while (this.#definedMethodCount <= method) {
+      const next = this.#definedMethodCount++;
       this.#write((transport) => transport.define(next, this.#hooks.paths[next] ?? ""));
     }
   }

@@ -30,7 +30,7 @@ export class SocketChannel extends BatchChannel {
   readonly #dial: Dial;
   readonly #endpoints: readonly Endpoint[];
   #lastError = "";
-  #renewals = 0;
+  #replacedConnectionCount = 0;
 
   /**
    * @param urls in the format that `dial` accepts.
@@ -76,7 +76,7 @@ export class SocketChannel extends BatchChannel {
   #onSilent(key: string): boolean {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
     if (endpoint === undefined) return false;
-    endpoint.key = `${endpoint.url}#${++this.#renewals}`;
+    endpoint.key = `${endpoint.url}#${++this.#replacedConnectionCount}`;
     this.#connect(endpoint);
     return true;
   }
