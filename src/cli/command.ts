@@ -47,7 +47,7 @@ export interface CommandRow {
   /** Other names of the command. */
   readonly aliases?: readonly string[];
   /** Index of the first argument that may contain any bytes. By default, all must be UTF-8. */
-  readonly binaryFrom?: number;
+  readonly firstBinaryArgument?: number;
   load(): Promise<Command>;
 }
 

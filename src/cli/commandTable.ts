@@ -79,7 +79,7 @@ export const commands: CommandTable = {
     usage: "<key> [range_end]",
     summary: "Delete a key or a range of keys",
     example: "del --prefix web/",
-    binaryFrom: 0,
+    firstBinaryArgument: 0,
     load: async () => del,
   },
   doctor: {
@@ -110,7 +110,7 @@ export const commands: CommandTable = {
     usage: "<election> [proposal]",
     summary: "Campaign in a leader election, or observe it",
     example: "elect scheduler host-1",
-    binaryFrom: 0,
+    firstBinaryArgument: 0,
     load: async () => (await import("./commands/elect.ts")).elect,
   },
   "endpoint hashkv": {
@@ -207,14 +207,14 @@ export const commands: CommandTable = {
     usage: "<key> [range_end]",
     summary: "Read a key or a range of keys",
     example: "get --prefix web/ --limit=10",
-    binaryFrom: 0,
+    firstBinaryArgument: 0,
     load: async () => get,
   },
   history: {
     usage: "<key>",
     summary: "Show the changes of a key since the last compaction",
     example: "history web/1",
-    binaryFrom: 0,
+    firstBinaryArgument: 0,
     load: async () => (await browse()).history,
   },
   import: {
@@ -257,14 +257,14 @@ export const commands: CommandTable = {
     usage: "<lock> [-- command arg ...]",
     summary: "Hold a lock until interrupted or a command exits",
     example: "lock backup -- ./backup.sh --all",
-    binaryFrom: 0,
+    firstBinaryArgument: 0,
     load: async () => (await import("./commands/lock.ts")).lock,
   },
   ls: {
     usage: "[prefix]",
     summary: "List one level of keys, like a directory",
     example: "ls web/",
-    binaryFrom: 0,
+    firstBinaryArgument: 0,
     load: async () => (await browse()).ls,
   },
   "make-mirror": {
@@ -313,7 +313,7 @@ export const commands: CommandTable = {
     usage: "<key> <value>",
     summary: "Write a key; the value defaults to standard input",
     example: "put greeting hello",
-    binaryFrom: 0,
+    firstBinaryArgument: 0,
     load: async () => put,
   },
   revert: {
@@ -344,7 +344,7 @@ export const commands: CommandTable = {
     usage: "<role> <read|write|readwrite> <key> [range_end]",
     summary: "Grant a role access to a key or a range of keys",
     example: "role grant-permission web readwrite --prefix web/",
-    binaryFrom: 1,
+    firstBinaryArgument: 1,
     load: async () => (await role()).grantPermission,
   },
   "role list": {
@@ -357,7 +357,7 @@ export const commands: CommandTable = {
     usage: "<role> <key> [range_end]",
     summary: "Revoke a permission from a role",
     example: "role revoke-permission web --prefix web/",
-    binaryFrom: 1,
+    firstBinaryArgument: 1,
     load: async () => (await role()).revokePermission,
   },
   "snapshot save": {
@@ -430,7 +430,7 @@ export const commands: CommandTable = {
     usage: "<key> [range_end] [-- command arg ...]",
     summary: "Print changes to keys, optionally running a command",
     example: "watch --prefix web/ -- ./reload.sh",
-    binaryFrom: 0,
+    firstBinaryArgument: 0,
     load: async () => (await import("./commands/watch.ts")).watch,
   },
 };

@@ -10,7 +10,7 @@ const erasers: ReadonlySet<string> = new Set(["\x7f", "\b"]);
 export class LineReader {
   readonly #chunks: AsyncIterator<Uint8Array>;
   /** Unread input, one character per byte. */
-  #read = "";
+  #unreadInput = "";
   #isOver = false;
   #isFirstLine = true;
 
@@ -24,10 +24,10 @@ export class LineReader {
    */
   async next(): Promise<string | undefined> {
     for (;;) {
-      const end = this.#read.indexOf("\n") + 1;
+      const end = this.#unreadInput.indexOf("\n") + 1;
       if (end > 0 || this.#isOver) {
-        const line = end > 0 ? this.#read.slice(0, end) : this.#read;
-        this.#read = this.#read.slice(line.length);
+        const line = end > 0 ? this.#unreadInput.slice(0, end) : this.#unreadInput;
+        this.#unreadInput = this.#unreadInput.slice(line.length);
         // Some editors start a file with a byte order mark.
         const content = this.#isFirstLine ? line.replace(/^\xef\xbb\xbf/, "") : line;
         this.#isFirstLine = false;
@@ -51,8 +51,8 @@ export class LineReader {
     try {
       let typed = "";
       for (;;) {
-        for (const letter of this.#read) {
-          this.#read = this.#read.slice(letter.length);
+        for (const letter of this.#unreadInput) {
+          this.#unreadInput = this.#unreadInput.slice(letter.length);
           if (letter === "\r" || letter === "\n") return decoded(typed);
           if (letter === interrupt || letter === endOfInput) return undefined;
           typed = erasers.has(letter)
@@ -70,7 +70,7 @@ export class LineReader {
   async #more(): Promise<void> {
     const { done, value } = await this.#chunks.next();
     this.#isOver = done === true;
-    if (done !== true) this.#read += Buffer.from(value).toString("latin1");
+    if (done !== true) this.#unreadInput += Buffer.from(value).toString("latin1");
   }
 }
 

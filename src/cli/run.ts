@@ -52,7 +52,7 @@ export async function run(
       const { commandHelp } = await import("./help.ts");
       io.write(commandHelp(found, { tool, flags }));
     } else {
-      validateEncoding(line, found.row.binaryFrom);
+      validateEncoding(line, found.row.firstBinaryArgument);
       const dataDir = acceptsDataDir ? line.given.get("data-dir") : undefined;
       await runCommand(callOf(line, { tool, io, open, isLinked, dataDir }));
     }
@@ -70,8 +70,11 @@ export async function run(
   }
 }
 
-function validateEncoding({ given, words }: ParsedLine, binaryFrom: number | undefined): void {
-  for (const [i, word] of words.slice(0, binaryFrom).entries())
+function validateEncoding(
+  { given, words }: ParsedLine,
+  firstBinaryArgument: number | undefined,
+): void {
+  for (const [i, word] of words.slice(0, firstBinaryArgument).entries())
     requireUtf8(`argument ${i + 1}`, word);
   for (const [name, value] of given) if (!name.endsWith("prefix")) requireUtf8(`--${name}`, value);
 }

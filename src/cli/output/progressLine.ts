@@ -8,13 +8,13 @@ const clearLine = "\r\x1b[K";
 
 export class ProgressLine {
   readonly #io: CommandIo;
-  readonly #what: string;
+  readonly #label: string;
   #printedMs = 0;
   #isShown = false;
 
   constructor(io: CommandIo, what: string) {
     this.#io = io;
-    this.#what = what;
+    this.#label = what;
   }
 
   /** @param total number of bytes; 0 if it is unknown. */
@@ -28,7 +28,7 @@ export class ProgressLine {
     if (!this.#io.isTerminal || performance.now() - this.#printedMs < everyMs) return;
     this.#printedMs = performance.now();
     this.#isShown = true;
-    this.#io.write(`${clearLine}${this.#what}: ${text}`);
+    this.#io.write(`${clearLine}${this.#label}: ${text}`);
   }
 
   end(): void {
