@@ -48,7 +48,7 @@ test("an election before the page opened has the leader's time, or is marked as 
   const leader = { id: "2", name: "m2", health: "up", raft: { ...raft, role: "leader" } } as const;
   const second = sceneOf(9_200, ...members.with(1, { ...leader, electedAtMs: 1_000 }));
   const times = (...scenes: Scene[]): unknown =>
-    eventsOf(scenes).map(({ text, atMs, isEarlier }) => [text, atMs, isEarlier]);
+    eventsOf(scenes).map(({ text, atMs, isTimeUpperBound }) => [text, atMs, isTimeUpperBound]);
   assert.deepEqual(times(first), [["m2 is leader in term 4", 9_000, true]]);
   assert.deepEqual(times(first, second), [["m2 is leader in term 4", 1_000, false]]);
 });

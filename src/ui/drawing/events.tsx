@@ -19,11 +19,11 @@ export function Events({ events, timeText, onSeek }: EventsProps) {
           {events
             .slice(-shownMax)
             .reverse()
-            .map(({ position, atMs, isEarlier, text, tone }) => (
+            .map(({ position, atMs, isTimeUpperBound, text, tone }) => (
               <li key={`${atMs} ${text}`}>
                 <span class={`status ${tone}`}>{text}</span>
                 <button type="button" class="link" onClick={() => onSeek(position)}>
-                  {isEarlier && "before "}
+                  {isTimeUpperBound && "before "}
                   {timeText(atMs)}
                 </button>
               </li>

@@ -6,7 +6,7 @@ export interface ClusterEvent {
   readonly position: number;
   readonly atMs: number;
   /** Whether it happened at an unknown time before `atMs`. */
-  readonly isEarlier?: boolean;
+  readonly isTimeUpperBound?: boolean;
   readonly text: string;
   readonly tone: "good" | "warn" | "bad";
 }
@@ -19,7 +19,7 @@ export interface LeaderTerm {
   readonly toMs: number;
 }
 
-interface EventSummary extends Pick<ClusterEvent, "text" | "tone" | "isEarlier"> {
+interface EventSummary extends Pick<ClusterEvent, "text" | "tone" | "isTimeUpperBound"> {
   /** Set if the event is known to precede its scene. */
   readonly atMs?: number;
   /** Set for the result of an election. */
@@ -103,7 +103,7 @@ export function eventsOf(scenes: readonly Scene[]): readonly ClusterEvent[] {
     const added =
       cachedEvents.get(scene) ??
       eventsBetween(before ?? withoutRaftState(scene), scene).map((one) =>
-        before ? one : { ...one, isEarlier: true },
+        before ? one : { ...one, isTimeUpperBound: true },
       );
     cachedEvents.set(scene, added);
     return added.flatMap(({ term, ...one }) => {
@@ -111,7 +111,11 @@ export function eventsOf(scenes: readonly Scene[]): readonly ClusterEvent[] {
       if (reportedTerms.has(term)) return [];
       reportedTerms.add(term);
       const atMs = electedAtMs.get(term);
-      return { ...one, position, ...(atMs ? { atMs, isEarlier: false } : { atMs: scene.atMs }) };
+      return {
+        ...one,
+        position,
+        ...(atMs ? { atMs, isTimeUpperBound: false } : { atMs: scene.atMs }),
+      };
     });
   });
   return events.sort((a, b) => a.atMs - b.atMs);
@@ -154,10 +158,10 @@ function memberEvents(before: SceneMember | undefined, member: SceneMember): Eve
     added.push({ text: `is leader in term ${term}`, tone: "good", term });
   const obstacle = obstacleOf(member);
   if (storage !== undefined && obstacle !== obstacleOf(before)) {
-    const isEarlier = before.storage === undefined;
+    const isTimeUpperBound = before.storage === undefined;
     added.push(
       obstacle
-        ? { text: obstacle, tone: "bad", isEarlier }
+        ? { text: obstacle, tone: "bad", isTimeUpperBound }
         : { text: "can write again", tone: "good" },
     );
   }

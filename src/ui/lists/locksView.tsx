@@ -22,14 +22,14 @@ interface Queues {
   readonly queues: readonly Queue[];
   readonly hasMore: boolean;
   /** Finding queues among very many leases takes many calls. The member rests for each of them. */
-  readonly restMs: number;
+  readonly pauseMs: number;
 }
 
 export function LocksView({ session }: ViewProps) {
   const [count, setCount] = useState(listedAtOnce);
   const { value, problem } = useLoaded(
     async (signal, known: Queues | undefined) => {
-      await pause(known?.restMs ?? 0, signal);
+      await pause(known?.pauseMs ?? 0, signal);
       return readQueues(session, count, signal);
     },
     [session, count],
@@ -91,9 +91,9 @@ function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue })
 }
 
 async function readQueues(session: Session, count: number, signal: AbortSignal): Promise<Queues> {
-  let restMs = 0;
+  let pauseMs = 0;
   function list(from: number) {
-    restMs += restMsPerCall;
+    pauseMs += restMsPerCall;
     return session.request("Queues", { from });
   }
   const { items, next } = await gather(list, { from: 0, count, signal });
@@ -112,5 +112,5 @@ async function readQueues(session: Session, count: number, signal: AbortSignal):
     }),
   );
   const queues = (await Promise.all(read)).filter(({ pairs }) => pairs.length > 0);
-  return { queues, restMs, hasMore: next !== undefined || names.length > count };
+  return { queues, pauseMs, hasMore: next !== undefined || names.length > count };
 }
