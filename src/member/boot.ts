@@ -37,7 +37,8 @@ export function bootMember(
   builder?: IndexBuilder,
 ): Member {
   const { identity, settings } = config;
-  const { recentBytesMax, readBounds, longDeletes, chunkKeys, stepRows } = settings.thresholds;
+  const { recentBytesMax, readBounds, longDeletes, keysPerIndexChunk, stepRows } =
+    settings.thresholds;
   const counters = new MemberCounters(settings.slowMs.request);
   const times = new RequestTimes(ports, counters, settings.slowMs.apply);
   const state = new AppliedState(ports.backend, {
@@ -45,7 +46,7 @@ export function bootMember(
     recentBytesMax,
     readBounds,
     longDeletes,
-    chunkKeys,
+    keysPerIndexChunk,
     hasDigest: ports.onState !== undefined,
     hashSeed: drawHashSeed(ports.random),
     counters: counters.apply,

@@ -132,7 +132,7 @@ export interface Thresholds {
   /** Pages in one message of a backup. */
   readonly backupPages?: number;
   /** Keys in a chunk of the sorted index. */
-  readonly chunkKeys?: number;
+  readonly keysPerIndexChunk?: number;
   /** Unwritten bytes from which writes are throttled. */
   readonly congestedBytes?: number;
   /** Time for which a leader defers messages. */

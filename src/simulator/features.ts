@@ -85,7 +85,7 @@ export function thresholdsOf(features: Features): Thresholds {
     deferMs: features.timers,
     ...(stepRows > 0 && { stepRows }),
     ...(changedKeys > 0 && { changedKeysMax: changedKeys }),
-    ...(chunkKeys > 0 && { chunkKeys }),
+    ...(chunkKeys > 0 && { keysPerIndexChunk: chunkKeys }),
     ...(congestedBytes > 0 && { congestedBytes }),
     watch: {
       ...(watchRows > 0 && { roundRowsMax: watchRows }),

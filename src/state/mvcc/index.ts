@@ -42,13 +42,13 @@ export class Index {
   readonly #pendingDeletes: LongDeletes;
 
   /** @param seed for the hashes; it has no visible effect. */
-  constructor(seed: HashSeed = noSeed, chunkKeys?: number) {
+  constructor(seed: HashSeed = noSeed, keysPerIndexChunk?: number) {
     this.#table = new KeyTable(seed);
     this.#histories = new KeyHistories(this.#table, this.#runs);
     this.#sorted = new SortedKeys(
       this.#table,
       (slot) => this.#pendingDeletes.existsUnlessMarked(slot),
-      chunkKeys,
+      keysPerIndexChunk,
     );
     this.#pendingDeletes = new LongDeletes(this.#table, this.#sorted);
   }

@@ -19,7 +19,7 @@ export interface IndexPlan {
   /** Revision of the store's saved state. */
   readonly revision: number;
   readonly hashSeed: HashSeed | undefined;
-  readonly chunkKeys?: number | undefined;
+  readonly keysPerIndexChunk?: number | undefined;
   /**
    * Number of rows to come. With it, the keys are sorted at the end, which is quicker. Without it,
    * each key takes its place at once, so that no step is long.
@@ -41,9 +41,9 @@ export class IndexBuilder {
   readonly #leasePages = new Map<number, BigInt64Array>();
   #rows = 0;
 
-  constructor({ revision, hashSeed, chunkKeys, rows }: IndexPlan) {
+  constructor({ revision, hashSeed, keysPerIndexChunk, rows }: IndexPlan) {
     this.revision = revision;
-    this.#index = new Index(hashSeed, chunkKeys);
+    this.#index = new Index(hashSeed, keysPerIndexChunk);
     this.#sortsKeysAtEnd = rows !== undefined;
     if (rows !== undefined) this.#index.reserve(rows);
   }

@@ -48,8 +48,8 @@ export class RecentRows {
   #batchedUpToRevision: number;
   #nextRevision: number;
   /** If `#writtenUpToRevision` or `#batchedUpToRevision` is reached only partially: the number of rows of that revision. */
-  #writtenSubRevisions = 0;
-  #batchedSubRevisions = 0;
+  #writtenRowsOfPartialRevision = 0;
+  #batchedRowsOfPartialRevision = 0;
   #isBatchInProgress = false;
   /** Oldest first. */
   readonly #runs: PlacedRun[] = [];
@@ -179,7 +179,7 @@ export class RecentRows {
   drop(main: number, sub: number): boolean {
     if (
       main < this.#batchedUpToRevision ||
-      (main === this.#batchedUpToRevision && sub < this.#batchedSubRevisions)
+      (main === this.#batchedUpToRevision && sub < this.#batchedRowsOfPartialRevision)
     )
       return false;
     const slot = this.#slotOf(main, sub);
@@ -200,12 +200,12 @@ export class RecentRows {
     assert(!this.#isBatchInProgress, "one batch at a time");
     this.#isBatchInProgress = true;
     this.#batchedUpToRevision = this.#nextRevision;
-    this.#batchedSubRevisions = 0;
-    const from = { main: this.#writtenUpToRevision, sub: this.#writtenSubRevisions };
+    this.#batchedRowsOfPartialRevision = 0;
+    const from = { main: this.#writtenUpToRevision, sub: this.#writtenRowsOfPartialRevision };
     this.visit(from, (main, sub, stored, bytes) => {
       if (this.#rowsInBatch === rowsMax) {
         this.#batchedUpToRevision = main;
-        this.#batchedSubRevisions = sub;
+        this.#batchedRowsOfPartialRevision = sub;
         return false;
       }
       this.#rowsInBatch++;
@@ -220,7 +220,7 @@ export class RecentRows {
   flushed(): void {
     this.#isBatchInProgress = false;
     this.#writtenUpToRevision = this.#batchedUpToRevision;
-    this.#writtenSubRevisions = this.#batchedSubRevisions;
+    this.#writtenRowsOfPartialRevision = this.#batchedRowsOfPartialRevision;
     this.pendingBytes -= this.#bytesInBatch;
     this.#pendingRows -= this.#rowsInBatch;
     this.#retainedBytes += this.#bytesInBatch;

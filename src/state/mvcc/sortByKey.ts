@@ -13,11 +13,11 @@ const groupMin = 24;
 /** The keys of such a group lie close enough in the table to move their windows early. */
 const denseMin = 65_536;
 
-/** Items [from, to), whose windows start at byte `skip` of the keys and agree before `digit`. */
+/** Items [from, to), whose windows start at byte `commonPrefixLength` of the keys and agree before `digit`. */
 interface Group {
   readonly from: number;
   readonly to: number;
-  readonly skip: number;
+  readonly commonPrefixLength: number;
   readonly digit: number;
 }
 
@@ -45,7 +45,7 @@ class KeySort {
   run(slots: Uint32Array): void {
     const items = this.#items;
     for (let i = 0; i < slots.length; i++) items[itemWords * i + slotWord] = slots[i] ?? 0;
-    this.#moveWindows({ from: 0, to: slots.length, skip: 0, digit: 0 });
+    this.#moveWindows({ from: 0, to: slots.length, commonPrefixLength: 0, digit: 0 });
     for (let group = this.#unsorted.pop(); group !== undefined; group = this.#unsorted.pop()) {
       if (this.#isInOrder(group)) continue;
       if (group.digit > windowBytes) this.#moveWindows(group);
@@ -57,24 +57,24 @@ class KeySort {
   /** Moves the windows behind the prefix that all keys of the group share. */
   #moveWindows(group: Group): void {
     const { from, to } = group;
-    const skip = this.#sharedBytes(group);
+    const commonPrefixLength = this.#sharedBytes(group);
     const items = this.#items;
     for (let at = itemWords * from; at < itemWords * to; at += itemWords) {
       const { bytes, from: keyFrom, to: end } = this.#table.span(items[at + slotWord] ?? 0);
-      const start = keyFrom + skip;
+      const start = keyFrom + commonPrefixLength;
       items[at] = wordAt(bytes, start, end);
       items[at + 1] = wordAt(bytes, start + 4, end);
       items[at + 2] =
         (wordAt(bytes, start + 8, end) & ~255) | Math.min(end - start, windowBytes + 1);
     }
-    this.#unsorted.push({ from, to, skip, digit: 0 });
+    this.#unsorted.push({ from, to, commonPrefixLength, digit: 0 });
   }
 
-  #sharedBytes({ from, to, skip }: Group): number {
+  #sharedBytes({ from, to, commonPrefixLength }: Group): number {
     const table = this.#table;
     const prefix = { ...table.span(this.#slot(from)) };
-    for (let i = from + 1; i < to && prefix.to > prefix.from + skip; i++) {
-      table.compare(this.#slot(i), prefix, skip);
+    for (let i = from + 1; i < to && prefix.to > prefix.from + commonPrefixLength; i++) {
+      table.compare(this.#slot(i), prefix, commonPrefixLength);
       prefix.to = prefix.from + table.commonPrefixLength;
     }
     return prefix.to - prefix.from;
@@ -82,14 +82,14 @@ class KeySort {
 
   /** Divides a group by the byte `digit` of its windows. */
   #split(group: Group): void {
-    const { from, to, skip, digit } = group;
+    const { from, to, commonPrefixLength, digit } = group;
     const places = this.#bucketOffsets;
     const { low, high } = this.#count(group);
     if (low === high) {
       places[low] = 0;
       // Zeros may be the ends of keys, beyond which no window moves.
       if (to - from >= denseMin && low > 0) this.#moveWindows(group);
-      else this.#unsorted.push({ from, to, skip, digit: digit + 1 });
+      else this.#unsorted.push({ from, to, commonPrefixLength, digit: digit + 1 });
       return;
     }
     for (let byte = low, place = 0; byte <= high; byte++) {
@@ -101,8 +101,8 @@ class KeySort {
     for (let byte = low, start = from; byte <= high; byte++) {
       const end = from + (places[byte] ?? 0);
       places[byte] = 0;
-      if (end - start < groupMin) this.#sortSmallGroup(start, end, skip);
-      else this.#unsorted.push({ from: start, to: end, skip, digit: digit + 1 });
+      if (end - start < groupMin) this.#sortSmallGroup(start, end, commonPrefixLength);
+      else this.#unsorted.push({ from: start, to: end, commonPrefixLength, digit: digit + 1 });
       start = end;
     }
   }
@@ -136,7 +136,7 @@ class KeySort {
   }
 
   /** An insertion sort. */
-  #sortSmallGroup(from: number, to: number, skip: number): void {
+  #sortSmallGroup(from: number, to: number, commonPrefixLength: number): void {
     const table = this.#table;
     const items = this.#items;
     const held = this.#scratchItems;
@@ -146,7 +146,7 @@ class KeySort {
       for (; i > from; i--) {
         const order =
           compareWindows(items, itemWords * (i - 1), held, 0) ||
-          table.compare(this.#slot(i - 1), table.span(held[slotWord] ?? 0), skip);
+          table.compare(this.#slot(i - 1), table.span(held[slotWord] ?? 0), commonPrefixLength);
         if (order < 0) break;
         copyItem(items, itemWords * (i - 1), items, itemWords * i);
       }

@@ -41,7 +41,7 @@ export interface StoreOptions {
   /** False saves the work for `stateHash`, which only tests and the simulator use. Default: true. */
   readonly hasDigest?: boolean;
   /** Most keys in a chunk of the sorted index. */
-  readonly chunkKeys?: number | undefined;
+  readonly keysPerIndexChunk?: number | undefined;
   /** Secret bits for the hash function of keys, since clients choose the keys. */
   readonly hashSeed?: HashSeed;
   /** Called with the number of rows read from the engine. */
@@ -114,7 +114,7 @@ export class Store {
     const plan = {
       revision: saved.revision,
       hashSeed: options.hashSeed,
-      chunkKeys: options.chunkKeys,
+      keysPerIndexChunk: options.keysPerIndexChunk,
     };
     const builder = options.builder ?? IndexBuilder.read(engine, plan, options.onProgress);
     const fits = builder.revision === saved.revision && builder.rows === engine.rowCount(Table.key);
