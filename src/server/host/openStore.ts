@@ -64,6 +64,6 @@ export function openStore(parts: {
     owner,
     log,
     ...(gate && { gate }),
-    ...(reports && { onCheck: reports.of("check"), onConvert: reports.of("convert") }),
+    ...(reports && { onPagesChecked: reports.of("check"), onConvert: reports.of("convert") }),
   });
 }

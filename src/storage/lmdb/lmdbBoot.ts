@@ -28,7 +28,7 @@ export interface StoreBootOptions {
   readonly mayRebuild: boolean;
   readonly log: Log;
   /** Called with the number of checked pages. */
-  readonly onCheck?: OnProgress;
+  readonly onPagesChecked?: OnProgress;
   /** The file that `recoverStoreFiles` named has passed its check. */
   readonly isIntact?: boolean;
 }
@@ -65,7 +65,7 @@ export function prepareStore(options: StoreBootOptions): boolean {
     log.warn("the store is missing: starting with an empty one", { why: failure.message });
     return false;
   }
-  const damage = checkLmdbFile(file, options.onCheck);
+  const damage = checkLmdbFile(file, options.onPagesChecked);
   if (damage === undefined) return true;
   const failure = new EngineFault({ kind: "damagedFile", file, ...damage, saved });
   if (!options.mayRebuild) throw failure;

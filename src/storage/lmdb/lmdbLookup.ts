@@ -32,7 +32,7 @@ export class LmdbLookup {
   #leaf: Page | undefined;
   #next = 0;
   #credit = creditMax;
-  #skip = 0;
+  #lookupsToSkip = 0;
 
   private constructor(fd: number, layout: TreeLayout) {
     this.#fd = fd;
@@ -53,11 +53,11 @@ export class LmdbLookup {
 
   /** @returns the value, valid until the next call; undefined if LMDB must be asked. */
   find(key: Uint8Array): Uint8Array | undefined {
-    if (this.#skip-- > 0) return undefined;
+    if (this.#lookupsToSkip-- > 0) return undefined;
     const value = this.#take(key) ?? this.#search(key);
     this.#credit = Math.min(creditMax, this.#credit + (value === undefined ? -1 : 1));
-    this.#skip = this.#credit < 0 ? skippedLookups : 0;
-    if (this.#skip > 0) this.#credit = creditMax;
+    this.#lookupsToSkip = this.#credit < 0 ? skippedLookups : 0;
+    if (this.#lookupsToSkip > 0) this.#credit = creditMax;
     return value;
   }
 
