@@ -71,7 +71,7 @@ export class Requests implements StreamHost {
   readonly #recentRoutes: RoutedRequest[] = [];
   #nextRecentRouteIndex = 0;
   #request = noRequest;
-  #rejecting = false;
+  #rejectsNewStreams = false;
 
   constructor(parts: RequestsParts) {
     const { limits } = parts;
@@ -108,7 +108,7 @@ export class Requests implements StreamHost {
 
   /** Rejects new streams from now on. */
   rejectNew(): void {
-    this.#rejecting = true;
+    this.#rejectsNewStreams = true;
   }
 
   /** Between HEADERS and END_HEADERS, only CONTINUATION frames of the same stream are allowed. */
@@ -329,7 +329,7 @@ export class Requests implements StreamHost {
 
   // Sets `#request` for the decoded block, unless it is rejected.
   #rejectionOf(inList: boolean): ErrorCode | undefined {
-    if (this.#rejecting) return ErrorCode.refusedStream;
+    if (this.#rejectsNewStreams) return ErrorCode.refusedStream;
     if (!inList) return ErrorCode.enhanceYourCalm;
     this.#request = this.#cachedRequest() ?? this.#newRequest();
     if (this.#request.head.fault !== undefined) return ErrorCode.protocolError;
@@ -428,7 +428,7 @@ export class Requests implements StreamHost {
     if (stream.waitsForCapacity) this.#parts.responses.leave(stream);
     this.#parts.sender.discard(stream);
     // After its last stream, a draining connection closes in the flush that this requests.
-    if (this.#rejecting) this.#parts.onOutput();
+    if (this.#rejectsNewStreams) this.#parts.onOutput();
   }
 
   #sendReset(id: number, code: ErrorCode): void {
