@@ -231,7 +231,7 @@ export class Http1Server {
     const request = new Http1Request(incoming);
     const reply = new Http1Reply(response, {
       socket: incoming.socket,
-      common: this.#gateway.commonFields(request),
+      commonHeaders: this.#gateway.commonFields(request),
       backlogBytesMax: this.#gateway.limits.streamBacklogBytesMax,
     });
     const isHidden =
@@ -374,13 +374,13 @@ class Http1Reply implements HttpReply {
     response: ServerResponse,
     options: {
       readonly socket: Duplex;
-      readonly common: Fields;
+      readonly commonHeaders: Fields;
       readonly backlogBytesMax: number;
     },
   ) {
     this.#response = response;
     this.#socket = options.socket;
-    this.#commonHeaders = options.common;
+    this.#commonHeaders = options.commonHeaders;
     this.#backlogBytesMax = options.backlogBytesMax;
   }
 

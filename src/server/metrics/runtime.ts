@@ -14,7 +14,7 @@ export class Runtime {
   readonly #pausesSec: number[] = [];
   #pauseCount = 0;
   #pauseSumSec = 0;
-  #lastSec = 0;
+  #lastPauseAtSec = 0;
 
   constructor() {
     this.#observer = new PerformanceObserver((list) => this.#onEntries(list.getEntries()));
@@ -52,7 +52,7 @@ export class Runtime {
     text.gauge(
       "go_memstats_last_gc_time_seconds",
       "Unix time of the last garbage collection.",
-      this.#lastSec,
+      this.#lastPauseAtSec,
     );
     this.#writePauses(text);
   }
@@ -76,7 +76,7 @@ export class Runtime {
       this.#pauseCount++;
       this.#pauseSumSec += pauseSec;
     }
-    this.#lastSec = Date.now() / 1000;
+    this.#lastPauseAtSec = Date.now() / 1000;
   }
 }
 
