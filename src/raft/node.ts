@@ -48,7 +48,7 @@ export class RaftNode {
   #saved: HardState;
   #awaitsAdvance = false;
   /** Set by each tick: a commit index that moved is then saved even without another write. */
-  #saveCommit = false;
+  #shouldSaveCommitIndex = false;
 
   /** @throws {AssertionFailure} if config and log contradict each other. */
   constructor(config: RaftConfig, log: LogReader, random: Random) {
@@ -162,7 +162,7 @@ export class RaftNode {
     const core = this.#core;
     core.now++;
     core.durability.observeCommit(core.log.commit, core.now);
-    this.#saveCommit = true;
+    this.#shouldSaveCommitIndex = true;
     if (core.leadership) {
       tickLeader(core, core.leadership);
       return;
@@ -400,7 +400,7 @@ export class RaftNode {
   #hardStateDue(): boolean {
     const { term, vote } = this.#core;
     if (term !== this.#saved.term || vote !== this.#saved.vote) return true;
-    return this.#saveCommit && this.#committedLast() > this.#saved.commit;
+    return this.#shouldSaveCommitIndex && this.#committedLast() > this.#saved.commit;
   }
 
   /** A new commit index alone causes no write until a tick finds it unsaved. */
@@ -409,7 +409,7 @@ export class RaftNode {
     const now = this.#hardState();
     const { term, vote, commit } = this.#saved;
     if (now.term === term && now.vote === vote && now.commit <= commit) return undefined;
-    this.#saveCommit = false;
+    this.#shouldSaveCommitIndex = false;
     this.#saved = now;
     return now;
   }
