@@ -1,4 +1,5 @@
 // `quorlet ca`: rotates the certificate authorities and reports the progress.
+import { shellWord } from "../../base/shellWord.ts";
 import { setTimeout as sleep } from "node:timers/promises";
 import { StartError } from "../../base/startError.ts";
 import { type Json, listOf, reasonOf } from "../../server/enrollment/protocol.ts";
@@ -8,7 +9,7 @@ import { printInfo, printWarning } from "../serve/print.ts";
 import type { Settings } from "../serve/settings.ts";
 import type { LocalMember } from "./localMember.ts";
 import { isFinal } from "./request.ts";
-import { lifetimeMs, shellWord } from "./setupLine.ts";
+import { lifetimeMs } from "./setupLine.ts";
 
 const pollMs = 250;
 

@@ -1,5 +1,6 @@
 // `quorlet credentials`: issues a client certificate.
 
+import { shellWord } from "../../base/shellWord.ts";
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
@@ -14,7 +15,7 @@ import { usageError } from "../flags/serverSyntax.ts";
 import { printWarning } from "../serve/print.ts";
 import type { Settings } from "../serve/settings.ts";
 import { type LocalMember, voterUrls } from "./localMember.ts";
-import { lifetimeMs, required, shellWord } from "./setupLine.ts";
+import { lifetimeMs, required } from "./setupLine.ts";
 
 export async function writeCredentials(
   local: LocalMember,

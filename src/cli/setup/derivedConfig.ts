@@ -1,4 +1,5 @@
 // Derives the configuration of a member whose `init` or `join` stored only its URLs.
+import { shellWord } from "../../base/shellWord.ts";
 import { X509Certificate } from "node:crypto";
 import { parseDuration } from "../../base/duration.ts";
 import { StartError } from "../../base/startError.ts";
@@ -13,7 +14,6 @@ import { listenHost, localNames } from "./hostName.ts";
 import { isHttpsUrl } from "./joinToken.ts";
 import type { LocalMember, MemberConfig } from "./localMember.ts";
 import { httpsUrl } from "./memberFlags.ts";
-import { shellWord } from "./setupLine.ts";
 
 const addressOf = (url: string): Address => parseServerUrl("initial-cluster", url).address;
 

@@ -1,5 +1,6 @@
 // The member in a data directory on this host: its setup record, and requests to it.
 
+import { shellWord } from "../../base/shellWord.ts";
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { silentLog } from "../../base/ports.ts";
@@ -23,7 +24,6 @@ import { readJson, writeJsonFile } from "../../storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import { formatToken, isHttpsUrl, newSecret } from "./joinToken.ts";
 import { send, type Target } from "./request.ts";
-import { shellWord } from "./setupLine.ts";
 
 /** Values of server flags, by name. */
 export type Flags = Readonly<Record<string, string>>;

@@ -1,4 +1,5 @@
 // `quorlet init` and `quorlet join`: prepare a data directory for the server.
+import { shellWord } from "../../base/shellWord.ts";
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { StartError } from "../../base/startError.ts";
@@ -20,7 +21,7 @@ import type { LocalMember, MemberConfig } from "./localMember.ts";
 import { memberFlags } from "./memberFlags.ts";
 import { checkStoppedAt } from "./ownEntry.ts";
 import { urlsOf } from "./securedMember.ts";
-import { lifetimeMs, type SetupLine, shellWord } from "./setupLine.ts";
+import { lifetimeMs, type SetupLine } from "./setupLine.ts";
 import { applyStoredSettings } from "./storedSettings.ts";
 
 export async function initMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {

@@ -52,7 +52,3 @@ export function lifetimeMs(settings: Settings, flag: string, secondsMin = 1): nu
   if (ms >= 1000 * secondsMin && ms <= 100 * yearMs) return ms;
   throw settings.invalid(flag, `a duration from ${secondsMin}s to 876000h`);
 }
-
-/** Quotes a word for a POSIX shell, if necessary. */
-export const shellWord = (text: string): string =>
-  /^[\w/.,:@+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
