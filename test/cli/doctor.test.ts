@@ -115,6 +115,18 @@ test("each fault is reported as one problem", () => {
   }
 });
 
+test("a full store is reported for each member, with the compaction command only once", () => {
+  const full = { quotaPercent: 100, compactableRevision: 9, errors: ["memberID:1 alarm:NOSPACE "] };
+  const members = membersWith({}).map((member) => ({
+    ...member,
+    status: { ...(member.status as Status), ...full },
+  }));
+  assert.deepEqual(
+    diagnose(members).problems.map(({ remedy }) => remedy.includes("quorlet compaction 9")),
+    [true, false, false, false],
+  );
+});
+
 test("a setting that differs is reported with the value of each member that has it", () => {
   const members = membersWith({}, 4).map((member, at) => {
     const settings = at === 3 ? {} : { "max-txn-ops": at === 0 ? "5" : "128", "max-learners": "1" };

@@ -27,8 +27,15 @@ export function diagnose(members: Members, flags: readonly string[] = []): Diagn
   const voters = members.filter(({ isLearner }) => !isLearner);
   const working = voters.filter((voter) => isWorking(voter, members));
   const failuresTolerated = toleranceOf(working, Math.floor(voters.length / 2) + 1);
+  // One compaction applies to all members, and repeating it fails, so it is suggested only once.
+  let isSuggested = false;
+  const freeSpace = (status: Status): string => {
+    if (isSuggested) return "Free space as described above.";
+    isSuggested = true;
+    return freeSpaceRemedy(status, commandText);
+  };
   const problems = members.flatMap((member) => [
-    ...memberProblems(member, members, commandText),
+    ...memberProblems(member, members, { commandText, freeSpace }),
     ...linkProblems(member, members),
   ]);
   if (failuresTolerated < 0) {
@@ -97,7 +104,7 @@ function toleranceOf(voters: Members, quorum: number): number {
 function* memberProblems(
   member: MemberState,
   members: Members,
-  commandText: CommandText,
+  { commandText, freeSpace }: { commandText: CommandText; freeSpace: (status: Status) => string },
 ): Generator<Problem> {
   const { name, status, error } = member;
   if (status === undefined) {
@@ -111,7 +118,6 @@ function* memberProblems(
   }
   const { syncMs = 0, quotaPercent = 0, writeObstacle } = status;
   const [lag, skewMs = 0] = [lagOf(status, members), skewMsOf(status, members)];
-  const freeSpace = freeSpaceRemedy(status, commandText);
   const checks: readonly (readonly [failed: boolean, problem: string, remedy: string])[] = [
     [
       writeObstacle === "disk stalled",
@@ -143,17 +149,21 @@ function* memberProblems(
       `has a clock skew of at least ${skewMs} ms`,
       "Synchronize the clocks with NTP.",
     ],
-    [quotaPercent > quotaPercentMax, `uses ${Math.round(quotaPercent)}% of its quota`, freeSpace],
   ];
   for (const [failed, problem, remedy] of checks)
     if (failed) yield { problem: `${name} ${problem}.`, remedy };
+  if (quotaPercent > quotaPercentMax) {
+    const problem = `${name} uses ${Math.round(quotaPercent)}% of its quota.`;
+    yield { problem, remedy: freeSpace(status) };
+  }
   for (const text of status.errors) {
     // Every member reports every alarm.
     const first = members.find((other) => other.status?.errors.includes(text));
     const [, id, alarm] = /memberID:(\d+)\s+alarm:(\w+)/.exec(text) ?? [];
-    const remedy = remedyOf(text, { freeSpace, disarm: commandText("alarm disarm") });
+    if (id !== undefined && first !== member) continue;
+    const remedy = remedyOf(text, () => freeSpace(status), commandText("alarm disarm"));
     if (id === undefined) yield { problem: `${name} reports: ${text.trim()}.`, remedy };
-    else if (first === member) {
+    else {
       const hex = BigInt(id).toString(16);
       const owner = members.find((other) => other.id === hex)?.name ?? `Member ${hex}`;
       yield { problem: `${owner} has raised the alarm ${alarm}.`, remedy };
@@ -171,11 +181,8 @@ function freeSpaceRemedy({ compactableRevision }: Status, commandText: CommandTe
   return `Raise --quota-backend-bytes, or discard the history of all keys with ${compaction} and ${defrag}.`;
 }
 
-function remedyOf(
-  error: string,
-  { freeSpace, disarm }: Record<"freeSpace" | "disarm", string>,
-): string {
-  if (error.includes("NOSPACE")) return `${freeSpace} Then run ${disarm}.`;
+function remedyOf(error: string, freeSpace: () => string, disarm: string): string {
+  if (error.includes("NOSPACE")) return `${freeSpace()} Then run ${disarm}.`;
   if (error.includes("CORRUPT")) return `Replace that member, then run ${disarm}.`;
   if (isRepairError(error))
     return "Keep the other voters running until the leader has repaired it. Its log names the cause: a damaged disk, or a restored older copy of its data.";
