@@ -82,9 +82,10 @@ function changeOf(method: "MemberRemove" | "MemberPromote", action: string): Com
       simple: () => changed(ID, action, result.message),
     });
     const { cacert } = call.globals();
-    if (method !== "MemberRemove" || cacert === "") return;
+    const isLocal = call.line.given.has("data-dir");
+    if (method !== "MemberRemove" || (!isLocal && cacert === "")) return;
     const { isInitAuthority, rotationAdvice } = await import("../setup/rotationAdvice.ts");
-    if (isInitAuthority(cacert))
+    if (isLocal || isInitAuthority(cacert))
       for (const line of rotationAdvice.split("\n")) call.io.writeError(line);
   });
 }

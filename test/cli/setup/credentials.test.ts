@@ -141,6 +141,13 @@ test("the certificate of a deleted user is rejected by every method and on open 
     assert.equal(await call(leaver, path, type, fields), "etcdserver: permission denied", path);
 });
 
+test("member remove with --data-dir advises a CA rotation", async () => {
+  const [unused] = await freePorts(1);
+  const added = await run(`member add gone --learner --peer-urls https://127.0.0.1:${unused}`);
+  const id = /Member +(\w+) added/.exec(added)?.[1];
+  assert.match(await run(`member remove ${id}`), /quorlet ca rotate/);
+});
+
 test("a rotation rejects old peer keys and tokens at once, and old clients after the overlap", async () => {
   const url = `https://127.0.0.1:${peerPort}`;
   const [old, oldPeer, out] = [issue("root"), local.pki.read("peer"), tempDir()];
