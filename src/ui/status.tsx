@@ -23,8 +23,10 @@ export function Banners({ session }: { readonly session: Session }) {
   const address = session.reopenAt.value;
   const members = session.history.scenes.value.at(-1)?.members ?? [];
   const obstacles = members.filter(obstacleOf).map((one) => `${one.name} ${obstacleOf(one)}.`);
+  const isUnreachable = members.length > 0 && members.every(({ health }) => health !== "up");
   return (
     <>
+      <Problem text={isUnreachable ? session.connectionError.value : ""} />
       <Problem text={obstacles.join(" ")} />
       <Problem text={alarms && `The cluster has raised an alarm: ${alarms}`} />
       {address && (

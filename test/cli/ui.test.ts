@@ -91,7 +91,7 @@ test("wrong credentials and a port in use are reported in the terminal", async (
   }
 });
 
-test("the page shows all members, a full disk, and a failure of the endpoint", {
+test("the page shows all members, a full and a hung disk, and failures of the endpoints", {
   skip,
 }, async (t) => {
   await using browser = await launch();
@@ -104,8 +104,20 @@ test("the page shows all members, a full disk, and a failure of the endpoint", {
   await ownCtl({ args: ["put", "app/b", "1"], environment });
   await tab.waitForText("m3 has a full disk.");
   cluster.faults.heal();
+  await tab.waitForText("m3 can write again");
+  cluster.faults.hangDisk("m2");
+  await cluster.faults.applied();
+  await ownCtl({ args: ["put", "app/b", "2"], environment });
+  await tab.waitForText("m2 has a disk that does not complete writes.");
+  await tab.waitForText("not responding", "Storage");
+  cluster.faults.heal();
   await cluster.members[0]?.kill();
   await tab.waitForText("2 of 3 up");
   await tab.page.reload();
   await tab.waitForText(/m[23] is leader in term/);
+  await cluster.close();
+  await tab.page
+    .getByRole("alert")
+    .getByText(/no response from/)
+    .waitFor();
 });

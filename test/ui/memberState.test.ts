@@ -52,3 +52,16 @@ test("an election before the page opened has the leader's time, or is marked as 
   assert.deepEqual(times(first), [["m2 is leader in term 4", 9_000, true]]);
   assert.deepEqual(times(first, second), [["m2 is leader in term 4", 1_000, false]]);
 });
+
+test("a hung disk and its recovery are listed as events", () => {
+  const scenes = [undefined, "disk stalled", "disk stalled", undefined].map((obstacle, at) =>
+    sceneOf(at, { id: "1", name: "m1", health: "up", raft, storage: { obstacle, usedBytes: 0 } }),
+  );
+  assert.deepEqual(
+    eventsOf(scenes).map(({ text, atMs }) => [text, atMs]),
+    [
+      ["m1 has a disk that does not complete writes", 1],
+      ["m1 can write again", 3],
+    ],
+  );
+});

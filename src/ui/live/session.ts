@@ -64,6 +64,7 @@ export class Session {
     this.links = new Links(credentials, {
       onHello: (hello) => this.#onHello(hello),
       onSample: (sample, link) => {
+        if (link === this.links.home) this.connectionError.value = "";
         // Two addresses may lead to one member, whose work must count once.
         if (this.links.of(link.id ?? "") === link) this.#onSample(sample);
       },
@@ -122,7 +123,7 @@ export class Session {
   }
 
   #onError(message: string, link: MemberLink): void {
-    this.connectionError.value = message;
+    if (link === this.links.home) this.connectionError.value = message;
     if (this.#isProxy || !this.#loginErrors.some((error) => message.includes(error.message)))
       return;
     // A client certificate identifies its user only to the member that served the page.
