@@ -1,6 +1,7 @@
 // `quorlet ca`: rotates the certificate authorities and reports the progress.
-import { shellWord } from "../../base/shellWord.ts";
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { shellWord } from "../../base/shellWord.ts";
 import { StartError } from "../../base/startError.ts";
 import { type Json, listOf, reasonOf } from "../../server/enrollment/protocol.ts";
 import type { RotationStatus, Unconfirmed } from "../../server/enrollment/trustController.ts";

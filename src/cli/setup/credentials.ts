@@ -1,9 +1,9 @@
 // `quorlet credentials`: issues a client certificate.
 
-import { shellWord } from "../../base/shellWord.ts";
 import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
+import { shellWord } from "../../base/shellWord.ts";
 import { StartError } from "../../base/startError.ts";
 import { fingerprintOf } from "../../server/enrollment/pkiDirectory.ts";
 import { isRotating } from "../../server/enrollment/trustState.ts";

@@ -1,7 +1,8 @@
 // Derives the configuration of a member whose `init` or `join` stored only its URLs.
-import { shellWord } from "../../base/shellWord.ts";
+
 import { X509Certificate } from "node:crypto";
 import { parseDuration } from "../../base/duration.ts";
+import { shellWord } from "../../base/shellWord.ts";
 import { StartError } from "../../base/startError.ts";
 import type { Address } from "../../server/host/address.ts";
 import { backdateMs } from "../../server/tls/issue.ts";

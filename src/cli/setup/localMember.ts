@@ -1,9 +1,9 @@
 // The member in a data directory on this host: its setup record, and requests to it.
 
-import { shellWord } from "../../base/shellWord.ts";
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { silentLog } from "../../base/ports.ts";
+import { shellWord } from "../../base/shellWord.ts";
 import { StartError } from "../../base/startError.ts";
 import { directoryWaitMsMax } from "../../cluster/solo.ts";
 import { fingerprintOf, PkiDirectory } from "../../server/enrollment/pkiDirectory.ts";

@@ -1,7 +1,8 @@
 // `quorlet init` and `quorlet join`: prepare a data directory for the server.
-import { shellWord } from "../../base/shellWord.ts";
+
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { shellWord } from "../../base/shellWord.ts";
 import { StartError } from "../../base/startError.ts";
 import { seedMembers } from "../../cluster/identity.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
