@@ -21,7 +21,9 @@ import {
 } from "../../support/setupHost.ts";
 import { Lab, noLabReason } from "./lab.ts";
 
-const guide = readFileSync(join(projectRoot, "src/docs/guide/cluster-across-machines.md"), "utf8");
+const guide = ["cluster-across-machines.md", "operations.md"]
+  .map((page) => readFileSync(join(projectRoot, "src/docs/guide", page), "utf8"))
+  .join("\n");
 const [binary] = findEtcdctls();
 const skip =
   noLabReason() ||
