@@ -149,7 +149,10 @@ test("a dev directory can be served by a single member only if it has one member
   assert.equal(self.id, m1.id);
   await assert.rejects(planAgain({ clusterId, members }), (error: unknown) => {
     assert.ok(error instanceof StartError);
-    assert.match(error.message, /holds the members m1, m2, m3: start them with quorlet dev$/);
+    assert.match(
+      error.message,
+      /holds the members m1, m2, m3: start them with quorlet dev --data-dir \S+$/,
+    );
     return true;
   });
 });
