@@ -177,14 +177,18 @@ function haveEqualAppliedIndex(members: readonly SimMember[]): boolean {
   return applied.every((index) => index !== undefined && index === applied[0]);
 }
 
-/** By content, over all rows: unlike the running digest it reads what the store gives. */
-function checkHashes(cluster: SimCluster): void {
+/** An automatic compaction can be applied between the hashes of two members, so they are repeated. */
+const hashAttemptsMax = 3;
+
+function collectHashes(cluster: SimCluster, attempt = 1): ReadonlyMap<bigint, string> {
   const hashes = new Map<bigint, string>();
+  const compactions = new Set<number>();
   for (const member of cluster.members) {
     member.withService((service) =>
       service.hashKv(0, {
         onResult: ({ hash, revision, compactRevision }) => {
           hashes.set(member.id, `${hash} at ${revision}, compacted ${compactRevision}`);
+          compactions.add(compactRevision);
         },
         onRejected: (error) => void hashes.set(member.id, error.message),
       }),
@@ -196,6 +200,14 @@ function checkHashes(cluster: SimCluster): void {
     () => hashes.size === cluster.members.length,
     () => "hashes are missing",
   );
+  if (compactions.size <= 1 || attempt === hashAttemptsMax) return hashes;
+  checkConverges(cluster);
+  return collectHashes(cluster, attempt + 1);
+}
+
+/** Compares the content of all rows. Unlike the running digest, this reads them from the store. */
+function checkHashes(cluster: SimCluster): void {
+  const hashes = collectHashes(cluster);
   const [first] = hashes.values();
   for (const [id, hash] of hashes) {
     check(hash === first, name, () => `m${id} holds hash ${hash}, m1 ${first}`);
