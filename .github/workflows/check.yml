@@ -10,6 +10,9 @@ jobs:
       options: --privileged
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The upgrade test builds the previous release from the history.
+          fetch-depth: 0
       - run: bash .ci/run
   smoke:
     strategy:

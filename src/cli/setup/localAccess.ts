@@ -15,7 +15,7 @@ interface LocalAccess {
   readonly tls: TlsOptions;
 }
 
-/** Whoever can read the CA's key has full access, so the certificate is for root. It is not stored. */
+/** The CA's key gives full access anyway, so the certificate is for root. It is not stored. */
 export async function localAccess(dataDir: string): Promise<LocalAccess> {
   const local = new LocalMember(dataDir);
   try {

@@ -148,7 +148,7 @@ export class ClusterHandle implements Reachable, AsyncDisposable {
         for (const { name } of report.addresses) this.#knownNames.add(name);
         break;
       case "crash":
-        this.unexpectedFailures.push(`${report.name} went down by itself: ${report.reason}`);
+        this.unexpectedFailures.push(`${report.name} stopped unexpectedly: ${report.reason}`);
         break;
       case "done":
         this.#waiting.get(report.id)?.resolve(report.target);

@@ -76,7 +76,7 @@ export class Resizer {
     for (const { id, ordinal } of group.membersIn(listed)) {
       // The size may have changed during an earlier removal.
       if (!isExcluded(ordinal, size) || !isExcluded(ordinal, await group.platform.size())) continue;
-      // A running member is rejected here. It leaves by itself, once those that are down are gone.
+      // A running member is rejected here. It removes itself after the stopped members are removed.
       await local.request("remove-stopped", { id }).catch((error) => errors.push(error));
     }
     if (errors.length > 0) throw new AggregateError(errors);
