@@ -162,19 +162,19 @@ export class Network {
 
   /**
    * No protocol is safe if a member votes, or follows a deposed leader, before it can know of its
-   * rollback (src/docs/internals/consensus.md). Such frames are lost.
+   * rollback (src/docs/internals/consensus.md). Such frames are lost. So are votes for that member:
+   * they may respond to a request from before the rollback, and would let it lead one term twice.
    */
   #isWithheld(from: MemberId, to: MemberId, bytes: Uint8Array): boolean {
     const forgotten = this.#parts.forgottenTerm(from);
-    if (forgotten === undefined || frameKind(bytes) !== FrameKind.raft) return false;
+    if (forgotten === undefined && this.#parts.forgottenTerm(to) === undefined) return false;
+    if (frameKind(bytes) !== FrameKind.raft) return false;
     const frame = decodeFrame({ from, to, bytes });
-    return (
-      frame.kind === "messages" &&
-      frame.messages.some(
-        ({ kind, term }) =>
-          kind === "vote" || kind === "voteReply" || (term > 0 && term < forgotten),
-      )
-    );
+    if (frame.kind !== "messages") return false;
+    return frame.messages.some(({ kind, term }) => {
+      if (kind === "voteReply") return true;
+      return forgotten !== undefined && (kind === "vote" || (term > 0 && term < forgotten));
+    });
   }
 
   #transmit(from: MemberId, to: MemberId, link: Link, bytes: Uint8Array): void {
