@@ -1,0 +1,155 @@
+// A destination in a directory, with one file per object.
+//
+//   <directory>/.partial/    files being written; each is linked under its name once it is synced
+import { randomUUID } from "node:crypto";
+import { createReadStream } from "node:fs";
+import fs from "node:fs/promises";
+import path from "node:path";
+import { assert } from "../../base/assert.ts";
+import { makeDirectoryDurably, syncDirectoryAsync } from "../../storage/syncDirectory.ts";
+import {
+  byName,
+  type Chunks,
+  type Destination,
+  DestinationError,
+  isObjectName,
+  type StoredObject,
+} from "./destination.ts";
+
+const partialName = ".partial";
+/**
+ * A partial file without a write for this long was left by a crash. If its writer is only slow,
+ * that write fails and no object is damaged.
+ */
+const abandonedAfterMs = 10 * 60_000;
+const readChunkBytes = 1 << 20;
+const statsAtOnce = 64;
+const configurationCodes = ["EACCES", "EPERM", "EROFS", "ENOTDIR", "EEXIST", "ENAMETOOLONG"];
+/** How file systems without hard links, such as exFAT and some network mounts, reject one. */
+const noLinkCodes = ["EPERM", "ENOTSUP", "ENOSYS", "EISDIR"];
+
+const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException | undefined)?.code ?? "";
+
+function ignoreMissing(error: unknown): undefined {
+  if (codeOf(error) !== "ENOENT") throw error;
+  return undefined;
+}
+
+export class DirectoryDestination implements Destination {
+  readonly location: string;
+
+  private constructor(directory: string) {
+    this.location = directory;
+  }
+
+  static async open(directory: string, mayCreate: boolean): Promise<DirectoryDestination> {
+    const destination = new DirectoryDestination(directory);
+    const found = await destination.#attempt("open", fs.stat(directory).catch(ignoreMissing));
+    if (found === undefined ? !mayCreate : !found.isDirectory()) {
+      const problem = found === undefined ? "does not exist" : "is not a directory";
+      throw new DestinationError("configuration", `${directory} ${problem}`);
+    }
+    if (mayCreate) await destination.#attempt("create", makeDirectoryDurably(directory));
+    return destination;
+  }
+
+  async create(name: string, content: Chunks): Promise<boolean> {
+    const file = this.#pathOf(name);
+    const step = <T>(work: Promise<T>): Promise<T> => this.#attempt(`write ${name} to`, work);
+    const partial = path.join(await step(this.#preparePartials()), randomUUID());
+    const handle = await step(fs.open(partial, "wx", 0o600));
+    try {
+      try {
+        for await (const chunk of content) await step(handle.appendFile(chunk));
+        await step(handle.sync());
+      } finally {
+        await step(handle.close());
+      }
+      const isCreated = await step(publish(partial, file));
+      // Also if the name exists, because its writer may have crashed before this step.
+      await step(syncDirectoryAsync(this.location));
+      return isCreated;
+    } finally {
+      // After a failure, the file is removed later as abandoned.
+      await fs.unlink(partial).catch(() => {});
+    }
+  }
+
+  async *read(name: string): AsyncGenerator<Uint8Array, void> {
+    try {
+      yield* createReadStream(this.#pathOf(name), { highWaterMark: readChunkBytes });
+    } catch (error) {
+      if (codeOf(error) !== "ENOENT") throw this.#errorOf(`read ${name} from`, error);
+      throw new DestinationError("missing", `${name} is missing from ${this.location}`);
+    }
+  }
+
+  async list(prefix = ""): Promise<StoredObject[]> {
+    const all = await this.#attempt("list", fs.readdir(this.location));
+    const names = all.filter((name) => name.startsWith(prefix) && isObjectName(name));
+    const objects: StoredObject[] = [];
+    const add = async (name: string): Promise<void> => {
+      const found = await fs.stat(this.#pathOf(name)).catch(ignoreMissing);
+      if (found?.isFile()) objects.push({ name, bytes: found.size });
+    };
+    for (let at = 0; at < names.length; at += statsAtOnce) {
+      await this.#attempt("list", Promise.all(names.slice(at, at + statsAtOnce).map(add)));
+    }
+    return objects.sort(byName);
+  }
+
+  async remove(name: string): Promise<void> {
+    const action = `remove ${name} from`;
+    await this.#attempt(action, fs.unlink(this.#pathOf(name)).catch(ignoreMissing));
+    // Keeps removals in order across a power failure.
+    await this.#attempt(action, syncDirectoryAsync(this.location));
+  }
+
+  /** Creates the directory of partial files, removes abandoned ones, and returns its path. */
+  async #preparePartials(): Promise<string> {
+    const directory = path.join(this.location, partialName);
+    // Not recursive: a destination that was removed or unmounted must not be recreated empty.
+    await fs.mkdir(directory, { mode: 0o700 }).catch((error: unknown) => {
+      if (codeOf(error) !== "EEXIST") throw error;
+    });
+    for (const name of await fs.readdir(directory)) {
+      const file = path.join(directory, name);
+      const found = await fs.lstat(file).catch(ignoreMissing);
+      if (found?.isFile() && Date.now() - found.mtimeMs > abandonedAfterMs) {
+        await fs.unlink(file).catch(ignoreMissing);
+      }
+    }
+    return directory;
+  }
+
+  #pathOf(name: string): string {
+    assert(isObjectName(name), "an object name has only letters, digits, dots and dashes");
+    return path.join(this.location, name);
+  }
+
+  #attempt<T>(action: string, work: Promise<T>): Promise<T> {
+    return work.catch((error: unknown) => {
+      throw this.#errorOf(action, error);
+    });
+  }
+
+  #errorOf(action: string, cause: unknown): unknown {
+    if (!(cause instanceof Error && "syscall" in cause)) return cause;
+    const kind = configurationCodes.includes(codeOf(cause)) ? "configuration" : "unavailable";
+    const message = `cannot ${action} ${this.location}: ${cause.message}`;
+    return new DestinationError(kind, message, { cause });
+  }
+}
+
+/** Gives the file its name. Unlike a rename, a link fails if the name exists. */
+async function publish(partial: string, file: string): Promise<boolean> {
+  try {
+    await fs.link(partial, file);
+    return true;
+  } catch (error) {
+    if (codeOf(error) === "EEXIST") return false;
+    if (!noLinkCodes.includes(codeOf(error))) throw error;
+    const message = `${path.dirname(file)} must be on a file system with hard links, which keep two writers from replacing each other's files (${codeOf(error)})`;
+    throw new DestinationError("configuration", message, { cause: error });
+  }
+}
