@@ -1,4 +1,5 @@
 // Parses and formats points in time, as milliseconds since the Unix epoch.
+// biome-ignore-all lint/style/noRestrictedGlobals: Date is used as a calendar, never as a clock.
 import { parseDuration } from "./duration.ts";
 
 const minuteMs = 60_000;
