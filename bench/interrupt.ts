@@ -1,5 +1,6 @@
 // Runs cleanup when a benchmark is interrupted or crashes. Child processes are killed on exit.
 import { constants } from "node:os";
+import { errorMessage, isError } from "../src/base/builtins.ts";
 
 /** Tasks that must complete before an early exit. */
 export const exitTasks = new Set<() => Promise<void>>();
@@ -9,9 +10,9 @@ export const interrupted: AbortSignal = controller.signal;
 
 export function reportError(error: unknown): void {
   // `await using` wraps an error if the disposal also fails.
-  if (error instanceof Error && "suppressed" in error && "error" in error)
+  if (isError(error) && "suppressed" in error && "error" in error)
     [error.suppressed, error.error].forEach(reportError);
-  else console.error(error instanceof Error ? error.message : error);
+  else console.error(errorMessage(error));
 }
 
 export function handleInterrupts(): Disposable {

@@ -1,4 +1,6 @@
 // Calls from within the process: message ports to the members instead of sockets.
+
+import { errorMessage } from "../../src/base/builtins.ts";
 import type { Channel } from "../../src/client/connection/channel.ts";
 import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
 
@@ -13,7 +15,7 @@ export class EmbeddedCaller implements Caller {
   call(path: string, message: Uint8Array, onReply: OnReply): void {
     this.#channel.unary(path, message).then(
       (reply) => onReply(reply, ""),
-      (error: unknown) => onReply(undefined, error instanceof Error ? error.message : `${error}`),
+      (error: unknown) => onReply(undefined, errorMessage(error)),
     );
   }
 

@@ -1,6 +1,7 @@
 // A cluster that holds the user's data. The benchmark stays within its scope and then removes it.
 import { setTimeout as delay } from "node:timers/promises";
 import { LeaseId } from "../../src/base/brand.ts";
+import { errorMessage } from "../../src/base/builtins.ts";
 import { StoreQuota, sizeText } from "../../src/cli/storeQuota.ts";
 import { exitTasks, interrupted } from "../interrupt.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
@@ -70,7 +71,7 @@ export async function existingTarget(
           `Removed the benchmark's leases and ${keys} keys under ${scope.prefix}`,
         );
       } catch (error) {
-        failure = error instanceof Error ? error.message : error;
+        failure = errorMessage(error);
       }
     }
     throw new Error(

@@ -1,5 +1,6 @@
 // Writes log lines immediately, and drops those that cannot be written: a reader that has left or
 // is stuck, or a disk full of logs, must not affect the server.
+import { errorCode } from "./builtins.ts";
 
 /** Longest wait for a reader. After a dropped line, the following ones do not wait. */
 const readerWaitMsMax = 100;
@@ -40,5 +41,4 @@ export function lineWriter(
 }
 
 /** Node's pipes return EAGAIN instead of blocking. */
-const isFull = (error: unknown): boolean =>
-  error instanceof Error && "code" in error && error.code === "EAGAIN";
+const isFull = (error: unknown): boolean => errorCode(error) === "EAGAIN";

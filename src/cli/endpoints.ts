@@ -1,5 +1,6 @@
 // Converts the endpoints from the command line to URLs.
 import { createSecureContext } from "node:tls";
+import { errorCode, errorMessage } from "../base/builtins.ts";
 import { utf8Text } from "../base/bytes.ts";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
 import { badArguments, Failure } from "./failure.ts";
@@ -27,7 +28,7 @@ export async function tlsOf(flags: TlsFlags): Promise<TlsOptions | undefined> {
     try {
       return utf8Text(await readFile(path));
     } catch (error) {
-      const isMissing = error instanceof Error && "code" in error && error.code === "ENOENT";
+      const isMissing = errorCode(error) === "ENOENT";
       const reason = isMissing ? "no such file or directory" : `${error}`;
       throw new Failure(`open ${path}: ${reason}`, 128, { cause: error });
     }
@@ -41,7 +42,7 @@ export async function tlsOf(flags: TlsFlags): Promise<TlsOptions | undefined> {
     if (cert !== "") createSecureContext({ ...tls, ca: [] });
   } catch (error) {
     throw new Failure(
-      `${cert} and ${key} must contain a PEM certificate and its key: ${error instanceof Error ? error.message : error}`,
+      `${cert} and ${key} must contain a PEM certificate and its key: ${errorMessage(error)}`,
     );
   }
   return tls;

@@ -1,6 +1,7 @@
 // Untyped access to any message of the API, for JSON output and infrequent commands. It converts the
 // .proto definitions to descriptors for the codec in protocol/proto/schema.ts.
 import { unreachable } from "../base/assert.ts";
+import { isUint8Array } from "../base/builtins.ts";
 import { emptyBytes, utf8Bytes } from "../base/bytes.ts";
 import { errMalformed } from "../base/errors.ts";
 import {
@@ -71,7 +72,7 @@ export class Message {
   }
 
   byteStrings(name: string): readonly Uint8Array[] {
-    return this.all(name).filter((value) => value instanceof Uint8Array);
+    return this.all(name).filter((value) => isUint8Array(value));
   }
 
   /** @returns undefined if the field is not set. */

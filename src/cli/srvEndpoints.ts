@@ -1,5 +1,6 @@
 // Finds endpoints through DNS: SRV records of _etcd-client-ssl._tcp and _etcd-client._tcp.
 import type { SrvRecord } from "node:dns";
+import { errorMessage } from "../base/builtins.ts";
 import { badArguments } from "./failure.ts";
 import type { Globals } from "./globals.ts";
 
@@ -25,7 +26,7 @@ export async function discoverEndpoints(
         found.push(`${scheme}://${record.name.replace(/\.$/, "")}:${record.port}`);
       }
     } catch (error) {
-      failures.push(error instanceof Error ? error.message : String(error));
+      failures.push(errorMessage(error));
     }
   }
   if (found.length > 0) return found;

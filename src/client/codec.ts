@@ -1,5 +1,6 @@
 // Codecs convert values of a program's own types to bytes and back.
 
+import { isDate } from "../base/builtins.ts";
 import { utf8Text } from "../base/bytes.ts";
 import { describe } from "./numbers.ts";
 import type { Bytes } from "./requests.ts";
@@ -110,7 +111,7 @@ function attempt<T>(run: () => T): T | undefined {
 
 /** Compares primitives, dates, arrays and plain objects. Other objects count as different. */
 function isSameData(a: unknown, b: unknown): boolean {
-  if (a instanceof Date && b instanceof Date) return a.getTime() === b.getTime();
+  if (isDate(a) && isDate(b)) return a.getTime() === b.getTime();
   if (!isPlain(a) || !isPlain(b)) return a === b;
   return (
     Array.isArray(a) === Array.isArray(b) &&

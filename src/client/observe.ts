@@ -1,5 +1,7 @@
 // Reports each call to the program: as events on Node's diagnostics_channel, in the form of
 // tracingChannel("quorlet.call"), and as spans of an OpenTelemetry tracer.
+
+import { isError } from "../base/builtins.ts";
 import type { CallError } from "./callError.ts";
 import { realTime } from "./platform.ts";
 
@@ -106,7 +108,7 @@ export async function observed<T>(
 }
 
 function recordFailure(span: Span | undefined, error: unknown): void {
-  if (span === undefined || !(error instanceof Error)) return;
+  if (span === undefined || !isError(error)) return;
   const { reason } = error as Partial<CallError>;
   if (reason !== undefined) span.setAttribute("error.type", reason);
   span.recordException(error);

@@ -1,6 +1,7 @@
 // Converts the client's keys, ranges and options to etcd's requests.
 
 import { LeaseId, noLease } from "../base/brand.ts";
+import { isArrayBuffer } from "../base/builtins.ts";
 import { copyBytes, emptyBytes, utf8Bytes, utf8Text } from "../base/bytes.ts";
 import {
   type DeleteRangeRequest,
@@ -68,6 +69,7 @@ export interface DeleteOptions {
  */
 export function toBytes(input: Bytes, name = "key"): Uint8Array {
   if (typeof input === "string") return utf8Bytes(input);
+  // biome-ignore lint/plugin: other arrays are converted below
   if (input instanceof Uint8Array) return input;
   const given: unknown = input;
   if (ArrayBuffer.isView(given)) {
@@ -76,9 +78,6 @@ export function toBytes(input: Bytes, name = "key"): Uint8Array {
   if (isArrayBuffer(given)) return new Uint8Array(given);
   throw new TypeError(`${name} must be a string or bytes; received ${describe(given)}`);
 }
-
-const isArrayBuffer = (given: unknown): given is ArrayBuffer =>
-  Object.prototype.toString.call(given) === "[object ArrayBuffer]";
 
 /** Longer keys are truncated in messages. */
 const quotedBytesMax = 80;

@@ -1,6 +1,7 @@
 // Results of the client's calls: etcd's responses with easy access to keys and values.
 
 import type { LeaseId } from "../base/brand.ts";
+import { isError } from "../base/builtins.ts";
 import { copyBytes, utf8Text } from "../base/bytes.ts";
 import { errMalformed } from "../base/errors.ts";
 import type { KeyValue as KeyValueMessage } from "../protocol/proto/kv.ts";
@@ -91,9 +92,9 @@ export { KeyValue as Pair };
 
 /** Adds the key to the message. Errors of a codec's own classes pass through unchanged. */
 function withKey(cause: unknown, key: Uint8Array): unknown {
-  if (!(cause instanceof Error)) return cause;
+  if (!isError(cause)) return cause;
   const Type = [TypeError, SyntaxError, RangeError, Error].find(
-    (type) => cause.constructor === type,
+    (type) => cause.constructor.name === type.name,
   );
   if (Type === undefined) return cause;
   const message = `cannot decode the value of key ${quoteKey(key)}: ${cause.message}`;

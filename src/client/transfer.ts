@@ -1,5 +1,7 @@
 // Exports and imports keys. Each line of a file is a JSON object with `key` and `value` as text, or
 // `keyBase64` and `valueBase64` for other bytes. A key with a lease also has `lease`, its decimal ID.
+
+import { errorMessage } from "../base/builtins.ts";
 import { utf8Bytes } from "../base/bytes.ts";
 import type { Client } from "./client.ts";
 import { quoteKey } from "./requests.ts";
@@ -59,7 +61,7 @@ export async function* importPairs(
       const outcome = (await isWritten(key, value)) ? "written" : "kept";
       counts[outcome]++;
     } catch (cause) {
-      const reason = cause instanceof Error ? cause.message : String(cause);
+      const reason = errorMessage(cause);
       throw new Error(
         `The import stopped at ${quoteKey(key).replace(/^"(.*)"$/, "$1")}: ${reason}`,
         {

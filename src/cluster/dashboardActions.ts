@@ -1,5 +1,6 @@
 // Executes the actions of the dashboard and `quorlet fault`. The member has checked mode and user.
 
+import { errorMessage } from "../base/builtins.ts";
 import type { ActionOutcome } from "../server/host/control.ts";
 import type { DashboardAction } from "../server/inspect/protocol.ts";
 import type { MemberHandle } from "./clusterOptions.ts";
@@ -29,7 +30,7 @@ export async function runDashboardAction(
     }
     return { kind: "done", faults: cluster.faults.inForce() };
   } catch (error) {
-    return { kind: "refused", reason: error instanceof Error ? error.message : String(error) };
+    return { kind: "refused", reason: errorMessage(error) };
   }
 }
 

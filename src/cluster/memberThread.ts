@@ -1,5 +1,6 @@
 // The main thread's side of a member thread: starts it, sends messages to it, stops or kills it.
 import { Worker } from "node:worker_threads";
+import { isError } from "../base/builtins.ts";
 import { ThreadGate } from "../base/threadGate.ts";
 import { realTime } from "../client/platform.ts";
 import type { FromMember, MemberThreadData, ToMember } from "../server/host/control.ts";
@@ -46,7 +47,7 @@ export class MemberThread {
       else hooks.onMessage(message);
     });
     this.#worker.on("error", (error: unknown) => {
-      this.#error = error instanceof Error ? error : new Error(String(error));
+      this.#error = isError(error) ? error : new Error(String(error));
     });
     this.#exited = new Promise((resolve) => {
       this.#worker.on("exit", () => {

@@ -1,6 +1,7 @@
 // Finds the members of a new cluster in a registry: keys in another cluster, in the format of etcd
 // 3.6.
 import { readFileSync } from "node:fs";
+import { errorMessage } from "../base/builtins.ts";
 import { StartError } from "../base/startError.ts";
 import { isCompacted } from "../client/callError.ts";
 import type { Client } from "../client/client.ts";
@@ -95,7 +96,7 @@ function tlsOf({ caFile, certFile, keyFile, isVerified }: RegistryTls): TlsOptio
     try {
       return readFileSync(path);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : `${error}`;
+      const reason = errorMessage(error);
       throw new StartError(`cannot load the certificate for the discovery service: ${reason}`, {
         cause: error,
       });

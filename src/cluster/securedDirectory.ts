@@ -3,6 +3,7 @@
 import { existsSync } from "node:fs";
 import { readdir, realpath } from "node:fs/promises";
 import path from "node:path";
+import { errorMessage } from "../base/builtins.ts";
 import { shellWord } from "../base/shellWord.ts";
 import { StartError } from "../base/startError.ts";
 import { isInUse, nestedName, pkiName, stateDirectory } from "../storage/directory/dataDir.ts";
@@ -41,7 +42,7 @@ async function hasKeys(dataDir: string): Promise<boolean> {
   } catch (cause) {
     // Errors of the data directory itself are reported when it is opened.
     if (!existsSync(directory)) return false;
-    const reason = cause instanceof Error ? cause.message : cause;
+    const reason = errorMessage(cause);
     throw new StartError(
       `cannot read the member's keys (${reason}): ${dataDir} and its contents must belong to the user that runs the member`,
       { cause },

@@ -1,6 +1,7 @@
 // Finds the members of a new cluster in DNS: SRV records of _etcd-server._tcp and
 // _etcd-server-ssl._tcp.
 import type { SrvRecord } from "node:dns";
+import { errorMessage } from "../base/builtins.ts";
 import { StartError } from "../base/startError.ts";
 import { addressText } from "../server/host/address.ts";
 import type { MemberSeed } from "./identity.ts";
@@ -43,7 +44,7 @@ export async function discoverMembers(
     try {
       for (const record of await resolver.resolveSrv(name)) urls.push(urlOf(scheme, record));
     } catch (error) {
-      failures.push(error instanceof Error ? error.message : String(error));
+      failures.push(errorMessage(error));
     }
   }
   if (urls.length === 0)

@@ -1,6 +1,7 @@
 // Starts a member's thread, watches it and restarts it after a crash. Holds the state of one
 // member.
 import type { MemberId } from "../base/brand.ts";
+import { errorMessage } from "../base/builtins.ts";
 import type { Log } from "../base/ports.ts";
 import type { RaftRole } from "../raft/types.ts";
 import { addressText } from "../server/host/address.ts";
@@ -215,7 +216,7 @@ export class Supervisor {
    * directory will not.
    */
   giveUp(error: unknown): void {
-    const message = error instanceof Error ? error.message : String(error);
+    const message = errorMessage(error);
     const permanent = !(error instanceof DataDirError && error.failure.kind === "io");
     this.#fault = { message, permanent };
     void this.#thread?.kill();

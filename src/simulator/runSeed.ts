@@ -1,4 +1,6 @@
 // One seed from beginning to end: faults and load, then healing, then the last checks.
+
+import { isError } from "../base/builtins.ts";
 import { Prng } from "../base/prng.ts";
 import { checkAvailability } from "./checkers/availability.ts";
 import { checkProgress } from "./checkers/progress.ts";
@@ -74,8 +76,8 @@ function failureOf(cluster: SimCluster, run: () => void): Failure | undefined {
     run();
     return undefined;
   } catch (error) {
-    if (!(error instanceof Error)) throw error;
-    const cause = error.cause instanceof Error ? error.cause : error;
+    if (!isError(error)) throw error;
+    const cause = isError(error.cause) ? error.cause : error;
     return {
       checker: error instanceof Violation ? error.checker : "simulator",
       message: error.message,

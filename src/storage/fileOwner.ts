@@ -1,6 +1,7 @@
 // Operators run tools as root on the directories of a service, which has to open what they write.
 import fs from "node:fs";
 import path from "node:path";
+import { errorCode } from "../base/builtins.ts";
 
 /** Gives a file, or a directory with its content, to the owner of `like`. Only root can and need do so. */
 export function inheritOwner({
@@ -21,7 +22,7 @@ export function inheritOwner({
     fs.lchownSync(file, uid, gid);
   } catch (error) {
     // Root lacks this right in some containers and on NFS; the file then stays its own.
-    const code = error instanceof Error && "code" in error ? error.code : undefined;
+    const code = errorCode(error);
     if (code !== "EPERM" && code !== "EINVAL") throw error;
   }
 }

@@ -1,6 +1,7 @@
 // Small JSON files that are replaced atomically, even in a power cut.
 import fs from "node:fs/promises";
 import path from "node:path";
+import { errorCode } from "../base/builtins.ts";
 import { syncDirectoryAsync } from "./syncDirectory.ts";
 
 /** @returns undefined if the file is missing; {} if it contains no JSON object. */
@@ -11,7 +12,7 @@ export async function readJson(
   try {
     text = await fs.readFile(file, "utf8");
   } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "ENOENT") return undefined;
+    if (errorCode(error) === "ENOENT") return undefined;
     throw error;
   }
   try {

@@ -2,6 +2,7 @@
 import fs from "node:fs";
 import { mkdir, open, realpath, stat } from "node:fs/promises";
 import { dirname } from "node:path";
+import { errorCode } from "../base/builtins.ts";
 
 interface System {
   readonly platform: string;
@@ -70,7 +71,7 @@ export async function syncParent(file: string): Promise<void> {
  */
 async function mkdirCause(directory: string, error: unknown): Promise<unknown> {
   const parent = dirname(directory);
-  const isMissing = error instanceof Error && "code" in error && error.code === "ENOENT";
+  const isMissing = errorCode(error) === "ENOENT";
   if (!isMissing || parent === directory) return error;
   return mkdir(directory, { mode: 0o700 }).then(
     () => error,

@@ -1,4 +1,6 @@
 // defrag --data-dir: gives the free pages of a stopped member back to the disk.
+
+import { isError } from "../../base/builtins.ts";
 import { defragmentDataDir } from "../../cluster/restore/defragment.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
@@ -34,7 +36,7 @@ export async function defragDirectory(dataDir: string, io: CommandIo): Promise<v
     const isOfFiles =
       error instanceof DataDirError ||
       error instanceof EngineFault ||
-      (error instanceof Error && "syscall" in error);
+      (isError(error) && "syscall" in error);
     if (!isOfFiles) throw error;
     const message = `Failed to defragment etcd data[${dataDir}] (${error.message})`;
     throw new Failure(message, undefined, { cause: error });

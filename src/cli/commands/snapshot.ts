@@ -2,6 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { isError } from "../../base/builtins.ts";
 import { emptyBytes, equalBytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
 import { EtcdError } from "../../base/errors.ts";
@@ -71,7 +72,7 @@ async function saveFrom(cluster: Cluster, path: string, io: CommandIo): Promise<
     await file.close();
     await rm(part, { force: true });
     if (error instanceof EtcdError) throw interrupted(error.message);
-    throw error instanceof Error && "syscall" in error ? interrupted(systemText(error)) : error;
+    throw isError(error) && "syscall" in error ? interrupted(systemText(error)) : error;
   }
   io.write(`Snapshot saved at ${path}\n`);
 }
@@ -105,7 +106,7 @@ const interrupted = (message: string): Failure => new Failure(message, ExitCode.
 /** Formats an error of the system as Go does: "open /a/b: no such file or directory". */
 export function systemText(error: unknown): string {
   const [, reason = "", call = "", path = ""] =
-    /^\w+: ([^,]+), (\w+)(?: '([^']*)')?/.exec(error instanceof Error ? error.message : "") ?? [];
+    /^\w+: ([^,]+), (\w+)(?: '([^']*)')?/.exec(isError(error) ? error.message : "") ?? [];
   return reason === "" ? String(error) : `${call} ${path}: ${reason}`;
 }
 

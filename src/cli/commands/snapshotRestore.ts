@@ -1,6 +1,7 @@
 // snapshot restore: the data directory of a member of a new cluster, from a file.
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
+import { isError } from "../../base/builtins.ts";
 import { StartError } from "../../base/startError.ts";
 import { type ClusterSeed, type MemberSeed, seedMembers } from "../../cluster/identity.ts";
 import { restoreSnapshot } from "../../cluster/restore/restore.ts";
@@ -152,7 +153,7 @@ function isFree(directory: string): boolean {
 }
 
 function failureOf(error: unknown): unknown {
-  if (error instanceof Failure || !(error instanceof Error)) return error;
+  if (error instanceof Failure || !isError(error)) return error;
   const isOwn = [
     BoltFileError,
     ConfigError,

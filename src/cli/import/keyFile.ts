@@ -1,4 +1,6 @@
 // Validates a whole file of keys, and then writes them.
+
+import { errorMessage } from "../../base/builtins.ts";
 import { escapeControls } from "../../base/controlCharacters.ts";
 import type { Client } from "../../client/client.ts";
 import { quoteKey } from "../../client/requests.ts";
@@ -28,8 +30,7 @@ interface ReadOptions {
 }
 
 const sizeOf = ({ key, value }: FilePair): number => key.length + value.length;
-const messageOf = (error: unknown): string =>
-  escapeControls(error instanceof Error ? error.message : String(error));
+const messageOf = (error: unknown): string => escapeControls(errorMessage(error));
 
 /** @throws {Failure} if any part of the file is invalid. */
 export async function readKeyFile(

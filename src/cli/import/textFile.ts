@@ -1,5 +1,6 @@
 // Reads a text file as often as needed, in UTF-8 or in UTF-16 with a byte order mark.
 import { closeSync, createReadStream, openSync, readSync, statSync } from "node:fs";
+import { errorMessage } from "../../base/builtins.ts";
 
 const chunkBytes = 1 << 16;
 /** Limits what is held in memory: one line, one JSON or YAML document, or the contents of a pipe. */
@@ -83,7 +84,7 @@ export function located<T>(location: () => string, parse: () => T): T {
   try {
     return parse();
   } catch (cause) {
-    throw new SyntaxError(`${location()}: ${cause instanceof Error ? cause.message : cause}`, {
+    throw new SyntaxError(`${location()}: ${errorMessage(cause)}`, {
       cause,
     });
   }

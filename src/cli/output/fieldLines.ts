@@ -1,4 +1,6 @@
 // Lines of the output format "fields": `"Name" : value`.
+
+import { isUint8Array } from "../../base/builtins.ts";
 import type { ResponseHeader } from "../../protocol/proto/responses.ts";
 import { quoted } from "../goText.ts";
 
@@ -6,7 +8,7 @@ export type FieldValue = bigint | number | boolean | string | Uint8Array;
 
 /** Quotes strings and bytes. */
 export function fieldLine(name: string, value: FieldValue): string {
-  const isText = typeof value === "string" || value instanceof Uint8Array;
+  const isText = typeof value === "string" || isUint8Array(value);
   return `"${name}" : ${isText ? quoted(value) : value}`;
 }
 

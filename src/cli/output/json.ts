@@ -1,5 +1,7 @@
 // The format "json": messages as Go encodes etcd's structures. Integers are numbers, bytes are
 // base64, and fields of messages with the value zero are omitted.
+
+import { isUint8Array } from "../../base/builtins.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { FieldKind } from "../../protocol/proto/descriptors.ts";
 import { Message, type Value } from "../message.ts";
@@ -11,7 +13,7 @@ export type Json = Value | null | readonly Json[] | { readonly [name: string]: J
 export function jsonText(value: Json): string {
   if (value === null) return "null";
   if (typeof value === "string") return textOf(value);
-  if (value instanceof Uint8Array) return `"${asBuffer(value).toString("base64")}"`;
+  if (isUint8Array(value)) return `"${asBuffer(value).toString("base64")}"`;
   if (value instanceof Message) return messageText(value);
   if (Array.isArray(value)) return `[${value.map(jsonText).join(",")}]`;
   if (typeof value !== "object") return String(value);
@@ -53,4 +55,4 @@ const goName = (name: string): string =>
   name.replaceAll(/(?:^|_)(\w)/g, (_, letter: string) => letter.toUpperCase());
 
 const isZero = (value: Value): boolean =>
-  value instanceof Uint8Array ? value.length === 0 : value === 0n || !value;
+  isUint8Array(value) ? value.length === 0 : value === 0n || !value;

@@ -5,6 +5,7 @@ import { lookup, resolveSrv } from "node:dns/promises";
 import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
+import { errorMessage } from "../../base/builtins.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { etcdVersion } from "../../base/etcdVersion.ts";
 import { silentLog } from "../../base/ports.ts";
@@ -208,7 +209,7 @@ function logFeeds({ log, settings }: ServeConfig): Pick<SoloOptions, "newLogFeed
     try {
       RotatedFile.check(target.path, target.rotation);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : `${error}`;
+      const reason = errorMessage(error);
       throw new StartError(`the log cannot be written: ${reason}`, { cause: error });
     }
   }
@@ -223,7 +224,7 @@ function tlsForCalls({ peerTls }: ServeConfig): { readonly tls?: PeerTls } {
   try {
     return { tls: new PeerTls(peerTls, silentLog) };
   } catch (error) {
-    const reason = error instanceof Error ? error.message : `${error}`;
+    const reason = errorMessage(error);
     throw new StartError(`cannot load the peer certificates: ${reason}`, { cause: error });
   }
 }

@@ -1,4 +1,6 @@
 // TLS versions and cipher suites, which apply to clients and peers.
+
+import { isRangeError } from "../../base/builtins.ts";
 import { opensslCiphers, type TlsLimits, type TlsVersion } from "../../server/tls/cipherSuites.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
@@ -40,7 +42,7 @@ function checkCiphers(names: readonly string[]): void {
   try {
     opensslCiphers(names);
   } catch (error) {
-    if (!(error instanceof RangeError)) throw error;
+    if (!isRangeError(error)) throw error;
     throw new ConfigError(`--cipher-suites: ${error.message}`);
   }
 }

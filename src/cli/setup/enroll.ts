@@ -2,6 +2,7 @@
 
 import { randomBytes, X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isAggregateError } from "../../base/builtins.ts";
 import { StartError } from "../../base/startError.ts";
 import { parseMembers } from "../../cluster/joining.ts";
 import { fingerprintOf } from "../../server/enrollment/pkiDirectory.ts";
@@ -50,7 +51,7 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
       tried.add(target.url);
       return await joinThrough(target, local, options);
     } catch (error) {
-      if (error instanceof AggregateError && tried.size > 0) {
+      if (isAggregateError(error) && tried.size > 0) {
         tried.clear();
         continue;
       }
@@ -59,10 +60,10 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
       if (isFinal(error) && error.status === Status.idUsed) {
         // The record describes an earlier join, so the name to replace may now mean another member.
         await local.update({ joinId: newId(), replaces: undefined });
-      } else if (error instanceof AggregateError ? error.errors.every(isFinal) : isFinal(error)) {
+      } else if (isAggregateError(error) ? error.errors.every(isFinal) : isFinal(error)) {
         throw new StartError(`cannot join: ${reason}`);
       } else {
-        if (error instanceof AggregateError) reason += lostMembersHint;
+        if (isAggregateError(error)) reason += lostMembersHint;
         if (reason !== previous) options.onRetry(reason);
       }
       await sleep(retryMs);

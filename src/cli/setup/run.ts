@@ -1,6 +1,7 @@
 // Runs a setup command.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { isError } from "../../base/builtins.ts";
 import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
 import { EnrollmentError, reasonOf } from "../../server/enrollment/protocol.ts";
@@ -44,7 +45,7 @@ export async function runSetup(
   try {
     return await dispatch(name, parseSetupLine(name, args, process.env));
   } catch (error) {
-    if (!(error instanceof Error)) throw error;
+    if (!isError(error)) throw error;
     // Errors quote invalid values, and a token may have been passed in the wrong place.
     error.message = redactTokens(error.message);
     const isExpected = error instanceof EnrollmentError || "code" in error;

@@ -1,5 +1,6 @@
 // Counts the writes by prefix, from the events of a watch of all keys.
 
+import { errorMessage } from "../../base/builtins.ts";
 import type { Client } from "../../client/client.ts";
 import { stringOf } from "../byteStrings.ts";
 
@@ -16,7 +17,7 @@ export class HotPrefixes {
 
   constructor(client: Client) {
     this.#count(client).catch((error: unknown) => {
-      this.#failure = error instanceof Error ? error.message : String(error);
+      this.#failure = errorMessage(error);
     });
   }
 

@@ -1,4 +1,6 @@
 // WebSockets of a browser, or of another runtime that has them as a global.
+
+import { isArrayBuffer } from "../../base/builtins.ts";
 import { BatchTransport, type Dial, whenClosed } from "./transport.ts";
 
 /** The part of a browser's WebSocket that is used. */
@@ -32,7 +34,7 @@ export function dialWith(Socket: WebSocketClass): Dial {
           }),
         );
       }
-      listener.onBatch(data instanceof ArrayBuffer ? new Uint8Array(data) : undefined);
+      listener.onBatch(isArrayBuffer(data) ? new Uint8Array(data) : undefined);
     };
     socket.onclose = ({ reason, code }) => {
       const fallback = isOpen ? "the connection was lost" : "the member is unreachable";

@@ -1,5 +1,6 @@
 // The client's connection to one member: its transport, and its open calls and streams.
 import { MemberId } from "../../base/brand.ts";
+import { isUint8Array } from "../../base/builtins.ts";
 import { copyBytes, emptyBytes, joinBytes } from "../../base/bytes.ts";
 import {
   EtcdError,
@@ -290,7 +291,7 @@ export class MemberConnection implements TransportListener {
   onBatch(batch: unknown): void {
     if (this.#closed) return;
     this.onActivity();
-    if (!(batch instanceof Uint8Array && readResponses(batch, this))) this.close();
+    if (!(isUint8Array(batch) && readResponses(batch, this))) this.close();
   }
 
   onClose(reason: string, code?: number): void {

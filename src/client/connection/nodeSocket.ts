@@ -1,5 +1,7 @@
 // Chooses the transport on Node. The modules are loaded when they are needed, so programs with an
 // embedded cluster start without them.
+
+import { errorMessage } from "../../base/builtins.ts";
 import { webSocketUrl } from "./memberUrl.ts";
 import type { TlsOptions } from "./tlsOptions.ts";
 import type { Dial } from "./transport.ts";
@@ -25,6 +27,6 @@ export const dialNode =
       const { dialGrpc } = await import("./grpcTransport.ts");
       dialGrpc(url, listener, { tls });
     } catch (error) {
-      listener.onClose(error instanceof Error ? error.message : String(error));
+      listener.onClose(errorMessage(error));
     }
   };

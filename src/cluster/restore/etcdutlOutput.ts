@@ -7,6 +7,7 @@ import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
 import { MemberId } from "../../base/brand.ts";
+import { errorMessage } from "../../base/builtins.ts";
 import { utf8Text } from "../../base/bytes.ts";
 import { StartError } from "../../base/startError.ts";
 import { Reader } from "../../protocol/proto/reader.ts";
@@ -49,7 +50,7 @@ export async function importEtcdutlOutput(options: Options): Promise<boolean> {
       await lock.release();
     }
   } catch (error) {
-    const reason = error instanceof Error ? error.message : `${error}`;
+    const reason = errorMessage(error);
     throw new StartError(`cannot import ${member}: ${reason}`, { cause: error });
   }
 }

@@ -3,6 +3,7 @@ import { existsSync, statSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { isError } from "../../base/builtins.ts";
 import { StartError } from "../../base/startError.ts";
 import { EtcdRows, etcdMetaOf } from "../../state/apply/etcdRows.ts";
 import { BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
@@ -56,7 +57,7 @@ export async function importEtcd(wanted: EtcdImport): Promise<number> {
       error instanceof BoltFileError ||
       error instanceof SnapshotFileError ||
       error instanceof EngineFault ||
-      (error instanceof Error && "syscall" in error);
+      (isError(error) && "syscall" in error);
     if (!isOfFile) throw error;
     throw new StartError(`--from-etcd ${source}: ${error.message}`, { cause: error });
   }

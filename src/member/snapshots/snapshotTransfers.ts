@@ -3,6 +3,7 @@
 // log then starts. See src/docs/internals/consensus.md.
 
 import { type MemberId, noMember } from "../../base/brand.ts";
+import { isError } from "../../base/builtins.ts";
 import { nextEvent, type Task } from "../../base/task.ts";
 import type { ArrivingState } from "../../state/apply/arrivingState.ts";
 import type { MemberContext } from "../context.ts";
@@ -270,7 +271,7 @@ export class SnapshotTransfers {
     this.#receiver?.cancel("another snapshot was offered");
     this.#receiver = undefined;
     const incoming = beginIncoming(backend);
-    if (incoming instanceof Error) {
+    if (isError(incoming)) {
       log.warn("cannot build a store from a snapshot", { why: incoming.message });
       this.#reject(from, { transfer: offer.transfer, reason: Rejection.failed });
       return;

@@ -1,6 +1,7 @@
 // Controls when the store is rebuilt, and responds to the callers that wait for it. The new store uses
 // the same directory as a snapshot from a leader, which has priority.
 import { AssertionFailure } from "../../base/assert.ts";
+import { isError } from "../../base/builtins.ts";
 import { errDefragmentFailed, errStopped, errTooManyRequests } from "../../base/errors.ts";
 import type { Histogram } from "../../base/histogram.ts";
 import type { Log } from "../../base/ports.ts";
@@ -108,7 +109,7 @@ export class Defragment {
     const { backend, clock, log, tookSec } = this.#parts;
     const startMs = clock.nowMs();
     const incoming = beginIncoming(backend);
-    if (incoming instanceof Error) return incoming;
+    if (isError(incoming)) return incoming;
     try {
       this.#copy = new StoreCopy({ ...this.#parts, engine: backend.engine, incoming });
       const error = yield* this.#copy.run();
@@ -129,7 +130,7 @@ export function beginIncoming(backend: StoreBackend): IncomingStore | Error {
   try {
     return backend.begin();
   } catch (error) {
-    if (!(error instanceof Error) || error instanceof AssertionFailure) throw error;
+    if (!isError(error) || error instanceof AssertionFailure) throw error;
     return error;
   }
 }

@@ -1,6 +1,7 @@
 // A typed, descriptor-driven protobuf codec for messages off the hot path. A descriptor lists the
 // fields in the order of their numbers, starting at 1, and determines the TypeScript type.
 import { type LeaseId, noLease } from "../../base/brand.ts";
+import { isUint8Array } from "../../base/builtins.ts";
 import { copyBytes, emptyBytes, utf8Text } from "../../base/bytes.ts";
 import { writeHeader } from "./encodeResponses.ts";
 import { Malformed, Reader, WireType } from "./reader.ts";
@@ -27,7 +28,7 @@ export interface MessageType<T> extends Field<T> {
 }
 
 function scalar<T>(zero: T, read: Field<T>["read"], write: Field<T>["write"]): Field<T> {
-  const isDelimited = typeof zero === "string" || zero instanceof Uint8Array;
+  const isDelimited = typeof zero === "string" || isUint8Array(zero);
   return { wireType: isDelimited ? WireType.bytes : WireType.varint, zero, read, write };
 }
 

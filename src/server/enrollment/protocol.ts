@@ -1,6 +1,7 @@
 // The requests of `quorlet join`, `token`, `leave`, `credentials` and `ca`: JSON over HTTPS on the peer port
 // (docs/internals/enrollment.md).
 import type { Readable } from "node:stream";
+import { errorMessage, isAggregateError } from "../../base/builtins.ts";
 
 /** The ALPN name of connections without a client certificate, which can only join. */
 export const joinProtocol = "quorlet-join";
@@ -81,6 +82,4 @@ export function textField(json: Json, name: string, pattern = /./s): string {
 }
 
 export const reasonOf = (error: unknown): string =>
-  error instanceof AggregateError
-    ? error.errors.map(reasonOf).join("; ")
-    : `${error instanceof Error ? error.message : error}`;
+  isAggregateError(error) ? error.errors.map(reasonOf).join("; ") : errorMessage(error);

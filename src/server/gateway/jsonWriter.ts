@@ -2,6 +2,7 @@
 // in the order of the definition, no zero values, 64-bit numbers as strings.
 import { isUtf8 } from "node:buffer";
 import { assert, unreachable } from "../../base/assert.ts";
+import { isRangeError } from "../../base/builtins.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { type EtcdError, errResponseTooLarge } from "../../base/errors.ts";
 import {
@@ -33,7 +34,7 @@ export function writeBufferedJson(
     return writeJson(bytes, type, options);
   } catch (error) {
     // Many short fields: their text exceeds the longest string.
-    if (error instanceof RangeError) return errResponseTooLarge(bytes.length, bytesMax);
+    if (isRangeError(error)) return errResponseTooLarge(bytes.length, bytesMax);
     throw error;
   }
 }

@@ -1,6 +1,7 @@
 // gRPC message framing: a flag byte, a length of 4 bytes, and the message; DATA frames may split it
 // anywhere.
 import { gunzipSync } from "node:zlib";
+import { isRangeError } from "../../base/builtins.ts";
 import { EtcdError, errMessageTooLarge } from "../../base/errors.ts";
 import type { Http2Stream } from "../../protocol/http2/stream.ts";
 import {
@@ -117,7 +118,7 @@ export class MessageReader {
     try {
       return gunzipSync(message, { maxOutputLength: this.#messageBytesMax });
     } catch (error) {
-      const isBomb = error instanceof RangeError;
+      const isBomb = isRangeError(error);
       return isBomb ? errDecompressedTooLarge(this.#messageBytesMax) : errDecompress(error);
     }
   }

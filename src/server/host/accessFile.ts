@@ -3,6 +3,7 @@
 import { appendFile, stat } from "node:fs";
 import { pino } from "pino";
 import type { LeaseId } from "../../base/brand.ts";
+import { errorMessage } from "../../base/builtins.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
 import { escapeLine } from "../../base/controlCharacters.ts";
 import type { Clock, Log } from "../../base/ports.ts";
@@ -134,6 +135,6 @@ function tryToOpen(path: string): void {
   try {
     RotatedFile.check(path);
   } catch (error) {
-    throw new AccessFileError(`--access-log: ${error instanceof Error ? error.message : error}`);
+    throw new AccessFileError(`--access-log: ${errorMessage(error)}`);
   }
 }

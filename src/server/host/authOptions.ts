@@ -1,5 +1,6 @@
 // Authentication of this member's users: its thread for password hashes, and its tokens.
 import { readFileSync } from "node:fs";
+import { errorMessage } from "../../base/builtins.ts";
 import { JwtTokens } from "../api/jwtTokens.ts";
 import type { AuthOptions } from "../api/methods.ts";
 import { SimpleTokens } from "../api/simpleTokens.ts";
@@ -34,6 +35,6 @@ function jwtTokensOf({ method, privateKeyFile, publicKeyFile, ttlSec }: JwtSetti
       publicKey: publicKeyFile === undefined ? undefined : readFileSync(publicKeyFile),
     });
   } catch (error) {
-    throw new AuthKeyError(`--auth-token: ${error instanceof Error ? error.message : error}`);
+    throw new AuthKeyError(`--auth-token: ${errorMessage(error)}`);
   }
 }

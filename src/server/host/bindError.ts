@@ -1,5 +1,6 @@
 // Errors of binding a port, with one line for the user.
 
+import { isError } from "../../base/builtins.ts";
 import { CertificateFileError } from "../tls/certificateFiles.ts";
 import { type Address, addressText } from "./address.ts";
 
@@ -25,7 +26,7 @@ export async function binding<T>(address: Address, bound: Promise<T>, name?: str
 const freePortMin = 1_024;
 
 function describe(text: string, error: unknown, { port, path }: Address): string {
-  if (!(error instanceof Error)) return `${text} cannot be used: ${error}`;
+  if (!isError(error)) return `${text} cannot be used: ${error}`;
   if (error instanceof CertificateFileError) {
     return `the certificates of the client listener cannot be used: ${error.message}`;
   }

@@ -3,6 +3,7 @@
 
 import { lookup } from "node:dns/promises";
 import { isIPv4 } from "node:net";
+import { isError } from "../../base/builtins.ts";
 import { prepareSocketPath } from "../transport/unixSocket.ts";
 import { type Address, addressText } from "./address.ts";
 import { BindError, binding } from "./bindError.ts";
@@ -88,5 +89,5 @@ const isAddressUnavailable = (error: unknown): boolean =>
 
 function codeOf(error: unknown): string | undefined {
   const cause = error instanceof BindError ? error.cause : undefined;
-  return cause instanceof Error && "code" in cause ? `${cause.code}` : undefined;
+  return isError(cause) && "code" in cause ? `${cause.code}` : undefined;
 }

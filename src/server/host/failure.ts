@@ -1,3 +1,4 @@
+import { isError } from "../../base/builtins.ts";
 import { NotForcedError } from "../../member/membership/forceAlone.ts";
 import { DataDifferError } from "../../member/store/dataChecks.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
@@ -22,7 +23,7 @@ export function isEnvironmentError(error: unknown): boolean {
 }
 
 export function messageOf(error: unknown, data: MemberThreadData): string {
-  if (!(error instanceof Error)) return String(error);
+  if (!isError(error)) return String(error);
   if (isEnvironmentError(error) || error instanceof NotForcedError) return error.message;
   if (error instanceof AuthKeyError || error instanceof AccessFileError) return error.message;
   if (error instanceof LostDataError || error instanceof DataDifferError)

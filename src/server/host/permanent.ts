@@ -1,4 +1,6 @@
 // Decides which faults another start of the member cannot fix.
+
+import { errorCode } from "../../base/builtins.ts";
 import { NotForcedError } from "../../member/membership/forceAlone.ts";
 import { DataDifferError } from "../../member/store/dataChecks.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
@@ -27,4 +29,4 @@ export function isPermanent(error: unknown, phase: "start" | "run"): boolean {
 
 /** Other code in the process, or another process, may use up the descriptors for a while. */
 const isOutOfFiles = (cause: unknown): boolean =>
-  cause instanceof Error && "code" in cause && (cause.code === "EMFILE" || cause.code === "ENFILE");
+  errorCode(cause) === "EMFILE" || errorCode(cause) === "ENFILE";

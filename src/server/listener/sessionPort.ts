@@ -1,6 +1,7 @@
 // The member's side of a connection to one client: a MessagePort or a WebSocket. Both carry whole
 // batches.
 import type { MessagePort } from "node:worker_threads";
+import { isUint8Array } from "../../base/builtins.ts";
 import { postBytes } from "../../protocol/batch/postBytes.ts";
 
 /** No further part of a long response is sent while more than this is unread. */
@@ -34,7 +35,7 @@ export function overMessagePort(port: MessagePort, isOwner = false): SessionPort
     isOwner,
     listen(onBatch) {
       port.on("message", (message: unknown) =>
-        onBatch(message instanceof Uint8Array ? message : undefined),
+        onBatch(isUint8Array(message) ? message : undefined),
       );
     },
     onClose: (closed) => void port.on("close", closed),

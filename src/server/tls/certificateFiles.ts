@@ -1,6 +1,7 @@
 // Reads certificates and keys from files as people and tools save them.
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { isError } from "../../base/builtins.ts";
 import { decodeText, TextEncodingError } from "../../base/text.ts";
 
 /** A file that cannot be used; the message names it. */
@@ -30,7 +31,7 @@ export function readBytes(path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
-    const [, reason] = /^\w+: ([^,]+)/.exec(error instanceof Error ? error.message : "") ?? [];
+    const [, reason] = /^\w+: ([^,]+)/.exec(isError(error) ? error.message : "") ?? [];
     throw new CertificateFileError(path, reason ?? `${error}`, { cause: error });
   }
 }

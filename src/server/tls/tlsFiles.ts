@@ -2,6 +2,7 @@
 import { constants, type X509Certificate } from "node:crypto";
 import { statSync } from "node:fs";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
+import { errorMessage } from "../../base/builtins.ts";
 import type { Log } from "../../base/ports.ts";
 import { CertificateFileError, type CertificatePair, readPair } from "./certificateFiles.ts";
 import { opensslCiphers, type TlsLimits } from "./cipherSuites.ts";
@@ -94,7 +95,7 @@ export class TlsFiles {
       this.#log.info("reloaded TLS certificates");
     } catch (error) {
       // A certificate may be replaced some moments before its key.
-      const reason = error instanceof Error ? error.message : `${error}`;
+      const reason = errorMessage(error);
       this.#log.error("failed to reload TLS certificates; keeping the previous ones", {
         why: reason,
       });

@@ -4,6 +4,7 @@
 import type { IncomingMessage } from "node:http";
 import { WebSocket } from "ws";
 import type { MemberId } from "../../base/brand.ts";
+import { isAggregateError } from "../../base/builtins.ts";
 import type { Log, Random } from "../../base/ports.ts";
 import { viaDial } from "../../protocol/net/httpRequest.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
@@ -189,7 +190,7 @@ export class PeerDialler {
 
 /** An address that timed out may belong to a running peer, whatever the others report. */
 function isRejected(error: Error): boolean {
-  const causes: NodeJS.ErrnoException[] = error instanceof AggregateError ? error.errors : [error];
+  const causes: NodeJS.ErrnoException[] = isAggregateError(error) ? error.errors : [error];
   const codes = causes.map(({ code }) => code);
   return codes.includes("ECONNREFUSED") && !codes.includes("ETIMEDOUT");
 }

@@ -6,6 +6,7 @@
 // further frames are dropped.
 import type { MessagePort } from "node:worker_threads";
 import type { MemberId } from "../../base/brand.ts";
+import { isUint8Array } from "../../base/builtins.ts";
 import { copyBytes } from "../../base/bytes.ts";
 import type { LinkCounters, PeerLink, PeerRoute } from "../../member/peer/link.ts";
 import { postBytes } from "../../protocol/batch/postBytes.ts";
@@ -114,7 +115,7 @@ export class PortLink implements PeerLink {
 
   #onMessage(peer: MemberId, peerPort: PeerPort, message: unknown): void {
     if (typeof message === "number") peerPort.onAcknowledged(message);
-    else if (message instanceof Uint8Array) {
+    else if (isUint8Array(message)) {
       peerPort.onConsumed(message);
       this.onFrame?.(peer, message);
     } else this.#badFrames++;

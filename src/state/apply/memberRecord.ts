@@ -6,6 +6,7 @@
 //
 // An origin with member 0 means none: no member requested the change.
 import { MemberId, noMember } from "../../base/brand.ts";
+import { isRangeError } from "../../base/builtins.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import type { BatchOrigin } from "./command.ts";
 
@@ -65,7 +66,7 @@ export function decodeContext(bytes: Uint8Array): ChangeContext | undefined {
     const members = Array.from({ length: reader.uint(1) }, () => reader.attributes());
     return reader.atEnd ? { origin: member === noMember ? undefined : origin, members } : undefined;
   } catch (error) {
-    if (error instanceof RangeError) return undefined;
+    if (isRangeError(error)) return undefined;
     throw error;
   }
 }
@@ -85,7 +86,7 @@ export function decodeAttributes(bytes: Uint8Array): MemberAttributes | undefine
     const member = reader.attributes();
     return reader.atEnd ? member : undefined;
   } catch (error) {
-    if (error instanceof RangeError) return undefined;
+    if (isRangeError(error)) return undefined;
     throw error;
   }
 }

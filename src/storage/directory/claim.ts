@@ -2,6 +2,7 @@
 import fs from "node:fs/promises";
 import os from "node:os";
 import path from "node:path";
+import { errorCode } from "../../base/builtins.ts";
 import { type Log, silentLog } from "../../base/ports.ts";
 import { isStoreOpen } from "../lmdb/storeUsers.ts";
 import { makeDirectoryDurably, syncDirectoryAsync } from "../syncDirectory.ts";
@@ -142,7 +143,7 @@ async function makePrivate(directory: string): Promise<void> {
   try {
     await fs.chmod(directory, 0o700);
   } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "EPERM") return;
+    if (errorCode(error) === "EPERM") return;
     throw error;
   }
 }

@@ -14,6 +14,7 @@ import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
 import type { MemberId } from "../../base/brand.ts";
+import { errorCode } from "../../base/builtins.ts";
 import { DataDirError } from "./dataDirError.ts";
 import { type DataMarker, formatId, markerName, readMarker } from "./markerFile.ts";
 
@@ -91,7 +92,7 @@ export async function namesIn(directory: string): Promise<readonly string[]> {
   try {
     return await fs.readdir(directory);
   } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "ENOENT") return [];
+    if (errorCode(error) === "ENOENT") return [];
     throw DataDirError.from(directory, error);
   }
 }

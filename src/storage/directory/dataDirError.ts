@@ -1,4 +1,5 @@
 // The reasons why a data directory cannot be used, each with one line for the user.
+import { errorMessage } from "../../base/builtins.ts";
 
 export type DataDirFailure =
   | { readonly kind: "foreign"; readonly directory: string; readonly found: string }
@@ -45,7 +46,7 @@ export class DataDirError extends Error {
   /** Returns a DataDirError as it is, and wraps any other error as `io`. */
   static from(directory: string, error: unknown): DataDirError {
     if (error instanceof DataDirError) return error;
-    const reason = error instanceof Error ? error.message : String(error);
+    const reason = errorMessage(error);
     return new DataDirError({ kind: "io", directory, why: reason }, { cause: error });
   }
 }

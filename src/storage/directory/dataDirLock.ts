@@ -13,6 +13,7 @@ import { closeSync, constants, openSync } from "node:fs";
 import fs from "node:fs/promises";
 import net from "node:net";
 import path from "node:path";
+import { errorCode } from "../../base/builtins.ts";
 import { DataDirError } from "./dataDirError.ts";
 
 export interface DataDirLock {
@@ -135,7 +136,7 @@ async function flock(
     if (code === 0) return "locked";
     return code === 1 && errorText === "" ? "taken" : "missing";
   } catch (error) {
-    const reason = error instanceof Error && "code" in error ? error.code : undefined;
+    const reason = errorCode(error);
     // ERR_ACCESS_DENIED is Node's own, if its permissions forbid other programs.
     if (["ENOENT", "EACCES", "ERR_ACCESS_DENIED"].includes(String(reason))) return "missing";
     throw error;
@@ -212,7 +213,7 @@ async function link(from: string, to: string): Promise<boolean> {
     await fs.link(from, to);
     return true;
   } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "EEXIST") return false;
+    if (errorCode(error) === "EEXIST") return false;
     throw error;
   }
 }
@@ -231,7 +232,7 @@ async function isHeld(file: string): Promise<boolean> {
     return true;
   } catch (error) {
     // EPERM: the process exists and belongs to another user.
-    return error instanceof Error && "code" in error && error.code === "EPERM";
+    return errorCode(error) === "EPERM";
   }
 }
 

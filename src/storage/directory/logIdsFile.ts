@@ -3,6 +3,7 @@
 import fs from "node:fs";
 import path from "node:path";
 import { MemberId } from "../../base/brand.ts";
+import { errorCode } from "../../base/builtins.ts";
 import { syncDirectory } from "../syncDirectory.ts";
 import { DataDirError } from "./dataDirError.ts";
 
@@ -49,7 +50,7 @@ function read(file: string): Map<MemberId, number> {
   try {
     text = fs.readFileSync(file, "utf8");
   } catch (error) {
-    if (error instanceof Error && "code" in error && error.code === "ENOENT") return new Map();
+    if (errorCode(error) === "ENOENT") return new Map();
     throw DataDirError.from(path.dirname(file), error);
   }
   const peerLogIds = parse(text);

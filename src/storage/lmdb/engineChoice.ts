@@ -1,5 +1,7 @@
 // Chooses the package that opens a store: the requested one; else the one that wrote the store, if
 // it loads; else node-lmdb before lmdb, except on macOS.
+
+import { errorMessage } from "../../base/builtins.ts";
 import { EngineFault } from "../engineFault.ts";
 import { type EngineName, engineNames, type StoreEngine } from "../engineNames.ts";
 import type { DataVersion, LmdbAddon } from "./lmdbAddon.ts";
@@ -24,7 +26,7 @@ export function chooseAddon(wanted: StoreEngine, found: DataVersion | undefined)
     try {
       return loadAddon(name);
     } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = errorMessage(error);
       reasons.push(`${name}: ${reason.split("\n", 1)[0]}`);
     }
   }

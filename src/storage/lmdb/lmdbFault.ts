@@ -1,5 +1,6 @@
 // Translates errors of LMDB and of the file system.
 import fs from "node:fs";
+import { errorMessage } from "../../base/builtins.ts";
 import { EngineFault } from "../engineFault.ts";
 
 /** If LMDB cannot write and less than this is free, the disk counts as full. */
@@ -8,7 +9,7 @@ export const fullBelowBytes = 1024 * 1024;
 // LMDB reports an incomplete write, the sign of a full disk, as EIO.
 export function faultOf(error: unknown, directory: string): EngineFault {
   if (error instanceof EngineFault) return error;
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = errorMessage(error);
   const cutShort = reason.startsWith("Input/output error") && freeBytes(directory) < fullBelowBytes;
   const noSpace = cutShort || reason.startsWith("No space left") || reason.startsWith("ENOSPC");
   return new EngineFault(noSpace ? { kind: "noSpace" } : { kind: "io", reason }, { cause: error });

@@ -7,6 +7,7 @@
 // "overlapping sync", the promise of a batch resolves once the rows are synced.
 import { createRequire } from "node:module";
 import { unreachable } from "../../base/assert.ts";
+import { isError } from "../../base/builtins.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import type {
   LmdbAddon,
@@ -216,12 +217,12 @@ class LmdbJsReader implements LmdbReader {
 
 /** The error of a rejected batch only refers to its cause, which a promise provides. */
 async function causeOf(error: unknown): Promise<Error> {
-  const reported = error instanceof Error ? error : new Error(String(error));
+  const reported = isError(error) ? error : new Error(String(error));
   if (!("commitError" in reported)) return reported;
   try {
     await reported.commitError;
     return reported;
   } catch (cause) {
-    return cause instanceof Error ? cause : reported;
+    return isError(cause) ? cause : reported;
   }
 }

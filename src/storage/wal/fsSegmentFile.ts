@@ -1,5 +1,6 @@
 // One segment of the log as a real file.
 import fs from "node:fs";
+import { isError } from "../../base/builtins.ts";
 import { systemClock } from "../../base/system.ts";
 import type { DiskQueue, Finish, Step } from "./diskQueue.ts";
 import type { SegmentFile } from "./logDisk.ts";
@@ -148,7 +149,7 @@ function failureOf(run: () => void): Error | undefined {
     run();
     return undefined;
   } catch (error) {
-    return error instanceof Error ? error : new Error(String(error));
+    return isError(error) ? error : new Error(String(error));
   }
 }
 

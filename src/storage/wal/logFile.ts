@@ -1,4 +1,6 @@
 // Writes a log: one active segment, one write per batch, one sync for many batches.
+
+import { isError } from "../../base/builtins.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { LogFault } from "./log.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
@@ -318,7 +320,7 @@ export class LogFile {
 
 /** The code of a system error, or its message. */
 export function codeOf(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
+  if (!isError(error)) return String(error);
   const code = "code" in error ? error.code : undefined;
   return typeof code === "string" ? code : error.message;
 }

@@ -1,11 +1,11 @@
 // Hooks for work that takes time: reads that follow their inputs, and acts that a person starts.
 import { useEffect, useMemo, useState } from "preact/hooks";
+import { errorMessage } from "../../base/builtins.ts";
 import { pause } from "../../client/connection/retry.ts";
 
 export const refreshMs = 1_000;
 
-export const messageOf = (error: unknown): string =>
-  error instanceof Error ? error.message : String(error);
+export const messageOf = (error: unknown): string => errorMessage(error);
 
 export interface Loaded<T> {
   /** The last that was loaded for these inputs. */

@@ -40,7 +40,8 @@ export const bytesOfDraft = ({ text, isEscaped }: Draft): Uint8Array =>
 /** Whether the text is an object or an array in JSON. */
 export function isJson(text: string): boolean {
   try {
-    return JSON.parse(text) instanceof Object;
+    const value: unknown = JSON.parse(text);
+    return typeof value === "object" && value !== null;
   } catch {
     return false;
   }
