@@ -5,6 +5,7 @@ import { errorMessage } from "../base/builtins.ts";
 import { utf8Bytes } from "../base/bytes.ts";
 import type { Client } from "./client.ts";
 import { quoteKey } from "./requests.ts";
+import type { KeyValue } from "./results.ts";
 
 export interface FilePair {
   readonly key: Uint8Array;
@@ -19,6 +20,13 @@ export interface ImportCounts {
   readonly kept: number;
 }
 
+export interface ExportLine {
+  readonly line: string;
+  readonly isLeased: boolean;
+}
+
+const lineFields = ["key", "keyBase64", "value", "valueBase64"];
+const leasedLineFields = [...lineFields, "lease"];
 const exportTimeoutMsDefault = 30_000;
 const writesAtOnce = 256;
 const writtenBytesAtOnce = 2 << 20;
@@ -37,12 +45,13 @@ export async function* exportLines(
   client: Client,
   prefix: Uint8Array,
   timeoutMs = exportTimeoutMsDefault,
-): AsyncGenerator<{ readonly line: string; readonly isLeased: boolean }> {
-  const fields = ["key", "keyBase64", "value", "valueBase64"];
-  for await (const pair of client.scan({ prefix }, { timeoutMs })) {
-    const isLeased = pair.lease !== 0n;
-    yield { line: `${JSON.stringify(pair, isLeased ? [...fields, "lease"] : fields)}\n`, isLeased };
-  }
+): AsyncGenerator<ExportLine> {
+  for await (const pair of client.scan({ prefix }, { timeoutMs })) yield exportLine(pair);
+}
+
+export function exportLine(pair: KeyValue): ExportLine {
+  const isLeased = pair.lease !== 0n;
+  return { line: `${JSON.stringify(pair, isLeased ? leasedLineFields : lineFields)}\n`, isLeased };
 }
 
 /** Yields the counts so far. An import is no transaction: what was written before an error stays. */

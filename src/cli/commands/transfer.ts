@@ -1,8 +1,11 @@
 // The commands export and import.
 import { EtcdError } from "../../base/errors.ts";
-import { exportLines, leasedWarning } from "../../client/transfer.ts";
+import { KeyValue } from "../../client/results.ts";
+import { type ExportLine, exportLine, exportLines, leasedWarning } from "../../client/transfer.ts";
+import type { KeyValue as KeyValueMessage } from "../../protocol/proto/kv.ts";
 import { bytesOf } from "../byteStrings.ts";
 import { command } from "../command.ts";
+import type { CommandIo } from "../environment.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { importKeyFile, readKeyFile } from "../import/keyFile.ts";
@@ -16,34 +19,52 @@ const skipLeasedFlag = {
 const exportFlags = {
   ...skipLeasedFlag,
   prefix: { kind: "text", help: "export only the keys that start with this prefix" },
+  "from-snapshot": { kind: "text", help: "read this snapshot file instead of a cluster" },
 } as const satisfies FlagTable;
 
 export const exportKeys = command(exportFlags, async ({ flags, words, io, ...call }) => {
   if (words.length > 0)
     throw badArguments("export takes no arguments; use export --prefix PREFIX > FILE");
   const prefix = bytesOf(flags.prefix);
+  const print = (lines: Lines): Promise<void> => printLines(lines, io, flags["skip-leased"]);
+  if (call.line.given.has("from-snapshot")) {
+    const { withSnapshot } = await import("../import/snapshot.ts");
+    return await withSnapshot(flags["from-snapshot"], io.writeError, (snapshot) =>
+      print(linesOf(snapshot.current(prefix))),
+    );
+  }
   const timeoutMs = call.globals()["command-timeout"];
   await (await call.cluster()).connect(timeoutMs);
-  let output = "";
-  let leased = 0;
   try {
-    for await (const { line, isLeased } of exportLines(await call.client(), prefix, timeoutMs)) {
-      if (isLeased && flags["skip-leased"]) continue;
-      if (isLeased) leased++;
-      output += line;
-      if (output.length < outputCharactersMax) continue;
-      io.write(output);
-      output = "";
-      await io.drained?.();
-    }
+    await print(exportLines(await call.client(), prefix, timeoutMs));
   } catch (cause) {
     if (!(cause instanceof EtcdError)) throw cause;
     throw new Failure(`the export is incomplete: ${cause.message}`, ExitCode.error, { cause });
   }
+});
+
+type Lines = Iterable<ExportLine> | AsyncIterable<ExportLine>;
+
+function* linesOf(keyValues: Iterable<KeyValueMessage>): Generator<ExportLine, void> {
+  for (const keyValue of keyValues) yield exportLine(new KeyValue(keyValue));
+}
+
+async function printLines(lines: Lines, io: CommandIo, skipLeased: boolean): Promise<void> {
+  let output = "";
+  let leased = 0;
+  for await (const { line, isLeased } of lines) {
+    if (isLeased && skipLeased) continue;
+    if (isLeased) leased++;
+    output += line;
+    if (output.length < outputCharactersMax) continue;
+    io.write(output);
+    output = "";
+    await io.drained?.();
+  }
   io.write(output);
   if (leased > 0)
     io.writeError(`Warning: ${leasedWarning(leased)} To leave them out, pass --skip-leased.`);
-});
+}
 
 const importFlags = {
   "dry-run": { kind: "bool", help: "validate the file and count the keys without writing them" },

@@ -12,6 +12,7 @@ import {
   withoutLeased,
 } from "../../client/transfer.ts";
 import { compare, op } from "../../client/txn.ts";
+import type { KeyValue } from "../../protocol/proto/kv.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import { parseFile } from "./formats.ts";
 import { KeyHashes } from "./keyHashes.ts";
@@ -67,6 +68,23 @@ export async function readKeyFile(
       cause,
     });
   }
+}
+
+/** Leaves out keys with a lease, whose owners are clients of another cluster. */
+export function keyFileOf(keyValues: Iterable<KeyValue>): KeyFile {
+  let largest: FilePair | undefined;
+  let leased = 0;
+  const all = {
+    *[Symbol.iterator]() {
+      for (const { key, value, lease } of keyValues) yield { key, value, isLeased: lease !== 0n };
+    },
+  };
+  for (const pair of all) {
+    if (pair.isLeased) leased++;
+    else if (largest === undefined || sizeOf(pair) > sizeOf(largest)) largest = pair;
+  }
+  const warnings = leased > 0 ? [`keys with a lease are left out: ${leased}`] : [];
+  return { pairs: withoutLeased(all), largest, warnings };
 }
 
 /** @throws {Failure} with the number of keys that were written before the error. */

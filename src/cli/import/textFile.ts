@@ -1,6 +1,7 @@
 // Reads a text file as often as needed, in UTF-8 or in UTF-16 with a byte order mark.
 import { closeSync, createReadStream, openSync, readSync, statSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
+import { startsLikeBoltFile } from "../../storage/bolt/page.ts";
 
 const chunkBytes = 1 << 16;
 /** Limits what is held in memory: one line, one JSON or YAML document, or the contents of a pipe. */
@@ -13,6 +14,13 @@ function checkBuffered(length: number): void {
     );
 }
 
+function rejectSnapshot(head: Uint8Array): void {
+  if (startsLikeBoltFile(head))
+    throw new SyntaxError(
+      "it is a snapshot; extract its keys with quorlet export --from-snapshot FILE, or start a new cluster from it with quorlet snapshot restore",
+    );
+}
+
 /** Each call starts at the beginning, and yields the text in pieces. Line breaks become LF. */
 export type TextFile = () => Iterable<string>;
 
@@ -22,6 +30,7 @@ export async function openText(source: string | AsyncIterable<Uint8Array>): Prom
   const chunks: Uint8Array[] = [];
   let length = 0;
   for await (const chunk of typeof source === "string" ? createReadStream(source) : source) {
+    if (length === 0) rejectSnapshot(chunk);
     length += chunk.length;
     checkBuffered(length);
     chunks.push(chunk);
@@ -46,6 +55,7 @@ function* textOf(chunks: Iterable<Uint8Array>): Generator<string, void> {
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   let isAfterCr = false;
   for (const chunk of chunks) {
+    if (decoder === undefined) rejectSnapshot(chunk);
     decoder ??= new TextDecoder(encodingsByFirstByte[chunk[0] ?? 0], { fatal: true });
     const text = decode(decoder, chunk);
     // A CRLF can span two chunks.

@@ -5,6 +5,7 @@ import { runChaos } from "../../cluster/chaos.ts";
 import { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import { Failure } from "../failure.ts";
+import type { KeyFile } from "../import/keyFile.ts";
 import type { DevScenario } from "./dev.ts";
 
 type Print = (line: string) => void;
@@ -28,10 +29,11 @@ export async function startDevCluster(
 }
 
 async function startSeeded(options: ClusterOptions, path: string, print: Print): Promise<Cluster> {
-  const { readKeyFile, importKeyFile } = await import("../import/keyFile.ts");
+  const { importKeyFile, keyFileOf, readKeyFile } = await import("../import/keyFile.ts");
+  const { withSnapshot } = await import("../import/snapshot.ts");
+  const { isSnapshot } = await import("../../cluster/restore/snapshotKeys.ts");
   let cluster: Cluster | undefined;
-  try {
-    const file = await readKeyFile(path);
+  async function startWith(file: KeyFile): Promise<Cluster> {
     for (const warning of file.warnings) print(`Warning: ${path}: ${warning}`);
     cluster = await Cluster.start(options);
     const { written, kept } = await cluster.asOwner((channel) =>
@@ -39,6 +41,11 @@ async function startSeeded(options: ClusterOptions, path: string, print: Print):
     );
     print(`Seeded from ${path}: ${written} written, ${kept} skipped.`);
     return cluster;
+  }
+  try {
+    return await (isSnapshot(path)
+      ? withSnapshot(path, print, (snapshot) => startWith(keyFileOf(snapshot.current())))
+      : startWith(await readKeyFile(path)));
   } catch (cause) {
     await cluster?.close();
     throw cause instanceof Failure ? new StartError(cause.message, { cause }) : cause;

@@ -287,7 +287,7 @@ export const devFlags: ServerFlagTable = {
     ),
     fallback: "",
   },
-  seed: flag("", "file of keys to create at startup, in any format of quorlet import"),
+  seed: flag("", "keys to create at startup: a snapshot, or a file for quorlet import"),
   rtt: flag("0ms", "simulate three regions with this round-trip time between them"),
   chaos: flag("", "inject a reproducible schedule of faults, selected by this integer"),
   cors: {

@@ -29,6 +29,11 @@ export type LeafFlag = (typeof LeafFlag)[keyof typeof LeafFlag];
 export const boltMetaMagic = 0xed0c_daed;
 export const metaVersion = 2;
 
+/** @param head the first bytes of a file. */
+export const startsLikeBoltFile = (head: Uint8Array): boolean =>
+  head.length >= pageHeadBytes + 4 &&
+  new DataView(head.buffer, head.byteOffset).getUint32(pageHeadBytes, true) === boltMetaMagic;
+
 interface Child {
   readonly key: Uint8Array;
   readonly page: number;

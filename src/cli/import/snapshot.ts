@@ -1,0 +1,30 @@
+// Reads the keys of a snapshot file for a command.
+import { errorMessage } from "../../base/builtins.ts";
+import { SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
+import { SnapshotKeys } from "../../cluster/restore/snapshotKeys.ts";
+import { BoltFileError } from "../../storage/bolt/fileReader.ts";
+import { ExitCode, Failure } from "../failure.ts";
+
+/** @throws {Failure} if the file cannot be read, also while `use` iterates over it. */
+export async function withSnapshot<T>(
+  path: string,
+  warn: (line: string) => void,
+  use: (snapshot: SnapshotKeys) => Promise<T>,
+): Promise<T> {
+  const fail = (cause: unknown): never => {
+    const message = `cannot read the snapshot ${path}: ${errorMessage(cause)}`;
+    throw new Failure(message, ExitCode.invalidInput, { cause });
+  };
+  const snapshot = await SnapshotKeys.open(path).catch(fail);
+  try {
+    if (!snapshot.hasChecksum) {
+      warn(`Warning: ${path} has no checksum, so its contents cannot be verified`);
+    }
+    return await use(snapshot);
+  } catch (error) {
+    if (error instanceof BoltFileError || error instanceof SnapshotFileError) fail(error);
+    throw error;
+  } finally {
+    await snapshot.close();
+  }
+}

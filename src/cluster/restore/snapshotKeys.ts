@@ -1,0 +1,151 @@
+// Reads the keys of a snapshot of Quorlet or etcd without restoring it.
+import { statSync } from "node:fs";
+import { emptyBytes } from "../../base/bytes.ts";
+import { decodeKeyValue } from "../../protocol/proto/keyValue.ts";
+import type { KeyValue } from "../../protocol/proto/kv.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import { type BoltEntry, BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
+import { startsLikeBoltFile } from "../../storage/bolt/page.ts";
+import { lockForReading } from "../../storage/directory/dataDirLock.ts";
+import { RowPlaces } from "./rowPlaces.ts";
+import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
+
+/** The key of a row is its revision. A deletion has one more byte. */
+const revisionBytes = 17;
+const headBytes = 64;
+
+export interface SnapshotChange {
+  /** Of a deletion, only the key is set. */
+  readonly keyValue: KeyValue;
+  readonly isDeletion: boolean;
+  /** The size of the encoded key-value. */
+  readonly bytes: number;
+}
+
+/** False if the file cannot be read. */
+export function isSnapshot(path: string): boolean {
+  try {
+    return hasSnapshotHead(path);
+  } catch {
+    return false;
+  }
+}
+
+/** Does not read from a pipe, which would consume its contents. */
+function hasSnapshotHead(path: string): boolean {
+  if (!statSync(path).isFile()) return false;
+  const file = new SnapshotFile(path);
+  try {
+    return startsLikeBoltFile(file.read(0, headBytes));
+  } finally {
+    file.close();
+  }
+}
+
+/** Iterations throw a `BoltFileError` if the file is damaged. Only one may run at a time. */
+export class SnapshotKeys {
+  readonly #file: SnapshotFile;
+  readonly #bolt: BoltFile;
+  readonly #release: () => Promise<void>;
+  /** The file offset of each page in memory, from which the offset of a row follows. */
+  readonly #offsets = new WeakMap<ArrayBufferLike, number>();
+
+  private constructor(file: SnapshotFile, release: () => Promise<void>) {
+    this.#file = file;
+    this.#release = release;
+    const read = (at: number, length: number): Buffer => {
+      // A copy, because a small buffer shares its memory with others.
+      const { buffer } = new Uint8Array(file.read(at, length));
+      this.#offsets.set(buffer, at);
+      return Buffer.from(buffer);
+    };
+    this.#bolt = new BoltFile({ length: file.length, read });
+  }
+
+  /**
+   * Opens a snapshot and verifies its checksum, or opens the `db` file of a stopped etcd.
+   *
+   * @throws {SnapshotFileError | BoltFileError}, or an error of the system.
+   */
+  static async open(path: string): Promise<SnapshotKeys> {
+    if (!hasSnapshotHead(path)) {
+      throw new SnapshotFileError("it must be a regular file from snapshot save or backup restore");
+    }
+    const lock = await lockForReading(path);
+    if (lock === undefined) {
+      throw new SnapshotFileError("it is in use by a running etcd; use snapshot save to copy it");
+    }
+    let file: SnapshotFile | undefined;
+    try {
+      file = new SnapshotFile(path);
+      const keys = new SnapshotKeys(file, () => lock.release());
+      await file.checkIntegrity();
+      return keys;
+    } catch (error) {
+      file?.close();
+      await lock.release();
+      throw error;
+    }
+  }
+
+  /** A file without a checksum may have damage that is not detected. */
+  get hasChecksum(): boolean {
+    return this.#file.hasSum;
+  }
+
+  /** Yields every put and deletion that the file holds, oldest first, in constant memory. */
+  *changes(): Generator<SnapshotChange, void> {
+    for (const { key, value } of this.#rows()) {
+      yield {
+        keyValue: decode(value),
+        isDeletion: key.length > revisionBytes,
+        bytes: value.length,
+      };
+    }
+  }
+
+  /**
+   * Finds the keys with a prefix that exist at the snapshot's revision. Their names are held in
+   * memory, and their values are read during each iteration.
+   *
+   * @returns the key-values, sorted by key.
+   */
+  current(prefix: Uint8Array = emptyBytes): Iterable<KeyValue> {
+    const places = new RowPlaces();
+    for (const { key: revision, value: row } of this.#rows()) {
+      const { key } = decode(row);
+      if (!prefix.every((byte, index) => key[index] === byte)) continue;
+      const at = (this.#offsets.get(row.buffer) ?? 0) + row.byteOffset;
+      places.add(key, revision.length > revisionBytes ? undefined : { at, bytes: row.length });
+    }
+    const [file, latest] = [this.#file, places.latest()];
+    return {
+      *[Symbol.iterator]() {
+        for (const { at, bytes } of latest) yield decode(file.read(at, bytes));
+      },
+    };
+  }
+
+  async close(): Promise<void> {
+    this.#file.close();
+    await this.#release();
+  }
+
+  *#rows(): Generator<BoltEntry, void> {
+    for (const { name, rows } of this.#bolt.buckets()) {
+      if (name.toString("latin1") !== "key") continue;
+      // A row without content only raises the revision.
+      for (const row of rows) if (row.value.length > 0) yield row;
+      return;
+    }
+    throw new BoltFileError("it is a bbolt database, but not one of etcd: it has no key bucket");
+  }
+}
+
+function decode(row: Uint8Array): KeyValue {
+  const keyValue = decodeKeyValue(row);
+  if (keyValue instanceof Malformed || keyValue.key.length === 0) {
+    throw new BoltFileError("the file is damaged: invalid key-value record");
+  }
+  return keyValue;
+}
