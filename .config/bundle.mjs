@@ -8,9 +8,11 @@
 //   .build/bundle/browser.js              the client for browsers
 //   .build/bundle/member.js, load.js, …   worker threads
 //   .build/bundle/ui                      the dashboard, compressed
-//   .build/bundle/*.cjs                   scripts that run from cached bytecode, and libraries loaded on first use
+//   .build/bundle/member-*.cjs, ctl-*.cjs scripts that run from cached bytecode
+//   .build/bundle/quorlet.cjs, …          the entry points for loaders that cannot require an ES module, such as Jest's
 //   .build/bundle/types, types/cjs        declarations for ES modules and for CommonJS
 //   .build/bundle/LICENSES.txt            licenses of the bundled packages
+//   .build/bundle/sbom.cdx.json           the bundled packages, as a CycloneDX document
 //
 // An optimization must save at least 10 ms to stay here. The stated gains are median differences in
 // CPU time over 15 to 30 alternating runs, on Node 20 unless noted.
@@ -25,9 +27,22 @@ import {
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { gzipSync } from "node:zlib";
+import { licensesOf, packagesIn, sbomOf } from "./bundledPackages.mjs";
 
 const folder = ".build/bundle";
 const compiledDirectories = [".build/src", ".build/workers", ".build/bench"];
+const manifest = JSON.parse(readFileSync("package.json", "utf8"));
+
+/** Packages that users install stay out of Node's bundles, so that `npm audit` sees them and `npm update` patches them. */
+const installed = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies, ...manifest.peerDependencies });
+
+/** The entry points of the package, as paths in `src`. Test runners load the hooks. */
+const libraryEntries = ["quorlet", "client", "browser", "testing"];
+const hookEntries = ["cluster/testing/setup", "cluster/testing/teardown"];
+const nodeGlobals = ".config/nodeGlobals.mjs";
+
+/** The directories of the packages whose code is in a bundle. */
+const bundledPackages = new Set();
 
 /** Rewrites the paths of threads and programs, which share one directory in the bundle. */
 const flattenPaths = {
@@ -50,7 +65,7 @@ const externalBench = {
 };
 
 /** Modules that are loaded on first use. A minimal member needs none of them, and none is on a hot path. */
-const lazyModules = /^(ws|piscina|pino|node:(child_process|(dns|fs)\/promises|https|os|tls|zlib))$/;
+const lazyModules = /^(ws|piscina|pino|yaml|node:(child_process|(dns|fs)\/promises|https|os|tls|zlib))$/;
 
 /** Prefers the installed ws. The copy serves applications that are bundled and shipped without node_modules. */
 const installedOrBundledWs = `(() => {
@@ -63,14 +78,14 @@ const installedOrBundledWs = `(() => {
 })()`;
 
 /**
- * Loads Node's modules, ws, Piscina and pino with `require`. An `import` reads every export, and those
+ * Loads Node's modules, ws, Piscina, pino and yaml with `require`. An `import` reads every export, and those
  * of node:http load all of `fetch`. node:assert is excluded, because it is a function.
  * Saves 50 ms per server start (90 ms on Node 24).
  */
 const importsToRequire = {
   name: "imports-to-require",
   setup({ onResolve, onLoad, initialOptions }) {
-    onResolve({ filter: /^(ws$|piscina$|pino$|node:)/, namespace: "file" }, ({ kind, path }) =>
+    onResolve({ filter: /^(ws$|piscina$|pino$|yaml$|node:)/, namespace: "file" }, ({ kind, path }) =>
       kind === "import-statement" && !path.startsWith("node:assert")
         ? { path, namespace: "required", sideEffects: false }
         : undefined,
@@ -129,35 +144,33 @@ const msgpackrFromLoader = {
 
 if (!isCurrent()) {
   rmSync(folder, { recursive: true, force: true });
-  const licenses = new Map([
-    ...(await bundleForNode([
+  await bundleForNode(
+    [
       ".build/src/quorlet.js",
       ".build/src/client.js",
       ".build/src/testing.js",
-      ".build/src/cluster/testing/setup.js",
-      ".build/src/cluster/testing/teardown.js",
+      ...hookEntries.map((path) => `.build/src/${path}.js`),
       ".build/workers/passwords.js",
       ".build/workers/storeCheck.js",
       ".build/workers/logWriter.js",
-    ])),
-    ...(await bundleForNode([
-      { in: ".build/bench/cli.js", out: "bench" },
-      ".build/workers/load.js",
-      ".build/bench/path/pipelineThread.js",
-    ])),
-    ...(await bundleMember()),
-    ...(await bundleCommand()),
-    ...(await bundleLibrary("jwt", ["fast-jwt"])),
-    ...(await bundleLibrary("yaml", ["yaml"])),
-    ...(await bundleLibrary("x509", ["@peculiar/asn1-schema", "@peculiar/asn1-x509", "asn1"])),
-    ...(await bundleForBrowsers()),
-    ...(await bundleDashboard()),
+    ],
+    { inject: [nodeGlobals] },
+  );
+  await bundleForNode([
+    { in: ".build/bench/cli.js", out: "bench" },
+    ".build/workers/load.js",
+    ".build/bench/path/pipelineThread.js",
   ]);
+  await bundleCommonJs();
+  await bundleMember();
+  await bundleCommand();
+  await bundleForBrowsers();
+  await bundleDashboard();
   writeTypes("types", "module");
   writeTypes("types/cjs", "commonjs");
+  writeFileSync(join(folder, "sbom.cdx.json"), sbomOf(manifest, bundledPackages));
   // Written last, because `isCurrent` reads its modification time.
-  const texts = [...licenses].sort().map(([name, text]) => `${name}\n\n${text.trim()}\n`);
-  writeFileSync(join(folder, "LICENSES.txt"), texts.join(`\n${"-".repeat(80)}\n\n`));
+  writeFileSync(join(folder, "LICENSES.txt"), licensesOf(bundledPackages));
 }
 
 /** Whether the bundle is newer than all its inputs. The compiler does not rewrite unchanged files. */
@@ -171,33 +184,65 @@ function isCurrent() {
       .map((name) => join(directory, name)),
   );
   const dashboard = readdirSync("src/ui", { recursive: true }).map((name) => join("src/ui", name));
-  const tools = [".config/bundle.mjs", ".config/cachedScript.mjs", "node_modules/.package-lock.json"];
+  const tools = [...readdirSync(".config").map((name) => join(".config", name)), "package.json", "node_modules/.package-lock.json"];
   return [...tools, ...compiled, ...dashboard].every(
     (file) => !existsSync(file) || statSync(file).mtimeMs < builtMs,
   );
 }
 
-async function bundleForNode(entryPoints, plugins = []) {
-  return await bundle({
+async function bundleForNode(entryPoints, { plugins = [], ...options } = {}) {
+  await bundle({
     entryPoints,
     splitting: true,
     platform: "node",
     target: "node20",
-    // Piscina loads its own files. The others parse network input, so `npm update` must be able to patch them.
-    // Native packages are required by name at run time.
-    external: ["piscina", "msgpackr", "bufferutil", "utf-8-validate"],
+    // The last two are optional accelerators of ws.
+    external: [...installed.filter((name) => name !== "ws"), "bufferutil", "utf-8-validate"],
     plugins: [flattenPaths, externalBench, importsToRequire, ...plugins],
     // Bundled CommonJS packages need `require`. If an application bundles this again as CommonJS, it has no URL.
     banner: {
       js: 'import { createRequire as requireOf } from "node:module"; const bundleUrl = import.meta.url ?? process.execPath; const require = requireOf(bundleUrl);',
     },
+    ...options,
   });
+}
+
+/**
+ * Bundles the library as CommonJS. The entry points share one file, so that they export the same classes, and each
+ * evaluates only the modules that it imports.
+ */
+async function bundleCommonJs() {
+  const contents = libraryEntries.map((name) => `exports.${name} = () => require("./.build/src/${name}.js");`).join("\n");
+  await bundleForNode(undefined, {
+    stdin: { contents, resolveDir: resolve() },
+    entryNames: "library",
+    outExtension: { ".js": ".cjs" },
+    format: "cjs",
+    splitting: false,
+    supported: { "dynamic-import": false },
+    external: installed,
+    inject: [nodeGlobals],
+    minifyWhitespace: true,
+    lineLimit: 120,
+    define: { "import.meta.url": "bundleUrl" },
+    banner: { js: '"use strict"; const bundleUrl = require("node:url").pathToFileURL(__filename).href;' },
+  });
+  const write = (name, lines) => {
+    const head = ['"use strict";', 'Object.defineProperty(exports, "__esModule", { value: true });'];
+    writeFileSync(join(folder, `${name}.cjs`), `${[...head, ...lines].join("\n")}\n`);
+  };
+  // Plain properties, which `jest.spyOn` can replace.
+  for (const name of libraryEntries) write(name, [`Object.assign(exports, require("./library.cjs").${name}());`]);
+  // Hooks run outside a runner's sandbox. They use the ES modules, so that a teardown finds the cluster of any setup.
+  const forward = (file) => (name) => `exports.${name} = async () => (await import("./${file}.js")).${name}();`;
+  write("setup", ["default", "globalSetup", "globalTeardown"].map(forward("setup")));
+  write("teardown", ["default"].map(forward("teardown")));
 }
 
 /** Bundles the member thread as a script and its loader. Cached bytecode saves 60 ms per start. */
 async function bundleMember() {
   const entry = ".build/workers/member.js";
-  const { path, licenses } = await bundleScript("member", entry);
+  const path = await bundleScript("member", entry);
   const contents = `
     import * as pack from "msgpackr/pack";
     import { runScript } from "./cachedScript.mjs";
@@ -209,7 +254,6 @@ async function bundleMember() {
     external: ["msgpackr"],
     plugins: [replaceModule(/[/\\]member\.js$/, contents)],
   });
-  return licenses;
 }
 
 /**
@@ -217,17 +261,17 @@ async function bundleMember() {
  * The server shares no chunks with the library, which saves 19 ms per start.
  */
 async function bundleCommand() {
-  const { path, licenses } = await bundleScript("ctl", ".build/src/cli/process.js");
+  const path = await bundleScript("ctl", ".build/src/cli/process.js");
   const contents = `
     import { runScript } from "./cachedScript.mjs";
     export const runInProcess = (line) => runScript(${path}).runInProcess(line);`;
   const loader = replaceModule(/[/\\]cli[/\\]process\.js$/, contents);
-  return [...licenses, ...(await bundleForNode([".build/src/main.js"], [loader]))];
+  await bundleForNode([".build/src/main.js"], { plugins: [loader] });
 }
 
-/** @returns the licenses, and an expression that gives the script's path in a module of the same directory. */
+/** @returns an expression that gives the script's path in a module of the same directory. */
 async function bundleScript(name, entry) {
-  const licenses = await bundle({
+  await bundle({
     entryPoints: { [name]: entry },
     entryNames: "[name]-[hash]",
     outExtension: { ".js": ".cjs" },
@@ -235,7 +279,7 @@ async function bundleScript(name, entry) {
     platform: "node",
     target: "node20",
     supported: { "dynamic-import": false },
-    external: ["piscina", "ws"],
+    external: installed,
     plugins: [importsToRequire, msgpackrFromLoader, inlineHelpers],
     // Makes the file a third smaller. Names are kept for stack traces and profiles.
     minifyWhitespace: true,
@@ -248,27 +292,11 @@ async function bundleScript(name, entry) {
     },
   });
   const file = readdirSync(folder).find((entry) => entry.startsWith(`${name}-`) && entry.endsWith(".cjs"));
-  return { path: `import.meta.dirname + "/${file}"`, licenses };
-}
-
-/** A script that src/server/libraries.ts loads at first use. */
-async function bundleLibrary(name, packages) {
-  const contents = packages.map((specifier) => `export * from "${specifier}";`).join("");
-  return await bundle({
-    stdin: { contents, resolveDir: resolve() },
-    entryNames: name,
-    outExtension: { ".js": ".cjs" },
-    format: "cjs",
-    platform: "node",
-    target: "node20",
-    minifyWhitespace: true,
-    lineLimit: 120,
-    sourcemap: false,
-  });
+  return `import.meta.dirname + "/${file}"`;
 }
 
 async function bundleForBrowsers() {
-  return await bundle({
+  await bundle({
     entryPoints: [".build/src/browser.js"],
     platform: "browser",
     target: "es2023",
@@ -279,7 +307,7 @@ async function bundleForBrowsers() {
 async function bundleDashboard() {
   const outdir = join(folder, "ui");
   const common = { outdir, platform: "browser", target: "es2023", minify: true, sourcemap: false };
-  const page = await bundle({
+  await bundle({
     ...common,
     entryPoints: [
       { in: "src/ui/main.tsx", out: "page" },
@@ -289,7 +317,7 @@ async function bundleDashboard() {
     ],
     loader: { ".html": "copy", ".svg": "copy" },
   });
-  const simulator = await bundle({
+  await bundle({
     ...common,
     entryPoints: { simulator: "workers/pageSimulator.ts" },
     inject: ["src/simulator/browserBuffer.ts"],
@@ -298,10 +326,8 @@ async function bundleDashboard() {
     writeFileSync(`${file}.gz`, gzipSync(readFileSync(file), { level: 9 }));
     rmSync(file);
   }
-  return [...page, ...simulator];
 }
 
-/** @returns the licenses of the bundled packages, by name. */
 async function bundle(options) {
   const { build } = await import("esbuild");
   const { metafile } = await build({
@@ -314,22 +340,12 @@ async function bundle(options) {
     logLevel: "warning",
     ...options,
   });
-  const packages = Object.keys(metafile.inputs).map(
-    (path) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0],
-  );
-  return [...new Set(packages)]
-    .filter((path) => path !== undefined)
-    .map((path) => {
-      const { name, version } = JSON.parse(readFileSync(join(path, "package.json"), "utf8"));
-      const file = readdirSync(path).find((entry) => /^licen[cs]e/i.test(entry));
-      if (file === undefined) throw new Error(`${path} has no license`);
-      return [`${name} ${version}`, readFileSync(join(path, file), "utf8")];
-    });
+  for (const path of packagesIn(metafile)) bundledPackages.add(path);
 }
 
 /** Copies the declarations that the entry points import. They reference the library that `await using` needs. */
 function writeTypes(subdirectory, type) {
-  const entries = ["quorlet.d.ts", "client.d.ts", "browser.d.ts", "testing.d.ts"];
+  const entries = [...libraryEntries, ...hookEntries].map((path) => join(`${path}.d.ts`));
   const found = new Set(entries);
   for (const name of found) {
     const text = readFileSync(join(".build/src", name), "utf8").replace(

@@ -3,8 +3,10 @@ import { nextTick } from "../protocol/http2/nextTick.ts";
 import { timerMsMax } from "./numbers.ts";
 
 // Captured at load time, so that an application's fake timers neither stop the client nor expire its
-// connections and leases.
-const { setImmediate, setTimeout, clearTimeout, process: nodeProcess } = globalThis;
+// connections and leases. Under jsdom, the global timers are not Node's.
+const { process: nodeProcess } = globalThis;
+const { setImmediate, setTimeout, clearTimeout } =
+  nodeProcess?.getBuiltinModule?.("node:timers") ?? globalThis;
 
 /** The real time. Fake timers replace `performance.now`, but not `process.uptime`. */
 export const realTime = {

@@ -1,0 +1,52 @@
+// Lists the third-party packages inside the bundles, which a user's `npm audit` and `npm sbom` cannot see.
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+
+/** @returns the directories of the packages that contributed code to the outputs of an esbuild run. */
+export function packagesIn({ outputs }) {
+  return Object.values(outputs)
+    .flatMap(({ inputs }) => Object.entries(inputs))
+    .filter(([, { bytesInOutput }]) => bytesInOutput > 0)
+    .flatMap(([path]) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(path) ?? []);
+}
+
+export function licensesOf(directories) {
+  const texts = read(directories).map(({ directory, name, version }) => {
+    const file = readdirSync(directory).find((entry) => /^licen[cs]e/i.test(entry));
+    if (file === undefined) throw new Error(`${directory} has no license`);
+    return `${name} ${version}\n\n${readFileSync(join(directory, file), "utf8").trim()}\n`;
+  });
+  return texts.join(`\n${"-".repeat(80)}\n\n`);
+}
+
+/** @returns a CycloneDX document. It has no timestamp or serial number, so that builds are reproducible. */
+export function sbomOf(manifest, directories) {
+  const component = componentOf(manifest);
+  const components = read(directories).map(componentOf);
+  const sbom = {
+    $schema: "http://cyclonedx.org/schema/bom-1.5.schema.json",
+    bomFormat: "CycloneDX",
+    specVersion: "1.5",
+    version: 1,
+    metadata: { lifecycles: [{ phase: "build" }], component },
+    components,
+    dependencies: [{ ref: component.purl, dependsOn: components.map(({ purl }) => purl) }],
+  };
+  return `${JSON.stringify(sbom, undefined, 2)}\n`;
+}
+
+function componentOf({ name, version, license }) {
+  const purl = `pkg:npm/${name.replace("@", "%40")}@${version}`;
+  const licenses = typeof license === "string" ? [{ expression: license }] : undefined;
+  return { "bom-ref": purl, type: "library", name, version, purl, licenses };
+}
+
+/** @returns the manifest of each package and version once, sorted by name. */
+function read(directories) {
+  const manifests = new Map();
+  for (const directory of directories) {
+    const manifest = JSON.parse(readFileSync(join(directory, "package.json"), "utf8"));
+    manifests.set(`${manifest.name} ${manifest.version}`, { ...manifest, directory });
+  }
+  return [...manifests.keys()].sort().map((key) => manifests.get(key));
+}
