@@ -2,7 +2,7 @@
 import fs from "node:fs/promises";
 import path from "node:path";
 import { errorCode } from "../base/builtins.ts";
-import { syncDirectoryAsync } from "./syncDirectory.ts";
+import { syncDirectoryAsync, syncHandle } from "./syncDirectory.ts";
 
 /** @returns undefined if the file is missing; {} if it contains no JSON object. */
 export async function readJson(
@@ -42,7 +42,7 @@ export async function writeFileDurably(file: string, text: string): Promise<void
   });
   try {
     await handle.writeFile(text);
-    await handle.sync();
+    await syncHandle(handle);
   } finally {
     await handle.close();
   }

@@ -17,6 +17,10 @@ export function syncDirectory(directory: string, system: System = process): void
 export const syncFile = (file: string): void => syncPath(file, "r+");
 export const syncFileAsync = (file: string): Promise<void> => syncPathAsync(file, "r+");
 
+/** Replaces `FileHandle.sync`, which Yarn Plug'n'Play does not implement. */
+export const syncHandle = ({ fd }: { readonly fd: number }): Promise<void> =>
+  new Promise((resolve, reject) => fs.fsync(fd, (error) => (error ? reject(error) : resolve())));
+
 /** On Windows, a rename fails while its target is open. */
 export const canReplaceOpenFile = (): boolean => process.platform !== "win32";
 
@@ -82,7 +86,7 @@ async function mkdirCause(directory: string, error: unknown): Promise<unknown> {
 async function syncPathAsync(path: string, flags: string): Promise<void> {
   const handle = await open(path, flags);
   try {
-    await handle.sync();
+    await syncHandle(handle);
   } finally {
     await handle.close();
   }

@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import fs from "node:fs";
-import os from "node:os";
 import path from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
@@ -281,8 +280,7 @@ test("a second claim is rejected while the first is held, through any path", asy
   for (const way of [directory, alias]) {
     const error = await rejection(claimDataDir(way, marker));
     assert.equal(error.failure.kind, "inUse");
-    const holder = `m1, m2, process ${process.pid} on ${os.hostname()}`;
-    assert.equal(error.message, `${way} is in use by another process: ${holder}`);
+    assert.ok(error.message.startsWith(`${way} is in use by this process`), error.message);
   }
   await claimed.release();
   await (await claimDataDir(alias, marker)).release();
@@ -307,11 +305,11 @@ for (const kind of ["kernel", "file"] satisfies LockKind[]) {
       stdio: ["ignore", "pipe", "inherit"],
     });
     await once(holder.stdout, "data");
-    assert.equal((await rejection(lockDirectory(directory, { kind }))).failure.kind, "inUse");
+    await assert.rejects(lockDirectory(directory, { kind }), /in use by another process/);
     holder.kill("SIGKILL");
     await once(holder, "exit");
     const lock = await lockDirectory(directory, { kind });
-    assert.equal((await rejection(lockDirectory(directory, { kind }))).failure.kind, "inUse");
+    await assert.rejects(lockDirectory(directory, { kind }), /in use by this process/);
     await lock.release();
   });
 }

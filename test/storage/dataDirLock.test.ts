@@ -121,7 +121,7 @@ suite("locks of the kernel", { skip: process.platform !== "linux" && "they are L
     try {
       const lock = await lockDirectory(directory);
       assert.equal(lock.isVisibleToAll, false);
-      await assert.rejects(lockDirectory(directory), isInUse(/in use by another process$/));
+      await assert.rejects(lockDirectory(directory), isInUse(/in use by this process/));
       await lock.release();
     } finally {
       process.env.PATH = PATH;

@@ -33,11 +33,10 @@ export async function trackUnsyncedNames(t: TestContext, root: string): Promise<
       inside.map(({ entry }) => entry),
     );
   };
-  const handle = await fs.promises.open(root);
-  await handle.close();
   t.mock.method(fs, "fsyncSync", onSync);
-  t.mock.method(Object.getPrototypeOf(handle), "sync", async function (this: { fd: number }) {
-    onSync(this.fd);
+  t.mock.method(fs, "fsync", (fd: number, done: fs.NoParamCallback) => {
+    onSync(fd);
+    done(null);
   });
   return () =>
     entriesBelow(root)

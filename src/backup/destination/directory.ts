@@ -6,7 +6,12 @@ import { createReadStream } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
 import { assert } from "../../base/assert.ts";
-import { makeDirectoryDurably, syncDirectoryAsync } from "../../storage/syncDirectory.ts";
+import { isError } from "../../base/builtins.ts";
+import {
+  makeDirectoryDurably,
+  syncDirectoryAsync,
+  syncHandle,
+} from "../../storage/syncDirectory.ts";
 import {
   byName,
   type Chunks,
@@ -61,7 +66,7 @@ export class DirectoryDestination implements Destination {
     try {
       try {
         for await (const chunk of content) await step(handle.appendFile(chunk));
-        await step(handle.sync());
+        await step(syncHandle(handle));
       } finally {
         await step(handle.close());
       }
@@ -134,7 +139,7 @@ export class DirectoryDestination implements Destination {
   }
 
   #errorOf(action: string, cause: unknown): unknown {
-    if (!(cause instanceof Error && "syscall" in cause)) return cause;
+    if (!(isError(cause) && "syscall" in cause)) return cause;
     const kind = configurationCodes.includes(codeOf(cause)) ? "configuration" : "unavailable";
     const message = `cannot ${action} ${this.location}: ${cause.message}`;
     return new DestinationError(kind, message, { cause });

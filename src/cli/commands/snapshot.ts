@@ -8,7 +8,7 @@ import { crc32c } from "../../base/crc.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { SnapshotFile, SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
 import { BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
-import { syncParent } from "../../storage/syncDirectory.ts";
+import { syncHandle, syncParent } from "../../storage/syncDirectory.ts";
 import { callMethod } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
 import { command } from "../command.ts";
@@ -62,7 +62,7 @@ async function saveFrom(cluster: Cluster, path: string, io: CommandIo): Promise<
     const parts = cluster.download("/etcdserverpb.Maintenance/Snapshot", emptyBytes);
     const progress = new ProgressLine(io, "snapshot");
     await receive(parts, file, progress).finally(() => progress.end());
-    await file.sync();
+    await syncHandle(file);
     await file.close();
     await rename(part, path).catch((error: unknown) => {
       throw interrupted(`could not rename ${part} to ${path} (${systemText(error)})`);

@@ -3,8 +3,13 @@ import { errorMessage } from "../../base/builtins.ts";
 
 export type DataDirFailure =
   | { readonly kind: "foreign"; readonly directory: string; readonly found: string }
-  /** `by`: the process that holds it, if known. */
-  | { readonly kind: "inUse"; readonly directory: string; readonly by?: string }
+  | {
+      readonly kind: "inUse";
+      readonly directory: string;
+      /** The process that holds it, if known. */
+      readonly by?: string;
+      readonly isThisProcess?: boolean;
+    }
   | {
       readonly kind: "format";
       readonly directory: string;
@@ -56,6 +61,9 @@ function describeFailure(failure: DataDirFailure): string {
     case "foreign":
       return `${failure.directory} is not a quorlet data directory: it contains ${failure.found}`;
     case "inUse":
+      if (failure.isThisProcess) {
+        return `${failure.directory} is in use by this process: close the cluster that uses it, or keep that cluster across module reloads`;
+      }
       return `${failure.directory} is in use by another process${failure.by ? `: ${failure.by}` : ""}`;
     case "format":
       return `${failure.directory} has data format ${failure.found}; this version reads formats up to ${failure.want}`;

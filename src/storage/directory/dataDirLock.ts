@@ -43,7 +43,7 @@ export async function lockDirectory(
 ): Promise<DataDirLock> {
   try {
     if (kind === "file") return await lockByFile(directory);
-    if (process.platform === "win32") return await lockByName(directory);
+    if (process.platform === "win32") return await lockByPipes(directory);
     return await lockByKernel(directory, holder);
   } catch (error) {
     throw DataDirError.from(directory, error);
@@ -110,8 +110,30 @@ async function lockByKernel(directory: string, holder: string): Promise<DataDirL
     };
   } catch (error) {
     closeSync(fd);
-    throw error;
+    const isInUse = error instanceof DataDirError && error.failure.kind === "inUse";
+    if (!isInUse || !(await isOpenInThisProcess(file))) throw error;
+    throw new DataDirError({ ...error.failure, isThisProcess: true });
   }
+}
+
+/** Asks the kernel, because a reloaded module has no state, and containers share process IDs. */
+async function isOpenInThisProcess(file: string): Promise<boolean> {
+  const target = await fs.realpath(file).catch(() => file);
+  const descriptors = "/proc/self/fd";
+  for (const fd of await fs.readdir(descriptors).catch(() => [])) {
+    if ((await fs.readlink(path.join(descriptors, fd)).catch(() => "")) === target) return true;
+  }
+  return false;
+}
+
+/** A first name with the process ID shows whether this process already holds the lock. */
+async function lockByPipes(directory: string): Promise<DataDirLock> {
+  const own = await lockByName(directory, true);
+  const shared = await lockByName(directory).catch(async (error: unknown) => {
+    await own.release();
+    throw error;
+  });
+  return { isVisibleToAll: true, release: () => shared.release().then(own.release) };
 }
 
 /**
@@ -145,16 +167,19 @@ async function flock(
 
 // Binding is atomic, and the kernel frees the name with the process. Device and inode make the
 // name, so that all paths to a directory share one. Linux keeps such names per network namespace.
-async function lockByName(directory: string): Promise<DataDirLock> {
+async function lockByName(directory: string, isThisProcess = false): Promise<DataDirLock> {
   const { dev, ino } = await fs.stat(directory, { bigint: true });
   const prefix = process.platform === "win32" ? "\\\\.\\pipe\\" : "\0";
   const server = net.createServer((socket) => socket.destroy());
   await new Promise<void>((resolve, reject) => {
     server.once("error", (error) => {
       const inUse = "code" in error && error.code === "EADDRINUSE";
-      reject(inUse ? new DataDirError({ kind: "inUse", directory }) : error);
+      reject(inUse ? new DataDirError({ kind: "inUse", directory, isThisProcess }) : error);
     });
-    server.listen(`${prefix}quorlet-${dev}-${ino}`, resolve);
+    server.listen(
+      `${prefix}quorlet-${dev}-${ino}${isThisProcess ? `-${process.pid}` : ""}`,
+      resolve,
+    );
   });
   // The lock must not keep the process alive.
   server.unref();
@@ -178,7 +203,9 @@ async function lockByFile(directory: string): Promise<DataDirLock> {
   await fs.writeFile(own, `${unique}.${startTimeOf(process.pid)}`, { mode: 0o600 });
   try {
     if (!(await link(own, lock)) && !(await takeStale(own, lock))) {
-      throw new DataDirError({ kind: "inUse", directory });
+      const holder = await fs.readFile(lock, "utf8").catch(() => "");
+      const isThisProcess = holder.startsWith(`${process.pid}.`);
+      throw new DataDirError({ kind: "inUse", directory, isThisProcess });
     }
   } finally {
     await fs.rm(own, { force: true });

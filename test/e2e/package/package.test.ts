@@ -88,6 +88,7 @@ test("the package contains only code, types, the manual and the listed files", (
   );
   assert.deepEqual(others.toSorted(), [
     ".build/bundle/LICENSES.txt",
+    ".build/bundle/sbom.cdx.json",
     ".build/bundle/types/cjs/package.json",
     ".build/bundle/types/package.json",
     ".build/bundle/ui/icon.svg.gz",
