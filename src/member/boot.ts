@@ -69,7 +69,7 @@ export function bootMember(
 
 function bootRaft(
   { identity, settings }: MemberConfig,
-  { raftLog, random }: MemberPorts,
+  { raftLog, random, wallClock }: MemberPorts,
   { applied, members }: Applier,
 ): RaftNode {
   return new RaftNode(
@@ -86,6 +86,7 @@ function bootRaft(
       readMode: settings.leaseReads ? "lease" : "readIndex",
       applied,
       configurations: members.configurations,
+      wallClock,
     },
     raftLog,
     random,

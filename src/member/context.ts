@@ -51,6 +51,8 @@ export interface MemberIdentity {
 
 export interface MemberPorts {
   readonly clock: Clock;
+  /** Unix time, which can also move backwards. Without it, no times of revisions are recorded. */
+  readonly wallClock?: Clock;
   readonly random: Random;
   readonly log: Log;
   readonly link: PeerLink;

@@ -1,5 +1,6 @@
 // What the host, the metrics and the dashboard see of a member. Nothing here checks permissions.
 
+import type { RaftStatus } from "../raft/ready.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
@@ -32,6 +33,10 @@ export class MemberInternals {
   /** Valid within one turn, since a snapshot replaces it. */
   get applier(): Applier {
     return this.#components.state.current;
+  }
+
+  get raftStatus(): RaftStatus {
+    return this.#components.raft.status();
   }
 
   /** See raft/deferral.ts. */

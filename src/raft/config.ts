@@ -1,6 +1,7 @@
 // Configuration of a raft node. All limits of this module are defined here.
 import { assert } from "../base/assert.ts";
 import { type LogIndex, type MemberId, noMember } from "../base/brand.ts";
+import type { Clock } from "../base/ports.ts";
 import type { Configuration } from "./types.ts";
 
 export interface RaftConfig {
@@ -32,6 +33,8 @@ export interface RaftConfig {
    * missing or empty, raft reads them from the log: its base and all its entries.
    */
   readonly configurations?: readonly Configuration[];
+  /** Unix time for timestamps (timestamp.ts); no decision depends on it. Default: no timestamps. */
+  readonly wallClock?: Clock | undefined;
 }
 
 export const committedBytesMaxDefault = 1024 * 1024;

@@ -18,6 +18,7 @@ import { OneLeader } from "./checkers/oneLeader.ts";
 import { PermissionChecker } from "./checkers/permissions.ts";
 import { ResponseChecker } from "./checkers/responses.ts";
 import { Serializable } from "./checkers/serializable.ts";
+import { TimeChecker } from "./checkers/times.ts";
 import { WatchChecker } from "./checkers/watches.ts";
 import { Writes } from "./checkers/writes.ts";
 import type { DurableRecord } from "./durableRecord.ts";
@@ -26,6 +27,8 @@ import { check } from "./violation.ts";
 
 export interface CheckerSetParts extends MembershipParts {
   readonly driftMax: number;
+  /** Counts a coverage mark. */
+  readonly onMark: (mark: string) => void;
   /** A member became the leader of a new term. */
   readonly onLeader: (id: MemberId) => void;
 }
@@ -40,6 +43,7 @@ export class CheckerSet {
   readonly leases: LeaseChecker;
   readonly locks = new LockChecker();
   readonly permissions = new PermissionChecker();
+  readonly times: TimeChecker;
   readonly #disks: ReadonlyMap<MemberId, DurableRecord>;
   readonly #oneLeader = new OneLeader();
   readonly #logMatching = new LogMatching();
@@ -51,9 +55,10 @@ export class CheckerSet {
   constructor(
     queue: EventQueue,
     disks: ReadonlyMap<MemberId, DurableRecord>,
-    { driftMax, onLeader, ...membership }: CheckerSetParts,
+    { driftMax, onLeader, onMark, ...membership }: CheckerSetParts,
   ) {
     this.#onLeader = onLeader;
+    this.times = new TimeChecker(onMark);
     this.leases = new LeaseChecker(() => queue.nowUs, driftMax);
     this.history = new History((revision, changes) => {
       if (this.leases.owns(changes)) this.leases.onRevision(revision, changes);
@@ -101,9 +106,14 @@ export class CheckerSet {
   onState(id: MemberId, applier: Applier): void {
     this.history.onStart(id, applier.revision);
     this.#compareStates(id, applier);
+    this.times.onState(id, applier);
     applier.store.listen({
-      onChanges: (revision, changes) => this.history.onChanges(id, revision, changes),
+      onChanges: (revision, changes) => {
+        this.times.onRevision(revision, applier);
+        this.history.onChanges(id, revision, changes);
+      },
       onLongChange: (revision) => {
+        this.times.onRevision(revision, applier);
         this.history.onChanges(id, revision, changesAt(applier.store, revision));
         this.onLargeDeletion(id);
       },
@@ -138,6 +148,7 @@ export class CheckerSet {
     if (isNew) this.#committed.onLeader(status, log);
     this.#committed.afterTurn(status, log);
     this.#compareStates(status.id, applier);
+    this.times.afterTurn(status.id, applier);
     if (isNew) this.#onLeader(status.id);
   }
 

@@ -74,6 +74,7 @@ export class SimCluster {
     const durables = new Map(ids.map((id) => [id, new DurableRecord()]));
     this.checkers = new CheckerSet(queue, durables, {
       driftMax: config.driftMax,
+      onMark: (mark) => world.sites.count(mark),
       membership,
       onMembership: (changed) => this.#onMembership(changed),
       onLeader: (id) => this.faults.onLeader(id),

@@ -43,6 +43,8 @@ export const coverageMarks: readonly string[] = [
   "replication.deferred",
   "replication.steady",
   "rollback.detected",
+  "time.raised",
+  "time.unknown",
   "timer.fired",
   "watch.deferredProgress",
   "watch.fragment",

@@ -41,6 +41,8 @@ const choices = {
   /** The ID of a member with a leader priority, and of one that is a read replica. */
   preferredLeader: [0, 1, 2],
   readReplica: [4, 6],
+  /** The most by which a wall clock is ahead. It is set anew at each start, and every few seconds. */
+  clockSkewMs: [900, 5_000],
 } as const;
 
 export type Features = Readonly<Record<keyof typeof choices, number>>;

@@ -35,6 +35,11 @@ import type { World } from "./world.ts";
 /** Often enough for a run of seconds. */
 const watchProgressMs = 700;
 
+/** The Unix time at which every run starts. */
+const wallClockStartMs = 1_800_000_000_000;
+/** Ticks between two adjustments of a skewed wall clock. */
+const clockStepTicks = 50;
+
 /** Every range has steps, between which others write. */
 const readBounds = {
   singleStepKeysMax: 1,
@@ -83,10 +88,12 @@ export class SimMember implements EventOwner {
   #startCount = 0;
   #pausedUntilUs = 0;
   #ticks = 0;
+  #clockSkewMs = 0;
   #isSelfRemoved = false;
   readonly #tick = (): void => {
     this.#tickLater();
     this.#ticks++;
+    if (this.#ticks % clockStepTicks === 0) this.#setWallClock();
     this.#relay?.tick();
     this.handle({ kind: "tick" });
   };
@@ -127,6 +134,7 @@ export class SimMember implements EventOwner {
     const { checkers, network, disk } = this.#parts;
     const { trace, doubles, random, config } = this.#world;
     this.#startCount++;
+    this.#setWallClock();
     this.coverage = new Coverage(this.#world);
     this.#epoch++;
     const { log, backend } = disk.open();
@@ -139,6 +147,7 @@ export class SimMember implements EventOwner {
       { identity: this.#identity(), settings: this.#settings() },
       {
         clock: this.clock,
+        wallClock: { nowMs: () => this.#readWallClock() },
         random,
         log: this.#log(),
         link: doubles.link?.(link, this.id) ?? link,
@@ -183,6 +192,19 @@ export class SimMember implements EventOwner {
       trace.line(`m${this.id} starts, incarnation ${this.#startCount} at ${applier.applied}`);
     checkers.onStart(this.id, applier);
     this.#tickLater();
+  }
+
+  #setWallClock(): void {
+    const { config, random } = this.#world;
+    const { clockSkewMs } = config.features;
+    if (clockSkewMs > 0) this.#clockSkewMs = random.integer(clockSkewMs);
+  }
+
+  #readWallClock(): number {
+    const wallMs = wallClockStartMs + Math.floor(this.clock.nowMs()) + this.#clockSkewMs;
+    const status = this.#incarnation?.member.internals.raftStatus;
+    if (status !== undefined) this.#parts.checkers.times.onAppend(status, wallMs);
+    return wallMs;
   }
 
   /** Reports automatic compactions to the checkers. */

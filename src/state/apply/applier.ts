@@ -39,6 +39,7 @@ import {
 import { PlainPut } from "../../protocol/proto/plainPut.ts";
 import { Malformed, viewOf } from "../../protocol/proto/reader.ts";
 import { sendBytesMax } from "../../protocol/proto/writer.ts";
+import { timestampOf } from "../../raft/timestamp.ts";
 import { type Entry, EntryKind, type Membership } from "../../raft/types.ts";
 import { type Engine, type EngineBatch, Table } from "../../storage/engine.ts";
 import { AuthState } from "../auth/authState.ts";
@@ -66,6 +67,7 @@ import { PermissionGate } from "./permissionGate.ts";
 import { range } from "./range.ts";
 import { defaultReadBounds, type ReadBounds } from "./readBounds.ts";
 import type { IncrementalRead } from "./readTask.ts";
+import { RevisionTimes } from "./revisionTimes.ts";
 import type { ApplyTimes } from "./slowCommand.ts";
 import { txn } from "./txn.ts";
 import { deleteRange, keyRejection, leaseRejection, put, putPlain } from "./writes.ts";
@@ -90,6 +92,7 @@ export class Applier {
   readonly alarms: Alarms;
   /** Users and roles. */
   readonly auth: AuthState;
+  readonly revisionTimes: RevisionTimes;
   readonly #permission: PermissionGate;
   readonly #downgrade: Downgrade;
   readonly #origins: Origins;
@@ -117,6 +120,7 @@ export class Applier {
       lessor: Lessor;
       alarms: Alarms;
       auth: AuthState;
+      revisionTimes: RevisionTimes;
       downgrade: Downgrade;
       origins: Origins;
       gates: Gates;
@@ -134,6 +138,7 @@ export class Applier {
     this.lessor = lessor;
     this.alarms = alarms;
     this.auth = auth;
+    this.revisionTimes = parts.revisionTimes;
     this.#downgrade = parts.downgrade;
     this.#permission = new PermissionGate(auth, lessor);
     this.#origins = origins;
@@ -160,6 +165,7 @@ export class Applier {
       lessor,
       alarms,
       auth,
+      revisionTimes: new RevisionTimes(engine, store),
       downgrade,
       origins,
       gates,
@@ -300,9 +306,10 @@ export class Applier {
     this.members.apply({ index, membership: change.membership }, change, this.#stageRow);
   }
 
-  /** Records an entry that does not concern the state machine. */
+  /** Records an entry that has no commands. */
   skip(entry: Entry): void {
-    this.#advance(entry);
+    if (this.#advance(entry) && entry.kind === EntryKind.barrier)
+      this.revisionTimes.onBarrier(timestampOf(entry));
   }
 
   /**
@@ -312,6 +319,7 @@ export class Applier {
   takeBatch(): EngineBatch | undefined {
     this.#origins.takeChanged((key, value) => this.store.stage(Table.meta, key, value));
     this.members.takeChanged(this.#stageRow);
+    this.revisionTimes.stageChanges(this.#applied);
     const applied = { index: this.#applied, term: this.#term };
     return this.store.takeBatch(applied, { hasUsers: this.auth.isUsed });
   }
@@ -522,9 +530,9 @@ export class Applier {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const error =
       this.#rejection({ kind: "compact", request }) ?? this.store.compact(request.revision);
-    return error === undefined
-      ? { kind: "compact", revision: this.store.revision }
-      : rejected(error);
+    if (error !== undefined) return rejected(error);
+    this.revisionTimes.onCompacted();
+    return { kind: "compact", revision: this.store.revision };
   }
 }
 

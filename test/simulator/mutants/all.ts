@@ -9,6 +9,7 @@ import { permissionMutants } from "./permissions.ts";
 import { raftMutants } from "./raft.ts";
 import { recoveryMutants } from "./recovery.ts";
 import { storeMutants } from "./store.ts";
+import { timeMutants } from "./times.ts";
 import { watchMutants } from "./watch.ts";
 
 export const allMutants: readonly Mutant[] = [
@@ -20,5 +21,6 @@ export const allMutants: readonly Mutant[] = [
   ...recoveryMutants,
   ...watchMutants,
   ...backgroundMutants,
+  ...timeMutants,
   ...permissionMutants,
 ];

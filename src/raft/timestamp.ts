@@ -1,0 +1,22 @@
+// Timestamps in the log. Before a leader appends its first proposal in a second of its wall clock, it
+// appends a barrier with the time. The proposals up to the next barrier belong to the same second.
+// Releases without timestamps ignore the data of a barrier.
+//
+//   data: | milliseconds since the Unix epoch, f64 BE |
+import { type Entry, EntryKind } from "./types.ts";
+
+export const timestampIntervalMs = 1_000;
+const timestampBytes = 8;
+
+export function encodeTimestamp(timeMs: number): Uint8Array {
+  const data = new Uint8Array(timestampBytes);
+  new DataView(data.buffer).setFloat64(0, Math.floor(timeMs));
+  return data;
+}
+
+/** @returns undefined if the entry is not a timestamp. */
+export function timestampOf({ kind, data }: Entry): number | undefined {
+  if (kind !== EntryKind.barrier || data.length !== timestampBytes) return undefined;
+  const timeMs = new DataView(data.buffer, data.byteOffset).getFloat64(0);
+  return Number.isSafeInteger(timeMs) && timeMs > 0 ? timeMs : undefined;
+}

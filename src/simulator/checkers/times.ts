@@ -1,0 +1,80 @@
+// The time of a revision matches the leader's wall clock when it appended the write. It is the same on
+// all members, also after restarts and snapshots, and never earlier than that of a previous revision.
+import type { MemberId } from "../../base/brand.ts";
+import type { RaftStatus } from "../../raft/ready.ts";
+import { timestampIntervalMs } from "../../raft/timestamp.ts";
+import type { Applier } from "../../state/apply/applier.ts";
+import { clockSkewMsMax, lookUpTime } from "../../state/apply/revisionTimes.ts";
+import { check } from "../violation.ts";
+
+const name = "times";
+
+export class TimeChecker {
+  readonly #onMark: (mark: string) => void;
+  /** By term: what the leader's clock showed for the entries after `lastIndex`. */
+  readonly #appends = new Map<number, { readonly lastIndex: number; readonly wallMs: number }[]>();
+  /** By revision: the leader's clock, and the time that the first member reported. */
+  readonly #revisions: { readonly wallMs: number; reported?: { timeMs: number | undefined } }[] =
+    [];
+  readonly #checkedRevisions = new Map<MemberId, number>();
+
+  constructor(onMark: (mark: string) => void) {
+    this.#onMark = onMark;
+  }
+
+  /** A leader reads its wall clock to append proposals. */
+  onAppend({ term, lastIndex }: RaftStatus, wallMs: number): void {
+    const appends = this.#appends.get(term) ?? [];
+    this.#appends.set(term, appends);
+    appends.push({ lastIndex, wallMs });
+  }
+
+  /** Called while the entry that creates the revision is applied. */
+  onRevision(revision: number, { applied, appliedTerm }: Applier): void {
+    const append = this.#appends.get(appliedTerm)?.findLast(({ lastIndex }) => lastIndex < applied);
+    check(append !== undefined, name, () => `entry ${applied} was appended without a clock`);
+    this.#revisions[revision] ??= { wallMs: append.wallMs };
+  }
+
+  /** The member continues with a state from its store or from a snapshot. */
+  onState(id: MemberId, applier: Applier): void {
+    this.#checkedRevisions.delete(id);
+    this.afterTurn(id, applier);
+  }
+
+  afterTurn(id: MemberId, applier: Applier): void {
+    const checked = this.#checkedRevisions.get(id) ?? 1;
+    const { revision: last, compactedRevision } = applier.store;
+    if (checked === last) return;
+    this.#checkedRevisions.set(id, last);
+    for (let revision = Math.max(checked + 1, compactedRevision); revision <= last; revision++)
+      this.#checkRevision(id, applier, revision);
+  }
+
+  #checkRevision(id: MemberId, applier: Applier, revision: number): void {
+    const known = this.#revisions[revision];
+    if (known === undefined) return;
+    const { wallMs, reported } = known;
+    const timeMs = applier.revisionTimes.timeOf(revision);
+    const claim = (): string => `m${id} dates revision ${revision} of ${wallMs} at ${timeMs}`;
+    if (reported !== undefined) {
+      check(timeMs === reported.timeMs, name, () => `${claim()}, earlier at ${reported.timeMs}`);
+      return;
+    }
+    known.reported = { timeMs };
+    if (timeMs === undefined) {
+      const isClockBehind = this.#revisions.some((other) => other && other.wallMs > wallMs);
+      check(isClockBehind, name, () => `${claim()}, although no clock was ahead`);
+      this.#onMark("time.unknown");
+      return;
+    }
+    const isExact = timeMs > wallMs - timestampIntervalMs && timeMs <= wallMs + clockSkewMsMax;
+    check(isExact, name, claim);
+    if (timeMs > wallMs) this.#onMark("time.raised");
+    const previousMs = applier.revisionTimes.timeOf(revision - 1) ?? 0;
+    check(timeMs >= previousMs, name, () => `${claim()}, before its predecessor at ${previousMs}`);
+    const earlier = lookUpTime(applier, wallMs - timestampIntervalMs, wallMs);
+    const isExcluded = earlier.kind !== "found" || earlier.revision < revision;
+    check(isExcluded, name, () => `${claim()}, and includes it a second earlier`);
+  }
+}

@@ -1,0 +1,43 @@
+// Defects in the times of revisions. Ordinary seeds must find them, so none has a focus.
+import type { Mutant } from "./mutant.ts";
+
+const trap = "revision times";
+const file = "src/state/apply/revisionTimes.ts";
+
+export const timeMutants: readonly Mutant[] = [
+  {
+    name: "a leader writes only one timestamp",
+    trap,
+    file: "src/raft/leader.ts",
+    find: `second !== leadership.timestampSecond`,
+    replace: `leadership.timestampSecond < 0`,
+  },
+  {
+    name: "times run backwards after a failover",
+    trap,
+    file,
+    find: `Math.max(timeMs, newestMs)`,
+    replace: `timeMs`,
+  },
+  {
+    name: "writes of a leader with a slow clock get the previous time",
+    trap,
+    file,
+    find: ` && timeMs >= newestMs - clockSkewMsMax`,
+    replace: ``,
+  },
+  {
+    name: "a restart forgets the current timestamp",
+    trap,
+    file,
+    find: `=== store.savedApplied.index)`,
+    replace: `=== -1)`,
+  },
+  {
+    name: "a compaction removes the time of its own revision",
+    trap,
+    file,
+    find: `this.#store.compactedRevision - 1`,
+    replace: `this.#store.compactedRevision`,
+  },
+];
