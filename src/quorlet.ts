@@ -2,6 +2,8 @@
 // The package's exports for programs.
 export { StartError } from "./base/startError.ts";
 export * from "./client.ts";
+export type { ProxyOptions } from "./cluster/clientProxies.ts";
+export type { ClientProxy } from "./cluster/clientProxy.ts";
 export { Cluster } from "./cluster/cluster.ts";
 export type { ClusterClock } from "./cluster/clusterClock.ts";
 export type { ClusterOptions, MemberHandle, MemberNotice } from "./cluster/clusterOptions.ts";

@@ -49,11 +49,23 @@ export function connect(
   addresses: string | readonly string[],
   options: ConnectOptions = {},
 ): Client {
-  warnUnknownOptions("connect", options, connectOptions);
+  return new Client(asUser(openChannel(addresses, options, "connect"), options));
+}
+
+/**
+ * @param method the caller's name, for warnings.
+ * @internal
+ */
+export function openChannel(
+  addresses: string | readonly string[],
+  options: ConnectOptions,
+  method: string,
+): SocketChannel {
+  warnUnknownOptions(method, options, connectOptions);
   const { tls } = options;
   if (tls !== undefined) process.getBuiltinModule("node:tls").createSecureContext(tls);
   const urls = splitAddresses(addresses).map((text) =>
     memberUrl(text, { isSecure: tls !== undefined }),
   );
-  return new Client(asUser(new SocketChannel(urls, dialNode(tls), options), options));
+  return new SocketChannel(urls, dialNode(tls), options);
 }

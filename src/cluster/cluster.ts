@@ -15,6 +15,8 @@ import type { MemberInfo } from "../member/membership/memberInfo.ts";
 import type { ClientListeners } from "../server/host/control.ts";
 import { checkOpenFiles } from "../server/host/openFiles.ts";
 import { memberDirectory } from "../storage/directory/dataDir.ts";
+import type { ProxyOptions } from "./clientProxies.ts";
+import type { ClientProxy } from "./clientProxy.ts";
 import { ClusterClock } from "./clusterClock.ts";
 import {
   type ClusterOptions,
@@ -72,6 +74,8 @@ export class Cluster implements AsyncDisposable {
   readonly #names: Set<string>;
   /** Why members are down although they should run, by id. */
   readonly #failures = new Map<MemberId, string>();
+  /** Settles when the latest thread of a member serves the client proxies. */
+  readonly #proxiesBound = new WeakMap<Supervisor, Promise<unknown>>();
   /** Whether members that bind their ports now are restarting. */
   #started = false;
   /** Whether the first start has succeeded. */
@@ -108,13 +112,17 @@ export class Cluster implements AsyncDisposable {
       this.#newSupervisor(member, options.clientPorts?.[i] ?? 0),
     );
     this.#clients = new EmbeddedClients(this.#supervisors);
-    this.faults = new Faults(this.#supervisors);
+    const { ca } = this;
+    this.faults = new Faults(this.#supervisors, { host, tls: tls && { ...(ca && { ca }) } });
     this.clock = new ClusterClock({
       supervisors: this.#supervisors,
       faults: this.faults,
       timing: options.timing,
       compacts: options.autoCompaction !== undefined,
-      clients: () => this.#clients.channels,
+      clients: () => [
+        ...this.#clients.channels,
+        ...this.faults.proxies.all.flatMap((proxy) => proxy.reachableChannels),
+      ],
       settled: () => this.#settled(),
     });
   }
@@ -246,6 +254,7 @@ export class Cluster implements AsyncDisposable {
       () => supervisor.state === "serving" && supervisor.leader !== 0n,
       [supervisor],
     );
+    await this.#proxiesBound.get(supervisor);
     return this.member(this.#supervisors.indexOf(supervisor));
   }
 
@@ -275,6 +284,16 @@ export class Cluster implements AsyncDisposable {
   client(options: ClientOptions = {}): Client {
     warnUnknownOptions("cluster.client", options, clientOptions);
     return new Client(asUser(this.connect(options), options));
+  }
+
+  /**
+   * Opens dedicated endpoints for one client, to inject faults between it and the cluster.
+   * @throws {RangeError} if a member is down or paused, or a port is in use.
+   * @example
+   * await (await cluster.proxy()).isolate();
+   */
+  proxy(options: ProxyOptions = {}): Promise<ClientProxy> {
+    return this.faults.proxies.open(options);
   }
 
   /** Creates the channel of a client, with a port to every member. @internal */
@@ -411,6 +430,7 @@ export class Cluster implements AsyncDisposable {
 
   async #close(): Promise<void> {
     this.#clients.close();
+    for (const proxy of this.faults.proxies.all) proxy.closeNow();
     this.faults.heal();
     await Promise.all(this.#supervisors.map((supervisor) => supervisor.stop({ handOver: false })));
     await this.#location?.release();
@@ -478,6 +498,7 @@ export class Cluster implements AsyncDisposable {
     this.#failures.delete(supervisor.id);
     if (supervisor.state === "down" || supervisor.state === "failed") supervisor.spawn();
     await this.#until(() => supervisor.state === "serving", [supervisor]);
+    await this.#proxiesBound.get(supervisor);
   }
 
   #hooks(): SupervisorHooks {
@@ -520,6 +541,11 @@ export class Cluster implements AsyncDisposable {
 
   async #rejoin(supervisor: Supervisor): Promise<void> {
     if (!(await this.#boot(supervisor))) return;
+    const bind = (proxy: ClientProxy): Promise<void> =>
+      proxy.bind(supervisor).catch((error: unknown) => {
+        this.#log.warn("failed to open a proxy", { member: supervisor.name, why: String(error) });
+      });
+    this.#proxiesBound.set(supervisor, Promise.all(this.faults.proxies.all.map(bind)));
     this.faults.onBound(supervisor);
     this.#mesh.reconnect(supervisor.id);
     this.#clients.attach(supervisor);

@@ -2,8 +2,9 @@
 
 import { errorMessage } from "../base/builtins.ts";
 import type { ActionOutcome } from "../server/host/control.ts";
-import type { DashboardAction } from "../server/inspect/protocol.ts";
+import type { DashboardAction, ProxyAction } from "../server/inspect/protocol.ts";
 import type { MemberHandle } from "./clusterOptions.ts";
+import { requireLinks } from "./faultOptions.ts";
 import type { Faults } from "./faults.ts";
 
 /** As many as `quorlet dev` starts. */
@@ -36,6 +37,7 @@ export async function runDashboardAction(
 
 async function execute(cluster: ActionTarget, order: DashboardAction): Promise<unknown> {
   const { faults, members } = cluster;
+  if ("proxy" in order) return executeOnProxy(faults, order);
   if (!("member" in order)) {
     if (order.kind === "mend") return faults.heal();
     if (members.length < membersMax) return cluster.addMember();
@@ -43,8 +45,10 @@ async function execute(cluster: ActionTarget, order: DashboardAction): Promise<u
   }
   const member = find(members, order.member);
   const others = members.filter((other) => other !== member);
-  const peersOf = (peer: string): readonly MemberHandle[] =>
-    peer === "" ? others : [find(members, peer)];
+  function peersOf(peer: string): readonly MemberHandle[] {
+    requireLinks("this fault", members);
+    return peer === "" ? others : [find(members, peer)];
+  }
   switch (order.kind) {
     case "kill":
       if (others.some(({ state }) => state === "serving")) return member.kill();
@@ -52,11 +56,12 @@ async function execute(cluster: ActionTarget, order: DashboardAction): Promise<u
         `cannot kill ${member.name}: the dashboard needs at least one running member`,
       );
     case "restart":
-      return member.restart();
+      if (member.state !== "serving") return member.restart();
+      throw new RangeError(`cannot restart ${member.name}: it is running; kill it first`);
     case "pause":
       return faults.pause(member.name, pauseMs);
     case "isolate":
-      for (const { name } of others) faults.partition(member.name, name);
+      for (const { name } of peersOf("")) faults.partition(member.name, name);
       return;
     case "cut":
       return faults.partition(member.name, find(members, order.peer).name);
@@ -78,6 +83,23 @@ async function execute(cluster: ActionTarget, order: DashboardAction): Promise<u
     }
     case "remove":
       return cluster.removeMember(member.id);
+  }
+}
+
+function executeOnProxy({ proxies }: Faults, order: ProxyAction): Promise<unknown> {
+  switch (order.kind) {
+    case "openProxy":
+      return proxies.open({ name: order.proxy, port: order.port });
+    case "isolateClient":
+      return proxies.find(order.proxy).isolate();
+    case "resetClient":
+      return proxies.find(order.proxy).reset();
+    case "loseResponse":
+      return proxies.find(order.proxy).loseResponse();
+    case "delayClient": {
+      const { latencyMs, jitterMs, bytesPerSecond } = order;
+      return proxies.find(order.proxy).delay({ latencyMs, jitterMs, bytesPerSecond });
+    }
   }
 }
 

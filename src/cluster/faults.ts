@@ -1,23 +1,27 @@
 // Fault injection for a cluster in this process, for tests and demonstrations: crashed threads,
-// paused members, bad links and bad disks. It never changes the data.
+// paused members, bad links, bad disks and client proxies. It never changes the data.
 
 import type { MemberId } from "../base/brand.ts";
-import { boundOf, describe } from "../client/numbers.ts";
+import { describe } from "../client/numbers.ts";
 import { realTime } from "../client/platform.ts";
-import { warnUnknownOptions } from "../client/unknownOptions.ts";
 import type { DiskFault } from "../server/host/diskFaults.ts";
 import { isBlockedOn, newGate, openGate } from "../server/host/pauseGate.ts";
 import type { ActiveFaults } from "../server/inspect/protocol.ts";
 import type { LinkConditions } from "../server/transport/slowLink.ts";
+import { ClientProxies, type ClientProxiesParts } from "./clientProxies.ts";
+import {
+  checkDuration,
+  conditionOptions,
+  conditionsOf,
+  noConditions,
+  requireLinks,
+} from "./faultOptions.ts";
 import { findMember, type MemberSelector } from "./findMember.ts";
 import { type DirectedLink, LinkFaults } from "./linkFaults.ts";
 import type { Supervisor } from "./supervisor.ts";
 
-/** Longest duration of a pause, a delay or a period. */
-export const pauseMsMax = 60_000;
 const appliedPollMs = 1;
 const flapMsMin = 20;
-const bytesPerSecondMin = 100;
 
 export type PartitionDirection = "both" | "oneWay";
 
@@ -31,6 +35,8 @@ export interface SlowLinkOptions extends LinkConditions {
  * Faults take effect asynchronously: await `applied` before a request that depends on them.
  */
 export class Faults {
+  /** @internal */
+  readonly proxies: ClientProxies;
   readonly #supervisors: readonly Supervisor[];
   readonly #links: LinkFaults;
   readonly #disks = new Map<Supervisor, DiskFault>();
@@ -40,9 +46,18 @@ export class Faults {
   readonly #pausedUntilMs = new Map<MemberId, number>();
 
   /** @internal */
-  constructor(supervisors: readonly Supervisor[]) {
+  constructor(
+    supervisors: readonly Supervisor[],
+    listen: Pick<ClientProxiesParts, "host" | "tls">,
+  ) {
     this.#supervisors = supervisors;
     this.#links = new LinkFaults(supervisors);
+    this.proxies = new ClientProxies({
+      ...listen,
+      supervisors,
+      applied: () => this.applied(),
+      isPaused: (member) => this.isPaused(member),
+    });
   }
 
   /**
@@ -59,11 +74,13 @@ export class Faults {
    * frames. Only a disk write or sync that is already under way continues. Further pauses of the
    * same member start afterwards.
    *
-   * @param ms from 1 to `pauseMsMax`, counted from the end of the thread's present turn.
+   * @param ms from 1 to 60,000, counted from the end of the thread's present turn.
    */
   pause(member: MemberSelector, ms: number): void {
     const supervisor = this.#find(member);
     checkDuration("pause duration", ms, 1);
+    if (supervisor.state === "down" || supervisor.state === "failed")
+      throw new RangeError(`cannot pause ${supervisor.name}: it is down`);
     const fromMs = Math.max(realTime.nowMs(), this.#pausedUntilMs.get(supervisor.id) ?? 0);
     this.#pausedUntilMs.set(supervisor.id, fromMs + ms);
     const gate = this.#gates.get(supervisor.id) ?? newGate();
@@ -86,22 +103,12 @@ export class Faults {
 
   /** Delays the messages between two members. It replaces earlier conditions of that link. */
   slowLink(from: MemberSelector, to: MemberSelector, options: SlowLinkOptions): void {
-    if (typeof options !== "object" || options === null)
-      throw new TypeError(
-        `options must be an object such as { latencyMs: 40 }; received ${describe(options)}`,
-      );
-    warnUnknownOptions("faults.slowLink", options, {
-      latencyMs: true,
-      jitterMs: true,
-      bytesPerSecond: true,
-      direction: true,
-    });
-    const { latencyMs = 0, jitterMs = 0, bytesPerSecond = 0, direction = "both" } = options;
-    checkDuration("latencyMs", latencyMs, 0);
-    checkDuration("jitterMs", jitterMs, 0);
-    if (bytesPerSecond !== 0) boundOf("bytesPerSecond", bytesPerSecond, bytesPerSecondMin);
-    const slow = { latencyMs, jitterMs, bytesPerSecond };
-    for (const link of this.#linksOf(from, to, direction)) this.#links.set(link, { slow });
+    const known = { ...conditionOptions, direction: true } as const;
+    const slow = conditionsOf("faults.slowLink", options, known);
+    const links = this.#linksOf(from, to, options.direction ?? "both");
+    if (slow === undefined && !links.some((link) => this.#links.isSlow(link)))
+      throw noConditions("faults.slowLink");
+    for (const link of links) this.#links.set(link, { slow: slow ?? {} });
   }
 
   /** Partitions two members for the first half of every period. */
@@ -128,12 +135,19 @@ export class Faults {
 
   /** Distributes the members over three regions. @internal */
   setRegions(roundTripMs: number): void {
+    requireLinks("--rtt", this.#supervisors);
     this.#links.regionLatencyMs = roundTripMs / 2;
     this.#links.sendAll();
   }
 
-  /** Ends all link and disk faults and resumes paused members. Killed members stay down. */
+  /** Ends all link, disk and proxy faults and resumes paused members. Killed members stay down. */
   heal(): void {
+    this.healMembers();
+    for (const proxy of this.proxies.all) proxy.healNow();
+  }
+
+  /** @internal */
+  healMembers(): void {
     for (const id of [...this.#gates.keys()]) this.#open(id);
     this.#links.heal();
     for (const member of this.#disks.keys()) this.#setDisk(member, 0);
@@ -185,7 +199,9 @@ export class Faults {
       descriptions: [
         ...this.#supervisors.flatMap((member) => this.#describe(member)),
         ...this.#links.describe(),
+        ...this.proxies.all.flatMap((proxy) => proxy.describe()),
       ],
+      proxies: this.proxies.all.map(({ name, endpoints }) => ({ name, endpoints })),
     };
   }
 
@@ -249,11 +265,4 @@ export class Faults {
   #find(member: MemberSelector): Supervisor {
     return findMember(this.#supervisors, member);
   }
-}
-
-function checkDuration(name: string, ms: number, least: number): void {
-  if (typeof ms === "number" && ms >= least && ms <= pauseMsMax) return;
-  throw new RangeError(
-    `${name} must be between ${least} and ${pauseMsMax} ms; received ${describe(ms)}`,
-  );
 }

@@ -29,6 +29,10 @@ export class LinkFaults {
     this.#send(link[0]);
   }
 
+  isSlow(link: DirectedLink): boolean {
+    return this.#stateOf(link).slow !== undefined;
+  }
+
   flap(link: DirectedLink, periodMs: number, isDown = true): void {
     this.#stateOf(link).flap?.stop();
     const { stop } = quietTimer(() => this.flap(link, periodMs, !isDown), periodMs / 2);
@@ -91,10 +95,17 @@ export class LinkFaults {
 
 const keyOf = ([from, to]: DirectedLink): string => `${from.id} ${to.id}`;
 
-function describeState({ isPartitioned, flap, slow = {} }: LinkState): string {
+function describeState({ isPartitioned, flap, slow }: LinkState): string {
   const parts = [
     isPartitioned && "partitioned",
     flap && `flapping every ${flap.periodMs} ms`,
+    describeDelay(slow),
+  ];
+  return parts.filter(Boolean).join(", ");
+}
+
+export function describeDelay(slow: LinkConditions = {}): string {
+  const parts = [
     slow.latencyMs && `latency ${slow.latencyMs} ms`,
     slow.jitterMs && `jitter ${slow.jitterMs} ms`,
     slow.bytesPerSecond && `${slow.bytesPerSecond} bytes/s`,

@@ -14,6 +14,7 @@ import type {
 import { progressText } from "../server/host/startProgress.ts";
 import type { DashboardAction } from "../server/inspect/protocol.ts";
 import type { LogFeed } from "../server/logging/outputs.ts";
+import type { ProxyBinding, ProxyCommand } from "../server/proxy/protocol.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";
 import type { SharedFiles } from "../storage/wal/sharedDisk.ts";
 import type { Boot, DataLocation } from "./dataLocation.ts";
@@ -62,6 +63,8 @@ export class Supervisor {
   readonly #sharedFiles: SharedFiles = new Map();
   /** Callers of `advance`, in the order of their calls. */
   readonly #advanceCallbacks: ((isBehind: boolean | undefined) => void)[] = [];
+  /** Callers of `openProxy`, by the name of the proxy. */
+  readonly #proxyCallbacks = new Map<string, (binding: ProxyBinding) => void>();
   #port: number;
   #thread: MemberThread | undefined;
   #state: MemberState = "down";
@@ -199,6 +202,12 @@ export class Supervisor {
     return new Promise((resolve) => this.#advanceCallbacks.push(resolve));
   }
 
+  /** Opens the member's port of a client proxy. The member must have a thread. */
+  openProxy(name: string, command: ProxyCommand & { kind: "open" }): Promise<ProxyBinding> {
+    this.post({ kind: "proxy", name, command });
+    return new Promise((resolve) => this.#proxyCallbacks.set(name, resolve));
+  }
+
   /** Lets the member finish its open requests before `stop`. */
   async drain(): Promise<void> {
     if (this.#state === "serving") await this.#thread?.drain();
@@ -248,6 +257,10 @@ export class Supervisor {
       case "advanced":
         this.#advanceCallbacks.shift()?.(message.isBehind);
         break;
+      case "proxyBound":
+        this.#proxyCallbacks.get(message.name)?.(message.binding);
+        this.#proxyCallbacks.delete(message.name);
+        break;
       case "actionRequest":
         void this.#onAction(message);
         break;
@@ -281,6 +294,8 @@ export class Supervisor {
     if (this.#thread !== thread) return;
     this.#thread = undefined;
     for (const resolve of this.#advanceCallbacks.splice(0)) resolve(undefined);
+    for (const resolve of this.#proxyCallbacks.values()) resolve({ error: `${this.name} is down` });
+    this.#proxyCallbacks.clear();
     const lived = this.#state === "serving" ? performance.now() - this.#servingSinceMs : 0;
     this.role = "follower";
     this.leader = 0n;

@@ -95,7 +95,7 @@ test("dev --seed creates the keys of a snapshot, except those with a lease", asy
   const lines: string[] = [];
   const seeded = await startDevCluster(
     { members: 1, signal: new AbortController().signal },
-    { seedFile: saved, rttMs: 0, chaosSeed: undefined, command: [] },
+    { seedFile: saved, rttMs: 0, proxies: [], chaosSeed: undefined, command: [] },
     (line) => lines.push(line),
   );
   t.after(() => seeded.close());

@@ -31,6 +31,7 @@ const types: readonly [type: string, file: string, instance?: string][] = [
   ["Cluster", "cluster/cluster"],
   ["MemberHandle", "cluster/clusterOptions", "member"],
   ["Faults", "cluster/faults"],
+  ["ClientProxy", "cluster/clientProxy", "proxy"],
   ["ClusterClock", "cluster/clusterClock", "clock"],
   ["KeySpace", "cluster/testing/keySpace", "space"],
   ["TestCluster", "cluster/testing/testCluster", "run"],

@@ -2,6 +2,7 @@
 
 import { parseDuration } from "../../base/duration.ts";
 import { isLoopback } from "../../base/loopback.ts";
+import type { ProxyOptions } from "../../cluster/clientProxies.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import { parseLine } from "../flags/serverSyntax.ts";
 import { ConfigError } from "./configError.ts";
@@ -15,6 +16,7 @@ export interface DevScenario {
   readonly command: readonly string[];
   readonly seedFile: string | undefined;
   readonly rttMs: number;
+  readonly proxies: readonly ProxyOptions[];
   readonly chaosSeed: number | undefined;
 }
 
@@ -29,7 +31,7 @@ export function devConfig(args: readonly string[]): DevConfig {
   const command = args.slice(end + 1);
   const line = parseLine(args.slice(0, end), devFlags);
   // An unset variable in a script must not select the data in the default directory.
-  const empty = ["data-dir", "seed", "chaos"].find((name) => line.get(name) === "");
+  const empty = ["data-dir", "seed", "proxy", "chaos"].find((name) => line.get(name) === "");
   if (empty) throw new ConfigError(`--${empty} must not be empty`);
   const settings = new Settings(devFlags);
   readLine(settings, line);
@@ -70,8 +72,15 @@ function scenarioOf(settings: Settings, command: readonly string[]): DevScenario
     command,
     rttMs,
     seedFile: settings.text("seed") || undefined,
+    proxies: settings.list("proxy").map((text) => proxyOf(settings, text)),
     chaosSeed: settings.isSet("chaos") ? settings.integer("chaos") : undefined,
   };
+}
+
+function proxyOf(settings: Settings, text: string): ProxyOptions {
+  const [, name, port = 0] = /^([^:]+)(?::(\d+))?$/.exec(text) ?? [];
+  if (name === undefined) throw settings.invalid("proxy", "a list of NAME or NAME:FIRST_PORT");
+  return { name, port: Number(port) };
 }
 
 /** As in etcd's local cluster. Further members get any free port. */

@@ -1,4 +1,5 @@
 // Starts the cluster of `quorlet dev` with its seed data and its faults.
+import { isError } from "../../base/builtins.ts";
 import { StartError } from "../../base/startError.ts";
 import { Client } from "../../client/client.ts";
 import { runChaos } from "../../cluster/chaos.ts";
@@ -13,19 +14,37 @@ type Print = (line: string) => void;
 /** Abort the signal before closing the cluster, to end the fault schedule. */
 export async function startDevCluster(
   options: ClusterOptions & { readonly signal: AbortSignal },
-  { seedFile, rttMs, chaosSeed }: DevScenario,
+  scenario: DevScenario,
   print: Print,
 ): Promise<Cluster> {
+  const { seedFile, chaosSeed } = scenario;
   const cluster = await (seedFile === undefined
     ? Cluster.start(options)
     : startSeeded(options, seedFile, print));
+  try {
+    await prepareNetwork(cluster, scenario, print);
+  } catch (cause) {
+    await cluster.close();
+    throw isError(cause) ? new StartError(cause.message, { cause }) : cause;
+  }
+  if (chaosSeed !== undefined) void runChaos(cluster, chaosSeed, options.signal, print);
+  return cluster;
+}
+
+async function prepareNetwork(
+  cluster: Cluster,
+  { rttMs, proxies }: DevScenario,
+  print: Print,
+): Promise<void> {
   if (rttMs > 0) {
     cluster.faults.setRegions(rttMs);
     await cluster.faults.applied();
     print(`Simulating three regions with a round-trip time of ${rttMs} ms.`);
   }
-  if (chaosSeed !== undefined) void runChaos(cluster, chaosSeed, options.signal, print);
-  return cluster;
+  for (const options of proxies) {
+    const { name, endpoints } = await cluster.proxy(options);
+    print(`Proxy ${name}: ${endpoints.join()}`);
+  }
 }
 
 async function startSeeded(options: ClusterOptions, path: string, print: Print): Promise<Cluster> {

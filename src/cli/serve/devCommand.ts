@@ -2,6 +2,7 @@
 import { constants } from "node:os";
 import { isatty } from "node:tty";
 import spawn from "cross-spawn";
+import type { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import type { DevScenario } from "./dev.ts";
 import { startDevCluster } from "./devCluster.ts";
@@ -21,7 +22,7 @@ export async function runWithCluster(
   const finished = new AbortController();
   const cluster = await startDevCluster({ ...options, signal: finished.signal }, scenario, print);
   try {
-    return await runProgram(scenario.command, cluster.endpoints.join());
+    return await runProgram(scenario.command, variablesOf(cluster));
   } catch (error) {
     const { code } = Object(error);
     print(
@@ -34,12 +35,20 @@ export async function runWithCluster(
   }
 }
 
+function variablesOf({ endpoints, faults }: Cluster): NodeJS.ProcessEnv {
+  const proxies = faults.proxies.all.map((proxy) => [
+    `QUORLET_PROXY_${proxy.name.toUpperCase().replaceAll("-", "_")}`,
+    proxy.endpoints.join(),
+  ]);
+  return { ETCDCTL_ENDPOINTS: endpoints.join(), ...Object.fromEntries(proxies) };
+}
+
 function runProgram(
   [program = "", ...args]: readonly string[],
-  endpoints: string,
+  variables: NodeJS.ProcessEnv,
 ): Promise<number> {
   const inherited = Object.entries(process.env).filter(([name]) => !otherCluster.test(name));
-  const env = { ...Object.fromEntries(inherited), ETCDCTL_ENDPOINTS: endpoints };
+  const env = { ...Object.fromEntries(inherited), ...variables };
   // The cluster keeps running while the program cleans up.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     process.on(signal, () => {

@@ -247,7 +247,7 @@ const unsupported = marked(
   {
     discovery: flag("", "use --discovery-token and --discovery-endpoints instead of v2 discovery"),
     "discovery-proxy": flag("", noV2),
-    proxy: flag("off", noV2),
+    proxy: list("off", noV2),
     "enable-v2v3": { ...flag("", noV2), ...experimental },
   },
 );
@@ -289,6 +289,10 @@ export const devFlags: ServerFlagTable = {
   },
   seed: flag("", "keys to create at startup: a snapshot, or a file for quorlet import"),
   rtt: flag("0ms", "simulate three regions with this round-trip time between them"),
+  proxy: flag(
+    "",
+    "open proxies for faults between a client and the cluster; each is NAME or NAME:FIRST_PORT",
+  ),
   chaos: flag("", "inject a reproducible schedule of faults, selected by this integer"),
   cors: {
     ...access.cors,

@@ -4,6 +4,7 @@ import type { Client } from "../../client/client.ts";
 import { describe } from "../../client/numbers.ts";
 import type { Cluster } from "../cluster.ts";
 import type { MemberHandle } from "../clusterOptions.ts";
+import { requireLinks } from "../faultOptions.ts";
 
 const faults = {
   /** The leader's thread crashes, and the others elect a new leader. */
@@ -21,7 +22,7 @@ const faults = {
     const leader = await cluster.leader();
     cluster.faults.pause(leader.name, frozenMs);
     await awaitFailover(cluster, leader);
-    return () => cluster.faults.heal();
+    return () => cluster.faults.healMembers();
   },
   /**
    * Clients can reach the leader, but it is disconnected from the other members, which elect a new
@@ -33,7 +34,7 @@ const faults = {
       if (name !== leader.name) cluster.faults.partition(leader.name, name);
     }
     await awaitFailover(cluster, leader);
-    return () => cluster.faults.heal();
+    return () => cluster.faults.healMembers();
   },
   /** Every link has 40 to 50 ms of latency in each direction and carries 1 MB/s. */
   slowNetwork: ({ cluster }: FaultTarget) =>
@@ -67,18 +68,23 @@ const faults = {
   /** All leases expire, and with them all locks, leaderships and registrations. */
   leaseExpiry: async ({ client }: FaultTarget) => {
     const ids = await client.leases();
+    if (ids.length === 0) throw new RangeError("leaseExpiry requires a lease, but there is none");
     await Promise.all(ids.map((id) => client.revokeLease(id)));
     return () => {};
   },
   /** The history is compacted for clients that read the past or were disconnected for long. */
   compaction: async ({ client }: FaultTarget) => {
     const { header } = await client.getAll("x", { countOnly: true });
+    if (header.revision <= 1)
+      throw new RangeError("compaction requires a history, but no key has been written");
     await client.compact(header.revision);
     return () => {};
   },
 } as const;
 
 export type FaultName = keyof typeof faults;
+
+const linkFaults: readonly FaultName[] = ["leaderPartition", "leaderFlap", "slowNetwork"];
 
 const aliases = {
   leaderDies: "leaderCrash",
@@ -111,7 +117,7 @@ const frozenMs = 60_000;
 
 /**
  * Resolves when the fault has happened.
- * @throws {RangeError} if the name is unknown.
+ * @throws {RangeError} if the name is unknown, or the fault can have no effect.
  */
 export async function injectFault(
   given: FaultName | LegacyFaultName,
@@ -123,6 +129,7 @@ export async function injectFault(
       `unknown fault ${describe(name)}; expected one of ${Object.keys(faults).join(", ")}`,
     );
   }
+  if (linkFaults.includes(name)) requireLinks(name, target.cluster.members);
   const undo = await faults[name](target);
   const applied = (): Promise<void> => target.cluster.faults.applied();
   await applied();
@@ -136,7 +143,7 @@ export async function injectFault(
 
 function onEachMember(cluster: Cluster, inject: (index: number) => void): () => void {
   for (const index of cluster.members.keys()) inject(index);
-  return () => cluster.faults.heal();
+  return () => cluster.faults.healMembers();
 }
 
 /** Waits for a new leader. With one or two members, the others cannot elect one. */

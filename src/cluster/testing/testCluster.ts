@@ -8,6 +8,8 @@ import type { Credentials } from "../../client/connection/channel.ts";
 import { describe } from "../../client/numbers.ts";
 import { toBytes } from "../../client/requests.ts";
 import { type OptionsOf, warnUnknownOptions } from "../../client/unknownOptions.ts";
+import type { ProxyOptions } from "../clientProxies.ts";
+import type { ClientProxy } from "../clientProxy.ts";
 import { Cluster } from "../cluster.ts";
 import type { ClusterClock } from "../clusterClock.ts";
 import { type ClusterOptions, clusterOptions } from "../clusterOptions.ts";
@@ -52,9 +54,12 @@ export interface TestCluster extends AsyncDisposable {
    * cluster.
    */
   client(who?: Credentials): Client;
+  /** Opens dedicated endpoints for one client, to inject faults between it and the cluster. */
+  proxy(options?: ProxyOptions): Promise<ClientProxy>;
   /**
    * Injects a fault, which lasts until its `heal` method is called. A leader fault resolves after
    * the failover if the cluster has at least three members.
+   * @throws {RangeError} if the fault can have no effect, such as a partition of a single member.
    */
   injectFault(name: FaultName | LegacyFaultName): Promise<Fault>;
   /** @deprecated Use `injectFault`. */
@@ -179,6 +184,7 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
     clock: cluster.clock,
     handle: { endpoints, log: log.path, ...(ca && { ca }), ...(credentials && { credentials }) },
     client,
+    proxy: (wanted) => cluster.faults.proxies.open(wanted, credentials),
     harm: (name) => started.injectFault(name),
     injectFault: async (name) => await injectFault(name, { cluster, client: client() }),
     close: async () => {

@@ -10,6 +10,7 @@ import type { SharedFiles } from "../../storage/wal/sharedDisk.ts";
 import type { MemberSubject } from "../enrollment/pkiDirectory.ts";
 import type { ActiveFaults, DashboardAction } from "../inspect/protocol.ts";
 import type { LogFeed } from "../logging/outputs.ts";
+import type { ProxyBinding, ProxyCommand } from "../proxy/protocol.ts";
 import type { PeerTlsSettings } from "../tls/peerTls.ts";
 import type { AutoTls, ServerTlsSettings } from "../tls/tlsAcceptor.ts";
 import type { LinkConditions } from "../transport/slowLink.ts";
@@ -152,6 +153,7 @@ export type ToMember =
   /** Delay all frames to these peers, and to no others. */
   | { readonly kind: "slowLinks"; readonly peers: ReadonlyMap<bigint, LinkConditions> }
   | { readonly kind: "diskFault"; readonly fault: DiskFault }
+  | { readonly kind: "proxy"; readonly name: string; readonly command: ProxyCommand }
   /** Drop all frames to these peers, and to no others. */
   | { readonly kind: "mute"; readonly peers: readonly bigint[] }
   /**
@@ -183,6 +185,7 @@ export type FromMember =
       readonly requestId: number;
       readonly action: DashboardAction | undefined;
     }
+  | { readonly kind: "proxyBound"; readonly name: string; readonly binding: ProxyBinding }
   | { readonly kind: "drained" }
   | { readonly kind: "fileCreated"; readonly name: string; readonly buffer: SharedArrayBuffer }
   | { readonly kind: "fileRemoved"; readonly name: string }

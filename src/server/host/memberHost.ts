@@ -8,6 +8,7 @@ import { overMessagePort } from "../listener/sessionPort.ts";
 import type { FromMember, MemberThreadData, ToMember } from "./control.ts";
 import { DiskFaults } from "./diskFaults.ts";
 import { isEnvironmentError, messageOf } from "./failure.ts";
+import { MemberProxy } from "./memberProxy.ts";
 import { blockOn } from "./pauseGate.ts";
 import { isPermanent } from "./permanent.ts";
 import { HostResources } from "./resources.ts";
@@ -26,6 +27,7 @@ export class MemberHost implements Lifecycle {
   readonly #host: HostResources;
   readonly #exit: HostThread["exit"];
   readonly #closers: (() => unknown)[] = [];
+  readonly #proxies = new Map<string, MemberProxy>();
   /** Set once the member has started. */
   #running: RunningMember | undefined;
   #shutdown: Shutdown | undefined;
@@ -115,6 +117,9 @@ export class MemberHost implements Lifecycle {
         this.#diskFaults ??= running && new DiskFaults(running.raftLog);
         this.#diskFaults?.set(message.fault);
         break;
+      case "proxy":
+        if (running !== undefined) this.#onProxy(message, running);
+        break;
       case "mute":
         peers.mute(new Set(message.peers.map(MemberId)));
         break;
@@ -185,6 +190,30 @@ export class MemberHost implements Lifecycle {
     this.#host.loop.requestTurn();
   }
 
+  #onProxy({ name, command }: ToMember & { kind: "proxy" }, { frontend }: RunningMember): void {
+    const proxy = this.#proxies.get(name);
+    switch (command.kind) {
+      case "open": {
+        const opened = new MemberProxy(this.#host, frontend, command.counters);
+        this.#proxies.set(name, opened);
+        void opened
+          .bind(command.port)
+          .then((binding) => this.#host.post({ kind: "proxyBound", name, binding }));
+        break;
+      }
+      case "update":
+        proxy?.update(command);
+        break;
+      case "reset":
+        proxy?.reset();
+        break;
+      case "close":
+        proxy?.close();
+        this.#proxies.delete(name);
+        break;
+    }
+  }
+
   async #stop(options: { readonly handOver: boolean }): Promise<void> {
     if (this.#isStopping) return;
     this.#isStopping = true;
@@ -201,7 +230,8 @@ export class MemberHost implements Lifecycle {
     gate.enter();
     loop.stop();
     // Connections are closed before the data that they use. One failure does not prevent the rest.
-    for (const part of [peers, sockets, this.#running?.dashboard, embedded, pages])
+    const proxies = this.#proxies.values();
+    for (const part of [peers, ...proxies, sockets, this.#running?.dashboard, embedded, pages])
       this.#attempt(() => part?.close());
     const closed = this.#closers.map((close) => this.#attempt(close));
     Promise.allSettled(closed).then(() => this.#exit(code));

@@ -22,7 +22,7 @@ import { type BoundMethods, bindMethods } from "../api/methods.ts";
 import { EnrollmentService } from "../enrollment/service.ts";
 import { withReflection } from "../grpc/reflection.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
-import { openHttpFrontend } from "../listener/httpFrontend.ts";
+import { type HttpFrontendOptions, openHttpFrontend } from "../listener/httpFrontend.ts";
 import { AccessFile } from "./accessFile.ts";
 import { authOptionsOf } from "./authOptions.ts";
 import { accessOf } from "./clientListeners.ts";
@@ -49,6 +49,8 @@ export interface RunningMember {
   readonly raftLog: RaftLog;
   /** Undefined if the dashboard is disabled. */
   readonly dashboard: DashboardRoutes | undefined;
+  /** What the client port serves. */
+  readonly frontend: HttpFrontendOptions;
 }
 
 /** How a member that is starting or running ends its thread. */
@@ -99,7 +101,7 @@ export async function startMember(
   if (lifecycle.isEnding) return undefined;
   const backend = openBackend(start, raftLog, builder !== undefined);
   const member = openMember(start, { raftLog, logDisk, backend, builder, accessLog });
-  const dashboard = serve(start, member, accessLog);
+  const served = serve(start, member, accessLog);
   host.loop.startTicks(host.data.settings.timing.tickMs, () => {
     // Check regularly: a member that writes nothing would otherwise continue to answer reads.
     guard?.check();
@@ -107,7 +109,7 @@ export async function startMember(
     member.handle({ kind: "tick" });
   });
   lifecycle.onClose(IdleMemory.watch(host.log, () => backend.engine.trim?.() === true));
-  return { member, raftLog, dashboard };
+  return { member, raftLog, ...served };
 }
 
 function openAccessLog({ host, lifecycle }: Start): AccessFile | undefined {
@@ -262,7 +264,7 @@ function serve(
   start: Start,
   member: Member,
   accessLog: AccessFile | undefined,
-): DashboardRoutes | undefined {
+): Pick<RunningMember, "dashboard" | "frontend"> {
   const { host, lifecycle } = start;
   const { settings, listeners } = host.data;
   const auth = authOptionsOf(settings.auth, lifecycle.crash);
@@ -278,7 +280,7 @@ function serve(
     peerInstances: () => host.peers.instances.recent,
   });
   const site = (listeners?.ui ?? "off") === "off" ? undefined : dashboard;
-  const http = openHttpFrontend({
+  const frontend = {
     methods,
     json: listeners?.json !== false,
     pages: new Map([...pages, ...(site?.pages ?? [])]),
@@ -287,10 +289,10 @@ function serve(
     access: accessOf(listeners),
     onInternalError: lifecycle.crash,
     limits: host.limits.gateway,
-  });
-  host.listener.serve(dashboard.withInspectMethods(methods), http);
+  };
+  host.listener.serve(dashboard.withInspectMethods(methods), openHttpFrontend(frontend));
   host.embedded.serve(methods);
-  return dashboard;
+  return { dashboard, frontend };
 }
 
 function openDashboard(

@@ -171,7 +171,20 @@ export type DashboardAction =
       readonly jitterMs: number;
       readonly bytesPerSecond: number;
     }
+  | ProxyAction
   | { readonly kind: "mend" | "add" };
+
+/** `proxy` is the name of a client proxy. */
+export type ProxyAction =
+  | { readonly kind: "openProxy"; readonly proxy: string; readonly port: number }
+  | { readonly kind: "isolateClient" | "resetClient" | "loseResponse"; readonly proxy: string }
+  | {
+      readonly kind: "delayClient";
+      readonly proxy: string;
+      readonly latencyMs: number;
+      readonly jitterMs: number;
+      readonly bytesPerSecond: number;
+    };
 
 /** The faults in force. */
 export interface ActiveFaults {
@@ -184,6 +197,7 @@ export interface ActiveFaults {
     readonly endpoint: string;
     readonly isLeader: boolean;
   }[];
+  readonly proxies?: readonly { readonly name: string; readonly endpoints: readonly string[] }[];
   /** One line of text per fault. */
   readonly descriptions?: readonly string[];
   readonly cuts: readonly Link[];

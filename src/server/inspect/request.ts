@@ -76,20 +76,29 @@ export class JsonRequest {
           periodMs: this.natural("periodMs"),
         };
       case "slowLink":
-        return {
-          kind,
-          member: this.latin1("member"),
-          peer: this.latin1("peer"),
-          latencyMs: this.natural("latencyMs"),
-          jitterMs: this.natural("jitterMs"),
-          bytesPerSecond: this.natural("bytesPerSecond"),
-        };
+        return { kind, member: this.latin1("member"), peer: this.latin1("peer"), ...this.#delay() };
+      case "openProxy":
+        return { kind, proxy: this.latin1("proxy"), port: this.natural("port") };
+      case "isolateClient":
+      case "resetClient":
+      case "loseResponse":
+        return { kind, proxy: this.latin1("proxy") };
+      case "delayClient":
+        return { kind, proxy: this.latin1("proxy"), ...this.#delay() };
       case "mend":
       case "add":
         return { kind };
       default:
         throw errInvalid("kind must name a dashboard action");
     }
+  }
+
+  #delay(): { latencyMs: number; jitterMs: number; bytesPerSecond: number } {
+    return {
+      latencyMs: this.natural("latencyMs"),
+      jitterMs: this.natural("jitterMs"),
+      bytesPerSecond: this.natural("bytesPerSecond"),
+    };
   }
 }
 
