@@ -11,25 +11,33 @@ import {
   type OperationType,
   operationFields,
   type Workload,
+  workloadLimits,
 } from "./workload.ts";
+import { isYcsbProperties, parseYcsbProperties } from "./ycsbProperties.ts";
 
 const fileBytesMax = 64 << 10;
-const keysMax = 10_000_000;
-/** A value starts with the number of its key, which reads verify. */
-const valueBytesMin = 4;
-const valueBytesMax = 16 << 20;
+const { keysMax, valueBytesMin, valueBytesMax } = workloadLimits;
 const watchersMax = 100_000;
 const numberMax = 1_000_000_000;
 
 export function loadWorkload(nameOrFile: string): Workload {
-  return parseWorkload(builtInWorkloads.get(nameOrFile) ?? readText(nameOrFile), nameOrFile);
+  const text = builtInWorkloads.get(nameOrFile) ?? readText(nameOrFile);
+  if (!isYcsbProperties(text)) return parseWorkload(text, nameOrFile);
+  const { workload, ignored } = parseYcsbProperties(text, nameOrFile);
+  if (ignored.length > 0)
+    console.error(
+      `${nameOrFile}: ignoring ${ignored.join(", ")}; --duration, --clients and --rate set the load`,
+    );
+  return { name: basename(nameOrFile, ".properties"), ...workload };
 }
 
 function readText(file: string): string {
   const stats = statSync(file, { throwIfNoEntry: false });
   if (stats === undefined || stats.isDirectory()) {
     const names = [...builtInWorkloads.keys()].join(", ");
-    throw new Error(`--workload must be a YAML file or one of ${names}; received "${file}"`);
+    throw new Error(
+      `--workload must be a YAML file, a YCSB properties file or one of ${names}; received "${file}"`,
+    );
   }
   if (stats.size > fileBytesMax)
     throw new Error(

@@ -27,10 +27,8 @@ import {
 import type { ScenarioParts } from "../load/scenarios/scenario.ts";
 import { Watchers } from "../load/watchers.ts";
 import type { KeySetSpec } from "./workload.ts";
-import { zipfian } from "./zipfian.ts";
+import { latest, scrambledZipfian } from "./zipfian.ts";
 
-/** A prime above the largest key count. It scatters the popular keys over the range. */
-const scatterStride = 86_028_121;
 /** Temporary keys sort after the permanent ones, which are the only ones that reads select. */
 const firstTemporary = 1e11;
 const keyDigits = 12;
@@ -51,7 +49,7 @@ export class KeySet {
   readonly #spec: KeySetSpec;
   readonly #initialCount: number;
   readonly #random: Prng;
-  readonly #rankOf: (uniform: number) => number;
+  readonly #latest = latest();
   readonly #value: Buffer;
   /** Of the last acknowledged write to each permanent key. */
   readonly #revisions: number[];
@@ -71,7 +69,8 @@ export class KeySet {
     this.#nextPermanentKey = this.count;
     this.#initialCount = this.count;
     this.#revisions = Array<number>(this.count).fill(0);
-    this.#rankOf = zipfian(this.count);
+    // The first selection takes time in proportion to the keys, so it precedes the measurement.
+    if (spec.distribution === "latest") this.#latest(0, this.count);
     this.#value = randomBytes(spec.valueSize[1]);
     const row = `watch: ${spec.name}`;
     const record = (ms: number): void => recorder.recordAs(row, ms);
@@ -101,10 +100,10 @@ export class KeySet {
   pick(): number {
     const { distribution } = this.#spec;
     if (distribution === "uniform") return this.#random.integer(this.count);
-    const rank = this.#rankOf(this.#random.bits32() / 2 ** 32);
+    const uniform = this.#random.bits32() / 2 ** 32;
     return distribution === "latest"
-      ? this.count - 1 - rank
-      : (rank * scatterStride) % this.#initialCount;
+      ? this.#latest(uniform, this.count)
+      : scrambledZipfian(uniform, this.#initialCount);
   }
 
   newPermanent(): number {

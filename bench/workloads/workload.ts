@@ -2,6 +2,13 @@
 
 export const distributions = ["uniform", "zipfian", "latest"] as const;
 
+export const workloadLimits = {
+  keysMax: 10_000_000,
+  /** A value starts with the number of its key, which reads verify. */
+  valueBytesMin: 4,
+  valueBytesMax: 16 << 20,
+} as const;
+
 /** The operation types, each with the fields that only it accepts. */
 export const operationFields = {
   get: ["serializable"],

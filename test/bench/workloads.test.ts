@@ -18,7 +18,8 @@ import { leaderFirst } from "../../bench/targets/started.ts";
 import { builtInWorkloads } from "../../bench/workloads/builtIn.ts";
 import { loadWorkload, parseWorkload } from "../../bench/workloads/file.ts";
 import type { Workload } from "../../bench/workloads/workload.ts";
-import { zipfian } from "../../bench/workloads/zipfian.ts";
+import { isYcsbProperties, parseYcsbProperties } from "../../bench/workloads/ycsbProperties.ts";
+import { latest, scrambledZipfian } from "../../bench/workloads/zipfian.ts";
 import { Server } from "../support/server.ts";
 
 const server = await Server.start({ members: 1, flags: ["--memory", "--no-warm-up"] });
@@ -188,12 +189,12 @@ test("a workload file may have a byte order mark, CRLF and UTF-16", () => {
   }
 });
 
-test("Zipfian ranks follow the exact distribution within two percentage points", () => {
+test("the latest distribution is Zipfian over a growing number of keys", () => {
   const weight = (length: number) =>
     Array.from({ length }, (_, i) => (i + 1) ** -0.99).reduce((a, b) => a + b);
+  const select = latest();
   for (const count of [1, 2, 10_000]) {
-    const rankOf = zipfian(count);
-    const ranks = Array.from({ length: 1_000 }, (_, i) => rankOf(i / 1_000));
+    const ranks = Array.from({ length: 1_000 }, (_, i) => count - 1 - select(i / 1_000, count));
     for (const top of [1, Math.ceil(count / 100), count]) {
       const share = ranks.filter((rank) => rank < top).length / ranks.length;
       assert.ok(
@@ -202,4 +203,38 @@ test("Zipfian ranks follow the exact distribution within two percentage points",
       );
     }
   }
+});
+
+test("the most popular Zipfian key gets 3.8% of the requests for any number of keys", () => {
+  const samples = 100_000;
+  for (const count of [1_000, 100_000]) {
+    const hits = new Uint32Array(count);
+    for (let i = 0; i < samples; i++) {
+      const key = scrambledZipfian(i / samples, count);
+      hits[key] = (hits[key] ?? 0) + 1;
+    }
+    const [first = 0, second = 0] = hits.sort().reverse();
+    assert.ok(Math.abs(first / samples - 0.038) < 0.002, `${first}`);
+    assert.ok(Math.abs(second / samples - 0.019) < 0.002, `${second}`);
+  }
+});
+
+test("a YCSB properties file is a workload, and an unsupported value is an error", () => {
+  const text =
+    "# Workload E\r\nrecordcount = 500\r\noperationcount=9\r\nreadproportion=0\r\nupdateproportion=0\r\n" +
+    "scanproportion=0.95\r\ninsertproportion:0.05\r\nrequestdistribution=zipfian \r\nmaxscanlength=7\r\n";
+  assert.ok(isYcsbProperties(text));
+  const { workload, ignored } = parseYcsbProperties(text, "e");
+  assert.deepEqual(workload.keys, [{ ...loadWorkload("ycsb-e").keys[0], count: 500 }]);
+  assert.deepEqual(
+    workload.operations.map(({ type, weight, limit }) => [type, weight, limit]),
+    [
+      ["insert", 0.05, 7],
+      ["scan", 0.95, 7],
+    ],
+  );
+  assert.deepEqual(ignored, ["operationcount"]);
+  assert.throws(() => parseYcsbProperties(`${text}requestdistribution=hotspot`, "e"), {
+    message: /^e:10: requestdistribution must be uniform or zipfian or latest; received hotspot/,
+  });
 });
