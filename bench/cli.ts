@@ -7,6 +7,7 @@ import { runInProcess } from "../src/cli/process.ts";
 import { type CapacityOptions, runCapacity } from "./capacity.ts";
 import { addCatchUp } from "./catchUp/command.ts";
 import { compareFiles, readResults } from "./compare.ts";
+import { addEtcdFlags, normalizeArguments } from "./etcdSyntax.ts";
 import { addFailover } from "./failover/command.ts";
 import { addInterference } from "./interference/command.ts";
 import { handleInterrupts, interrupted, reportError } from "./interrupt.ts";
@@ -48,6 +49,8 @@ const introduction = `Benchmark Quorlet or any server with the etcd v3 API. For 
   quorlet bench run --workload kubernetes --duration 30s
   quorlet bench capacity --p99 10ms --endpoints HOST:2379`;
 
+const mainGroup = "Main commands:";
+
 /** @param args the arguments after `bench`. */
 export async function runBenchCommand(args: readonly string[]): Promise<void> {
   // Applies to threads started later, as in `quorlet dev`.
@@ -55,7 +58,14 @@ export async function runBenchCommand(args: readonly string[]): Promise<void> {
   // `check` handles signals itself, and must not exit before it has deleted its keys.
   using _ = args[0] === "check" ? undefined : handleInterrupts();
   try {
-    await benchCommand(redactedCommand(args)).parseAsync(args, { from: "user" });
+    const program = benchCommand(redactedCommand(args));
+    const [first = "--help"] = args;
+    if (first === "--help-all") program.outputHelp();
+    else if (["--help", "-h"].includes(first) && args.length <= 1) printMainCommands(program);
+    else {
+      const normalized = normalizeArguments(args, program, Object.keys(requestCommands));
+      await program.parseAsync(normalized, { from: "user" });
+    }
   } catch (error) {
     if (interrupted.aborted) return;
     reportError(error);
@@ -64,10 +74,16 @@ export async function runBenchCommand(args: readonly string[]): Promise<void> {
   }
 }
 
+function printMainCommands(program: Command): void {
+  const visibleCommands = () => program.commands.filter((one) => one.helpGroup() === mainGroup);
+  program.configureHelp({ ...program.configureHelp(), visibleCommands }).outputHelp();
+}
+
 function benchCommand(commandLine: string): Command {
   const program = new Command("quorlet bench")
     .description(introduction)
     .helpCommand(false)
+    .option("--help-all", "also list the specialized commands")
     .configureHelp({ subcommandTerm: (command) => command.name() })
     .hook("preAction", (_, command) => resolveConnection(command));
   const add = <Options extends ApplyOptions | BenchOptions>(
@@ -75,12 +91,15 @@ function benchCommand(commandLine: string): Command {
     description: string,
     flags: readonly Option[],
     run: (options: Options, onResult: OnResult, command: Command) => Promise<void>,
-  ): void => {
+  ): Command => {
     const command = program.command(name).description(description);
     for (const flag of flags) command.addOption(flag);
-    command.action((options: Options) =>
-      reportResults({ name, commandLine }, options, (onResult) => run(options, onResult, command)),
-    );
+    return command.action(() => {
+      const options = command.opts<Options>();
+      return reportResults({ name, commandLine }, options, (onResult) =>
+        run(options, onResult, command),
+      );
+    });
   };
   const runLoad =
     (kind: LoadKind) => async (given: BenchOptions, onResult: OnResult, command: Command) => {
@@ -91,13 +110,13 @@ function benchCommand(commandLine: string): Command {
     };
   const workload = new Option(
     "--workload <name|file>",
-    "a name from `bench workloads`, or a YAML file",
+    "a name from `bench workloads`, a YAML file or a YCSB properties file",
   )
     .argParser(loadWorkload)
     .default(loadWorkload("ycsb-a"), "ycsb-a");
   const only = new Option("--only <text>", "run only the rows whose name contains this text");
 
-  program.commandsGroup("Main commands:");
+  program.commandsGroup(mainGroup);
   add(
     "headline",
     "reproduce the README's results in about six minutes",
@@ -131,13 +150,17 @@ function benchCommand(commandLine: string): Command {
     (options: CapacityOptions, onResult) => runCapacity(withDefaults(options), onResult),
   );
   addFailover(program, commandLine);
-  addWorkloads(program);
+  addCompare(program);
 
   program.commandsGroup("Single request types:");
-  for (const [kind, text] of Object.entries(requestCommands) as [LoadKind, string][])
-    add(kind, text, allFlags(kind), runLoad(kind));
+  for (const [kind, text] of Object.entries(requestCommands) as [LoadKind, string][]) {
+    const command = add(kind, text, allFlags(kind), runLoad(kind));
+    addEtcdFlags(command);
+    if (kind === "range") addRangeArguments(command);
+  }
 
-  program.commandsGroup("Result files:");
+  program.commandsGroup("Workloads and result files:");
+  addWorkloads(program);
   addResultCommands(program);
 
   program.commandsGroup("Specialized measurements:");
@@ -222,6 +245,20 @@ function withDefaults<Options extends BenchOptions>(options: Options): Options {
   return { ...Object.fromEntries(defaults), ...options };
 }
 
+function addRangeArguments(command: Command): void {
+  command
+    .argument("[key]", "read this existing key instead of the benchmark's own")
+    .argument("[range-end]", "read all keys from key up to this one")
+    .hook("preAction", () => {
+      const [key, end = ""] = command.args;
+      if (key === undefined) return;
+      if (command.getOptionValue("prefix")) throw new Error("--prefix cannot be used with a key");
+      const hasLimit = command.getOptionValueSource("limit") === "cli";
+      const limit: number = hasLimit ? command.getOptionValue("limit") : 0;
+      command.setOptionValue("givenRange", { key, end, limit });
+    });
+}
+
 function addWorkloads(program: Command): void {
   const names = [...builtInWorkloads.keys()];
   const line = (name: string) => `${name.padEnd(13)}${loadWorkload(name).description}\n`;
@@ -235,11 +272,14 @@ function addWorkloads(program: Command): void {
     );
 }
 
-function addResultCommands(program: Command): void {
+function addCompare(program: Command): void {
   program
     .command("compare <first> <second>")
     .description("compare two files written with --json or --out")
     .action((first: string, second: string) => console.log(compareFiles(first, second).join("\n")));
+}
+
+function addResultCommands(program: Command): void {
   program
     .command("draw <files...>")
     .description("create an HTML report or a chart from result files")

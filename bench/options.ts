@@ -23,6 +23,8 @@ export type LoadKind = keyof typeof requestCommands | "run";
 export interface ScenarioOptions {
   /** Replaces all other fields. */
   readonly workload?: Workload;
+  /** The user's keys, which `range` reads instead of its own. A limit of 0 reads all. */
+  readonly givenRange?: { readonly key: string; readonly end: string; readonly limit: number };
   readonly keySize: number;
   readonly valSize: number;
   readonly keySpace: number;
@@ -96,6 +98,7 @@ export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOpti
   readonly rate: number;
   readonly seed: number;
   readonly generators: number;
+  readonly targetLeader?: boolean;
   readonly goClient?: string;
   readonly rounds: number;
   /** How many runs of a session may be repeated because the machine was busy. */
@@ -132,6 +135,7 @@ export function loadFlags(kind: LoadKind): readonly Option[] {
       kind === "watch-latency" ? 100 : 0,
       0,
     ),
+    new Option("--target-leader", "connect only to the leader"),
     count("--seed <n>", "random seed", 1, 0),
     count("--generators <n>", "load generator threads", 1, 1, 256),
     new Option("--client <kind>", "built-in gRPC, WebSocket, or etcd's Go client")

@@ -28,7 +28,8 @@ function operationsOf({ total, duration, warmup, warmupTime, rate }: BenchOption
  * few keys twice, and a smaller key space would change its conflicts, so it starts without keys.
  */
 export const needsKeys = (verb: LoadKind, options: BenchOptions): boolean =>
-  readsKeys(verb) || (verb === "stm" && operationsOf(options) * options.txnOps >= options.keySpace);
+  (readsKeys(verb) && !options.givenRange) ||
+  (verb === "stm" && operationsOf(options) * options.txnOps >= options.keySpace);
 
 /** Reduces the default warm-up and key space to what a short run can use. */
 export function fitDefaults(

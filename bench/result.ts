@@ -98,9 +98,11 @@ export const capacityOf = (steps: readonly BenchResult[]): number =>
 
 export function rowName(verb: LoadKind, options: BenchOptions): string {
   const { clients, serializable, prefix, limit, compare, watchers, rate, valSize } = options;
+  const { givenRange } = options;
   const isRead = verb === "range" || verb === "mixed" || verb === "txn-mixed";
   return [
     options.workload?.name ?? verb,
+    ...(givenRange ? [givenRange.key + (givenRange.end && ` to ${givenRange.end}`)] : []),
     ...(isRead && serializable ? ["serializable"] : []),
     ...(isRead && prefix ? [`of ${limit}`] : []),
     ...(verb === "txn-put" && compare ? ["compared"] : []),

@@ -9,7 +9,7 @@ import { needsKeys, plannedWrites } from "./plannedWrites.ts";
 import { type BenchResult, type OnResult, wasDisturbed } from "./result.ts";
 import { type LoadPool, loadPool, type RunPlan, runBench } from "./run.ts";
 import { type OpenTarget, targetsOf, usesExisting } from "./targets/openTarget.ts";
-import type { Target } from "./targets/target.ts";
+import { leaderOnly, type Target } from "./targets/target.ts";
 
 /** Servers are idle if they use less than `cpuMs` in `ms`. */
 const idleCheck = { ms: 200, cpuMs: 30, attemptsMax: 15 };
@@ -73,7 +73,12 @@ export class Session implements AsyncDisposable {
     // The run may overwrite the keys with values of another size.
     else if (this.#filled.get(target) !== keys) this.#filled.delete(target);
     // A workload writes its own keys.
-    const plan = { ...request, isFilled: isFilled || workload !== undefined, pool: this.#pool };
+    const plan = {
+      ...request,
+      ...(options.targetLeader && { target: await leaderOnly(target) }),
+      isFilled: isFilled || workload !== undefined,
+      pool: this.#pool,
+    };
     await untilIdle(this.#targets.flatMap((other) => (other === target ? [] : other.pids)));
     const run = options.client === "go" || target.generator ? runGoClient : runBench;
     if (!options.profile) return await run(plan);

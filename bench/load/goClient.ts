@@ -99,6 +99,7 @@ const modes: Readonly<Partial<Record<LoadKind, string>>> = {
 function loadOf(verb: LoadKind, options: BenchOptions): readonly string[] {
   const mode = modes[verb];
   if (mode === undefined) throw new Error(`the Go client does not support ${verb}`);
+  if (options.givenRange) throw new Error("the Go client reads only its own keys");
   const { compare, prefix, limit, serializable, reads, watchers, streams } = options;
   const special = verb === "txn-put" && compare ? "txn-cas" : prefix ? "prefix" : mode;
   const { clients, conns, total, rate, warmup, txnOps } = options;

@@ -33,6 +33,8 @@ export const paths = {
   grant: "/etcdserverpb.Lease/LeaseGrant",
   revoke: "/etcdserverpb.Lease/LeaseRevoke",
   keepAlive: "/etcdserverpb.Lease/LeaseKeepAlive",
+  status: "/etcdserverpb.Maintenance/Status",
+  members: "/etcdserverpb.Cluster/MemberList",
   lock: "/v3lockpb.Lock/Lock",
   unlock: "/v3lockpb.Lock/Unlock",
 } as const;

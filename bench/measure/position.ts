@@ -1,6 +1,6 @@
 // A member's role and progress, from its status.
 import type { Caller } from "../load/caller.ts";
-import { callMethod } from "../load/requests.ts";
+import { callMethod, paths } from "../load/requests.ts";
 
 export interface Position {
   readonly id: bigint;
@@ -10,7 +10,7 @@ export interface Position {
 }
 
 export async function positionOf(caller: Caller): Promise<Position> {
-  const status = await callMethod(caller, "/etcdserverpb.Maintenance/Status");
+  const status = await callMethod(caller, paths.status);
   const id = status.part("header")?.id("member_id") ?? 0n;
   return {
     id,

@@ -39,7 +39,7 @@ export async function existingTarget(
   const monitors = await Promise.all(endpoints.map(connect));
   const quota = new StoreQuota(
     monitors.map((connection, i) => ({
-      status: () => callMethod(connection, "/etcdserverpb.Maintenance/Status"),
+      status: () => callMethod(connection, paths.status),
       metrics: () => metricsPage(endpoints[i] ?? "", access),
     })),
     scope.allowance,

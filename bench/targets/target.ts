@@ -1,6 +1,7 @@
 // The cluster that a benchmark measures.
 import type { Caller } from "../load/caller.ts";
 import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
+import { callMethod, paths } from "../load/requests.ts";
 import type { Scope } from "../load/scope.ts";
 import { ownUsage, type ServerUsage, usageOf } from "../measure/usage.ts";
 import type { PlannedWrites } from "../plannedWrites.ts";
@@ -34,6 +35,24 @@ export async function connectTo(target: Target, count: number): Promise<readonly
       GrpcConnection.open(endpoints[i % endpoints.length] ?? "", access),
     ),
   );
+}
+
+/** The same cluster through its leader alone, at its advertised URL if no endpoint is the leader. */
+export async function leaderOnly(target: Target): Promise<Target> {
+  if (target.generator) throw new Error(`${target.name} does not support --target-leader`);
+  const access = await target.access();
+  let advertised: string | undefined;
+  for (const endpoint of target.endpoints) {
+    using connection = await GrpcConnection.open(endpoint, access);
+    const status = await callMethod(connection, paths.status);
+    const leader = status.id("leader");
+    if (leader === status.part("header")?.id("member_id"))
+      return { ...target, endpoints: [endpoint] };
+    const members = (await callMethod(connection, paths.members)).parts("members");
+    advertised ??= members.find((one) => one.id("ID") === leader)?.texts("clientURLs")[0];
+  }
+  if (advertised === undefined) throw new Error(`${target.name} has no leader`);
+  return { ...target, endpoints: [advertised] };
 }
 
 /** Undefined if the processes are unknown. */

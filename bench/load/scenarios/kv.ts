@@ -10,12 +10,14 @@ import {
   CompareTarget,
   type RequestOp,
 } from "../../../src/protocol/proto/kv.ts";
+import type { ScenarioOptions } from "../../options.ts";
 import { paths, rangeRequest, verificationFailed, writer } from "../requests.ts";
 import { Template, templateEnd, templatePut } from "./keys.ts";
 import type { Scenario, ScenarioParts } from "./scenario.ts";
 
 export function kvScenario(parts: ScenarioParts): Scenario {
   const { verb, scenario } = parts.task;
+  if (scenario.givenRange) return givenReads(scenario.givenRange, scenario.serializable);
   if (verb === "range") return reads(parts);
   if (verb === "put" || verb === "txn-put") return writes(parts);
   const [read, write] = [reads(parts), writes(parts)];
@@ -56,6 +58,15 @@ function writes({ task: { verb, scenario, scope }, keys }: ScenarioParts): Scena
       caller.call(path, template.fill(scenario.sequential ? keys : consecutive), onReply);
     },
   };
+}
+
+function givenReads(
+  { key, end, limit }: NonNullable<ScenarioOptions["givenRange"]>,
+  serializable: boolean,
+): Scenario {
+  const fields = { key: Buffer.from(key), rangeEnd: Buffer.from(end), limit, serializable };
+  const request = Buffer.from(encodeRangeRequest(writer, rangeRequest(fields)));
+  return { run: (_client, caller, onReply) => caller.call(paths.range, request, onReply) };
 }
 
 function reads({ task: { verb, scenario, scope }, keys }: ScenarioParts): Scenario {
