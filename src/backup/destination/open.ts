@@ -1,10 +1,16 @@
-// Opens the destination that a location names.
+// Opens the destination that a location names. The libraries for S3 and encryption load on first use.
 import { type Destination, DestinationError } from "./destination.ts";
 import { DirectoryDestination } from "./directory.ts";
+import { plain } from "./plain.ts";
+import { type Environment, s3SettingsOf } from "./s3Settings.ts";
 
 export interface DestinationOptions {
   /** Whether objects will be stored. A missing directory is then created. */
   readonly write?: boolean;
+  /** A file from `age-keygen`, with which all objects are encrypted. */
+  readonly keyFile?: string | undefined;
+  /** The variables that configure S3. Default: none. */
+  readonly environment?: Environment;
 }
 
 /** @throws {DestinationError} */
@@ -12,9 +18,23 @@ export async function openDestination(
   location: string,
   options: DestinationOptions = {},
 ): Promise<Destination> {
+  if (options.keyFile === undefined) return plain(await openStorage(location, options));
+  const { encrypted, readKeys } = await import("./encrypted.ts");
+  const keys = await readKeys(options.keyFile);
+  return encrypted(await openStorage(location, options), keys);
+}
+
+async function openStorage(
+  location: string,
+  { write = false, environment = {} }: DestinationOptions,
+): Promise<Destination> {
+  if (/^s3:/i.test(location)) {
+    const settings = s3SettingsOf(location, environment);
+    return await (await import("./s3.ts")).S3Destination.open(settings, write);
+  }
   if (location === "" || /^[a-z][a-z0-9+.-]+:\//i.test(location)) {
-    const message = `a backup location must be a directory, but is ${JSON.stringify(location)}`;
+    const message = `a backup location must be a directory or s3://BUCKET/PATH, but is ${JSON.stringify(location)}`;
     throw new DestinationError("configuration", message);
   }
-  return await DirectoryDestination.open(location, options.write ?? false);
+  return await DirectoryDestination.open(location, write);
 }

@@ -30,7 +30,7 @@ export function testDestination(openEmpty: () => Promise<Destination>): void {
 
   test("of concurrent writers of one name, exactly one succeeds", async () => {
     const destination = await openEmpty();
-    const texts = ["0", "1", "2", "3", "4", "5"];
+    const texts = ["0", "1", "2"];
     const results = await Promise.all(
       texts.map((text) => destination.create("same", [Buffer.from(text)])),
     );

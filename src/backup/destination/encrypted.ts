@@ -1,0 +1,96 @@
+// Encrypts every object of a destination as a file in the age format (https://age-encryption.org/v1).
+import { readFile } from "node:fs/promises";
+import { Decrypter, Encrypter, identityToRecipient } from "age-encryption";
+import { errorMessage } from "../../base/builtins.ts";
+import { type Chunks, type Destination, DestinationError } from "./destination.ts";
+import { isEncrypted, withHead, withMethods } from "./plain.ts";
+
+export interface Keys {
+  readonly file: string;
+  readonly encrypter: Encrypter;
+  readonly decrypter: Decrypter;
+}
+
+/**
+ * Reads a file from `age-keygen`. Its first key encrypts, and all of them decrypt.
+ *
+ * @throws {DestinationError}
+ */
+export async function readKeys(file: string): Promise<Keys> {
+  const bytes = await readFile(file).catch((cause: unknown) => {
+    const message = `cannot read the key file: ${errorMessage(cause)}`;
+    throw new DestinationError("configuration", message, { cause });
+  });
+  // PowerShell redirects output as UTF-16.
+  const lines = bytes.toString(bytes[0] === 0xff ? "utf16le" : "utf8").split("\n");
+  const keys = { file, encrypter: new Encrypter(), decrypter: new Decrypter() };
+  const invalid = (problem: string): DestinationError =>
+    new DestinationError(
+      "configuration",
+      `${file} must contain a secret key from age-keygen (AGE-SECRET-KEY-…), but ${problem}`,
+    );
+  let count = 0;
+  for (const [index, line] of lines.map((text) => text.trim()).entries()) {
+    if (line === "" || line.startsWith("#")) continue;
+    try {
+      keys.decrypter.addIdentity(line);
+      if (count++ === 0) keys.encrypter.addRecipient(await identityToRecipient(line));
+    } catch {
+      // The library's message may quote the key.
+      throw invalid(`line ${index + 1} is ${line.startsWith("age1") ? "a public key" : "invalid"}`);
+    }
+  }
+  if (count === 0) throw invalid("contains none");
+  return keys;
+}
+
+export function encrypted(inner: Destination, { file, encrypter, decrypter }: Keys): Destination {
+  /** Once the key has worked, a failure means damage rather than a wrong key. */
+  let hasDecrypted = false;
+
+  async function* encrypt(content: Chunks): AsyncGenerator<Uint8Array, void> {
+    yield* await encrypter.encrypt(streamOf(content));
+  }
+
+  async function* read(name: string): AsyncGenerator<Uint8Array, void> {
+    const subject = `${name} in ${inner.location}`;
+    const fault = (message: string): DestinationError =>
+      new DestinationError(hasDecrypted ? "damaged" : "configuration", `${subject} ${message}`);
+    const source = withHead(inner.read(name), (head) => {
+      if (isEncrypted(head)) return;
+      throw fault("is not encrypted; a location cannot mix encrypted and plain backups");
+    });
+    try {
+      const content = await decrypter.decrypt(streamOf(source));
+      hasDecrypted = true;
+      yield* content;
+    } catch (cause) {
+      if (cause instanceof DestinationError) throw cause;
+      if (errorMessage(cause).includes("no identity matched")) {
+        throw fault(`was not encrypted with a key in ${file}`);
+      }
+      const message = `${subject} is damaged: decryption failed (${errorMessage(cause)})`;
+      throw new DestinationError("damaged", message, { cause });
+    } finally {
+      await source.return();
+    }
+  }
+
+  return withMethods(inner, {
+    create: (name, content) => inner.create(name, encrypt(content)),
+    read,
+  });
+}
+
+function streamOf(chunks: Chunks): ReadableStream<Uint8Array> {
+  const iterator =
+    Symbol.asyncIterator in chunks ? chunks[Symbol.asyncIterator]() : chunks[Symbol.iterator]();
+  return new ReadableStream({
+    async pull(controller) {
+      const { done, value } = await iterator.next();
+      if (done) controller.close();
+      else controller.enqueue(value);
+    },
+    cancel: async () => void (await iterator.return?.()),
+  });
+}

@@ -1,0 +1,72 @@
+// A real S3 server on loopback: SeaweedFS, from the program $QUORLET_WEED or `weed` on the path.
+import assert from "node:assert/strict";
+import { spawn, spawnSync } from "node:child_process";
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { S3mini } from "s3mini";
+import { freePorts } from "../../bench/harness/ports.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import type { Issued } from "./certificates.ts";
+import { retryTransient } from "./turns.ts";
+
+const program = process.env.QUORLET_WEED ?? "weed";
+export const noSeaweedReason = "no SeaweedFS in $QUORLET_WEED or on the path";
+export const hasSeaweed = (): boolean => spawnSync(program, ["version"]).status === 0;
+
+export interface Seaweed {
+  /** The variables that give access to the bucket `backups` over HTTP. */
+  readonly environment: Readonly<Record<string, string>>;
+  /** Serves only if a certificate was given. */
+  readonly httpsUrl: string;
+  stop(): Promise<void>;
+}
+
+/** SeaweedFS delays some writes during its first 15 seconds. */
+export async function startSeaweed(tls?: Issued): Promise<Seaweed> {
+  const folder = tempDir();
+  const [accessKeyId, secretAccessKey] = ["test-key", "test-secret"];
+  const credentials = [{ accessKey: accessKeyId, secretKey: secretAccessKey }];
+  const identities = [{ name: "test", credentials, actions: ["Admin"] }];
+  writeFileSync(join(folder, "s3.json"), JSON.stringify({ identities }));
+  const [httpsPort, ...ports] = await freePorts(9);
+  const portFlags = ["s3", "master", "volume", "filer"]
+    .flatMap((name) => [`-${name}.port`, `-${name}.port.grpc`])
+    .map((flag, index) => `${flag}=${ports[index]}`);
+  const args = [
+    ..."server -s3 -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false".split(" "),
+    ..."-dir=. -s3.config=s3.json -s3.port.iceberg=0 -master.peers=none".split(" "),
+    ..."-s3.localSocket=s3.sock -filer.localSocket=filer.sock".split(" "),
+    ..."-master.volumeSizeLimitMB=1024 -volume.max=32 -volume.minFreeSpace=0".split(" "),
+    ...portFlags,
+    ...(tls
+      ? [`-s3.port.https=${httpsPort}`, `-s3.cert.file=${tls.cert}`, `-s3.key.file=${tls.key}`]
+      : []),
+  ];
+  const child = spawn(program, args, { cwd: folder, stdio: "ignore" });
+  const exited = once(child, "exit");
+  process.once("exit", () => child.kill("SIGKILL"));
+  const stop = async (): Promise<void> => {
+    child.kill("SIGKILL");
+    await exited;
+  };
+  const url = `http://127.0.0.1:${ports[0]}`;
+  const endpoint = `${url}/backups`;
+  const s3 = new S3mini({ accessKeyId, secretAccessKey, endpoint, region: "us-east-1" });
+  await retryTransient(async () => {
+    assert.ok((await s3.bucketExists()) || (await s3.createBucket()));
+    await s3.putObject("ready", "x");
+  }, "SeaweedFS stores an object").catch(async (error: unknown) => {
+    await stop();
+    throw error;
+  });
+  return {
+    environment: {
+      AWS_ENDPOINT_URL: url,
+      AWS_ACCESS_KEY_ID: accessKeyId,
+      AWS_SECRET_ACCESS_KEY: secretAccessKey,
+    },
+    httpsUrl: `https://127.0.0.1:${httpsPort}`,
+    stop,
+  };
+}
