@@ -5,6 +5,12 @@ import { errorMessage } from "../../base/builtins.ts";
 import { type Chunks, type Destination, DestinationError } from "./destination.ts";
 import { isEncrypted, withHead, withMethods } from "./plain.ts";
 
+/** The number of objects that are tried to distinguish a wrong key from a damaged header. */
+const samplesMax = 3;
+
+/** The header of an object does not fit the key. */
+class Mismatch extends Error {}
+
 export interface Keys {
   readonly file: string;
   readonly encrypter: Encrypter;
@@ -52,27 +58,39 @@ export function encrypted(inner: Destination, { file, encrypter, decrypter }: Ke
     yield* await encrypter.encrypt(streamOf(content));
   }
 
-  async function* read(name: string): AsyncGenerator<Uint8Array, void> {
+  async function* decrypt(name: string): AsyncGenerator<Uint8Array, void> {
     const subject = `${name} in ${inner.location}`;
-    const fault = (message: string): DestinationError =>
-      new DestinationError(hasDecrypted ? "damaged" : "configuration", `${subject} ${message}`);
     const source = withHead(inner.read(name), (head) => {
       if (isEncrypted(head)) return;
-      throw fault("is not encrypted; a location cannot mix encrypted and plain backups");
+      throw new Mismatch(`${subject} is not encrypted, but a key was given`);
     });
     try {
       const content = await decrypter.decrypt(streamOf(source));
       hasDecrypted = true;
       yield* content;
     } catch (cause) {
-      if (cause instanceof DestinationError) throw cause;
+      if (cause instanceof DestinationError || cause instanceof Mismatch) throw cause;
       if (errorMessage(cause).includes("no identity matched")) {
-        throw fault(`was not encrypted with a key in ${file}`);
+        throw new Mismatch(`${subject} was not encrypted with a key in ${file}`);
       }
       const message = `${subject} is damaged: decryption failed (${errorMessage(cause)})`;
       throw new DestinationError("damaged", message, { cause });
     } finally {
       await source.return();
+    }
+  }
+
+  async function* read(name: string): AsyncGenerator<Uint8Array, void> {
+    try {
+      yield* decrypt(name);
+    } catch (error) {
+      if (!(error instanceof Mismatch)) throw error;
+      for (const other of hasDecrypted ? [] : (await inner.list()).slice(-samplesMax)) {
+        const chunks = decrypt(other.name);
+        await chunks.next().catch(() => {});
+        await chunks.return();
+      }
+      throw new DestinationError(hasDecrypted ? "damaged" : "configuration", error.message);
     }
   }
 

@@ -69,3 +69,10 @@ test("a changed byte or a truncation is reported as damage", async () => {
     }
   }
 });
+
+test("a damaged header in the first object that is read is not mistaken for a wrong key", async () => {
+  const directory = tempDir();
+  await (await open(directory, key)).create("intact", []);
+  writeFileSync(join(directory, "zeroed"), Buffer.alloc(200));
+  await assert.rejects(readAll(await open(directory, key), "zeroed"), { kind: "damaged" });
+});
