@@ -7,6 +7,7 @@ export interface CommandIo {
   readonly isTerminal: boolean;
   /** The width of the terminal, if known. */
   readonly columns?: number | undefined;
+  readonly rows?: number | undefined;
   write(output: string | Uint8Array): void;
   /** Resolves when the reader of the output has caught up. */
   drained?(): Promise<void>;

@@ -38,6 +38,9 @@ export function processIo(stdout: StandardOutput): CommandIo {
     get isTerminal() {
       return stdout.isTerminal;
     },
+    get rows() {
+      return process.stdout.rows;
+    },
     get columns() {
       return process.stdout.columns;
     },

@@ -1,9 +1,11 @@
 // What top shows: more of Quorlet than of etcd, and members that cannot read.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { loadLines } from "../../src/cli/top/loadScreen.ts";
 import { samplesOf, Trend } from "../../src/cli/top/samples.ts";
 import { screenLines } from "../../src/cli/top/screen.ts";
 import { Cluster } from "../../src/quorlet.ts";
+import { noLoad } from "../../src/server/inspect/loadReport.ts";
 import { retryTransient } from "../support/turns.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
@@ -39,4 +41,22 @@ test("top escapes terminal control characters in keys", () => {
     screenLines({ rows: [], alarms: [], prefixes }, "").at(-1),
     "     1.0  a\\x1b[2J\\n/",
   );
+});
+
+test("the load tables fit the terminal, and escape the names of keys and users", () => {
+  const name = `\x1b[2J${"n".repeat(200)}`;
+  const keys = { from: name, to: undefined };
+  const many = <Row>(row: Row): readonly Row[] => Array.from({ length: 20 }, () => row);
+  const slow = { method: "KV/Put", durationMs: 1, bytes: 1, ageMs: 1, error: name };
+  const load = {
+    clients: many({ ...noLoad, client: name }),
+    prefixes: many({ ...noLoad, prefix: name }),
+    slowest: many({ ...slow, member: "1", client: "a:1", keys }),
+    lagging: [{ member: "1", client: name, keys, revisionsBehind: 1, isBlocked: true }],
+    isRoot: true,
+    hasAllLeases: true,
+  };
+  const lines = loadLines(load, { width: 80, height: 20 });
+  assert.equal(lines.length, 20);
+  assert.ok(lines.every((line) => line.length <= 80 && !line.includes("\x1b")));
 });

@@ -1,15 +1,24 @@
-// The command top: shows the current state of the members, and updates it regularly.
+// The command top: shows the state of the members and who uses them, and updates it regularly.
 
 import { EtcdError } from "../../base/errors.ts";
 import { pause } from "../../client/connection/retry.ts";
+import {
+  type ClientGrouping,
+  clientGroupings,
+  defaultLoadRequest,
+  type LoadRequest,
+  mergeLoad,
+} from "../../server/inspect/loadReport.ts";
 import { callMethod } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
 import { command } from "../command.ts";
 import { endpointsOf } from "../eachEndpoint.ts";
 import { badArguments, Failure } from "../failure.ts";
-import type { FlagTable } from "../flags/clientSyntax.ts";
+import type { FlagTable, FlagValues } from "../flags/clientSyntax.ts";
 import { hexId } from "../goText.ts";
 import { HotPrefixes } from "../top/hotPrefixes.ts";
+import { jsonLine } from "../top/json.ts";
+import { loadLines, type Size, sortedLoad } from "../top/loadScreen.ts";
 import { readStatus } from "../top/member.ts";
 import { Trend } from "../top/samples.ts";
 import { type Row, screenLines, sortNames, type View } from "../top/screen.ts";
@@ -17,9 +26,23 @@ import { typedClient } from "../typedClient.ts";
 
 const topFlags = {
   count: { kind: "integer", help: "exit after this many updates (0: run until interrupted)" },
+  depth: {
+    kind: "integer",
+    fallback: `${defaultLoadRequest.depth}`,
+    help: "number of path segments in a prefix",
+  },
+  "group-by": {
+    kind: "text",
+    fallback: defaultLoadRequest.groupBy,
+    help: "what counts as one client: user, host or connection",
+  },
   interval: { kind: "duration", fallback: "2s", help: "time between updates" },
-  prefixes: { kind: "bool", help: "also show the most written prefixes (watches all keys)" },
-  sort: { kind: "text", help: "sort column: lag, calls/s, read or size" },
+  once: { kind: "bool", help: "measure for one interval, print the result and exit" },
+  prefixes: { kind: "bool", help: "for etcd: show the most written prefixes (watches all keys)" },
+  sort: {
+    kind: "text",
+    help: "sort column: lag, calls/s, read or size for members; reads, writes, bytes, watchers or leases for the load",
+  },
 } as const satisfies FlagTable;
 
 const intervalMsMin = 100;
@@ -33,81 +56,155 @@ const leaveScreen = "\x1b[?25h\x1b[?1049l";
 const clearScreen = "\x1b[H\x1b[J";
 
 export const top = command(topFlags, async ({ flags, io, ...call }) => {
-  let sortBy = flags.sort.toLowerCase();
-  if (!sortNames.includes(sortBy)) {
-    throw badArguments(
-      `--sort must be one of ${sortNames.slice(1).join(", ")}, got "${flags.sort}"`,
-    );
-  }
+  const shown: Choices = { ...choicesOf(flags), hasMembers: true };
+  if (flags.once && flags.count > 1) throw badArguments("--once and --count exclude each other");
+  const isJson = call.globals()["write-out"] === "json";
+  const isScreen = io.isTerminal && !isJson && !flags.once;
   const everyMs = Math.max(intervalMsMin, flags.interval);
   const cluster = await call.cluster();
-  const client = typedClient(cluster);
-  let hot = flags.prefixes ? new HotPrefixes(client) : undefined;
+  const members = new Members(cluster);
+  let hot: HotPrefixes | undefined;
   const end = new AbortController();
-  const interrupted = io.interrupted();
-  interrupted.addEventListener("abort", () => end.abort(), { once: true });
+  io.interrupted().addEventListener("abort", () => end.abort(), { once: true });
   let view: View | undefined;
+
+  const update = async (): Promise<void> => {
+    const rows = await members.read(shown);
+    const loads = rows.flatMap(({ status }) => status?.load ?? []);
+    const load = loads.length > 0 ? mergeLoad(loads) : undefined;
+    const needsWatch = shown.watchesPrefixes && load === undefined;
+    if (!needsWatch) hot?.close();
+    hot = needsWatch ? (hot ?? new HotPrefixes(typedClient(cluster))) : undefined;
+    view = { rows, alarms: await alarmsOf(cluster), load, prefixes: hot?.rates() };
+  };
   const draw = (): void => {
     if (view === undefined) return;
-    const lines = screenLines(view, sortBy, io.columns || undefined);
-    if (!io.isTerminal) io.write(`${lines.join("\n")}\n\n`);
-    else {
-      const keys = `s sort${sortBy && ` (${sortBy})`}   p prefixes   q quit`;
-      io.write(`${clearScreen}${lines.join("\r\n")}\r\n\r\n${keys}`);
-    }
+    const width = io.columns || Number.POSITIVE_INFINITY;
+    if (isJson) io.write(`${jsonLine(view, shown.sortBy)}\n`);
+    else if (isScreen) io.write(screenText(view, shown, { width, height: io.rows || Infinity }));
+    else io.write(`${screenLines(view, shown.sortBy, { width, height: Infinity }).join("\n")}\n\n`);
   };
-  const stopKeys = io.isTerminal
+  const stopKeys = isScreen
     ? io.onKey((key) => {
         if (key === "q" || key === "\x03") end.abort();
-        else if (key === "s") sortBy = sortNames[sortNames.indexOf(sortBy) + 1] ?? "";
-        else if (key === "p") {
-          hot?.close();
-          hot = hot === undefined ? new HotPrefixes(client) : undefined;
-        }
+        else choose(shown, key);
         draw();
       })
     : undefined;
-  if (io.isTerminal) io.write(enterScreen);
+
+  if (isScreen) io.write(enterScreen);
   try {
-    for (let i = 0; !end.signal.aborted && (flags.count <= 0 || i < flags.count); i++) {
-      if (i > 0) await pause(everyMs, end.signal);
-      if (end.signal.aborted) break;
-      const rows = await readAllStatuses(cluster, view?.rows ?? []);
-      view = { rows, alarms: await alarmsOf(cluster), prefixes: hot?.rates() };
-      draw();
+    // Rates need two readings, so --once prints only the second.
+    const count = flags.once ? 2 : flags.count;
+    for (let i = 0; !end.signal.aborted && (count <= 0 || i < count); i++) {
+      const nextMs = performance.now() + everyMs;
+      await update();
+      if (i > 0 || !flags.once) draw();
+      const restMs = Math.max(intervalMsMin, nextMs - performance.now());
+      if (i + 1 !== count) await pause(restMs, end.signal);
     }
   } finally {
-    if (io.isTerminal) io.write(leaveScreen);
+    if (isScreen) io.write(leaveScreen);
     stopKeys?.();
     hot?.close();
+    members.close();
   }
   if (view?.rows.every(({ status }) => status === undefined)) {
     throw new Failure(`no member is reachable at ${cluster.endpoints.join(", ")}`);
   }
 });
 
-async function readAllStatuses(cluster: Cluster, before: readonly Row[]): Promise<readonly Row[]> {
-  const known = before.length > 0 ? before.map(({ endpoint }) => endpoint) : cluster.endpoints;
-  const endpoints = await endpointsOf(cluster, { cluster: true }).catch(() => known);
-  return await Promise.all(
-    endpoints.map(async (endpoint): Promise<Row> => {
-      const member = cluster.at(endpoint);
-      try {
-        const status = await readStatus(member, endpoint);
-        const last = before.find((row) => row.endpoint === endpoint)?.status;
-        return {
-          endpoint,
-          status,
-          trend: new Trend({ now: status.samples, before: last?.samples }),
-        };
-      } catch (error) {
-        if (!(error instanceof EtcdError)) throw error;
-        return { endpoint, status: undefined, reason: error.message };
-      } finally {
-        member.close();
-      }
-    }),
-  );
+/** What the flags select and the keys change. */
+interface Choices {
+  sortBy: string;
+  depth: number;
+  groupBy: ClientGrouping;
+  watchesPrefixes: boolean;
+  hasMembers: boolean;
+}
+
+function choicesOf(flags: FlagValues<typeof topFlags>): Omit<Choices, "hasMembers"> {
+  const sortBy = flags.sort.toLowerCase();
+  if (!sortNames.includes(sortBy)) {
+    throw badArguments(
+      `--sort must be one of ${sortNames.slice(1).join(", ")}, got "${flags.sort}"`,
+    );
+  }
+  const groupBy = clientGroupings.find((name) => name === flags["group-by"]);
+  if (groupBy === undefined) {
+    throw badArguments(
+      `--group-by must be one of ${clientGroupings.join(", ")}, got "${flags["group-by"]}"`,
+    );
+  }
+  if (flags.depth < 1) throw badArguments(`--depth must be at least 1, got ${flags.depth}`);
+  return { sortBy, groupBy, depth: flags.depth, watchesPrefixes: flags.prefixes };
+}
+
+function choose(shown: Choices, key: string): void {
+  const after = <Name>(names: readonly Name[], name: Name): Name =>
+    names[(names.indexOf(name) + 1) % names.length] ?? name;
+  if (key === "s") shown.sortBy = after(sortNames, shown.sortBy);
+  else if (key === "g") shown.groupBy = after(clientGroupings, shown.groupBy);
+  else if (key === "+") shown.depth++;
+  else if (key === "-") shown.depth = Math.max(1, shown.depth - 1);
+  else if (key === "m") shown.hasMembers = !shown.hasMembers;
+  else if (key === "p") shown.watchesPrefixes = !shown.watchesPrefixes;
+}
+
+function screenText(view: View, shown: Choices, { width, height }: Size): string {
+  const { sortBy, groupBy, depth, hasMembers } = shown;
+  const loadKeys = `g group (${groupBy})   +/- depth (${depth})   m members`;
+  const keys = `s sort${sortBy && ` (${sortBy})`}   ${view.load ? loadKeys : "p prefixes"}   q quit`;
+  const size = { width, height: height - 2 };
+  const lines =
+    hasMembers || view.load === undefined
+      ? screenLines(view, sortBy, size)
+      : loadLines(sortedLoad(view.load, sortBy), size).slice(1);
+  return `${clearScreen}${lines.slice(0, size.height).join("\r\n")}\r\n\r\n${keys}`;
+}
+
+/** Keeps a connection to each member, since a new one costs it a TLS handshake and a login. */
+class Members {
+  readonly #cluster: Cluster;
+  readonly #connections = new Map<string, Cluster>();
+  #rows: readonly Row[] = [];
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  async read({ depth, groupBy }: LoadRequest): Promise<readonly Row[]> {
+    const known = this.#rows.map(({ endpoint }) => endpoint);
+    const endpoints = await endpointsOf(this.#cluster, { cluster: true }).catch(() =>
+      known.length > 0 ? known : this.#cluster.endpoints,
+    );
+    for (const endpoint of known) if (!endpoints.includes(endpoint)) this.#disconnect(endpoint);
+    this.#rows = await Promise.all(endpoints.map((at) => this.#readRow(at, { depth, groupBy })));
+    return this.#rows;
+  }
+
+  close(): void {
+    for (const endpoint of this.#connections.keys()) this.#disconnect(endpoint);
+  }
+
+  async #readRow(endpoint: string, request: LoadRequest): Promise<Row> {
+    const member = this.#connections.get(endpoint) ?? this.#cluster.at(endpoint);
+    this.#connections.set(endpoint, member);
+    try {
+      const status = await readStatus(member, endpoint, request);
+      const last = this.#rows.find((row) => row.endpoint === endpoint)?.status;
+      return { endpoint, status, trend: new Trend({ now: status.samples, before: last?.samples }) };
+    } catch (error) {
+      if (!(error instanceof EtcdError)) throw error;
+      this.#disconnect(endpoint);
+      return { endpoint, status: undefined, reason: error.message };
+    }
+  }
+
+  #disconnect(endpoint: string): void {
+    this.#connections.get(endpoint)?.close();
+    this.#connections.delete(endpoint);
+  }
 }
 
 async function alarmsOf(cluster: Cluster): Promise<readonly string[]> {

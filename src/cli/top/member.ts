@@ -1,6 +1,9 @@
 // The status of one member and the duration of its responses, from calls and a page that every etcd
-// has.
-import { EtcdError } from "../../base/errors.ts";
+// has, and its load report if it has one.
+import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
+import type { LoadRequest, MemberLoad } from "../../server/inspect/loadReport.ts";
+import { inspectPath } from "../../server/inspect/protocol.ts";
 import { callMethod, headerOf } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
 import { releaseOf, type Samples, samplesOf } from "./samples.ts";
@@ -20,14 +23,25 @@ export interface MemberStatus {
   readonly readMs: number;
   /** Empty if the page of metrics cannot be read. */
   readonly samples: Samples;
+  /** Undefined for etcd and for older releases. */
+  readonly load: MemberLoad | undefined;
   readonly errors: readonly string[];
 }
 
+/** Independent of the command timeout, since the first report waits for samples. */
+const loadTimeoutMs = 5_000;
+
 /** @throws {EtcdError} if the member does not respond. */
-export async function readStatus(member: Cluster, endpoint: string): Promise<MemberStatus> {
+export async function readStatus(
+  member: Cluster,
+  endpoint: string,
+  request: LoadRequest,
+): Promise<MemberStatus> {
   const { message } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
   const read = message.flag("isLearner") ? Number.NaN : await timeRead(member);
   const page = (await member.page("/metrics"))?.text ?? "";
+  const samples = samplesOf(page, performance.now());
+  const load = await readLoad(member, request);
   const { memberId, revision } = headerOf(message);
   const follower = message.flag("isLearner") ? "learner" : "follower";
   return {
@@ -42,12 +56,28 @@ export async function readStatus(member: Cluster, endpoint: string): Promise<Mem
     sizeBytes: message.number("dbSize"),
     usedBytes: message.number("dbSizeInUse"),
     readMs: typeof read === "number" ? read : Number.NaN,
-    samples: samplesOf(page, performance.now()),
+    samples,
+    load: load instanceof EtcdError ? undefined : load,
     errors: [
       ...message.texts("errors"),
       ...(typeof read === "number" ? [] : [`cannot read: ${read.message}`]),
+      ...(load instanceof EtcdError ? [`cannot report its load: ${load.message}`] : []),
     ],
   };
+}
+
+async function readLoad(
+  member: Cluster,
+  request: LoadRequest,
+): Promise<MemberLoad | EtcdError | undefined> {
+  try {
+    const message = utf8Bytes(JSON.stringify(request));
+    const options = { timeoutMs: loadTimeoutMs };
+    return JSON.parse(utf8Text(await member.channel.unary(inspectPath("Load"), message, options)));
+  } catch (error) {
+    if (!(error instanceof EtcdError)) throw error;
+    return error.code === StatusCode.unimplemented ? undefined : error;
+  }
 }
 
 /** A learner, a member without a quorum and a user without rights still have a status to show. */
@@ -57,7 +87,8 @@ async function timeRead(member: Cluster): Promise<number | EtcdError> {
     await callMethod(member, "/etcdserverpb.KV/Range", { key: "health", count_only: true });
     return performance.now() - startMs;
   } catch (error) {
-    if (error instanceof EtcdError) return error;
-    throw error;
+    if (!(error instanceof EtcdError)) throw error;
+    // Few users may read this key, which says nothing about the member.
+    return error.code === StatusCode.permissionDenied ? Number.NaN : error;
   }
 }

@@ -1,7 +1,9 @@
-// The screen of `top`: members, alarms, and the most written prefixes.
+// The screen of `top`: members, alarms and the load.
 
 import { maxOf } from "../../base/extremes.ts";
+import type { ClusterLoad } from "../../server/inspect/loadReport.ts";
 import { durationText, hexId, quoted, sizeText } from "../goText.ts";
+import { loadLines, loadOrders, type Size, sortedLoad } from "./loadScreen.ts";
 import type { MemberStatus } from "./member.ts";
 import type { Trend } from "./samples.ts";
 
@@ -18,7 +20,9 @@ export type Row =
 export interface View {
   readonly rows: readonly Row[];
   readonly alarms: readonly string[];
-  /** Writes per second by prefix, in descending order; undefined if they were not requested. */
+  /** Undefined if no member reports its load. */
+  readonly load?: ClusterLoad | undefined;
+  /** Replaces `load` on request: writes per second by prefix, in descending order. */
   readonly prefixes: readonly { readonly prefix: string; readonly perSec: number }[] | undefined;
 }
 
@@ -92,12 +96,15 @@ const ownColumns: readonly Column[] = [
 export const sortNames: readonly string[] = [
   "",
   ...columns.flatMap(({ title, order }) => (order ? [title.toLowerCase()] : [])),
+  ...Object.keys(loadOrders),
 ];
 
+const unlimited: Size = { width: Number.POSITIVE_INFINITY, height: Number.POSITIVE_INFINITY };
+
 export function screenLines(
-  { rows, alarms, prefixes }: View,
+  { rows, alarms, load, prefixes }: View,
   sortBy: string,
-  width = Number.POSITIVE_INFINITY,
+  { width, height }: Size = unlimited,
 ): readonly string[] {
   const order = columns.find(({ title }) => title.toLowerCase() === sortBy)?.order;
   const reachable = rows.filter((row) => row.status !== undefined);
@@ -107,13 +114,16 @@ export function screenLines(
   const errors = reachable.flatMap(({ endpoint, status }) =>
     status.errors.map((error) => `${endpoint}: ${error}`),
   );
-  return [
+  const lines = [
     ...fittedTable(columns, reachable, width),
     ...silent.map(({ endpoint, reason }) => `${endpoint}  unreachable: ${reason}`),
     ...(own.length > 0 ? ["", ...fittedTable(ownColumns, own, width)] : []),
     ...(alarms.length + errors.length > 0 ? ["", ...alarms, ...errors] : []),
     ...(prefixes ? ["", "WRITES/S  PREFIX", ...prefixes.map(prefixLine)] : []),
   ];
+  if (load === undefined) return lines;
+  const rest = { width, height: height - lines.length };
+  return [...lines, ...loadLines(sortedLoad(load, sortBy), rest)];
 }
 
 /** Columns that a narrow terminal omits, least important first. */

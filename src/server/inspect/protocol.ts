@@ -2,6 +2,7 @@
 // and in gRPC messages between `quorlet ui` and a member.
 // Keys are latin1 strings: one character for each byte. Optional fields are missing in older releases.
 import type { Interval } from "../../base/rangeTree.ts";
+import type { LoadRequest, MemberLoad } from "./loadReport.ts";
 import type { Flight, Id, Link, RaftView, Routes, StorageView } from "./scene.ts";
 
 export const inspectPath = (name: CallName | "Activity"): string => `/quorlet.Inspect/${name}`;
@@ -20,6 +21,8 @@ interface Calls {
   /** Names of locks and elections; they may repeat. */
   Queues(request: { from: number }): Slice<string, number>;
   Watchers(request: Nothing): WatcherList;
+  /** Starts or prolongs the sampling of requests. The first response takes a second. */
+  Load(request: LoadRequest): MemberLoad;
   Users(request: Nothing): UserList;
   Harm(request: Nothing): ActiveFaults;
   Order(request: DashboardAction): ActiveFaults;

@@ -1,0 +1,151 @@
+// The lower part of the screen of `top`: clients, prefixes, slow requests and lagging watchers.
+
+import { fromLatin1 } from "../../base/bytes.ts";
+import { maxOf } from "../../base/extremes.ts";
+import type { Interval } from "../../base/rangeTree.ts";
+import { withPrefix } from "../../server/inspect/intervals.ts";
+import type { ClusterLoad, Load } from "../../server/inspect/loadReport.ts";
+import { quoted, sizeText } from "../goText.ts";
+
+/** Most rows of a table, if the terminal has room for them. */
+const rowsMax = 10;
+
+export const loadOrders: Readonly<Record<string, keyof Load>> = {
+  reads: "readsPerSec",
+  writes: "writesPerSec",
+  bytes: "bytesPerSec",
+  watchers: "watchers",
+  leases: "leases",
+};
+
+/** Keeps the order by share unless `sortBy` is one of `loadOrders`. */
+export function sortedLoad(load: ClusterLoad, sortBy: string): ClusterLoad {
+  const measure = loadOrders[sortBy];
+  if (measure === undefined) return load;
+  const descending = (a: Load, b: Load): number => b[measure] - a[measure];
+  return {
+    ...load,
+    clients: load.clients.toSorted(descending),
+    prefixes: load.prefixes.toSorted(descending),
+  };
+}
+
+interface Table {
+  readonly head: readonly string[];
+  /** So many columns from the left are aligned to the right. */
+  readonly numberColumns: number;
+  readonly rows: readonly (readonly string[])[];
+}
+
+export interface Size {
+  readonly width: number;
+  readonly height: number;
+}
+
+export function loadLines(load: ClusterLoad, { width, height }: Size): readonly string[] {
+  const tables = tablesOf(load).filter(({ rows }) => rows.length > 0);
+  if (tables.length === 0) return ["", "No requests, watchers or leases."];
+  const counts = rowCounts(tables, height);
+  return tables
+    .flatMap((table, i) => ["", ...tableLines(table, counts[i] ?? 1)])
+    .map((line) => truncated(line, width));
+}
+
+function tablesOf(load: ClusterLoad): readonly Table[] {
+  const loadHead = ["READS/S", "WRITES/S", "BYTES/S", "WATCHERS", "LEASES"];
+  const moreLeases = load.hasAllLeases ? "" : "+";
+  return [
+    {
+      head: [...loadHead, load.isRoot ? "CLIENT" : "CLIENT (only root sees others)"],
+      numberColumns: loadHead.length,
+      rows: load.clients.map((row) => [...loadCells(row, moreLeases), escaped(row.client)]),
+    },
+    {
+      head: [...loadHead, "PREFIX"],
+      numberColumns: loadHead.length,
+      rows: load.prefixes.map((row) => [...loadCells(row), keyText(row.prefix) || allKeys]),
+    },
+    {
+      head: ["BEHIND", "WAITS FOR", "LAGGING WATCHER", "KEYS"],
+      numberColumns: 1,
+      rows: load.lagging.map(({ revisionsBehind, isBlocked, client, keys }) => [
+        `${revisionsBehind} rev`,
+        isBlocked ? "client" : "member",
+        escaped(client ?? "-"),
+        rangeText(keys),
+      ]),
+    },
+    {
+      head: ["SLOWEST", "AGO", "REQUEST", "CLIENT", "KEYS"],
+      numberColumns: 2,
+      rows: load.slowest.map(({ durationMs, ageMs, method, client, keys, error }) => [
+        `${durationMs.toFixed(durationMs < 100 ? 1 : 0)} ms`,
+        `${Math.round(ageMs / 1_000)}s`,
+        escaped(method.slice(method.indexOf("/") + 1)),
+        escaped(client ?? "-"),
+        `${keys ? rangeText(keys) : "-"}${error === undefined ? "" : ` (${escaped(error)})`}`,
+      ]),
+    },
+  ];
+}
+
+const allKeys = "(all keys)";
+
+const loadCells = (load: Load, moreLeases = ""): readonly string[] => [
+  rateText(load.readsPerSec),
+  rateText(load.writesPerSec),
+  sizeText(Math.round(load.bytesPerSec)),
+  `${load.watchers}`,
+  `${load.leases}${moreLeases}`,
+];
+
+const rateText = (perSec: number): string => perSec.toFixed(perSec > 0 && perSec < 10 ? 1 : 0);
+
+/** Control characters of keys and user names must not reach the terminal. */
+const escaped = (text: string | Uint8Array): string => quoted(text).slice(1, -1);
+const keyText = (key: string): string => escaped(fromLatin1(key));
+
+function rangeText({ from, to }: Interval): string {
+  if (to === `${from}\0`) return keyText(from);
+  if (to === undefined && from <= "\0") return allKeys;
+  if (to === withPrefix(from).to) return `${keyText(from)}*`;
+  return `${keyText(from)} .. ${keyText(to ?? "")}`.trimEnd();
+}
+
+/** Gives each table one row, and then one more in turn while there are free lines. */
+function rowCounts(tables: readonly Table[], height: number): readonly number[] {
+  const counts = tables.map(() => 1);
+  // A table also has a blank line and a head.
+  let freeLines = height - 3 * tables.length;
+  for (let count = 2; count <= rowsMax; count++) {
+    for (const [i, { rows }] of tables.entries()) {
+      if (rows.length >= count && freeLines-- > 0) counts[i] = count;
+    }
+  }
+  return counts;
+}
+
+function tableLines({ head, numberColumns, rows }: Table, rowCount: number): readonly string[] {
+  const lines = [head, ...rows.slice(0, rowCount)];
+  const widths = head.map((_, i) => maxOf(lines.map((cells) => cells[i]?.length ?? 0)));
+  return lines.map((cells) =>
+    cells
+      .map((cell, i) => {
+        if (i < numberColumns) return cell.padStart(widths[i] ?? 0);
+        return i === cells.length - 1 ? cell : cell.padEnd(widths[i] ?? 0);
+      })
+      .join("  "),
+  );
+}
+
+/** Assumes two columns for every character from the first wide one in Unicode on. */
+function truncated(line: string, width: number): string {
+  const letters = [...line];
+  let columns = 0;
+  let fitting = 0;
+  for (const letter of letters) {
+    columns += letter >= "\u1100" ? 2 : 1;
+    if (columns < width) fitting++;
+  }
+  return columns <= width ? line : `${letters.slice(0, fitting).join("")}…`;
+}
