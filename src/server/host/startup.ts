@@ -193,6 +193,7 @@ function openMember(start: Start, opened: OpenData): Member {
   };
   const ports: MemberPorts = {
     clock: host.clock,
+    wallClock: { nowMs: Date.now },
     random: systemRandom,
     log,
     link,

@@ -63,13 +63,14 @@ export function historyOf(
 ): ResponseOf<"History"> {
   const rejection = context.access.read({ key: fromLatin1(key), rangeEnd: emptyBytes });
   if (rejection !== undefined) throw rejection;
-  const { store } = context.applier;
+  const { store, revisionTimes } = context.applier;
   const items: KeyRevision[] = [];
   for (let at = from || store.revision; at >= store.compactedRevision; ) {
     const change = store.read.lastChange(key, at);
     if (change === undefined) break;
     if (context.budget.isSpent) return { items, next: at };
-    items.push({ ...change, readAt: Math.max(change.revision, store.compactedRevision) });
+    const readAt = Math.max(change.revision, store.compactedRevision);
+    items.push({ ...change, readAt, timeMs: revisionTimes.timeOf(change.revision) });
     context.budget.onItem(0);
     at = change.revision - 1;
   }

@@ -123,6 +123,8 @@ export interface KeyRevision {
   readonly version: number;
   /** A revision that shows this version and is not compacted. */
   readonly readAt: number;
+  /** When it was written, in Unix milliseconds; undefined if that is unknown. */
+  readonly timeMs: number | undefined;
 }
 
 export interface LeaseEntry {

@@ -25,7 +25,7 @@ const spanRows = { table: Table.meta, from: spanPrefix, to: Buffer.from("time0")
 export interface Span {
   readonly first: number;
   readonly last: number;
-  /** When the first revision was written. The others followed within the same second. */
+  /** The revisions were written from this time on, within the same second. */
   readonly timeMs: number;
 }
 

@@ -7,7 +7,7 @@ import { Card, Problem, Scroller } from "../kit/parts.tsx";
 import { useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { bytesOf } from "../text/byteText.ts";
-import { numberText } from "../text/numbers.ts";
+import { clockText, numberText } from "../text/numbers.ts";
 import { Difference } from "./difference.tsx";
 
 interface RevisionsProps {
@@ -60,7 +60,10 @@ export function Revisions(props: RevisionsProps) {
               aria-pressed={item === chosen}
               onClick={() => pick(item.revision)}
             >
-              {numberText(item.revision)} <span class="muted">{changeLabelOf(item)}</span>
+              {numberText(item.revision)} <span class="muted">{changeLabelOf(item)}</span>{" "}
+              <small class="muted">
+                {item.timeMs === undefined ? "time unknown" : clockText(item.timeMs)}
+              </small>
             </button>
           ))}
         </Scroller>
