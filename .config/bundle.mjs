@@ -71,7 +71,9 @@ const lazyModules = /^(ws|piscina|pino|yaml|node:(child_process|(dns|fs)\/promis
 const installedOrBundledWs = `(() => {
   const { createRequire } = require("node:module");
   try {
-    return createRequire(createRequire(bundleUrl).resolve("quorlet/package.json"))("ws");
+    const load = createRequire(createRequire(bundleUrl).resolve("quorlet/package.json"));
+    // Under jsdom, Jest resolves the name to a stub for browsers.
+    return load("ws").WebSocket ? load("ws") : load(load.resolve("ws/package.json").replace(/package\\.json$/, "index.js"));
   } catch {
     return require("ws");
   }
@@ -220,7 +222,6 @@ async function bundleCommonJs() {
     format: "cjs",
     splitting: false,
     supported: { "dynamic-import": false },
-    external: installed,
     inject: [nodeGlobals],
     minifyWhitespace: true,
     lineLimit: 120,

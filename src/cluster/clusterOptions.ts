@@ -181,6 +181,11 @@ export function checkOptions(options: ClusterOptions): void {
       `ui must be one of ${uiModes.join(", ")}; received ${describe(options.ui)}`,
     );
   }
+  if (options.tls && options.tls !== "self-signed" && typeof options.tls !== "object") {
+    throw new RangeError(
+      `tls must be "self-signed" or an object with certFile and keyFile; received ${describe(options.tls)}`,
+    );
+  }
   for (const name of ["dataDir", "walDir"] as const) {
     if (options[name] === "") throw new RangeError(`${name} must be a directory path; received ""`);
   }

@@ -9,7 +9,13 @@ import {
   X509Certificate,
 } from "node:crypto";
 import { isIPv4, isIPv6 } from "node:net";
-import type { Extension, Name, SubjectPublicKeyInfo, TBSCertificate } from "@peculiar/asn1-x509";
+import type {
+  Extension,
+  Name,
+  SubjectPublicKeyInfo,
+  TBSCertificate,
+  Time,
+} from "@peculiar/asn1-x509";
 import { loadX509 } from "../libraries.ts";
 import type { CertificatePair } from "./certificateFiles.ts";
 
@@ -55,10 +61,10 @@ export function issueCertificate(request: CertificateRequest): CertificatePair {
     signature: signatureAlgorithm,
     issuer: parent?.subject ?? subject,
     subject,
-    validity: new x509.Validity({
+    validity: Object.assign(new x509.Validity(), {
       // A CA outlives any error of the clock at its creation.
-      notBefore: wholeSecond(request.isCa ? 0 : nowMs - backdateMs),
-      notAfter: wholeSecond(nowMs + validMs),
+      notBefore: timeOf(request.isCa ? 0 : nowMs - backdateMs),
+      notAfter: timeOf(nowMs + validMs),
     }),
     subjectPublicKeyInfo,
     extensions: new x509.Extensions(extensionsFor(request, subjectPublicKeyInfo, parent)),
@@ -72,8 +78,12 @@ export function issueCertificate(request: CertificateRequest): CertificatePair {
   };
 }
 
-/** RFC 5280 forbids fractions, which the library would write for dates from 2050 on. */
-const wholeSecond = (ms: number): Date => new Date(ms - (ms % 1000));
+/**
+ * RFC 5280 forbids fractions of a second. The library gets text, because it does not recognize a
+ * Date from a test runner's sandbox.
+ */
+const timeOf = (ms: number): Time =>
+  new (loadX509().Time)(new Date(ms - (ms % 1000)).toISOString());
 
 function nameOf(commonName: string | undefined): Name {
   const x509 = loadX509();

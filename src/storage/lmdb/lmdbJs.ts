@@ -5,10 +5,11 @@
 // are bytes, and every read names its transaction. A batch begins when all its rows are known, so
 // later writes never join it, and it is never committed in parts. Without the package's
 // "overlapping sync", the promise of a batch resolves once the rows are synced.
-import { createRequire } from "node:module";
+
 import { unreachable } from "../../base/assert.ts";
 import { isError } from "../../base/builtins.ts";
 import { asBuffer } from "../../base/bytes.ts";
+import { loadPackage } from "../../base/loadPackage.ts";
 import type {
   LmdbAddon,
   LmdbCursor,
@@ -63,9 +64,20 @@ interface LmdbJs {
   open(options: DatabaseOptions & Readonly<Record<string, unknown>>): RootDatabase;
 }
 
+/** Hides jsdom's `document` during the load, because lmdb would look for its files at the page's URL. */
+function loadLmdb(): LmdbJs {
+  const document = Object.getOwnPropertyDescriptor(globalThis, "document");
+  if (document !== undefined) Reflect.deleteProperty(globalThis, "document");
+  try {
+    return loadPackage("lmdb");
+  } finally {
+    if (document?.configurable) Object.defineProperty(globalThis, "document", document);
+  }
+}
+
 /** @throws if the package is missing or has no binary for this system. */
 export function lmdbJsAddon(): LmdbAddon {
-  const lmdb: LmdbJs = createRequire(import.meta.url)("lmdb");
+  const lmdb = loadLmdb();
   return {
     name: "lmdb",
     dataVersion: 2,

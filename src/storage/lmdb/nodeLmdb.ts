@@ -1,9 +1,9 @@
 // The package node-lmdb, which contains LMDB 0.9: types for the part that is used here, and the
 // port over it. It is loaded with the first store, since not every system has it.
 import { randomBytes } from "node:crypto";
-import { createRequire } from "node:module";
 import { unreachable } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
+import { loadPackage } from "../../base/loadPackage.ts";
 import type {
   LmdbAddon,
   LmdbCursor,
@@ -86,7 +86,7 @@ interface NodeLmdb {
  * @throws if it is missing or was built for another Node.
  */
 export function loadNodeLmdb(): NodeLmdb {
-  return createRequire(import.meta.url)("node-lmdb");
+  return loadPackage("node-lmdb");
 }
 
 /** @throws as `loadNodeLmdb`. */

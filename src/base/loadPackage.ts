@@ -1,0 +1,12 @@
+// Loads a dependency at first use, with Node's own loader. The loaders of Jest and Vitest cannot
+// require an ES module, and would initialize a native package again for each test file.
+import type { createRequire } from "node:module";
+import { runInThisContext } from "node:vm";
+
+export function loadPackage<Exports>(name: string): Exports {
+  // In a test runner's sandbox, an import of node:module yields the runner's replacement.
+  const requireFrom: typeof createRequire = runInThisContext(
+    'process.getBuiltinModule("node:module").createRequire',
+  );
+  return requireFrom(import.meta.url)(name);
+}
