@@ -107,9 +107,15 @@ export function headerValue(text: string): string {
   return text.replace(/[^\t -~]/g, " ");
 }
 
+const unprefixedHeaders: ReadonlySet<string> = new Set([
+  "authorization",
+  "traceparent",
+  "tracestate",
+]);
+
 /**
- * Headers as gRPC metadata: `authorization` under its own name, others with the prefix
- * `grpc-metadata-`.
+ * Headers as gRPC metadata: `authorization` and the trace context under their own names, others
+ * with the prefix `grpc-metadata-`.
  */
 export class GatewayMetadata implements CallMetadata {
   readonly #request: HttpRequest;
@@ -123,7 +129,7 @@ export class GatewayMetadata implements CallMetadata {
   }
 
   metadata(name: string): string | undefined {
-    const own = name === "authorization" ? this.#request.header(name) : undefined;
+    const own = unprefixedHeaders.has(name) ? this.#request.header(name) : undefined;
     return own ?? this.#request.header(`grpc-metadata-${name}`);
   }
 }
