@@ -8,7 +8,7 @@ import type { Components } from "./components.ts";
 import type { Leases } from "./leases/leases.ts";
 import type { MemberDirectory } from "./membership/memberDirectory.ts";
 import { type MemberNumbers, numbersOf } from "./numbers.ts";
-import type { MemberObserver } from "./observer.ts";
+import { combinedObserver, type MemberObserver } from "./observer.ts";
 import type { MemberService } from "./service.ts";
 import type { WriteSeries } from "./turn/writeSeries.ts";
 
@@ -20,6 +20,7 @@ export class MemberInternals {
   readonly leases: Leases;
   readonly #components: Components;
   readonly #service: MemberService;
+  readonly #observers = new Set<MemberObserver>();
 
   constructor(components: Components, service: MemberService) {
     this.#service = service;
@@ -61,8 +62,18 @@ export class MemberInternals {
     return pending.commands === 0 && reads.count === 0;
   }
 
-  /** Sets the only observer; undefined for none. */
-  observe(observer: MemberObserver | undefined): void {
+  /** @returns a function that removes the observer. */
+  observe(observer: MemberObserver): () => void {
+    this.#observers.add(observer);
+    this.#installObservers();
+    return () => {
+      this.#observers.delete(observer);
+      this.#installObservers();
+    };
+  }
+
+  #installObservers(): void {
+    const observer = combinedObserver([...this.#observers]);
     this.#components.outbox.observer = observer;
     this.#components.pending.observer = observer;
   }

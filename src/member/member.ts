@@ -179,6 +179,7 @@ export class Member {
   #applyBatch(entry: Entry): void {
     const { ports, state, pending } = this.#components;
     const isAwaited = pending.awaits(entry.data);
+    if (isAwaited) pending.observer?.onApply?.();
     const outcomes = state.current.apply(entry, isAwaited);
     if (!isAwaited) return;
     if (outcomes !== undefined) completeAll(pending.take(entry.data) ?? [], outcomes);

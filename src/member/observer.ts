@@ -1,4 +1,4 @@
-// What the dashboard learns of a member while it is open.
+// What the dashboard and tracing learn of a member while they are active.
 import type { Message } from "../raft/message.ts";
 
 /** Called within the member's turn, a few times for each batch and never for each command. */
@@ -6,6 +6,26 @@ export interface MemberObserver {
   onMessages(messages: readonly Message[]): void;
   /** A batch of this member's callers is closed. */
   onBatch(sequence: number, commands: number): void;
+  /** A batch of this member's callers is about to be applied. */
+  onApply?(): void;
   /** Its callers are answered. */
   onOutcome(sequence: number): void;
+}
+
+export function combinedObserver(observers: readonly MemberObserver[]): MemberObserver | undefined {
+  if (observers.length <= 1) return observers[0];
+  return {
+    onMessages: (messages) => {
+      for (const observer of observers) observer.onMessages(messages);
+    },
+    onBatch: (sequence, commands) => {
+      for (const observer of observers) observer.onBatch(sequence, commands);
+    },
+    onApply: () => {
+      for (const observer of observers) observer.onApply?.();
+    },
+    onOutcome: (sequence) => {
+      for (const observer of observers) observer.onOutcome(sequence);
+    },
+  };
 }

@@ -35,6 +35,7 @@ export class Activity {
   readonly #parts: ActivityParts;
   readonly #readers = new Map<StreamCall, Access>();
   #timer: NodeJS.Timeout | undefined;
+  #stopObserving: (() => void) | undefined;
   #sampledRevision = 0;
   #sampledSyncSec: Sum = { total: 0, count: 0 };
 
@@ -56,7 +57,7 @@ export class Activity {
   #start(): void {
     const { member, clock } = this.#parts;
     const probe = new Probe(member.id, clock);
-    member.internals.observe(probe);
+    this.#stopObserving = member.internals.observe(probe);
     this.#sampledRevision = 0;
     this.#takeSyncs();
     this.#scheduleSample(probe);
@@ -73,7 +74,7 @@ export class Activity {
     this.#readers.delete(call);
     if (this.#readers.size > 0) return;
     clearTimeout(this.#timer);
-    this.#parts.member.internals.observe(undefined);
+    this.#stopObserving?.();
   }
 
   #sample(probe: Probe): void {
