@@ -60,10 +60,11 @@ export function Revisions(props: RevisionsProps) {
               aria-pressed={item === chosen}
               onClick={() => pick(item.revision)}
             >
-              {numberText(item.revision)} <span class="muted">{changeLabelOf(item)}</span>{" "}
+              {numberText(item.revision)}{" "}
               <small class="muted">
                 {item.timeMs === undefined ? "time unknown" : clockText(item.timeMs)}
-              </small>
+              </small>{" "}
+              <span class="muted">{changeLabelOf(item)}</span>
             </button>
           ))}
         </Scroller>
