@@ -21,9 +21,12 @@ export class SnapshotFile implements ByteSource {
   readonly length: number;
   readonly #fd: number;
 
-  /** @throws {Error} of the system. */
-  constructor(path: string) {
-    this.#fd = openSync(path, "r");
+  /**
+   * @param file a path, or the descriptor of an open file.
+   * @throws {Error} of the system.
+   */
+  constructor(file: string | number) {
+    this.#fd = typeof file === "number" ? file : openSync(file, "r");
     this.length = fstatSync(this.#fd).size;
   }
 

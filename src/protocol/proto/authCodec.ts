@@ -82,7 +82,8 @@ export const decodeRevokeRequest = message<RevokeRequest>({
   rangeEnd: bytes,
 }).decode;
 
-export const encodeAuthStatusResponse = response({ enabled: bool, authRevision: integer }).encode;
+const authStatus = response({ enabled: bool, authRevision: integer });
+export const { decode: decodeAuthStatusResponse, encode: encodeAuthStatusResponse } = authStatus;
 export const encodeRoleGetResponse = singleResponse(repeated(permission)).encode;
 /** The response to Authenticate, UserGet, UserList and RoleList. */
 export const encodeNamesResponse = singleResponse(strings).encode;

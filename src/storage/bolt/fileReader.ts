@@ -74,29 +74,37 @@ export class BoltFile {
 
   /**
    * Yields the names of the buckets in order, with their rows. Only one iteration may run at a time.
+   * @param options.descending reverses the order of each bucket's rows.
    * @throws {BoltFileError} also during the iteration.
    */
-  *buckets(): Generator<{ readonly name: Buffer; readonly rows: Iterable<BoltEntry> }, void> {
+  *buckets({
+    descending = false,
+  } = {}): Generator<{ readonly name: Buffer; readonly rows: Iterable<BoltEntry> }, void> {
     this.#visitedPages = new Uint8Array(Math.ceil(this.#pages / 8));
     for (const { key, value, flag } of this.#entries(this.#page(this.#root), 0)) {
       if (flag !== LeafFlag.bucket) throw new BoltFileError("a row outside of all buckets");
       if (value.length < bucketHeadBytes) throw new BoltFileError("a bucket without a root");
       const root = Number(value.readBigUInt64LE(0));
       const page = root === 0 ? value.subarray(bucketHeadBytes) : this.#page(root);
-      yield { name: key, rows: this.#entries(page, 0) };
+      yield { name: key, rows: this.#entries(page, 0, descending) };
     }
   }
 
-  *#entries(page: Buffer, depth: number): Generator<BoltEntry & { readonly flag: number }, void> {
+  *#entries(
+    page: Buffer,
+    depth: number,
+    descending = false,
+  ): Generator<BoltEntry & { readonly flag: number }, void> {
     if (depth > depthMax) throw new BoltFileError("a tree exceeds the maximum depth");
     if (page.length < pageHeadBytes) throw new BoltFileError("a bucket without its page");
     const kind = page.readUInt16LE(8);
     const end = pageHeadBytes + page.readUInt16LE(10) * entryBytes;
     if (end > page.length) throw new BoltFileError("the entry count exceeds the page size");
-    for (let at = pageHeadBytes; at < end; at += entryBytes) {
+    for (let offset = 0; offset < end - pageHeadBytes; offset += entryBytes) {
+      const at = descending ? end - entryBytes - offset : pageHeadBytes + offset;
       if (kind === BoltPageFlag.branch) {
         const child = Number(page.readBigUInt64LE(at + 8));
-        yield* this.#entries(this.#page(child), depth + 1);
+        yield* this.#entries(this.#page(child), depth + 1, descending);
       } else if (kind === BoltPageFlag.leaf) {
         const keyAt = at + page.readUInt32LE(at + 4);
         const valueAt = keyAt + page.readUInt32LE(at + 8);

@@ -1,0 +1,160 @@
+// Reads the manifest and the segments of a backup.
+import { type Destination, DestinationError } from "./destination/destination.ts";
+import {
+  BackupError,
+  BackupFileError,
+  damagedFile,
+  decodeFile,
+  type Manifest,
+  manifestName,
+  manifestPrefix,
+  type Period,
+  parseName,
+  segmentName,
+} from "./format.ts";
+import { decodeSegment, type Segment } from "./segment.ts";
+
+export interface Archive {
+  readonly destination: Destination;
+  /** Includes segments that were stored after the manifest. */
+  readonly manifest: Manifest;
+  /** The highest number in use, even if that manifest is damaged. */
+  readonly manifestNumber: number;
+  /** Newer manifests that could not be used. */
+  readonly damagedManifests: readonly BackupFileError[];
+  /** A segment after those of `manifest` that could not be used. */
+  readonly damagedSegment?: BackupFileError;
+}
+
+/** A running backup can remove a manifest between the listing and the read. */
+const listingsMax = 5;
+
+const isMissing = (error: unknown): boolean =>
+  error instanceof BackupFileError && (error.cause as DestinationError)?.kind === "missing";
+
+/** @throws {BackupFileError} if the object is missing or cannot be decrypted. */
+export async function* readChunks(
+  destination: Destination,
+  name: string,
+): AsyncGenerator<Uint8Array, void> {
+  try {
+    yield* destination.read(name);
+  } catch (error) {
+    const kind = error instanceof DestinationError ? error.kind : undefined;
+    if (kind !== "missing" && kind !== "damaged") throw error;
+    throw new BackupFileError((error as DestinationError).message, { cause: error });
+  }
+}
+
+export async function readObject(destination: Destination, name: string): Promise<Buffer> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of readChunks(destination, name)) chunks.push(chunk);
+  return Buffer.concat(chunks);
+}
+
+export async function readManifest(destination: Destination, number: number): Promise<Manifest> {
+  const name = manifestName(number);
+  return decodeFile<Manifest>(name, await readObject(destination, name)).header;
+}
+
+/** @returns the numbers of the stored manifests, newest first. */
+export async function manifestNumbers(destination: Destination): Promise<number[]> {
+  const names = (await destination.list(manifestPrefix)).map(({ name }) => parseName(name));
+  return names.flatMap((name) => (name?.kind === "manifest" ? [name.number] : [])).reverse();
+}
+
+/** @throws {BackupFileError} also for an intact segment that belongs elsewhere. */
+export async function readSegment(
+  { destination, manifest }: Pick<Archive, "destination" | "manifest">,
+  period: number,
+  number: number,
+): Promise<Segment> {
+  const name = segmentName(period, number);
+  const segment = await decodeSegment(name, await readObject(destination, name));
+  if (segment.backupId !== manifest.backupId) {
+    throw damagedFile(name, "it belongs to another backup");
+  }
+  const storedName = segmentName(segment.period, segment.end.segment);
+  if (storedName !== name) throw damagedFile(name, `it has the contents of ${storedName}`);
+  return segment;
+}
+
+/**
+ * @returns undefined if the destination has no backup.
+ * @throws {BackupError | DestinationError}
+ */
+export async function findArchive(destination: Destination): Promise<Archive | undefined> {
+  for (let listing = 1; ; listing++) {
+    const numbers = await manifestNumbers(destination);
+    const damage: BackupFileError[] = [];
+    for (const number of numbers) {
+      try {
+        const manifest = await readManifest(destination, number);
+        const manifestNumber = numbers[0] ?? number;
+        return await withLaterSegments({
+          destination,
+          manifest,
+          manifestNumber,
+          damagedManifests: damage,
+        });
+      } catch (error) {
+        if (!(error instanceof BackupFileError)) throw error;
+        if (!isMissing(error)) damage.push(error);
+      }
+    }
+    if (damage.length > 0) {
+      const reasons = damage.map(({ message }) => message).join("; ");
+      throw new BackupError(`${destination.location} has no intact manifest: ${reasons}`);
+    }
+    if (!(await destination.list()).some(({ name }) => parseName(name))) return undefined;
+    if (listing === listingsMax) {
+      throw new BackupError(
+        `${destination.location} contains backup files, but its ${manifestPrefix}* files are missing`,
+      );
+    }
+  }
+}
+
+/** @throws {BackupError | DestinationError} */
+export async function openArchive(destination: Destination): Promise<Archive> {
+  const archive = await findArchive(destination);
+  if (archive === undefined) throw new BackupError(`${destination.location} contains no backup`);
+  return archive;
+}
+
+/** A crash can leave a segment that no manifest mentions yet. */
+async function withLaterSegments(archive: Archive): Promise<Archive> {
+  let { manifest } = archive;
+  for (let last = manifest.periods.at(-1); last !== undefined; last = manifest.periods.at(-1)) {
+    try {
+      const { end } = await readSegment(archive, last.number, last.end.segment + 1);
+      manifest = withLastPeriod(manifest, { ...last, end });
+    } catch (error) {
+      if (!(error instanceof BackupFileError)) throw error;
+      if (isMissing(error)) break;
+      return { ...archive, manifest, damagedSegment: error };
+    }
+  }
+  return { ...archive, manifest };
+}
+
+export const withLastPeriod = (manifest: Manifest, period: Period): Manifest => ({
+  ...manifest,
+  periods: [...manifest.periods.slice(0, -1), period],
+});
+
+/** The files that a restore can need, starting with the snapshot at `snapshotIndex`. */
+export function* filesOf(period: Period, snapshotIndex = 0): Generator<string, void> {
+  const snapshots = period.snapshots.slice(snapshotIndex);
+  for (const { name } of snapshots) yield name;
+  const first = snapshots[0]?.nextSegment ?? Number.POSITIVE_INFINITY;
+  for (let number = first; number <= period.end.segment; number++) {
+    yield segmentName(period.number, number);
+  }
+}
+
+/** The damage that was found when the backup was opened. */
+export const damageOf = ({ damagedManifests, damagedSegment }: Archive): BackupFileError[] => [
+  ...damagedManifests,
+  ...(damagedSegment ? [damagedSegment] : []),
+];

@@ -1,0 +1,126 @@
+// The names and records of a continuous backup. src/docs/internals/backup-format.md describes them.
+import { createHash } from "node:crypto";
+
+export const formatVersion = 1;
+
+/** A revision with the CRC-32C of its puts and that of its deleted keys; 0 if it has none. */
+export type RevisionDigest = readonly [revision: number, puts: number, deletes: number];
+
+/** The end of a period's recorded history. */
+export interface Position {
+  /** Number of the last segment; 0 before the first one. */
+  readonly segment: number;
+  readonly revision: number;
+  /** When the backup first learned of `revision`. */
+  readonly receivedMs: number;
+  /** The last time at which the cluster is known to have had no later revision. */
+  readonly confirmedMs: number;
+  /** Uncompressed size of all events since the start of the period. */
+  readonly eventBytes: number;
+  /** The last revisions, by which a restored cluster with another history is recognized. */
+  readonly digests: readonly RevisionDigest[];
+}
+
+export interface SnapshotRecord {
+  readonly name: string;
+  readonly revision: number;
+  /** The snapshot contains no write that was made after this time. */
+  readonly timeMs: number;
+  /** Uncompressed size. */
+  readonly bytes: number;
+  /** Of the compressed file, in hexadecimal. */
+  readonly sha256: string;
+  /** Number of the segment that contains the next revision. */
+  readonly nextSegment: number;
+  /** `Position.eventBytes` when the snapshot was complete. */
+  readonly eventBytes: number;
+  /** Changes with every change to users and roles. */
+  readonly authVersion: string;
+}
+
+/** A history without gaps. It is recoverable from its first snapshot. */
+export interface Period {
+  readonly number: number;
+  /** In hexadecimal. */
+  readonly clusterId: string;
+  /** Why the previous period could not be continued; "" for the first one. */
+  readonly gapReason: string;
+  readonly snapshots: readonly SnapshotRecord[];
+  readonly end: Position;
+}
+
+export interface Manifest {
+  /** Random, and the same in all files of a backup. */
+  readonly backupId: string;
+  /** Identifies the process that wrote this manifest. */
+  readonly writerId: string;
+  readonly periods: readonly Period[];
+}
+
+/** A backup cannot be used as requested. Repeating the request does not help. */
+export class BackupError extends Error {
+  override readonly name: string = "BackupError";
+}
+
+/** A file is missing or damaged. */
+export class BackupFileError extends BackupError {
+  override readonly name = "BackupFileError";
+}
+
+export const damagedFile = (name: string, reason: string): BackupFileError =>
+  new BackupFileError(`${name} is damaged: ${reason}`);
+
+const padded = (value: number, digits: number): string => `${value}`.padStart(digits, "0");
+
+export const manifestPrefix = "manifest-";
+export const manifestName = (number: number): string => `${manifestPrefix}${padded(number, 12)}`;
+export const segmentName = (period: number, number: number): string =>
+  `segment-${padded(period, 6)}-${padded(number, 12)}`;
+export const snapshotName = (period: number, revision: number, timeMs: number): string =>
+  `snapshot-${padded(period, 6)}-${padded(revision, 12)}-${timeMs}.db.gz`;
+
+export type ParsedName =
+  | { readonly kind: "manifest"; readonly number: number }
+  | { readonly kind: "segment"; readonly period: number; readonly number: number }
+  | { readonly kind: "snapshot"; readonly period: number };
+
+/** @returns undefined for a file that does not belong to a backup. */
+export function parseName(name: string): ParsedName | undefined {
+  const manifest = /^manifest-(\d{12})$/.exec(name);
+  if (manifest) return { kind: "manifest", number: Number(manifest[1]) };
+  const segment = /^segment-(\d{6,})-(\d{12})$/.exec(name);
+  if (segment) return { kind: "segment", period: Number(segment[1]), number: Number(segment[2]) };
+  const snapshot = /^snapshot-(\d{6,})-\d{12,}-\d+\.db\.gz$/.exec(name);
+  return snapshot ? { kind: "snapshot", period: Number(snapshot[1]) } : undefined;
+}
+
+/** The last recoverable time of a period. */
+export const endTimeOf = ({ end, snapshots }: Period): number =>
+  Math.max(end.confirmedMs, end.receivedMs, snapshots.at(-1)?.timeMs ?? 0);
+
+const checksumBytes = 64;
+const newline = 0x0a;
+
+/** Builds a manifest or segment: a line of JSON, the body, and the SHA-256 of both. */
+export function encodeFile(header: object, body: Uint8Array = Buffer.alloc(0)): Buffer {
+  const line = Buffer.from(`${JSON.stringify({ format: formatVersion, ...header })}\n`);
+  const checksum = createHash("sha256").update(line).update(body).digest("hex");
+  return Buffer.concat([line, body, Buffer.from(checksum)]);
+}
+
+/** @throws {BackupError} */
+export function decodeFile<Header>(name: string, bytes: Buffer): { header: Header; body: Buffer } {
+  const content = bytes.subarray(0, Math.max(0, bytes.length - checksumBytes));
+  const checksum = createHash("sha256").update(content).digest("hex");
+  if (checksum !== bytes.toString("latin1", content.length)) {
+    throw damagedFile(name, "checksum mismatch");
+  }
+  const lineEnd = content.indexOf(newline);
+  const { format, ...header } = JSON.parse(content.toString("utf8", 0, lineEnd));
+  if (format !== formatVersion) {
+    throw new BackupError(
+      `${name} has format version ${format}, but this release of Quorlet reads only version ${formatVersion}`,
+    );
+  }
+  return { header, body: content.subarray(lineEnd + 1) };
+}

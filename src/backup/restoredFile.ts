@@ -1,0 +1,166 @@
+// Writes a snapshot file from an earlier snapshot and the changes after it. etcd orders its rows by
+// revision, so the changes are appended, and no key is held in memory.
+import { createHash } from "node:crypto";
+import type { FileHandle } from "node:fs/promises";
+import { noLease } from "../base/brand.ts";
+import { Reader } from "../protocol/proto/reader.ts";
+import { Writer } from "../protocol/proto/writer.ts";
+import { EtcdKeyWriter } from "../state/mvcc/etcdRow.ts";
+import { RowFlag } from "../state/mvcc/row.ts";
+import type { BucketWriter } from "../storage/bolt/bucketWriter.ts";
+import { DbFileWriter, headPages } from "../storage/bolt/dbFile.ts";
+import type { BoltEntry, BoltFile } from "../storage/bolt/fileReader.ts";
+import { pageBytes } from "../storage/bolt/page.ts";
+import type { Change } from "./events.ts";
+import type { Segment } from "./segment.ts";
+import type { Transfer } from "./snapshots.ts";
+
+const chunkBytes = 1 << 20;
+const headBytes = 3 * pageBytes;
+/** For a lease that had ended before the backup could ask for its TTL. */
+export const unknownLeaseTtlSec = 60;
+const storedPut = Uint8Array.of(RowFlag.put);
+const storedTombstone = Uint8Array.of(RowFlag.tombstone);
+
+export class RestoredFile {
+  readonly #snapshot: BoltFile;
+  readonly #transfer: Transfer;
+  readonly #database = new DbFileWriter((bytes, fillBytes) => this.#addPages(bytes, fillBytes));
+  readonly #keys: BucketWriter = this.#database.bucket("key");
+  readonly #revisionWriter = new EtcdKeyWriter();
+  readonly #writer = new Writer();
+  /** The TTL of each lease that a change attached; 0 if unknown. IDs are unsigned, as rows sort. */
+  readonly #leases = new Map<bigint, number>();
+  #pages: Buffer[] = [];
+  #pendingBytes = 0;
+  #writtenBytes = headBytes;
+  #revision = 0;
+  #subRevision = 0;
+  /** Number of leases that got `unknownLeaseTtlSec`. Final after `finish`. */
+  unknownLeaseCount = 0;
+
+  /** @param transfer has the empty file to write. */
+  constructor(snapshot: BoltFile, transfer: Transfer) {
+    this.#snapshot = snapshot;
+    this.#transfer = transfer;
+  }
+
+  /** Must be called first. */
+  async copyKeys(): Promise<void> {
+    await this.#transfer.file.writeFile(Buffer.alloc(headBytes));
+    for (const { name, rows } of this.#snapshot.buckets()) {
+      if (`${name}` === "key") await this.#copy(rows, this.#keys);
+    }
+  }
+
+  /** Adds changes in the order of their revisions, with the TTLs from their segment. */
+  async addChanges(changes: Iterable<Change>, ttls: Segment["leases"]): Promise<void> {
+    for (const { revision, isDelete, key, keyValue, lease } of changes) {
+      this.#subRevision = revision === this.#revision ? this.#subRevision + 1 : 0;
+      this.#revision = revision;
+      const kind = isDelete ? storedTombstone : storedPut;
+      // For a deletion, etcd stores only the key.
+      if (isDelete) this.#writer.bytes(0x0a, key);
+      const value = isDelete ? this.#writer.finish() : keyValue;
+      this.#keys.add(this.#revisionWriter.write(revision, this.#subRevision, kind), value);
+      if (lease !== noLease) {
+        const id = BigInt.asUintN(64, lease);
+        if (!this.#leases.has(id)) this.#leases.set(id, 0);
+      }
+      if (this.#pendingBytes >= chunkBytes) await this.#writePages();
+    }
+    for (const [text, ttlSec] of ttls) {
+      const id = BigInt.asUintN(64, BigInt(text));
+      if (this.#leases.has(id)) this.#leases.set(id, ttlSec);
+    }
+  }
+
+  /** Writes the other buckets, the first pages and the checksum. */
+  async finish(): Promise<void> {
+    const { file } = this.#transfer;
+    for (const { name, rows } of this.#snapshot.buckets()) {
+      const bucket = name.toString("latin1");
+      if (bucket === "key") continue;
+      const all = bucket === "lease" ? this.#mergeLeases(rows) : rows;
+      await this.#copy(all, this.#database.bucket(bucket));
+    }
+    const head = Buffer.concat(headPages(this.#database.finish()));
+    await this.#writePages();
+    await file.write(head, 0, head.length, 0);
+    await file.writeFile(await this.#checksum(file));
+  }
+
+  *#mergeLeases(rows: Iterable<BoltEntry>): Generator<BoltEntry, void> {
+    const added = BigUint64Array.from(this.#leases.keys()).sort();
+    let at = 0;
+    for (const row of rows) {
+      const id = row.key.readBigUInt64BE();
+      for (; (added[at] ?? id) < id; at++) yield this.#leaseRow(added[at] ?? id);
+      if (added[at] === id) at++;
+      // A client may have granted the same ID again, with another TTL.
+      const ttlSec = this.#leases.get(id) ?? 0;
+      yield ttlSec === 0 || ttlSec === grantedTtlOf(row.value) ? row : this.#leaseRow(id);
+    }
+    for (const id of added.subarray(at)) yield this.#leaseRow(id);
+  }
+
+  /** leasepb.Lease: ID and TTL. */
+  #leaseRow(id: bigint): BoltEntry {
+    const ttlSec = this.#leases.get(id) ?? 0;
+    if (ttlSec === 0) this.unknownLeaseCount++;
+    const key = Buffer.alloc(8);
+    key.writeBigUInt64BE(id);
+    this.#writer.integer(0x10, ttlSec || unknownLeaseTtlSec);
+    this.#writer.id(0x08, id);
+    return { key, value: Buffer.from(this.#writer.finish()) };
+  }
+
+  async #copy(rows: Iterable<BoltEntry>, bucket: BucketWriter): Promise<void> {
+    const total = this.#snapshot.bytes;
+    for (const { key, value } of rows) {
+      bucket.add(key, value);
+      if (this.#pendingBytes < chunkBytes) continue;
+      await this.#writePages();
+      if (this.#writtenBytes < total)
+        this.#transfer.onTransfer("copying keys", this.#writtenBytes, total);
+    }
+  }
+
+  #addPages(bytes: Buffer, fillBytes: number): void {
+    const pages = Buffer.allocUnsafe(bytes.length + fillBytes);
+    pages.fill(0, bytes.copy(pages));
+    this.#pages.push(pages);
+    this.#pendingBytes += pages.length;
+  }
+
+  async #writePages(): Promise<void> {
+    this.#transfer.signal?.throwIfAborted();
+    const bytes = Buffer.concat(this.#pages);
+    this.#pages = [];
+    this.#pendingBytes = 0;
+    this.#writtenBytes += bytes.length;
+    await this.#transfer.file.writeFile(bytes);
+  }
+
+  async #checksum(file: FileHandle): Promise<Buffer> {
+    const hash = createHash("sha256");
+    const chunk = Buffer.allocUnsafe(chunkBytes);
+    for (let at = 0; ; ) {
+      this.#transfer.signal?.throwIfAborted();
+      const { bytesRead } = await file.read(chunk, 0, chunkBytes, at);
+      if (bytesRead === 0) return hash.digest();
+      hash.update(chunk.subarray(0, bytesRead));
+      at += bytesRead;
+      this.#transfer.onTransfer("computing the checksum", at, this.#writtenBytes);
+    }
+  }
+}
+
+function grantedTtlOf(lease: Uint8Array): number {
+  const reader = new Reader(lease);
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 0x10) return reader.int64();
+    reader.skip(tag, 0);
+  }
+  return 0;
+}

@@ -1,0 +1,43 @@
+// A segment: the events of consecutive, complete revisions, with their times and lease TTLs.
+import { promisify } from "node:util";
+import { constants, gunzip, gzip } from "node:zlib";
+import { decodeFile, encodeFile, type Position } from "./format.ts";
+
+/** The revisions from `revision` to the next mark were written between the two times. */
+export type TimeMark = readonly [revision: number, afterMs: number, receivedMs: number];
+
+interface SegmentHeader {
+  readonly backupId: string;
+  readonly period: number;
+  readonly firstRevision: number;
+  readonly end: Position;
+}
+
+interface SegmentTables {
+  readonly times: readonly TimeMark[];
+  /** Lease IDs in decimal, with their granted TTL in seconds. */
+  readonly leases: readonly (readonly [id: string, ttlSec: number])[];
+}
+
+export interface Segment extends SegmentHeader, SegmentTables {
+  /** See `changesOf`. */
+  readonly events: Buffer;
+}
+
+/** Higher levels need several times the CPU time, which is often taken from a member. */
+export const gzipOptions = { level: constants.Z_BEST_SPEED, chunkSize: 256 << 10 } as const;
+
+export async function encodeSegment(segment: Segment): Promise<Buffer> {
+  const { times, leases, events, ...header } = segment;
+  const body = Buffer.concat([Buffer.from(`${JSON.stringify({ times, leases })}\n`), events]);
+  return encodeFile(header, await promisify(gzip)(body, gzipOptions));
+}
+
+/** @throws {BackupError} */
+export async function decodeSegment(name: string, bytes: Buffer): Promise<Segment> {
+  const { header, body } = decodeFile<SegmentHeader>(name, bytes);
+  const content = await promisify(gunzip)(body, gzipOptions);
+  const lineEnd = content.indexOf("\n");
+  const tables: SegmentTables = JSON.parse(content.toString("utf8", 0, lineEnd));
+  return { ...header, ...tables, events: content.subarray(lineEnd + 1) };
+}

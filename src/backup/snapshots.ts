@@ -1,0 +1,162 @@
+// Moves snapshots from a cluster to a destination, and from there to a local file.
+import { createHash, randomUUID } from "node:crypto";
+import fs, { type FileHandle } from "node:fs/promises";
+import path from "node:path";
+import { pipeline } from "node:stream/promises";
+import { createGunzip, createGzip } from "node:zlib";
+import { emptyBytes } from "../base/bytes.ts";
+import type { Channel } from "../client/connection/channel.ts";
+import { messagesOf } from "../client/messages.ts";
+import { parsed } from "../client/results.ts";
+import { SnapshotFile } from "../cluster/restore/snapshotFile.ts";
+import { decodeSnapshotResponse } from "../protocol/proto/maintenanceCodec.ts";
+import { etcdMetaOf } from "../state/apply/etcdRows.ts";
+import { BoltFile } from "../storage/bolt/fileReader.ts";
+import { readChunks } from "./archive.ts";
+import { type Destination, DestinationError } from "./destination/destination.ts";
+import { damagedFile, type SnapshotRecord } from "./format.ts";
+import { gzipOptions } from "./segment.ts";
+
+const chunkBytes = 1 << 20;
+const windowBytes = 4 << 20;
+
+/** Reports a long step, such as "downloading the snapshot". `total` is 0 if it is unknown. */
+export type OnTransfer = (step: string, bytes: number, total: number) => void;
+
+/** A private temporary file. It has no name, so nothing remains after a crash. */
+export async function openScratchFile(directory: string): Promise<FileHandle> {
+  const name = path.join(directory, `.quorlet-backup-${randomUUID()}`);
+  const file = await fs.open(name, "wx+", 0o600);
+  await fs.unlink(name);
+  return file;
+}
+
+export interface Transfer {
+  readonly file: FileHandle;
+  readonly signal?: AbortSignal;
+  readonly onTransfer: OnTransfer;
+}
+
+export interface DownloadedSnapshot extends Pick<SnapshotRecord, "revision" | "timeMs" | "bytes"> {
+  readonly authRevision: number;
+}
+
+/**
+ * Uses a local file, since only the contents show the revision of a snapshot, and since a slow
+ * destination must not keep the member from reusing free space.
+ *
+ * @throws {EtcdError | SnapshotFileError | BoltFileError} or an error of the system.
+ */
+export async function downloadSnapshot(
+  channel: Channel,
+  { file, signal, onTransfer }: Transfer,
+): Promise<DownloadedSnapshot> {
+  const messages = messagesOf(channel, {
+    path: "/etcdserverpb.Maintenance/Snapshot",
+    request: emptyBytes,
+    options: { windowBytes, ...(signal && { signal }) },
+  });
+  let timeMs = 0;
+  let bytes = 0;
+  let writtenBytes = 0;
+  const blobs: Uint8Array[] = [];
+  const write = (): Promise<void> => file.appendFile(Buffer.concat(blobs.splice(0)));
+  for await (const message of messages) {
+    timeMs ||= Date.now();
+    const { blob, remainingBytes } = parsed(decodeSnapshotResponse(message));
+    blobs.push(blob);
+    bytes += blob.length;
+    if (bytes - writtenBytes < chunkBytes) continue;
+    await write();
+    writtenBytes = bytes;
+    onTransfer("downloading a snapshot", bytes, bytes + remainingBytes);
+  }
+  await write();
+  const snapshot = new SnapshotFile(file.fd);
+  await snapshot.check((done, total) => onTransfer("checking the snapshot", done, total));
+  return { ...revisionsOf(new BoltFile(snapshot)), timeMs, bytes };
+}
+
+function revisionsOf(bolt: BoltFile): { revision: number; authRevision: number } {
+  let revision = Math.max(1, etcdMetaOf(bolt).compacted);
+  let authRevision = 1;
+  for (const { name, rows } of bolt.buckets({ descending: true })) {
+    if (`${name}` === "key") {
+      const [last] = rows;
+      revision = Math.max(revision, Number(last?.key.readBigUInt64BE() ?? 0));
+    }
+    if (`${name}` !== "auth") continue;
+    for (const { key, value } of rows) {
+      if (`${key}` === "authRevision") authRevision = Number(value.readBigUInt64BE());
+    }
+  }
+  return { revision, authRevision };
+}
+
+/** @returns the SHA-256 of the stored file. */
+export async function uploadSnapshot(
+  destination: Destination,
+  { name, bytes }: Pick<SnapshotRecord, "name" | "bytes">,
+  { file, signal, onTransfer }: Transfer,
+): Promise<string> {
+  async function* read(): AsyncGenerator<Uint8Array, void> {
+    for (let at = 0; at < bytes; ) {
+      signal?.throwIfAborted();
+      const { buffer, bytesRead } = await file.read(
+        Buffer.allocUnsafe(chunkBytes),
+        0,
+        chunkBytes,
+        at,
+      );
+      at += bytesRead;
+      onTransfer("storing the snapshot", at, bytes);
+      yield buffer.subarray(0, bytesRead);
+    }
+  }
+  const hash = createHash("sha256");
+  async function* hashed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+    for await (const chunk of chunks) {
+      hash.update(chunk);
+      yield chunk;
+    }
+  }
+  await pipeline(read, createGzip(gzipOptions), async (chunks: AsyncIterable<Uint8Array>) => {
+    if (await destination.create(name, hashed(chunks))) return;
+    throw new DestinationError("unavailable", `${name} already exists in ${destination.location}`);
+  });
+  return hash.digest("hex");
+}
+
+/**
+ * Decompresses a snapshot into `file`, or only checks it if there is none.
+ * @throws {BackupFileError | DestinationError} or an error of the system.
+ */
+export async function fetchSnapshot(
+  destination: Destination,
+  { name, bytes, sha256 }: SnapshotRecord,
+  { file, signal, onTransfer }: Omit<Transfer, "file"> & { readonly file?: FileHandle },
+): Promise<void> {
+  const hash = createHash("sha256");
+  async function* read(): AsyncGenerator<Uint8Array, void> {
+    for await (const chunk of readChunks(destination, name)) {
+      signal?.throwIfAborted();
+      hash.update(chunk);
+      yield chunk;
+    }
+  }
+  let done = 0;
+  try {
+    await pipeline(read, createGunzip(gzipOptions), async (chunks: AsyncIterable<Uint8Array>) => {
+      for await (const chunk of chunks) {
+        done += chunk.length;
+        if (done > bytes) throw damagedFile(name, "it is larger than its record");
+        await file?.appendFile(chunk);
+        onTransfer("reading the snapshot", done, bytes);
+      }
+    });
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    throw `${code}`.startsWith("Z_") ? damagedFile(name, message) : error;
+  }
+  if (hash.digest("hex") !== sha256) throw damagedFile(name, "checksum mismatch");
+}

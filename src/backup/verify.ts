@@ -1,0 +1,128 @@
+// Checks every file of a backup, and restores its latest state into a temporary file.
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { SnapshotFile } from "../cluster/restore/snapshotFile.ts";
+import { EtcdRows } from "../state/apply/etcdRows.ts";
+import { BoltFile } from "../storage/bolt/fileReader.ts";
+import { type Archive, damageOf, readSegment } from "./archive.ts";
+import { BackupError, BackupFileError, type Period } from "./format.ts";
+import {
+  momentOf,
+  type Restored,
+  type RestoreOptions,
+  readNextSegment,
+  restoreBackup,
+} from "./restore.ts";
+import { lastMomentText, type Moment, recoverablePeriods } from "./restorePoint.ts";
+import { fetchSnapshot, openScratchFile } from "./snapshots.ts";
+
+const rowsPerTurn = 10_000;
+/** Further damaged files are only counted. */
+const reportedFilesMax = 20;
+
+type VerifyOptions = Omit<RestoreOptions, "file">;
+
+export interface Verified extends Restored {
+  readonly snapshots: number;
+  readonly segments: number;
+}
+
+/** @throws {BackupError | DestinationError} or an error of the system. */
+export async function verifyBackup(archive: Archive, options: VerifyOptions): Promise<Verified> {
+  const check = new FileCheck(archive, options);
+  const periods = recoverablePeriods(archive.manifest.periods);
+  for (const { period } of periods) await check.checkPeriod(period);
+  for (const error of damageOf(archive)) check.report(error);
+  const { problems, snapshots, segments } = check;
+  if (problems.length > 0) {
+    const more = problems.length - reportedFilesMax;
+    const summary = more > 0 ? [`${more} more files are damaged or missing.`] : [];
+    throw new BackupFileError([...problems.slice(0, reportedFilesMax), ...summary].join("\n"));
+  }
+  return { ...(await trialRestore(archive, options)), snapshots, segments };
+}
+
+class FileCheck {
+  readonly #archive: Archive;
+  readonly #options: VerifyOptions;
+  readonly problems: string[] = [];
+  snapshots = 0;
+  segments = 0;
+  #bytes = 0;
+  #lastRecoverable: Moment | undefined;
+
+  constructor(archive: Archive, options: VerifyOptions) {
+    this.#archive = archive;
+    this.#options = options;
+  }
+
+  report(error: unknown): void {
+    if (!(error instanceof BackupFileError)) throw error;
+    this.problems.push(`${error.message}\n${lastMomentText(this.#lastRecoverable)}`);
+  }
+
+  async checkPeriod(period: Period): Promise<void> {
+    /** Undefined after a damaged file, until the next intact snapshot. */
+    let reached: Moment | undefined;
+    for (const [index, snapshot] of period.snapshots.entries()) {
+      this.snapshots++;
+      try {
+        await fetchSnapshot(this.#archive.destination, snapshot, this.#options);
+        reached = snapshot;
+        this.#lastRecoverable = snapshot;
+      } catch (error) {
+        this.report(error);
+      }
+      const end = period.snapshots[index + 1]?.nextSegment ?? period.end.segment + 1;
+      for (let number = snapshot.nextSegment; number < end; number++) {
+        reached = await this.#checkSegment(period.number, number, reached);
+        this.#lastRecoverable = reached ?? this.#lastRecoverable;
+      }
+    }
+  }
+
+  async #checkSegment(
+    period: number,
+    number: number,
+    reached: Moment | undefined,
+  ): Promise<Moment | undefined> {
+    this.#options.signal?.throwIfAborted();
+    this.segments++;
+    try {
+      const { end, events } = await (reached === undefined
+        ? readSegment(this.#archive, period, number)
+        : readNextSegment(this.#archive, { period, number, revision: reached.revision }));
+      this.#bytes += events.length;
+      this.#options.onTransfer("checking segments", this.#bytes, 0);
+      return reached && momentOf(end);
+    } catch (error) {
+      this.report(error);
+      return undefined;
+    }
+  }
+}
+
+/** Reads the result as `snapshot restore` does. */
+async function trialRestore(archive: Archive, options: VerifyOptions): Promise<Restored> {
+  const file = await openScratchFile(options.scratchDirectory);
+  try {
+    const restored = await restoreBackup(archive, {}, { ...options, file });
+    const snapshot = new SnapshotFile(file.fd);
+    await snapshot.check((bytes, total) => options.onTransfer("checking the result", bytes, total));
+    const rows = new EtcdRows(new BoltFile(snapshot), { members: [], bumpRevision: 0 });
+    let count = 0;
+    let bytes = 0;
+    for (const { value } of rows.rows()) {
+      bytes += value.length;
+      if (++count % rowsPerTurn !== 0) continue;
+      options.onTransfer("reading the result", bytes, 0);
+      await nextTurn();
+      options.signal?.throwIfAborted();
+    }
+    if (rows.revision === restored.revision) return restored;
+    throw new BackupError(
+      `the trial restore has revision ${rows.revision} instead of ${restored.revision}`,
+    );
+  } finally {
+    await file.close();
+  }
+}

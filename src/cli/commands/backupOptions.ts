@@ -1,0 +1,69 @@
+// What the backup commands share: opening a destination, progress and error reporting.
+import { type Destination, DestinationError } from "../../backup/destination/destination.ts";
+import { openDestination } from "../../backup/destination/open.ts";
+import { BackupError } from "../../backup/format.ts";
+import type { OnTransfer } from "../../backup/snapshots.ts";
+import { errorMessage } from "../../base/builtins.ts";
+import { SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
+import { BoltFileError } from "../../storage/bolt/fileReader.ts";
+import type { Call } from "../command.ts";
+import type { CommandIo } from "../environment.ts";
+import { badArguments, ExitCode, Failure } from "../failure.ts";
+import { UsageError } from "../flags/clientSyntax.ts";
+import { sizeText } from "../goText.ts";
+import { ProgressLine } from "../output/progressLine.ts";
+
+/** Without a terminal, progress is printed as a line at this interval. */
+const progressIntervalMs = 10_000;
+
+/** Opens the location in `--to` for writing, or the one in `--from` for reading. */
+export async function openLocation(
+  { line, words, io }: Pick<Call, "line" | "words" | "io">,
+  flag: "from" | "to",
+): Promise<Destination> {
+  const location = line.given.get(flag);
+  if (location === undefined) throw new UsageError(`required flag(s) "${flag}" not set`);
+  if (words.length > 0) throw badArguments(`unexpected argument ${JSON.stringify(words[0])}`);
+  return await openDestination(location, { write: flag === "to", environment: io.environment });
+}
+
+/** Converts the errors that are not bugs. */
+export async function reportingFailures(work: () => Promise<void>): Promise<void> {
+  try {
+    await work();
+  } catch (error) {
+    const { name, syscall } = error as NodeJS.ErrnoException;
+    if (name === "AbortError") throw new Failure("interrupted", ExitCode.interrupted);
+    const types = [BackupError, DestinationError, SnapshotFileError, BoltFileError];
+    if (syscall === undefined && !types.some((type) => error instanceof type)) throw error;
+    throw new Failure(errorMessage(error), undefined, { cause: error });
+  }
+}
+
+/** Shows long transfers in one line of a terminal, or else as occasional lines on stderr. */
+export class TransferProgress {
+  readonly #io: CommandIo;
+  readonly #line: ProgressLine;
+  #printedMs: number | undefined;
+
+  constructor(io: CommandIo) {
+    this.#io = io;
+    this.#line = new ProgressLine(io, "backup");
+  }
+
+  readonly onTransfer: OnTransfer = (step, bytes, total) => {
+    const percent = total === 0 ? "" : `, ${Math.floor((100 * bytes) / total)} %`;
+    const text = `${step}: ${sizeText(bytes)}${percent}`;
+    this.#line.show(text);
+    this.#printedMs ??= performance.now();
+    if (this.#io.isTerminal || performance.now() - this.#printedMs < progressIntervalMs) return;
+    this.#printedMs = performance.now();
+    this.#io.writeError(text);
+  };
+
+  /** Call it before other output. */
+  end(): void {
+    this.#line.end();
+    this.#printedMs = undefined;
+  }
+}

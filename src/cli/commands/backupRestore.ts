@@ -1,0 +1,203 @@
+// The commands backup list, restore and verify, which read a continuous backup without a cluster.
+import { randomBytes } from "node:crypto";
+import fs from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { dirname } from "node:path";
+import { damageOf, filesOf, openArchive } from "../../backup/archive.ts";
+import { type Restored, type RestoreOptions, restoreBackup } from "../../backup/restore.ts";
+import {
+  type Moment,
+  momentText,
+  type RestoreTarget,
+  recoverablePeriods,
+  timeText,
+} from "../../backup/restorePoint.ts";
+import { verifyBackup } from "../../backup/verify.ts";
+import { isRangeError } from "../../base/builtins.ts";
+import { parsePointInTime } from "../../base/pointInTime.ts";
+import { syncHandle, syncParent } from "../../storage/syncDirectory.ts";
+import { type Call, command } from "../command.ts";
+import type { CommandIo } from "../environment.ts";
+import { badArguments, Failure } from "../failure.ts";
+import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
+import { sizeText } from "../goText.ts";
+import { openLocation, reportingFailures, TransferProgress } from "./backupOptions.ts";
+import { systemText } from "./snapshot.ts";
+
+const sourceFlags = {
+  from: { kind: "text", help: "directory or s3://BUCKET/PATH of the backup (required)" },
+} as const satisfies FlagTable;
+
+const momentJson = ({ revision, timeMs }: Moment) => ({
+  revision,
+  time: new Date(timeMs).toISOString(),
+});
+
+export const list = command(sourceFlags, (call) =>
+  reportingFailures(async () => {
+    const archive = await openArchive(await openLocation(call, "from"));
+    const sizes = new Map((await archive.destination.list()).map((one) => [one.name, one.bytes]));
+    const periods = recoverablePeriods(archive.manifest.periods).map((found) => {
+      const names = [...filesOf(found.period)];
+      const bytes = names.reduce((sum, name) => sum + (sizes.get(name) ?? 0), 0);
+      const missing = names.filter((name) => !sizes.has(name));
+      return { ...found, ...found.period, bytes, missing };
+    });
+    await call.print({
+      simple: () =>
+        periods.flatMap(({ number, clusterId, gapReason, snapshots, first, last, bytes }, at) => [
+          ...(at > 0 ? [`gap: ${gapReason}`] : []),
+          `period ${number}: cluster ${clusterId}, ${counted(snapshots.length, "snapshot")}, ${sizeText(bytes)}`,
+          `  from ${momentText(first)}`,
+          `  to   ${momentText(last)}`,
+        ]),
+      table: () => ({
+        head: ["period", "from", "to", "revisions", "snapshots", "size"],
+        rows: periods.map(({ number, snapshots, first, last, bytes }) => [
+          `${number}`,
+          timeText(first.timeMs),
+          timeText(last.timeMs),
+          `${first.revision}-${last.revision}`,
+          `${snapshots.length}`,
+          sizeText(bytes),
+        ]),
+      }),
+      json: () => ({
+        periods: periods.map((period) => ({
+          period: period.number,
+          clusterId: period.clusterId,
+          gapReason: period.gapReason || undefined,
+          from: momentJson(period.first),
+          to: momentJson(period.last),
+          snapshots: period.snapshots.map((one) => ({ name: one.name, ...momentJson(one) })),
+          bytes: period.bytes,
+          missingFiles: period.missing,
+        })),
+      }),
+    });
+    const warn = (message: string): void => call.io.writeError(`Warning: ${message}`);
+    for (const { message } of damageOf(archive)) warn(message);
+    for (const { number, missing } of periods.filter(({ missing }) => missing.length > 0)) {
+      const others = missing.length > 1 ? ` and ${counted(missing.length - 1, "other file")}` : "";
+      warn(`period ${number} lacks ${missing[0]}${others}; run quorlet backup verify`);
+    }
+    const current = archive.manifest.periods.at(-1);
+    if (current?.snapshots.length === 0) {
+      const gap = current.gapReason && `, which began because ${current.gapReason},`;
+      warn(`period ${current.number}${gap} has no complete snapshot yet`);
+    }
+  }),
+);
+
+const counted = (count: number, noun: string): string =>
+  `${count} ${noun}${count === 1 ? "" : "s"}`;
+
+const restoreFlags = {
+  ...sourceFlags,
+  out: { kind: "text", help: "snapshot file to write (required)" },
+  "to-time": {
+    kind: "text",
+    help: "restore the state at this time: RFC 3339, a local time, or an age such as 1h",
+  },
+  "to-revision": { kind: "integer", help: "restore the state at this revision" },
+  period: { kind: "integer", help: "restore from this period, as shown by backup list" },
+} as const satisfies FlagTable;
+
+export const restore = command(restoreFlags, (call) =>
+  reportingFailures(async () => {
+    const target = targetOf(call);
+    const { out } = call.flags;
+    if (out === "") throw new UsageError('required flag(s) "out" not set');
+    if ((await fs.stat(out).catch(() => undefined))?.isFile() === false) {
+      throw badArguments(`--out must be a regular file, but ${out} is not`);
+    }
+    const archive = await openArchive(await openLocation(call, "from"));
+    const restored = await withProgress(call.io, (options) =>
+      replaceFile(out, (file) =>
+        restoreBackup(archive, target, { ...options, file, scratchDirectory: dirname(out) }),
+      ),
+    );
+    await call.print({
+      simple: () => [`Restored ${momentText(restored)} to ${out}`],
+      json: () => ({ ...momentJson(restored), period: restored.period, file: out }),
+    });
+  }),
+);
+
+function targetOf({ flags, line: { given } }: Call<typeof restoreFlags>): RestoreTarget {
+  if (given.has("to-time") && given.has("to-revision")) {
+    throw badArguments("--to-time and --to-revision cannot be used together");
+  }
+  const positive = (name: "to-revision" | "period"): number | undefined => {
+    if (!given.has(name)) return undefined;
+    if (flags[name] < 1) throw badArguments(`--${name} must be at least 1, but is ${flags[name]}`);
+    return flags[name];
+  };
+  try {
+    const timeMs = given.has("to-time")
+      ? parsePointInTime(flags["to-time"], Date.now())
+      : undefined;
+    return { timeMs, revision: positive("to-revision"), period: positive("period") };
+  } catch (error) {
+    throw isRangeError(error) ? badArguments(`--to-time: ${error.message}`) : error;
+  }
+}
+
+/** A failure leaves an existing file as it was. */
+async function replaceFile(
+  path: string,
+  write: (file: fs.FileHandle) => Promise<Restored>,
+): Promise<Restored> {
+  const part = `${path}.${randomBytes(4).toString("hex")}.part`;
+  const file = await fs.open(part, "wx+", 0o600).catch((cause: unknown) => {
+    throw new Failure(`cannot write ${path} (${systemText(cause)})`, undefined, { cause });
+  });
+  try {
+    const restored = await write(file);
+    await syncHandle(file);
+    await file.close();
+    await fs.rename(part, path);
+    await syncParent(path);
+    return restored;
+  } finally {
+    await file.close();
+    await fs.rm(part, { force: true });
+  }
+}
+
+type Reporting = Pick<RestoreOptions, "onTransfer" | "onWarning" | "signal">;
+
+function withProgress<T>(io: CommandIo, work: (options: Reporting) => Promise<T>): Promise<T> {
+  const progress = new TransferProgress(io);
+  const onWarning = (message: string): void => {
+    progress.end();
+    io.writeError(`Warning: ${message}`);
+  };
+  const options = { onTransfer: progress.onTransfer, onWarning, signal: io.interrupted() };
+  return work(options).finally(() => progress.end());
+}
+
+const verifyFlags = {
+  ...sourceFlags,
+  "scratch-dir": {
+    kind: "text",
+    help: "directory with space for the trial restore (default: the temporary directory)",
+  },
+} as const satisfies FlagTable;
+
+export const verify = command(verifyFlags, (call) =>
+  reportingFailures(async () => {
+    const archive = await openArchive(await openLocation(call, "from"));
+    const scratchDirectory = call.flags["scratch-dir"] || tmpdir();
+    const { snapshots, segments, ...latest } = await withProgress(call.io, (options) =>
+      verifyBackup(archive, { ...options, scratchDirectory }),
+    );
+    await call.print({
+      simple: () => [
+        `Checked ${counted(snapshots, "snapshot")} and ${counted(segments, "segment")}.`,
+        `A trial restore of ${momentText(latest)} succeeded.`,
+      ],
+      json: () => ({ snapshots, segments, ...momentJson(latest) }),
+    });
+  }),
+);

@@ -1,0 +1,97 @@
+// The command backup run, which backs up a cluster continuously.
+import { tmpdir } from "node:os";
+import type { BackupSettings } from "../../backup/recording.ts";
+import { BackupRunner } from "../../backup/runner.ts";
+import { parseDuration } from "../../base/duration.ts";
+import { systemLog } from "../../base/system.ts";
+import { type Call, command } from "../command.ts";
+import { badArguments } from "../failure.ts";
+import type { FlagTable } from "../flags/clientSyntax.ts";
+import { openLocation, reportingFailures, TransferProgress } from "./backupOptions.ts";
+
+const hourMs = 3_600_000;
+const keepForDefault = "7d";
+const flushIntervalMsMin = 10;
+
+const flags = {
+  to: { kind: "text", help: "directory or s3://BUCKET/PATH to write to (required)" },
+  "flush-interval": {
+    kind: "duration",
+    fallback: "5s",
+    help: "how often new writes are stored",
+  },
+  "snapshot-interval": { kind: "text", fallback: "6h", help: "how often a snapshot is taken" },
+  "keep-for": {
+    kind: "text",
+    help: `keep every moment of this age recoverable; 0 keeps everything (default ${keepForDefault}, unless --keep-snapshots is set)`,
+  },
+  "keep-snapshots": {
+    kind: "integer",
+    help: "keep this many snapshots, and the writes after them",
+  },
+  "new-cluster-id": {
+    kind: "text",
+    help: "ID of a restored cluster that may continue the backup of its predecessor",
+  },
+  "scratch-dir": {
+    kind: "text",
+    help: "directory with space for one snapshot (default: the temporary directory)",
+  },
+} as const satisfies FlagTable;
+
+export const run = command(flags, (call) =>
+  reportingFailures(async () => {
+    const { io } = call;
+    const settings = settingsOf(call);
+    const cluster = await call.cluster();
+    const destination = await openLocation(call, "to");
+    const progress = new TransferProgress(io);
+    const write = (line: string): void => {
+      progress.end();
+      io.writeError(line.trimEnd());
+    };
+    const runner = new BackupRunner({
+      channel: cluster.channel,
+      destination,
+      settings,
+      newClusterId: call.flags["new-cluster-id"].toLowerCase(),
+      log: systemLog({ level: "info", caller: "backup", format: "text", write }),
+      onTransfer: progress.onTransfer,
+    });
+    await runner.run(io.interrupted()).finally(() => progress.end());
+  }),
+);
+
+function settingsOf({ flags: given, line }: Call<typeof flags>): BackupSettings {
+  const flushIntervalMs = given["flush-interval"];
+  if (flushIntervalMs < flushIntervalMsMin || flushIntervalMs > hourMs) {
+    throw badArguments(
+      `--flush-interval must be between ${flushIntervalMsMin}ms and 1h, but is ${line.given.get("flush-interval")}`,
+    );
+  }
+  const snapshotIntervalMs = longDurationMs("snapshot-interval", given["snapshot-interval"]);
+  if (snapshotIntervalMs === 0) throw badArguments("--snapshot-interval must be greater than 0");
+  const keepSnapshots = given["keep-snapshots"];
+  if (line.given.has("keep-snapshots") && keepSnapshots < 1) {
+    throw badArguments(`--keep-snapshots must be at least 1, but is ${keepSnapshots}`);
+  }
+  const keepFor = line.given.get("keep-for");
+  const keepsEverything = keepFor !== undefined && longDurationMs("keep-for", keepFor) === 0;
+  return {
+    flushIntervalMs,
+    snapshotIntervalMs,
+    keepMs: longDurationMs("keep-for", keepFor ?? (keepSnapshots > 0 ? "0" : keepForDefault)),
+    keepSnapshots: keepsEverything ? 0 : keepSnapshots,
+    scratchDirectory: given["scratch-dir"] || tmpdir(),
+  };
+}
+
+/** Also accepts days. */
+function longDurationMs(flag: string, text: string): number {
+  const [, days, rest = ""] = /^(?:(\d+)d)?(\d.*)?$/.exec(text) ?? [];
+  const restMs = days !== undefined && rest === "" ? 0 : parseDuration(rest);
+  if (restMs !== undefined) return Number(days ?? 0) * 24 * hourMs + restMs;
+  throw badArguments(
+    `--${flag} must be a duration such as 90m, 12h or 7d, but is ${JSON.stringify(text)}`,
+  );
+}

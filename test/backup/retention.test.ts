@@ -1,0 +1,72 @@
+// Which snapshots and files retention keeps.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { filesOf } from "../../src/backup/archive.ts";
+import { type Period, segmentName, snapshotName } from "../../src/backup/format.ts";
+import { findRestorePoint } from "../../src/backup/restorePoint.ts";
+import { retainedPeriods, unneededFiles } from "../../src/backup/retention.ts";
+
+/** A snapshot every 10 ms and a segment every 5 ms; periods are 100 ms apart. */
+function periodsOf(snapshotCounts: readonly number[]): Period[] {
+  return snapshotCounts.map((count, index) => {
+    const number = index + 1;
+    const snapshots = Array.from({ length: count }, (_, i) => {
+      const timeMs = index * 100 + i * 10;
+      const name = snapshotName(number, timeMs, timeMs);
+      const unused = { bytes: 0, sha256: "", eventBytes: 0, authVersion: "" };
+      return { name, revision: timeMs, timeMs, nextSegment: 2 * i + 1, ...unused };
+    });
+    const endMs = index * 100 + count * 10;
+    const end = { segment: 2 * count, revision: endMs, receivedMs: endMs, confirmedMs: endMs };
+    return {
+      number,
+      clusterId: "1",
+      gapReason: "",
+      snapshots,
+      end: { ...end, eventBytes: 0, digests: [] },
+    };
+  });
+}
+
+const allFiles = (periods: readonly Period[]): string[] =>
+  periods.flatMap((one) => [...filesOf(one)]);
+
+test("retention keeps every moment of the given age, the newest snapshots, and exactly their files", () => {
+  const counts = fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 4 });
+  const rules = fc.record({ keepMs: fc.nat(500), keepSnapshots: fc.nat(6) });
+  fc.assert(
+    fc.property(counts, rules, fc.nat(600), (snapshotCounts, retention, nowMs) => {
+      const periods = periodsOf(snapshotCounts);
+      const kept = retainedPeriods(periods, retention, nowMs);
+      for (let timeMs = Math.max(0, nowMs - retention.keepMs); timeMs < nowMs; timeMs++) {
+        const wasRecorded = timeMs % 100 <= 10 * (snapshotCounts[Math.floor(timeMs / 100)] ?? -1);
+        if (wasRecorded) assert.ok(findRestorePoint(kept, { timeMs }).snapshots.length > 0);
+      }
+      const total = periods.flatMap(({ snapshots }) => snapshots).length;
+      const keptCount = kept.flatMap(({ snapshots }) => snapshots).length;
+      assert.ok(keptCount >= Math.min(total, Math.max(1, retention.keepSnapshots)));
+      if (retention.keepMs === 0)
+        assert.equal(keptCount, Math.min(total, retention.keepSnapshots || total));
+      const removed = unneededFiles(kept, allFiles(periods));
+      assert.deepEqual(
+        allFiles(periods).filter((name) => !removed.includes(name)),
+        allFiles(kept),
+      );
+    }),
+  );
+});
+
+test("retention by age removes the snapshots before the last one that is older", () => {
+  const kept = retainedPeriods(periodsOf([2, 4]), { keepMs: 15, keepSnapshots: 0 }, 140);
+  assert.deepEqual(
+    kept.map(({ snapshots }) => snapshots.map(({ timeMs }) => timeMs)),
+    [[120, 130]],
+  );
+});
+
+test("an unrecorded snapshot is removed, but not new segments or foreign files", () => {
+  const orphan = snapshotName(1, 7, 7);
+  const names = [orphan, segmentName(1, 99), segmentName(2, 1), "snapshot-by-hand.db.gz"];
+  assert.deepEqual(unneededFiles(periodsOf([1]), names), [orphan]);
+});
