@@ -1,4 +1,6 @@
 // bench capacity: searches for the highest open-loop rate that meets a latency target.
+import { interruptedReason } from "./failures.ts";
+import { interrupted } from "./interrupt.ts";
 import { type BenchOptions, clientsMax } from "./options.ts";
 import {
   type BenchResult,
@@ -32,6 +34,7 @@ export async function runCapacity(options: CapacityOptions, onResult: OnResult):
       });
     // A closed loop warms up the servers and gives a first estimate.
     const estimate = await run({ duration: warmupTime || duration });
+    interrupted.throwIfAborted();
     const [error] = Object.keys(estimate.errors);
     if (error !== undefined) throw new Error(`${target.name}: error while warming up: ${error}`);
     await searchRate(estimate.perSec / 4, steps, async (rate) => {
@@ -73,6 +76,8 @@ export function outcomeOf(
   limits: Pick<CapacityOptions, "p99" | "workload">,
 ): CapacityStep["outcome"] {
   const { load, errors, perSec, latencyMs } = result;
+  if (result.stopped !== undefined)
+    return result.stopped === interruptedReason ? "interrupted" : "errors";
   const hasErrors = Object.keys(errors).length > 0;
   // A rare operation may not occur at a low rate, which is no reason to lower the rate further.
   const workload = limits.workload && {

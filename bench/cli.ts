@@ -6,11 +6,12 @@ import { tuneThreads } from "../src/base/system.ts";
 import { runInProcess } from "../src/cli/process.ts";
 import { type CapacityOptions, runCapacity } from "./capacity.ts";
 import { addCatchUp } from "./catchUp/command.ts";
-import { compareFiles, readResults } from "./compare.ts";
+import { readResults, sidesOfFiles } from "./compare.ts";
 import { addEtcdFlags, normalizeArguments } from "./etcdSyntax.ts";
 import { addFailover } from "./failover/command.ts";
 import { addInterference } from "./interference/command.ts";
 import { handleInterrupts, interrupted, reportError } from "./interrupt.ts";
+import { mergeResults } from "./merge.ts";
 import {
   type ApplyOptions,
   applyFlags,
@@ -20,17 +21,22 @@ import {
   count,
   type LoadKind,
   loadFlags,
+  type OutputOptions,
+  only,
   outputFlags,
   requestCommands,
   requestFlags,
+  type Thresholds,
   thresholdFlags,
 } from "./options.ts";
 import { applyInThread } from "./path/applyPool.ts";
 import { runPipeline } from "./path/pipeline.ts";
 import { fitDefaults } from "./plannedWrites.ts";
 import { htmlReport } from "./report/html.ts";
-import { reportResults } from "./report/output.ts";
+import { checkWritable, reportResults } from "./report/output.ts";
 import { ratioPicture } from "./report/picture.ts";
+import { summaryTables } from "./report/summaryTables.ts";
+import { textTable } from "./report/table.ts";
 import type { OnResult } from "./result.ts";
 import { addScale } from "./scale/scale.ts";
 import { Session } from "./session.ts";
@@ -95,6 +101,7 @@ function benchCommand(commandLine: string): Command {
     const command = program.command(name).description(description);
     for (const flag of flags) command.addOption(flag);
     return command.action(() => {
+      adjustToComparison(command);
       const options = command.opts<Options>();
       return reportResults({ name, commandLine }, options, (onResult) =>
         run(options, onResult, command),
@@ -114,18 +121,18 @@ function benchCommand(commandLine: string): Command {
   )
     .argParser(loadWorkload)
     .default(loadWorkload("ycsb-a"), "ycsb-a");
-  const only = new Option("--only <text>", "run only the rows whose name contains this text");
+  const onlyRows = new Option("--only <text>", "run only the rows whose name contains this text");
 
   program.commandsGroup(mainGroup);
   add(
     "headline",
     "reproduce the README's results in about six minutes",
     [
-      only,
+      onlyRows,
       count("--repeats-max <n>", "runs per table to repeat if the machine was busy", 4, 0),
       ...timedFlags(
         { duration: "5s", rounds: 2, transport: "ws", label: "quorlet" },
-        "clients conns rate embedded memory",
+        "clients conns rate embedded memory start-at",
       ),
     ],
     (options: SuiteOptions, onResult) => runHeadline(withDefaults(options), onResult),
@@ -144,7 +151,7 @@ function benchCommand(commandLine: string): Command {
       count("--steps <n>", "maximum number of rates to try", 15),
       ...timedFlags(
         { duration: "5s", "warmup-time": "5s", p99: "10ms" },
-        "rate rounds loss-max profile",
+        "rate rounds loss-max profile start-at",
       ),
     ],
     (options: CapacityOptions, onResult) => runCapacity(withDefaults(options), onResult),
@@ -161,17 +168,17 @@ function benchCommand(commandLine: string): Command {
 
   program.commandsGroup("Workloads and result files:");
   addWorkloads(program);
-  addResultCommands(program);
+  addResultCommands(program, commandLine);
 
   program.commandsGroup("Specialized measurements:");
   add(
     "suite",
     "run the full benchmark suite",
     [
-      only,
+      onlyRows,
       count("--scale <n>", "multiply the length of each run", 1),
       count("--start-keys <n>", "keys for the restart rows; 0 omits them", 10_000_000, 0),
-      ...allFlags("put"),
+      ...allFlags("put").filter((flag) => flag.name() !== "start-at"),
     ],
     runSuite,
   );
@@ -191,7 +198,7 @@ function benchCommand(commandLine: string): Command {
     "clients total warmup seed key-size val-size key-space members memory data-dir json report out label".split(
       " ",
     );
-  const unsupported = ["duration", "warmup-time", "tls", "auth", "rtt"];
+  const unsupported = ["duration", "warmup-time", "tls", "auth", "rtt", "start-at"];
   add(
     "pipeline",
     "measure replication and storage without client connections",
@@ -209,6 +216,16 @@ function benchCommand(commandLine: string): Command {
     .argument("[args...]")
     .action((args: string[]) => runInProcess({ tool: "quorlet", args: ["check", ...args] }));
   return program;
+}
+
+/** Sets the defaults that depend on the other side of a comparison. */
+function adjustToComparison(command: Command): void {
+  const { peer, against, endpoints = [], label } = command.opts<Partial<BenchOptions>>();
+  const isDefault = (name: string): boolean => command.getOptionValueSource(name) === "default";
+  if (!peer && !against && isDefault("rounds")) command.setOptionValue("rounds", 1);
+  // These servers run each member as a process.
+  if (/^(etcd|zookeeper)/.test(peer ?? "") && endpoints.length === 0 && isDefault("transport"))
+    command.setOptionValue("transport", "ws").setOptionValue("label", label ?? "quorlet");
 }
 
 function allFlags(kind: LoadKind): readonly Option[] {
@@ -276,10 +293,27 @@ function addCompare(program: Command): void {
   program
     .command("compare <first> <second>")
     .description("compare two files written with --json or --out")
-    .action((first: string, second: string) => console.log(compareFiles(first, second).join("\n")));
+    .option("--report <file.html>", "write an HTML report")
+    .action((first: string, second: string, { report }: { report?: string }) => {
+      const results = sidesOfFiles(first, second);
+      if (report !== undefined) checkWritable("--report", report);
+      console.log(summaryTables(results).flatMap(textTable).join("\n"));
+      if (report !== undefined) writeFileSync(report, htmlReport(results));
+    });
 }
 
-function addResultCommands(program: Command): void {
+function addResultCommands(program: Command, commandLine: string): void {
+  const merge = program
+    .command("merge <files...>")
+    .description("combine the results of generators that ran at the same time")
+    .action((files: readonly string[], options: OutputOptions & Thresholds) => {
+      const parts = files.flatMap((file) => readResults(file).map((result) => ({ file, result })));
+      const merged = mergeResults(parts);
+      const invocation = { name: "merge", commandLine, machine: merged.machine };
+      return reportResults(invocation, options, async (onResult) => onResult(merged));
+    });
+  for (const flag of only([...thresholdFlags(), ...outputFlags()], "p99 min-rate json report out"))
+    merge.addOption(flag);
   program
     .command("draw <files...>")
     .description("create an HTML report or a chart from result files")
@@ -290,8 +324,7 @@ function addResultCommands(program: Command): void {
         if (report === undefined && picture === undefined)
           throw new Error("draw requires --report FILE.html or --picture FILE.svg");
         const results = files.flatMap(readResults);
-        if (report !== undefined)
-          writeFileSync(report, htmlReport(results, results[0]?.command ?? ""));
+        if (report !== undefined) writeFileSync(report, htmlReport(results));
         if (picture !== undefined) writeFileSync(picture, ratioPicture(results));
       },
     );

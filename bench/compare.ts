@@ -1,25 +1,34 @@
 // Reads and compares result files.
 import { readFileSync } from "node:fs";
-import { comparisons, sidesOf } from "./pairs.ts";
-import { comparisonTables } from "./report/summaryTables.ts";
-import { textTable } from "./report/table.ts";
+import { basename } from "node:path";
+import { sidesOf } from "./pairs.ts";
 import type { BenchResult } from "./result.ts";
+import { decodeText } from "./workloads/file.ts";
 
-/** The n-th run of a row in one file meets the n-th in the other, whatever the sides are called. */
-export function compareFiles(first: string, second: string): readonly string[] {
-  // A file that holds a comparison contributes its first side.
-  const [a = [], b = []] = [first, second].map(
-    (file) => sidesOf(readResults(file).filter(({ section }) => !section))[0],
-  );
-  const rows = comparisons(a, b);
-  return rows.length === 0
-    ? ["the files have no row in common"]
-    : comparisonTables(rows).flatMap(textTable);
+/**
+ * The results of two files as the two sides of a comparison. A file that holds a comparison
+ * contributes its first side. Sides with the same name are named after their files.
+ */
+export function sidesOfFiles(first: string, second: string): readonly BenchResult[] {
+  const [a = [], b = []] = [first, second].map((file) => sidesOf(readResults(file))[0]);
+  const rowsOf = (side: typeof a) => [...new Set(side.map(({ row }) => row))];
+  if (!rowsOf(a).some((row) => rowsOf(b).includes(row)))
+    throw new Error(
+      `the files have no row in common, because their settings differ\n${first}: ${rowsOf(a).join("; ")}\n${second}: ${rowsOf(b).join("; ")}`,
+    );
+  const candidates = [
+    [a[0]?.name, b[0]?.name],
+    [basename(first), basename(second)],
+    [first, second],
+  ];
+  const [one = "first", two = "second"] = candidates.find(([x, y]) => x !== y) ?? [];
+  return [...a.map((run) => ({ ...run, name: one })), ...b.map((run) => ({ ...run, name: two }))];
 }
 
 /** @throws with file and line if a line is not a result. */
 export function readResults(file: string): readonly BenchResult[] {
-  const lines = readFileSync(file, "utf8").split("\n");
+  const lines = decodeText(readFileSync(file)).split("\n");
+  if (lines.every((line) => line.trim() === "")) throw new Error(`${file} contains no result`);
   return lines.flatMap((line, i) => {
     if (line.trim() === "") return [];
     const result = parsed(line);
@@ -41,5 +50,7 @@ function isResult(value: unknown): value is BenchResult {
   const { name, row, perSec, latencyMs, buckets, warnings }: Partial<BenchResult> = value;
   const named = typeof name === "string" && typeof row === "string";
   const measured = typeof perSec === "number" && typeof latencyMs === "object";
+  const { errors, timeline, options, machine }: Partial<BenchResult> = value;
+  if (!errors || !Array.isArray(timeline?.counts) || !options || !machine) return false;
   return named && measured && Array.isArray(buckets) && Array.isArray(warnings);
 }

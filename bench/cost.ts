@@ -31,15 +31,17 @@ export async function measureCost(
   const report: OnResult = (result) => onResult({ ...result, section: "cost" });
   await using session = new Session(options);
   const targets = await session.targets();
-  for (const { name, startup } of targets)
+  for (const { name, setup, startup } of targets)
     if (startup)
-      report(usageResult({ name, row: "startup", verb: "start", options: settings }, startup));
+      report(
+        usageResult({ name, setup, row: "startup", verb: "start", options: settings }, startup),
+      );
 
   // Idle servers do not compete for the CPU, so they are measured together.
   const idleMs = 2 * duration;
   const progress = showProgress("measuring idle servers");
   const idle = await Promise.all(
-    targets.map(async ({ name, pids }) => {
+    targets.map(async ({ name, setup, pids }) => {
       await delay(idleMs);
       const before = usageOf(pids);
       await delay(idleMs);
@@ -50,7 +52,7 @@ export async function measureCost(
         systemMs: systemMs - before.systemMs,
         rssMiB,
       };
-      return usageResult({ name, row: "idle", verb: "idle", options: settings }, usage);
+      return usageResult({ name, setup, row: "idle", verb: "idle", options: settings }, usage);
     }),
   );
   progress[Symbol.dispose]();

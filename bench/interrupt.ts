@@ -8,6 +8,12 @@ export const exitTasks = new Set<() => Promise<void>>();
 const controller = new AbortController();
 export const interrupted: AbortSignal = controller.signal;
 
+/** Runs `report` if an interrupt or a crash ends the process, after the exit tasks. */
+export function onInterruptedExit(report: () => void): Disposable {
+  process.on("exit", report);
+  return { [Symbol.dispose]: () => void process.off("exit", report) };
+}
+
 export function reportError(error: unknown): void {
   // `await using` wraps an error if the disposal also fails.
   if (isError(error) && "suppressed" in error && "error" in error)

@@ -101,6 +101,10 @@ export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOpti
   readonly targetLeader?: boolean;
   readonly goClient?: string;
   readonly rounds: number;
+  /** Unix time in milliseconds at which the measurement starts. */
+  readonly startAt?: number;
+  /** Whether the run is a fixed number of first requests, which a longer run would not measure. */
+  readonly isColdStart?: boolean;
   /** How many runs of a session may be repeated because the machine was busy. */
   readonly repeatsMax?: number;
   readonly profile?: boolean;
@@ -142,6 +146,9 @@ export function loadFlags(kind: LoadKind): readonly Option[] {
       .choices(["node", "ws", "go"])
       .default("node"),
     new Option("--go-client <path>", "binary for --client go").env("QUORLET_GO_CLIENT"),
+    new Option("--start-at <time>", "start measuring at this ISO 8601 or Unix time")
+      .argParser(futureTime)
+      .conflicts(["peer", "against", "rounds", "profile"]),
     new Option("--profile", "profile the servers with Linux perf").conflicts(["peer", "against"]),
   ]);
 }
@@ -191,7 +198,7 @@ export function comparisonFlags(): readonly Option[] {
     ),
     pidList("--against-pids <list>", "process IDs of that cluster"),
     new Option("--against-label <text>", "name of that cluster").default("the other"),
-    count("--rounds <n>", "alternating runs per cluster", 3),
+    count("--rounds <n>", "runs per cluster; without a comparison, 1 by default", 3),
   ]);
 }
 
@@ -272,6 +279,15 @@ export function pidList(flags: string, text: string): Option {
 
 const toggle = (flags: string, text: string): Option =>
   new Option(flags, text).default(false, "off");
+
+function futureTime(text: string): number {
+  const hasZone = /^\d{4}-\d\d-\d\dT[\d:.]+(Z|[+-]\d\d:?\d\d)$/.test(text);
+  const ms = hasZone ? Date.parse(text) : 1000 * Number(text);
+  if (ms > Date.now() && ms <= Date.now() + durationMsMax) return ms;
+  throw new InvalidArgumentError(
+    `It must be within the next 24 hours, in Unix seconds or with a time zone. It is now ${new Date().toISOString()}.`,
+  );
+}
 
 function integer(text: string, min: number, max: number): number {
   const value = text.trim() === "" ? Number.NaN : Number(text.replaceAll("_", ""));

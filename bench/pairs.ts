@@ -1,5 +1,7 @@
 // Two sides of a comparison, run by run: the ratio of each pair, then the median of the ratios.
+import { verdictOf } from "./failures.ts";
 import type { BenchResult } from "./result.ts";
+import { type Difference, differencesOf } from "./settings.ts";
 
 export interface Spread {
   readonly median: number;
@@ -7,16 +9,25 @@ export interface Spread {
   readonly max: number;
 }
 
+export interface Ratio extends Spread {
+  /** Whether the medians of the sides differ by no more than the runs of one side do. */
+  readonly isNoise: boolean;
+}
+
 export interface RowComparison {
   readonly row: string;
   readonly pairs: number;
+  /** Of the first run of either side that has one. */
+  readonly verdict: ReturnType<typeof verdictOf>;
+  readonly hasWarnings: boolean;
+  readonly differences: readonly Difference[];
   readonly first: RowMedians;
   readonly second: RowMedians;
   /** First in proportion to second; undefined where one side lacks the figure. */
-  readonly perSec: Spread | undefined;
-  readonly p99: Spread | undefined;
-  readonly cpu: Spread | undefined;
-  readonly rss: Spread | undefined;
+  readonly perSec: Ratio | undefined;
+  readonly p99: Ratio | undefined;
+  readonly cpu: Ratio | undefined;
+  readonly rss: Ratio | undefined;
 }
 
 export interface RowMedians {
@@ -75,18 +86,28 @@ function comparison(
   second: readonly BenchResult[],
 ): RowComparison {
   const pairs = Math.min(first.length, second.length);
-  const ratio = (figure: Figure): Spread | undefined => {
+  const ratio = (figure: Figure): Ratio | undefined => {
     const ratios: number[] = [];
     for (let i = 0; i < pairs; i++) {
       const [one, two] = [first[i], second[i]].map((result) => result && figure(result));
       if (one === undefined || two === undefined || two === 0) return undefined;
       ratios.push(one / two);
     }
-    return spreadOf(ratios);
+    const [ours, theirs] = [first, second].map((side) =>
+      spreadOf(side.map((result) => Math.log(figure(result) ?? 0))),
+    );
+    const spread = spreadOf(ratios);
+    if (!spread || !ours || !theirs) return undefined;
+    const noise = Math.max(ours.max - ours.min, theirs.max - theirs.min);
+    const hasRounds = first.length + second.length > 2;
+    return { ...spread, isNoise: hasRounds && Math.abs(ours.median - theirs.median) <= noise };
   };
   return {
     row,
     pairs,
+    verdict: [...first, ...second].map(verdictOf).find(Boolean),
+    hasWarnings: [...first, ...second].some(({ warnings }) => warnings.length > 0),
+    differences: differencesOf(first, second),
     first: mediansOf(first),
     second: mediansOf(second),
     perSec: ratio(figures.perSec),
@@ -96,7 +117,7 @@ function comparison(
   };
 }
 
-function mediansOf(results: readonly BenchResult[]): RowMedians {
+export function mediansOf(results: readonly BenchResult[]): RowMedians {
   const median = (figure: Figure): number | undefined => {
     const known = results.map(figure).filter((value) => value !== undefined);
     return known.length < results.length ? undefined : spreadOf(known)?.median;

@@ -1,11 +1,15 @@
-// The result of one run, which --json prints as one line.
+// The result of one run, which --json prints as one line. Files of earlier releases lack the
+// optional fields.
 
 import { maxOf } from "../src/base/extremes.ts";
-import type { LatencyMs } from "./load/histogram.ts";
+import { failuresOf } from "./failures.ts";
+import type { LatencyMs, StoredLatencies } from "./load/histogram.ts";
+import type { Timeline } from "./load/timeline.ts";
 import { type MachineFacts, machineFacts } from "./measure/machine.ts";
 import type { Shares } from "./measure/profile.ts";
 import type { ServerUsage } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
+import type { Setup } from "./targets/setup.ts";
 
 export interface BenchResult {
   /** The cluster: "quorlet", "etcd 3.5.30", a label. */
@@ -17,6 +21,16 @@ export interface BenchResult {
   readonly section?: "cost" | "capacity";
   readonly step?: CapacityStep;
   readonly command?: string;
+  readonly setup?: Setup;
+  /** When the measurement started, in ISO 8601. */
+  readonly startedAt?: string;
+  /** Why the run ended early. */
+  readonly stopped?: string;
+  /** Whether the command ended before it had completed all its runs. */
+  readonly isPartial?: boolean;
+  /** The number of results that `bench merge` combined. */
+  readonly mergedFrom?: number;
+  readonly histogram?: StoredLatencies;
   readonly operations?: readonly OperationResult[];
   /** From 0. */
   readonly round: number;
@@ -30,8 +44,7 @@ export interface BenchResult {
   readonly latencyMs: LatencyMs;
   /** Lower bound in ms and count; empty where only percentiles are known. */
   readonly buckets: readonly (readonly [number, number])[];
-  /** Completed operations in each interval. */
-  readonly timeline: { readonly everyMs: number; readonly counts: readonly number[] };
+  readonly timeline: Timeline;
   /** Of all servers together; undefined when their processes are unknown. */
   readonly server: ServerFigures | undefined;
   /** Of the servers' CPU time; only with --profile. */
@@ -52,12 +65,13 @@ export interface OperationResult {
   readonly name: string;
   readonly done: number;
   readonly latencyMs: LatencyMs;
+  readonly histogram?: StoredLatencies;
 }
 
 export interface CapacityStep {
   readonly rate: number;
   readonly targetMs: number;
-  readonly outcome: "met" | "too slow" | "errors" | "generator limit";
+  readonly outcome: "met" | "too slow" | "errors" | "generator limit" | "interrupted";
 }
 
 export interface ServerFigures {
@@ -91,6 +105,7 @@ const foreignShareMax = 0.1;
 /** On a virtual disk, steal time rises with the servers' own fsyncs: up to 6% on two cores. */
 const stealShareMax = 0.08;
 export const rateShareMin = 0.95;
+const startLateMsMax = 250;
 
 /** The highest rate of a capacity search that met the target; 0 if none did. */
 export const capacityOf = (steps: readonly BenchResult[]): number =>
@@ -115,7 +130,7 @@ export function rowName(verb: LoadKind, options: BenchOptions): string {
 
 /** The result of a period without requests. CPU time is divided by `done`. */
 export function usageResult(
-  identity: Pick<BenchResult, "name" | "row" | "verb" | "options">,
+  identity: Pick<BenchResult, "name" | "row" | "verb" | "options" | "setup">,
   { ms, userMs, systemMs, rssMiB }: ServerUsage & { readonly ms: number },
   done = 1,
 ): BenchResult {
@@ -155,16 +170,19 @@ export function wasDisturbed({ foreignCores = 0, stealCores = 0, machine }: Benc
 /** The reasons to distrust a run. */
 export function warningsOf(
   result: Omit<BenchResult, "warnings">,
-  requested: { readonly total: number; readonly rate: number },
+  requested: Pick<BenchOptions, "total" | "rate" | "isColdStart" | "startAt">,
 ): readonly string[] {
   const { elapsedSec, machine, foreignCores = 0, stealCores = 0, load, server, done } = result;
-  const { rate } = requested;
+  const { rate, isColdStart, startAt = Infinity } = requested;
+  const lateMs = Date.parse(result.startedAt ?? "") - startAt;
   const { lateP99Ms = 0 } = load;
-  const failed = Object.values(result.errors).reduce((sum, n) => sum + n, 0);
   const serverMs = server === undefined ? Infinity : (server.cpuUs * done) / 1000;
   const rows: readonly (readonly [boolean, string])[] = [
-    [failed > 0, `${failed} operations failed`],
-    [elapsedSec < 1, `the run took ${elapsedSec.toFixed(2)} s: increase --duration or --total`],
+    [lateMs > startLateMsMax, `the run began ${(lateMs / 1000).toFixed(1)} s after --start-at`],
+    [
+      elapsedSec < 1 && !isColdStart,
+      `the run took ${elapsedSec.toFixed(2)} s: increase --duration or --total`,
+    ],
     [rate === 0 && done < 20 * result.clients, "fewer than 20 operations per client"],
     [
       foreignCores > foreignShareMax * machine.cores,
@@ -191,7 +209,7 @@ export function warningsOf(
       `only ${serverMs.toFixed(0)} ms of server CPU, which is measured in steps of 10 ms`,
     ],
   ];
-  return rows.filter(([applies]) => applies).map(([, text]) => text);
+  return [...failuresOf(result), ...rows.filter(([applies]) => applies).map(([, text]) => text)];
 }
 
 const percent = (share: number): string => `${(share * 100).toFixed(0)} %`;

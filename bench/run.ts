@@ -1,9 +1,12 @@
 // One run: fill, warm up, measure. The generators run in a Piscina pool.
+import { setTimeout as delay } from "node:timers/promises";
 import { Piscina } from "piscina";
-import { interrupted } from "./interrupt.ts";
+import { exitTasks, interrupted } from "./interrupt.ts";
 import { runLoad } from "./load/generator.ts";
+import { GrpcConnection } from "./load/grpcConnection.ts";
 import type { LoadResult, LoadTask } from "./load/loadTask.ts";
-import { verificationFailed } from "./load/requests.ts";
+import { range, verificationFailed } from "./load/requests.ts";
+import { closeScope } from "./load/scope.ts";
 import { countersOf } from "./measure/counters.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import { showProgress } from "./report/progress.ts";
@@ -23,9 +26,14 @@ export interface RunPlan {
   readonly pool: LoadPool | undefined;
 }
 
-type Phase = Pick<LoadTask, "verb" | "total" | "durationMs" | "seed" | "ratePerSec" | "access">;
+type Phase = Pick<
+  LoadTask,
+  "verb" | "total" | "durationMs" | "seed" | "ratePerSec" | "access" | "startAtMs"
+>;
 
 const defaultTimeoutMs = 15_000;
+/** After an interrupt, the longest wait for the partial result. */
+const partialResultMsMax = 4_000;
 
 /** The threads hold sockets, so they must not block while they wait for a task. */
 export function loadPool(generators: number): LoadPool {
@@ -47,13 +55,14 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
       ? { total: operations, durationMs: Infinity }
       : { total: Infinity, durationMs: ms };
   const prepare = async (title: string, phase: Phase, fatal: string): Promise<void> => {
-    const reasons = (await runPhase(plan, title, phase)).flatMap(({ errors }) => [
-      ...errors.keys(),
-    ]);
-    const reason = reasons.find((text) => text.startsWith(fatal));
+    const results = await runPhase(plan, title, phase);
+    interrupted.throwIfAborted();
+    const reason =
+      results.find(({ stopped }) => stopped)?.stopped ??
+      results.flatMap(({ errors }) => [...errors.keys()]).find((text) => text.startsWith(fatal));
     if (reason !== undefined) throw new Error(`${target.name}: error while ${title}: ${reason}`);
   };
-  // A read of a missing key is cheaper than a real one.
+  const notes = await checkGivenRange(plan);
   if (!plan.isFilled)
     await prepare(
       "writing keys",
@@ -74,9 +83,23 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
     access,
     seed: sequential ? undefined : seed,
     ratePerSec: rate,
+    startAtMs: options.startAt,
     ...limit(total, duration),
   });
-  return summarize(plan, results, { before, after: await countersOf(target.endpoints, access) });
+  if (results.every(({ latencies }) => latencies.count === 0)) interrupted.throwIfAborted();
+  const hasStopped = results.some(({ stopped }) => stopped !== undefined);
+  const after = hasStopped ? undefined : await countersOf(target.endpoints, access);
+  const result = summarize(plan, results, { before, after });
+  return { ...result, warnings: [...result.warnings, ...notes] };
+}
+
+/** A read of a missing key is cheaper than a real one. */
+async function checkGivenRange({ options, target }: RunPlan): Promise<readonly string[]> {
+  if (options.givenRange === undefined) return [];
+  const { key, end } = options.givenRange;
+  using connection = await GrpcConnection.open(target.endpoints[0] ?? "", await target.access());
+  const request = { key: Buffer.from(key), rangeEnd: Buffer.from(end), countOnly: true };
+  return (await range(connection, request)).count > 0 ? [] : ["the reads found no key"];
 }
 
 async function runPhase(
@@ -116,11 +139,16 @@ async function runPhase(
   using _ = showProgress(`${title} ${rowName(verb, options)} on ${target.name}`, () =>
     progress.reduce((sum, n) => sum + n),
   );
-  const results = await Promise.all(
-    tasks.map((task) => pool?.run(task) ?? runEmbedded(task, target)),
-  );
   interrupted.throwIfAborted();
-  return results;
+  const running = Promise.all(tasks.map((task) => pool?.run(task) ?? runEmbedded(task, target)));
+  const stop = async (): Promise<void> => {
+    closeScope(scope);
+    await Promise.race([running.catch(() => {}), delay(partialResultMsMax)]);
+    // The result reaches the report before the next timer.
+    await delay(0);
+  };
+  exitTasks.add(stop);
+  return await running.finally(() => exitTasks.delete(stop));
 }
 
 async function runEmbedded(task: LoadTask, target: Target): Promise<LoadResult> {

@@ -1,6 +1,7 @@
 // The targets and generator threads of one command. Two targets are measured alternately, so that
 // changes in the machine's speed affect both.
 import { setTimeout as delay } from "node:timers/promises";
+import { verdictOf } from "./failures.ts";
 import { runGoClient } from "./load/goClient.ts";
 import { profiled } from "./measure/profile.ts";
 import { cpuMsOf, usageOf } from "./measure/usage.ts";
@@ -46,18 +47,16 @@ export class Session implements AsyncDisposable {
       const plan = { verb, target, round };
       const warm = { ...options, warmupTime: 0 };
       let result = await this.run({ ...plan, options: isWarm ? warm : options });
-      while (
-        wasDisturbed(result) &&
-        Object.keys(result.errors).length === 0 &&
-        this.#repeatsLeft-- > 0
-      ) {
-        console.error(
-          `${result.name}: ${result.row}: repeating the run, because the machine was busy`,
-        );
-        result = await this.run({ ...plan, options: warm });
-      }
+      while (this.repeats(result)) result = await this.run({ ...plan, options: warm });
       onResult(result);
     }
+  }
+
+  /** Decides whether to repeat a run that other work disturbed. A failure is never discarded. */
+  repeats(result: BenchResult): boolean {
+    if (!wasDisturbed(result) || verdictOf(result) || this.#repeatsLeft-- <= 0) return false;
+    console.error(`${result.name}: ${result.row}: repeating the run, because the machine was busy`);
+    return true;
   }
 
   async run(
@@ -101,12 +100,12 @@ export class Session implements AsyncDisposable {
   }
 }
 
-/** One side runs once. Two sides run `rounds` times, in the order AB, BA, AB. */
+/** Each side runs `rounds` times, in the order AB, BA, AB. */
 export function* alternating<Side>(
   sides: readonly Side[],
   rounds: number,
 ): Generator<[number, Side]> {
-  for (let round = 0; round < (sides.length === 1 ? 1 : rounds); round++)
+  for (let round = 0; round < rounds; round++)
     for (const side of round % 2 === 0 ? sides : sides.toReversed()) yield [round, side];
 }
 

@@ -124,16 +124,22 @@ async function measureColdStart(
     total: 5_000,
     keySpace: 1_000,
     sequential: true,
+    isColdStart: true,
     warmup: 0,
     duration: undefined,
     warmupTime: undefined,
   };
   for (const [round, open] of alternating(session.openers, options.rounds)) {
-    await using target = await open();
-    await delay(idleMs);
-    for (const verb of verbs) {
-      const result = await session.run({ verb, options: cold, target, round, isFilled: true });
-      onResult({ ...result, row: `${result.row}, ${when}` });
+    // Only a new cluster is cold, so a disturbed run is repeated on another one.
+    for (let isRepeated = true; isRepeated; ) {
+      await using target = await open();
+      await delay(idleMs);
+      for (const verb of verbs) {
+        const result = await session.run({ verb, options: cold, target, round, isFilled: true });
+        isRepeated = verb === verbs[0] && session.repeats(result);
+        if (isRepeated) break;
+        onResult({ ...result, row: `${result.row}, ${when}` });
+      }
     }
   }
 }

@@ -1,12 +1,12 @@
 // Combines the generators' measurements into the result of a run.
 
-import { maxOf } from "../src/base/extremes.ts";
-import { timelineMs } from "./load/generator.ts";
-import { coarseBuckets, latencyMs, sumOf } from "./load/histogram.ts";
+import { maxOf, minOf } from "../src/base/extremes.ts";
+import { coarseBuckets, latencyMs, store, sumOf } from "./load/histogram.ts";
 import type { LoadResult } from "./load/loadTask.ts";
+import { TimelineRecorder } from "./load/timeline.ts";
 import type { Counters } from "./measure/counters.ts";
 import { machineFacts } from "./measure/machine.ts";
-import { cpuMsOf, type UsageSample, type UsageWindow } from "./measure/usage.ts";
+import { cpuMsOf, type UsageSample, type UsageWindow, usageOf } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import {
   type BenchResult,
@@ -40,15 +40,22 @@ export function summarize(
   const change = (of: (sample: UsageSample) => number) => of(after) - of(before);
   const wallMs = change(({ atMs }) => atMs);
   const server = target.sharesProcess ? "own" : "server";
-  const isKnown = after[server].rssMiB > 0;
+  // The CPU time of a process that has exited is lost.
+  const isKnown = after[server].rssMiB > 0 && target.pids.every((pid) => usageOf([pid]).rssMiB > 0);
   const ownMs = change(({ own }) => cpuMsOf(own));
   const serverMs = target.sharesProcess
     ? ownMs - loadCpuMs
     : change((sample) => cpuMsOf(sample.server));
   const foreignMs =
     change(({ machine }) => machine.busyMs) - ownMs - (target.sharesProcess ? 0 : serverMs);
+  const timeline = new TimelineRecorder();
+  for (const result of results) timeline.add(result.timeline);
+  const stopped = results.find((result) => result.stopped)?.stopped;
   const result = {
     name: target.name,
+    setup: target.setup,
+    startedAt: new Date(minOf(results.map(({ startedAtMs }) => startedAtMs))).toISOString(),
+    ...(stopped && { stopped }),
     row: rowName(verb, plan.options),
     verb,
     round,
@@ -56,12 +63,13 @@ export function summarize(
     elapsedSec,
     clients: options.clients,
     conns: options.conns,
-    errors: errorsOf(results),
+    errors: sumOfErrors(results.flatMap(({ errors }) => [...errors])),
     perSec: done / elapsedSec,
     latencyMs: latencyMs(latencies),
     operations: operationsOf(results),
+    histogram: store(latencies),
     buckets: coarseBuckets(latencies),
-    timeline: { everyMs: timelineMs, counts: timelineOf(results) },
+    timeline: timeline.end(1000 * elapsedSec),
     server:
       isKnown && done > 0
         ? {
@@ -97,22 +105,21 @@ function operationsOf(results: readonly LoadResult[]): readonly OperationResult[
   const names = new Set(results.flatMap(({ operations }) => [...operations.keys()]));
   return [...names].sort().map((name) => {
     const latencies = sumOf(results.flatMap(({ operations }) => operations.get(name) ?? []));
-    return { name, done: latencies.count, latencyMs: latencyMs(latencies) };
+    return {
+      name,
+      done: latencies.count,
+      latencyMs: latencyMs(latencies),
+      histogram: store(latencies),
+    };
   });
 }
 
-function errorsOf(results: readonly LoadResult[]): Readonly<Record<string, number>> {
+export function sumOfErrors(
+  counts: readonly (readonly [reason: string, count: number])[],
+): Readonly<Record<string, number>> {
   const errors = new Map<string, number>();
-  for (const [reason, count] of results.flatMap((result) => [...result.errors]))
-    errors.set(reason, (errors.get(reason) ?? 0) + count);
+  for (const [reason, count] of counts) errors.set(reason, (errors.get(reason) ?? 0) + count);
   return Object.fromEntries(errors);
-}
-
-function timelineOf(results: readonly LoadResult[]): readonly number[] {
-  const length = maxOf(results.map(({ timeline }) => timeline.length));
-  return Array.from({ length }, (_, i) =>
-    results.reduce((sum, { timeline }) => sum + (timeline[i] ?? 0), 0),
-  );
 }
 
 function counterFigures({ before, after }: CounterWindow, done: number): Partial<ServerFigures> {

@@ -7,10 +7,12 @@ import {
   makeHeavyCall,
 } from "../bench/interference/heavyCall.ts";
 import type { Caller } from "../bench/load/caller.ts";
+import { openConnections } from "../bench/load/connections.ts";
 import { EmbeddedCaller } from "../bench/load/embedded.ts";
 import { runLoad } from "../bench/load/generator.ts";
 import { type Access, addressOf, GrpcConnection } from "../bench/load/grpcConnection.ts";
 import type { LoadResult, LoadTask } from "../bench/load/loadTask.ts";
+import { untilDrained } from "../bench/load/scope.ts";
 import { runApply } from "../bench/path/apply.ts";
 import type { ApplyTask } from "../bench/path/applyPool.ts";
 import type { BenchResult } from "../bench/result.ts";
@@ -21,19 +23,14 @@ import { SocketChannel } from "../src/client/connection/socketChannel.ts";
 
 export async function generateLoad(task: LoadTask): Promise<LoadResult> {
   const count = Math.min(task.conns, task.clients);
-  const endpoints = Array.from(
-    { length: count },
-    (_, i) => task.endpoints[i % task.endpoints.length] ?? "",
-  );
-  const connections = await Promise.all(
-    task.client === "ws"
-      ? endpoints.map(() => openSockets(task.endpoints, task.access))
-      : endpoints.map((endpoint) =>
-          GrpcConnection.open(endpoint, { ...task.access, timeoutMs: task.timeoutMs }),
-        ),
-  );
+  const { endpoints, access, timeoutMs, scope } = task;
+  const connections = await (task.client === "ws"
+    ? Promise.all(Array.from({ length: count }, () => openSockets(endpoints, access)))
+    : openConnections(endpoints, count, { ...access, timeoutMs }));
   try {
-    return await runLoad(task, connections);
+    const result = await runLoad(task, connections);
+    if (result.stopped !== undefined) await untilDrained(scope);
+    return result;
   } finally {
     for (const connection of connections) connection.close();
   }

@@ -1,13 +1,18 @@
 // bench failover: how long a client is without service after a fault.
 import { Argument, type Command } from "commander";
 import { maxOf } from "../../src/base/extremes.ts";
-import { programsOf } from "../harness/programs.ts";
+import { type Program, programsOf } from "../harness/programs.ts";
+import { interrupted, onInterruptedExit } from "../interrupt.ts";
+import { ownVersion } from "../measure/machine.ts";
 import { count, duration, type OutputOptions, only, outputFlags } from "../options.ts";
 import { spreadOf } from "../pairs.ts";
+import type { Answer } from "../report/answers.ts";
 import { htmlPage } from "../report/html.ts";
 import { Output } from "../report/output.ts";
 import { showProgress } from "../report/progress.ts";
-import { digits, htmlTable, integerText, type Table } from "../report/table.ts";
+import { clustersTable } from "../report/summaryTables.ts";
+import { digits, htmlTable, integerText, type Table, wrap } from "../report/table.ts";
+import { type Setup, startedSetup } from "../targets/setup.ts";
 import { type Availability, normalLatencyMsMax } from "./availability.ts";
 import { Experiment, probeEveryMs } from "./experiment.ts";
 import { faults } from "./faults.ts";
@@ -50,6 +55,39 @@ async function run(names: readonly string[], options: Options, commandLine: stri
   const library = selected.some(([, { needs }]) => needs === "disks") ? buildSlowDisk() : undefined;
   const output = new Output({ name: "failover", commandLine }, options);
   const trials: Trial[] = [];
+  const failures: (readonly string[])[] = [];
+  const servers = programs.map(({ name }) => name);
+  const finish = (): void => {
+    const { machine } = output;
+    const lost = trials.filter(({ lostWrites }) => lostWrites > 0);
+    const rows = [
+      ...lost.map((one) => [`${one.name}: ${one.fault}`, `FAILED: ${one.lostWrites} writes lost`]),
+      ...failures,
+    ];
+    const failed = { title: "Failed or incomplete", head: ["run", "failure"], isText: true, rows };
+    const first = rows.length > 0 ? [failed] : [];
+    const tables = [
+      clustersTable(programs.map((program) => [program.name, setupOf(program)])),
+      ...tablesOf(
+        trials,
+        servers,
+        selected.map(([name]) => name),
+      ),
+    ];
+    const html = htmlPage({
+      title: `${servers.join(" compared with ")}: failover`,
+      machine,
+      commands: [commandLine],
+      failures: first,
+      answers: answersOf(trials, servers),
+      body: tables.map(htmlTable),
+    });
+    output.finish({ records: trials, tables: [...first, ...tables], html });
+  };
+  const partialReport = onInterruptedExit(() => {
+    failures.push(["all", "PARTIAL: the command ended before it had completed every trial"]);
+    if (trials.length > 0) finish();
+  });
   for (const [fault, preset] of selected) {
     const settings = { ...preset, windowMs: options.window ?? preset.windowMs };
     const all = programs.map((program) => new Experiment(program, settings));
@@ -60,31 +98,31 @@ async function run(names: readonly string[], options: Options, commandLine: stri
       if (running.length < all.length)
         console.error(`${fault} requires Linux 5.19, a C compiler and a dynamically linked server`);
       for (let i = 0; i < (options.repetitions ?? preset.repetitions); i++) {
-        for (const trial of await runTrial(fault, running)) {
+        const observed = await runTrial(fault, running);
+        // Ctrl-C also ends the servers, which is not the fault that the trial measures.
+        if (interrupted.aborted) return;
+        for (const trial of observed) {
           const record = { ...trial, command: commandLine, machine: output.machine };
           trials.push(record);
-          output.print(record, [
-            `${trial.name}: ${fault}: outage ${seconds([trial], "outageMs")}, recovery ${seconds([trial], "recoveryMs")}, ${trial.lostWrites} writes lost`,
-          ]);
+          output.print(
+            record,
+            wrap(
+              `${trial.name}: ${fault}: outage ${seconds([trial], "outageMs")}, recovery ${seconds([trial], "recoveryMs")}, ${trial.lostWrites} writes lost`,
+            ),
+          );
         }
       }
     } catch (error) {
+      if (interrupted.aborted) return;
       console.error(`FAIL: ${fault}: ${error}`);
+      failures.push([fault, `FAILED: ${error}`]);
       process.exitCode = 1;
     } finally {
       await Promise.all(all.map((one) => one[Symbol.asyncDispose]()));
     }
   }
-  const tables = tablesOf(
-    trials,
-    programs.map(({ name }) => name),
-    selected.map(([name]) => name),
-  );
-  output.finish({
-    records: trials,
-    tables,
-    html: htmlPage(output.machine, commandLine, tables.map(htmlTable)),
-  });
+  partialReport[Symbol.dispose]();
+  finish();
   if (trials.length === 0) throw new Error("FAIL: no fault was measured");
   if (trials.some(({ lostWrites }) => lostWrites > 0))
     throw new Error("FAIL: acknowledged writes were lost");
@@ -106,6 +144,24 @@ async function runTrial(
       lostWrites: await one.repair(),
     })),
   );
+}
+
+function setupOf({ kind, name }: Program): Setup {
+  const version = kind === "etcd" ? name : `Quorlet ${ownVersion()}`;
+  return startedSetup(version, { members: 3 }, "processes");
+}
+
+/** The outage of each server after the first fault. */
+function answersOf(trials: readonly Trial[], servers: readonly string[]): readonly Answer[] {
+  const { fault = "" } = trials[0] ?? {};
+  return servers.flatMap((name) => {
+    const side = trials.filter((one) => one.fault === fault && one.name === name);
+    if (side.length === 0) return [];
+    const [value = "", worst] = seconds(side, "outageMs").split(" / ");
+    const spread = worst ? `\nmedian of ${side.length} trials; worst ${worst}` : "";
+    const detail = `${faults.get(fault)?.description}${spread}`;
+    return [{ label: `Outage of ${name}`, value, detail }];
+  });
 }
 
 function tablesOf(

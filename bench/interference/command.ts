@@ -9,10 +9,11 @@ import { countersOf } from "../measure/counters.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { positionOf } from "../measure/position.ts";
 import { count, type TargetOptions } from "../options.ts";
-import { machineLine } from "../report/table.ts";
+import { machineLine, wrap } from "../report/table.ts";
 import { pause } from "../scale/callers.ts";
 import { existingClusterFlags } from "../targets/connectionFlags.ts";
 import { openTarget } from "../targets/openTarget.ts";
+import { setupText } from "../targets/setup.ts";
 import { startTarget } from "../targets/started.ts";
 import type { Target } from "../targets/target.ts";
 import type { HeavyCall, HeavyResult } from "./heavyCall.ts";
@@ -64,7 +65,7 @@ export function addInterference(program: Command): void {
         .choices(["leader", "follower"])
         .default("leader"),
     )
-    .option("--processes", "run Quorlet's members as separate processes")
+    .option("--processes", "run Quorlet's members as separate processes, as --peer does")
     .option("--peer <etcd[=path]>", "also measure etcd")
     .addOption(new Option("--peer-only", "measure only etcd").implies({ peer: "etcd" }))
     .addHelpText("after", `\nRequests:\n${list.join("\n")}`)
@@ -80,7 +81,7 @@ export function addInterference(program: Command): void {
 async function run(names: readonly string[], options: Options): Promise<void> {
   const { endpoints, peer, peerOnly, members, processes, users: auth = false } = options;
   console.log(machineLine(machineFacts()));
-  const settings = { members, auth, transport: processes ? "ws" : "port" } as const;
+  const settings = { members, auth, transport: processes || peer ? "ws" : "port" } as const;
   const openers =
     endpoints.length > 0
       ? [() => openTarget(options)]
@@ -112,6 +113,7 @@ async function measure(target: Target, names: readonly string[], options: Option
     maxThreads: 1,
   });
   const preparation = new Preparation(putter, others, options, scope);
+  console.log(wrap(setupText(target.setup)).join("\n"));
   console.log(
     `${cluster}, ${endpoints.length} members, ${options.keys} keys, at the ${options.at}`,
   );

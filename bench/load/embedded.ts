@@ -5,7 +5,7 @@ import type { Channel } from "../../src/client/connection/channel.ts";
 import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
 
 export class EmbeddedCaller implements Caller {
-  readonly isGone = false;
+  isGone = false;
   readonly #channel: Channel;
 
   constructor(channel: Channel) {
@@ -30,6 +30,7 @@ export class EmbeddedCaller implements Caller {
   flush(): void {}
 
   close(): void {
+    this.isGone = true;
     this.#channel.close();
   }
 }

@@ -2,8 +2,10 @@
 // In an open loop, operations are due at a fixed rate, and latency counts from the due time.
 import { readFileSync } from "node:fs";
 import { monitorEventLoopDelay, PerformanceObserver } from "node:perf_hooks";
+import { setTimeout as delay } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
 import { failingMsMax, isPersistent } from "../../src/cli/storeQuota.ts";
+import { interruptedReason } from "../failures.ts";
 import { sampleUsage } from "../measure/usage.ts";
 import { WorkloadScenario } from "../workloads/scenario.ts";
 import type { Caller, OnReply } from "./caller.ts";
@@ -16,12 +18,14 @@ import type { Recorder, Scenario, ScenarioParts } from "./scenarios/scenario.ts"
 import { stmScenario } from "./scenarios/stm.ts";
 import { watchScenario } from "./scenarios/watch.ts";
 import { isClosed } from "./scope.ts";
+import { TimelineRecorder } from "./timeline.ts";
 
-export const timelineMs = 100;
 /** Further reasons are counted as "other". */
 const errorKindsMax = 20;
 /** An open loop may exceed its duration by this much to send overdue operations. */
 const overrunMsMax = 2_000;
+/** How often a waiting generator checks for an interrupt. */
+const pollMs = 20;
 
 /** Runs the task. Clients are assigned to the callers round-robin. */
 export function runLoad(task: LoadTask, callers: readonly Caller[]): Promise<LoadResult> {
@@ -51,7 +55,7 @@ class Generator implements Recorder {
   readonly #latencies = newLatencies();
   readonly #sendDelays = newLatencies();
   readonly #operations = new Map<string, Latencies>();
-  readonly #timeline: number[] = [];
+  readonly #timeline = new TimelineRecorder();
   readonly #errors = new Map<string, number>();
   readonly #clients: readonly Client[];
   readonly #idle: Client[] = [];
@@ -59,11 +63,10 @@ class Generator implements Recorder {
   #startedMs = 0;
   #deadlineMs = 0;
   #startedCount = 0;
-  /** A client stops at the end of the run, or when its connection is lost. */
   #activeCount: number;
-  /** When the first of the failures since the last success occurred. */
-  #failingSinceMs: number | undefined;
-  #persistentError: string | undefined;
+  #lastSuccessMs = 0;
+  /** Why the run ended early. Later responses are ignored. */
+  #stopped: string | undefined;
   #onEnd: (() => void) | undefined;
 
   constructor(task: LoadTask, callers: readonly Caller[]) {
@@ -85,31 +88,39 @@ class Generator implements Recorder {
   }
 
   async run(): Promise<LoadResult> {
-    const { ratePerSec, durationMs, pids } = this.#task;
+    const { ratePerSec, durationMs, pids, scope, startAtMs = 0 } = this.#task;
     await this.#scenario.prepare?.(this.#clients.map(({ caller }) => caller));
+    while (Date.now() < startAtMs && !isClosed(scope))
+      await delay(Math.min(pollMs, startAtMs - Date.now()));
     const before = sampleUsage(pids);
     const usage = new UsageMonitor();
     const startedAtMs = Date.now();
     this.#startedMs = performance.now();
+    this.#lastSuccessMs = this.#startedMs;
     this.#deadlineMs = this.#startedMs + durationMs + (ratePerSec > 0 ? overrunMsMax : 0);
-    const timer = ratePerSec > 0 ? setInterval(() => this.#startDue(), 1) : undefined;
+    const timer = setInterval(() => this.#onTimer(), ratePerSec > 0 ? 1 : pollMs);
     await new Promise<void>((resolve) => {
       this.#onEnd = resolve;
       for (const client of this.#clients) this.#next(client, this.#startedMs);
       this.#flush();
     });
-    clearInterval(timer);
-    if (this.#persistentError !== undefined) throw new Error(this.#persistentError);
     const unsent = this.#total - this.#startedCount;
     if (unsent > 0 && unsent < Infinity) this.fail("not sent before the end of the run", unsent);
-    await this.#scenario.finish?.();
+    if (this.#stopped === undefined)
+      await new Promise<void>((resolve, reject) => {
+        this.#onEnd = resolve;
+        Promise.resolve(this.#scenario.finish?.()).then(resolve, reject);
+      });
+    clearInterval(timer);
+    const elapsedMs = performance.now() - this.#startedMs;
     return {
       latencies: this.#latencies,
       operations: this.#operations,
-      timeline: this.#timeline,
+      timeline: this.#timeline.end(elapsedMs),
       startedAtMs,
+      stopped: this.#stopped,
       errors: this.#errors,
-      elapsedMs: performance.now() - this.#startedMs,
+      elapsedMs,
       usage: usage.end(),
       window: { before, after: sampleUsage(pids) },
       sendDelays: this.#sendDelays,
@@ -117,19 +128,22 @@ class Generator implements Recorder {
   }
 
   record(latencyMs: number, nowMs: number): void {
-    recordMs(this.#latencies, latencyMs);
-    const slot = Math.floor((nowMs - this.#startedMs) / timelineMs);
-    this.#timeline[slot] = (this.#timeline[slot] ?? 0) + 1;
+    if (this.#stopped !== undefined) return;
+    this.#timeline.record(nowMs - this.#startedMs, recordMs(this.#latencies, latencyMs));
     this.#task.progress[this.#task.generator] = this.#latencies.count;
   }
 
   recordAs(operation: string, latencyMs: number): void {
+    if (this.#stopped !== undefined) return;
     const latencies = this.#operations.get(operation) ?? newLatencies();
     if (latencies.count === 0) this.#operations.set(operation, latencies);
     recordMs(latencies, latencyMs);
   }
 
   fail(reason: string, count = 1): void {
+    // Ctrl-C also ends the servers that the benchmark started.
+    if (this.#hasStopped()) return;
+    this.#timeline.fail(performance.now() - this.#startedMs, count);
     const kind = this.#errors.has(reason) || this.#errors.size < errorKindsMax ? reason : "other";
     this.#errors.set(kind, (this.#errors.get(kind) ?? 0) + count);
   }
@@ -139,7 +153,7 @@ class Generator implements Recorder {
       const nowMs = performance.now();
       if (reply === undefined) this.#onFailure(reason, nowMs);
       else {
-        this.#failingSinceMs = undefined;
+        this.#lastSuccessMs = nowMs;
         if (!this.#scenario.recordsItself) this.record(nowMs - client.dueMs, nowMs);
       }
       this.#next(client, nowMs);
@@ -150,16 +164,24 @@ class Generator implements Recorder {
 
   #onFailure(reason: string, nowMs: number): void {
     this.fail(reason);
-    this.#failingSinceMs ??= nowMs;
-    if (isPersistent(reason) || nowMs - this.#failingSinceMs > failingMsMax)
-      this.#persistentError ??= reason;
+    if (isPersistent(reason) || nowMs - this.#lastSuccessMs > failingMsMax) this.#stop(reason);
+  }
+
+  /** Ends the run without waiting for responses, which a server that hangs would not send. */
+  #stop(reason: string): void {
+    this.#stopped ??= reason;
+    this.#onEnd?.();
+  }
+
+  #hasStopped(): boolean {
+    if (isClosed(this.#task.scope)) this.#stop(interruptedReason);
+    return this.#stopped !== undefined;
   }
 
   /** Starts the client's next operation, or leaves it idle until one is due. */
   #next(client: Client, nowMs: number): void {
     const dueMs = this.#task.ratePerSec > 0 ? this.#nextDueMs() : nowMs;
-    if (this.#isOver(nowMs) || client.caller.isGone) {
-      if (!this.#isOver(nowMs)) this.fail("a client stopped because its connection was lost");
+    if (this.#isOver(nowMs)) {
       if (--this.#activeCount === 0) this.#onEnd?.();
     } else if (dueMs > nowMs) this.#idle.push(client);
     else {
@@ -172,19 +194,15 @@ class Generator implements Recorder {
   }
 
   #isOver(nowMs: number): boolean {
-    return (
-      this.#persistentError !== undefined ||
-      this.#startedCount >= this.#total ||
-      nowMs >= this.#deadlineMs ||
-      isClosed(this.#task.scope)
-    );
+    return this.#hasStopped() || this.#startedCount >= this.#total || nowMs >= this.#deadlineMs;
   }
 
   #nextDueMs(): number {
     return this.#startedMs + (this.#startedCount * 1000) / this.#task.ratePerSec;
   }
 
-  #startDue(): void {
+  #onTimer(): void {
+    if (this.#hasStopped() || this.#task.ratePerSec === 0) return;
     const nowMs = performance.now();
     while (this.#isOver(nowMs) || this.#nextDueMs() <= nowMs) {
       // First in, first out, so that a low rate also uses every connection.

@@ -24,6 +24,7 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
     throw new Error(
       "the Go and ZooKeeper clients require --total and --warmup instead of durations",
     );
+  if (options.startAt !== undefined) throw new Error("--start-at requires the built-in generator");
   const { scope } = target;
   const limits = { timeout: runMsMax, signal: interrupted };
   const where = [...first, "-endpoints", target.endpoints.join(","), "-json"];
@@ -46,6 +47,7 @@ export async function runGoClient(plan: RunPlan): Promise<BenchResult> {
   };
   const result = {
     name: target.name,
+    setup: target.setup,
     row: rowName(verb, options),
     verb,
     round,

@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 import { unescape as percentDecode } from "node:querystring";
 import { parseEndpoint } from "../../src/cli/endpoints.ts";
 import { quotaReached, spend } from "../../src/cli/storeQuota.ts";
+import type { Credentials } from "../../src/client/connection/channel.ts";
 import { MessageCollector } from "../../src/client/connection/grpcMessages.ts";
 import type { TlsOptions } from "../../src/client/connection/tlsOptions.ts";
 import {
@@ -32,6 +33,8 @@ export interface Access {
   readonly isSecure?: boolean;
   readonly tls?: TlsOptions;
   readonly token?: string | undefined;
+  /** For a new token after a reconnection. */
+  readonly credentials?: Credentials | undefined;
   readonly dialTimeoutMs?: number;
   /** Closes the connection if a request gets no response in this time. Default: no limit. */
   readonly timeoutMs?: number;
@@ -40,6 +43,7 @@ export interface Access {
 }
 
 const grpcPrefixBytes = 5;
+const cancelCode = Buffer.of(0, 0, 0, 8);
 const receiveWindowBytes = 64 << 20;
 const defaultDialTimeoutMs = 10_000;
 
@@ -181,7 +185,7 @@ export class GrpcConnection implements Caller {
         if (!(flags & Flag.ack)) this.#frame(FrameType.ping, Flag.ack, 0, bytes.subarray(from, to));
         break;
       case FrameType.goaway:
-        this.#fail(`the server sent GOAWAY with code ${bytes.readUInt32BE(from + 4)}`);
+        this.#onGoaway(bytes.readUInt32BE(from), bytes.readUInt32BE(from + 4));
         break;
       case FrameType.windowUpdate:
         if (stream) stream.creditBytes += bytes.readUInt32BE(from);
@@ -303,6 +307,19 @@ export class GrpcConnection implements Caller {
     if (!stream.onData) this.#countInFlight(-1);
     if (error !== undefined) stream.onReply(undefined, error);
     else stream.onReply(joined(stream.parts).subarray(grpcPrefixBytes), "");
+  }
+
+  /** In a graceful shutdown, the server still responds to the requests that it has accepted. */
+  #onGoaway(lastStreamId: number, code: number): void {
+    const reason = `the server sent GOAWAY with code ${code}`;
+    this.#closeReason ??= reason;
+    if (code !== 0) this.#fail(reason);
+    // Streams never complete, and would delay the shutdown.
+    for (const stream of this.#streams.values()) {
+      if (stream.id <= lastStreamId && !stream.onData) continue;
+      this.#frame(FrameType.rstStream, 0, stream.id, cancelCode);
+      this.#end(stream, reason);
+    }
   }
 
   #applySettings(payload: Buffer): void {

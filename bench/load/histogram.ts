@@ -18,24 +18,41 @@ export interface LatencyMs {
   readonly stddev: number;
 }
 
+/** The counts of consecutive buckets from `first`, without the empty ones at both ends. */
+export interface Packed {
+  readonly first: number;
+  readonly counts: readonly number[];
+}
+
+/** A histogram in a result file. It has 64 buckets to each doubling, so it is exact within 0.8%. */
+export interface StoredLatencies extends Packed {
+  readonly sumMs: number;
+  readonly maxMs: number;
+}
+
 const bits = 9;
 const perDoubling = 1 << bits;
 const unitsPerMs = 4000;
 const unitsMax = 0xffff_ffff;
 const bucketCount = (32 - bits + 1) * perDoubling;
 
+/** How many buckets form one bucket of a stored histogram, and of a chart. */
+const storedWidth = perDoubling / 64;
+export const coarseWidth = perDoubling / 8;
+
 export function newLatencies(): Latencies {
   return { counts: new Uint32Array(bucketCount), count: 0, sumMs: 0, maxMs: 0 };
 }
 
-/** @param elapsedMs as two readings of performance.now() give it. */
-export function recordMs(latencies: Latencies, elapsedMs: number): void {
+/** @returns the bucket. */
+export function recordMs(latencies: Latencies, elapsedMs: number): number {
   const units = Math.min(unitsMax, Math.max(0, Math.round(elapsedMs * unitsPerMs)));
   const at = bucketOf(units);
   latencies.counts[at] = (latencies.counts[at] ?? 0) + 1;
   latencies.count++;
   latencies.sumMs += elapsedMs;
   if (elapsedMs > latencies.maxMs) latencies.maxMs = elapsedMs;
+  return at;
 }
 
 export function sumOf(parts: readonly Latencies[]): Latencies {
@@ -85,13 +102,42 @@ function quantileMs({ counts, count }: Latencies, share: number): number {
 
 /** Pairs of lower bound in ms and count, eight to a doubling: enough to draw. */
 export function coarseBuckets({ counts }: Latencies): readonly (readonly [number, number])[] {
-  const step = perDoubling / 8;
   const pairs: [number, number][] = [];
-  for (let from = 0; from < counts.length; from += step) {
-    const count = counts.subarray(from, from + step).reduce((sum, n) => sum + n, 0);
+  for (let from = 0; from < counts.length; from += coarseWidth) {
+    const count = counts.subarray(from, from + coarseWidth).reduce((sum, n) => sum + n, 0);
     if (count > 0) pairs.push([lowestOf(from) / unitsPerMs, count]);
   }
   return pairs;
+}
+
+/** @param width how many buckets become one. */
+export function pack(counts: ArrayLike<number>, width: number): Packed {
+  const sums = Array<number>(counts.length / width).fill(0);
+  for (let i = 0; i < counts.length; i++) {
+    const at = Math.floor(i / width);
+    sums[at] = (sums[at] ?? 0) + (counts[i] ?? 0);
+  }
+  const first = Math.max(0, sums.findIndex(Boolean));
+  return { first, counts: sums.slice(first, sums.findLastIndex(Boolean) + 1) };
+}
+
+/** Adds each count to the middle one of the `width` buckets that it stands for. */
+export function addPacked(sums: number[] | Uint32Array, packed: Packed, width = 1): void {
+  for (const [i, count] of packed.counts.entries()) {
+    const at = (packed.first + i) * width + (width >> 1);
+    sums[at] = (sums[at] ?? 0) + count;
+  }
+}
+
+export function store({ counts, sumMs, maxMs }: Latencies): StoredLatencies {
+  return { ...pack(counts, storedWidth), sumMs, maxMs };
+}
+
+export function restore(stored: StoredLatencies, width = storedWidth): Latencies {
+  const { counts } = newLatencies();
+  addPacked(counts, stored, width);
+  const count = stored.counts.reduce((sum, n) => sum + n, 0);
+  return { counts, count, sumMs: stored.sumMs, maxMs: stored.maxMs };
 }
 
 function bucketOf(units: number): number {

@@ -6,7 +6,7 @@ import {
   encodeLeaseIdRequest,
 } from "../../src/protocol/proto/leaseCodec.ts";
 import { Malformed } from "../../src/protocol/proto/reader.ts";
-import type { Caller, OnReply } from "./caller.ts";
+import type { Caller, MessageStream, OnReply } from "./caller.ts";
 import { callOnce, paths, verificationFailed, writer } from "./requests.ts";
 import { reserveLeases, type Scope } from "./scope.ts";
 
@@ -27,32 +27,40 @@ export async function revokeLease(caller: Caller, id: LeaseId): Promise<void> {
   await callOnce(caller, paths.revoke, encodeLeaseIdRequest(writer, { id }));
 }
 
+export async function revokeIfPresent(caller: Caller, id: LeaseId): Promise<void> {
+  await revokeLease(caller, id).catch((error: Error) => {
+    if (!error.message.includes("lease not found")) throw error;
+  });
+}
+
 /** Queues one keep-alive. The previous one must be complete. */
 export type KeepAlive = (onReply: OnReply) => void;
 
 export function openKeepAlive(caller: Caller, id: LeaseId): KeepAlive {
   const request = Buffer.from(encodeLeaseIdRequest(writer, { id }));
   let waiting: OnReply | undefined;
-  let ended: string | undefined;
+  let stream: MessageStream | undefined;
   const respond: OnReply = (reply, reason) => {
     const onReply = waiting;
     waiting = undefined;
     onReply?.(reply, reason);
   };
-  const stream = caller.stream(paths.keepAlive, {
-    onMessage: (message) => {
-      const response = decodeLeaseTtlResponse(message);
-      const isAlive = !(response instanceof Malformed) && response.ttlSec > 0;
-      respond(isAlive ? message : undefined, `${verificationFailed}: a lease expired early`);
-    },
-    onEnd: (reason) => {
-      ended = reason || "the keep-alive stream ended";
-      respond(undefined, ended);
-    },
-  });
+  const open = (): MessageStream =>
+    caller.stream(paths.keepAlive, {
+      onMessage: (message) => {
+        const response = decodeLeaseTtlResponse(message);
+        const isAlive = !(response instanceof Malformed) && response.ttlSec > 0;
+        respond(isAlive ? message : undefined, `${verificationFailed}: a lease expired early`);
+      },
+      onEnd: (reason) => {
+        stream = undefined;
+        respond(undefined, reason || "the keep-alive stream ended");
+      },
+    });
+  stream = open();
   return (onReply) => {
     waiting = onReply;
-    if (ended === undefined) stream.send(request);
-    else setImmediate(respond, undefined, ended);
+    stream ??= open();
+    stream.send(request);
   };
 }

@@ -4,6 +4,7 @@ import type { LoadKind, ScenarioOptions } from "../options.ts";
 import type { Access } from "./grpcConnection.ts";
 import type { Latencies } from "./histogram.ts";
 import type { Scope } from "./scope.ts";
+import type { Timeline } from "./timeline.ts";
 
 export interface LoadTask {
   readonly verb: LoadKind;
@@ -21,6 +22,8 @@ export interface LoadTask {
   /** The run ends at whichever limit it reaches first. One may be infinite. */
   readonly total: number;
   readonly durationMs: number;
+  /** Unix time at which to start; by default, as soon as the generator is ready. */
+  readonly startAtMs?: number | undefined;
   /** Longest wait for a response or a watch event. */
   readonly timeoutMs: number;
   /** Of this generator; 0: closed loop. */
@@ -37,9 +40,10 @@ export interface LoadTask {
 export interface LoadResult {
   readonly latencies: Latencies;
   readonly operations: ReadonlyMap<string, Latencies>;
-  /** Operations completed in each `timelineMs` since the start. */
-  readonly timeline: readonly number[];
+  readonly timeline: Timeline;
   readonly startedAtMs: number;
+  /** Why the run ended early. */
+  readonly stopped: string | undefined;
   /** Failed operations by reason. */
   readonly errors: ReadonlyMap<string, number>;
   readonly elapsedMs: number;

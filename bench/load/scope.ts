@@ -1,5 +1,6 @@
 // The keys and lease IDs that belong to one benchmark. It is plain data that all threads share.
 import { randomBytes } from "node:crypto";
+import { setTimeout as delay } from "node:timers/promises";
 import { LeaseId } from "../../src/base/brand.ts";
 import { newAllowance } from "../../src/cli/storeQuota.ts";
 
@@ -18,6 +19,9 @@ export interface Scope {
 /** Indexes of `Scope.counters`. No request is sent once `closed` is 1. */
 export const ScopeCounter = { leases: 0, inFlight: 1, closed: 2 } as const;
 
+/** A request for a lock may never complete. */
+const drainMsMax = 3_000;
+
 export function newScope(prefix = "", mayCompact = true): Scope {
   const firstLease = (randomBytes(8).readBigUInt64BE() >> 2n) + 1n;
   return {
@@ -32,6 +36,18 @@ export function newScope(prefix = "", mayCompact = true): Scope {
 /** Reserves `count` consecutive lease IDs, and returns the first. */
 export function reserveLeases({ firstLease, counters }: Scope, count = 1): LeaseId {
   return LeaseId(firstLease + BigInt(Atomics.add(counters, ScopeCounter.leases, count)));
+}
+
+/** Stops the load generators of all threads. */
+export function closeScope({ counters }: Scope): void {
+  Atomics.store(counters, ScopeCounter.closed, 1);
+}
+
+/** Waits for the requests in flight, so that no write arrives after the cleanup. */
+export async function untilDrained({ counters }: Scope): Promise<void> {
+  const deadlineMs = performance.now() + drainMsMax;
+  while (Atomics.load(counters, ScopeCounter.inFlight) > 0 && performance.now() < deadlineMs)
+    await delay(10);
 }
 
 export const isClosed = ({ counters }: Scope): boolean =>

@@ -9,6 +9,7 @@ import {
 } from "../../src/protocol/proto/watch.ts";
 import { decodeWatchResponse } from "../../src/protocol/proto/watchCodec.ts";
 import type { Caller } from "./caller.ts";
+import { reconnectPauseMs } from "./reconnectingCaller.ts";
 import { encodeWatch, paths, verificationFailed } from "./requests.ts";
 import type { Recorder } from "./scenarios/scenario.ts";
 
@@ -16,6 +17,12 @@ import type { Recorder } from "./scenarios/scenario.ts";
 interface Write {
   sentMs: number | undefined;
   readonly arrivalsMs: number[];
+}
+
+/** The revisions at which it was first created and of its last event; 0 until then. */
+interface Watcher {
+  createdAt: number;
+  last: number;
 }
 
 /** Each write must change exactly one watched key. */
@@ -26,6 +33,7 @@ export class Watchers {
   readonly #writes = new Map<number, Write>();
   #missing = 0;
   #lastEventMs = 0;
+  #isFinished = false;
   #failure: string | undefined;
 
   /** @param recorder receives the time from sending a write to each of its events. */
@@ -35,27 +43,55 @@ export class Watchers {
   }
 
   /** Opens a stream on each of `callers`, and spreads the watchers over the streams. */
-  open(callers: readonly Caller[], request: Partial<WatchCreateRequest>): Promise<void> {
+  async open(callers: readonly Caller[], request: Partial<WatchCreateRequest>): Promise<void> {
+    const used = callers.slice(0, this.#count);
+    await Promise.all(
+      used.map((caller, i) => {
+        const length = Math.ceil((this.#count - i) / used.length);
+        const watchers = Array.from({ length }, () => ({ createdAt: 0, last: 0 }));
+        return this.#openStream(caller, request, watchers);
+      }),
+    );
+  }
+
+  /** If the stream ends later, its watchers resume on a new one after their last event. */
+  #openStream(
+    caller: Caller,
+    request: Partial<WatchCreateRequest>,
+    watchers: readonly Watcher[],
+  ): Promise<void> {
     return new Promise((resolve, reject) => {
-      let created = 0;
-      const onEnd = (reason: string): void => {
+      const byId = new Map<WatchId, Watcher | undefined>();
+      const fail = (reason: string): void => {
         this.#failure = `watch ended: ${reason}`;
         reject(new Error(this.#failure));
       };
-      const streams = callers.slice(0, this.#count).map((caller) => {
-        const revisions = new Map<WatchId, number>();
-        const onMessage = (message: Uint8Array): void => {
-          const response = decodeWatchResponse(message);
-          if (response instanceof Malformed) onEnd("malformed response");
-          else if (response.canceled) onEnd(response.cancelReason || "compacted");
-          else if (response.created && ++created === this.#count) resolve();
-          else this.#onEvents(response, revisions);
-        };
-        return caller.stream(paths.watch, { onMessage, onEnd });
-      });
-      const create = encodeWatch(request);
-      for (let i = 0; i < this.#count; i++) streams[i % streams.length]?.send(create);
-      for (const caller of callers) caller.flush();
+      const onResponse = (response: WatchResponse): void => {
+        // The server creates the watchers of a stream in order.
+        if (response.created) byId.set(response.watchId, watchers[byId.size]);
+        const watcher = byId.get(response.watchId);
+        if (watcher === undefined) return;
+        watcher.createdAt ||= response.header.revision;
+        this.#onEvents(response, watcher);
+        if (response.created && byId.size === watchers.length) resolve();
+      };
+      const onMessage = (message: Uint8Array): void => {
+        const response = decodeWatchResponse(message);
+        if (response instanceof Malformed) fail("malformed response");
+        else if (response.canceled) fail(response.cancelReason || "compacted");
+        else onResponse(response);
+      };
+      const resume = () => void this.#openStream(caller, request, watchers).catch(() => {});
+      const onEnd = (reason: string): void => {
+        if (caller.isGone || watchers.some(({ createdAt }) => createdAt === 0)) fail(reason);
+        else if (!this.#isFinished) setTimeout(resume, reconnectPauseMs);
+      };
+      const stream = caller.stream(paths.watch, { onMessage, onEnd });
+      for (const { createdAt, last } of watchers) {
+        const startRevision = createdAt && (last || createdAt) + 1;
+        stream.send(encodeWatch({ ...request, startRevision }));
+      }
+      caller.flush();
     });
   }
 
@@ -73,6 +109,7 @@ export class Watchers {
     this.#lastEventMs = performance.now();
     while (this.#missing > 0 && !this.#failure && performance.now() - this.#lastEventMs < timeoutMs)
       await delay(1);
+    this.#isFinished = true;
     if (this.#missing > 0)
       this.#recorder.fail(
         this.#failure ?? `${verificationFailed}: missing watch event`,
@@ -80,9 +117,9 @@ export class Watchers {
       );
   }
 
-  #onEvents({ watchId, events }: WatchResponse, revisions: Map<WatchId, number>): void {
+  #onEvents({ events }: WatchResponse, watcher: Watcher): void {
     const nowMs = performance.now();
-    let last = revisions.get(watchId) ?? 0;
+    let { last } = watcher;
     for (const { kv, type } of events) {
       const revision = kv?.modRevision ?? 0;
       // The keys of an expired lease are deleted in one revision.
@@ -100,7 +137,7 @@ export class Watchers {
       this.#recorder.record(nowMs - sentMs, nowMs);
       if (arrivalsMs.length === this.#count) this.#writes.delete(revision);
     }
-    revisions.set(watchId, last);
+    watcher.last = last;
   }
 
   #writeAt(revision: number): Write {

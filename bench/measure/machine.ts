@@ -1,5 +1,6 @@
 // The machine and the commit that a result was measured on.
 import { execFileSync } from "node:child_process";
+import { createRequire } from "node:module";
 import { cpus, loadavg, release, totalmem } from "node:os";
 
 export interface MachineFacts {
@@ -12,6 +13,9 @@ export interface MachineFacts {
   readonly load: number;
   /** Short hash, with a plus when files differ from it; empty outside of a checkout. */
   readonly commit: string;
+  /** Of the benchmark, and when its command started. Files of earlier releases have neither. */
+  readonly version?: string;
+  readonly date?: string;
 }
 
 export function machineFacts(): MachineFacts {
@@ -24,8 +28,13 @@ export function machineFacts(): MachineFacts {
     node: process.version,
     load: Math.round((loadavg()[0] ?? 0) * 100) / 100,
     commit: commit(),
+    version: ownVersion(),
+    date: new Date().toISOString(),
   };
 }
+
+export const ownVersion = (): string =>
+  createRequire(import.meta.url)("quorlet/package.json").version;
 
 function commit(): string {
   // An installed package would report the commit of the project around it.

@@ -23,9 +23,9 @@ import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 import type { RaftLog } from "../../src/storage/wal/log.ts";
 import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
 import { openRaftLog } from "../../src/storage/wal/raftLog.ts";
-import { timelineMs } from "../load/generator.ts";
 import { type Latencies, newLatencies, recordMs } from "../load/histogram.ts";
 import { KeyPicker, Template, templatePut } from "../load/scenarios/keys.ts";
+import { timelineMs } from "../load/timeline.ts";
 
 export interface PipelineThreadData {
   readonly id: bigint;

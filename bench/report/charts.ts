@@ -1,9 +1,12 @@
-// SVG charts: latency percentiles, throughput over time, latency against throughput, and ratios.
+// SVG charts: latency percentiles, throughput and latency over time, latency against throughput, and ratios.
 
 import { maxOf, minOf } from "../../src/base/extremes.ts";
+import { stallsOf } from "../failures.ts";
+import { coarseWidth, latencyMs, restore } from "../load/histogram.ts";
+import { periodsOf } from "../load/timeline.ts";
 import { comparisons, type Spread, sidesOf } from "../pairs.ts";
 import type { BenchResult } from "../result.ts";
-import { byRate } from "./summaryTables.ts";
+import { byRate, caveatOf } from "./summaryTables.ts";
 import { digits, escapeHtml } from "./table.ts";
 
 type Side = readonly BenchResult[];
@@ -22,12 +25,14 @@ interface Series {
   readonly isDashed?: boolean;
 }
 
-const colours = ["#2563eb", "#d97706", "#059669", "#9333ea"];
+/** Each is legible on a light and on a dark background. */
+const [failureColour, neutralColour] = ["#ef4444", "#8b949e"];
+const colours = ["#3b82f6", "#d97706", "#059669", "#9333ea"];
 const timelinePointsMax = 200;
 
 /** The capacity curves, or else the comparison. Empty if there is neither. */
 export function summaryChart(results: Side): string {
-  const steps = results.filter(({ step }) => step !== undefined);
+  const steps = results.filter(({ step, stopped }) => step !== undefined && !stopped);
   return steps.length > 0 ? capacityChart(sidesOf(steps)) : ratioChart(results);
 }
 
@@ -51,13 +56,47 @@ export function latencyChart(sides: readonly Side[]): string {
 
 export function rateChart(sides: readonly Side[]): string {
   const series = sides.flatMap((runs, side) => runs.map((run) => ({ side, points: ratesOf(run) })));
-  return lineChart({
-    title: "Throughput over time",
-    sides,
-    series,
-    x: linearAxis(series, 0, " s"),
-    y: linearAxis(series, 1, "/s"),
-  });
+  const axis = timeAxis(sides);
+  const title = `Throughput over time${axis.bands.length > 0 ? " (red: errors or no progress)" : ""}`;
+  return lineChart({ title, sides, series, ...axis, y: linearAxis(valuesOf(series, 1), "/s") });
+}
+
+/** Empty for results of earlier releases. */
+export function latencyOverTimeChart(sides: readonly Side[]): string {
+  const series = sides.flatMap((runs, side) =>
+    runs.flatMap(({ timeline: { latency }, latencyMs: { max }, elapsedSec }) => {
+      const { everyMs = 0, histograms = [] } = latency ?? {};
+      const sizes = histograms.map(({ counts }) => counts.length);
+      // The lines have a gap where no operation completed.
+      return periodsOf(1, sizes, Boolean).flatMap(({ fromMs: from, toMs: to }) => {
+        const intervals = histograms.slice(from, to).map((packed, i) => ({
+          atSec: Math.min(elapsedSec, ((from + i + 0.5) * everyMs) / 1000),
+          ...latencyMs(restore({ ...packed, sumMs: 0, maxMs: max }, coarseWidth)),
+        }));
+        return (["p99", "p50"] as const).map((percentile) => ({
+          side,
+          isDashed: percentile === "p50",
+          points: intervals.map((one): Point => [one.atSec, one[percentile]]),
+        }));
+      });
+    }),
+  );
+  if (series.length === 0) return "";
+  const title = "Latency over time (solid: p99, dashed: p50)";
+  return lineChart({ title, sides, series, ...timeAxis(sides), y: latencyAxis(series) });
+}
+
+function timeAxis(sides: readonly Side[]): { x: Axis; bands: readonly Point[] } {
+  const runs = sides.flat();
+  const bands = runs
+    .flatMap((run) => {
+      const { everyMs, errors = [] } = run.timeline;
+      return [...stallsOf(run), ...periodsOf(everyMs, errors, Boolean)];
+    })
+    .map(({ fromMs, toMs }): Point => [fromMs / 1000, toMs / 1000]);
+  // The last responses arrive just after a round duration, and must not add a tick.
+  const ends = runs.map(({ elapsedSec }) => 0.98 * elapsedSec);
+  return { x: linearAxis(ends, " s"), bands };
 }
 
 function capacityChart(sides: readonly Side[]): string {
@@ -68,7 +107,7 @@ function capacityChart(sides: readonly Side[]): string {
       points: byRate(steps).map(({ perSec, latencyMs }): Point => [perSec, latencyMs[percentile]]),
     })),
   );
-  const x = linearAxis(series, 0, "/s");
+  const x = linearAxis(valuesOf(series, 0), "/s");
   const targetMs = sides[0]?.[0]?.step?.targetMs ?? 0;
   series.push({ points: x.ticks.map(([rate]) => [rate, targetMs]) });
   const title = `Latency against throughput (solid: p99, dashed: p50, horizontal line: ${targetMs} ms target)`;
@@ -100,28 +139,36 @@ function ratioChart(results: Side): string {
     1.2,
     ...groups.flatMap(([, rows, of]) => rows.map((row) => row[of]?.max ?? 0)),
   ]);
-  const x = (ratio: number) => Math.round(240 + (ratio / top) * 590);
+  const x = (ratio: number) => Math.round(240 + (ratio / top) * 520);
   let y = 18;
   const parts = [
     title(
-      `${sample.first.name} relative to ${sample.second.name} (dashed line: equal, blue: better, orange: worse)`,
+      `${sample.first.name} relative to ${sample.second.name} (dashed line: equal, blue: better, orange: worse, grey: inconclusive)`,
       y,
     ),
   ];
-  const bar = (label: string, { median, min, max }: Spread, isBetter: boolean) =>
+  const bar = (label: string, { median, min, max }: Spread, isBetter: boolean, caveat: string) =>
     `${text(label, x(0) - 8, y, "end")}
-<rect x="${x(0)}" y="${y - 11}" width="${x(median) - x(0)}" height="14" rx="2" fill="${colours[isBetter ? 0 : 1]}"/>
+<rect x="${x(0)}" y="${y - 11}" width="${x(median) - x(0)}" height="14" rx="2" fill="${caveat ? neutralColour : colours[isBetter ? 0 : 1]}"/>
 <path d="M${x(min)} ${y - 4}H${x(max)}" stroke="var(--ink)"/>
 <path d="M${x(1)} ${y - 15}v22" stroke="var(--ink)" stroke-dasharray="3 2.5"/>
-${text(`${digits(median)}×`, x(Math.max(1, max)) + 6, y)}`;
+${text(`${digits(median)}× ${caveat}`.trim(), x(Math.max(1, max)) + 6, y)}`;
   for (const [heading, rows, of] of groups) {
     if (rows.length === 0) continue;
     y += 30;
     parts.push(title(heading, y));
-    for (const { row, [of]: ratio } of rows) {
+    for (const one of rows) {
+      const { row, [of]: ratio } = one;
       if (ratio === undefined) continue;
       y += 22;
-      parts.push(bar(row, ratio, of === "perSec" ? ratio.median >= 1 : ratio.median <= 1));
+      parts.push(
+        bar(
+          row,
+          ratio,
+          of === "perSec" ? ratio.median >= 1 : ratio.median <= 1,
+          caveatOf(one, of === "rss" ? "cpu" : of),
+        ),
+      );
     }
   }
   return svg(900, y + 16, parts);
@@ -135,6 +182,8 @@ function lineChart(chart: {
   y: Axis;
   width?: number;
   hasMarkers?: boolean;
+  /** Shaded ranges of x. */
+  bands?: readonly Point[];
 }): string {
   const { width = 540 } = chart;
   const [left, right, top, bottom] = [64, width - 30, 52, 0.42 * width];
@@ -142,10 +191,13 @@ function lineChart(chart: {
   const y = (value: number) => Math.round(bottom - chart.y.position(value) * (bottom - top));
   const lines = chart.series.flatMap(({ side, points, isDashed }) => {
     const colour = side === undefined ? "var(--ink)" : colours[side % colours.length];
-    const marked = chart.hasMarkers && side !== undefined ? points : [];
+    const marked = (chart.hasMarkers && side !== undefined) || points.length === 1 ? points : [];
     return [
       `<polyline points="${points.map(([a, b]) => `${x(a)},${y(b)}`).join(" ")}" fill="none" stroke="${colour}" stroke-width="1.5" stroke-dasharray="${isDashed ? "4 3" : "none"}"/>`,
-      ...marked.map(([a, b]) => `<circle cx="${x(a)}" cy="${y(b)}" r="3" fill="${colour}"/>`),
+      ...marked.map(
+        ([a, b]) =>
+          `<circle cx="${x(a)}" cy="${y(b)}" r="${chart.hasMarkers ? 3 : 1.5}" fill="${colour}"/>`,
+      ),
     ];
   });
   return svg(width, Math.round(bottom + 28), [
@@ -153,6 +205,10 @@ function lineChart(chart: {
     ...chart.sides.map(
       ([run], i) =>
         `<circle cx="${left + 5 + i * 200}" cy="33" r="5" fill="${colours[i % colours.length]}"/>${text(run?.name.slice(0, 28) ?? "", left + 15 + i * 200, 37)}`,
+    ),
+    ...(chart.bands ?? []).map(
+      ([from, to]) =>
+        `<rect x="${x(from)}" y="${top}" width="${Math.max(1, x(to) - x(from))}" height="${Math.round(bottom - top)}" fill="${failureColour}" opacity="0.25"/>`,
     ),
     ...chart.y.ticks.map(
       ([value, label]) =>
@@ -168,10 +224,10 @@ function lineChart(chart: {
 const valuesOf = (series: readonly Series[], at: 0 | 1): readonly number[] =>
   series.flatMap(({ points }) => points.map((point) => point[at]));
 
-function linearAxis(series: readonly Series[], at: 0 | 1, unit: string): Axis {
-  const max = maxOf([0.1, ...valuesOf(series, at)]);
-  const magnitude = 10 ** Math.floor(Math.log10(max / 5));
-  const step = magnitude * ([1, 2, 5].find((factor) => 5 * factor * magnitude >= max) ?? 10);
+function linearAxis(numbers: readonly number[], unit: string): Axis {
+  const max = maxOf([0.1, ...numbers]);
+  const magnitude = 10 ** Math.floor(Math.log10(max / 6));
+  const step = magnitude * ([1, 2, 5].find((factor) => 6 * factor * magnitude >= max) ?? 10);
   const count = Math.ceil(max / step);
   const values = Array.from({ length: count + 1 }, (_, i) => Number((i * step).toPrecision(3)));
   const ticks = values.map(
@@ -182,11 +238,12 @@ function linearAxis(series: readonly Series[], at: 0 | 1, unit: string): Axis {
 
 function latencyAxis(series: readonly Series[]): Axis {
   const log = (ms: number) => Math.log10(Math.max(ms, 0.001));
-  const logs = valuesOf(series, 1).map(log);
+  const values = valuesOf(series, 1);
+  const logs = (values.length > 0 ? values : [1]).map(log);
   const low = Math.floor(minOf(logs));
   const decades = Math.max(1, Math.ceil(maxOf(logs)) - low);
-  const values = Array.from({ length: decades + 1 }, (_, i) => Number(`1e${low + i}`));
-  const ticks = values.map((ms) => [ms, ms >= 1000 ? `${ms / 1000} s` : `${ms} ms`] as const);
+  const powers = Array.from({ length: decades + 1 }, (_, i) => Number(`1e${low + i}`));
+  const ticks = powers.map((ms) => [ms, ms >= 1000 ? `${ms / 1000} s` : `${ms} ms`] as const);
   return { position: (ms) => (log(ms) - low) / decades, ticks };
 }
 

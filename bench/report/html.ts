@@ -1,74 +1,135 @@
-// A self-contained HTML report: the environment, the summary, and charts for every row.
+// A self-contained HTML report: failures, the answer, the setup, and then tables and charts.
 import type { MachineFacts } from "../measure/machine.ts";
+import type { BenchOptions } from "../options.ts";
 import { sidesOf } from "../pairs.ts";
 import type { BenchResult } from "../result.ts";
-import { latencyChart, rateChart, summaryChart } from "./charts.ts";
-import { operationsTable, runsTable, summaryTables } from "./summaryTables.ts";
-import { escapeHtml, htmlTable, machineLine } from "./table.ts";
+import { counted } from "../targets/setup.ts";
+import { type Answer, answersOf } from "./answers.ts";
+import { latencyChart, latencyOverTimeChart, rateChart, summaryChart } from "./charts.ts";
+import {
+  failureTables,
+  figureTables,
+  operationsTable,
+  runsTable,
+  setupTables,
+  warningTables,
+} from "./summaryTables.ts";
+import { escapeHtml, htmlTable, machineLine, type Table } from "./table.ts";
 
-export function htmlReport(results: readonly BenchResult[], command: string): string {
-  const runs = results.filter(({ buckets, step }) => buckets.length > 0 && step === undefined);
-  const rows = [...new Set(runs.map(({ row }) => row))];
-  return htmlPage(results[0]?.machine, command, [
-    `<h2>${escapeHtml([...new Set(results.map(({ name }) => name))].join(" compared with "))}</h2>`,
-    summaryChart(results),
-    ...summaryTables(results).map(htmlTable),
-    ...rows.map((row) =>
-      rowSection(
-        row,
-        runs.filter((run) => run.row === row),
-      ),
-    ),
-  ]);
+interface Page {
+  readonly title: string;
+  readonly machine: MachineFacts | undefined;
+  readonly commands: readonly string[];
+  readonly failures: readonly Table[];
+  readonly answers: readonly Answer[];
+  readonly body: readonly string[];
 }
 
-export function htmlPage(
-  machine: MachineFacts | undefined,
-  command: string,
-  body: readonly string[],
-): string {
+export function htmlReport(results: readonly BenchResult[]): string {
+  const unique = (texts: readonly string[]) => [...new Set(texts)];
+  const runs = results.filter(({ buckets, step }) => buckets.length > 0 && step === undefined);
+  const rows = unique(results.map(({ row }) => row));
+  const sides = unique(results.map(({ name }) => name));
+  const names = sides.join(" compared with ");
+  // The answers already contain the ratio of a single row.
+  const hasChart = rows.length > 1 || results.some(({ step }) => step);
+  return htmlPage({
+    title: rows.length === 1 ? `${names}: ${rows[0]}` : names,
+    machine: results[0]?.machine,
+    commands: unique(results.flatMap(({ command }) => command ?? [])),
+    failures: failureTables(results),
+    answers: answersOf(results),
+    body: [
+      ...warningTables(results).map((table) => `<div class="warning">${htmlTable(table)}</div>`),
+      ...setupTables(results).map(htmlTable),
+      hasChart ? `<figure>${summaryChart(results)}</figure>` : "",
+      ...figureTables(results).map(htmlTable),
+      ...unique(runs.map(({ row }) => row)).map((name) =>
+        rowSection(
+          runs.filter(({ row }) => row === name),
+          sides,
+        ),
+      ),
+    ],
+  });
+}
+
+export function htmlPage({ title, machine, commands, failures, answers, body }: Page): string {
+  const answer = ({ label, value, detail }: Answer): string =>
+    `<div><dt>${escapeHtml(label)}</dt><dd><b>${escapeHtml(value)}</b>${escapeHtml(detail)}</dd></div>`;
   return `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
-<title>Quorlet benchmark</title>
+<title>Benchmark of ${escapeHtml(title)}</title>
 <style>${style}</style>
 <main>
-<h1>Quorlet benchmark</h1>
-<p>${machine ? escapeHtml(machineLine(machine)) : ""}</p>
-<p><code>${escapeHtml(command)}</code></p>
+<h1>${escapeHtml(title)}</h1>
+${failures.map((table) => `<div class="failure" role="alert">${htmlTable(table)}</div>`).join("")}
+<dl>${answers.map(answer).join("\n")}</dl>
+<p class="lines">${machine ? escapeHtml(machineLine(machine)) : ""}</p>
+${commands.map((command) => `<p><code>${escapeHtml(command)}</code></p>`).join("\n")}
 ${body.join("\n")}
 </main>
 </html>
 `;
 }
 
-function rowSection(row: string, runs: readonly BenchResult[]): string {
-  const sides = sidesOf(runs);
-  const tables = [
-    runsTable(runs),
-    ...runs.map(operationsTable).filter(({ rows }) => rows.length > 0),
-  ];
-  return `<section><h2>${escapeHtml(row)}</h2>
-<div class="pair">${latencyChart(sides)}${rateChart(sides)}</div>
-<details${runs.length === 1 ? " open" : ""}><summary>Runs and operations</summary>
-${tables.map(htmlTable).join("\n")}</details></section>`;
+/** @param names of the sides, whose order selects the colours. */
+function rowSection(runs: readonly BenchResult[], names: readonly string[]): string {
+  const sides = sidesOf(runs.toSorted((a, b) => names.indexOf(a.name) - names.indexOf(b.name)));
+  // The summary has the medians of a comparison, and every run otherwise.
+  const hasMedians = sides.length > 1 && runs.length > 2;
+  const tables = [...(hasMedians ? [runsTable(runs)] : []), ...runs.map(operationsTable)]
+    .filter(({ rows }) => rows.length > 0)
+    .map(htmlTable);
+  const details = `<details${runs.length === 1 ? " open" : ""}><summary>Details of each run</summary>
+${tables.join("\n")}</details>`;
+  return `<section><h2>${escapeHtml(runs[0]?.row ?? "")}</h2><p>${escapeHtml(loadText(runs))}</p>
+<div class="charts">${rateChart(sides)}${latencyOverTimeChart(sides)}${latencyChart(sides)}</div>
+${tables.length > 0 ? details : ""}</section>`;
+}
+
+function loadText([run]: readonly BenchResult[]): string {
+  if (run === undefined || run.conns === 0) return "";
+  const { rate, givenRange, workload, keySize, valSize, keySpace }: Partial<BenchOptions> =
+    run.options;
+  const usesKeySpace = /put|range|mixed|stm/.test(run.verb) && !givenRange;
+  const keys = `${keySpace} keys of ${keySize} bytes, values of ${valSize} bytes`;
+  return [
+    `${counted(run.clients, "client")} on ${counted(Math.min(run.conns, run.clients), "connection")}`,
+    rate ? `${rate} operations per second` : "no rate limit",
+    workload?.description,
+    usesKeySpace && keySpace && keys,
+  ]
+    .filter(Boolean)
+    .join("; ");
 }
 
 const style = `
-:root { color-scheme: light dark; --ink: #1b1f24; --soft: #6b7280; --line: #d8dce2; --paper: #fff; }
+:root { color-scheme: light dark; --ink: #1b1f24; --soft: #59636e; --line: #d8dce2; --paper: #fff; --card: #f4f6f8; }
 @media (prefers-color-scheme: dark) {
-  :root { --ink: #e6e8eb; --soft: #9aa3af; --line: #343a42; --paper: #14171b; }
+  :root { --ink: #e6e8eb; --soft: #9aa3af; --line: #343a42; --paper: #14171b; --card: #1e2329; }
 }
 body { margin: 0; background: var(--paper); color: var(--ink); font: 14px/1.5 system-ui, sans-serif; }
 main { max-width: 1120px; margin: 0 auto; padding: 24px; }
-h1 { font-size: 24px; } h2 { font-size: 18px; margin-top: 32px; } h3 { margin: 28px 0 0; font-size: 15px; }
-p { margin: 4px 0 8px; color: var(--soft); } code { font-size: 12px; }
-table { border-collapse: collapse; width: 100%; font-variant-numeric: tabular-nums; font-size: 12.5px; }
-th, td { padding: 4px 8px; border-bottom: 1px solid var(--line); text-align: right; vertical-align: bottom; }
-th:first-child, td:first-child { text-align: left; } th { font-weight: 600; }
-.table { overflow-x: auto; } summary { cursor: pointer; } code { overflow-wrap: anywhere; }
-.pair { display: flex; flex-wrap: wrap; gap: 16px; } .pair svg { flex: 1 1 480px; }
+h1 { font-size: 24px; margin-top: 0; overflow-wrap: anywhere; }
+h2 { font-size: 18px; margin: 36px 0 0; } h3 { margin: 28px 0 0; font-size: 15px; }
+p { margin: 4px 0 8px; color: var(--soft); } code { font-size: 12px; overflow-wrap: anywhere; }
+dl { display: grid; grid-template-columns: repeat(auto-fit, minmax(240px, 1fr)); gap: 12px; }
+dl div { padding: 14px 18px; border-radius: 8px; background: var(--card); color: var(--soft); }
+dd { margin: 0; } dd b { display: block; font-size: 30px; color: var(--ink); }
+dd, td, .lines { white-space: pre-line; }
+.failure, .warning { margin: 16px 0; padding: 10px 16px 2px; border-left: 4px solid; border-radius: 4px; }
+.failure { border-color: #ef4444; background: #ef44441f; } .warning { border-color: #d97706; background: #d977061a; }
+.failure h3, .warning h3 { margin: 0; } .failure ~ dl b { color: var(--soft); }
+.failure thead, .warning thead { display: none; } .failure td, .warning td { border: 0; padding: 2px 16px 2px 0; }
+table { border-collapse: collapse; width: 100%; font-variant-numeric: tabular-nums; font-size: 13px; }
+th, td { padding: 4px 8px; border-bottom: 1px solid var(--line); text-align: right; vertical-align: top; }
+th:first-child, td:first-child, .text th, .text td { text-align: left; } th { font-weight: 600; }
+td:first-child { width: 28%; } .table { overflow-x: auto; } summary { cursor: pointer; }
+figure { margin: 28px 0 0; }
+.charts { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(480px, 100%), 1fr)); gap: 16px; }
 svg { max-width: 100%; height: auto; } svg text { fill: var(--soft); font: 11px system-ui, sans-serif; }
 svg .title { fill: var(--ink); font-weight: 600; } svg .axis { stroke: var(--line); stroke-width: 1; }
 `;

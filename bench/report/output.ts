@@ -1,6 +1,16 @@
 // Prints results as they arrive, writes the output files and sets the exit code.
-import { accessSync, constants, mkdirSync, writeFileSync } from "node:fs";
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
+import { errorMessage } from "../../src/base/builtins.ts";
+import { interrupted, onInterruptedExit } from "../interrupt.ts";
 import { type MachineFacts, machineFacts } from "../measure/machine.ts";
 import type { OutputOptions } from "../options.ts";
 import type { BenchResult, OnResult } from "../result.ts";
@@ -9,13 +19,15 @@ import { summaryChart } from "./charts.ts";
 import { htmlReport } from "./html.ts";
 import { standaloneSvg } from "./picture.ts";
 import { briefLines, detailLines } from "./runText.ts";
-import { summaryTables } from "./summaryTables.ts";
+import { setupTables, summaryTables } from "./summaryTables.ts";
 import { machineLine, markdownTable, type Table, textTable } from "./table.ts";
 
 interface Invocation {
   /** Of the command, and of the files that --out writes. */
   readonly name: string;
   readonly commandLine: string;
+  /** Where the results were measured. Default: this machine. */
+  readonly machine?: MachineFacts;
 }
 
 interface Report {
@@ -26,30 +38,32 @@ interface Report {
 }
 
 export class Output {
-  readonly machine: MachineFacts = machineFacts();
+  readonly machine: MachineFacts;
   readonly #invocation: Invocation;
   readonly #options: OutputOptions;
 
   /** Checks the output paths, so that an invalid path does not waste a long run. */
   constructor(invocation: Invocation, options: OutputOptions) {
+    const { name, machine = machineFacts() } = invocation;
+    const { out, report, json } = options;
+    this.machine = machine;
     this.#invocation = invocation;
     this.#options = options;
-    for (const folder of [options.out, options.report && dirname(options.report)]) {
-      if (folder === undefined) continue;
-      mkdirSync(folder, { recursive: true });
-      accessSync(folder, constants.W_OK);
-    }
-    if (!options.json) console.log(machineLine(this.machine));
+    if (report !== undefined) checkWritable("--report", report);
+    if (out !== undefined)
+      for (const type of ["jsonl", "md", "html", "svg"])
+        checkWritable("--out", join(out, `${name}.${type}`));
+    if (!json) console.log(machineLine(machine));
   }
 
   print(record: object, lines: readonly string[]): void {
     console.log(this.#options.json ? JSON.stringify(record) : lines.join("\n"));
   }
 
-  finish({ records, tables, html, chart }: Report, printsTables = true): void {
+  finish({ records, tables, html, chart }: Report, printed = tables): void {
     const { json, report, out } = this.#options;
     const { name, commandLine } = this.#invocation;
-    if (!json && printsTables) console.log(tables.flatMap(textTable).join("\n"));
+    if (!json && printed.length > 0) console.log(printed.flatMap(textTable).join("\n"));
     if (report !== undefined) writeFileSync(report, html);
     if (out === undefined) return;
     const heading = `    ${commandLine.replaceAll("\n", " ")}\n\n${machineLine(this.machine)}\n`;
@@ -65,6 +79,22 @@ export class Output {
   }
 }
 
+/** Creates the directory, and leaves an existing file unchanged. */
+export function checkWritable(flag: string, file: string): void {
+  try {
+    mkdirSync(dirname(file), { recursive: true });
+    if (existsSync(file)) {
+      if (statSync(file).isDirectory()) throw new Error("it is a directory");
+      accessSync(file, constants.W_OK);
+    } else {
+      writeFileSync(file, "");
+      rmSync(file);
+    }
+  } catch (cause) {
+    throw new Error(`${flag}: cannot write "${file}": ${errorMessage(cause)}`, { cause });
+  }
+}
+
 export async function reportResults(
   invocation: Invocation,
   options: OutputOptions & Limits & { readonly only?: string },
@@ -74,24 +104,31 @@ export async function reportResults(
   const output = new Output(invocation, options);
   const results: BenchResult[] = [];
   let isBrief = name === "headline";
+  let isFinished = false;
+  const finish = (isPartial: boolean): void => {
+    if (isFinished || results.length === 0) return;
+    isFinished = true;
+    const records = isPartial ? results.map((result) => ({ ...result, isPartial })) : results;
+    const tables = summaryTables(records);
+    const report = { records, tables, html: htmlReport(records), chart: summaryChart(records) };
+    // The details of a single run are already on the screen.
+    const isShown = !isBrief && results.length === 1 && (!isPartial || results[0]?.stopped);
+    output.finish(report, isShown ? setupTables(records) : tables);
+  };
+  using _ = onInterruptedExit(() => finish(true));
   try {
     await run((measured) => {
       const result = { ...measured, command, machine: output.machine };
       isBrief ||= result.section === "capacity";
       results.push(result);
       output.print(result, isBrief || result.section ? briefLines(result) : detailLines(result));
+      interrupted.throwIfAborted();
+      if (result.stopped) throw new Error(`FAIL: ${result.name}: ${result.row}: ${result.stopped}`);
     });
+    finish(false);
   } finally {
     // Completed runs are kept even if a later one fails.
-    if (results.length > 0) {
-      const report = {
-        records: results,
-        tables: summaryTables(results),
-        html: htmlReport(results, command),
-        chart: summaryChart(results),
-      };
-      output.finish(report, isBrief || results.length > 1);
-    }
+    finish(true);
   }
   if (results.length === 0) throw new Error(`--only must match a row; received "${options.only}"`);
   for (const violation of violations(results, options)) {

@@ -1,13 +1,42 @@
 // The lines that the terminal shows after each run.
+import { maxOf } from "../../src/base/extremes.ts";
+import { failuresOf, verdictOf } from "../failures.ts";
 import type { BenchResult } from "../result.ts";
-import { cpuText, operationsTable } from "./summaryTables.ts";
-import { columns, digits, integerText, wrap } from "./table.ts";
+import { cpuText, errorLines, operationsTable, otherWarnings } from "./summaryTables.ts";
+import { columns, columnsMax, digits, integerText, wrap } from "./table.ts";
 
-const indented = (lines: readonly string[]): readonly string[] =>
-  lines.flatMap((text) => wrap(text, 98)).map((line) => `  ${line}`);
+const timeAxisColumnsMax = 60;
 
-const errorLines = ({ errors }: BenchResult): readonly string[] =>
-  Object.entries(errors).map(([reason, count]) => `failed ${count} times: ${reason}`);
+const indented = (lines: readonly string[], indent = "  "): readonly string[] =>
+  lines.flatMap((text) => wrap(text, columnsMax - indent.length)).map((line) => indent + line);
+
+function failureLines(result: BenchResult): readonly string[] {
+  const verdict = verdictOf(result);
+  if (verdict === undefined) return [];
+  return [
+    ...indented([`${verdict}: ${failuresOf(result).join("; ")}`]),
+    ...indented(errorLines(result), "    "),
+  ];
+}
+
+/** Shows when operations completed and when they failed. */
+function timeAxis({ timeline: { everyMs, counts, errors = [] }, elapsedSec }: BenchResult) {
+  const width = Math.ceil(counts.length / timeAxisColumnsMax);
+  if (everyMs === 0 || counts.length < 10) return [];
+  const length = Math.ceil(counts.length / width);
+  const bars = (values: readonly number[]): string => {
+    const sums = Array.from({ length }, (_, i) =>
+      values.slice(i * width, (i + 1) * width).reduce((sum, n) => sum + n, 0),
+    );
+    const top = maxOf([1, ...sums]);
+    return sums.map((sum) => " ▁▂▃▄▅▆▇█"[Math.ceil((8 * sum) / top)]).join("");
+  };
+  return [
+    `  completed |${bars(counts)}|`,
+    ...(errors.length > 0 ? [`  failed    |${bars(errors)}|`] : []),
+    `            0${`${elapsedSec.toFixed(1)} s`.padStart(length + 1)}`,
+  ];
+}
 
 /** One line, for commands that end with a summary. */
 export function briefLines(result: BenchResult): readonly string[] {
@@ -16,19 +45,22 @@ export function briefLines(result: BenchResult): readonly string[] {
     section === "cost"
       ? `CPU ${cpuText(result)}, ${integerText(server?.rssMiB)} MiB`
       : `${integerText(perSec)} per second, p99 ${digits(latencyMs.p99)} ms`;
-  return [
-    ...wrap(`${name}: ${row}: ${figures}${step ? ` (${step.outcome})` : ""}`),
-    ...indented(errorLines(result)),
-  ];
+  const outcome = step ? ` (${step.outcome})` : "";
+  const failures = failureLines(result);
+  return failures.length === 0
+    ? wrap(`${name}: ${row}: ${figures}${outcome}`)
+    : [...wrap(`${name}: ${row}${outcome}`), ...failures, ...indented([figures])];
 }
 
 export function detailLines(result: BenchResult): readonly string[] {
-  const { name, row, conns, done, elapsedSec, perSec, latencyMs, shares, warnings } = result;
+  const { name, row, conns, done, elapsedSec, perSec, latencyMs, shares } = result;
   const { p50, p90, p99, p999, max } = latencyMs;
   const { head, rows } = operationsTable(result);
   const profile = Object.entries(shares ?? {}).map(([part, percent]) => `${part} ${percent}%`);
   return [
     ...wrap(`${name}: ${row}${conns > 0 ? ` on ${conns} connections` : ""}`),
+    ...failureLines(result),
+    ...(verdictOf(result) ? timeAxis(result) : []),
     ...indented([
       `${integerText(perSec)} per second (${done} in ${digits(elapsedSec)} s)`,
       `latency in ms: p50 ${digits(p50)}, p90 ${digits(p90)}, p99 ${digits(p99)}, p99.9 ${digits(p999)}, max ${digits(max)}`,
@@ -37,7 +69,7 @@ export function detailLines(result: BenchResult): readonly string[] {
       shares ? `server CPU profile: ${profile.join(", ")}` : "",
     ]),
     ...(rows.length > 0 ? ["", ...columns([head, ...rows]), ""] : []),
-    ...indented([...errorLines(result), ...warnings.map((text) => `do not trust: ${text}`)]),
+    ...indented(otherWarnings(result).map((text) => `do not trust: ${text}`)),
   ];
 }
 

@@ -1,6 +1,6 @@
 // The tables that summarize results. The terminal, Markdown and HTML show the same ones.
 
-import { maxOf } from "../../src/base/extremes.ts";
+import { failuresOf, verdictOf } from "../failures.ts";
 import {
   comparisons,
   type RowComparison,
@@ -9,47 +9,151 @@ import {
   sidesOf,
 } from "../pairs.ts";
 import { type BenchResult, capacityOf } from "../result.ts";
+import { differencesOf } from "../settings.ts";
+import type { Setup } from "../targets/setup.ts";
 import { digits, integerText, type Table } from "./table.ts";
 
+/** Failures come first, because they invalidate the figures. */
 export function summaryTables(results: readonly BenchResult[]): readonly Table[] {
-  const section = (name: BenchResult["section"]) => results.filter((one) => one.section === name);
-  const [first = [], second = []] = sidesOf(section(undefined));
-  const tables = [
-    ...(second.length > 0 ? comparisonTables(comparisons(first, second)) : [runsTable(first)]),
-    costTable(section("cost")),
-    ...sidesOf(section("capacity")).map(capacityTable),
-    warningsTable(results.filter(({ step }) => !step || step.outcome === "met")),
+  return [
+    ...failureTables(results),
+    ...setupTables(results),
+    ...figureTables(results),
+    ...warningTables(results),
   ];
-  return tables.filter(({ rows }) => rows.length > 0);
 }
 
-export function comparisonTables(rows: readonly RowComparison[]): readonly Table[] {
-  const { first, second, pairs } = rows[0] ?? {};
-  const table = (
-    title: string,
-    ratio: "perSec" | "p99" | "cpu",
-    cell: (side: RowMedians) => string,
-  ): Table => ({
-    title,
-    head: [
-      "load × clients",
-      first?.name ?? "",
-      second?.name ?? "",
-      ratio === "p99" ? "p99 ratio" : "ratio",
-    ],
-    rows: rows.map((row) => [row.row, cell(row.first), cell(row.second), spreadText(row[ratio])]),
+const withRows = (tables: readonly Table[]) => tables.filter(({ rows }) => rows.length > 0);
+
+/** A capacity search overloads the cluster deliberately, so most failures of its steps are normal. */
+const reportedRuns = (results: readonly BenchResult[]): readonly BenchResult[] =>
+  results.filter(({ step, stopped }) => !step || step.outcome === "met" || stopped);
+
+function runName({ name, row, round, step }: BenchResult, all: readonly BenchResult[]): string {
+  const hasRounds = all.some((one) => one.row === row && one.round > 0);
+  return `${name}: ${row}${step ? ` at ${step.rate}/s` : hasRounds ? `, run ${round + 1}` : ""}`;
+}
+
+export function failureTables(results: readonly BenchResult[]): readonly Table[] {
+  const rows = reportedRuns(results).flatMap((result) => {
+    const verdict = verdictOf(result);
+    const text = [...failuresOf(result), ...errorLines(result)].join("; ");
+    return verdict ? [[runName(result, results), `${verdict}: ${text}`]] : [];
   });
+  for (const name of new Set(results.filter((one) => one.isPartial).map(({ name }) => name)))
+    rows.push([name, "PARTIAL: the command ended before it had completed every run"]);
+  const title = "Failed or incomplete: do not trust the figures of these runs";
+  return withRows([{ title, head: ["run", "failure"], isText: true, rows }]);
+}
+
+export const errorLines = ({ errors }: BenchResult): readonly string[] =>
+  Object.entries(errors).map(([reason, count]) => `${count} × ${reason}`);
+
+/** The cost rows have their own clusters, which the title of their table describes. */
+export function setupTables(results: readonly BenchResult[]): readonly Table[] {
+  const others = results.filter(({ section }) => section !== "cost");
+  const sides = sidesOf(others.length > 0 ? others : results);
+  const unknown = { version: "not recorded", topology: "", settings: "" };
+  const setups = sides.map((side) => {
+    const {
+      name = "",
+      setup = unknown,
+      mergedFrom,
+    } = side.find((one) => one.setup) ?? side[0] ?? {};
+    const load = mergedFrom ? `\nload from ${mergedFrom} generators` : "";
+    return [name, { ...setup, settings: setup.settings + load }] as const;
+  });
+  const [first = [], second = []] = sides;
+  // The rate and the clients of a capacity search are its result.
+  const differences = first[0]?.step
+    ? differencesOf(first, second).filter(({ name }) => !/^--(rate|clients)$/.test(name))
+    : comparisons(first, second).flatMap((row) => row.differences);
+  const unique = new Map(differences.map((one) => [JSON.stringify(one), one]));
+  return withRows([
+    clustersTable(results.some(({ setup }) => setup) ? setups : []),
+    {
+      title: "Warning: the settings differ",
+      head: ["setting", first[0]?.name ?? "", second[0]?.name ?? ""],
+      isText: true,
+      rows: [...unique.values()].map(({ name, first, second }) => [name, first, second]),
+    },
+  ]);
+}
+
+export const clustersTable = (clusters: readonly (readonly [name: string, Setup])[]): Table => ({
+  title: "Clusters",
+  head: ["name", "version", "topology and settings"],
+  isText: true,
+  rows: clusters.map(([name, { version, topology, settings }]) => [
+    name,
+    version,
+    `${topology}\n${settings}`.trim(),
+  ]),
+});
+
+export function figureTables(results: readonly BenchResult[]): readonly Table[] {
+  const section = (name: BenchResult["section"]) => results.filter((one) => one.section === name);
+  const [first = [], second = []] = sidesOf(section(undefined));
+  const compared = comparisons(first, second);
+  const single = section(undefined).filter(({ row }) => !compared.some((one) => one.row === row));
+  return withRows([
+    ...comparisonTables(compared),
+    { ...runsTable(single), ...(second.length > 0 && { title: "Runs without a counterpart" }) },
+    costTable(section("cost")),
+    ...sidesOf(section("capacity")).map(capacityTable),
+  ]);
+}
+
+export function warningTables(results: readonly BenchResult[]): readonly Table[] {
+  const rows = reportedRuns(results).flatMap((result) =>
+    otherWarnings(result).map((text) => [runName(result, results), text]),
+  );
+  const title = "Warnings: do not trust the figures of these runs";
+  return withRows([{ title, head: ["run", "warning"], isText: true, rows }]);
+}
+
+export function otherWarnings(result: BenchResult): readonly string[] {
+  const failures = failuresOf(result);
+  return result.warnings.filter((text) => !failures.includes(text));
+}
+
+type RatioName = "perSec" | "p99" | "cpu";
+
+/** Why a ratio must not be taken at face value; empty if there is no reason. */
+export function caveatOf(row: RowComparison, ratio: RatioName): string {
+  if (row.verdict) return `${row.verdict.toLowerCase()} run`;
+  if (row.differences.length > 0) return "settings differ";
+  if (row[ratio]?.isNoise) return "within noise";
+  return row.hasWarnings ? "see warnings" : "";
+}
+
+function comparisonTables(rows: readonly RowComparison[]): readonly Table[] {
+  const { first, second, pairs } = rows[0] ?? {};
+  const table = (title: string, ratio: RatioName, cell: (side: RowMedians) => string): Table => {
+    const caveats = rows.map((row) => caveatOf(row, ratio));
+    const ratioHeading = ratio === "p99" ? "p99 ratio" : "ratio";
+    return {
+      title,
+      head: ["load × clients", first?.name ?? "", second?.name ?? "", ratioHeading],
+      rows: rows.map((row, i) => [
+        row.row,
+        cell(row.first),
+        cell(row.second),
+        [spreadText(row[ratio]), caveats[i]].filter(Boolean).join("\n"),
+      ]),
+    };
+  };
   const note =
     pairs === 1
-      ? "One run each."
-      : `Medians of ${pairs} alternating runs each, with the range of the ratios in parentheses.`;
+      ? "One run each, so the noise is unknown. Use --rounds for more."
+      : `Medians of ${pairs} runs each, with the range of the ratios in parentheses.`;
+  const throughput = (side: RowMedians) => integerText(side.perSec);
   return [
-    {
-      ...table("Throughput, operations per second", "perSec", ({ perSec }) => integerText(perSec)),
-      note,
-    },
+    { ...table("Throughput, operations per second", "perSec", throughput), note },
     table("Latency, p50 / p99 in ms", "p99", ({ p50, p99 }) => `${digits(p50)} / ${digits(p99)}`),
-    table("Server CPU per operation, µs", "cpu", ({ cpuUs }) => digits(cpuUs)),
+    ...(rows.some(({ cpu }) => cpu)
+      ? [table("Server CPU per operation, µs", "cpu", ({ cpuUs }) => digits(cpuUs))]
+      : []),
   ];
 }
 
@@ -106,51 +210,46 @@ function costTable(results: readonly BenchResult[]): Table {
 export const byRate = (steps: readonly BenchResult[]): readonly BenchResult[] =>
   steps.toSorted((a, b) => (a.step?.rate ?? 0) - (b.step?.rate ?? 0));
 
+/** What ended the search above the capacity. */
+export function capacityLimit(results: readonly BenchResult[]): {
+  readonly isLowerBound: boolean;
+  readonly note?: string;
+} {
+  if (results.some(({ isPartial }) => isPartial))
+    return { isLowerBound: true, note: "The search is incomplete." };
+  const capacity = capacityOf(results);
+  const limit = byRate(results).find((one) => (one.step?.rate ?? 0) > capacity)?.step?.outcome;
+  if (limit === undefined)
+    return { isLowerBound: true, note: "Every rate met the target. Increase --steps." };
+  if (limit !== "generator limit") return { isLowerBound: false };
+  return {
+    isLowerBound: true,
+    note: "The load generator was the limit. Increase --generators or run it on another machine.",
+  };
+}
+
 function capacityTable(results: readonly BenchResult[]): Table {
   const steps = byRate(results);
   const { name, row, step } = steps[0] ?? {};
   const capacity = capacityOf(steps);
-  const limit = steps.find((one) => (one.step?.rate ?? 0) > capacity)?.step?.outcome;
-  const isLowerBound = limit === undefined || limit === "generator limit";
+  const { isLowerBound, note } = capacityLimit(steps);
   const rate =
     capacity === 0
       ? "no rate found"
       : `${isLowerBound ? "at least " : ""}${capacity} operations per second`;
-  const slowest = maxOf([1, ...steps.map(({ latencyMs }) => latencyMs.p99)]);
-  const bar = (ms: number) =>
-    "█".repeat(Math.round((20 * Math.log1p(ms)) / Math.log1p(slowest))).padEnd(20, "░");
   return {
     title: `Capacity of ${name} for ${row} at p99 ≤ ${step?.targetMs} ms: ${rate}`,
-    head: [
-      "offered/s",
-      "achieved/s",
-      "p50 ms",
-      "p99 ms",
-      "p99, log scale",
-      "generator CPU",
-      "target",
-    ],
+    head: ["offered/s", "achieved/s", "p50 ms", "p99 ms", "generator CPU", "target"],
     rows: steps.map(({ step, perSec, latencyMs: { p50, p99 }, load }) => [
       `${step?.rate}`,
       integerText(perSec),
       digits(p50),
       digits(p99),
-      bar(p99),
       `${integerText(100 * load.busy)}%`,
       step?.outcome ?? "",
     ]),
-    ...(limit === undefined && { note: "Every rate met the target. Increase --steps." }),
-    ...(limit === "generator limit" && {
-      note: "The load generator was the limit. Increase --generators or run it on another machine.",
-    }),
+    ...(note && { note }),
   };
-}
-
-function warningsTable(results: readonly BenchResult[]): Table {
-  const rows = results.flatMap(({ name, row, warnings }) =>
-    warnings.map((text) => [`${name}: ${row}`, text]),
-  );
-  return { title: "Warnings", head: ["run", "warning"], isText: true, rows };
 }
 
 function spreadText(spread: Spread | undefined): string {

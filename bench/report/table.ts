@@ -6,13 +6,14 @@ import type { MachineFacts } from "../measure/machine.ts";
 export interface Table {
   readonly title: string;
   readonly head: readonly string[];
+  /** A newline in a cell breaks the line in a terminal and in HTML. */
   readonly rows: readonly (readonly string[])[];
   readonly note?: string;
   /** Aligns all columns left. */
   readonly isText?: boolean;
 }
 
-const columnsMax = 100;
+export const columnsMax = 80;
 
 export function machineLine({
   cpu,
@@ -22,6 +23,8 @@ export function machineLine({
   node,
   load,
   commit,
+  version,
+  date,
 }: MachineFacts): string {
   const parts = [
     `${cores} × ${cpu}`,
@@ -30,24 +33,36 @@ export function machineLine({
     `Node ${node}`,
     `load ${load}`,
   ];
-  return wrap([...parts, ...(commit ? [`commit ${commit}`] : [])].join(", ")).join("\n");
+  const origin = [
+    version && `quorlet bench ${version}`,
+    commit && `commit ${commit}`,
+    date && `${date.slice(0, 16).replace("T", " ")} UTC`,
+  ];
+  return [parts, origin].flatMap((line) => wrap(line.filter(Boolean).join(", "))).join("\n");
 }
 
 export function textTable({ title, head, rows, isText, note = "" }: Table): readonly string[] {
   return ["", ...wrap(title), ...columns([head, ...rows], isText), ...wrap(note)];
 }
 
-/** Aligns cells, and wraps the widest columns until the table fits. */
+/** Aligns cells, and wraps the headings and then the widest columns until the table fits. */
 export function columns(rows: readonly (readonly string[])[], isText = false): readonly string[] {
-  const widths = (rows[0] ?? []).map((_, at) =>
-    maxOf([1, ...rows.map((row) => row[at]?.length ?? 0)]),
+  const widthOf = (cell = ""): number => maxOf(cell.split("\n").map(({ length }) => length));
+  const widths = (rows[0] ?? []).map((_, at) => maxOf([1, ...rows.map((row) => widthOf(row[at]))]));
+  const [head = [], ...body] = rows;
+  const bodyWidths = head.map((heading, at) =>
+    maxOf([...heading.split(" "), ...body.map((row) => row[at] ?? "")].map(widthOf)),
   );
   while (widths.reduce((sum, width) => sum + width + 2, 0) > columnsMax) {
-    const widest = maxOf(widths);
-    widths[widths.indexOf(widest)] = widest - 1;
+    const spare = widths.map((width, at) => width - (bodyWidths[at] ?? 0));
+    const at = maxOf(spare) > 0 ? spare.indexOf(maxOf(spare)) : widths.indexOf(maxOf(widths));
+    widths[at] = (widths[at] ?? 0) - 1;
   }
   return rows.flatMap((row) => {
-    const cells = widths.map((width, at) => ({ width, lines: wrap(row[at] ?? "", width) }));
+    const cells = widths.map((width, at) => ({
+      width,
+      lines: (row[at] ?? "").split("\n").flatMap((line) => wrap(line, width)),
+    }));
     const length = maxOf(cells.map(({ lines }) => lines.length));
     return Array.from({ length }, (_, i) =>
       cells
@@ -61,23 +76,27 @@ export function columns(rows: readonly (readonly string[])[], isText = false): r
   });
 }
 
-/** Breaks text at spaces, and removes control characters, which a server's error may contain. */
+/** Breaks text at spaces and commas, and removes control characters, which a server's error may contain. */
 export function wrap(text: string, width = columnsMax): readonly string[] {
-  const line = new RegExp(`\\S.{0,${width - 1}}(?= |$)|\\S{1,${width}}`, "gu");
+  const line = new RegExp(`\\S.{0,${width - 1}}(?= |$|(?<=,))|\\S{1,${width}}`, "gu");
   return text.replace(/\p{Cc}+/gu, " ").match(line) ?? [];
 }
 
-export function markdownTable({ title, head, rows, note }: Table): string {
-  const plain = (text: string) => text.replace(/[\\|<&*_`[]/g, "\\$&").replace(/\p{Cc}+/gu, " ");
-  const rule = head.map((_, at) => (at === 0 ? "---" : "---:"));
+export function markdownTable({ title, head, rows, note, isText }: Table): string {
+  const plain = (text: string) =>
+    text
+      .replace(/[\\|<&*_`[]/g, "\\$&")
+      .replaceAll("\n", ", ")
+      .replace(/\p{Cc}+/gu, " ");
+  const rule = head.map((_, at) => (at === 0 || isText ? "---" : "---:"));
   const lines = [head, rule, ...rows].map((row) => `| ${row.map(plain).join(" | ")} |`);
   return `### ${plain(title)}\n\n${lines.join("\n")}\n${note ? `\n${plain(note)}\n` : ""}`;
 }
 
-export function htmlTable({ title, head, rows, note = "" }: Table): string {
+export function htmlTable({ title, head, rows, isText, note = "" }: Table): string {
   const line = (tag: string, row: readonly string[]) =>
     `<tr>${row.map((cell) => `<${tag}>${escapeHtml(cell)}</${tag}>`).join("")}</tr>`;
-  return `<h3>${escapeHtml(title)}</h3><div class="table"><table><thead>${line("th", head)}</thead>
+  return `<h3>${escapeHtml(title)}</h3><div class="table${isText ? " text" : ""}"><table><thead>${line("th", head)}</thead>
 <tbody>${rows.map((row) => line("td", row)).join("\n")}</tbody></table></div><p>${escapeHtml(note)}</p>`;
 }
 

@@ -8,8 +8,9 @@ import type { GrpcConnection } from "../load/grpcConnection.ts";
 import { putOf, readOf } from "../load/manyKeys.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { type BenchOptions, clusterFlags, count, only } from "../options.ts";
-import { machineLine } from "../report/table.ts";
+import { machineLine, wrap } from "../report/table.ts";
 import { openTarget } from "../targets/openTarget.ts";
+import { setupText } from "../targets/setup.ts";
 import { connectTo, serverUsage, type Target } from "../targets/target.ts";
 import { pause, putPath, restingMiB } from "./callers.ts";
 import { fillKeys } from "./fill.ts";
@@ -62,6 +63,7 @@ async function run(isKeys: boolean, options: Options): Promise<void> {
   const { base, count: many } = options;
   await using few = await openTarget(options);
   await using large = await openTarget(options);
+  console.log(wrap(setupText(large.setup)).join("\n"));
   const sides: readonly Side[] = [
     {
       label: `${base} keys`,

@@ -6,9 +6,10 @@ import type { Caller } from "../load/caller.ts";
 import { bytesOfPuts } from "../load/manyKeys.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { type BenchOptions, clusterFlags, count, only } from "../options.ts";
-import { machineLine } from "../report/table.ts";
+import { machineLine, wrap } from "../report/table.ts";
 import { existingClusterFlags } from "../targets/connectionFlags.ts";
 import { openTarget } from "../targets/openTarget.ts";
+import { setupText } from "../targets/setup.ts";
 import type { Target } from "../targets/target.ts";
 import { connectTo } from "../targets/target.ts";
 import { emptied } from "./emptied.ts";
@@ -103,6 +104,7 @@ async function run(
 ): Promise<void> {
   console.log(machineLine(machineFacts()));
   await using target = await openTarget(options);
+  console.log(wrap(setupText(target.setup)).join("\n"));
   const bytes = {
     puts: bytesOfPuts(options.count, target.scope.prefix),
     leases: (options.count + options.warmup) * storedBytes(0),

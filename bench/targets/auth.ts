@@ -35,7 +35,7 @@ export async function logIn(
   const { user: name, password } = credentials;
   try {
     const response = await callMethod(connection, `${service}Authenticate`, { name, password });
-    return { ...access, token: response.text("token") };
+    return { ...access, credentials, token: response.text("token") };
   } catch (error) {
     if (`${error}`.includes("authentication is not enabled")) return access;
     throw error;

@@ -1,22 +1,22 @@
 // A cluster that holds the user's data. The benchmark stays within its scope and then removes it.
 import { setTimeout as delay } from "node:timers/promises";
+import { unreachable } from "../../src/base/assert.ts";
 import { LeaseId } from "../../src/base/brand.ts";
 import { errorMessage } from "../../src/base/builtins.ts";
 import { StoreQuota, sizeText } from "../../src/cli/storeQuota.ts";
 import { exitTasks, interrupted } from "../interrupt.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
-import { revokeLease } from "../load/lease.ts";
+import { revokeIfPresent } from "../load/lease.ts";
 import { callMethod, inParallel, keysUnder, paths, range } from "../load/requests.ts";
-import { type Scope, ScopeCounter } from "../load/scope.ts";
+import { closeScope, type Scope, ScopeCounter, untilDrained } from "../load/scope.ts";
 import { metricsPage } from "../measure/counters.ts";
 import type { ConnectionSettings } from "../options.ts";
 import type { PlannedWrites } from "../plannedWrites.ts";
 import { logIn } from "./auth.ts";
+import { existingSetup } from "./setup.ts";
 import type { Target } from "./target.ts";
 
 const requestTimeoutMs = 15_000;
-/** Longest wait for requests in flight. A request for a lock may never complete. */
-const drainMsMax = 3_000;
 /** A single large deletion would block etcd for seconds. */
 const deleteBatchKeys = 10_000;
 
@@ -37,6 +37,8 @@ export async function existingTarget(
     });
   }
   const monitors = await Promise.all(endpoints.map(connect));
+  const [monitor = unreachable("there is an endpoint")] = monitors;
+  const setup = await existingSetup(monitor, endpoints, await logInAt(endpoints[0] ?? ""));
   const quota = new StoreQuota(
     monitors.map((connection, i) => ({
       status: () => callMethod(connection, paths.status),
@@ -61,7 +63,10 @@ export async function existingTarget(
   const cleanUp = async (): Promise<void> => {
     quota[Symbol.dispose]();
     for (const connection of monitors) connection.close();
-    await drain(scope);
+    closeScope(scope);
+    // The requests of external and WebSocket clients are not counted.
+    if (interrupted.aborted) await delay(500);
+    await untilDrained(scope);
     let failure: unknown;
     for (const endpoint of endpoints) {
       try {
@@ -85,20 +90,17 @@ export async function existingTarget(
   console.error(`Using the key prefix ${scope.prefix} on ${endpoints.join()}`);
   return {
     ...cluster,
+    setup,
     admit,
-    access: async () => ({ ...access, scope, token: (await logInAt(endpoints[0] ?? "")).token }),
+    access: async () => {
+      // The first member may be restarting.
+      const { token, credentials } = await endpoints
+        .slice(1)
+        .reduce((login, next) => login.catch(() => logInAt(next)), logInAt(endpoints[0] ?? ""));
+      return { ...access, scope, token, credentials };
+    },
     [Symbol.asyncDispose]: dispose,
   };
-}
-
-/** Stops all threads from sending, so that no write arrives after the deletion. */
-async function drain({ counters }: Scope): Promise<void> {
-  Atomics.store(counters, ScopeCounter.closed, 1);
-  const deadlineMs = performance.now() + drainMsMax;
-  // The requests of external and WebSocket clients are not counted.
-  if (interrupted.aborted) await delay(500);
-  while (Atomics.load(counters, ScopeCounter.inFlight) > 0 && performance.now() < deadlineMs)
-    await delay(10);
 }
 
 /** @returns the number of keys deleted. */
@@ -117,9 +119,7 @@ async function removeScope(connection: GrpcConnection, scope: Scope): Promise<nu
     deleted += (await callMethod(connection, paths.delete, batch)).number("deleted");
   }
   await inParallel(Atomics.load(scope.counters, ScopeCounter.leases), 100, (i) =>
-    revokeLease(connection, LeaseId(scope.firstLease + BigInt(i))).catch((error: Error) => {
-      if (!error.message.includes("lease not found")) throw error;
-    }),
+    revokeIfPresent(connection, LeaseId(scope.firstLease + BigInt(i))),
   );
   return deleted;
 }

@@ -12,6 +12,7 @@ import { positionOf } from "../measure/position.ts";
 import { usageOf } from "../measure/usage.ts";
 import type { ClusterOptions } from "../options.ts";
 import { enableAuth, logIn } from "./auth.ts";
+import { startedSetup, versionAt } from "./setup.ts";
 import type { Target } from "./target.ts";
 
 /** Quorlet has no quota by default. This keeps etcd's from ending a run. */
@@ -39,12 +40,15 @@ export async function startTarget(
   const { name, endpoint, pids } = cluster;
   const startup = { ms: performance.now() - startMs, ...usageOf(pids) };
   const endpoints = await leaderFirst(cluster.endpoints, access);
+  const isEtcd = program.kind === "etcd";
+  const version = (isEtcd ? undefined : await versionAt(endpoint, access)) ?? program.name;
   const credentials = auth ? await enableAuth(endpoint, access) : undefined;
   return {
     name,
     endpoints,
     pids,
     startup,
+    setup: startedSetup(version, options, isEtcd || transport === "ws" ? "processes" : "threads"),
     // Compaction requires the root role.
     scope: { ...scope, mayCompact: scope.mayCompact && !auth },
     access: () => logIn(endpoint, access, credentials),

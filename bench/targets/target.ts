@@ -5,10 +5,12 @@ import { callMethod, paths } from "../load/requests.ts";
 import type { Scope } from "../load/scope.ts";
 import { ownUsage, type ServerUsage, usageOf } from "../measure/usage.ts";
 import type { PlannedWrites } from "../plannedWrites.ts";
+import type { Setup } from "./setup.ts";
 
 export interface Target extends AsyncDisposable {
   readonly name: string;
   readonly endpoints: readonly string[];
+  readonly setup: Setup;
   readonly scope: Scope;
   /** Server processes; empty if unknown. */
   readonly pids: readonly number[];

@@ -5,6 +5,7 @@ import { Child } from "../harness/child.ts";
 import { freePorts } from "../harness/ports.ts";
 import { tempDir } from "../harness/tempDir.ts";
 import { newScope } from "../load/scope.ts";
+import { startedSetup } from "./setup.ts";
 import type { Target } from "./target.ts";
 
 /** As Debian's `libzookeeper-java` installs them. */
@@ -63,6 +64,7 @@ export async function startZooKeeper(members: number, path = "/usr/share/java"):
   }
   return {
     name: "zookeeper",
+    setup: startedSetup("ZooKeeper", { members }, "processes"),
     endpoints: numbers.map((i) => `127.0.0.1:${ports[3 * i]}`),
     pids: servers.map(({ pid }) => pid),
     scope: newScope(),

@@ -43,7 +43,11 @@ function readText(file: string): string {
     throw new Error(
       `${file}: a workload must be at most ${fileBytesMax} bytes; received ${stats.size}`,
     );
-  const bytes = readFileSync(file);
+  return decodeText(readFileSync(file));
+}
+
+/** Windows PowerShell writes UTF-16 with a byte order mark. */
+export function decodeText(bytes: Uint8Array): string {
   const encoding = bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8";
   return new TextDecoder(encoding).decode(bytes);
 }

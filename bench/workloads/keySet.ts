@@ -53,6 +53,8 @@ export class KeySet {
   readonly #value: Buffer;
   /** Of the last acknowledged write to each permanent key. */
   readonly #revisions: number[];
+  /** Later inserts use these keys, because reads select only keys below the first gap. */
+  readonly #failedInserts: number[] = [];
   #nextPermanentKey: number;
   #nextTemporaryKey = firstTemporary;
 
@@ -106,8 +108,12 @@ export class KeySet {
       : scrambledZipfian(uniform, this.#initialCount);
   }
 
-  newPermanent(): number {
-    return this.#nextPermanentKey++;
+  async insert(caller: Caller): Promise<void> {
+    const n = this.#failedInserts.pop() ?? this.#nextPermanentKey++;
+    await this.put(caller, n).catch((error: Error) => {
+      this.#failedInserts.push(n);
+      throw error;
+    });
   }
 
   newTemporary(): number {

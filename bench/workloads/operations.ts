@@ -1,10 +1,19 @@
 // The operation types of a workload. Each verifies its responses and throws if one is incorrect.
+import { setTimeout as delay } from "node:timers/promises";
 import type { LeaseId } from "../../src/base/brand.ts";
 import type { Prng } from "../../src/base/prng.ts";
+import { failingMsMax, isPersistent } from "../../src/cli/storeQuota.ts";
 import { decodeTxnResponse } from "../../src/protocol/proto/decodeResponses.ts";
 import { encodeTxnRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import type { Caller } from "../load/caller.ts";
-import { grantLease, type KeepAlive, openKeepAlive, revokeLease } from "../load/lease.ts";
+import {
+  grantLease,
+  type KeepAlive,
+  openKeepAlive,
+  revokeIfPresent,
+  revokeLease,
+} from "../load/lease.ts";
+import { reconnectPauseMs } from "../load/reconnectingCaller.ts";
 import {
   callMethod,
   callOnce,
@@ -13,6 +22,7 @@ import {
   paths,
   range,
   rangeRequest,
+  verificationFailed,
   verify,
   wellFormed,
   writer,
@@ -29,8 +39,8 @@ const leaseReuse = { msMax: 60_000, keysMax: 1_000 };
 export interface WorkloadClient {
   readonly caller: Caller;
   /** Granted only if the workload has `keep-alive` or `lock`. */
-  readonly session: LeaseId;
-  keepAlive?: KeepAlive;
+  session: LeaseId;
+  keepAlive?: KeepAlive | undefined;
 }
 
 interface Context {
@@ -51,7 +61,7 @@ export const operations: Readonly<Record<OperationType, (context: Context) => Op
   insert:
     ({ set }) =>
     (client) =>
-      set.put(client.caller, set.newPermanent()),
+      set.insert(client.caller),
 
   scan(context) {
     const { set, spec, random } = context;
@@ -126,23 +136,47 @@ export const operations: Readonly<Record<OperationType, (context: Context) => Op
       process.nextTick(() => client.caller.flush());
     }),
 
-  lock({ set }) {
-    return async ({ caller, session }) => {
-      const n = set.pick();
-      // Outside the set's directory, so that lists and watchers do not see the lock keys.
-      const name = `${set.directory.slice(0, -1)}-locks/${n}`;
-      const acquired = await callMethod(caller, paths.lock, { name, lease: session });
-      try {
-        verify(!set.locked.has(n), "two clients hold the same lock");
-        set.locked.add(n);
-        await set.put(caller, n);
-      } finally {
-        set.locked.delete(n);
-        await callMethod(caller, paths.unlock, { key: acquired.bytes("key") });
-      }
-    };
+  lock({ set, scope }) {
+    return (client) =>
+      writeWithLock(client, set).catch(async (error: Error) => {
+        const { message } = error;
+        if (!message.startsWith(verificationFailed) && !isPersistent(message))
+          await replaceSession(client, scope);
+        throw error;
+      });
   },
 };
+
+async function writeWithLock({ caller, session }: WorkloadClient, set: KeySet): Promise<void> {
+  const n = set.pick();
+  // Outside the set's directory, so that lists and watchers do not see the lock keys.
+  const name = `${set.directory.slice(0, -1)}-locks/${n}`;
+  const acquired = await callMethod(caller, paths.lock, { name, lease: session });
+  try {
+    verify(!set.locked.has(n), "two clients hold the same lock");
+    set.locked.add(n);
+    await set.put(caller, n);
+  } finally {
+    set.locked.delete(n);
+    await callMethod(caller, paths.unlock, { key: acquired.bytes("key") });
+  }
+}
+
+/** After a failed request, the session may still hold a lock, which would block other clients. */
+async function replaceSession(client: WorkloadClient, scope: Scope): Promise<void> {
+  const { caller } = client;
+  const deadlineMs = performance.now() + failingMsMax;
+  while (!caller.isGone && performance.now() < deadlineMs) {
+    try {
+      await revokeIfPresent(caller, client.session);
+      client.session = await grantLease(caller, scope);
+      client.keepAlive = undefined;
+      return;
+    } catch {
+      await delay(reconnectPauseMs);
+    }
+  }
+}
 
 /** Reads up to `length` consecutive keys from key `n`. */
 async function read(
@@ -199,6 +233,9 @@ function sharedLeases(scope: Scope, ttlMs: number): (caller: Caller) => Promise<
     if (!current || nowMs > current.untilMs || ++current.keys > leaseReuse.keysMax) {
       const lease = grantLease(caller, scope, Math.ceil((ttlMs + reuseMs) / 1000));
       current = { lease, untilMs: nowMs + reuseMs, keys: 1 };
+      lease.catch(() => {
+        if (current?.lease === lease) current = undefined;
+      });
     }
     return current.lease;
   };

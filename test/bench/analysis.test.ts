@@ -3,6 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { outcomeOf, searchRate } from "../../bench/capacity.ts";
 import { availabilityOf } from "../../bench/failover/availability.ts";
+import { failuresOf } from "../../bench/failures.ts";
+import { newLatencies, recordMs, store } from "../../bench/load/histogram.ts";
+import { TimelineRecorder } from "../../bench/load/timeline.ts";
+import { mergeResults } from "../../bench/merge.ts";
+import { detailLines } from "../../bench/report/runText.ts";
 import { summaryTables } from "../../bench/report/summaryTables.ts";
 import { markdownTable, textTable } from "../../bench/report/table.ts";
 import { targetsOf } from "../../bench/targets/openTarget.ts";
@@ -112,13 +117,68 @@ test("availability distinguishes an outage, slow service, a hang and prompt erro
   );
 });
 
-test("tables fit 100 columns, and labels are not Markdown", () => {
+test("a run that hangs is reported with the time at which progress stopped, before its figures", () => {
+  const hung = { elapsedSec: 16, startedAt: "2026-01-01T10:00:00Z", errors: { timeout: 100 } };
+  assert.match(
+    detailLines(resultOf(hung)).slice(1).join(" ").replace(/ +/g, " "),
+    /^ FAILED: 100 operations failed; progress stopped at 2.0 s \(10:00:02 UTC\) and did not resume .* per second/,
+  );
+  const timeline = { everyMs: 1_000, counts: [1, 0, 0, 1] };
+  assert.deepEqual(failuresOf(resultOf({ elapsedSec: 4, timeline })), [
+    "progress stopped at 1.0 s and resumed at 3.0 s",
+  ]);
+  assert.deepEqual(failuresOf(resultOf({ elapsedSec: 4, timeline, options: { rate: 1 } })), []);
+});
+
+test("merged percentiles come from the histograms, and the timelines are aligned", () => {
+  const part = (count: number, ms: number, second: string, changes = {}) => {
+    const [latencies, timeline] = [newLatencies(), new TimelineRecorder()];
+    for (let i = 0; i < count; i++) timeline.record((20_000 * i) / count, recordMs(latencies, ms));
+    const result = resultOf({
+      startedAt: `2026-01-01T10:00:${second}Z`,
+      elapsedSec: 20,
+      histogram: store(latencies),
+      timeline: timeline.end(19_999),
+      setup: { version: "", topology: "", settings: "", clusterId: "1" },
+      ...changes,
+    });
+    return { file: second, result };
+  };
+  const fast = part(9_800, 1, "00");
+  const { row, done, perSec, latencyMs, timeline, warnings } = mergeResults([
+    fast,
+    part(200, 50, "05"),
+  ]);
+  assert.deepEqual([row, done, perSec], ["put × 2", 10_000, 400]);
+  assert.ok(Math.abs(latencyMs.p90 - 1) < 0.01 && Math.abs(latencyMs.p99 - 50) < 0.5);
+  assert.deepEqual(
+    [0, 50, 249].map((at) => timeline.counts[at]),
+    [49, 50, 1],
+  );
+  const drawn = timeline.latency?.histograms.flatMap(({ counts }) => counts);
+  assert.equal(
+    drawn?.reduce((sum, n) => sum + n),
+    10_000,
+  );
+  assert.deepEqual(warnings, ["the generators ran together for only 60% of the time"]);
+  for (const [other, message] of [
+    [fast, /occurs twice/],
+    [part(9, 1, "30"), /must overlap/],
+    [part(9, 1, "00", { row: "range × 1" }), /the load must be/],
+    [part(9, 1, "00", { setup: undefined }), /same existing cluster/],
+    [part(9, 1, "00", { histogram: undefined }), /can be merged/],
+  ] as const)
+    assert.throws(() => mergeResults([fast, other]), message);
+});
+
+test("tables fit 80 columns, and labels are not Markdown", () => {
   const tables = summaryTables([
     resultOf({ name: "host:2379,".repeat(12) }),
-    resultOf({ name: "a|<b>" }),
+    resultOf({ name: "a|<b>", errors: { ["x".repeat(200)]: 1 } }),
+    resultOf({ section: "capacity", step: { rate: 1e6, targetMs: 1, outcome: "generator limit" } }),
   ]);
   assert.deepEqual(
-    tables.flatMap(textTable).filter((line) => line.length > 100),
+    tables.flatMap(textTable).filter((line) => line.length > 80),
     [],
   );
   assert.match(tables.map(markdownTable).join(), /a\\\|\\<b>/);

@@ -79,6 +79,8 @@ test("each command measures an existing cluster and leaves its keys, leases and 
     { args: ["put", "--val-size", "200000", "--generators", "2"], done: 40 },
     { args: ["put", "--rate", "400", "--sequential"], done: 40 },
     { args: ["range"], done: 40 },
+    { args: ["--target-leader", "put", "--sequential-keys", "--key-space-size=3"], done: 40 },
+    { args: ["--conns", "1", "range", "steady", "--consistency=s"], done: 40 },
     { args: ["range", "--serializable", "--prefix", "--limit", "5"], done: 40 },
     { args: ["txn-put", "--compare", "--txn-ops", "3"], done: 40 },
     { args: ["txn-mixed", "--reads", "2"], done: 40 },

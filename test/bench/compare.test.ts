@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { compareFiles } from "../../bench/compare.ts";
+import { readResults, sidesOfFiles } from "../../bench/compare.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import {
   coarseBuckets,
@@ -16,9 +16,64 @@ import { figure } from "../../bench/measure/counters.ts";
 import { comparisons, losses, sidesOf } from "../../bench/pairs.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { ratioPicture } from "../../bench/report/picture.ts";
-import { warningsOf } from "../../bench/result.ts";
+import { summaryTables } from "../../bench/report/summaryTables.ts";
+import { textTable } from "../../bench/report/table.ts";
+import { type BenchResult, warningsOf } from "../../bench/result.ts";
 import { perfLines } from "../../src/cli/perfVerdict.ts";
+import { projectRoot } from "../support/paths.ts";
 import { resultOf } from "./support.ts";
+
+const compareFiles = (first: string, second: string): readonly string[] =>
+  summaryTables(sidesOfFiles(first, second)).flatMap(textTable);
+
+function compare(...sides: (readonly Partial<BenchResult>[])[]): string {
+  const folder = tempDir();
+  const [first = "", second = ""] = sides.map((runs, i) => {
+    const file = join(folder, `${i}.jsonl`);
+    writeFileSync(file, runs.map((run) => JSON.stringify(resultOf(run))).join("\n"));
+    return file;
+  });
+  return compareFiles(first, second).join("\n");
+}
+
+test("a comparison of files begins with failures, keeps warnings and names both sides", () => {
+  const text = compare([{ warnings: ["it was busy"] }], [{ errors: { gone: 7 } }]);
+  assert.match(text, /^\nFailed.*\n.*\n +1.jsonl: put × 1 +FAILED: 7 operations failed; 7 × gone/);
+  assert.match(text, /load × clients +0.jsonl +1.jsonl +ratio\n.*1.00×\n +failed run/);
+  assert.match(text, /0.jsonl: put × 1 +it was busy/);
+});
+
+test("a comparison lists the settings that differ", () => {
+  const text = compare(
+    [{ options: { members: 3, conns: 1 } }],
+    [{ options: { members: 5, conns: 2 } }],
+  );
+  assert.match(text, /--members +3 +5\n +--conns +1 +2\n/);
+  assert.match(text, /1.00×\n +settings differ/);
+  assert.throws(() => compare([{}], [{ row: "put × 2" }]), /no row in common/);
+});
+
+test("a difference that the rounds of one side also show is within the noise", () => {
+  const rounds = (...rates: number[]) => rates.map((perSec) => ({ perSec }));
+  const throughput = (text: string) => text.slice(0, text.indexOf("Latency"));
+  assert.match(throughput(compare(rounds(90, 105, 120), rounds(95, 100, 99))), /within noise/);
+  assert.doesNotMatch(throughput(compare(rounds(190, 205), rounds(95, 100))), /within noise/);
+  assert.match(compare(rounds(105), rounds(100)), /the noise is unknown/);
+});
+
+test("the published results can be compared and drawn", () => {
+  const file = join(projectRoot, "bench/results/headline.jsonl");
+  assert.match(compareFiles(file, file).join("\n"), /put × 100 +(\d+) +\1 +1.00×/);
+  assert.doesNotMatch(htmlReport(readResults(file)), /NaN|Infinity|undefined/);
+});
+
+test("the first requests of a cold cluster have every warning except that the run was short", () => {
+  const cold = { total: 5_000, rate: 0, isColdStart: true };
+  assert.deepEqual(warningsOf(resultOf({ elapsedSec: 0.5 }), cold), []);
+  assert.deepEqual(warningsOf(resultOf({ elapsedSec: 0.5, foreignCores: 1 }), cold), [
+    "1.00 cores were busy elsewhere",
+  ]);
+});
 
 test("a ratio is the median of the pairs' ratios, and unknown where a figure is missing", () => {
   const first = [30, 1000, 20].map((perSec) => resultOf({ name: "a", perSec }));
@@ -26,7 +81,7 @@ test("a ratio is the median of the pairs' ratios, and unknown where a figure is 
     resultOf({ name: "b", perSec, ...(i === 1 && { server: undefined }) }),
   );
   const [row] = comparisons(first, second);
-  assert.deepEqual(row?.perSec, { median: 3, min: 1, max: 200 });
+  assert.deepEqual(row?.perSec, { median: 3, min: 1, max: 200, isNoise: true });
   assert.equal(row?.cpu, undefined, "one run does not know its servers");
   assert.equal(row?.first.perSec, 30);
   assert.deepEqual(
@@ -128,10 +183,10 @@ test("a metric is summed over its labels, excluding metrics that only share its 
 });
 
 test("the HTML report contains every row, is self-contained and escapes text", () => {
-  const results = [resultOf({ name: "<b>" }), resultOf({ name: "etcd" })];
-  const page = htmlReport(results, "bench put --label <b>");
-  assert.equal(page.match(/<svg /g)?.length, 3);
-  assert.doesNotMatch(page, /<b>|NaN|Infinity|undefined/);
+  const results = [resultOf({ name: "<i>", command: "--label <i>" }), resultOf({ name: "etcd" })];
+  const page = htmlReport(results);
+  assert.equal(page.match(/<svg /g)?.length, 2);
+  assert.doesNotMatch(page, /<i>|NaN|Infinity|undefined/);
   assert.doesNotMatch(page, /src=|href=/);
 });
 

@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
+import { readResults } from "../../bench/compare.ts";
 import { Child } from "../../bench/harness/child.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { GrpcConnection } from "../../bench/load/grpcConnection.ts";
@@ -78,20 +79,28 @@ test("the benchmark removes its keys and leases", async (t) => {
     },
   );
 
+  await t.test("an output path that cannot be written is rejected before the run", async () => {
+    const child = bench("run", "--report", folder);
+    assert.equal(await child.ended({ timeoutMs }), "ended with 1");
+    assert.match(child.output, /^--report: cannot write .* it is a directory$/);
+  });
+
   await t.test("cleanup runs after a capacity search", async () => {
     const child = bench("capacity", "--duration=200ms", "--steps=2", "--p99=100ms");
     await child.ended({ timeoutMs });
     assert.match(child.output, /Capacity of .* for mix/);
   });
 
-  await t.test("cleanup runs after Ctrl-C", async () => {
-    const child = bench("run", "--duration=2m", "--generators=2");
+  await t.test("Ctrl-C prints and saves a partial result, and cleanup runs", async () => {
+    const child = bench("run", "--duration=2m", "--generators=2", "--out", folder);
     const [, prefix = ""] = await child.line({ pattern: /key prefix (\S+)/, timeoutMs });
     using connection = await GrpcConnection.open(endpoint, access);
     while (child.running && (await range(connection, keysUnder(prefix))).count < 50)
       await delay(20);
     process.kill(child.pid, "SIGINT");
     assert.equal(await child.ended({ timeoutMs }), "ended with 130", child.output);
+    assert.match(child.output, /PARTIAL: the run was interrupted after/);
+    assert.equal(readResults(join(folder, "run.jsonl"))[0]?.stopped, "interrupted");
   });
 
   await t.test("cleanup runs after Ctrl-C during check perf", async () => {

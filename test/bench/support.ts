@@ -33,7 +33,7 @@ export function resultOf(changes: Partial<BenchResult> = {}): BenchResult {
       [2, 30],
       [4, 5],
     ],
-    timeline: { everyMs: 100, counts: [10, 20, 30] },
+    timeline: { everyMs: 100, counts: Array(20).fill(5_000) },
     server: { cpuUs: 10, systemUs: 2, rssMiB: 80 },
     load: { cpuUs: 5, busy: 0.4 },
     foreignCores: 0.01,

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { setTimeout as delay } from "node:timers/promises";
 import { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import type { Caller } from "../../bench/load/caller.ts";
@@ -10,14 +11,15 @@ import { runLoad } from "../../bench/load/generator.ts";
 import { GrpcConnection } from "../../bench/load/grpcConnection.ts";
 import { latencyMs } from "../../bench/load/histogram.ts";
 import type { LoadResult, LoadTask } from "../../bench/load/loadTask.ts";
-import { paths } from "../../bench/load/requests.ts";
+import { ReconnectingCaller } from "../../bench/load/reconnectingCaller.ts";
+import { callOnce, paths } from "../../bench/load/requests.ts";
 import { newScope } from "../../bench/load/scope.ts";
 import { positionOf } from "../../bench/measure/position.ts";
 import type { ScenarioOptions } from "../../bench/options.ts";
 import { leaderFirst } from "../../bench/targets/started.ts";
 import { builtInWorkloads } from "../../bench/workloads/builtIn.ts";
 import { loadWorkload, parseWorkload } from "../../bench/workloads/file.ts";
-import type { Workload } from "../../bench/workloads/workload.ts";
+import { operationFields, type Workload } from "../../bench/workloads/workload.ts";
 import { isYcsbProperties, parseYcsbProperties } from "../../bench/workloads/ycsbProperties.ts";
 import { latest, scrambledZipfian } from "../../bench/workloads/zipfian.ts";
 import { Server } from "../support/server.ts";
@@ -141,6 +143,63 @@ test("an open loop charges a stall to every operation that was due during it", a
     }),
   );
   assert.ok(latencyMs(latencies).p50 >= 250);
+});
+
+test("every operation type continues and passes verification after its connection is lost", async (t) => {
+  const types = Object.keys(operationFields).map((type) => `  ${type}: { type: ${type} }`);
+  const text = `keys:\n  k: { count: 3, watchers: 2 }\noperations:\n${types.join("\n")}`;
+  const [losses, opened]: [number, GrpcConnection[]] = [4, []];
+  const caller = await ReconnectingCaller.open([server.endpoint], async (endpoint) => {
+    opened.unshift(await GrpcConnection.open(endpoint));
+    return opened[0] as GrpcConnection;
+  });
+  t.after(() => caller.close());
+  const progress = new Float64Array(1);
+  const { errors, latencies, timeline } = await run(
+    parseWorkload(text, "w"),
+    { total: 600, progress },
+    () => ({
+      stream: (path, events) => caller.stream(path, events),
+      flush: () => caller.flush(),
+      call(path, message, onReply) {
+        caller.call(path, message, onReply);
+        caller.flush();
+        if (opened.length <= losses && (progress[0] ?? 0) > 80 * opened.length) opened[0]?.close();
+      },
+    }),
+  );
+  const failed = timeline.errors?.reduce((sum, n) => sum + n) ?? 0;
+  assert.equal(opened.length, losses + 1);
+  assert.ok(failed >= losses);
+  assert.equal(latencies.count + failed, 600);
+  assert.doesNotMatch([...errors.keys()].join(), /verification|watch/);
+});
+
+test("a connection uses another member while its own is down, and then returns", async () => {
+  const down = new Set<string>();
+  const caller = await ReconnectingCaller.open(["own", "other"], async (endpoint) => {
+    if (down.has(endpoint)) throw new Error("refused");
+    let isGone = false;
+    return {
+      get isGone() {
+        isGone ||= down.has(endpoint);
+        return isGone;
+      },
+      call: (_path, _message, onReply) => onReply(Buffer.from(endpoint), ""),
+      stream: () => assert.fail(),
+      flush: () => {},
+      close: () => {},
+    };
+  });
+  const member = async () => `${await callOnce(caller, "", Buffer.of())}`;
+  assert.equal(await member(), "own");
+  down.add("own");
+  assert.equal(await member(), "other");
+  down.delete("own");
+  while ((await member()) !== "own") await delay(20);
+  down.add("own").add("other");
+  await assert.rejects(member(), /refused/);
+  caller.close();
 });
 
 test("the first connection goes to the leader, whichever member that is", async () => {

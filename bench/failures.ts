@@ -1,0 +1,59 @@
+// What went wrong in a run. Every report shows this before the figures.
+import { periodsOf } from "./load/timeline.ts";
+import type { BenchResult } from "./result.ts";
+
+type Run = Omit<BenchResult, "warnings">;
+
+export const interruptedReason = "interrupted";
+const stallMsMin = 1_000;
+/** A stall is at least this many times as long as the usual interval between operations. */
+const stallIntervalsMin = 10;
+const stallsListedMax = 3;
+
+export const failedCount = ({ errors }: Run): number =>
+  Object.values(errors).reduce((sum, n) => sum + n, 0);
+
+/** The periods in which no operation completed. */
+export function stallsOf(run: Run): ReturnType<typeof periodsOf> {
+  const { timeline, elapsedSec, latencyMs, options } = run;
+  const { everyMs, counts } = timeline;
+  if (everyMs === 0) return [];
+  const { rate = 0 }: { rate?: number } = options;
+  const usualMs = rate > 0 ? 1000 / rate : latencyMs.p50;
+  // In files of earlier releases, the timeline ends with the last completed operation.
+  const length = Math.floor((1000 * elapsedSec) / everyMs);
+  const padded = Array.from({ length }, (_, i) => counts[i] ?? 0);
+  return periodsOf(everyMs, padded, (count) => count === 0).filter(
+    ({ fromMs, toMs }) => toMs - fromMs >= Math.max(stallMsMin, stallIntervalsMin * usualMs),
+  );
+}
+
+export function failuresOf(run: Run): readonly string[] {
+  const { stopped, elapsedSec, timeline, startedAt } = run;
+  const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
+  const clock = (ms: number): string =>
+    startedAt ? ` (${new Date(Date.parse(startedAt) + ms).toISOString().slice(11, 19)} UTC)` : "";
+  const failed = failedCount(run);
+  const stalls = stallsOf(run).map(({ fromMs, toMs }) => {
+    const resumed = timeline.counts.some((n, i) => n > 0 && i * timeline.everyMs >= toMs);
+    const end = resumed ? `resumed at ${seconds(toMs)}` : "did not resume";
+    return `progress stopped at ${seconds(fromMs)}${clock(fromMs)} and ${end}`;
+  });
+  const omitted = stalls.length - stallsListedMax;
+  const after = `after ${seconds(1000 * elapsedSec)}`;
+  return [
+    ...(stopped === interruptedReason ? [`the run was interrupted ${after}`] : []),
+    ...(stopped && stopped !== interruptedReason ? [`the run ended ${after}: ${stopped}`] : []),
+    ...(failed > 0 ? [`${failed} operations failed`] : []),
+    ...(omitted > 0
+      ? stalls.toSpliced(stallsListedMax - 1, omitted, `progress stopped ${omitted} more times`)
+      : stalls),
+  ];
+}
+
+/** One word for the failures of a run; undefined if it has none. */
+export function verdictOf(run: Run): "FAILED" | "PARTIAL" | "STALLED" | undefined {
+  if (failedCount(run) > 0) return "FAILED";
+  if (run.stopped !== undefined) return "PARTIAL";
+  return stallsOf(run).length > 0 ? "STALLED" : undefined;
+}

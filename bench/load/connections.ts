@@ -1,0 +1,43 @@
+// Opens the gRPC connections of one load generator.
+import { logIn } from "../targets/auth.ts";
+import type { Caller } from "./caller.ts";
+import { type Access, GrpcConnection } from "./grpcConnection.ts";
+import { type Connect, ReconnectingCaller } from "./reconnectingCaller.ts";
+
+/** A member that hangs must not delay the change to another one for long. */
+const reconnectTimeoutMs = 2_000;
+
+/** Connections are assigned to the endpoints round-robin, and so are their replacements. */
+export function openConnections(
+  endpoints: readonly string[],
+  count: number,
+  access: Access,
+): Promise<readonly Caller[]> {
+  /** Connections that fail together share a login, because a password check is expensive. */
+  const checks = new Map<string, Promise<Access>>();
+  const connect: Connect = async (endpoint, isFirst) => {
+    if (isFirst) return await GrpcConnection.open(endpoint, access);
+    const check =
+      checks.get(endpoint) ?? checkMember(endpoint, access).finally(() => checks.delete(endpoint));
+    checks.set(endpoint, check);
+    return await GrpcConnection.open(endpoint, { ...access, token: (await check).token });
+  };
+  const rotated = (list: readonly string[], by: number) =>
+    list.map((_, i) => list[(i + by) % list.length] ?? "");
+  return Promise.all(
+    Array.from({ length: count }, (_, i) => {
+      const [own = "", ...others] = rotated(endpoints, i);
+      const replacements = rotated(others, Math.floor(i / endpoints.length));
+      return ReconnectingCaller.open([own, ...replacements], connect);
+    }),
+  );
+}
+
+/** @returns `access` with a new token. @throws if the member does not respond. */
+async function checkMember(endpoint: string, access: Access): Promise<Access> {
+  const timeoutMs = access.dialTimeoutMs ?? reconnectTimeoutMs;
+  const quick = { ...access, dialTimeoutMs: timeoutMs, timeoutMs };
+  if (access.credentials) return await logIn(endpoint, { ...quick, token: "" }, access.credentials);
+  using _ = await GrpcConnection.open(endpoint, quick);
+  return access;
+}

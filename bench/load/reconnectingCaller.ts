@@ -1,0 +1,155 @@
+// A connection to one member that uses another member while that one is unavailable. It returns to
+// its own member, because a rolling restart would otherwise leave all connections on one member.
+// Requests are never repeated.
+import { setTimeout as delay } from "node:timers/promises";
+import { errorMessage } from "../../src/base/builtins.ts";
+import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
+
+/** Opens a connection, and logs in again if `isFirst` is false: a restart may invalidate tokens. */
+export type Connect = (endpoint: string, isFirst: boolean) => Promise<Caller>;
+
+/** Also limits the rate at which a client fails while no member is available. */
+export const reconnectPauseMs = 100;
+const returnEveryMs = 1_000;
+
+export class ReconnectingCaller implements Caller {
+  isGone = false;
+  readonly #endpoints: readonly string[];
+  readonly #connect: Connect;
+  /** By endpoint. A replaced one stays open for its requests and streams. */
+  readonly #connections = new Map<string, Caller>();
+  #current: Caller | undefined;
+  /** Resolves to the new connection, or to the reason that there is none. */
+  #attempt: Promise<Caller | string> | undefined;
+  #isReturning = false;
+  #hasReconnected = false;
+  #isFlushDue = false;
+
+  private constructor(endpoints: readonly string[], connect: Connect) {
+    this.#endpoints = endpoints;
+    this.#connect = connect;
+  }
+
+  /** @param endpoints in order of preference. @throws if none accepts a connection. */
+  static async open(endpoints: readonly string[], connect: Connect): Promise<ReconnectingCaller> {
+    const caller = new ReconnectingCaller(endpoints, connect);
+    const outcome = await caller.#connectToAny(endpoints, true);
+    if (typeof outcome === "string") throw new Error(outcome);
+    return caller;
+  }
+
+  call(path: string, message: Uint8Array, onReply: OnReply): void {
+    if (this.#current?.isGone === false) {
+      this.#current.call(path, message, onReply);
+      if (this.#hasReconnected) this.#flushSoon();
+      return;
+    }
+    const copy = Buffer.from(message);
+    this.#afterReconnecting(
+      (connection) => connection.call(path, copy, onReply),
+      (reason) => onReply(undefined, reason),
+    );
+  }
+
+  stream(path: string, events: StreamEvents): MessageStream {
+    if (this.#current?.isGone === false) return this.#flushing(this.#current.stream(path, events));
+    let stream: MessageStream | undefined;
+    const queued: Uint8Array[] = [];
+    this.#afterReconnecting(
+      (connection) => {
+        stream = this.#flushing(connection.stream(path, events));
+        for (const message of queued.splice(0)) stream.send(message);
+      },
+      (reason) => events.onEnd(reason),
+    );
+    return {
+      send: (message) => (stream ? stream.send(message) : queued.push(Buffer.from(message))),
+    };
+  }
+
+  flush(): void {
+    for (const connection of this.#connections.values()) connection.flush();
+  }
+
+  close(): void {
+    this.isGone = true;
+    for (const connection of this.#connections.values()) connection.close();
+  }
+
+  #flushing(stream: MessageStream): MessageStream {
+    return {
+      send: (message) => {
+        stream.send(message);
+        if (this.#hasReconnected) this.#flushSoon();
+      },
+    };
+  }
+
+  #afterReconnecting(use: (connection: Caller) => void, fail: (reason: string) => void): void {
+    this.#attempt ??= this.#reconnect().finally(() => {
+      this.#attempt = undefined;
+    });
+    void this.#attempt.then((outcome) => {
+      if (typeof outcome === "string") fail(outcome);
+      else use(outcome);
+      this.#flushSoon();
+    });
+  }
+
+  /** A connection sends only its own queue after a response, which may start a request on another. */
+  #flushSoon(): void {
+    if (this.#isFlushDue) return;
+    this.#isFlushDue = true;
+    process.nextTick(() => {
+      this.#isFlushDue = false;
+      this.flush();
+    });
+  }
+
+  async #reconnect(): Promise<Caller | string> {
+    const lost = (endpoint: string) => Number(this.#connections.get(endpoint) === this.#current);
+    const order = this.#endpoints.toSorted((a, b) => lost(a) - lost(b));
+    const outcome = await this.#connectToAny(order, false);
+    if (typeof outcome === "string") await delay(reconnectPauseMs);
+    return outcome;
+  }
+
+  async #connectToAny(endpoints: readonly string[], isFirst: boolean): Promise<Caller | string> {
+    let reason = "";
+    for (const endpoint of endpoints) {
+      try {
+        const connection = await this.#use(endpoint, isFirst);
+        if (endpoint !== this.#endpoints[0]) void this.#return();
+        return connection;
+      } catch (error) {
+        reason ||= errorMessage(error);
+      }
+    }
+    return reason;
+  }
+
+  async #use(endpoint: string, isFirst: boolean): Promise<Caller> {
+    const live = () => [this.#connections.get(endpoint)].find((one) => one?.isGone === false);
+    if (!this.isGone && !live()) {
+      const connection = await this.#connect(endpoint, isFirst);
+      if (this.isGone || live()) connection.close();
+      else this.#connections.set(endpoint, connection);
+    }
+    const connection = live();
+    if (connection === undefined) throw new Error("connection closed");
+    this.#current = connection;
+    this.#hasReconnected ||= !isFirst;
+    return connection;
+  }
+
+  async #return(): Promise<void> {
+    if (this.#isReturning) return;
+    this.#isReturning = true;
+    const [own = ""] = this.#endpoints;
+    while (!this.isGone && this.#current !== this.#connections.get(own)) {
+      await delay(returnEveryMs, undefined, { ref: false });
+      await this.#use(own, false).catch(() => {});
+    }
+    this.#isReturning = false;
+  }
+}

@@ -1,0 +1,112 @@
+// bench merge: combines the results of generators that loaded one cluster at the same time.
+import { maxOf, minOf } from "../src/base/extremes.ts";
+import { failuresOf } from "./failures.ts";
+import { coarseBuckets, latencyMs, restore, store, sumOf } from "./load/histogram.ts";
+import { TimelineRecorder } from "./load/timeline.ts";
+import type { BenchOptions } from "./options.ts";
+import type { BenchResult, OperationResult } from "./result.ts";
+import { differencesOf } from "./settings.ts";
+import { sumOfErrors } from "./summary.ts";
+
+/** The generators must run together for this share of the time. */
+const overlapShareMin = 0.95;
+/** The settings in which generators may differ. */
+const ownSettings = /^(--(clients|conns|rate|total|generators)|machine|topology)$/;
+
+export interface Part {
+  readonly file: string;
+  readonly result: BenchResult;
+}
+
+/** @throws if the parts are not simultaneous runs of the same load on the same cluster. */
+export function mergeResults(parts: readonly Part[]): BenchResult {
+  const results = parts.map(({ result }) => result);
+  const [first] = results;
+  if (first === undefined) throw new Error("the files contain no result");
+  rejectMismatches(parts, first);
+  const startOf = ({ startedAt = "" }: BenchResult) => Date.parse(startedAt);
+  const ends = results.map((result) => startOf(result) + 1000 * result.elapsedSec);
+  const startMs = minOf(results.map(startOf));
+  const elapsedMs = maxOf(ends) - startMs;
+  const overlap = (minOf(ends) - maxOf(results.map(startOf))) / elapsedMs;
+  if (overlap <= 0)
+    throw new Error("the runs must overlap in time; give every generator the same --start-at");
+
+  const sum = (of: (result: BenchResult) => number) => results.reduce((n, one) => n + of(one), 0);
+  const total = (name: "rate" | "total" | "generators") =>
+    sum(({ options }: { options: Partial<BenchOptions> }) => options[name] ?? 0);
+  const [clients, conns, rate] = [sum((r) => r.clients), sum((r) => r.conns), total("rate")];
+  const latencies = latenciesOf(results);
+  const timeline = new TimelineRecorder();
+  for (const result of results) timeline.add(result.timeline, startOf(result) - startMs);
+  const stopped = results.find((result) => result.stopped)?.stopped;
+  const shares = { rate, total: total("total"), generators: total("generators") };
+  const merged = {
+    ...first,
+    row: `${loadOf(first)}${rate > 0 ? ` ${rate}/s` : ""} × ${clients}`,
+    mergedFrom: sum(({ mergedFrom = 1 }) => mergedFrom),
+    startedAt: new Date(startMs).toISOString(),
+    ...(stopped && { stopped }),
+    clients,
+    conns,
+    done: latencies.count,
+    errors: sumOfErrors(results.flatMap(({ errors }) => Object.entries(errors))),
+    elapsedSec: elapsedMs / 1000,
+    perSec: (1000 * latencies.count) / elapsedMs,
+    latencyMs: latencyMs(latencies),
+    histogram: store(latencies),
+    buckets: coarseBuckets(latencies),
+    operations: operationsOf(results.flatMap(({ operations = [] }) => operations)),
+    timeline: timeline.end(elapsedMs),
+    // Each generator attributes all of the servers' CPU time to its own operations.
+    server: undefined,
+    foreignCores: undefined,
+    stealCores: undefined,
+    load: {
+      cpuUs: sum(({ load, done }) => load.cpuUs * done) / Math.max(1, latencies.count),
+      busy: maxOf(results.map(({ load }) => load.busy)),
+    },
+    options: { ...first.options, clients, conns, ...shares },
+  };
+  const warnings = parts.flatMap(({ file, result }) =>
+    result.warnings.map((text) => `${file}: ${text}`),
+  );
+  if (overlap < overlapShareMin)
+    warnings.push(`the generators ran together for only ${Math.floor(100 * overlap)}% of the time`);
+  return { ...merged, warnings: [...failuresOf(merged), ...warnings] };
+}
+
+/** The name of the row without the rate and the number of clients. */
+const loadOf = ({ row }: BenchResult): string => row.replace(/( \d+\/s)? × \d+$/, "");
+
+function rejectMismatches(parts: readonly Part[], first: BenchResult): void {
+  const seen = new Set<string>();
+  const isOpenLoop = ({ options }: { options: Partial<BenchOptions> }) => !!options.rate;
+  for (const { file, result } of parts) {
+    const reject = (problem: string): never => {
+      throw new Error(`${file}: ${problem}`);
+    };
+    const { histogram, startedAt, section, setup } = result;
+    if (histogram === undefined || startedAt === undefined || section !== undefined)
+      reject("only results of `run` and the request commands, from release 0.4, can be merged");
+    if (loadOf(result) !== loadOf(first) || isOpenLoop(result) !== isOpenLoop(first))
+      reject(`the load must be that of the first result, ${first.row}; received ${result.row}`);
+    if (setup?.clusterId === undefined || setup.clusterId !== first.setup?.clusterId)
+      reject("every result must come from the same existing cluster (--endpoints)");
+    const other = differencesOf([first], [result]).find(({ name }) => !ownSettings.test(name));
+    if (other) reject(`${other.name} must be ${other.first}; received ${other.second}`);
+    const identity = JSON.stringify([startedAt, histogram]);
+    if (seen.has(identity)) reject("this result occurs twice");
+    seen.add(identity);
+  }
+}
+
+const latenciesOf = (parts: readonly Pick<BenchResult, "histogram">[]) =>
+  sumOf(parts.flatMap(({ histogram }) => (histogram ? [restore(histogram)] : [])));
+
+function operationsOf(all: readonly OperationResult[]): readonly OperationResult[] {
+  return [...new Set(all.map(({ name }) => name))].sort().map((name) => {
+    const sum = latenciesOf(all.filter((one) => one.name === name));
+    return { name, done: sum.count, latencyMs: latencyMs(sum), histogram: store(sum) };
+  });
+}

@@ -1,0 +1,87 @@
+// The few figures with which an HTML report opens.
+import { maxOf, minOf } from "../../src/base/extremes.ts";
+import { failedCount } from "../failures.ts";
+import { comparisons, mediansOf, type RowComparison, sidesOf } from "../pairs.ts";
+import { type BenchResult, capacityOf } from "../result.ts";
+import { capacityLimit, caveatOf } from "./summaryTables.ts";
+import { digits } from "./table.ts";
+
+export interface Answer {
+  readonly label: string;
+  readonly value: string;
+  readonly detail: string;
+}
+
+const answersMax = 8;
+
+const grouped = (value = 0): string => Math.round(value).toLocaleString("en-US");
+
+export function answersOf(results: readonly BenchResult[]): readonly Answer[] {
+  const steps = results.filter(({ section }) => section === "capacity");
+  if (steps.length > 0) return capacityAnswers(sidesOf(steps));
+  const [first = [], second = []] = sidesOf(results.filter(({ section }) => !section));
+  const rows = comparisons(first, second);
+  return rows.length > 0 ? comparisonAnswers(rows) : runAnswers(first);
+}
+
+function capacityAnswers(sides: readonly (readonly BenchResult[])[]): readonly Answer[] {
+  const answers = sides.map((steps) => {
+    const [capacity, { isLowerBound }] = [capacityOf(steps), capacityLimit(steps)];
+    return {
+      label: `Capacity of ${steps[0]?.name}`,
+      value: capacity === 0 ? "none" : `${isLowerBound ? "at least " : ""}${grouped(capacity)}/s`,
+      detail: `${steps[0]?.row} with p99 ≤ ${steps[0]?.step?.targetMs} ms`,
+    };
+  });
+  const [first = 0, second = 0] = sides.map(capacityOf);
+  if (first === 0 || second === 0) return answers;
+  const isExact = sides.every((steps) => !capacityLimit(steps).isLowerBound);
+  const detail = isExact ? "each capacity is exact within 5%" : "a capacity is only a lower bound";
+  return [...answers, { label: "Ratio", value: `${digits(first / second)}×`, detail }];
+}
+
+function comparisonAnswers(rows: readonly RowComparison[]): readonly Answer[] {
+  const figures = [
+    ["Throughput", "higher", "perSec", "perSec", (n?: number) => `${grouped(n)}/s`],
+    ["p99 latency", "lower", "p99", "p99", (n?: number) => `${digits(n)} ms`],
+    ["CPU per operation", "lower", "cpu", "cpuUs", (n?: number) => `${digits(n)} µs`],
+  ] as const;
+  return figures.flatMap(([name, better, ratio, figure, text]) => {
+    const ratios = rows.flatMap((row) => row[ratio]?.median ?? []);
+    const [row] = rows;
+    if (ratios.length === 0 || row === undefined) return [];
+    const label = `${name} (${better} is better)`;
+    const [low, high] = [minOf(ratios), maxOf(ratios)].map((value) => `${digits(value)}×`);
+    const { first, second } = row;
+    if (rows.length > 1) {
+      const detail = `${first.name} relative to ${second.name}, in ${ratios.length} loads`;
+      return [{ label, value: `${low} to ${high}`, detail }];
+    }
+    const sides = [first, second].map((side) => `${side.name}: ${text(side[figure])}`);
+    const caveat = caveatOf(row, ratio);
+    return [{ label, value: `${low}`, detail: [...sides, ...(caveat ? [caveat] : [])].join("\n") }];
+  });
+}
+
+function runAnswers(runs: readonly BenchResult[]): readonly Answer[] {
+  const rows = [...new Set(runs.map(({ row }) => row))];
+  if (rows.length !== 1)
+    return rows.slice(0, answersMax).map((label) => {
+      const { perSec, p99 } = mediansOf(runs.filter(({ row }) => row === label));
+      return { label, value: `${grouped(perSec)}/s`, detail: `p99 ${digits(p99)} ms` };
+    });
+  const { perSec, p50, p99 } = mediansOf(runs);
+  const sum = (of: (run: BenchResult) => number) => runs.reduce((n, run) => n + of(run), 0);
+  const failed = sum(failedCount);
+  const detail =
+    runs.length > 1 ? `median of ${runs.length} runs` : `over ${digits(runs[0]?.elapsedSec)} s`;
+  return [
+    { label: "Throughput", value: `${grouped(perSec)}/s`, detail },
+    { label: "p99 latency", value: `${digits(p99)} ms`, detail: `p50 ${digits(p50)} ms` },
+    {
+      label: "Failed operations",
+      value: grouped(failed),
+      detail: `of ${grouped(failed + sum(({ done }) => done))}`,
+    },
+  ];
+}

@@ -1,0 +1,78 @@
+// What a result says about the cluster that it measured.
+import { type Access, addressOf, type GrpcConnection } from "../load/grpcConnection.ts";
+import { callMethod, paths } from "../load/requests.ts";
+import { metricsPage } from "../measure/counters.ts";
+import type { ClusterOptions } from "../options.ts";
+
+export interface Setup {
+  /** For example "Quorlet 0.3.0" or "etcd 3.5.30". */
+  readonly version: string;
+  readonly topology: string;
+  readonly settings: string;
+  /** Of an existing cluster. */
+  readonly clusterId?: string;
+}
+
+export const counted = (count: number, noun: string): string =>
+  `${count} ${noun}${count === 1 ? "" : "s"}`;
+
+export const setupText = ({ version, topology, settings }: Setup): string =>
+  `${version}; ${topology}; ${settings}`;
+
+export function startedSetup(
+  version: string,
+  { members, memory, tls, auth, rtt }: ClusterOptions,
+  form: "processes" | "threads" | "embedded",
+): Setup {
+  const topology = {
+    processes: members === 1 ? "in its own process" : "as separate processes",
+    threads: members === 1 ? "as a thread" : "as threads of one process, without peer sockets",
+    embedded: "embedded in the benchmark, without sockets",
+  }[form];
+  const settings = [
+    memory ? "in memory" : "on disk with fsync",
+    ...securityOf(tls, auth),
+    ...(rtt ? [`${rtt} ms between members`] : []),
+  ];
+  return {
+    version,
+    topology: `${counted(members, "member")} ${topology}`,
+    settings: settings.join(", "),
+  };
+}
+
+/** The user may lack the permission for either request. */
+export async function existingSetup(
+  connection: GrpcConnection,
+  endpoints: readonly string[],
+  access: Access,
+): Promise<Setup> {
+  const [status, list] = await Promise.all(
+    [paths.status, paths.members].map((path) => callMethod(connection, path).catch(() => {})),
+  );
+  const members = list ? counted(list.parts("members").length, "member") : "unknown members";
+  const [first = ""] = endpoints;
+  const usesTls = addressOf(first, access).url.protocol === "https:";
+  const fallback = status ? `etcd API ${status.text("version")}` : "unknown";
+  const clusterId = (status ?? list)?.part("header")?.id("cluster_id").toString(16);
+  return {
+    version: (await versionAt(first, access)) ?? fallback,
+    topology: `existing cluster of ${members}, ${counted(endpoints.length, "endpoint")}`,
+    settings: securityOf(usesTls, !!access.token).join(", "),
+    ...(clusterId && { clusterId }),
+  };
+}
+
+/** Quorlet's status has the version of etcd's API, so only the metrics identify the server. */
+export async function versionAt(endpoint: string, access: Access): Promise<string | undefined> {
+  const page = (await metricsPage(endpoint, access)) ?? "";
+  const [, quorlet] = /^quorlet_build_info\{version="([^"]+)"/m.exec(page) ?? [];
+  if (/^quorlet_/m.test(page)) return `Quorlet ${quorlet ?? "(unknown version)"}`;
+  const [, etcd] = /^etcd_server_version\{server_version="([^"]+)"/m.exec(page) ?? [];
+  return etcd && `etcd ${etcd}`;
+}
+
+const securityOf = (tls = false, auth = false): readonly string[] => [
+  tls ? "TLS" : "no TLS",
+  auth ? "authentication" : "no authentication",
+];
