@@ -16,7 +16,7 @@ export type {
   FaultName,
   LegacyFaultName as HarmName,
 } from "./cluster/testing/namedFaults.ts";
-export type { TestContext } from "./cluster/testing/runner.ts";
+export { type TestContext, withContext } from "./cluster/testing/runner.ts";
 export {
   startTestCluster,
   type TestCluster,

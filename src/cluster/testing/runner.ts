@@ -17,6 +17,32 @@ export function atEnd(context: TestContext | undefined, finish: () => Promise<vo
   else context?.onTestFinished?.(finish);
 }
 
+/**
+ * Gives a test a context in runners that have none, such as Jest: `test("fails over",
+ * withContext(async (t) => …))`.
+ */
+export function withContext(
+  run: (context: TestContext) => Promise<void> | void,
+): () => Promise<void> {
+  return async () => {
+    const cleanups: (() => Promise<void>)[] = [];
+    const errors: unknown[] = [];
+    const context = { passed: true, after: (finish: () => Promise<void>) => cleanups.push(finish) };
+    const attempt = async (step: () => Promise<void> | void): Promise<void> => {
+      try {
+        await step();
+      } catch (error) {
+        errors.push(error);
+        context.passed = false;
+      }
+    };
+    await attempt(() => run(context));
+    // In reverse, so that a key space closes before its cluster.
+    for (const cleanup of cleanups.toReversed()) await attempt(cleanup);
+    if (errors.length > 0) throw errors[0];
+  };
+}
+
 export const hasFailed = (context: TestContext | undefined): boolean =>
   context?.passed === false || context?.task?.result?.state === "fail";
 

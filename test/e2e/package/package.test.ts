@@ -3,21 +3,20 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import {
   copyFileSync,
-  mkdirSync,
   readdirSync,
   readFileSync,
   statSync,
-  symlinkSync,
   truncateSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { projectRoot } from "../../support/paths.ts";
+import { installPacked } from "./packed.ts";
 
 const run = promisify(execFile);
 const timeoutMs = 120_000;
@@ -26,34 +25,8 @@ const project = tempDir();
 let files: readonly string[] = [];
 
 before(async () => {
-  const pack = ["pack", "--ignore-scripts", "--json", "--pack-destination", project];
-  const { stdout } = await run("npm", pack, { cwd: projectRoot, timeout: timeoutMs });
-  const [packed]: readonly Packed[] = Object.values(JSON.parse(stdout));
-  assert.ok(packed);
-  files = packed.files.map(({ path }) => path);
-  const home = join(project, "node_modules/quorlet");
-  mkdirSync(home, { recursive: true });
-  await run("tar", ["-xzf", join(project, packed.filename), "-C", home, "--strip-components=1"]);
-  const { dependencies, optionalDependencies }: Manifest = JSON.parse(
-    readFileSync(join(home, "package.json"), "utf8"),
-  );
-  const needed = Object.keys({ ...dependencies, ...optionalDependencies });
-  for (const name of [...needed, "@types/node", "undici-types"]) {
-    const place = join(project, "node_modules", name);
-    mkdirSync(dirname(place), { recursive: true });
-    symlinkSync(join(projectRoot, "node_modules", name), place);
-  }
+  files = await installPacked(project);
 });
-
-interface Packed {
-  readonly filename: string;
-  readonly files: readonly { readonly path: string }[];
-}
-
-interface Manifest {
-  readonly dependencies: Readonly<Record<string, string>>;
-  readonly optionalDependencies: Readonly<Record<string, string>>;
-}
 
 /** Runs a program of the project. @returns the lines that it printed. */
 async function program(name: string, text: string): Promise<readonly string[]> {
@@ -115,6 +88,40 @@ test("the package loads with both import and require", async () => {
   assert.deepEqual(imported, ["undefined"]);
   const required = `const { Cluster } = require("quorlet"); (async () => {${use}})();`;
   assert.deepEqual(await program("b.cjs", required), ["kept"]);
+});
+
+test("CommonJS entry points share their classes, with or without require(esm)", async () => {
+  const text = `
+    const [all, client] = [require("quorlet"), require("quorlet/client")];
+    for (const name of ["browser", "testing", "testing/setup", "testing/teardown"]) require("quorlet/" + name);
+    import("quorlet").then(({ CallError }) =>
+      console.log(all.CallError === client.CallError, all.CallError === CallError));`;
+  assert.deepEqual(await program("same.cjs", text), ["true true"]);
+  const args = ["--no-experimental-require-module", "same.cjs"];
+  assert.equal((await run(process.execPath, args, { cwd: project })).stdout, "true false\n");
+});
+
+test("the SBOM lists the bundled packages, and dependencies are not bundled", () => {
+  const read = (path: string) => readFileSync(join(project, "node_modules/quorlet", path), "utf8");
+  const { components }: { components: { name: string; version: string }[] } = JSON.parse(
+    read(".build/bundle/sbom.cdx.json"),
+  );
+  const listed = components.map(({ name }) => name);
+  // esbuild names the source file above each module of an unminified bundle.
+  const inCode = files
+    .filter((path) => path.endsWith(".js"))
+    .flatMap(
+      (path) =>
+        read(path).match(/(?<=^\/\/ .*node_modules\/)(@[^/]+\/)?[^/]+(?!.*node_modules)/gm) ?? [],
+    );
+  assert.ok(inCode.includes("pino"));
+  for (const name of [...inCode, "preact"]) assert.ok(listed.includes(name), name);
+  const { dependencies } = JSON.parse(read("package.json"));
+  // Browsers need msgpackr, and applications that are bundled again need ws.
+  assert.deepEqual(
+    listed.filter((name) => name in dependencies),
+    ["msgpackr", "ws"],
+  );
 });
 
 test("the bytecode cache is reused by the next run, and replaced only if it is invalid", async () => {
