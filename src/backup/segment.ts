@@ -1,6 +1,6 @@
 // A segment: the events of consecutive, complete revisions, with their times and lease TTLs.
 import { promisify } from "node:util";
-import { constants, gunzip, gzip } from "node:zlib";
+import { brotliCompress, brotliDecompress, constants } from "node:zlib";
 import { decodeFile, encodeFile, type Position } from "./format.ts";
 
 /** The revisions from `revision` to the next mark were written between the two times. */
@@ -24,19 +24,20 @@ export interface Segment extends SegmentHeader, SegmentTables {
   readonly events: Buffer;
 }
 
-/** Higher levels need several times the CPU time, which is often taken from a member. */
-export const gzipOptions = { level: constants.Z_BEST_SPEED, chunkSize: 256 << 10 } as const;
+const chunkSize = 256 << 10;
+/** As compact as gzip's fastest level in a third of the CPU time, which is often a member's. */
+const brotliOptions = { params: { [constants.BROTLI_PARAM_QUALITY]: 1 }, chunkSize };
 
 export async function encodeSegment(segment: Segment): Promise<Buffer> {
   const { times, leases, events, ...header } = segment;
   const body = Buffer.concat([Buffer.from(`${JSON.stringify({ times, leases })}\n`), events]);
-  return encodeFile(header, await promisify(gzip)(body, gzipOptions));
+  return encodeFile(header, await promisify(brotliCompress)(body, brotliOptions));
 }
 
 /** @throws {BackupError} */
 export async function decodeSegment(name: string, bytes: Buffer): Promise<Segment> {
   const { header, body } = decodeFile<SegmentHeader>(name, bytes);
-  const content = await promisify(gunzip)(body, gzipOptions);
+  const content = await promisify(brotliDecompress)(body, { chunkSize });
   const lineEnd = content.indexOf("\n");
   const tables: SegmentTables = JSON.parse(content.toString("utf8", 0, lineEnd));
   return { ...header, ...tables, events: content.subarray(lineEnd + 1) };

@@ -3,7 +3,7 @@ import { createHash, randomUUID } from "node:crypto";
 import fs, { type FileHandle } from "node:fs/promises";
 import path from "node:path";
 import { pipeline } from "node:stream/promises";
-import { createGunzip, createGzip } from "node:zlib";
+import { constants, createGunzip, createGzip } from "node:zlib";
 import { emptyBytes } from "../base/bytes.ts";
 import type { Channel } from "../client/connection/channel.ts";
 import { messagesOf } from "../client/messages.ts";
@@ -15,9 +15,9 @@ import { BoltFile } from "../storage/bolt/fileReader.ts";
 import { readChunks } from "./archive.ts";
 import { type Destination, DestinationError } from "./destination/destination.ts";
 import { damagedFile, type SnapshotRecord } from "./format.ts";
-import { gzipOptions } from "./segment.ts";
 
 const chunkBytes = 1 << 20;
+const gzipOptions = { level: constants.Z_BEST_SPEED, chunkSize: 256 << 10 };
 const windowBytes = 4 << 20;
 
 /** Reports a long step, such as "downloading the snapshot". `total` is 0 if it is unknown. */
