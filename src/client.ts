@@ -43,6 +43,13 @@ export {
 export type { RevertChange, RevertOptions, RevertResult } from "./client/revert.ts";
 export type { ScanOptions } from "./client/scan.ts";
 export { type Comparison, compare, op, type Txn } from "./client/txn.ts";
+export type {
+  KeyUsageEntry,
+  UsageEntry,
+  UsageOptions,
+  UsageResult,
+  UsageTotal,
+} from "./client/usage.ts";
 export type { Watch, WatchOptions } from "./client/watch.ts";
 export { CompactedError, type WatchBatch, type WatchEvent } from "./client/watchEvent.ts";
 export type { Compare as Condition, RequestOp as Operation } from "./protocol/proto/kv.ts";

@@ -48,6 +48,7 @@ export function addInterference(program: Command): void {
     .description("measure put latency during expensive requests (alias: beside)")
     .argument("[requests...]", "requests to measure; all by default")
     .addOption(count("--keys <n>", "keys with 256-byte values", 300_000))
+    .option("--shuffled", "write the keys out of order")
     .addOption(count("--leased <n>", "keys of one lease, and leases without keys", 100_000))
     .addOption(count("--large <n>", "keys with 1 MiB values", 200))
     .addOption(

@@ -1,5 +1,6 @@
 // The expensive requests of `bench interference`.
 import type { LeaseId } from "../../src/base/brand.ts";
+import { encodeUsage, usageRequest } from "../../src/client/usage.ts";
 import {
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
@@ -22,6 +23,7 @@ import {
 } from "../../src/protocol/proto/leaseCodec.ts";
 import { WatchFilter } from "../../src/protocol/proto/watch.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
+import { usagePath } from "../../src/protocol/usage/report.ts";
 import type { Access } from "../load/grpcConnection.ts";
 import { allKeys as allKeysUnder, putOf } from "../load/manyKeys.ts";
 import { encodeWatch, keysUnder } from "../load/requests.ts";
@@ -72,6 +74,13 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
     needs: "keys",
     path: `${kv}Range`,
     message: (state) => encodeRangeRequest(new Writer(), { ...allKeys, ...of(state) }),
+  });
+
+  const usage = (text: string, { separator }: { separator: string }): HeavyRequest => ({
+    text,
+    needs: "keys",
+    path: usagePath,
+    message: () => encodeUsage(usageRequest(Buffer.from(prefix), { separator, depth: 4 })),
   });
 
   const txnOf = (
@@ -246,6 +255,8 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
       path: `${leasePath}LeaseRevoke`,
       message: ({ lease }) => encodeLeaseIdRequest(new Writer(), { id: lease }),
     },
+    du: usage("quorlet du --depth 4", { separator: "/" }),
+    "du-prefixes": usage("quorlet du, with very many prefixes", { separator: "1" }),
     compact: {
       text: "a compaction",
       needs: "keys",

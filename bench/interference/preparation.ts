@@ -18,6 +18,8 @@ const rewrittenShare = 10;
 
 export interface Amounts {
   readonly keys: number;
+  /** Writes the keys out of order, so that their rows are scattered in the store. */
+  readonly shuffled?: boolean;
   /** Keys of one lease, and leases without keys. */
   readonly leased: number;
   /** Values of 1 MiB. */
@@ -93,7 +95,14 @@ export class Preparation {
   }
 
   async #fill(keys: number, lease: LeaseId): Promise<void> {
-    await fillKeys(this.#callers, { puts: keys, keys, lease, prefix: this.#scope.prefix });
+    const { shuffled = false } = this.#amounts;
+    await fillKeys(this.#callers, {
+      puts: keys,
+      keys,
+      lease,
+      shuffled,
+      prefix: this.#scope.prefix,
+    });
   }
 }
 

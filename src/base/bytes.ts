@@ -66,10 +66,32 @@ export const utf8Text: (bytes: Uint8Array) => string = hasBuffer
 
 // These methods accept any Uint8Array; creating a Buffer for each key would cost as much again (71
 // against 118 ns).
-const { latin1Slice, base64Slice } = (hasBuffer ? Buffer.prototype : {}) as unknown as {
-  latin1Slice(this: Uint8Array, from: number, to: number): string;
-  base64Slice(this: Uint8Array, from: number, to: number): string;
-};
+const { latin1Slice, base64Slice } = hasBuffer
+  ? (Buffer.prototype as unknown as Slices)
+  : browserSlices();
+
+type Slices = Record<
+  "latin1Slice" | "base64Slice",
+  (this: Uint8Array, from: number, to: number) => string
+>;
+
+function browserSlices(): Slices {
+  const argumentsMax = 8_192;
+  return {
+    latin1Slice(from, to) {
+      let text = "";
+      for (let at = from; at < to; at += argumentsMax) {
+        // A spread would run an iterator over each byte.
+        const part = this.subarray(at, Math.min(to, at + argumentsMax));
+        text += Reflect.apply(String.fromCharCode, undefined, part);
+      }
+      return text;
+    },
+    base64Slice(from, to) {
+      return btoa(latin1Of(this, from, to));
+    },
+  };
+}
 
 /** One character, 0 to 255, per byte. `<` compares two such strings exactly like their bytes. */
 export function toLatin1(bytes: Uint8Array): string {
@@ -88,7 +110,10 @@ export function base64Of(bytes: Uint8Array, from: number, to: number): string {
 
 /** The bytes of a string made by `toLatin1`. */
 export function fromLatin1(text: string): Uint8Array {
-  return Buffer.from(text, "latin1");
+  if (hasBuffer) return Buffer.from(text, "latin1");
+  const bytes = new Uint8Array(text.length);
+  for (let i = 0; i < bytes.length; i++) bytes[i] = text.charCodeAt(i);
+  return bytes;
 }
 
 /** A copy that owns exactly its memory. */

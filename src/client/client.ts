@@ -41,7 +41,7 @@ import {
   tryAcquireLock,
 } from "./concurrency/lock.ts";
 import type { CallOptions, Channel, ConnectionEvent } from "./connection/channel.ts";
-import { type WaitOptions, withItemTimeout, withTimeout } from "./connection/retry.ts";
+import { retryWithin, type WaitOptions, withItemTimeout, withTimeout } from "./connection/retry.ts";
 import {
   type FollowBatch,
   type FollowOptions,
@@ -101,6 +101,15 @@ import { writeWithTtl } from "./ttl.ts";
 import { compare, Txn } from "./txn.ts";
 import { unaryCall } from "./unaryCall.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
+import {
+  countUsage,
+  requestUsage,
+  toUsageResult,
+  type UsageOptions,
+  type UsageResult,
+  usageOptions,
+  usageRequest,
+} from "./usage.ts";
 import type { Watch, WatchOptions } from "./watch.ts";
 import type { WatchEvent } from "./watchEvent.ts";
 import { WatchPool } from "./watchPool.ts";
@@ -352,6 +361,21 @@ export class Client implements KeyStore, Disposable {
       const response = await unaryCall(this.#channel, info, bytes, options);
       return toTxnResult(parsed(decodeTxnResponse(ownResponse(response))), this.#scope);
     });
+  }
+
+  /**
+   * Counts the keys, live bytes, history bytes and revisions below a prefix, like `quorlet du`.
+   * @example
+   * const { prefixes, largestKeys } = await client.usage("web/", { depth: 2 });
+   */
+  async usage(prefix: Bytes = "", options: UsageOptions = {}): Promise<UsageResult> {
+    warnUnknownOptions("client.usage", options, usageOptions);
+    const request = usageRequest(this.#scope.key(toBytes(prefix, "prefix")), options);
+    const report = await withTimeout(options, async (wait) => {
+      const counted = await retryWithin(wait, () => requestUsage(this.#channel, request, wait));
+      return counted ?? (await countUsage(new Client(this.#channel), request, wait));
+    });
+    return toUsageResult(report, this.#scope.key(emptyBytes).length);
   }
 
   /**

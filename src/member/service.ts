@@ -34,6 +34,8 @@ export interface ReadCompletion {
   onReady(): void;
   /** Set after `onReady` if it must be called again in a later turn to continue reading. */
   readonly hasMore?: boolean;
+  /** A scan holds little memory, so it runs beside the other long reads instead of delaying them. */
+  readonly isScan?: boolean;
   /** Wait for a leader up to the usual timeout, even if none can be elected at the moment. */
   readonly waitsForLeader?: boolean;
   onRejected(error: EtcdError): void;

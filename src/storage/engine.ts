@@ -50,9 +50,10 @@ export interface Engine {
   get(table: Table, key: Uint8Array): Uint8Array | undefined;
   /**
    * A faster way to an existing row of the key table, for reads of many rows.
+   * @param isScattered also for rows that are far apart, which pays off if they are not copied.
    * @returns bytes that are valid until the next call; undefined if `get` must be used.
    */
-  peekKeyRow?(key: Uint8Array): Uint8Array | undefined;
+  peekKeyRow?(key: Uint8Array, isScattered?: boolean): Uint8Array | undefined;
   /** Number of rows in a table after the last completed batch. */
   rowCount(table: Table): number;
   /**

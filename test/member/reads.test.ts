@@ -2,9 +2,14 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { LogIndex } from "../../src/base/brand.ts";
-import { type EtcdError, errStopped, errTimeout } from "../../src/base/errors.ts";
+import {
+  type EtcdError,
+  errStopped,
+  errTimeout,
+  errTooManyRequests,
+} from "../../src/base/errors.ts";
 import type { ReadCompletion } from "../../src/member/service.ts";
-import { Reads } from "../../src/member/turn/reads.ts";
+import { Reads, scansMax } from "../../src/member/turn/reads.ts";
 
 class Reader implements ReadCompletion {
   served = 0;
@@ -215,4 +220,21 @@ test("long reads run one at a time without blocking short reads", () => {
   reads.rejectAll(errStopped);
   assert.deepEqual(rejected, [errStopped.message]);
   assert.equal(reads.hasLong, false);
+});
+
+test("scans take turns beside a long read, up to their limit", () => {
+  const { reads } = setUp();
+  const endless = (isScan: boolean): Reader =>
+    Object.assign(new Reader(), { hasMore: true, isScan });
+  const scans = Array.from({ length: scansMax + 1 }, () => endless(true));
+  const long = endless(false);
+  for (const read of [...scans, long]) reads.addLong(read);
+  assert.equal(scans.pop()?.error, errTooManyRequests);
+  const task = reads.serveLong();
+  for (let turn = 0; turn < 2 * scansMax; turn++) task.next();
+  assert.equal(long.served, 2 * scansMax);
+  assert.ok(scans.every(({ served }) => served === 2));
+  reads.rejectAll(errStopped);
+  assert.ok(scans.every(({ error }) => error === errStopped));
+  assert.equal(reads.count, 0);
 });

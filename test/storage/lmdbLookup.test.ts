@@ -10,9 +10,9 @@ onEachEngine("a page lookup returns the stored value or nothing", async (name) =
   const directory = path.join(tempDir(), "store");
   const backend = openLmdbBackend(backendOptions(directory, { engine: name }));
   const { engine } = backend;
-  const found = (rows: ReturnType<typeof numbered>): number =>
+  const found = (rows: ReturnType<typeof numbered>, isScattered?: boolean): number =>
     rows.filter(({ key, value }) => {
-      const peeked = engine.peekKeyRow?.(key);
+      const peeked = engine.peekKeyRow?.(key, isScattered);
       assert.ok(peeked === undefined || Buffer.compare(peeked, value) === 0);
       return peeked !== undefined;
     }).length;
@@ -26,9 +26,13 @@ onEachEngine("a page lookup returns the stored value or nothing", async (name) =
   const fd = fs.openSync(file, "r+");
   fs.writeSync(fd, "T", fs.readFileSync(file).indexOf(marker));
   fs.closeSync(fd);
-  assert.deepEqual([small, small.toReversed(), large, damaged].map(found), [10_000, 10_000, 0, 0]);
+  assert.deepEqual(
+    [small, small.toReversed(), large, damaged].map((rows) => found(rows)),
+    [10_000, 10_000, 0, 0],
+  );
   const scattered = small.flatMap((_, i) => small[(i * 3_571) % small.length] ?? []);
   assert.ok(found(scattered) < 1_000, "scattered rows are left to LMDB");
+  assert.equal(found([...scattered, ...large, ...damaged], true), 10_000);
   await submit(engine, { puts: [], deletes: small.slice(0, 10) });
   assert.equal(found(small), 9_990);
   await backend.close();

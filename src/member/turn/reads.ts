@@ -8,6 +8,8 @@ import type { ReadCompletion } from "../service.ts";
 
 /** Most unanswered reads; further ones are rejected. */
 const readsMax = 200_000;
+/** Most scans in progress; further ones are rejected. */
+export const scansMax = 16;
 
 /**
  * Ids per start of a member. They repeat after `incarnationsMax` starts. A leader may still have a round
@@ -50,6 +52,8 @@ export class Reads {
    * most one holds partial results.
    */
   #longReads: ReadCompletion[] = [];
+  /** Scans in progress. One of them continues in each turn, in rotation. */
+  #scans: ReadCompletion[] = [];
   #lastRequestId: number;
   #count = 0;
   #tick = 0;
@@ -81,7 +85,7 @@ export class Reads {
 
   /** Whether `serveLong` has something to do. */
   get hasLong(): boolean {
-    return this.#longReads.length > 0;
+    return this.#longReads.length > 0 || this.#scans.length > 0;
   }
 
   /** Rounds that were repeated because no response came in time. */
@@ -110,7 +114,7 @@ export class Reads {
       return;
     }
     this.#count++;
-    this.#longReads.push(completion);
+    this.#continue(completion);
   }
 
   /** Starts one round for all reads requested since the last turn. */
@@ -162,12 +166,9 @@ export class Reads {
 
   /** Continues the reads that take several steps, one after the other. */
   *serveLong(): Task {
-    for (let read = this.#longReads[0]; read !== undefined; read = this.#longReads[0]) {
-      serve(read);
-      if (read.hasMore !== true) {
-        this.#longReads.shift();
-        this.#count--;
-      }
+    while (this.hasLong) {
+      this.#stepFirst(this.#longReads);
+      if (this.#stepFirst(this.#scans)) this.#scans.push(...this.#scans.splice(0, 1));
       if (this.hasLong) yield;
     }
   }
@@ -222,6 +223,7 @@ export class Reads {
       ...this.#confirmed.map((read) => read.completions),
       this.#readyReads.slice(this.#nextReadyIndex),
       this.#longReads,
+      this.#scans,
     ];
     this.#queuedReads = [];
     this.#rounds.clear();
@@ -229,6 +231,7 @@ export class Reads {
     this.#readyReads = [];
     this.#nextReadyIndex = 0;
     this.#longReads = [];
+    this.#scans = [];
     for (const completions of waiting) this.#reject(completions, error);
   }
 
@@ -237,12 +240,29 @@ export class Reads {
     do {
       const read = this.#readyReads[this.#nextReadyIndex++];
       if (read !== undefined) serve(read);
-      if (read?.hasMore === true) this.#longReads.push(read);
+      if (read?.hasMore === true) this.#continue(read);
       else this.#count--;
     } while (this.#nextReadyIndex < this.#readyReads.length && hasTime());
     if (this.#nextReadyIndex < this.#readyReads.length) return;
     this.#readyReads = [];
     this.#nextReadyIndex = 0;
+  }
+
+  #continue(read: ReadCompletion): void {
+    if (read.isScan !== true) this.#longReads.push(read);
+    else if (this.#scans.length < scansMax) this.#scans.push(read);
+    else this.#reject([read], errTooManyRequests);
+  }
+
+  /** @returns whether the first read of the queue has more to do. Otherwise it is removed. */
+  #stepFirst(queue: ReadCompletion[]): boolean {
+    const [read] = queue;
+    if (read === undefined) return false;
+    serve(read);
+    if (read.hasMore === true) return true;
+    queue.shift();
+    this.#count--;
+    return false;
   }
 
   #isLate({ createdTick }: { readonly createdTick: number }): boolean {

@@ -1,4 +1,5 @@
 // The methods and files of the dashboard. A member routes them without loading its modules.
+import { usagePath } from "../../protocol/usage/report.ts";
 import type { CallName } from "../inspect/protocol.ts";
 
 export const activityPath = "/quorlet.Inspect/Activity";
@@ -29,7 +30,7 @@ export const dashboardPaths = {
     "/etcdserverpb.Lease/LeaseRevoke",
     "/quorlet.Inspect/Order",
   ],
-  streams: ["/etcdserverpb.KV/RangeStream", "/etcdserverpb.Watch/Watch", activityPath],
+  streams: ["/etcdserverpb.KV/RangeStream", "/etcdserverpb.Watch/Watch", usagePath, activityPath],
 } as const;
 
 /** The files of the page, besides index.html. */

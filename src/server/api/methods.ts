@@ -5,6 +5,7 @@ import { errLearnerRejects, errNoLeader } from "../../base/errors.ts";
 import { defaultRequestLimits, type RequestLimits } from "../../base/requestLimits.ts";
 import type { MemberService } from "../../member/service.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
+import { usagePath } from "../../protocol/usage/report.ts";
 import { AuthAction } from "../../state/auth/changes.ts";
 import { type AccessLog, withAccessLog } from "./accessLog.ts";
 import { type AuthParts, AuthService } from "./auth.ts";
@@ -28,11 +29,12 @@ import { QueueCommands } from "./queueCommands.ts";
 import { leaderBoundStream } from "./requireLeader.ts";
 import { SimpleTokens } from "./simpleTokens.ts";
 import type { Tokens } from "./tokens.ts";
+import { UsageStream } from "./usage.ts";
 import { WaitQueue } from "./waitQueue.ts";
 import { WatchService } from "./watch.ts";
 
 /**
- * The services that etcd registers. An unknown path in one of them is answered by
+ * The services that etcd registers, and Quorlet's own. An unknown path in one of them is answered by
  * `errUnknownMethod`, all others by `errServiceNotServed`.
  */
 export const knownServices: ReadonlySet<string> = new Set([
@@ -45,6 +47,7 @@ export const knownServices: ReadonlySet<string> = new Set([
   "v3lockpb.Lock",
   "v3electionpb.Election",
   "grpc.health.v1.Health",
+  "quorlet.Inspect",
 ]);
 
 /** How users log in. Default: simple tokens, and no passwords. */
@@ -147,6 +150,7 @@ function methodsFor(
     ["/etcdserverpb.Watch/Watch", watch.watch],
     ["/etcdserverpb.Lease/LeaseKeepAlive", lease.keepAlive],
     [snapshotPath, maintenance.snapshot],
+    [usagePath, (call) => new UsageStream(member, call)],
     ["/v3electionpb.Election/Observe", election.observe],
     ["/grpc.health.v1.Health/Watch", health.watch],
   ]);

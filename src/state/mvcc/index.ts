@@ -7,7 +7,7 @@ import { Revision } from "../../base/brand.ts";
 import { type ByteSpan, fromLatin1, spanOf } from "../../base/bytes.ts";
 import type { SlotList } from "./deletedKeys.ts";
 import type { HashSeed } from "./keyHash.ts";
-import { type Drop, KeyHistories, type KeyVersion } from "./keyHistory.ts";
+import { type Drop, KeyHistories, type KeyVersion, type VisitChange } from "./keyHistory.ts";
 import { KeyTable } from "./keyTable.ts";
 import { LongDeletes } from "./longDeletes.ts";
 import { NumberRuns } from "./numberRuns.ts";
@@ -222,6 +222,12 @@ export class Index {
   lastDeletion(slot: number, upTo: number): number | undefined {
     this.#settle(slot);
     return this.#histories.lastDeletion(slot, upTo);
+  }
+
+  /** Visits the key's changes up to a revision, newest first. `visit` must not use the index. */
+  visitChanges(slot: number, upTo: number, visit: VisitChange): void {
+    this.#settle(slot);
+    this.#histories.visit(slot, upTo, visit);
   }
 
   /** The current version; undefined for a deleted key. */

@@ -26,6 +26,9 @@ export interface KeyVersion {
 /** Receives revisions that are no longer visible, ascending, as pairs of main and sub. */
 export type Drop = (pairs: Float64Array) => void;
 
+/** `version` is 0 for a deletion. @returns false to stop. */
+export type VisitChange = (main: number, sub: number, version: number) => boolean;
+
 /** A run is as narrow as its changes allow. */
 const Width = {
   /** Puts of the current generation, each with sub revision 0. */
@@ -93,6 +96,13 @@ export class KeyHistories {
     // A version is the number of puts since the tombstone.
     const tombstone = visible < 0 ? visible : visible - this.#version(visible);
     return tombstone < 0 ? undefined : this.#main(tombstone);
+  }
+
+  /** See Index.visitChanges. */
+  visit(slot: number, upTo: number, visit: VisitChange): void {
+    this.#open(slot);
+    let at = this.#lastAtOrBelow(upTo);
+    while (at >= 0 && visit(this.#main(at), this.#sub(at), this.#version(at))) at--;
   }
 
   /** See Index.compact. */

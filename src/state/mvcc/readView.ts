@@ -5,6 +5,7 @@ import type { Revision } from "../../base/brand.ts";
 import { compareBytes, copyOf, spanOf } from "../../base/bytes.ts";
 import { errCompacted, errFutureRevision } from "../../base/errors.ts";
 import { rowValue, withoutValue } from "../../protocol/proto/row.ts";
+import type { UsageRequest } from "../../protocol/usage/report.ts";
 import type { KeyVersion } from "./keyHistory.ts";
 import { noKey } from "./keyTable.ts";
 import { keysPutAfter } from "./putKeys.ts";
@@ -17,10 +18,11 @@ import {
   type RangeQuery,
   Target,
 } from "./rangeQuery.ts";
-import { RangeSteps } from "./rangeSteps.ts";
+import { RangeSteps, type StepBounds } from "./rangeSteps.ts";
 import type { ResponseBytes } from "./responseBytes.ts";
 import type { KeyBounds } from "./sortedKeys.ts";
 import type { StoreState } from "./state.ts";
+import { UsageScan } from "./usageScan.ts";
 
 export interface RangeRows {
   readonly rows: readonly Uint8Array[];
@@ -69,6 +71,11 @@ export class ReadView {
    */
   steps(query: RangeQuery, revision: number, subEnd?: number): RangeSteps {
     return new RangeSteps(this.#state, query, revision, subEnd);
+  }
+
+  /** Counts the stored bytes by prefix in steps, at the current revision. */
+  usage(request: UsageRequest, bounds: StepBounds): UsageScan {
+    return new UsageScan(this.#state, request, bounds);
   }
 
   /** Counts a range that is only read by `steps`. */

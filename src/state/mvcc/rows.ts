@@ -1,5 +1,6 @@
 // Finds a row by its revision: in the recent rows, in a small cache, or in the engine.
 import { unreachable } from "../../base/assert.ts";
+import { rowValue } from "../../protocol/proto/row.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
 import { LargeRows } from "./largeRows.ts";
 import type { RecentRows } from "./recentRows.ts";
@@ -66,6 +67,23 @@ export class Rows {
     return new Uint8Array(this.#slabMemory, from + 1, stored.length - 1);
   }
 
+  /** The length of a row's value. The row is neither copied nor cached, if that can be avoided. */
+  valueBytes(main: number, sub: number): number {
+    const recent = this.recent.get(main, sub);
+    if (recent !== undefined) return rowValue(recent).length;
+    writeKeyOf(this.#key, 0, main, sub);
+    const stored = this.#engine.peekKeyRow?.(this.#key, true) ?? this.#get(main, sub);
+    return rowValue(rowOfStored(stored)).length;
+  }
+
+  #get(main: number, sub: number): Uint8Array {
+    writeKeyOf(this.#key, 0, main, sub);
+    return (
+      this.#engine.get(Table.key, this.#key) ??
+      unreachable(`the store lacks revision ${main}.${sub} that the index knows`)
+    );
+  }
+
   #readWritten(main: number, sub: number): Uint8Array {
     this.#cache ??= newCache();
     const { rows, mainRevisions: mains, subRevisions: subs } = this.#cache;
@@ -74,11 +92,7 @@ export class Rows {
     if (cached !== undefined && mains[slot] === main && subs[slot] === sub) return cached;
     const large = this.#largeRows.get(main, sub);
     if (large !== undefined) return large;
-    writeKeyOf(this.#key, 0, main, sub);
-    const stored =
-      this.#engine.get(Table.key, this.#key) ??
-      unreachable(`the store lacks revision ${main}.${sub} that the index knows`);
-    const row = rowOfStored(stored);
+    const row = rowOfStored(this.#get(main, sub));
     if (row.length <= cachedRowBytesMax) {
       rows[slot] = row;
       mains[slot] = main;

@@ -103,10 +103,10 @@ export class LmdbEngine implements Engine {
     return framed && unframeValue(table, key, framed);
   }
 
-  peekKeyRow(key: Uint8Array): Uint8Array | undefined {
+  peekKeyRow(key: Uint8Array, isScattered = false): Uint8Array | undefined {
     if (this.#closed) return undefined;
     this.#lookup ??= LmdbLookup.open(this.#file, Table.key);
-    return this.#lookup?.find(key);
+    return this.#lookup?.find(key, isScattered);
   }
 
   rowCount(table: Table): number {

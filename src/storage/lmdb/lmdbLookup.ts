@@ -10,7 +10,8 @@ import { depthMax, nodeHeadBytes } from "./lmdbPages.ts";
 import { LmdbTrees, readU16, type TreeLayout } from "./lmdbTree.ts";
 
 /** Cached pages on each level of the tree, in the slot that their number selects. */
-const levelSlots = 16;
+const leafSlots = 16;
+const branchSlots = 1_024;
 /** A row earns one credit, and reading a page costs this many. */
 const pageCost = 3;
 const creditMax = 64;
@@ -51,8 +52,17 @@ export class LmdbLookup {
     }
   }
 
-  /** @returns the value, valid until the next call; undefined if LMDB must be asked. */
-  find(key: Uint8Array): Uint8Array | undefined {
+  /**
+   * @param isScattered reads a page for each row if necessary, without using credit.
+   * @returns the value, valid until the next call; undefined if LMDB must be asked.
+   */
+  find(key: Uint8Array, isScattered = false): Uint8Array | undefined {
+    if (isScattered) {
+      const credit = this.#credit;
+      const found = this.#take(key) ?? this.#search(key);
+      this.#credit = credit;
+      return found;
+    }
     if (this.#lookupsToSkip-- > 0) return undefined;
     const value = this.#take(key) ?? this.#search(key);
     this.#credit = Math.min(creditMax, this.#credit + (value === undefined ? -1 : 1));
@@ -104,7 +114,7 @@ export class LmdbLookup {
 
   #read(level: number, number: number): Page | undefined {
     const { pageBytes, fileBytes } = this.#tree;
-    const slot = level * levelSlots + (number % levelSlots);
+    const slot = level * branchSlots + (number % (level === 1 ? leafSlots : branchSlots));
     const page = this.#pages.get(slot) ?? newPage(pageBytes);
     if (page.number === number) return page;
     if (number < 0 || (number + 1) * pageBytes > fileBytes) return undefined;

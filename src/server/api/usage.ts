@@ -1,0 +1,124 @@
+// Inspect.Usage: reports the stored bytes by prefix, for the keys that the caller may read.
+import { fromLatin1, utf8Bytes } from "../../base/bytes.ts";
+import {
+  EtcdError,
+  errLearnerRejectsStream,
+  errPermissionDenied,
+  StatusCode,
+} from "../../base/errors.ts";
+import type { MemberService, ReadCompletion } from "../../member/service.ts";
+import {
+  type UsageReport,
+  type UsageRequest,
+  usageRequestProblem,
+} from "../../protocol/usage/report.ts";
+import { defaultReadBounds } from "../../state/apply/readBounds.ts";
+import { ReadTask } from "../../state/apply/readTask.ts";
+import { clip, withPrefix } from "../inspect/intervals.ts";
+import { JsonRequest } from "../inspect/request.ts";
+import type { StreamCall, StreamHandler } from "./call.ts";
+import { rejectionOf } from "./read.ts";
+
+export class UsageStream implements StreamHandler, ReadCompletion {
+  readonly isScan = true;
+  hasMore = false;
+  readonly #member: MemberService;
+  readonly #call: StreamCall;
+  #request: UsageRequest | undefined;
+  #task: ReadTask<UsageReport> | undefined;
+  #isOver = false;
+
+  constructor(member: MemberService, call: StreamCall) {
+    this.#member = member;
+    this.#call = call;
+  }
+
+  onMessage(message: Uint8Array): void {
+    if (this.#request !== undefined || this.#isOver) return;
+    const member = this.#member;
+    try {
+      const rejection = member.access.existingUser();
+      if (rejection !== undefined) throw rejection;
+      this.#request = decodeRequest(message);
+      if (this.#request.serializable) member.readOn(this);
+      else if (member.rejectsClients) throw errLearnerRejectsStream;
+      else member.readIndex(this);
+    } catch (error) {
+      this.onRejected(rejectionOf(error));
+    }
+  }
+
+  onReady(): void {
+    this.hasMore = false;
+    if (this.#isOver || this.#request === undefined) return;
+    this.#task ??= scanTask(this.#member, this.#request);
+    const report = this.#member.state.step(this.#task);
+    this.hasMore = report === undefined;
+    if (report === undefined) return;
+    this.#isOver = true;
+    this.#call.write(utf8Bytes(JSON.stringify(report)));
+    this.#call.end();
+  }
+
+  onRejected(error: EtcdError): void {
+    if (this.#isOver) return;
+    this.onCancel();
+    this.#call.fail(error);
+  }
+
+  onCancel(): void {
+    this.#isOver = true;
+    this.#task?.end();
+  }
+
+  onDrain(): void {}
+
+  onHalfClose(): void {
+    if (this.#request === undefined) this.onRejected(errInvalid("the request is missing"));
+  }
+}
+
+const errInvalid = (reason: string): EtcdError =>
+  new EtcdError(StatusCode.invalidArgument, `invalid request: ${reason}`);
+
+function decodeRequest(message: Uint8Array): UsageRequest {
+  const json = new JsonRequest(message);
+  const request = {
+    prefix: json.latin1("prefix"),
+    separator: json.latin1("separator"),
+    depth: json.natural("depth"),
+    limit: json.natural("limit"),
+    serializable: json.flag("serializable"),
+  };
+  const problem = usageRequestProblem(request);
+  if (problem !== undefined) throw errInvalid(problem);
+  return request;
+}
+
+/** @throws {EtcdError} if the caller may read no key with the prefix. */
+function scanTask(member: MemberService, request: UsageRequest): ReadTask<UsageReport> {
+  // No key is empty, and a permission for all keys starts at a zero byte.
+  const whole = { ...withPrefix(request.prefix), from: request.prefix || "\0" };
+  const readable = clip(member.access.readable(), whole);
+  if (readable.length === 0) throw errPermissionDenied;
+  const guard = member.access.guard();
+  const isPartial = guard(whole) !== undefined;
+  const ranges = readable.map(({ from, to }) => ({
+    from: fromLatin1(from),
+    to: to === undefined ? undefined : fromLatin1(to),
+  }));
+  let checked = { revision: member.auth.revision, isEnabled: member.auth.isEnabled };
+  return new ReadTask(
+    function* (store) {
+      const lists = yield* store.read.usage(request, defaultReadBounds.step).run(ranges);
+      return { ...lists, hasHistory: true, isPartial };
+    },
+    // A user may have many ranges, so they are checked again only after a change of permissions.
+    () => {
+      const { revision, isEnabled } = member.auth;
+      if (revision === checked.revision && isEnabled === checked.isEnabled) return undefined;
+      checked = { revision, isEnabled };
+      return readable.map(guard).find((error) => error !== undefined);
+    },
+  );
+}

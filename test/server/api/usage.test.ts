@@ -1,0 +1,57 @@
+// The Usage call checks its request, and the caller's permissions in every step.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { type EtcdError, errPermissionDenied, StatusCode } from "../../../src/base/errors.ts";
+import { encodeUsage, usageRequest } from "../../../src/client/usage.ts";
+import type { MemberService } from "../../../src/member/service.ts";
+import type { StreamCall } from "../../../src/server/api/call.ts";
+import { UsageStream } from "../../../src/server/api/usage.ts";
+import type { ReadTask } from "../../../src/state/apply/readTask.ts";
+import type { Access } from "../../../src/state/auth/access.ts";
+import { StoreHarness } from "../../state/mvcc/support.ts";
+
+function setUp() {
+  const harness = new StoreHarness();
+  for (let i = 0; i < 5_000; i++) harness.put(`k/${i}`);
+  const auth = { revision: 1, isEnabled: true, rejection: undefined as EtcdError | undefined };
+  const access = {
+    existingUser: () => undefined,
+    readable: () => [{ from: "", to: undefined }],
+    guard: () => () => auth.rejection,
+  } as unknown as Access;
+  const step = (task: ReadTask<unknown>): unknown => {
+    const rejection = task.authorize(access);
+    if (rejection !== undefined) throw rejection;
+    return task.step(harness.store);
+  };
+  const member = { auth, access, state: { step }, readOn() {} } as unknown as MemberService;
+  const errors: EtcdError[] = [];
+  const call = { fail: (error: EtcdError) => errors.push(error) } as unknown as StreamCall;
+  return { stream: new UsageStream(member, call), auth, errors };
+}
+
+const request = usageRequest(new Uint8Array(), { serializable: true });
+
+test("a scan fails if its permission is revoked between two steps", () => {
+  const { stream, auth } = setUp();
+  stream.onMessage(encodeUsage(request));
+  stream.onReady();
+  auth.revision++;
+  stream.onReady();
+  assert.ok(stream.hasMore);
+  Object.assign(auth, { revision: 3, rejection: errPermissionDenied });
+  assert.throws(() => stream.onReady(), errPermissionDenied);
+});
+
+test("a malformed or excessive request is rejected", () => {
+  const changes = [{ depth: 33 }, { limit: 0 }, { prefix: "x".repeat(1_025) }, { separator: "€" }];
+  const messages = changes.map((change) => encodeUsage({ ...request, ...change }));
+  for (const message of [...messages, Buffer.from("{"), Buffer.from("null")]) {
+    const { stream, errors } = setUp();
+    stream.onMessage(message);
+    assert.deepEqual(
+      errors.map(({ code }) => code),
+      [StatusCode.invalidArgument],
+    );
+  }
+});
