@@ -4,6 +4,7 @@ import { shellWord } from "../../base/shellWord.ts";
 import { command } from "../command.ts";
 import { diagnose } from "../doctor/diagnosis.ts";
 import { reportLines } from "../doctor/report.ts";
+import { surveySpace } from "../doctor/space.ts";
 import { survey } from "../doctor/survey.ts";
 import { badArguments, Failure } from "../failure.ts";
 import type { ParsedLine } from "../flags/clientSyntax.ts";
@@ -22,7 +23,10 @@ function connectionFlags({ given }: ParsedLine): string[] {
 export const doctor = command({}, async (call) => {
   if (call.words.length > 0)
     throw badArguments(`doctor takes no arguments, got "${call.words[0]}"; use --endpoints`);
-  const diagnosis = diagnose(await survey(await call.cluster()), connectionFlags(call.line));
+  const cluster = await call.cluster();
+  const members = await survey(cluster);
+  const space = await surveySpace(cluster, members);
+  const diagnosis = diagnose(members, connectionFlags(call.line), space);
   await call.print({ simple: () => reportLines(diagnosis), json: () => diagnosis });
   const { length } = diagnosis.problems;
   if (length > 0) throw new Failure(`found ${length} ${length === 1 ? "problem" : "problems"}`);

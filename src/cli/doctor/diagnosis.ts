@@ -1,4 +1,5 @@
 // Derives a cluster's fault tolerance and its problems from the state of its members.
+import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.ts";
 import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
 import type { MemberState, Status } from "./survey.ts";
 
@@ -8,7 +9,7 @@ const roundTripMsMax = 500;
 const lagEntriesMax = 5_000;
 const skewMsMax = 1_000;
 const certificateDaysMin = 14;
-const quotaPercentMax = 80;
+const quotaPercentMax = 100 * nearlyFullShare;
 
 type Members = readonly MemberState[];
 /** Formats a subcommand so that it can be run as printed. */
@@ -21,8 +22,15 @@ export type Diagnosis = {
   readonly problems: readonly Problem[];
 };
 
-/** @param flags the connection flags that a suggested command needs. */
-export function diagnose(members: Members, flags: readonly string[] = []): Diagnosis {
+/**
+ * @param flags the connection flags that a suggested command needs.
+ * @param space what fills the fullest store, if that is known.
+ */
+export function diagnose(
+  members: Members,
+  flags: readonly string[] = [],
+  space?: SpaceAdvice,
+): Diagnosis {
   const commandText: CommandText = (words) => `"${["quorlet", words, ...flags].join(" ")}"`;
   const voters = members.filter(({ isLearner }) => !isLearner);
   const working = voters.filter((voter) => isWorking(voter, members));
@@ -32,7 +40,7 @@ export function diagnose(members: Members, flags: readonly string[] = []): Diagn
   const freeSpace = (status: Status): string => {
     if (isSuggested) return "Free space as described above.";
     isSuggested = true;
-    return freeSpaceRemedy(status, commandText);
+    return freeSpaceRemedy(status, commandText, space);
   };
   const problems = members.flatMap((member) => [
     ...memberProblems(member, members, { commandText, freeSpace }),
@@ -173,12 +181,23 @@ function* memberProblems(
   yield* expiryProblems(`The peer certificate of ${name}`, status.peerCertificateDays);
 }
 
-function freeSpaceRemedy({ compactableRevision }: Status, commandText: CommandText): string {
-  const defrag = commandText("defrag --cluster");
-  if (compactableRevision === undefined)
-    return `Raise --quota-backend-bytes, or delete keys and run doctor again. ${defrag} reclaims free pages.`;
+function freeSpaceRemedy(
+  { compactableRevision }: Status,
+  commandText: CommandText,
+  space: SpaceAdvice | undefined,
+): string {
+  const [defrag, du] = [commandText("defrag --cluster"), commandText("du --depth 2")];
   const compaction = commandText(`compaction ${compactableRevision} --physical`);
-  return `Raise --quota-backend-bytes, or discard the history of all keys with ${compaction} and ${defrag}.`;
+  const discard = `discard the history of all keys with ${compaction} and ${defrag}`;
+  if (space?.step === "defragment") return `${space.text} Run ${defrag}.`;
+  if (space?.step === "compact" && compactableRevision !== undefined)
+    return `${space.text} Raise --quota-backend-bytes, or ${discard}.`;
+  if (space?.step === "delete")
+    return `${space.text} Raise --quota-backend-bytes, or find keys to delete with ${du}. Deleted keys become history, so run doctor again afterwards.`;
+  const contents = space?.text ?? `${du} shows what fills the store.`;
+  return compactableRevision === undefined
+    ? `${contents} Raise --quota-backend-bytes, or delete keys and run doctor again. ${defrag} reclaims free pages.`
+    : `${contents} Raise --quota-backend-bytes, or ${discard}.`;
 }
 
 function remedyOf(error: string, freeSpace: () => string, disarm: string): string {

@@ -1,5 +1,6 @@
 // Collects the state of each member from the Status call, /metrics and /readyz, of Quorlet or etcd.
 import { EtcdError } from "../../base/errors.ts";
+import type { StoreSize } from "../../protocol/usage/advice.ts";
 import { callMethod, headerOf } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
 import { Failure } from "../failure.ts";
@@ -42,6 +43,10 @@ export type Status = {
   /** Mean duration of a log sync since the member started. */
   readonly syncMs?: number | undefined;
   readonly quotaPercent?: number | undefined;
+  /** Undefined without a quota. */
+  readonly store?: Pick<StoreSize, "usedBytes" | "quotaBytes"> | undefined;
+  /** The endpoint that has responded. */
+  readonly url?: string;
   /** The member's clock is ahead of the local one by an amount within these bounds. */
   readonly clockOffsetMs?: readonly [min: number, max: number] | undefined;
   /** Days until the earliest expiry in the client listener's chain, and of the peer certificate. */
@@ -87,7 +92,12 @@ export async function survey(cluster: Cluster): Promise<readonly MemberState[]> 
       // Behind a load balancer, the page may be that of another member.
       const isOwnPage = metrics?.text.includes(`etcd_server_id{server_id="${id}"}`);
       const compared = metrics && isOwnPage ? comparedValuesOf(metrics) : {};
-      statuses.set(id, { ...statusOf(status, metrics, { id, ids }), ...compared, writeObstacle });
+      statuses.set(id, {
+        ...statusOf(status, metrics, { id, ids }),
+        ...compared,
+        writeObstacle,
+        url,
+      });
       if (compared.instance)
         instanceUrls.set(id, (instanceUrls.get(id) ?? new Map()).set(compared.instance.id, url));
     } catch (error) {
@@ -140,6 +150,7 @@ function statusOf(
     links: Object.fromEntries(peers.map((peer) => [peer, linkOf(values, id, peer)])),
     syncMs: meanMs(values, "etcd_disk_wal_fsync_duration_seconds"),
     quotaPercent: quotaBytes > 0 ? (100 * usedBytes) / quotaBytes : undefined,
+    store: quotaBytes > 0 ? { usedBytes, quotaBytes } : undefined,
     clockOffsetMs: page && clockOffsetOf(page, msOf(values, "quorlet_time_seconds")),
     clientCertificateDays: daysUntil(page?.certificateExpiryMs),
     peerCertificateDays: daysUntil(msOf(values, "quorlet_peer_certificate_expiry_seconds")),

@@ -1,0 +1,82 @@
+// Formats a usage report for a terminal.
+import { fromLatin1 } from "../../base/bytes.ts";
+import { maxOf } from "../../base/extremes.ts";
+import {
+  type KeyUsage,
+  prefixTree,
+  type UsageCounts,
+  type UsageReport,
+  unlistedUsage,
+} from "../../protocol/usage/report.ts";
+import { quoted, sizeText } from "../goText.ts";
+import type { Table } from "../output/report.ts";
+
+/** A name is not shortened below this, however narrow the terminal is. */
+const nameWidthMin = 16;
+
+const countText = (count: number): string => count.toLocaleString("en");
+
+/** Quotes a name that has special characters, or that could be mistaken for a label or an indent. */
+export function nameText(latin1: string): string {
+  const text = quoted(fromLatin1(latin1));
+  return /\\|^"[ (]| "$/.test(text) ? text : text.slice(1, -1);
+}
+
+/** Shortens a text in the middle, since keys often differ only at one end. */
+export function shortened(text: string, widthMax: number): string {
+  const characters = Array.from(text);
+  if (characters.length <= widthMax) return text;
+  const head = widthMax >> 1;
+  return `${characters.slice(0, head).join("")}…${characters.slice(head + 1 - widthMax).join("")}`;
+}
+
+export function prefixTable(report: UsageReport): Table {
+  const ifHistory = (text: string): string => (report.hasHistory ? text : "-");
+  const rowOf = (counts: UsageCounts, name: string): string[] => [
+    countText(counts.keys),
+    sizeText(counts.liveBytes),
+    ifHistory(sizeText(counts.historyBytes)),
+    ifHistory(countText(counts.revisions)),
+    name,
+  ];
+  const rows = prefixTree(report).map((prefix) =>
+    rowOf(prefix, "  ".repeat(prefix.depth - 1) + nameText(prefix.name)),
+  );
+  const rest = unlistedUsage(report);
+  if (rows.length > 0 && rest.revisions > 0) rows.push(rowOf(rest, "(other keys)"));
+  rows.push(rowOf(report.total, "(total)"));
+  return { head: ["KEYS", "LIVE", "HISTORY", "REVISIONS", "PREFIX"], rows };
+}
+
+/** @param columns the width of the terminal, to which names are shortened; undefined for none. */
+export function usageLines(report: UsageReport, columns: number | undefined): string[] {
+  const { hasHistory, omittedPrefixes, largestKeys, mostRewrittenKeys } = report;
+  const keyTable = (title: string, keys: readonly KeyUsage[]): Table => ({
+    head: ["VERSION", "LIVE", "HISTORY", "REVISIONS", title],
+    rows: keys.map(({ name, isTruncated, version, liveBytes, historyBytes, revisions }) => [
+      version === 0 ? "deleted" : countText(version),
+      sizeText(liveBytes),
+      hasHistory ? sizeText(historyBytes) : "-",
+      hasHistory ? countText(revisions) : "-",
+      nameText(name) + (isTruncated ? "…" : ""),
+    ]),
+  });
+  const tables = [
+    prefixTable(report),
+    keyTable("LARGEST KEYS", largestKeys),
+    keyTable("MOST REWRITTEN KEYS", mostRewrittenKeys),
+  ].filter(({ rows }) => rows.length > 0);
+  const allRows = tables.flatMap(({ head, rows }) => [head, ...rows]);
+  const widths = [0, 1, 2, 3].map((at) => maxOf(allRows.map((row) => row[at]?.length ?? 0)));
+  const lineOf = (row: readonly string[]): string => {
+    const numbers = widths.map((width, at) => `${row[at]?.padStart(width)}  `).join("");
+    const nameWidth = Math.max(nameWidthMin, (columns ?? Infinity) - numbers.length);
+    return numbers + shortened(row.at(-1) ?? "", nameWidth);
+  };
+  const [prefixes = [], ...keys] = tables.map(({ head, rows }) => [head, ...rows].map(lineOf));
+  if (omittedPrefixes > 0) {
+    const subject = omittedPrefixes === 1 ? "prefix is" : "prefixes are";
+    prefixes.push(`${countText(omittedPrefixes)} smaller ${subject} not listed; see --limit.`);
+  }
+  return [...prefixes, ...keys.flatMap((lines) => ["", ...lines])];
+}
