@@ -14,6 +14,7 @@ import { Session, type ViewProps } from "./live/session.ts";
 import { Login } from "./login.tsx";
 import { SimulatorView } from "./simulator/simulatorView.tsx";
 import { Banners, Status } from "./status.tsx";
+import { UsageView } from "./usage/usageView.tsx";
 
 interface View {
   readonly name: string;
@@ -26,6 +27,7 @@ interface View {
 const views: readonly [View, ...View[]] = [
   { name: "cluster", title: "Cluster", Body: ClusterView },
   { name: "keys", title: "Keys", Body: KeysView },
+  { name: "usage", title: "Usage", Body: UsageView },
   { name: "watch", title: "Watch", Body: WatchView },
   { name: "leases", title: "Leases", Body: LeasesView },
   { name: "locks", title: "Locks", Body: LocksView },

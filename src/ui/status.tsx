@@ -2,6 +2,7 @@
 import { leaderOf, leaderTermOf, obstacleOf } from "./drawing/story.ts";
 import { Problem } from "./kit/parts.tsx";
 import type { Session } from "./live/session.ts";
+import { NoSpaceAdvice } from "./usage/noSpace.tsx";
 
 export function Status({ session }: { readonly session: Session }) {
   const scene = session.history.scenes.value.at(-1);
@@ -29,6 +30,7 @@ export function Banners({ session }: { readonly session: Session }) {
       <Problem text={isUnreachable ? session.connectionError.value : ""} />
       <Problem text={obstacles.join(" ")} />
       <Problem text={alarms && `The cluster has raised an alarm: ${alarms}`} />
+      {alarms.includes("NOSPACE") && <NoSpaceAdvice session={session} />}
       {address && (
         <p class="note">
           The cluster membership has changed. <a href={address}>Reload the dashboard</a> to connect

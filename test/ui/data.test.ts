@@ -177,6 +177,22 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     },
   );
 
+  await t.test("the usage view leads from a prefix to its keys, and names stay text", async () => {
+    const prefix = "use/<img src=x>/";
+    for (const value of ["old", "new"]) await client.put(`${prefix}key`, value);
+    await tab.visit("Usage");
+    await page.getByRole("link", { name: "Break down use/" }).click();
+    const cells = tab
+      .card("Storage by prefix")
+      .getByRole("row", { name: prefix })
+      .getByRole("cell");
+    await cells.first().waitFor();
+    assert.deepEqual(await cells.allTextContents(), ["1", "22 B", "22 B", "2"]);
+    await tab.waitForText(`${prefix}key`, "Most rewritten keys");
+    await tab.card("Storage by prefix").getByRole("link", { name: prefix, exact: true }).click();
+    await row("key").waitFor();
+  });
+
   await t.test(
     "enabling authentication shows a login form, and a user without permissions sees no keys",
     async () => {
@@ -218,9 +234,29 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       .setInputFiles({ name: "keys", mimeType: "text/plain", buffer });
     await tab.button("Import 1 key").click();
     await tab.waitForText(/stopped at out\/new: .*permission denied/);
+    await tab.visit("Usage");
+    await tab.waitForText("Only the keys that this user may read are counted.");
+    assert.deepEqual(await tab.card("Table of prefixes").locator(".code").allTextContents(), [
+      "out/",
+    ]);
     await tab.visit("Users");
     await tab.field("Check a key").fill("out/x");
     await tab.waitForText("ann can read this key through the role ann.");
     await tab.waitForText("ann cannot write this key.");
   });
+});
+
+test("under NOSPACE, the dashboard names the largest prefix and the remedy", {
+  skip,
+}, async (t) => {
+  await using cluster = await Cluster.start({ members: 1, ui: "read", quota: { bytes: 2 << 20 } });
+  const browser = await launch();
+  t.after(() => browser.close());
+  await assert.rejects(async () => {
+    for (let i = 0; i < 1_000; i++) await cluster.client().put("state/a", "x".repeat(50_000));
+  }, /space exceeded/);
+  await using tab = await Tab.open(browser, `http://${cluster.endpoints[0]}/ui/`);
+  await tab.waitForText(/The largest prefix is state\/, .* Compaction will help/);
+  await tab.page.getByRole("link", { name: "Show usage" }).click();
+  await tab.waitForText("state/a", "Largest keys");
 });

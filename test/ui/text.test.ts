@@ -1,10 +1,12 @@
 // The page never changes a byte that it shows, edits or imports.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { fromLatin1, toLatin1 } from "../../src/base/bytes.ts";
 import { KeyTree } from "../../src/ui/keys/keyTree.ts";
 import { parseLines } from "../../src/ui/keys/transfer.ts";
-import { bytesOf, escaped, latin1Of, shownKey, typed } from "../../src/ui/text/byteText.ts";
+import { escaped, shownKey, typed } from "../../src/ui/text/byteText.ts";
 import { bytesOfDraft, draftOf, textIn } from "../../src/ui/text/valueText.ts";
 
 test("escaped keys and edited values convert back to their original bytes", () => {
@@ -23,8 +25,8 @@ test("escaped keys and edited values convert back to their original bytes", () =
   const property = fc.property(fc.string({ unit: fc.constantFrom(...parts) }), (latin1) => {
     assert.equal(typed(escaped(latin1)), latin1);
     assert.doesNotMatch(escaped(latin1), /\p{C}/u);
-    const draft = draftOf(bytesOf(latin1));
-    assert.equal(latin1Of(bytesOfDraft(draft)), latin1);
+    const draft = draftOf(fromLatin1(latin1));
+    assert.equal(toLatin1(bytesOfDraft(draft)), latin1);
     assert.doesNotMatch(draft.text, /\r/);
   });
   fc.assert(property, { numRuns: 3_000 });

@@ -1,11 +1,9 @@
 // The state of each member's disk, and the size of its store against the quota.
+import { nearlyFullShare } from "../../protocol/usage/advice.ts";
 import type { Scene, StorageView } from "../../server/inspect/scene.ts";
 import { obstacleTexts } from "../drawing/story.ts";
 import { Card, Scroller, Table } from "../kit/parts.tsx";
 import { sizeText } from "../text/numbers.ts";
-
-/** The share of the quota from which `quorlet doctor` warns too. */
-const warningShare = 0.8;
 
 export function Storage({ scene: { members } }: { readonly scene: Scene }) {
   return (
@@ -47,7 +45,7 @@ function Cells({ obstacle, usedBytes, quotaBytes }: StorageView) {
             aria-label="Used quota"
             value={usedBytes}
             max={quotaBytes}
-            high={warningShare * quotaBytes}
+            high={nearlyFullShare * quotaBytes}
             optimum={0}
           />{" "}
           {Math.round((100 * usedBytes) / quotaBytes)}% of {sizeText(quotaBytes)}

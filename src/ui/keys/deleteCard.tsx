@@ -1,12 +1,14 @@
 // Deletes a prefix after showing how many keys it has.
+
 import { useState } from "preact/hooks";
+import { fromLatin1 } from "../../base/bytes.ts";
 import type { Client } from "../../client/client.ts";
 import { rangeOf } from "../../client/requests.ts";
 import { compare, op } from "../../client/txn.ts";
 import { Confirm, Field, Form } from "../kit/inputs.tsx";
 import { Card, Problem } from "../kit/parts.tsx";
 import { useAction } from "../kit/tasks.ts";
-import { bytesOf, typed } from "../text/byteText.ts";
+import { typed } from "../text/byteText.ts";
 import { counted } from "../text/numbers.ts";
 
 interface Preview {
@@ -20,7 +22,7 @@ export function DeleteCard({ client }: { readonly client: Client }) {
   const [preview, setPreview] = useState<Preview>();
   const [status, setStatus] = useState("");
   const action = useAction();
-  const range = { prefix: bytesOf(typed(prefix)) };
+  const range = { prefix: fromLatin1(typed(prefix)) };
 
   async function countKeys(): Promise<void> {
     const { count, header } = await client.getAll(range, { countOnly: true });

@@ -1,27 +1,36 @@
 // One key as it is now, followed while it is open.
+
 import { useState } from "preact/hooks";
+import { fromLatin1 } from "../../base/bytes.ts";
 import type { Pair } from "../../client/results.ts";
 import { Confirm } from "../kit/inputs.tsx";
 import { Card, Empty, Problem } from "../kit/parts.tsx";
 import { hrefOf } from "../kit/route.ts";
 import { refreshMs, useAction, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
-import { bytesOf, shownKey } from "../text/byteText.ts";
+import { shownKey } from "../text/byteText.ts";
 import { counted, numberText } from "../text/numbers.ts";
 import { Editor } from "./editor.tsx";
 import { type Seen, writeIfUnchanged } from "./guardedWrite.ts";
 import { Revisions } from "./revisions.tsx";
 import { Value } from "./value.tsx";
 
-/** @param name in latin1. */
-export function KeyPanel({ session, name }: { readonly session: Session; readonly name: string }) {
+interface KeyPanelProps {
+  readonly session: Session;
+  /** In latin1. */
+  readonly name: string;
+  /** Whether the name ends with the separator. */
+  readonly isPrefix: boolean;
+}
+
+export function KeyPanel({ session, name, isPrefix }: KeyPanelProps) {
   const { client, mayWrite } = session;
   const [isEditing, setEditing] = useState(false);
   const action = useAction();
 
   // A member serves these without a quorum. The value is read only if it has changed.
   async function read(_signal: AbortSignal, known: Seen | undefined): Promise<Seen> {
-    const key = bytesOf(name);
+    const key = fromLatin1(name);
     const head = known && (await client.get(key, { serializable: true, keysOnly: true }));
     if (known !== undefined && head?.modRevision === known.pair?.modRevision) return known;
     return { key, pair: await client.get(key, { serializable: true }) };
@@ -45,8 +54,12 @@ export function KeyPanel({ session, name }: { readonly session: Session; readonl
     reload();
   }
   const { pair } = seen;
+  const absentText = isPrefix
+    ? "No key has exactly this name. The tree shows the keys with this prefix."
+    : "This key does not exist.";
   const buttons = (
     <>
+      {isPrefix && <a href={hrefOf("usage", name)}>Usage</a>}
       <a href={hrefOf("watch", name)}>Watch</a>
       {mayWrite && (
         <button type="button" onClick={() => setEditing(true)}>
@@ -63,8 +76,7 @@ export function KeyPanel({ session, name }: { readonly session: Session; readonl
         <Problem text={problem ?? action.problem} />
         {pair && <Facts pair={pair} />}
         {isEditing && <Editor client={client} seen={seen} onDone={onDone} />}
-        {!isEditing &&
-          (pair ? <Value bytes={pair.value} /> : <Empty>This key does not exist.</Empty>)}
+        {!isEditing && (pair ? <Value bytes={pair.value} /> : <Empty>{absentText}</Empty>)}
       </Card>
       <Revisions
         session={session}

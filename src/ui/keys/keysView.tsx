@@ -101,7 +101,12 @@ export function KeysView({ session, subject }: ViewProps) {
             {session.mayWrite && <DeleteCard client={session.client} />}
           </>
         ) : (
-          <KeyPanel key={subject} session={session} name={subject} />
+          <KeyPanel
+            key={subject}
+            session={session}
+            name={subject}
+            isPrefix={query.separator !== "" && subject.endsWith(typed(query.separator))}
+          />
         )}
       </div>
     </div>

@@ -1,12 +1,12 @@
 // The revisions of a key, the difference between two of them, and the way back to one.
+
 import { useRef, useState } from "preact/hooks";
-import { emptyBytes } from "../../base/bytes.ts";
+import { emptyBytes, fromLatin1 } from "../../base/bytes.ts";
 import type { KeyRevision } from "../../server/inspect/protocol.ts";
 import { Select } from "../kit/inputs.tsx";
 import { Card, Problem, Scroller } from "../kit/parts.tsx";
 import { useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
-import { bytesOf } from "../text/byteText.ts";
 import { clockText, numberText } from "../text/numbers.ts";
 import { Difference } from "./difference.tsx";
 
@@ -89,7 +89,7 @@ function Comparison({ session, name, current, onRevert, chosen, items }: Compari
     const item = items.find((each) => each.revision === revision);
     const pair =
       item &&
-      (await session.client.get(bytesOf(name), { revision: item.readAt, serializable: true }));
+      (await session.client.get(fromLatin1(name), { revision: item.readAt, serializable: true }));
     return pair?.value ?? emptyBytes;
   }
   const { value: sides, problem } = useLoaded(

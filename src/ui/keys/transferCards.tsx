@@ -1,11 +1,13 @@
 // Export of a prefix to a file, and import of such a file.
+
 import { useState } from "preact/hooks";
+import { fromLatin1 } from "../../base/bytes.ts";
 import { exportLines, importPairs, leasedWarning, withoutLeased } from "../../client/transfer.ts";
 import { Check, Field, Form } from "../kit/inputs.tsx";
 import { Card, Problem } from "../kit/parts.tsx";
 import { useAction, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
-import { bytesOf, typed } from "../text/byteText.ts";
+import { typed } from "../text/byteText.ts";
 import { counted, numberText } from "../text/numbers.ts";
 import { type ParsedLines, parseLines } from "./transfer.ts";
 
@@ -23,7 +25,7 @@ export function ExportCard({ session }: { readonly session: Session }) {
     setNotice("");
     const lines: string[] = [];
     let chars = 0;
-    for await (const { line } of exportLines(session.client, bytesOf(typed(prefix)))) {
+    for await (const { line } of exportLines(session.client, fromLatin1(typed(prefix)))) {
       chars += line.length;
       if (chars > fileMiBMax << 20) throw new RangeError(tooLarge);
       if (lines.push(line) % 10_000 === 0) setNotice(`Read ${counted(lines.length, "key")}…`);

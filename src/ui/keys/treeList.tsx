@@ -36,12 +36,15 @@ export function TreeList({ tree, isLive, chosenKey, emptyText }: TreeProps) {
     rows.findIndex(({ id }) => id === cursorId),
   );
 
-  const chosenRow = rows.findIndex(
-    ({ entry }) => entry?.kind !== "folder" && entry?.key === chosenKey,
-  );
+  // A key that has the name of a folder follows it, and takes precedence.
+  const chosenRow = rows.findLastIndex(({ entry }) => entry?.key === chosenKey);
+  const isFolderLoaded =
+    rows[chosenRow]?.isOpen === true && rows[chosenRow + 1]?.entry !== undefined;
   useLayoutEffect(() => {
     if (chosenRow >= 0) moveTo(chosenRow);
-  }, [tree, chosenKey, chosenRow >= 0]);
+    // A folder moves to the top, so that its keys are in sight.
+    if (isFolderLoaded) box.current?.scrollTo(0, chosenRow * rowPx);
+  }, [tree, chosenKey, chosenRow >= 0, isFolderLoaded]);
 
   function choose({ id, entry }: Row): void {
     setCursorId(id);
@@ -96,7 +99,7 @@ export function TreeList({ tree, isLive, chosenKey, emptyText }: TreeProps) {
               style={{ height: `${rowPx}px`, paddingLeft: `${row.depth + 0.5}rem` }}
               aria-level={row.depth + 1}
               aria-expanded={row.entry?.kind === "folder" ? row.isOpen : undefined}
-              aria-selected={row.entry?.kind !== "folder" && row.entry?.key === chosenKey}
+              aria-selected={row === rows[chosenRow]}
               onClick={() => choose(row)}
             >
               <RowText row={row} />

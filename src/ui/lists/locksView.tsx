@@ -1,5 +1,7 @@
 // Locks and elections, with their holders and waiters. Both are queues of keys, the oldest first.
+
 import { useState } from "preact/hooks";
+import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import { pause } from "../../client/connection/retry.ts";
 import type { RangeResult } from "../../client/results.ts";
 import { Card, Empty, Problem } from "../kit/parts.tsx";
@@ -7,7 +9,7 @@ import { hrefOf } from "../kit/route.ts";
 import { refreshMs, useLoaded } from "../kit/tasks.ts";
 import { gather } from "../live/inspect.ts";
 import type { Session, ViewProps } from "../live/session.ts";
-import { bytesOf, latin1Of, shownKey, shownValue } from "../text/byteText.ts";
+import { shownKey, shownValue } from "../text/byteText.ts";
 import { numberText } from "../text/numbers.ts";
 
 const listedAtOnce = 50;
@@ -70,11 +72,11 @@ function QueueCard({ queue: { name, pairs, count } }: { readonly queue: Queue })
     <Card title={shownKey(name)} aside={summary}>
       <ol class="stack">
         {pairs.map(({ key, value, lease, createRevision }, i) => (
-          <li key={latin1Of(key)} class="row">
+          <li key={toLatin1(key)} class="row">
             {isQueue && (
               <span class={i === 0 ? "tag good" : "tag"}>{i === 0 ? first : "waiting"}</span>
             )}
-            <a class="code" href={hrefOf("keys", latin1Of(key))}>
+            <a class="code" href={hrefOf("keys", toLatin1(key))}>
               {shownValue(value) || lease.toString(16)}
             </a>
             <small class="muted apart">revision {numberText(createRevision)}</small>
@@ -108,7 +110,7 @@ async function readQueues(session: Session, count: number, signal: AbortSignal):
   const read = names.slice(0, count).map(
     async (name): Promise<Queue> => ({
       name,
-      ...(await session.client.getAll({ prefix: bytesOf(`${name}/`) }, oldestFirst)),
+      ...(await session.client.getAll({ prefix: fromLatin1(`${name}/`) }, oldestFirst)),
     }),
   );
   const queues = (await Promise.all(read)).filter(({ pairs }) => pairs.length > 0);

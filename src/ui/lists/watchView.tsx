@@ -1,12 +1,14 @@
 // The live changes of a prefix, and the other watchers.
+
 import { useEffect, useState } from "preact/hooks";
+import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import type { Client } from "../../client/client.ts";
 import type { WatchEvent } from "../../client/watchEvent.ts";
 import { Field, Form } from "../kit/inputs.tsx";
 import { Card, Empty, KeyLink, Problem, Scroller, Table } from "../kit/parts.tsx";
 import { useLoaded } from "../kit/tasks.ts";
 import type { ViewProps } from "../live/session.ts";
-import { bytesOf, escaped, latin1Of, shownValue, typed } from "../text/byteText.ts";
+import { escaped, shownValue, typed } from "../text/byteText.ts";
 import { counted, numberText } from "../text/numbers.ts";
 import { Watchers } from "./watchers.tsx";
 
@@ -71,7 +73,7 @@ function EventTable({ events }: Pick<Feed, "events">) {
           <tr key={i}>
             <td>{numberText(pair.modRevision)}</td>
             <td>
-              <KeyLink name={latin1Of(pair.key)} />
+              <KeyLink name={toLatin1(pair.key)} />
             </td>
             <td>
               {kind === "put" ? (
@@ -92,7 +94,7 @@ async function follow(
   { prefix, signal }: { readonly prefix: string; readonly signal: AbortSignal },
   draw: (feed: Feed) => void,
 ): Promise<void> {
-  const watch = client.watch({ prefix: bytesOf(prefix) }, { signal });
+  const watch = client.watch({ prefix: fromLatin1(prefix) }, { signal });
   await watch.ready();
   let feed: Feed = { events: [], count: 0 };
   draw(feed);

@@ -1,28 +1,12 @@
 // Bytes as text that a person can read and type, and back without loss. What is no UTF-8, or would
 // be invisible, is written as \xNN.
+import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import { withPrefix } from "../../server/inspect/intervals.ts";
 
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const encoder = new TextEncoder();
-/** Arguments of one call. */
-const charsAtOnce = 8_192;
 const shownCharsMax = 500;
-
-export function bytesOf(latin1: string): Uint8Array {
-  const bytes = new Uint8Array(latin1.length);
-  for (let i = 0; i < bytes.length; i++) bytes[i] = latin1.charCodeAt(i);
-  return bytes;
-}
-
-export function latin1Of(bytes: Uint8Array): string {
-  let text = "";
-  for (let at = 0; at < bytes.length; at += charsAtOnce) {
-    // A spread would run an iterator over each byte.
-    text += Reflect.apply(String.fromCharCode, undefined, bytes.subarray(at, at + charsAtOnce));
-  }
-  return text;
-}
 
 /** @returns undefined unless the bytes are UTF-8. */
 export function utf8Of(bytes: Uint8Array): string | undefined {
@@ -43,15 +27,15 @@ export function escaped(latin1: string): string {
   const plain = latin1.replace(/\\(?=x[\da-fA-F]{2})/g, "\\x5c");
   if (/^[ -~]*$/.test(plain)) return plain;
   return (
-    utf8Of(bytesOf(plain))?.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (char) =>
+    utf8Of(fromLatin1(plain))?.replace(/[\p{C}\p{Zl}\p{Zp}]/gu, (char) =>
       escapeAll(encoder.encode(char)),
-    ) ?? plain.replace(/[^ -~]/g, (char) => escapeAll(bytesOf(char)))
+    ) ?? plain.replace(/[^ -~]/g, (char) => escapeAll(fromLatin1(char)))
   );
 }
 
 /** The bytes that a person means by a text, in latin1. */
 export function typed(text: string): string {
-  return latin1Of(encoder.encode(text)).replace(/\\x([\da-fA-F]{2})/g, (_, hex: string) =>
+  return toLatin1(encoder.encode(text)).replace(/\\x([\da-fA-F]{2})/g, (_, hex: string) =>
     String.fromCharCode(Number.parseInt(hex, 16)),
   );
 }
@@ -65,7 +49,7 @@ export function shownKey(latin1: string): string {
 
 /** The beginning of a value, in one line. */
 export const shownValue = (value: Uint8Array): string =>
-  shownKey(latin1Of(value.subarray(0, shownCharsMax + 1)));
+  shownKey(toLatin1(value.subarray(0, shownCharsMax + 1)));
 
 export function shownInterval({ from, to }: Interval): string {
   if (to === undefined) return from <= "\0" ? "all keys" : `from ${shownKey(from)} on`;

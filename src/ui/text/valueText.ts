@@ -1,6 +1,6 @@
 // The forms in which a value is read and edited. None of them changes a byte or rounds a number.
-import { utf8Bytes } from "../../base/bytes.ts";
-import { bytesOf, escaped, hexOf, latin1Of, typed, utf8Of } from "./byteText.ts";
+import { fromLatin1, toLatin1, utf8Bytes } from "../../base/bytes.ts";
+import { escaped, hexOf, typed, utf8Of } from "./byteText.ts";
 
 export type ValueForm = "JSON" | "Text" | "Bytes";
 
@@ -31,11 +31,11 @@ export function textIn(form: ValueForm, bytes: Uint8Array): string {
 export function draftOf(bytes: Uint8Array): Draft {
   const text = utf8Of(bytes);
   if (text !== undefined && !/[^\P{Cc}\t\n]/u.test(text)) return { text, isEscaped: false };
-  return { text: latin1Of(bytes).split("\n").map(escaped).join("\n"), isEscaped: true };
+  return { text: toLatin1(bytes).split("\n").map(escaped).join("\n"), isEscaped: true };
 }
 
 export const bytesOfDraft = ({ text, isEscaped }: Draft): Uint8Array =>
-  isEscaped ? bytesOf(typed(text)) : utf8Bytes(text);
+  isEscaped ? fromLatin1(typed(text)) : utf8Bytes(text);
 
 /** Whether the text is an object or an array in JSON. */
 export function isJson(text: string): boolean {
@@ -64,7 +64,7 @@ export function indented(json: string): string {
 
 function hexDump(bytes: Uint8Array): string {
   const hexes = Array.from({ length: 256 }, (_, byte) => `${hexOf(byte)} `);
-  const letters = latin1Of(bytes).replace(/[^ -~]/g, ".");
+  const letters = toLatin1(bytes).replace(/[^ -~]/g, ".");
   const lines: string[] = [];
   for (let at = 0; at < bytes.length; at += bytesPerLine) {
     let line = `${at.toString(16).padStart(6, "0")}  `;
