@@ -4,6 +4,7 @@ import { Argument, Command, Option } from "commander";
 import { parseDuration } from "../src/base/duration.ts";
 import { tuneThreads } from "../src/base/system.ts";
 import { runInProcess } from "../src/cli/process.ts";
+import { addBackup } from "./backup/command.ts";
 import { type CapacityOptions, runCapacity } from "./capacity.ts";
 import { addCatchUp } from "./catchUp/command.ts";
 import { readResults, sidesOfFiles } from "./compare.ts";
@@ -184,6 +185,7 @@ function benchCommand(commandLine: string): Command {
   );
   addInterference(program);
   addCatchUp(program);
+  addBackup(program);
   addScale(program);
   add(
     "apply",

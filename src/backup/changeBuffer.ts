@@ -118,7 +118,8 @@ export class ChangeBuffer {
     this.#revisionEnds = [];
     this.#times = [];
     this.#leases = new LeaseTtls(this.#source);
-    this.#moveToNewBuffer(events.length, Math.max(initialBytes, this.#length - events.length));
+    // The next segment probably has a similar size, and growing the buffer is expensive.
+    this.#moveToNewBuffer(events.length, initialBytes + Math.ceil(1.25 * this.#length));
     return { ...content, leases: await leases.finish(() => this.#leases) };
   }
 
