@@ -3,7 +3,7 @@
 // or records, and no length beyond the bytes at hand. "msgpackr" itself would load native code for
 // strings, and there are none here.
 import { Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE } from "msgpackr/pack";
-import type { ByteSpan } from "../../base/bytes.ts";
+import { type ByteSpan, emptyBytes } from "../../base/bytes.ts";
 
 /** Most bytes of one counter. */
 export const counterBytesMax = 9;
@@ -31,22 +31,16 @@ export class FrameFault extends Error {
   override readonly name = "FrameFault";
 }
 
-export interface CounterRange {
-  readonly from: number;
-  readonly to: number;
-  readonly countMax: number;
-}
-
 /** Reads the counters in [from, to) one by one; each is a non-negative safe integer. */
 export class CounterReader {
   /** Counters not yet read. */
-  countersLeft: number;
-  protected readonly bytes: Uint8Array;
-  readonly #to: number;
-  #offset: number;
+  countersLeft = 0;
+  protected bytes: Uint8Array = emptyBytes;
+  #to = 0;
+  #offset = 0;
 
   /** @throws {FrameFault} unless an array of at most `countMax` counters begins at `from`. */
-  constructor(bytes: Uint8Array, { from, to, countMax }: CounterRange) {
+  startHeader(bytes: Uint8Array, from: number, to: number, countMax: number): void {
     this.bytes = bytes;
     this.#to = to;
     this.#offset = from + 1;
@@ -74,7 +68,7 @@ export class CounterReader {
   }
 
   /** @throws {FrameFault} if bytes follow the array. */
-  end(): void {
+  endHeader(): void {
     if (this.#offset !== this.#to) throw new FrameFault("the header has bytes after its end");
   }
 

@@ -63,6 +63,8 @@ export type DecodedFrame =
 
 const formatVersion = 1;
 const prefixBytes = 6;
+/** Decoding is synchronous, so one reader serves all frames. */
+const reader = new FrameReader();
 
 const countersMax = ({ messagesMax, entriesMax }: FrameLimits): number =>
   messageCountersMax * messagesMax + entryCountersMax * entriesMax;
@@ -201,8 +203,8 @@ function readMessages(
   const payloadOffset = prefixBytes + headerBytesOf(bytes);
   if (payloadOffset > bytes.length) throw new FrameFault("the header is truncated");
   const { entriesMax, messagesMax } = limits;
-  const header = { from: prefixBytes, to: payloadOffset, countMax: countersMax(limits) };
-  const reader = new FrameReader(bytes, header, entriesMax);
+  reader.startHeader(bytes, prefixBytes, payloadOffset, countersMax(limits));
+  reader.startPayload(payloadOffset, entriesMax);
   // Most frames hold one message, and pushing to an empty array reserves capacity for many.
   const messages: Message[] = reader.countersLeft > 0 ? [readMessage(reader, frame)] : [];
   while (reader.countersLeft > 0) {

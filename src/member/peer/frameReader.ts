@@ -1,26 +1,30 @@
-// Reads the parts of one frame in order and never beyond its end.
+// Reads the parts of one frame after another, in order and never beyond a frame's end.
 import { copyBytes, emptyBytes } from "../../base/bytes.ts";
-import { type CounterRange, CounterReader, FrameFault } from "./counters.ts";
+import { CounterReader, FrameFault } from "./counters.ts";
 
 /** A message keeps at most this many times its own payload in memory. */
 const pinRatioMax = 4;
 
 export class FrameReader extends CounterReader {
   /** Position in the payload. */
-  #offset: number;
-  #entriesLeft: number;
+  #offset = 0;
+  #entriesLeft = 0;
+  /** The unread part of the present message's payload. */
+  #part: Uint8Array = emptyBytes;
+  #partOffset = 0;
+  #partEnd = 0;
 
-  /** @param header the payload follows it. */
-  constructor(frame: Uint8Array, header: CounterRange, entriesMax: number) {
-    super(frame, header);
-    this.#offset = header.to;
+  /** Call it after `startHeader`. */
+  startPayload(offset: number, entriesMax: number): void {
+    this.#offset = offset;
     this.#entriesLeft = entriesMax;
   }
 
   /** @throws {FrameFault} if anything is left. */
-  override end(): void {
-    super.end();
+  end(): void {
+    this.endHeader();
     if (this.#offset < this.bytes.length) throw new FrameFault("the frame has bytes after its end");
+    this.bytes = this.#part = emptyBytes;
   }
 
   flag(): boolean {
@@ -38,42 +42,30 @@ export class FrameReader extends CounterReader {
   }
 
   /**
-   * The next bytes of the payload, for one message. Views keep the whole frame in memory, so a
-   * message that is a small part of its frame gets a copy.
+   * Assigns the next bytes of the payload to one message. Views keep the whole frame in memory, so
+   * a message that is a small part of its frame gets a copy.
    */
-  payload(lengthBytes: number): PayloadParts {
+  startPart(lengthBytes: number): void {
     const from = this.#offset;
     if (lengthBytes > this.bytes.length - from) throw new FrameFault("the payload is truncated");
     this.#offset += lengthBytes;
-    if (lengthBytes * pinRatioMax >= this.bytes.length) {
-      return new PayloadParts(this.bytes, from, this.#offset);
-    }
-    const copy = copyBytes(this.bytes.subarray(from, this.#offset));
-    return new PayloadParts(copy, 0, lengthBytes);
-  }
-}
-
-/** Consecutive pieces of one message's payload; together they must fill it exactly. */
-export class PayloadParts {
-  readonly #bytes: Uint8Array;
-  #offset: number;
-  readonly #end: number;
-
-  constructor(bytes: Uint8Array, from: number, to: number) {
-    this.#bytes = bytes;
-    this.#offset = from;
-    this.#end = to;
+    const isShared = lengthBytes === 0 || lengthBytes * pinRatioMax >= this.bytes.length;
+    this.#part = isShared ? this.bytes : copyBytes(this.bytes.subarray(from, this.#offset));
+    this.#partOffset = isShared ? from : 0;
+    this.#partEnd = this.#partOffset + lengthBytes;
   }
 
-  next(lengthBytes: number): Uint8Array {
-    const from = this.#offset;
-    if (lengthBytes > this.#end - from) throw new FrameFault("the payload is truncated");
-    this.#offset += lengthBytes;
+  /** The next bytes of the message's part. */
+  piece(lengthBytes: number): Uint8Array {
+    const from = this.#partOffset;
+    if (lengthBytes > this.#partEnd - from) throw new FrameFault("the payload is truncated");
+    this.#partOffset += lengthBytes;
     if (lengthBytes === 0) return emptyBytes;
-    return new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + from, lengthBytes);
+    return new Uint8Array(this.#part.buffer, this.#part.byteOffset + from, lengthBytes);
   }
 
-  end(): void {
-    if (this.#offset !== this.#end) throw new FrameFault("lengths and payload differ");
+  /** @throws {FrameFault} unless the pieces have filled the part exactly. */
+  endPart(): void {
+    if (this.#partOffset !== this.#partEnd) throw new FrameFault("lengths and payload differ");
   }
 }

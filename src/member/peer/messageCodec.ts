@@ -185,7 +185,7 @@ function readAppend(
 function readEntries(reader: FrameReader, prevIndex: LogIndex): readonly Entry[] {
   const count = reader.count();
   if (prevIndex > Number.MAX_SAFE_INTEGER - count) throw new FrameFault("an index is too large");
-  const parts = reader.payload(reader.counter());
+  reader.startPart(reader.counter());
   const entries: Entry[] = [];
   while (entries.length < count) {
     const term = Term(reader.counter());
@@ -196,10 +196,10 @@ function readEntries(reader: FrameReader, prevIndex: LogIndex): readonly Entry[]
       throw new FrameFault("a run of entries has an invalid length");
     while (entries.length < runEnd) {
       const index = LogIndex(prevIndex + 1 + entries.length);
-      entries.push({ term, index, kind, data: parts.next(reader.counter()) });
+      entries.push({ term, index, kind, data: reader.piece(reader.counter()) });
     }
   }
-  parts.end();
+  reader.endPart();
   return entries;
 }
 
@@ -216,10 +216,10 @@ function entryKind(value: number): EntryKind {
 
 function readDatas(reader: FrameReader): readonly Uint8Array[] {
   const count = reader.count();
-  const parts = reader.payload(reader.counter());
+  reader.startPart(reader.counter());
   const datas: Uint8Array[] = [];
-  while (datas.length < count) datas.push(parts.next(reader.counter()));
-  parts.end();
+  while (datas.length < count) datas.push(reader.piece(reader.counter()));
+  reader.endPart();
   return datas;
 }
 
@@ -228,9 +228,9 @@ function readMembership(reader: FrameReader): Membership {
   const outgoingCount = reader.count();
   const learnerCount = reader.count();
   const count = voterCount + outgoingCount + learnerCount;
-  const parts = reader.payload(idBytes * count);
+  reader.startPart(idBytes * count);
   const ids: MemberId[] = [];
-  while (ids.length < count) ids.push(MemberId(asBuffer(parts.next(idBytes)).readBigUInt64LE()));
+  while (ids.length < count) ids.push(MemberId(asBuffer(reader.piece(idBytes)).readBigUInt64LE()));
   return {
     voters: ids.slice(0, voterCount),
     outgoing: ids.slice(voterCount, voterCount + outgoingCount),
