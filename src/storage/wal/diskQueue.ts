@@ -9,6 +9,11 @@ export interface Step {
   readonly isBarrier?: boolean;
   /** Runs even after a failure. */
   readonly isCleanup?: boolean;
+  /**
+   * Called after the step, and after all barriers that were added meanwhile: when a sync completes,
+   * the log acknowledges everything that it believes to be durable.
+   */
+  readonly onDurable?: (failure: Error | undefined) => void;
 }
 
 export class DiskQueue {
@@ -46,14 +51,6 @@ export class DiskQueue {
     });
   }
 
-  /**
-   * Like `after`, but also waits for barriers that are added meanwhile: when a sync completes, the
-   * log acknowledges everything that it believes to be durable.
-   */
-  afterBarriers(run: () => void): void {
-    this.after(() => (this.#barriers === 0 ? run() : this.afterBarriers(run)));
-  }
-
   #start(step: Step): void {
     if (this.failure === undefined || step.isCleanup) step.run(this.#finish);
     else setImmediate(this.#finish);
@@ -61,7 +58,14 @@ export class DiskQueue {
 
   readonly #finish: Finish = (error) => {
     this.failure ??= error ?? undefined;
-    if (this.#steps.shift()?.isBarrier) this.#barriers--;
+    const step = this.#steps[0];
+    if (step?.isBarrier) this.#barriers--;
+    const onDurable = step?.onDurable;
+    if (onDurable !== undefined) {
+      if (this.#barriers === 0) onDurable(this.failure);
+      else this.#steps.push({ isCleanup: true, run: (finish) => finish(), onDurable });
+    }
+    this.#steps.shift();
     const next = this.#steps[0];
     if (next !== undefined) this.#start(next);
   };

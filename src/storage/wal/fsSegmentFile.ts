@@ -83,8 +83,7 @@ export class FsSegmentFile implements SegmentFile {
   }
 
   sync(done: (error: Error | undefined) => void): void {
-    this.#queue.add({ run: this.#sync });
-    this.#queue.afterBarriers(() => done(this.#queue.failure));
+    this.#queue.add({ run: this.#sync, onDurable: done });
   }
 
   // The number of a closed file may be reused, so close it only after the last operation.
