@@ -10,6 +10,7 @@ import {
   errTimeout,
   errTooManyRequests,
 } from "../base/errors.ts";
+import type { Message } from "../raft/message.ts";
 import type { CommandKind } from "../state/apply/command.ts";
 import type { MemberContext } from "./context.ts";
 import type { ProposalCompletion, ReadCompletion } from "./service.ts";
@@ -82,7 +83,7 @@ export class Admission {
     if (error !== undefined) completion.onRejected(error);
     else {
       this.#parts.pending.add(kind, body, completion);
-      this.#context.ports.requestTurn();
+      this.#context.turns.raftOnly.requestTurn();
     }
   };
 
@@ -98,9 +99,13 @@ export class Admission {
   }
 
   /** Whether entries from a peer are accepted. Its sender repeats those that are dropped. */
-  acceptsEntries(datas: readonly Uint8Array[]): boolean {
+  acceptsEntries(message: Extract<Message, { readonly kind: "append" | "forward" }>): boolean {
     // With a stalled disk, they would only accumulate in memory.
-    return !this.stalls.rejectsRequests && this.diskSpace.accepts(datas);
+    if (this.stalls.rejectsRequests) return false;
+    if (!this.diskSpace.isFull) return true;
+    return this.diskSpace.accepts(
+      message.kind === "forward" ? message.datas : message.entries.map(({ data }) => data),
+    );
   }
 
   tick(): void {

@@ -14,6 +14,7 @@ import { Member } from "./member.ts";
 import { forceAlone } from "./membership/forceAlone.ts";
 import { Scheduler } from "./scheduler.ts";
 import { RequestTimes } from "./turn/requestTimes.ts";
+import { TurnRequests } from "./turn/turnRequests.ts";
 
 type MemberConfig = Pick<MemberContext, "identity" | "settings">;
 
@@ -33,10 +34,12 @@ const uncommittedBytesMax = 64 << 20;
  */
 export function bootMember(
   config: MemberConfig,
-  ports: MemberPorts,
+  ownerPorts: MemberPorts,
   builder?: IndexBuilder,
 ): Member {
   const { identity, settings } = config;
+  const turns = new TurnRequests(ownerPorts);
+  const { ports } = turns;
   const { recentBytesMax, readBounds, longDeletes, keysPerIndexChunk, stepRows } =
     settings.thresholds;
   const counters = new MemberCounters(settings.slowMs.request);
@@ -64,7 +67,17 @@ export function bootMember(
   if (isAlone(raft, identity.id)) raft.campaign();
   const scheduler = new Scheduler(ports, stepRows);
   const rateLimitedLog = new RateLimitedLog(ports.log, ports.clock);
-  return new Member({ ...config, ports, raft, state, scheduler, counters, times, rateLimitedLog });
+  return new Member({
+    ...config,
+    ports,
+    turns,
+    raft,
+    state,
+    scheduler,
+    counters,
+    times,
+    rateLimitedLog,
+  });
 }
 
 function bootRaft(

@@ -117,13 +117,14 @@ function createReads({ identity, settings: { timing }, raft }: MemberContext): R
   });
 }
 
-function createRounds({ settings, ports, raft, state }: MemberContext, pending: Pending): Rounds {
+function createRounds(context: MemberContext, pending: Pending): Rounds {
+  const { settings, ports, turns, raft, state } = context;
   const { congestedBytes = congestedBytesMin, deferMs = deferMsMax } = settings.thresholds;
   return new Rounds({
     raft,
     pending,
     clock: ports.clock,
-    wakeIn: ports.requestTurnIn,
+    wakeIn: turns.raftOnly.requestTurnIn,
     deferMs,
     isCongested: () => state.current.isAhead && state.current.unflushedBytes > congestedBytes,
   });

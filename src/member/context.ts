@@ -21,11 +21,13 @@ import type { Scheduler } from "./scheduler.ts";
 import type { MemberStatus } from "./service.ts";
 import type { MemberSettings } from "./settings.ts";
 import type { RequestTimes } from "./turn/requestTimes.ts";
+import type { TurnRequests } from "./turn/turnRequests.ts";
 
 export interface MemberContext {
   readonly identity: MemberIdentity;
   readonly settings: MemberSettings;
   readonly ports: MemberPorts;
+  readonly turns: TurnRequests;
   readonly raft: RaftNode;
   readonly state: AppliedState;
   readonly scheduler: Scheduler;

@@ -1,13 +1,12 @@
 // Passes each frame from a peer to the component that handles its kind.
 import type { MemberId } from "../base/brand.ts";
-import type { Message } from "../raft/message.ts";
-import type { Entry } from "../raft/types.ts";
 import type { Components } from "./components.ts";
 import { decodeFrame, FrameKind, frameKind } from "./peer/frame.ts";
 
-/** @returns whether the frame requires a turn. */
-export function dispatchFrame(components: Components, from: MemberId, bytes: Uint8Array): boolean {
-  const { admission, store, membership, maintenance, leases, monitor, counters } = components;
+/** Requests a turn if the frame leaves work. */
+export function dispatchFrame(components: Components, from: MemberId, bytes: Uint8Array): void {
+  const { ports, admission, store, membership, maintenance, leases, monitor, counters } =
+    components;
   switch (frameKind(bytes)) {
     case FrameKind.bulk:
       // Creating a store on a hung disk would block the thread.
@@ -26,13 +25,14 @@ export function dispatchFrame(components: Components, from: MemberId, bytes: Uin
       if (!monitor.onFrame(from, bytes)) counters.onBadFrame(from);
       break;
     default:
-      return dispatchMessages(components, from, bytes);
+      dispatchMessages(components, from, bytes);
+      return;
   }
-  return true;
+  ports.requestTurn();
 }
 
-function dispatchMessages(components: Components, from: MemberId, bytes: Uint8Array): boolean {
-  const { identity, raft, rounds, admission, counters, rateLimitedLog } = components;
+function dispatchMessages(components: Components, from: MemberId, bytes: Uint8Array): void {
+  const { identity, turns, raft, rounds, admission, counters, rateLimitedLog } = components;
   const frame = decodeFrame({ from, to: identity.id, bytes });
   if (frame.kind === "bad") {
     counters.onBadFrame(from);
@@ -40,21 +40,19 @@ function dispatchMessages(components: Components, from: MemberId, bytes: Uint8Ar
       from,
       why: frame.reason,
     });
-    return false;
+    return;
   }
+  let hasOnlyReplies = true;
   for (const message of frame.messages) {
+    hasOnlyReplies &&= message.kind === "appendReply" || message.kind === "heartbeatReply";
     if (message.kind === "forward") {
-      if (admission.acceptsEntries(message.datas)) rounds.add(message);
+      if (admission.acceptsEntries(message)) rounds.add(message);
     }
     // Ignore snapshot messages from peers. Only SnapshotTransfers, which holds the chunks, may
     // pass one to raft; otherwise the log would start after a state that the store does not have.
     else if (message.kind === "snapshot") counters.onBadFrame(from);
-    else if (message.kind !== "append" || admission.acceptsEntries(message.entries.map(dataOf)))
-      raft.step(message);
+    else if (message.kind !== "append" || admission.acceptsEntries(message)) raft.step(message);
   }
   // Most replies leave no work: the quorum was already complete, or is still incomplete.
-  return !frame.messages.every(isReply) || raft.hasReady();
+  if (!hasOnlyReplies || raft.hasReady()) turns.raftOnly.requestTurn();
 }
-
-const isReply = ({ kind }: Message): boolean => kind === "appendReply" || kind === "heartbeatReply";
-const dataOf = ({ data }: Entry): Uint8Array => data;

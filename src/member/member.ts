@@ -34,13 +34,15 @@ export class Member {
   #leader: MemberId = noMember;
   #term = -1;
   #isLeaderRelayed = false;
+  /** Whether this turn has applied entries or confirmed reads. */
+  #hasProgress = false;
 
   constructor(context: MemberContext) {
     const components = createComponents(context, {
       apply: (entries) => this.#apply(entries),
       onReads: (ready) => this.#confirmReads(ready),
       onSnapshotSaved: () => this.#installSnapshot(),
-      wake: context.ports.requestTurn,
+      wake: context.turns.raftOnly.requestTurn,
       fail: context.ports.fail,
     });
     this.id = context.identity.id;
@@ -61,8 +63,8 @@ export class Member {
         this.#onTimePassed();
         break;
       case "frame":
-        if (!dispatchFrame(this.#components, event.from, event.bytes)) return;
-        break;
+        dispatchFrame(this.#components, event.from, event.bytes);
+        return;
       case "peerDisconnected":
         raft.reportUnreachable(event.peer);
         break;
@@ -81,18 +83,23 @@ export class Member {
 
   /**
    * Does the work that has been queued since the last turn, as one log entry, one quorum round and one
-   * frame to each peer. The numbered steps depend on their order.
+   * frame to each peer. The numbered steps depend on their order. Steps that can have no work are skipped.
    */
   turn(): void {
-    const { admission, scheduler, pump, store } = this.#components;
+    const { settings, ports, turns, raft, admission, scheduler, pump, store } = this.#components;
     if (admission.isStopped) return;
-    this.#collectProposals();
+    const isFullTurn = turns.isFullTurnDue;
+    turns.isFullTurnDue = this.#hasProgress = false;
+    // 1. Give Raft the time before it checks its lease: a blocked thread has counted too few ticks.
+    if (settings.leaseReads) raft.setTime(ports.clock.nowMs() / settings.timing.tickMs);
+    if (isFullTurn) this.#collectProposals();
     this.#runRaft();
-    this.#respond();
+    const hasChanges = isFullTurn || this.#hasProgress;
+    if (hasChanges) this.#respond();
     // 10. Run background tasks before the store starts its next batch, since some need it idle.
-    scheduler.turn();
+    const hadTasks = scheduler.turn();
     // 11. Start no batch if a snapshot is about to replace the store, which would have to wait.
-    if (!pump.isHeld) store.write();
+    if ((hasChanges || hadTasks) && !pump.isHeld) store.write();
     // 12. This is last because a member that finds itself removed stops here.
     this.#updateLinks();
   }
@@ -107,9 +114,7 @@ export class Member {
   }
 
   #collectProposals(): void {
-    const { settings, ports, raft, leases, reads, membership } = this.#components;
-    // 1. Give Raft the time before it checks its lease: a blocked thread has counted too few ticks.
-    if (settings.leaseReads) raft.setTime(ports.clock.nowMs() / settings.timing.tickMs);
+    const { leases, reads, membership } = this.#components;
     // 2. Add the proposals and confirmation requests of all components, so that they share one round.
     leases.turn();
     reads.startRound();
@@ -157,6 +162,7 @@ export class Member {
     const { ports, raft, state, membership, counters, times } = this.#components;
     const { reads, localClients, store } = this.#components;
     const startMs = ports.clock.nowMs();
+    this.#hasProgress = true;
     for (const entry of entries) {
       if (entry.kind === EntryKind.normal) this.#applyBatch(entry);
       else {
@@ -193,6 +199,7 @@ export class Member {
   /** Passes the results of quorum rounds to the reads that wait for them. */
   #confirmReads({ readStates, readsLost }: Ready): void {
     const { state, reads } = this.#components;
+    this.#hasProgress = true;
     for (const confirmed of readStates) reads.onConfirmed(confirmed, state.current.applied);
     for (const requestId of readsLost) reads.onLost(requestId);
   }
@@ -220,6 +227,8 @@ export class Member {
     this.#leader = leader;
     this.#term = term;
     membership.onLeader(leader);
+    // Leases and membership changes depend on the leader.
+    ports.requestTurn();
     if (leader !== noMember) {
       counters.leaderChanges++;
       pending.onLeader();

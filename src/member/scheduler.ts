@@ -76,8 +76,9 @@ export class Scheduler {
     return result;
   }
 
-  turn(): void {
-    if (this.#running.size === 0) return;
+  /** @returns false if there was no task. */
+  turn(): boolean {
+    if (this.#running.size === 0) return false;
     const { clock, requestTurn, requestTurnIn = requestTurn } = this.#ports;
     const ready = [...this.#running].filter(isReady);
     const endMs = clock.nowMs() + backgroundBudgetMs;
@@ -92,6 +93,7 @@ export class Scheduler {
         if (Number.isFinite(wait)) requestTurnIn(wait);
       } else if (wait === undefined || wait()) requestTurn();
     }
+    return true;
   }
 
   /** Cancels all tasks. */

@@ -1,0 +1,31 @@
+// Records why the next turn was requested. Most turns only pass on Raft's messages and log writes, and
+// need not visit the other components.
+import type { MemberPorts } from "../context.ts";
+
+export class TurnRequests {
+  /** Whether a component has requested a turn since the last full one began. */
+  isFullTurnDue = true;
+  /** The owner's ports, whose requests lead to a full turn. */
+  readonly ports: MemberPorts;
+  /** Requests for work that concerns only proposals, Raft and its log. */
+  readonly raftOnly: Pick<MemberPorts, "requestTurn" | "requestTurnIn">;
+
+  constructor(owner: MemberPorts) {
+    const { requestTurn, requestTurnIn } = owner;
+    this.raftOnly = owner;
+    this.ports = {
+      ...owner,
+      requestTurn: () => {
+        this.isFullTurnDue = true;
+        requestTurn();
+      },
+      // If another turn comes first, the component repeats its request in it.
+      ...(requestTurnIn && {
+        requestTurnIn: (ms: number) => {
+          this.isFullTurnDue = true;
+          requestTurnIn(ms);
+        },
+      }),
+    };
+  }
+}
