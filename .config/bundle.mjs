@@ -25,7 +25,7 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { gzipSync } from "node:zlib";
 import { licensesOf, packagesIn, sbomOf } from "./bundledPackages.mjs";
 
@@ -40,6 +40,13 @@ const installed = Object.keys({ ...manifest.dependencies, ...manifest.optionalDe
 const libraryEntries = ["quorlet", "client", "browser", "testing"];
 const hookEntries = ["cluster/testing/setup", "cluster/testing/teardown"];
 const nodeGlobals = ".config/nodeGlobals.mjs";
+
+/** Makes a file a third smaller. Names are kept for stack traces and profiles. */
+const compact = { minifyWhitespace: true, lineLimit: 120 };
+
+/** The modules that run for each request or frame. */
+const hotModules =
+  /src\/(raft|member\/(\w+\.|peer|turn|store\/(store|log|quota)|leadership)|state\/(apply|mvcc)|storage\/(wal|lmdb\/nodeLmdb)|protocol\/(http2|proto\/(reader|writer|row|plainPut|\w+code(Requests|Responses)))|server\/(grpc|api\/(kv|callers)|metrics\/(countedLink|timedDisk)|transport\/s\w+\.))/;
 
 /** The directories of the packages whose code is in a bundle. */
 const bundledPackages = new Set();
@@ -103,24 +110,14 @@ const importsToRequire = {
   },
 };
 
-/**
- * Removes calls that do nothing: brand constructors, and assertions that hold. Lines keep their numbers, and a failed
- * assertion has the same stack trace. Saves about 300 calls per put, which matters until V8 has optimised the callers.
- */
-const inlineHelpers = {
-  name: "inline-helpers",
+/** Calls `assert` only if its condition fails, which also spares building the message. Lines keep their numbers. */
+const inlineAssertions = {
+  name: "inline-assertions",
   setup({ onLoad }) {
     onLoad({ filter: /[/\\]\.build[/\\]src[/\\].*\.js$/ }, ({ path }) => {
-      let contents = readFileSync(path, "utf8");
-      const importedFrom = (file) =>
-        new RegExp(`^import {([^}]*)} from "[./]+(?:base/)?${file}\\.js";`, "m").exec(contents)?.[1].split(",") ?? [];
-      for (const name of importedFrom("brand").map((each) => each.trim())) {
-        if (/^[A-Z]\w+$/.test(name)) contents = contents.replace(new RegExp(`(?<=[\\s([!]|\\.{3})${name}\\(`, "g"), "(");
-      }
-      if (importedFrom("assert").some((name) => name.trim() === "assert")) {
-        contents = contents.replace(/^( *)assert\((.+), ("[^"]*"|`[^`]*`)\);$/gm, "$1void (($2) || assert(false, $3));");
-      }
-      return { contents };
+      const contents = readFileSync(path, "utf8");
+      if (!/^import {[^}]*\bassert\b[^}]*} from "[./]+(?:base\/)?assert\.js";/m.test(contents)) return { contents };
+      return { contents: contents.replace(/^( *)assert\((.+), ("[^"]*"|`[^`]*`)\);$/gm, "$1void (($2) || assert(false, $3));") };
     });
   },
 };
@@ -281,10 +278,8 @@ async function bundleScript(name, entry) {
     target: "node20",
     supported: { "dynamic-import": false },
     external: installed,
-    plugins: [importsToRequire, msgpackrFromLoader, inlineHelpers],
-    // Makes the file a third smaller. Names are kept for stack traces and profiles.
-    minifyWhitespace: true,
-    lineLimit: 120,
+    plugins: [importsToRequire, msgpackrFromLoader, inlineAssertions],
+    ...(name === "member" ? { sourcemap: "inline" } : compact),
     // Loading Node's `performance` would add two milliseconds to every command.
     define: { "import.meta.url": "importMeta.url", ...(name !== "member" && { "performance.now": "processUptimeMs" }) },
     banner: {
@@ -293,7 +288,17 @@ async function bundleScript(name, entry) {
     },
   });
   const file = readdirSync(folder).find((entry) => entry.startsWith(`${name}-`) && entry.endsWith(".cjs"));
+  if (name === "member") await inlineHelpers(join(folder, file));
   return `import.meta.dirname + "/${file}"`;
+}
+
+/** Rewrites a script that ends with its source map. See inlineCalls.mjs. */
+async function inlineHelpers(file) {
+  const [{ transform }, { inlineCalls }] = await Promise.all([import("esbuild"), import("./inlineCalls.mjs")]);
+  const [script, sourceMap] = readFileSync(file, "utf8").split(/^(?=\/\/# sourceMappingURL=)/m);
+  const { code, map } = await transform(inlineCalls(script, hotModules) + sourceMap, { ...compact, target: "node20", sourcemap: true });
+  writeFileSync(file, `${code}//# sourceMappingURL=${basename(file)}.map\n`);
+  writeFileSync(`${file}.map`, map);
 }
 
 async function bundleForBrowsers() {
