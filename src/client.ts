@@ -19,7 +19,7 @@ export type {
 export type { WaitOptions } from "./client/connection/retry.ts";
 export type { TlsOptions } from "./client/connection/tlsOptions.ts";
 export type { FollowBatch, FollowOptions, PageOptions } from "./client/follow.ts";
-export type { HistoryOptions } from "./client/history.ts";
+export type { HistoryEvent, HistoryOptions } from "./client/history.ts";
 export type { Alarm, HashResult, Maintenance } from "./client/maintenance.ts";
 export type { ObservedCall, Span, Tracer } from "./client/observe.ts";
 export type {
@@ -40,8 +40,14 @@ export {
   type TxnOpResult,
   type TxnResult,
 } from "./client/results.ts";
-export type { RevertChange, RevertOptions, RevertResult } from "./client/revert.ts";
+export type {
+  RevertChange,
+  RevertOptions,
+  RevertResult,
+  RevertToTimeOptions,
+} from "./client/revert.ts";
 export type { ScanOptions } from "./client/scan.ts";
+export type { PointInTime, TimedRevision, TimeOptions } from "./client/times.ts";
 export { type Comparison, compare, op, type Txn } from "./client/txn.ts";
 export type {
   KeyUsageEntry,

@@ -99,7 +99,7 @@ function reasonOf({ code, message }: EtcdError): FailureReason {
   }
   if (code === StatusCode.deadlineExceeded) return "deadline";
   if (code === StatusCode.canceled) return "aborted";
-  return message === errCompacted.message ? "compacted" : "refused";
+  return message.startsWith(errCompacted.message) ? "compacted" : "refused";
 }
 
 /**

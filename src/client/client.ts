@@ -51,7 +51,7 @@ import {
   pageOptions,
   pagesOf,
 } from "./follow.ts";
-import { type HistoryOptions, readHistory } from "./history.ts";
+import { type HistoryEvent, type HistoryOptions, readHistory } from "./history.ts";
 import { allKeys, type KeyScope } from "./keyScope.ts";
 import { Maintenance } from "./maintenance.ts";
 import { describe, requiredInteger } from "./numbers.ts";
@@ -95,8 +95,22 @@ import {
   toRangeResult,
   toTxnResult,
 } from "./results.ts";
-import { type RevertOptions, type RevertResult, revertOptions, revertRange } from "./revert.ts";
+import {
+  type RevertOptions,
+  type RevertResult,
+  type RevertToTimeOptions,
+  revertOptions,
+  revertRange,
+} from "./revert.ts";
 import { type ScanOptions, scanOptions, scanRange } from "./scan.ts";
+import {
+  type PointInTime,
+  revisionAt,
+  type TimedRevision,
+  type TimeOptions,
+  timeMsOf,
+  withRevision,
+} from "./times.ts";
 import { writeWithTtl } from "./ttl.ts";
 import { compare, Txn } from "./txn.ts";
 import { unaryCall } from "./unaryCall.ts";
@@ -111,7 +125,6 @@ import {
   usageRequest,
 } from "./usage.ts";
 import type { Watch, WatchOptions } from "./watch.ts";
-import type { WatchEvent } from "./watchEvent.ts";
 import { WatchPool } from "./watchPool.ts";
 
 /**
@@ -160,7 +173,7 @@ export class Client implements KeyStore, Disposable {
    * @example
    * const port = (await client.get("port"))?.text();
    */
-  async get(key: Bytes, options: RangeOptions & CallOptions = {}): Promise<KeyValue | undefined> {
+  async get(key: Bytes, options: ReadOptions = {}): Promise<KeyValue | undefined> {
     warnUnknownOptions("client.get", options, getOptions);
     const { pairs } = await this.#getAll(key, options);
     return pairs[0];
@@ -171,12 +184,19 @@ export class Client implements KeyStore, Disposable {
    * @example
    * const { pairs, count } = await client.getAll({ prefix: "web/" }, { limit: 10 });
    */
-  getAll(range: KeyRange, options: RangeOptions & CallOptions = {}): Promise<RangeResult> {
+  getAll(range: KeyRange, options: ReadOptions = {}): Promise<RangeResult> {
     warnUnknownOptions("client.getAll", options, getOptions);
     return this.#getAll(range, options);
   }
 
-  async #getAll(range: KeyRange, options: RangeOptions & CallOptions = {}): Promise<RangeResult> {
+  async #getAll(range: KeyRange, options: ReadOptions = {}): Promise<RangeResult> {
+    if (options.at !== undefined) {
+      const resolve = (wait: WaitOptions) => (at: PointInTime) =>
+        this.#revisionAt(at, { ...options, ...wait });
+      return withTimeout(options, async (wait) =>
+        this.#getAll(range, await withRevision({ ...options, ...wait }, resolve(wait))),
+      );
+    }
     const request = encodeRangeRequest(
       this.#writer,
       this.#scope.keys(rangeRequest(range, options)),
@@ -296,7 +316,8 @@ export class Client implements KeyStore, Disposable {
    */
   pages(range: KeyRange, options: PageOptions = {}): AsyncGenerator<RangeResult, void> {
     warnUnknownOptions("client.pages", options, pageOptions);
-    return pagesOf({ getAll: this.#getAll.bind(this) }, range, options);
+    const store = { getAll: this.#getAll.bind(this) };
+    return this.#iterateAt(options, (resolved) => pagesOf(store, range, resolved));
   }
 
   /**
@@ -311,7 +332,9 @@ export class Client implements KeyStore, Disposable {
       scope: this.#scope,
       store: { getAll: this.#getAll.bind(this) },
     };
-    return withItemTimeout(options, (wait) => scanRange(parts, range, { ...options, ...wait }));
+    return withItemTimeout(options, (wait) =>
+      this.#iterateAt({ ...options, ...wait }, (resolved) => scanRange(parts, range, resolved)),
+    );
   }
 
   /**
@@ -328,9 +351,9 @@ export class Client implements KeyStore, Disposable {
   /**
    * Returns the changes of a key since the last compaction, oldest first, including deletions.
    * @example
-   * for (const { kind, pair } of await client.history("port")) console.log(kind, pair.text());
+   * for (const { time, pair } of await client.history("port")) console.log(time, pair.text());
    */
-  history(key: Bytes, options: HistoryOptions = {}): Promise<readonly WatchEvent[]> {
+  history(key: Bytes, options: HistoryOptions = {}): Promise<readonly HistoryEvent[]> {
     warnUnknownOptions("client.history", options, historyOptions);
     const source = { channel: this.#channel, scope: this.#scope, store: this };
     return withTimeout(options, (wait) =>
@@ -339,14 +362,59 @@ export class Client implements KeyStore, Disposable {
   }
 
   /**
-   * Restores a range to an earlier revision: modified and deleted keys get their old values, and
-   * newer keys are deleted. Keys that are written concurrently are left unchanged.
+   * Finds the revision that was current at a time, to within a second.
+   * @example
+   * const { revision } = await client.revisionAt("1h");
+   */
+  async revisionAt(at: PointInTime, options: CallOptions = {}): Promise<TimedRevision> {
+    warnUnknownOptions("client.revisionAt", options, callOptions);
+    return await this.#revisionAt(at, options);
+  }
+
+  #revisionAt(at: PointInTime, options: CallOptions): Promise<TimedRevision> {
+    return revisionAt(
+      (path, request) => unaryCall(this.#channel, { path, name: "revisionAt" }, request, options),
+      timeMsOf(at),
+    );
+  }
+
+  /** Resolves the option `at` for an operation that waits for an unavailable cluster. */
+  #resolveTime<Options extends TimeOptions & WaitOptions>(
+    options: Options,
+  ): Promise<Omit<Options, "at">> {
+    return withRevision(options, (at) => {
+      // An age must not move with each attempt.
+      const time = new Date(timeMsOf(at));
+      return retryWithin(options, (wait) => this.#revisionAt(time, wait));
+    });
+  }
+
+  #iterateAt<Options extends TimeOptions & WaitOptions, T>(
+    options: Options,
+    open: (options: Omit<Options, "at">) => AsyncGenerator<T, void>,
+  ): AsyncGenerator<T, void> {
+    if (options.at === undefined) return open(options);
+    const resolve = (): Promise<Omit<Options, "at">> => this.#resolveTime(options);
+    return (async function* () {
+      yield* open(await resolve());
+    })();
+  }
+
+  /**
+   * Restores a range to an earlier revision or time: modified and deleted keys get their old values,
+   * and newer keys are deleted. Keys that are written concurrently are left unchanged.
    * @example
    * await client.revert({ prefix: "config/" }, { revision: 42 });
    */
-  async revert(range: KeyRange, options: RevertOptions): Promise<RevertResult> {
+  async revert(
+    range: KeyRange,
+    options: RevertOptions | RevertToTimeOptions,
+  ): Promise<RevertResult> {
     checkWriteOptions("client.revert", options, revertOptions);
-    return withTimeout(options, (wait) => revertRange(this, range, { ...options, ...wait }));
+    return withTimeout(options, async (wait) => {
+      const resolved = await this.#resolveTime({ ...options, ...wait });
+      return revertRange(this, range, resolved as RevertOptions);
+    });
   }
 
   /**
@@ -578,6 +646,8 @@ export class Client implements KeyStore, Disposable {
     this.close();
   }
 }
+
+type ReadOptions = RangeOptions & TimeOptions & CallOptions;
 
 interface ClientParts {
   readonly watches: WatchPool;

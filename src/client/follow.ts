@@ -9,6 +9,7 @@ import { describe } from "./numbers.ts";
 import { callOptions, filterOptions, readOptions, waitOptions } from "./options.ts";
 import { type KeyRange, keyAfter, type RangeOptions, rangeOf } from "./requests.ts";
 import type { KeyValue, RangeResult } from "./results.ts";
+import type { TimeOptions } from "./times.ts";
 import type { OptionsOf } from "./unknownOptions.ts";
 import { CompactedError, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
 
@@ -33,10 +34,12 @@ export interface FollowBatch extends WatchBatch {
 }
 
 export type PageOptions = Omit<RangeOptions, "limit" | "sortBy" | "order" | "countOnly"> &
+  TimeOptions &
   CallOptions & { /** Pairs in a page. Default 1,000. */ readonly size?: number };
 
 export const pageOptions: OptionsOf<PageOptions> = {
   size: true,
+  at: true,
   ...readOptions,
   ...filterOptions,
   ...callOptions,

@@ -11,11 +11,18 @@ import { boundOf } from "./numbers.ts";
 import { timer } from "./platform.ts";
 import { rangeOf } from "./requests.ts";
 import { parsed } from "./results.ts";
+import { timesOf } from "./times.ts";
+import { unaryCall } from "./unaryCall.ts";
 import { CompactedError, toEvent, type WatchEvent } from "./watchEvent.ts";
 
 export interface HistoryOptions extends WaitOptions {
   /** Returns only this many of the most recent changes. Default: all. */
   readonly limit?: number;
+}
+
+export interface HistoryEvent extends WatchEvent {
+  /** When the change was written, to within a second; undefined if the server does not know. */
+  readonly time: Date | undefined;
 }
 
 interface Source {
@@ -37,6 +44,24 @@ interface Replay extends Pick<WaitOptions, "signal"> {
 const progressIntervalMs = 50;
 
 export async function readHistory(
+  source: Source,
+  key: Uint8Array,
+  options: HistoryOptions,
+): Promise<readonly HistoryEvent[]> {
+  const { signal } = options;
+  const events = await readEvents(source, key, options);
+  const times = await timesOf(
+    (path, request) =>
+      retryTransient(
+        () => unaryCall(source.channel, { path, name: "history" }, request, signal && { signal }),
+        signal,
+      ),
+    events.map(({ pair }) => pair.modRevision),
+  );
+  return events.map((event) => ({ ...event, time: times.get(event.pair.modRevision) }));
+}
+
+async function readEvents(
   source: Source,
   key: Uint8Array,
   { limit = Number.POSITIVE_INFINITY, signal }: HistoryOptions,

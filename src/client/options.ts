@@ -38,7 +38,7 @@ export const putOpOptions: OptionsOf<PutOptions> = {
   ignoreLease: true,
 };
 export const deleteOpOptions: OptionsOf<DeleteOptions> = { previous: true };
-export const getOptions: OptionTable = { ...getOpOptions, ...callOptions };
+export const getOptions: OptionTable = { ...getOpOptions, at: true, ...callOptions };
 export const putOptions: OptionTable = { ...putOpOptions, ttl: true, ...callOptions };
 export const updateOptions: OptionTable = { revision: true, ...putOptions };
 export const deleteOptions: OptionTable = { ...deleteOpOptions, ...callOptions };

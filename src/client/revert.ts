@@ -13,8 +13,14 @@ import { waitOptions } from "./options.ts";
 import type { KeyRange } from "./requests.ts";
 import { KeyValue, type TxnOpResult, type TxnResult } from "./results.ts";
 import type { ScanOptions } from "./scan.ts";
+import type { PointInTime } from "./times.ts";
 import { compare, op } from "./txn.ts";
 import type { OptionsOf } from "./unknownOptions.ts";
+
+/** Options for a revert to the revision that was current at a time, to within a second. */
+export interface RevertToTimeOptions extends Omit<RevertOptions, "revision"> {
+  readonly at: PointInTime;
+}
 
 export interface RevertOptions extends WaitOptions {
   /** The revision to restore. It must not have been compacted. */
@@ -27,7 +33,8 @@ export interface RevertOptions extends WaitOptions {
   readonly signal?: AbortSignal;
 }
 
-export const revertOptions: OptionsOf<RevertOptions> = {
+export const revertOptions: OptionsOf<RevertOptions & RevertToTimeOptions> = {
+  at: true,
   revision: true,
   dryRun: true,
   onChange: true,

@@ -20,10 +20,12 @@ import { messagesOf } from "./messages.ts";
 import { readOptions, waitOptions } from "./options.ts";
 import { type KeyRange, keyAfter, type RangeOptions, rangeOf, rangeRequest } from "./requests.ts";
 import { type KeyValue, parsed, toRangeResult } from "./results.ts";
+import type { TimeOptions } from "./times.ts";
 import type { OptionsOf } from "./unknownOptions.ts";
 
 export interface ScanOptions
   extends Pick<RangeOptions, "revision" | "keysOnly" | "serializable">,
+    TimeOptions,
     IterationOptions {}
 
 interface ScanParts {
@@ -32,7 +34,7 @@ interface ScanParts {
   readonly store: Pick<KeyStore, "getAll">;
 }
 
-export const scanOptions: OptionsOf<ScanOptions> = { ...readOptions, ...waitOptions };
+export const scanOptions: OptionsOf<ScanOptions> = { ...readOptions, at: true, ...waitOptions };
 
 const firstPageSize = 1_000;
 /** Maximum number of unread bytes that the member may send. */

@@ -83,6 +83,8 @@ export function compare(key: Bytes): Comparison {
 /** Operations of a transaction. */
 export const op = {
   get: (range: KeyRange, options: RangeOptions = {}): RequestOp => {
+    if (Object(options).at !== undefined)
+      throw new TypeError("op.get has no option at; pass the revision from client.revisionAt");
     warnUnknownOptions("op.get", options, getOpOptions);
     return { kind: "range", request: rangeRequest(range, options) };
   },

@@ -5,6 +5,7 @@ import { errDefragmentFailed, errStopped } from "../base/errors.ts";
 import { type AlarmRecord, wouldTakeSpace } from "../state/apply/alarms.ts";
 import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
 import { CommandKind } from "../state/apply/command.ts";
+import { lookUpTime, type TimeLookup } from "../state/apply/revisionTimes.ts";
 import { Access, anonymous, type Caller } from "../state/auth/access.ts";
 import type { AuthState } from "../state/auth/authState.ts";
 import type { Components } from "./components.ts";
@@ -157,6 +158,14 @@ export class RequestService implements MemberService {
       isLearner: membership.directory.isLearner,
       isRepairing: raft.isRepairing,
     };
+  }
+
+  timeOf(revision: number): number | undefined {
+    return this.#components.state.current.revisionTimes.timeOf(revision);
+  }
+
+  lookUpTime(timeMs: number, nowMs: number): TimeLookup {
+    return lookUpTime(this.#components.state.current, timeMs, nowMs);
   }
 
   alarms(): readonly AlarmRecord[] {

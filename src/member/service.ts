@@ -12,6 +12,7 @@ import type { LongTxn } from "../state/apply/longTxn.ts";
 import type { Outcome, RangeOutcome, TxnOutcome } from "../state/apply/outcome.ts";
 import type { IncrementalRead } from "../state/apply/readTask.ts";
 import type { RequestCounters } from "../state/apply/requestCounters.ts";
+import type { TimeLookup } from "../state/apply/revisionTimes.ts";
 import type { Access, Caller } from "../state/auth/access.ts";
 import type { AuthState } from "../state/auth/authState.ts";
 import type { LeaseRequests } from "./leases/leaseRequests.ts";
@@ -171,6 +172,10 @@ export interface MemberService {
   /** Rebuilds this member's store without free pages while it continues to serve. */
   defragment(completion: Completion<void>): void;
   status(): MemberStatus;
+  /** When an applied revision was written, in Unix milliseconds; undefined if that is unknown. */
+  timeOf(revision: number): number | undefined;
+  /** Finds the applied revision that was current at a time. */
+  lookUpTime(timeMs: number, nowMs: number): TimeLookup;
   /** Active alarms as applied on this member, sorted by kind. */
   alarms(): readonly AlarmRecord[];
   /** The members as applied on this one, in no order. */

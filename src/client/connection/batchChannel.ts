@@ -94,6 +94,8 @@ export const repeatablePaths: ReadonlySet<string> = new Set([
   "/etcdserverpb.Cluster/MemberList",
   "/etcdserverpb.Maintenance/Status",
   "/etcdserverpb.Maintenance/HashKV",
+  "/quorlet.History/RevisionAt",
+  "/quorlet.History/Times",
   ...["Authenticate", "AuthStatus", "UserGet", "UserList", "RoleGet", "RoleList"].map(
     (method) => `/etcdserverpb.Auth/${method}`,
   ),

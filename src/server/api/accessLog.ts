@@ -62,6 +62,8 @@ const reads: ReadonlySet<string> = new Set([
   "/etcdserverpb.Auth/RoleGet",
   "/etcdserverpb.Auth/RoleList",
   "/v3electionpb.Election/Leader",
+  "/quorlet.History/RevisionAt",
+  "/quorlet.History/Times",
 ]);
 export function withAccessLog(methods: MethodTable, log: AccessLog, nameOf: NameOf): MethodTable {
   const unary = new Map(methods.unary);

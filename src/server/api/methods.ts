@@ -4,6 +4,7 @@ import { noMember } from "../../base/brand.ts";
 import { errLearnerRejects, errNoLeader } from "../../base/errors.ts";
 import { defaultRequestLimits, type RequestLimits } from "../../base/requestLimits.ts";
 import type { MemberService } from "../../member/service.ts";
+import { revisionAtPath, revisionTimesPath } from "../../protocol/proto/timeCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { usagePath } from "../../protocol/usage/report.ts";
 import { AuthAction } from "../../state/auth/changes.ts";
@@ -20,6 +21,7 @@ import { ClusterService } from "./cluster.ts";
 import { ElectionService } from "./election.ts";
 import { Headers } from "./header.ts";
 import { HealthService } from "./health.ts";
+import { HistoryService } from "./history.ts";
 import { KvService } from "./kv.ts";
 import { LeaseService } from "./lease.ts";
 import { LockService } from "./lock.ts";
@@ -47,6 +49,7 @@ export const knownServices: ReadonlySet<string> = new Set([
   "v3lockpb.Lock",
   "v3electionpb.Election",
   "grpc.health.v1.Health",
+  "quorlet.History",
   "quorlet.Inspect",
 ]);
 
@@ -103,6 +106,7 @@ function methodsFor(
   const maintenance = new MaintenanceService(member, headers, writer);
   const auth = new AuthService(member, headers, writer, authParts);
   const health = new HealthService(writer);
+  const history = new HistoryService(member, writer);
   const watch = new WatchService(member, headers, writer);
   const lease = new LeaseService(member, headers, writer);
   const queue = new WaitQueue(member, new QueueCommands(member, writer, limits));
@@ -139,6 +143,8 @@ function methodsFor(
     ["/v3electionpb.Election/Resign", election.resign],
     ["/grpc.health.v1.Health/Check", health.check],
     ["/grpc.health.v1.Health/List", health.list],
+    [revisionAtPath, history.revisionAt],
+    [revisionTimesPath, history.times],
   ]);
   for (const [path, open] of unary) {
     const method = withAccessRule(member, path, open);
@@ -230,6 +236,8 @@ const userPaths: ReadonlySet<string> = new Set([
   "/etcdserverpb.Maintenance/Status",
   "/etcdserverpb.Lease/LeaseTimeToLive",
   "/etcdserverpb.Lease/LeaseLeases",
+  revisionAtPath,
+  revisionTimesPath,
 ]);
 
 function withAccessRule(member: MemberService, path: string, method: UnaryMethod): UnaryMethod {

@@ -30,6 +30,7 @@ import { range } from "../../../src/state/apply/range.ts";
 import { defaultReadBounds } from "../../../src/state/apply/readBounds.ts";
 import type { IncrementalRead } from "../../../src/state/apply/readTask.ts";
 import { RequestCounters } from "../../../src/state/apply/requestCounters.ts";
+import type { TimeLookup } from "../../../src/state/apply/revisionTimes.ts";
 import { Access, anonymous } from "../../../src/state/auth/access.ts";
 import { AuthState } from "../../../src/state/auth/authState.ts";
 import type { Store } from "../../../src/state/mvcc/store.ts";
@@ -115,6 +116,12 @@ export class FakeMember implements MemberService {
     anonymous,
     () => true,
   );
+
+  timeOf(): undefined {}
+
+  lookUpTime(): TimeLookup {
+    return { kind: "future" };
+  }
 
   as(): MemberService {
     return this;

@@ -1,0 +1,87 @@
+// The service quorlet.History, which converts between revisions and times. Both methods are
+// linearizable reads.
+import { EtcdError, errCompacted, errMalformed, StatusCode } from "../../base/errors.ts";
+import { formatPointInTime } from "../../base/pointInTime.ts";
+import type { MemberService } from "../../member/service.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import {
+  revisionAtRequest,
+  revisionTimesRequest,
+  revisionTimesResponse,
+  timedRevision,
+  timedRevisionsMax,
+} from "../../protocol/proto/timeCodec.ts";
+import type { Writer } from "../../protocol/proto/writer.ts";
+import type { TimeLookup } from "../../state/apply/revisionTimes.ts";
+import type { UnaryCall, UnaryMethod } from "./call.ts";
+
+export class HistoryService {
+  readonly #member: MemberService;
+  readonly #writer: Writer;
+
+  constructor(member: MemberService, writer: Writer) {
+    this.#member = member;
+    this.#writer = writer;
+  }
+
+  readonly revisionAt: UnaryMethod = (call, message) => {
+    const request = revisionAtRequest.decode(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    this.#whenCurrent(call, () => {
+      const nowMs = Date.now();
+      const lookup = this.#member.lookUpTime(request.timeMs, nowMs);
+      if (lookup.kind === "found") call.respond(timedRevision.encode(this.#writer, lookup));
+      else call.fail(errorOf(lookup, nowMs));
+    });
+  };
+
+  readonly times: UnaryMethod = (call, message) => {
+    const request = revisionTimesRequest.decode(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    const { revisions } = request;
+    if (revisions.length > timedRevisionsMax) {
+      const reason = `a request must have at most ${timedRevisionsMax} revisions, not ${revisions.length}`;
+      return call.fail(new EtcdError(StatusCode.invalidArgument, reason));
+    }
+    this.#whenCurrent(call, () => {
+      const times = revisions.flatMap((revision) => {
+        const timeMs = this.#member.timeOf(revision);
+        return timeMs === undefined ? [] : { revision, timeMs };
+      });
+      call.respond(revisionTimesResponse.encode(this.#writer, { times }));
+    });
+  };
+
+  #whenCurrent(call: UnaryCall, onReady: () => void): void {
+    this.#member.readIndex({ onReady, onRejected: (error) => call.fail(error) });
+  }
+}
+
+function errorOf(lookup: Exclude<TimeLookup, { kind: "found" }>, nowMs: number): EtcdError {
+  const clock = `the member's clock shows ${utc(nowMs)}`;
+  switch (lookup.kind) {
+    case "future":
+      return new EtcdError(StatusCode.outOfRange, `the time is in the future: ${clock}`);
+    case "wrongClock":
+      return unresolved(
+        `revision ${lookup.next.first} is dated ${utc(lookup.next.timeMs)}, but ${clock}`,
+      );
+    case "unknown": {
+      const { first, last } = lookup;
+      const revisions = first === last ? `revision ${first}` : `revisions ${first} to ${last}`;
+      return unresolved(`no time was recorded for ${revisions}`);
+    }
+    case "tooEarly": {
+      const { oldest, isCompacted } = lookup;
+      if (oldest === undefined) return unresolved("no revision has a recorded time");
+      const earliest = `the earliest available time is ${utc(oldest.timeMs)}`;
+      const reason = isCompacted ? errCompacted.message : "no write was recorded before that time";
+      return new EtcdError(StatusCode.outOfRange, `${reason}; ${earliest}`);
+    }
+  }
+}
+
+const unresolved = (reason: string): EtcdError =>
+  new EtcdError(StatusCode.failedPrecondition, `the revision at that time is unknown: ${reason}`);
+
+const utc = (timeMs: number): string => formatPointInTime(timeMs, { utc: true, exact: true });
