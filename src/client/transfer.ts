@@ -44,9 +44,9 @@ export const withoutLeased = (pairs: Iterable<FilePair>): Iterable<FilePair> => 
 export async function* exportLines(
   client: Client,
   prefix: Uint8Array,
-  timeoutMs = exportTimeoutMsDefault,
+  { timeoutMs = exportTimeoutMsDefault, revision = 0 } = {},
 ): AsyncGenerator<ExportLine> {
-  for await (const pair of client.scan({ prefix }, { timeoutMs })) yield exportLine(pair);
+  for await (const pair of client.scan({ prefix }, { timeoutMs, revision })) yield exportLine(pair);
 }
 
 export function exportLine(pair: KeyValue): ExportLine {

@@ -30,6 +30,7 @@ import type { FlagTable, FlagValues } from "../flags/clientSyntax.ts";
 import { quoted } from "../goText.ts";
 import { leaseIdOf } from "../leaseId.ts";
 import { deletedReport, type KeyValueStyle, putReport, rangeReport } from "../output/keyValues.ts";
+import { resolveTimeFlag, timeForms } from "../timeFlag.ts";
 import { withTtlLease } from "../ttlLease.ts";
 
 export const getFlags = {
@@ -72,14 +73,21 @@ export const delFlags = {
 
 const getCommandFlags = {
   ...getFlags,
+  at: { kind: "text", help: `read the keys as they were at this time: ${timeForms}` },
   stream: { kind: "bool", help: "stream a large range in parts if the server supports it" },
 } as const satisfies FlagTable;
 
 export const get = command(getCommandFlags, async ({ flags, words, ...call }) => {
-  const request = getRequest(flags, words);
+  let request = getRequest(flags, words);
   const { hex, "write-out": format } = call.globals();
   if (flags["count-only"] && format !== "fields") {
     throw badArguments("--count-only is only for `--write-out=fields`");
+  }
+  if (call.line.given.has("at")) {
+    if (call.line.given.has("rev")) throw badArguments("--at and --rev must not be combined");
+    const { revision, summary } = await resolveTimeFlag(call, "at", flags.at);
+    call.io.writeError(summary);
+    request = { ...request, revision };
   }
   const cluster = await call.cluster();
   const message = encodeRangeRequest(new Writer(), request);

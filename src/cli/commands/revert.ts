@@ -1,4 +1,4 @@
-// The command revert: puts keys back as they were at an earlier revision.
+// The command revert: puts keys back as they were at an earlier revision or time.
 
 import { rangeOf } from "../../client/requests.ts";
 import type { RevertChange } from "../../client/revert.ts";
@@ -9,27 +9,37 @@ import { badArguments, ExitCode, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
 import { hexId, quoted } from "../goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
+import { resolveTimeFlag, timeForms } from "../timeFlag.ts";
 
 const revertFlags = {
   "dry-run": { kind: "bool", help: "print the changes without applying them" },
   prefix: { kind: "text", help: "prefix of the keys to restore; an empty prefix selects all keys" },
   "to-revision": { kind: "integer", help: "revision to restore; it must not be compacted" },
+  "to-time": { kind: "text", help: `time to restore: ${timeForms}` },
 } as const satisfies FlagTable;
 
 /** Longer values are cut in the output. */
 const shownBytesMax = 60;
 
 export const revert = command(revertFlags, async ({ flags, line, words, io, ...call }) => {
-  const missing = ["prefix", "to-revision"].filter((name) => !line.given.has(name));
+  const isByTime = line.given.has("to-time");
+  const missing = ["prefix", isByTime ? "to-time" : "to-revision"].filter(
+    (name) => !line.given.has(name),
+  );
   if (missing.length > 0) {
     throw new UsageError(`required flag(s) ${missing.map(quoted).join(", ")} not set`);
   }
   if (words.length > 0) throw badArguments("revert takes no arguments, only flags");
-  const revision = flags["to-revision"];
-  if (revision < 1) throw badArguments(`--to-revision must be at least 1, got ${revision}`);
+  if (isByTime && line.given.has("to-revision"))
+    throw badArguments("--to-revision and --to-time must not be combined");
+  if (!isByTime && flags["to-revision"] < 1)
+    throw badArguments(`--to-revision must be at least 1, got ${flags["to-revision"]}`);
   const dryRun = flags["dry-run"];
   // Refuses other formats before anything is written.
   await call.print({ simple: () => [] });
+  const at = isByTime ? await resolveTimeFlag(call, "to-time", flags["to-time"]) : undefined;
+  if (at !== undefined) io.writeError(at.summary);
+  const revision = at?.revision ?? flags["to-revision"];
   const range = { prefix: bytesOf(flags.prefix) };
   // The typed client would wait for a cluster that does not respond. This call ends with the reason.
   const { key, rangeEnd } = rangeOf(range);

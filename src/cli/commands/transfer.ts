@@ -9,6 +9,7 @@ import type { CommandIo } from "../environment.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { importKeyFile, readKeyFile } from "../import/keyFile.ts";
+import { resolveTimeFlag, timeForms } from "../timeFlag.ts";
 
 const outputCharactersMax = 1 << 16;
 
@@ -18,6 +19,8 @@ const skipLeasedFlag = {
 
 const exportFlags = {
   ...skipLeasedFlag,
+  at: { kind: "text", help: `export the keys as they were at this time: ${timeForms}` },
+  rev: { kind: "integer", help: "export the keys as they were at this revision (0: the latest)" },
   prefix: { kind: "text", help: "export only the keys that start with this prefix" },
   "from-snapshot": { kind: "text", help: "read this snapshot file instead of a cluster" },
 } as const satisfies FlagTable;
@@ -27,6 +30,9 @@ export const exportKeys = command(exportFlags, async ({ flags, words, io, ...cal
     throw badArguments("export takes no arguments; use export --prefix PREFIX > FILE");
   const prefix = bytesOf(flags.prefix);
   const print = (lines: Lines): Promise<void> => printLines(lines, io, flags["skip-leased"]);
+  const sources = ["at", "rev", "from-snapshot"].filter((name) => call.line.given.has(name));
+  if (sources.length > 1) throw badArguments(`--${sources.join(" and --")} must not be combined`);
+  if (flags.rev < 0) throw badArguments(`--rev must not be negative, got ${flags.rev}`);
   if (call.line.given.has("from-snapshot")) {
     const { withSnapshot } = await import("../import/snapshot.ts");
     return await withSnapshot(flags["from-snapshot"], io.writeError, (snapshot) =>
@@ -34,9 +40,12 @@ export const exportKeys = command(exportFlags, async ({ flags, words, io, ...cal
     );
   }
   const timeoutMs = call.globals()["command-timeout"];
+  const at = call.line.given.has("at") ? await resolveTimeFlag(call, "at", flags.at) : undefined;
+  if (at !== undefined) io.writeError(at.summary);
+  const revision = at?.revision ?? flags.rev;
   await (await call.cluster()).connect(timeoutMs);
   try {
-    await print(exportLines(await call.client(), prefix, timeoutMs));
+    await print(exportLines(await call.client(), prefix, { timeoutMs, revision }));
   } catch (cause) {
     if (!(cause instanceof EtcdError)) throw cause;
     throw new Failure(`the export is incomplete: ${cause.message}`, ExitCode.error, { cause });
