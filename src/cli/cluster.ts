@@ -20,12 +20,15 @@ import type { Page } from "./page.ts";
 
 /** Delay before each further endpoint is dialled, so that most commands need one connection. */
 const staggerMs = 100;
+const tlsReloadIntervalMs = 1_000;
 
 export interface ClusterSettings {
   readonly endpoints: readonly string[];
   /** Whether endpoints without a scheme use https. */
   readonly isSecure: boolean;
   readonly tls: TlsOptions;
+  /** Reads the certificates again. */
+  readonly reloadTls?: () => Promise<TlsOptions>;
   /** Time without a response after which reads and streams move to another connection. */
   readonly idleTimeoutMs: number;
   readonly credentials: Credentials | undefined;
@@ -58,6 +61,8 @@ export class Cluster {
   #channel: Channel | undefined;
   /** The channel's own timers do not keep the process running while it reconnects. */
   #keepRunning: NodeJS.Timeout | undefined;
+  #tls: TlsOptions;
+  #tlsReloadDueMs = Number.POSITIVE_INFINITY;
 
   /** @throws {Failure} if there are no endpoints. */
   constructor(settings: ClusterSettings, explicit: ExplicitTimeouts = {}) {
@@ -65,6 +70,7 @@ export class Cluster {
     if (endpoints.length === 0)
       throw new Failure("etcdclient: no available endpoints", ExitCode.badConnection);
     this.#settings = settings;
+    this.#tls = settings.tls;
     this.#explicit = explicit;
     this.#parsed = new Map(endpoints.map((text) => [text, parseEndpoint(text, isSecure)]));
     this.#firstConnection = new Promise((resolve) => {
@@ -179,15 +185,31 @@ export class Cluster {
     this.#channel?.close();
   }
 
+  /**
+   * For a command that outlives its certificates. From now on, each attempt to connect reads them
+   * again for the next attempt.
+   */
+  followCertificates(): void {
+    this.#tlsReloadDueMs = performance.now() + tlsReloadIntervalMs;
+  }
+
+  async #reloadTlsIfDue(): Promise<void> {
+    if (performance.now() < this.#tlsReloadDueMs) return;
+    this.followCertificates();
+    // Files may be incomplete while they are replaced, and a pipe is empty the second time.
+    const tls = await this.#settings.reloadTls?.().catch(() => undefined);
+    if (tls !== undefined && !Object.values(tls).includes("")) this.#tls = tls;
+  }
+
   #openChannel(): Channel {
-    const { tls, credentials, token, idleTimeoutMs, commandTimeoutMs, dialTimeoutMs } =
-      this.#settings;
+    const { credentials, token, idleTimeoutMs, commandTimeoutMs, dialTimeoutMs } = this.#settings;
     const valid = this.endpoints.filter((text) => this.#parsed.get(text) !== undefined);
     if (valid.length === 0) throw this.#timeoutError(commandTimeoutMs);
     const timeoutMs = Math.max(dialTimeoutMs, commandTimeoutMs) || timerMsMax;
     const dial: Dial = (text, listener) => {
       const { origin, socketPath } = this.#parsed.get(text) ?? unreachable("not an endpoint");
-      dialGrpc(origin, listener, { socketPath, tls, timeoutMs });
+      dialGrpc(origin, listener, { socketPath, tls: this.#tls, timeoutMs });
+      void this.#reloadTlsIfDue();
     };
     const { commandMs = 0 } = this.#explicit;
     const options = {

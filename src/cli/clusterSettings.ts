@@ -39,6 +39,10 @@ export async function settingsOf(
     endpoints,
     isSecure,
     tls: usesTls ? await withIssuers(tls ?? {}, io.environment) : {},
+    reloadTls: async () => {
+      const current = local ? (await localConnection(globals, local)).tls : await tlsOf(globals);
+      return usesTls ? await withIssuers(current ?? {}, io.environment) : {};
+    },
     idleTimeoutMs: idleTimeoutOf(globals, endpoints.length),
     credentials: await credentialsOf(globals, io),
     token: globals["auth-jwt-token"],
