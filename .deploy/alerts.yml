@@ -94,3 +94,30 @@ groups:
         annotations:
           summary: "Member {{ $labels.server_id }} raised the alarm {{ $labels.alarm_type }}"
           description: "NOSPACE rejects writes that need space, and by default clears once space is freed. CORRUPT rejects all writes."
+
+      # The remaining rules need a scrape of `quorlet backup run --listen-metrics-urls`.
+      - alert: QuorletBackupStale
+        expr: quorlet_backup_age_seconds > 120
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The backup on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
+          description: "Newer writes cannot be recovered. Its log shows whether the cluster or the destination fails."
+
+      - alert: QuorletBackupStopped
+        expr: max by (job) (last_over_time(quorlet_backup_active[7d])) unless on (job) quorlet_backup_active
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No backup process of the job {{ $labels.job }} is running"
+          description: "New writes are not backed up. Check the service's log and start it again."
+
+      - alert: QuorletBackupGap
+        expr: increase(quorlet_backup_gaps_total[1h]) > 0 or (quorlet_backup_gaps_total > 0 unless quorlet_backup_gaps_total offset 1h)
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backup on {{ $labels.instance }} has a new gap"
+          description: "The history was compacted before it was backed up, or the cluster was restored. quorlet backup list shows the gap."

@@ -43,7 +43,9 @@ export async function startSeaweed(tls?: Issued): Promise<Seaweed> {
       ? [`-s3.port.https=${httpsPort}`, `-s3.cert.file=${tls.cert}`, `-s3.key.file=${tls.key}`]
       : []),
   ];
-  const child = spawn(program, args, { cwd: folder, stdio: "ignore" });
+  // Its log files go to the temporary directory.
+  const env = { ...process.env, TMPDIR: folder };
+  const child = spawn(program, args, { cwd: folder, env, stdio: "ignore" });
   const exited = once(child, "exit");
   process.once("exit", () => child.kill("SIGKILL"));
   const stop = async (): Promise<void> => {

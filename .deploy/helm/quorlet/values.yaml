@@ -35,3 +35,25 @@ nodeSelector: {}
 tolerations: []
 topologySpreadConstraints: []
 priorityClassName: ""
+
+# Runs `quorlet backup run` in a pod of its own.
+backup:
+  enabled: false
+  # s3://BUCKET/PATH, or a directory under /backup together with existingClaim.
+  to: ""
+  # A PersistentVolumeClaim to mount at /backup.
+  existingClaim: ""
+  # A Secret with the files of `quorlet credentials root`. Empty for the name of the backup's
+  # Deployment, such as quorlet-backup. The pod waits until the Secret exists.
+  credentialsSecret: ""
+  # A Secret with environment variables, such as AWS_ACCESS_KEY_ID.
+  envSecret: ""
+  # A Secret to mount at /etc/quorlet/backup, for --key-file and AWS_CA_BUNDLE.
+  filesSecret: ""
+  # More flags, such as --key-file=/etc/quorlet/backup/key.txt.
+  extraArgs: []
+  resources:
+    requests:
+      cpu: 50m
+      memory: 256Mi
+  podAnnotations: {}

@@ -9,12 +9,16 @@ import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import type { Call } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
-import { UsageError } from "../flags/clientSyntax.ts";
+import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
 import { sizeText } from "../goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 
 /** Without a terminal, progress is printed as a line at this interval. */
 const progressIntervalMs = 10_000;
+
+export const keyFileFlag = {
+  "key-file": { kind: "text", help: "file from age-keygen with the backup's encryption key" },
+} as const satisfies FlagTable;
 
 /** Opens the location in `--to` for writing, or the one in `--from` for reading. */
 export async function openLocation(
@@ -24,7 +28,12 @@ export async function openLocation(
   const location = line.given.get(flag);
   if (location === undefined) throw new UsageError(`required flag(s) "${flag}" not set`);
   if (words.length > 0) throw badArguments(`unexpected argument ${JSON.stringify(words[0])}`);
-  return await openDestination(location, { write: flag === "to", environment: io.environment });
+  const keyFile = line.given.get("key-file");
+  return await openDestination(location, {
+    write: flag === "to",
+    keyFile,
+    environment: io.environment,
+  });
 }
 
 /** Converts the errors that are not bugs. */

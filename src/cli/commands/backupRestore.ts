@@ -21,11 +21,12 @@ import type { CommandIo } from "../environment.ts";
 import { badArguments, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
 import { sizeText } from "../goText.ts";
-import { openLocation, reportingFailures, TransferProgress } from "./backupOptions.ts";
+import { keyFileFlag, openLocation, reportingFailures, TransferProgress } from "./backupOptions.ts";
 import { systemText } from "./snapshot.ts";
 
 const sourceFlags = {
   from: { kind: "text", help: "directory or s3://BUCKET/PATH of the backup (required)" },
+  ...keyFileFlag,
 } as const satisfies FlagTable;
 
 const momentJson = ({ revision, timeMs }: Moment) => ({

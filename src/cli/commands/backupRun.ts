@@ -1,5 +1,6 @@
 // The command backup run, which backs up a cluster continuously.
 import { tmpdir } from "node:os";
+import { listenForMetrics, type MetricsListener } from "../../backup/metrics.ts";
 import type { BackupSettings } from "../../backup/recording.ts";
 import { BackupRunner } from "../../backup/runner.ts";
 import { parseDuration } from "../../base/duration.ts";
@@ -7,7 +8,7 @@ import { systemLog } from "../../base/system.ts";
 import { type Call, command } from "../command.ts";
 import { badArguments } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { openLocation, reportingFailures, TransferProgress } from "./backupOptions.ts";
+import { keyFileFlag, openLocation, reportingFailures, TransferProgress } from "./backupOptions.ts";
 
 const hourMs = 3_600_000;
 const keepForDefault = "7d";
@@ -15,6 +16,11 @@ const flushIntervalMsMin = 10;
 
 const flags = {
   to: { kind: "text", help: "directory or s3://BUCKET/PATH to write to (required)" },
+  ...keyFileFlag,
+  "listen-metrics-urls": {
+    kind: "text",
+    help: "serve /metrics at these URLs, such as http://127.0.0.1:2383",
+  },
   "flush-interval": {
     kind: "duration",
     fallback: "5s",
@@ -43,7 +49,9 @@ export const run = command(flags, (call) =>
   reportingFailures(async () => {
     const { io } = call;
     const settings = settingsOf(call);
+    const metricsUrls = metricsUrlsOf(call.flags["listen-metrics-urls"]);
     const cluster = await call.cluster();
+    cluster.followCertificates();
     const destination = await openLocation(call, "to");
     const progress = new TransferProgress(io);
     const write = (line: string): void => {
@@ -58,9 +66,26 @@ export const run = command(flags, (call) =>
       log: systemLog({ level: "info", caller: "backup", format: "text", write }),
       onTransfer: progress.onTransfer,
     });
-    await runner.run(io.interrupted()).finally(() => progress.end());
+    const listeners: MetricsListener[] = [];
+    try {
+      for (const url of metricsUrls)
+        listeners.push(await listenForMetrics(url, () => runner.status));
+      await runner.run(io.interrupted());
+    } finally {
+      progress.end();
+      for (const listener of listeners) listener.close();
+    }
   }),
 );
+
+function metricsUrlsOf(list: string): URL[] {
+  return (list === "" ? [] : list.split(",")).map((text) => {
+    if (/^http:\/\/[^/@?#]+:\d+\/?$/.test(text) && URL.canParse(text)) return new URL(text);
+    throw badArguments(
+      `--listen-metrics-urls must have the form http://HOST:PORT, but has ${JSON.stringify(text)}`,
+    );
+  });
+}
 
 function settingsOf({ flags: given, line }: Call<typeof flags>): BackupSettings {
   const flushIntervalMs = given["flush-interval"];

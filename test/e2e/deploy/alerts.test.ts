@@ -1,9 +1,12 @@
 // The alert rules read what members report: a rule over a metric or label that is not there never fires.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { parse } from "yaml";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { metricsPage } from "../../../src/backup/metrics.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { GatewayClient } from "../../support/gatewayClient.ts";
 import { parseMetrics } from "../../support/metricsPage.ts";
@@ -17,13 +20,28 @@ interface Rule {
 
 /** Prometheus adds these labels to whatever it scrapes, and `up` to each target. */
 const addedLabels = ["instance", "job"];
-const operators = new Set(["and", "by", "on", "or", "unless", "without", "ignoring", "bool"]);
+const operators = new Set([
+  "and",
+  "by",
+  "on",
+  "or",
+  "unless",
+  "without",
+  "ignoring",
+  "bool",
+  "offset",
+]);
 const grouping = /\b(?:by|without|on|ignoring)\s*\(([^)]*)\)/g;
 
 const { groups }: { readonly groups: readonly { readonly rules: readonly Rule[] }[] } = parse(
   readFileSync(join(projectRoot, ".deploy/alerts.yml"), "utf8"),
 );
 const rules = groups.flatMap((group) => group.rules);
+
+const idleBackup = {
+  ...({ state: "active", revision: 5, gaps: 0, failures: 0 } as const),
+  ...{ revisionTimeMs: 1, confirmedMs: 1, snapshotTimeMs: 1, oldestTimeMs: 1 },
+};
 
 /** Metrics of an expression, and every label that the rule names. */
 function namesReadBy({ expr, annotations }: Rule): {
@@ -46,14 +64,16 @@ function namesReadBy({ expr, annotations }: Rule): {
   return { metrics, labels: [...matchers, ...grouped, ...shown] };
 }
 
-test("members report each metric and label that the alert rules name", async () => {
+test("members and backups report each metric and label that the alert rules name", async () => {
   await using cluster = await Cluster.start();
   const client = new GatewayClient(cluster.endpoints[0] ?? "");
   const alarm = { action: "ACTIVATE", alarm: "CORRUPT", memberID: "5" };
   assert.equal((await client.post("/v3/maintenance/alarm", alarm)).status, 200);
   const { text } = await client.request({ method: "GET", path: "/metrics" });
   client.close();
-  const samples = [...parseMetrics(text).values()].flatMap((family) => family.samples);
+  const samples = [...parseMetrics(text + metricsPage(idleBackup, 0, 0)).values()].flatMap(
+    (family) => family.samples,
+  );
   const reported = new Map(samples.map(({ name, labels }) => [name, Object.keys(labels)]));
   reported.set("up", []);
   assert.ok(rules.length > 0);
@@ -72,4 +92,46 @@ test("members report each metric and label that the alert rules name", async () 
       value: 1,
     },
   ]);
+});
+
+test("backup alerts fire for a stale, stopped or interrupted backup, but not for an idle cluster", {
+  skip: spawnSync("promtool", ["--version"]).status !== 0 && "no promtool (Debian: prometheus)",
+}, () => {
+  /** @param changesAt gives the status in each minute, or undefined if the process does not run. */
+  function scenario(firing: string[], changesAt: (nowMs: number) => object | undefined): object {
+    const pages = Array.from({ length: 91 }, (_, minute) => {
+      const nowMs = (minute + 1) * 60_000;
+      const changes = changesAt(nowMs);
+      return changes && parseMetrics(metricsPage({ ...idleBackup, ...changes }, 1, nowMs));
+    });
+    const input_series = [...(pages.find(Boolean)?.keys() ?? [])].map((name) => ({
+      series: `${name}{job="backup",instance="a"}`,
+      values: pages.map((page) => page?.get(name)?.samples[0]?.value ?? "_").join(" "),
+    }));
+    const exp_samples = firing.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 }));
+    const expr = 'group by (alertname) (ALERTS{alertstate="firing"})';
+    const promql_expr_test = [{ expr, eval_time: "90m", exp_samples }];
+    return { interval: "1m", input_series, promql_expr_test };
+  }
+  const current = (nowMs: number) => ({ confirmedMs: nowMs - 5_000 });
+  const isLate = (nowMs: number): boolean => nowMs > 70 * 60_000;
+  const tests = [
+    scenario([], current),
+    scenario([], (nowMs) => ({ ...current(nowMs), gaps: 1 })),
+    scenario(["QuorletBackupStale"], () => ({})),
+    scenario(["QuorletBackupStale"], () => ({ confirmedMs: 0, snapshotTimeMs: 0 })),
+    scenario(["QuorletBackupStopped"], (nowMs) => (isLate(nowMs) ? undefined : current(nowMs))),
+    scenario(["QuorletBackupGap"], (nowMs) => ({ ...current(nowMs), gaps: +isLate(nowMs) })),
+    // A gap is usually found at startup, before the first scrape.
+    scenario(["QuorletBackupGap"], (nowMs) =>
+      isLate(nowMs) ? { ...current(nowMs), gaps: 1 } : undefined,
+    ),
+  ];
+  const file = join(tempDir(), "alerts.json");
+  const rule_files = [join(projectRoot, ".deploy/alerts.yml")];
+  writeFileSync(file, JSON.stringify({ rule_files, tests }));
+  const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", file], {
+    encoding: "utf8",
+  });
+  assert.equal(status, 0, stdout + stderr);
 });

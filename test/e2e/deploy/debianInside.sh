@@ -2,11 +2,16 @@
 # The part of debian.sh that runs in the container, once per boot. The service is the member at
 # 127.0.0.1. Transient units run two more members.
 set -Eeuo pipefail
-trap 'echo "failed in line $LINENO: $BASH_COMMAND"; journalctl -u quorlet -n 20 -o cat' ERR
+trap 'echo "failed in line $LINENO: $BASH_COMMAND"; journalctl -u quorlet -u quorlet-backup -n 20 -o cat' ERR
 # An operator's shell has no such variable.
 unset JOURNAL_STREAM
 data=/var/lib/quorlet
 has_greeting() { [[ $(quorlet get greeting --print-value-only "$@") == hello ]]; }
+backups=/var/lib/quorlet-backup
+is_backed_up() {
+  quorlet backup restore --from $backups --out /root/state.db &&
+    [[ $(quorlet export --from-snapshot /root/state.db --prefix "$1") == *hello* ]]
+}
 empty_data() { systemctl stop quorlet && find $data -mindepth 1 -delete; }
 # fails PATTERN COMMAND...
 fails() {
@@ -63,6 +68,13 @@ create() {
   eventually has_three_voters
   quorlet put greeting hello --data-dir $data
   [[ $(journalctl -u quorlet) != *qjt1* ]]
+
+  echo "== continuous backup"
+  echo "BACKUP_ARGS=--data-dir $data --to $backups" >/etc/default/quorlet-backup
+  systemctl enable --quiet --now quorlet-backup
+  eventually is_backed_up greeting
+  [[ $(stat -c '%U %a' $backups) == "quorlet 700" ]]
+  quorlet put before-shutdown hello --data-dir $data
 }
 
 rebooted() {
@@ -71,6 +83,20 @@ rebooted() {
   for n in 2 3; do other $n; done
   eventually has_greeting --data-dir $data
   eventually quorlet doctor --data-dir $data
+
+  echo "== the backup continues after the reboot, and with new CAs"
+  is_backed_up before-shutdown
+  quorlet put after-reboot hello --data-dir $data
+  eventually is_backed_up after-reboot
+  pid=$(systemctl show --value -p MainPID quorlet-backup)
+  quorlet ca rotate --data-dir $data
+  eventually quorlet ca finish --data-dir $data
+  systemctl restart quorlet
+  eventually quorlet put after-rotation hello --data-dir $data
+  eventually is_backed_up after-rotation
+  kill -0 "$pid"
+  systemctl disable --quiet --now quorlet-backup
+  quorlet backup verify --from $backups
 
   echo "== restart after a crash; a rejected init leaves the service running"
   systemctl kill --signal KILL quorlet

@@ -9,20 +9,22 @@ import { projectRoot } from "../../support/paths.ts";
 
 const hasSystemd = spawnSync("systemd-analyze", ["--version"]).status === 0;
 
-test("systemd-analyze accepts the unit file", {
-  skip: hasSystemd ? false : "systemd-analyze is not installed",
-}, () => {
-  const folder = tempDir();
-  const text = readFileSync(join(projectRoot, ".deploy/quorlet.service"), "utf8");
-  const complaints = (unit: string): readonly string[] => {
-    const file = join(folder, "quorlet.service");
-    // The program has to exist, and Quorlet need not be installed here.
-    writeFileSync(file, unit.replace(/^ExecStart=\S+/m, `ExecStart=${process.execPath}`));
-    const { stderr } = spawnSync("systemd-analyze", ["verify", "--man=no", file], {
-      encoding: "utf8",
-    });
-    return stderr.split("\n").filter((line) => line.includes("quorlet.service"));
-  };
-  assert.deepEqual(complaints(text), []);
-  assert.equal(complaints(text.replace("NotifyAccess", "NotifyAcces")).length, 1);
-});
+for (const name of ["quorlet.service", "quorlet-backup.service"]) {
+  test(`systemd-analyze accepts ${name}`, {
+    skip: hasSystemd ? false : "systemd-analyze is not installed",
+  }, () => {
+    const folder = tempDir();
+    const text = readFileSync(join(projectRoot, ".deploy", name), "utf8");
+    const complaints = (unit: string): readonly string[] => {
+      const file = join(folder, name);
+      // The program has to exist, and Quorlet need not be installed here.
+      writeFileSync(file, unit.replace(/^ExecStart=\S+/m, `ExecStart=${process.execPath}`));
+      const { stderr } = spawnSync("systemd-analyze", ["verify", "--man=no", file], {
+        encoding: "utf8",
+      });
+      return stderr.split("\n").filter((line) => line.includes(name));
+    };
+    assert.deepEqual(complaints(text), []);
+    assert.equal(complaints(text.replace("RestartSec", "RestartSek")).length, 1);
+  });
+}

@@ -70,6 +70,7 @@ test("the package contains only code, types, the manual and the listed files", (
     ".build/bundle/ui/page.js.gz",
     ".build/bundle/ui/simulator.js.gz",
     ".deploy/alerts.yml",
+    ".deploy/quorlet-backup.service",
     ".deploy/quorlet.service",
     "LICENSE",
     "README.md",

@@ -14,6 +14,12 @@ app.kubernetes.io/name: quorlet
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
+{{/* Another name, so that the Services and the disruption budget do not select the backup's pod. */}}
+{{- define "quorlet.backupSelector" -}}
+app.kubernetes.io/name: quorlet-backup
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
 {{- define "quorlet.labels" -}}
 {{ include "quorlet.selector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}

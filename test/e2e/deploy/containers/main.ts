@@ -2,7 +2,7 @@
 // It needs helm, kubectl, kube-apiserver, kube-controller-manager, docker-compose and ip.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
-import { readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Child } from "../../../../bench/harness/child.ts";
 import { currentMembers } from "../../../../src/cli/setup/autojoin/resizer.ts";
@@ -99,6 +99,32 @@ async function restoreBackup(dataDir: string): Promise<void> {
   await run("kubectl scale statefulset quorlet --replicas 3");
 }
 
+/** Runs the command of the backup's pod on host 4, once the API server has accepted the pod. */
+async function checkBackup(dataDir: string): Promise<void> {
+  const values = "backup.enabled=true,backup.to=/backup/main,backup.existingClaim=backups";
+  await run(`helm upgrade quorlet .deploy/helm/quorlet --reuse-values --set ${values}`);
+  const { template } = JSON.parse(await run("kubectl get deployment quorlet-backup -o json")).spec;
+  const [podFile, metadata] = [`${volume("pod")}/pod.json`, { ...template.metadata, name: "b" }];
+  writeFileSync(podFile, JSON.stringify({ ...template, apiVersion: "v1", kind: "Pod", metadata }));
+  await run("kubectl create serviceaccount default");
+  await run(`kubectl create --dry-run=server --filename ${podFile}`);
+  await exec(0, dataDir, `credentials root --out ${volume("credentials")}`);
+  addName(0, "quorlet.default.svc");
+  const [{ command, args }] = template.spec.containers;
+  const words = [...command.slice(1), ...args].map((word: string) =>
+    word
+      .replace("/backup", volume("claim"))
+      .replace("/etc/quorlet/credentials", volume("credentials")),
+  );
+  const backup = spawnOn(4, words, {});
+  await until("the backup's pod stores a snapshot and reports it", async () => {
+    const page = await (await fetch(`http://${addressOf(4)}:2381/metrics`)).text();
+    return /^quorlet_backup_revision [1-9]/m.test(page);
+  });
+  await backup.stop();
+  await exec(4, dataDir, `backup verify --from ${volume("claim")}/main`);
+}
+
 async function checkChart(): Promise<void> {
   const controlPlane = await startControlPlane();
   const { containers, down } = kubelet;
@@ -123,6 +149,7 @@ async function checkChart(): Promise<void> {
   await kubelet.mountSecrets();
   for (const ordinal of ordinals) void kubelet.keepRunning(ordinal);
   await settles("the chart forms a cluster of 3", 3);
+  await checkBackup(first());
   const secret = await run("kubectl get secret quorlet -o jsonpath={.data}");
   const checkWrites = await startWriter(first(), "quorlet.default.svc");
   await helm("--set replicas=5");

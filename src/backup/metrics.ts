@@ -1,0 +1,62 @@
+// Serves the state of a running backup to Prometheus.
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { MetricsText, metricsContentType } from "../server/metrics/text.ts";
+import type { BackupStatus } from "./runner.ts";
+
+const connectionsMax = 64;
+
+export interface MetricsListener {
+  close(): void;
+}
+
+/** @param startMs stands in for the last recoverable time until there is one. */
+export function metricsPage(status: BackupStatus, startMs: number, nowMs: number): string {
+  const page = new MetricsText();
+  const gauge = (name: string, help: string, value: number): void =>
+    page.gauge(`quorlet_backup_${name}`, help, value);
+  const recoverableMs = Math.max(status.confirmedMs, status.snapshotTimeMs) || startMs;
+  gauge(
+    "age_seconds",
+    "Time since the last moment up to which every write is backed up. It stays low in an idle cluster.",
+    Math.max(0, nowMs - recoverableMs) / 1000,
+  );
+  gauge("revision", "The newest recoverable revision, or 0.", status.revision);
+  gauge(
+    "last_write_timestamp_seconds",
+    "When the newest recoverable revision was received, or 0.",
+    status.revisionTimeMs / 1000,
+  );
+  gauge(
+    "last_snapshot_timestamp_seconds",
+    "The time of the newest snapshot, or 0.",
+    status.snapshotTimeMs / 1000,
+  );
+  gauge(
+    "oldest_timestamp_seconds",
+    "The earliest recoverable time, or 0.",
+    status.oldestTimeMs / 1000,
+  );
+  gauge("active", "1 if this process writes the backup.", Number(status.state === "active"));
+  page.counter("quorlet_backup_gaps_total", "Gaps that this process recorded.", status.gaps);
+  page.counter("quorlet_backup_failures_total", "Steps that failed.", status.failures);
+  return page.take();
+}
+
+/** @throws {Error} of the system if the address cannot be used. */
+export async function listenForMetrics(
+  { hostname, port }: URL,
+  status: () => BackupStatus,
+): Promise<MetricsListener> {
+  const startMs = Date.now();
+  const server = createServer(({ url = "" }, response) => {
+    if (url.split("?")[0] !== "/metrics") return void response.writeHead(404).end();
+    response.setHeader("content-type", metricsContentType);
+    response.end(metricsPage(status(), startMs, Date.now()));
+  });
+  server.maxConnections = connectionsMax;
+  await once(server.listen(Number(port || 80), hostname.replace(/^\[|\]$/g, "")), "listening");
+  return {
+    close: () => server.close().closeAllConnections(),
+  };
+}
