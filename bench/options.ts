@@ -191,7 +191,7 @@ export function comparisonFlags(): readonly Option[] {
   return inGroup("Comparison:", [
     new Option(
       "--peer <kind>",
-      "also start and measure etcd[=PATH], zookeeper[=DIR], commit[=REVISION], build=DIR, or users (Quorlet with authentication)",
+      "also start and measure etcd[=PATH], zookeeper[=DIR], commit[=REVISION], build=DIR, users (Quorlet with authentication), or top (Quorlet while top runs)",
     ),
     new Option("--against <list>", "also measure the cluster at these endpoints").argParser(
       (text) => text.split(","),

@@ -11,6 +11,7 @@ import { embeddedTarget } from "./embedded.ts";
 import { existingTarget } from "./existing.ts";
 import { startTarget } from "./started.ts";
 import type { Target } from "./target.ts";
+import { withTop } from "./top.ts";
 import { startZooKeeper } from "./zookeeper.ts";
 
 export type OpenTarget = () => Promise<Target>;
@@ -69,6 +70,8 @@ function peerOf(peer: string, options: TargetOptions): OpenTarget {
       return () => startZooKeeper(options.members, path);
     case "users":
       return () => start({ ...quorlet, name: "with users" }, { ...options, auth: true });
+    case "top":
+      return async () => await withTop(await start({ ...quorlet, name: "with top" }, options));
     case "commit":
       return starter(buildCommit(path ?? "HEAD"));
     case "build": {
@@ -78,7 +81,9 @@ function peerOf(peer: string, options: TargetOptions): OpenTarget {
       return starter({ kind: "quorlet", name: "other build", path: entry });
     }
     default:
-      throw new Error(`--peer must be etcd, zookeeper, commit, build or users; received "${peer}"`);
+      throw new Error(
+        `--peer must be etcd, zookeeper, commit, build, users or top; received "${peer}"`,
+      );
   }
 }
 
@@ -114,6 +119,7 @@ function rejectConflicts(options: TargetOptions): void {
     ["--embedded", [...settings, "--peer", "--against"], "an embedded cluster uses no sockets"],
     ["--peer", ["--user", "a TLS endpoint", "--cacert or --cert"], unequal],
     ["--peer etcd", ["--memory", "--client ws"], unequal],
+    ["--peer top", ["--tls", "--auth"], "top is started without credentials"],
     ["--peer zookeeper", [...settings, "--memory", "--data-dir"], unequal],
     [
       "--memory",
