@@ -4,7 +4,7 @@ import type { WatchSink, WatchStream } from "../state/watch/stream.ts";
 /** The watchers of one client stream. */
 export type WatchCalls = Pick<
   WatchStream,
-  "create" | "cancel" | "requestProgress" | "stall" | "drained" | "close"
+  "create" | "cancel" | "requestProgress" | "stall" | "drained" | "close" | "watchers"
 >;
 
 export interface Watches {

@@ -82,8 +82,8 @@ test("top shows the members until the user quits", { skip }, async () => {
   await top.shows("leader");
   top.type("s");
   await top.shows("s sort (lag)");
-  top.type("p");
-  await top.shows("WRITES/S");
+  top.type("+");
+  await top.shows("depth (3)");
   top.type("q");
   await top.shows("ended: 0");
 });

@@ -155,12 +155,12 @@ function screenText(view: View, shown: Choices, { width, height }: Size): string
   const { sortBy, groupBy, depth, hasMembers } = shown;
   const loadKeys = `g group (${groupBy})   +/- depth (${depth})   m members`;
   const keys = `s sort${sortBy && ` (${sortBy})`}   ${view.load ? loadKeys : "p prefixes"}   q quit`;
-  const size = { width, height: height - 2 };
+  const size = { width, height: height - 1 };
   const lines =
     hasMembers || view.load === undefined
       ? screenLines(view, sortBy, size)
       : loadLines(sortedLoad(view.load, sortBy), size).slice(1);
-  return `${clearScreen}${lines.slice(0, size.height).join("\r\n")}\r\n\r\n${keys}`;
+  return `${clearScreen}${[...[...lines, ""].slice(0, size.height), keys].join("\r\n")}`;
 }
 
 /** Keeps a connection to each member, since a new one costs it a TLS handshake and a login. */

@@ -49,6 +49,8 @@ export interface LeaseRequests {
   renew(id: LeaseId, sink: RenewSink): void;
   /** @param options `keys`: also return the attached keys. */
   timeToLive(id: LeaseId, options: { keys: boolean }, completion: TimeToLiveCompletion): void;
+  /** In this member's state. */
+  exists(id: LeaseId): boolean;
   /** Whether the lease has more than `listedPerStepMax` keys. */
   hasManyKeys(id: LeaseId): boolean;
   /** Leases in this member's state. The leader sorts them by remaining time. */

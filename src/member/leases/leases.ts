@@ -125,6 +125,10 @@ export class Leases implements LeaseRequests {
     });
   }
 
+  exists(id: LeaseId): boolean {
+    return this.#view.lessor.exists(id);
+  }
+
   hasManyKeys(id: LeaseId): boolean {
     return this.#view.lessor.keyCountOf(id) > listedPerStepMax;
   }

@@ -18,6 +18,8 @@ import type {
   UnaryCall,
   UnaryMethod,
 } from "./call.ts";
+import type { CallObservers } from "./callObservers.ts";
+import { isFiniteMethod } from "./finiteMethods.ts";
 import type { Tokens } from "./tokens.ts";
 
 /** Most users whose methods are cached. */
@@ -41,6 +43,7 @@ export class Callers {
   readonly #member: MemberService;
   readonly #tokens: Tokens;
   readonly #methodsOf: (member: MemberService) => MethodTable;
+  readonly #observers: CallObservers;
   readonly #requiresKnownUser: boolean;
   readonly #tables = new Map<string, MethodTable>();
   /** The same tables by caller, for tokens that are used repeatedly. */
@@ -52,36 +55,40 @@ export class Callers {
     member: MemberService,
     tokens: Tokens,
     methodsOf: (member: MemberService) => MethodTable,
+    observers: CallObservers,
     requiresKnownUser = false,
   ) {
+    this.#observers = observers;
     this.#requiresKnownUser = requiresKnownUser;
     this.#member = member;
     this.#tokens = tokens;
     this.#methodsOf = methodsOf;
   }
 
-  /** @returns the user's name; empty if the caller is not identified. */
-  nameOf(call: CallMetadata): string {
-    const token = this.#member.auth.isEnabled ? tokenOf(call) : undefined;
-    if (token === undefined) return call.commonName?.() ?? "";
-    const caller = this.#tokens.callerOf(token);
-    return caller === undefined || caller === "later" ? "" : caller.user;
-  }
-
-  /** The same methods, each acting for its caller. */
+  /** The same methods, each acting for its caller and visible to the observers. */
   wrap({ unary, stream }: MethodTable): MethodTable {
     const wrapped = { unary: new Map(unary), stream: new Map(stream) };
     for (const [path, method] of unary) {
-      if (!openPaths.has(path)) wrapped.unary.set(path, this.#unary(path, method));
+      const isOpen = openPaths.has(path);
+      wrapped.unary.set(path, isOpen ? this.#observed(path, method) : this.#unary(path, method));
     }
     for (const [path, method] of stream) {
-      if (!openPaths.has(path)) wrapped.stream.set(path, this.#stream(path, method));
+      if (openPaths.has(path)) continue;
+      const checked = this.#stream(path, method);
+      const observed: StreamMethod = (call) => this.#observers.stream(path, call, checked);
+      wrapped.stream.set(path, isFiniteMethod(path) ? observed : checked);
     }
     return wrapped;
   }
 
+  #observed(path: string, open: UnaryMethod): UnaryMethod {
+    return (call, message) => open(this.#observers.unary(path, call, message), message);
+  }
+
   #unary(path: string, open: UnaryMethod): UnaryMethod {
-    return (call, message) => {
+    const observers = this.#observers;
+    return (received, message) => {
+      const call = observers.isActive ? observers.unary(path, received, message) : received;
       if (this.#needsNoUser(call)) return open(call, message);
       const table = this.#tableOf(call);
       if (table !== "later") return (table?.unary.get(path) ?? open)(call, message);
@@ -221,6 +228,14 @@ export class Callers {
     this.#tables.set(name, table);
     return table;
   }
+}
+
+/** @returns the user's name; empty if the caller is not identified. */
+export function userOf(call: CallMetadata, member: MemberService, tokens: Tokens): string {
+  const token = member.auth.isEnabled ? tokenOf(call) : undefined;
+  if (token === undefined) return call.commonName?.() ?? "";
+  const caller = tokens.callerOf(token);
+  return caller === undefined || caller === "later" ? "" : caller.user;
 }
 
 /** @returns the token of a call. */

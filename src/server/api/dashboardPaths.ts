@@ -12,6 +12,7 @@ const queries: readonly CallName[] = [
   "Leases",
   "Queues",
   "Watchers",
+  "Load",
   "Users",
   "Harm",
 ];

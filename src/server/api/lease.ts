@@ -30,6 +30,7 @@ import {
   type UnaryCall,
   type UnaryMethod,
 } from "./call.ts";
+import { type CallObservers, type ClientId, clientOf } from "./callObservers.ts";
 import type { Headers } from "./header.ts";
 import { LeaseKeysRead, LeaseListRead, rejectBeforeRead } from "./leaseReads.ts";
 import { type ReadContext, readNow } from "./read.ts";
@@ -39,8 +40,10 @@ export class LeaseService {
   readonly #headers: Headers;
   readonly #writer: Writer;
   readonly #readContext: ReadContext;
+  readonly #observers: CallObservers;
 
-  constructor(member: MemberService, headers: Headers, writer: Writer) {
+  constructor(member: MemberService, headers: Headers, writer: Writer, observers: CallObservers) {
+    this.#observers = observers;
     this.#member = member;
     this.#headers = headers;
     this.#writer = writer;
@@ -113,7 +116,7 @@ export class LeaseService {
 
   readonly keepAlive: StreamMethod = (call) => {
     if (!this.#member.rejectsClients)
-      return new KeepAliveCall(call, this.#member, this.#respondToRenewal);
+      return new KeepAliveCall(call, this.#member, this.#respondToRenewal, this.#observers);
     call.fail(errLearnerRejects);
     return noopStreamHandler;
   };
@@ -124,6 +127,10 @@ export class LeaseService {
   #propose(call: UnaryCall, kind: CommandKind, body: Uint8Array): void {
     this.#member.propose(kind, body, {
       onOutcome: (outcome) => {
+        if (outcome.kind === "leaseGrant") {
+          const client = clientOf(call, this.#member.access);
+          this.#observers.leaseHolders.hold(outcome.id, outcome.ttlSec, client);
+        }
         if (outcome.kind === "rejected") call.fail(outcome.error);
         else call.respond(this.#encode(outcome));
       },
@@ -162,11 +169,20 @@ class KeepAliveCall implements StreamHandler, RenewSink {
   readonly #call: StreamCall;
   readonly #member: MemberService;
   readonly #encode: EncodeRenewal;
+  readonly #observers: CallObservers;
+  readonly #client: ClientId;
   #pendingRenewals = 0;
   #isHalfClosed = false;
   #isOver = false;
 
-  constructor(call: StreamCall, member: MemberService, encode: EncodeRenewal) {
+  constructor(
+    call: StreamCall,
+    member: MemberService,
+    encode: EncodeRenewal,
+    observers: CallObservers,
+  ) {
+    this.#observers = observers;
+    this.#client = clientOf(call, member.access);
     this.#call = call;
     this.#member = member;
     this.#encode = encode;
@@ -204,7 +220,10 @@ class KeepAliveCall implements StreamHandler, RenewSink {
   onRenewed(id: LeaseId, renewal: { readonly ttlSec: number; readonly revision: Revision }): void {
     this.#pendingRenewals--;
     if (this.#isOver) return;
-    this.#call.write(this.#encode(id, renewal));
+    const response = this.#encode(id, renewal);
+    if (renewal.ttlSec > 0) this.#observers.leaseHolders.hold(id, renewal.ttlSec, this.#client);
+    this.#observers.load?.onLeaseRenewal(this.#client, response.length);
+    this.#call.write(response);
     this.#endIfDone();
   }
 

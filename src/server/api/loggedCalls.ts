@@ -17,7 +17,7 @@ export interface LoggedRequest {
   failed(error: Pick<EtcdError, "code" | "message">): void;
 }
 
-class CallWrapper<Call extends CallMetadata> implements CallMetadata {
+export class CallWrapper<Call extends CallMetadata> implements CallMetadata {
   protected readonly call: Call;
 
   constructor(call: Call) {

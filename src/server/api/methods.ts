@@ -11,12 +11,14 @@ import { AuthAction } from "../../state/auth/changes.ts";
 import { type AccessLog, withAccessLog } from "./accessLog.ts";
 import { type AuthParts, AuthService } from "./auth.ts";
 import {
+  type CallMetadata,
   type MethodTable,
   noopStreamHandler,
   type StreamMethod,
   type UnaryMethod,
 } from "./call.ts";
-import { Callers } from "./callers.ts";
+import { Callers, userOf } from "./callers.ts";
+import { CallObservers } from "./callObservers.ts";
 import { ClusterService } from "./cluster.ts";
 import { ElectionService } from "./election.ts";
 import { Headers } from "./header.ts";
@@ -67,6 +69,7 @@ export interface AuthOptions {
 }
 
 export interface BoundMethods extends MethodTable {
+  readonly observers: CallObservers;
   /** Makes another table whose methods act for their callers, with the same tokens and access log. */
   bindMore(methodsOf: (member: MemberService) => MethodTable): MethodTable;
 }
@@ -84,12 +87,18 @@ export function bindMethods(
   // All calls of a member run in one thread and copy their responses, so they can share a writer.
   const writer = new Writer();
   const auth = { passwords, tokens: tokensOf(member) };
+  const nameOf = (call: CallMetadata): string => userOf(call, member, auth.tokens);
+  const observers = new CallObservers(member, nameOf);
   const bindMore: BoundMethods["bindMore"] = (methodsOf) => {
-    const callers = new Callers(member, auth.tokens, methodsOf, requiresKnownUser);
+    const callers = new Callers(member, auth.tokens, methodsOf, observers, requiresKnownUser);
     const methods = callers.wrap(methodsOf(member));
-    return accessLog ? withAccessLog(methods, accessLog, (call) => callers.nameOf(call)) : methods;
+    return accessLog ? withAccessLog(methods, accessLog, nameOf) : methods;
   };
-  return { ...bindMore((seen) => methodsFor(seen, writer, limits, auth)), bindMore };
+  return {
+    ...bindMore((seen) => methodsFor(seen, writer, limits, auth, observers)),
+    bindMore,
+    observers,
+  };
 }
 
 const simpleTokensOf = (member: MemberService): Tokens => new SimpleTokens(member);
@@ -99,6 +108,7 @@ function methodsFor(
   writer: Writer,
   limits: RequestLimits,
   authParts: AuthParts,
+  observers: CallObservers,
 ): MethodTable {
   const headers = new Headers(member);
   const kv = new KvService(member, headers, writer, limits);
@@ -107,8 +117,8 @@ function methodsFor(
   const auth = new AuthService(member, headers, writer, authParts);
   const health = new HealthService(writer);
   const history = new HistoryService(member, writer);
-  const watch = new WatchService(member, headers, writer);
-  const lease = new LeaseService(member, headers, writer);
+  const watch = new WatchService(member, headers, writer, observers);
+  const lease = new LeaseService(member, headers, writer, observers);
   const queue = new WaitQueue(member, new QueueCommands(member, writer, limits));
   const lock = new LockService(queue, headers, writer);
   const election = new ElectionService(queue, headers, writer);

@@ -42,6 +42,7 @@ import {
   singlePartBytesMax,
   writeParts,
 } from "./call.ts";
+import { type CallObservers, type ClientId, clientOf } from "./callObservers.ts";
 import type { Headers } from "./header.ts";
 
 /** Watch id for messages about the whole stream. */
@@ -66,20 +67,25 @@ const plainHead: WatchHead = {
 export class WatchService {
   readonly #member: MemberService;
   readonly #responses: WatchResponses;
+  readonly #observers: CallObservers;
 
-  constructor(member: MemberService, headers: Headers, writer: Writer) {
+  constructor(member: MemberService, headers: Headers, writer: Writer, observers: CallObservers) {
+    this.#observers = observers;
     this.#member = member;
     this.#responses = new WatchResponses(headers, writer);
   }
 
   readonly watch: StreamMethod = (call) => {
-    if (!this.#member.rejectsClients) return new WatchCall(this.#member, this.#responses, call);
+    if (!this.#member.rejectsClients)
+      return new WatchCall(this.#member, this.#responses, call, this.#observers);
     call.fail(errLearnerRejects);
     return noopStreamHandler;
   };
 }
 
 class WatchCall implements StreamHandler, WatchSink {
+  readonly client: ClientId;
+  readonly #observers: CallObservers;
   readonly #responses: WatchResponses;
   readonly #call: StreamCall;
   readonly #access: Access;
@@ -87,16 +93,19 @@ class WatchCall implements StreamHandler, WatchSink {
   readonly #stream: WatchCalls;
   #isEnded = false;
 
-  constructor(member: MemberService, responses: WatchResponses, call: StreamCall) {
+  constructor(
+    member: MemberService,
+    responses: WatchResponses,
+    call: StreamCall,
+    observers: CallObservers,
+  ) {
+    this.client = clientOf(call, member.access);
+    this.#observers = observers;
     this.#responses = responses;
     this.#call = call;
     this.#times = member.times;
     this.#access = member.access;
     this.#stream = member.watches.open(this);
-  }
-
-  get address(): string | undefined {
-    return this.#call.address;
   }
 
   onMessage(message: Uint8Array): void {
@@ -145,6 +154,11 @@ class WatchCall implements StreamHandler, WatchSink {
   }
 
   onEvents(watchId: WatchId, message: EventMessage): boolean {
+    this.#observers.load?.onWatchEvents(
+      this.client,
+      this.#stream.watchers.get(watchId)?.span.interval,
+      message.bytes,
+    );
     try {
       const isPacked = message.bytes > singlePartBytesMax && message.parts !== message.events;
       if (isPacked) return writeParts(this.#call, this.#responses.eventParts(watchId, message));

@@ -10,6 +10,7 @@ import { Activity, type ActivityParts } from "./activity.ts";
 import { Budget } from "./budget.ts";
 import { historyOf, listKeys, searchKeys } from "./keys.ts";
 import { listLeases, listQueues } from "./leases.ts";
+import { LoadMonitor, loadReport } from "./load.ts";
 import {
   type ActiveFaults,
   type CallName,
@@ -52,10 +53,11 @@ export function pageMethods(parts: InspectParts): MethodTable {
   const { methods, mayWrite } = parts;
   const activity = new Activity(parts);
   const queue = new QueryQueue();
+  const load = new LoadMonitor(methods.observers);
   const own = methods.bindMore(({ access }) => {
     const stream: StreamMethod = (call) => activity.open(call, access);
     return {
-      unary: callsOf(parts, access, queue),
+      unary: callsOf(parts, access, queue, load),
       stream: new Map([[inspectPath("Activity"), stream]]),
     };
   });
@@ -69,6 +71,7 @@ function callsOf(
   parts: InspectParts,
   access: Access,
   queue: QueryQueue,
+  load: LoadMonitor,
 ): ReadonlyMap<string, UnaryMethod> {
   const { member, clock, mayWrite, requestAction, onInternalError } = parts;
 
@@ -147,6 +150,19 @@ function callsOf(
       listQueues(context, { from: request.natural("from") }),
     ),
     queryMethod("Watchers", listWatchers),
+    method("Load", async (request, call) => {
+      reject(access.existingUser());
+      const options = request.load();
+      const sampler = await load.sampler();
+      await queue.turn(request.bytes);
+      if (call.cancelled) throw errCanceled;
+      reject(access.existingUser());
+      const { applier, hub } = member.internals;
+      const { leaseHolders: holders, clock } = parts.methods.observers;
+      const id = member.id.toString(16);
+      const sources = { member: id, applier, hub, access, sampler, holders, nowMs: clock.nowMs() };
+      return loadReport(sources, options);
+    }),
     queryMethod("Users", listUsers),
     method("Harm", () => runAction(undefined)),
     method("Order", (request) => runAction(request.action())),

@@ -1,6 +1,7 @@
 // Reads the fields of a request in JSON. Each reader throws an EtcdError for a field of another type.
 import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { clientGroupings, type LoadRequest } from "./loadReport.ts";
 import type { DashboardAction } from "./protocol.ts";
 
 const errInvalid = (reason: string): EtcdError =>
@@ -50,6 +51,12 @@ export class JsonRequest {
     const value = this.#fields[name];
     if (typeof value === "boolean") return value;
     throw errInvalid(`${name} must be true or false`);
+  }
+
+  load(): LoadRequest {
+    const groupBy = clientGroupings.find((name) => name === this.#fields.groupBy);
+    if (groupBy !== undefined) return { depth: this.natural("depth"), groupBy };
+    throw errInvalid(`groupBy must be one of ${clientGroupings.join(", ")}`);
   }
 
   action(): DashboardAction {

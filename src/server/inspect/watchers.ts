@@ -8,7 +8,7 @@ export function listWatchers({ hub, access, budget }: QueryContext): WatcherList
   const isRoot = access.root() === undefined;
   const watchers: WatcherEntry[] = [];
   for (const stream of hub.streams) {
-    const address = isRoot ? stream.sink.address : undefined;
+    const address = isRoot ? stream.sink.client?.address : undefined;
     for (const { span, pace } of stream.watchers.values()) {
       if (budget.isSpent) return { watchers, isComplete: false };
       const { from, to } = span.interval;

@@ -59,6 +59,11 @@ export class Access {
     this.#isLeaseWithin = isLeaseWithin;
   }
 
+  /** Empty if the caller is not identified. */
+  get userName(): string {
+    return this.#caller.user;
+  }
+
   /** Whether the caller may do everything. */
   get isOpen(): boolean {
     return !this.#state().isEnabled || this.#caller === internalCaller;

@@ -11,8 +11,8 @@ import type { Watcher, WatcherId } from "./watcher.ts";
  * resumes.
  */
 export interface WatchSink {
-  /** The client's `host:port`, for the dashboard. */
-  readonly address?: string | undefined;
+  /** For the dashboard and the load report. Missing for the member's own watchers. */
+  readonly client?: { readonly user: string; readonly address: string };
   onEvents(id: WatcherId, message: EventMessage): boolean;
   /** The watcher was cancelled, because it needs revisions below `compactRevision`. */
   onCompacted(id: WatcherId, compactRevision: number): boolean;

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MethodTable } from "../../../src/server/api/call.ts";
 import { Callers } from "../../../src/server/api/callers.ts";
+import { CallObservers } from "../../../src/server/api/callObservers.ts";
 import type { TokenLookup } from "../../../src/server/api/tokens.ts";
 import type { AuthChange } from "../../../src/state/auth/changes.ts";
 import { FakeCall, FakeMember } from "./fakeMember.ts";
@@ -22,7 +23,8 @@ const enablingAuth: readonly AuthChange[] = [
 const setUp = (callerOf: () => TokenLookup) => {
   const member = new FakeMember();
   const tokens = { issue: () => assert.fail("nobody logs in"), callerOf };
-  const callers = new Callers(member, tokens, () => tableOf("of a user"));
+  const observers = new CallObservers(member, () => "");
+  const callers = new Callers(member, tokens, () => tableOf("of a user"), observers);
   const put = callers.wrap(tableOf("of all")).unary.get(path);
   const ask = (token?: string): FakeCall => {
     const call = new FakeCall(token === undefined ? {} : { token });

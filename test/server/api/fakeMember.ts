@@ -98,6 +98,7 @@ export class FakeMember implements MemberService {
     pickId: () => noLeases(),
     renew: () => noLeases(),
     timeToLive: () => noLeases(),
+    exists: () => true,
     hasManyKeys: () => false,
     list: () => noLeases(),
     longList: () => undefined,

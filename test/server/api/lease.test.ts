@@ -13,6 +13,7 @@ import { SortSteps } from "../../../src/base/sortSteps.ts";
 import type { RenewSink, TimeToLiveCompletion } from "../../../src/member/leases/leaseRequests.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import type { StreamCall, StreamHandler } from "../../../src/server/api/call.ts";
+import { CallObservers } from "../../../src/server/api/callObservers.ts";
 import { Headers } from "../../../src/server/api/header.ts";
 import { LeaseService } from "../../../src/server/api/lease.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
@@ -39,11 +40,17 @@ beforeEach(() => {
     pickId: () => LeaseId(77n),
     renew: (id, sink) => void renewals.push({ id, sink }),
     timeToLive: (id, { keys }, done) => void ttlRequests.push({ id, keys, done }),
+    exists: () => true,
     hasManyKeys: () => false,
     list: () => listed,
     longList: () => undefined,
   };
-  service = new LeaseService(member, new Headers(member), new Writer());
+  service = new LeaseService(
+    member,
+    new Headers(member),
+    new Writer(),
+    new CallObservers(member, () => ""),
+  );
 });
 
 class FakeStream implements StreamCall {

@@ -121,7 +121,9 @@ function recordingMember(record: (...values: unknown[]) => number): FakeMember {
     drained: record,
     close: record,
   };
-  member.watches = { open: () => ({ ...calls, cancel: (id) => record(id) > 0 }) };
+  member.watches = {
+    open: () => ({ ...calls, watchers: new Map(), cancel: (id) => record(id) > 0 }),
+  };
   member.state.step = (read) => {
     record("request" in read && read.request);
     throw errCanceled;

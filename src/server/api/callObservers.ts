@@ -1,0 +1,282 @@
+// Lets the load report and tracing observe requests of all protocols. While neither is active, a
+// request costs one test of `isActive`.
+
+import { totalBytes } from "../../base/bytes.ts";
+import { type EtcdError, errCanceled } from "../../base/errors.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { Interval } from "../../base/rangeTree.ts";
+import type { MemberService } from "../../member/service.ts";
+import type { Access } from "../../state/auth/access.ts";
+import {
+  type CallMetadata,
+  type StreamCall,
+  type StreamHandler,
+  type StreamMethod,
+  type UnaryCall,
+  writeParts,
+} from "./call.ts";
+import { LeaseHolders } from "./leaseHolders.ts";
+import { CallWrapper } from "./loggedCalls.ts";
+import { type RequestSummary, type Summarize, summarizers } from "./requestSummary.ts";
+
+export interface ClientId {
+  /** The logged-in user or the name in the client's certificate; empty if there is neither. */
+  readonly user: string;
+  /** `host:port`; "local" for an embedded client or a Unix socket. */
+  readonly address: string;
+}
+
+/** A request that has ended. `client` and `summary` do work, so call them only for a sample. */
+export interface EndedRequest {
+  readonly path: string;
+  /** By the observers' clock. */
+  readonly startMs: number;
+  readonly endMs: number;
+  readonly requestBytes: number;
+  readonly responseBytes: number;
+  readonly error: EtcdError | undefined;
+  /** Whether `summary` has a result. */
+  readonly isLoad: boolean;
+  client(): ClientId;
+  summary(): RequestSummary | undefined;
+}
+
+export interface RequestObserver {
+  onRequest(request: EndedRequest): void;
+}
+
+export interface LoadObserver extends RequestObserver {
+  onWatchEvents(client: ClientId, keys: Interval | undefined, bytes: number): void;
+  onLeaseRenewal(client: ClientId, bytes: number): void;
+}
+
+export interface CallTrace extends RequestObserver {
+  /** A read is about to start. */
+  onRead(): void;
+}
+
+export interface CallTracer {
+  /** @returns undefined if the call is not sampled. */
+  begin(call: CallMetadata): CallTrace | undefined;
+}
+
+export class CallObservers {
+  /** Fields instead of getters, since every request reads them. Change them through the methods. */
+  isActive = false;
+  load: LoadObserver | undefined = undefined;
+  readonly clock: Clock;
+  readonly leaseHolders: LeaseHolders;
+  /** Returns the name of a call's user. */
+  readonly userOf: (call: CallMetadata) => string;
+  #tracer: CallTracer | undefined;
+
+  constructor(member: MemberService, userOf: (call: CallMetadata) => string) {
+    this.clock = member.times;
+    this.leaseHolders = new LeaseHolders(member);
+    this.userOf = userOf;
+  }
+
+  observeLoad(load: LoadObserver | undefined): void {
+    this.load = load;
+    this.isActive = load !== undefined || this.#tracer !== undefined;
+  }
+
+  trace(tracer: CallTracer): void {
+    this.#tracer = tracer;
+    this.isActive = true;
+  }
+
+  /** @returns the call to pass to the method. */
+  unary(path: string, call: UnaryCall, message: Uint8Array): UnaryCall {
+    const request = this.#begin(path, call);
+    if (request === undefined) return call;
+    request.onMessage(message);
+    return new ObservedCall(call, request);
+  }
+
+  /** Runs a stream that consists of one request and its response. */
+  stream(path: string, call: StreamCall, method: StreamMethod): StreamHandler {
+    const request = this.#begin(path, call);
+    return request === undefined ? method(call) : new ObservedStream(call, request).start(method);
+  }
+
+  #begin(path: string, call: CallMetadata): ObservedRequest | undefined {
+    const trace = this.#tracer?.begin(call);
+    if (trace === undefined && this.load === undefined) return undefined;
+    return new ObservedRequest(this, path, call, trace);
+  }
+}
+
+/** Identifies a client without its token, which may expire while a stream runs. */
+export const clientOf = (call: CallMetadata, access: Access): ClientId => ({
+  user: access.userName || (call.commonName?.() ?? ""),
+  address: addressOf(call),
+});
+
+const addressOf = (call: CallMetadata): string => call.address || "local";
+
+/** Copying a request of this size is cheaper than decoding it, and few are sampled. */
+const copiedBytesMax = 512;
+
+class ObservedRequest implements EndedRequest {
+  readonly path: string;
+  readonly startMs: number;
+  endMs = 0;
+  requestBytes = 0;
+  responseBytes = 0;
+  error: EtcdError | undefined = undefined;
+  readonly trace: CallTrace | undefined;
+  readonly #observers: CallObservers;
+  readonly #call: CallMetadata;
+  readonly #summarize: Summarize | undefined;
+  #message: Uint8Array | undefined;
+  #summary: RequestSummary | undefined;
+  #isEnded = false;
+
+  constructor(
+    observers: CallObservers,
+    path: string,
+    call: CallMetadata,
+    trace: CallTrace | undefined,
+  ) {
+    this.path = path;
+    this.startMs = observers.clock.nowMs();
+    this.#observers = observers;
+    this.#call = call;
+    this.trace = trace;
+    this.#summarize = summarizers.get(path);
+  }
+
+  get isLoad(): boolean {
+    return this.#message !== undefined || this.#summary !== undefined;
+  }
+
+  onMessage(message: Uint8Array): void {
+    this.requestBytes += message.length;
+    if (this.#summarize === undefined || this.isLoad) return;
+    if (message.length <= copiedBytesMax) this.#message = Buffer.from(message);
+    else this.#summary = this.#summarize(message);
+  }
+
+  /** Only the first call counts. */
+  end(error?: EtcdError): void {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.endMs = this.#observers.clock.nowMs();
+    this.error = error;
+    this.#observers.load?.onRequest(this);
+    this.trace?.onRequest(this);
+  }
+
+  client(): ClientId {
+    return { user: this.#observers.userOf(this.#call), address: addressOf(this.#call) };
+  }
+
+  summary(): RequestSummary | undefined {
+    this.#summary ??= this.#message && this.#summarize?.(this.#message);
+    return this.#summary;
+  }
+}
+
+class ObservedCall extends CallWrapper<UnaryCall> implements UnaryCall {
+  readonly #request: ObservedRequest;
+
+  constructor(call: UnaryCall, request: ObservedRequest) {
+    super(call);
+    this.#request = request;
+  }
+
+  get responseBytesMax(): number {
+    return this.call.responseBytesMax;
+  }
+
+  get takesSharedParts(): boolean {
+    return this.call.takesSharedParts === true;
+  }
+
+  get cancelled(): boolean {
+    return this.call.cancelled;
+  }
+
+  mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
+    this.#request.trace?.onRead();
+    return this.call.mustWait(isLong, read);
+  }
+
+  onCancel(listener: () => void): void {
+    this.call.onCancel(() => {
+      this.#request.end(errCanceled);
+      listener();
+    });
+  }
+
+  respond(message: Uint8Array): void {
+    this.#request.responseBytes = message.length;
+    this.#request.end();
+    this.call.respond(message);
+  }
+
+  respondInParts(parts: readonly Uint8Array[]): void {
+    this.#request.responseBytes = totalBytes(parts);
+    this.#request.end();
+    this.call.respondInParts(parts);
+  }
+
+  fail(error: EtcdError): void {
+    this.#request.end(error);
+    this.call.fail(error);
+  }
+}
+
+class ObservedStream extends CallWrapper<StreamCall> implements StreamCall {
+  readonly #request: ObservedRequest;
+
+  constructor(call: StreamCall, request: ObservedRequest) {
+    super(call);
+    this.#request = request;
+  }
+
+  start(method: StreamMethod): StreamHandler {
+    const handler = method(this);
+    return {
+      onMessage: (message) => {
+        this.#request.onMessage(message);
+        handler.onMessage(message);
+      },
+      onHalfClose: () => handler.onHalfClose(),
+      onDrain: () => handler.onDrain(),
+      onCancel: () => {
+        this.#request.end(errCanceled);
+        handler.onCancel();
+      },
+    };
+  }
+
+  get cancelled(): boolean {
+    return this.call.cancelled;
+  }
+
+  get backlogBytes(): number {
+    return this.call.backlogBytes;
+  }
+
+  write(message: Uint8Array): boolean {
+    this.#request.responseBytes += message.length;
+    return this.call.write(message);
+  }
+
+  writeInParts(parts: readonly Uint8Array[]): boolean {
+    this.#request.responseBytes += totalBytes(parts);
+    return writeParts(this.call, parts);
+  }
+
+  end(): void {
+    this.#request.end();
+    this.call.end();
+  }
+
+  fail(error: EtcdError): void {
+    this.#request.end(error);
+    this.call.fail(error);
+  }
+}
