@@ -6,7 +6,6 @@
 import { EtcdError, errMalformed, StatusCode } from "../base/errors.ts";
 import { Backoff, errStreamEnded, pause } from "../client/connection/retry.ts";
 import { messagesOf } from "../client/messages.ts";
-import { readHeader } from "../protocol/proto/decodeResponses.ts";
 import { Reader } from "../protocol/proto/reader.ts";
 import { encodeWatchRequest } from "../protocol/proto/watchCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
@@ -25,12 +24,6 @@ const headsMax = 10_000;
 const stallTimeoutMs = 60_000;
 /** How long to wait for repeated revisions that may not exist. etcd sends them within 100 ms. */
 const replayTimeoutMs = 500;
-/**
- * A stream that starts further behind requests fragments, since etcd otherwise sends 1,000 revisions
- * of any size in one message. Others do not, since etcd needs quadratic time to split a large
- * deletion.
- */
-const unfragmentedRevisionsMax = 100;
 
 /** The recorded history cannot be continued. The message is the reason. */
 export class HistoryGap extends Error {
@@ -57,6 +50,11 @@ export class Follower {
   readonly #heads: Head[] = [];
   /** Whether a stream is open and is known to continue the recorded history. */
   #isVerified = false;
+  /**
+   * Set once a message has exceeded the server's limit. etcd needs quadratic time to split a message
+   * with many small events, which takes minutes after a short downtime.
+   */
+  #wantsFragments = false;
   #compactRevision = 1;
   #lastMessageMs = 0;
   #stream: AbortController | undefined;
@@ -75,9 +73,11 @@ export class Follower {
       signal.addEventListener("abort", abort);
       this.#stream = stream;
       try {
-        await this.#watch(await this.#readHead(signal), stream.signal);
+        await this.#readHead(signal);
+        await this.#watch(stream.signal);
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
+        if (error.code === StatusCode.resourceExhausted) this.#wantsFragments = true;
         if (this.#isVerified) backoff.succeeded();
         else if (!stream.signal.aborted) this.#options.onError(error);
       } finally {
@@ -151,14 +151,13 @@ export class Follower {
     this.#confirm();
   }
 
-  /** Returns if the stream must be opened again with other options. */
-  async #watch(head: Head, signal: AbortSignal): Promise<void> {
+  /** Returns if the stream must be opened again at a later revision. */
+  async #watch(signal: AbortSignal): Promise<void> {
     const buffer = this.#buffer;
     const recorded = buffer.digests();
     const lastRecorded = buffer.revision;
     // A compaction at this revision may have removed its deletions, but not its puts.
     const mustRepeatLast = recorded.some(([at, puts]) => at === lastRecorded && puts !== 0);
-    const wantsFragments = head.revision - lastRecorded > unfragmentedRevisionsMax;
     const startRevision = Math.max(this.#compactRevision, lastRecorded - digestCount + 1);
     /** The revision whose events are arriving; 0 between revisions. */
     let current = 0;
@@ -192,7 +191,7 @@ export class Follower {
     };
 
     try {
-      for await (const message of this.#open(startRevision, wantsFragments, signal)) {
+      for await (const message of this.#open(startRevision, signal)) {
         const nowMs = Date.now();
         const response = decodeResponse(message);
         if (response.compactRevision > 0) return this.#onCompacted(response.compactRevision);
@@ -218,8 +217,6 @@ export class Follower {
         if (!response.isFragment && response.events.length > 0) endRevision(nowMs);
         if (buffer.isFull) await this.#options.whenFull();
         this.#lastMessageMs = performance.now();
-        const isCaughtUp = current === 0 && response.revision - buffer.revision <= 1;
-        if (wantsFragments && isCaughtUp && buffer.revision >= head.revision) return;
       }
       throw errStreamEnded;
     } finally {
@@ -238,10 +235,10 @@ export class Follower {
     this.#compactRevision = compactRevision;
   }
 
-  #open(startRevision: number, fragment: boolean, signal: AbortSignal): AsyncIterable<Uint8Array> {
+  #open(startRevision: number, signal: AbortSignal): AsyncIterable<Uint8Array> {
     const allKeys = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
     const unused = { progressNotify: false, filters: [], prevKv: false, watchId: 0 };
-    const create = { ...allKeys, ...unused, startRevision, fragment };
+    const create = { ...allKeys, ...unused, startRevision, fragment: this.#wantsFragments };
     this.#lastMessageMs = performance.now();
     return messagesOf(this.#options.source.channel, {
       path: "/etcdserverpb.Watch/Watch",
@@ -253,7 +250,6 @@ export class Follower {
 }
 
 interface Response {
-  revision: number;
   isCreated: boolean;
   isCanceled: boolean;
   isFragment: boolean;
@@ -265,7 +261,6 @@ interface Response {
 /** Decodes a WatchResponse, but leaves its events encoded. */
 function decodeResponse(message: Uint8Array): Response {
   const response: Response = {
-    revision: 0,
     isCreated: false,
     isCanceled: false,
     isFragment: false,
@@ -276,7 +271,6 @@ function decodeResponse(message: Uint8Array): Response {
   const reader = new Reader(message);
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x5a) response.events.push(reader.bytes());
-    else if (tag === 0x0a) response.revision = readHeader(reader).revision;
     else if (tag === 0x18) response.isCreated = reader.bool();
     else if (tag === 0x20) response.isCanceled = reader.bool();
     else if (tag === 0x28) response.compactRevision = reader.int64();
