@@ -137,6 +137,12 @@ export const commands: CommandTable = {
     example: "export --prefix web/ > keys.jsonl",
     load: async () => (await transfer()).exportKeys,
   },
+  "fault delay-client": {
+    usage: "<proxy>",
+    summary: "Delay the traffic of a proxy's clients",
+    example: "fault delay-client worker --latency 40ms",
+    load: async () => (await fault()).delayClient,
+  },
   "fault flap": {
     usage: "<member> [peer]",
     summary: "Repeatedly disconnect and reconnect a member",
@@ -161,6 +167,12 @@ export const commands: CommandTable = {
     example: "fault heal",
     load: async () => (await fault()).heal,
   },
+  "fault isolate-client": {
+    usage: "<proxy>",
+    summary: "Stop the traffic of a proxy's clients",
+    example: "fault isolate-client worker",
+    load: async () => (await fault()).isolateClient,
+  },
   "fault kill": {
     usage: "<member>",
     summary: "Crash a member",
@@ -173,6 +185,12 @@ export const commands: CommandTable = {
     example: "fault list",
     load: async () => (await fault()).list,
   },
+  "fault lose-response": {
+    usage: "<proxy>",
+    summary: "Apply a proxy's next write and lose the response",
+    example: "fault lose-response worker",
+    load: async () => (await fault()).loseResponse,
+  },
   "fault partition": {
     usage: "<member> [peer]",
     summary: "Disconnect a member from one peer or from all",
@@ -184,6 +202,18 @@ export const commands: CommandTable = {
     summary: "Suspend a member for five seconds",
     example: "fault pause leader",
     load: async () => (await fault()).pause,
+  },
+  "fault proxy": {
+    usage: "<name>",
+    summary: "Open and print endpoints for faults of one client",
+    example: "fault proxy worker",
+    load: async () => (await fault()).proxy,
+  },
+  "fault reset-client": {
+    usage: "<proxy>",
+    summary: "Reset the connections of a proxy's clients",
+    example: "fault reset-client worker",
+    load: async () => (await fault()).resetClient,
   },
   "fault restart": {
     usage: "<member>",
@@ -219,7 +249,7 @@ export const commands: CommandTable = {
   },
   import: {
     usage: "<file>",
-    summary: "Write the keys of a JSON Lines, JSON or YAML file",
+    summary: "Write the keys of an export or a configuration file",
     example: "import keys.jsonl --dry-run",
     load: async () => (await transfer()).importKeys,
   },

@@ -86,9 +86,11 @@ async function execute(cluster: ActionTarget, order: DashboardAction): Promise<u
   }
 }
 
-function executeOnProxy({ proxies }: Faults, order: ProxyAction): Promise<unknown> {
+async function executeOnProxy({ proxies }: Faults, order: ProxyAction): Promise<unknown> {
   switch (order.kind) {
     case "openProxy":
+      // The command also looks up the endpoints of an existing proxy.
+      if (order.port === 0 && proxies.all.some(({ name }) => name === order.proxy)) return;
       return proxies.open({ name: order.proxy, port: order.port });
     case "isolateClient":
       return proxies.find(order.proxy).isolate();

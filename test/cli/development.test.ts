@@ -111,6 +111,29 @@ test("development commands work against a running cluster", async (t) => {
     },
   );
 
+  await t.test("faults reach one client through a proxy", async () => {
+    assert.match(await quorlet("fault isolate-client app"), /unknown proxy "app"/);
+    const endpoints = await quorlet("fault proxy app");
+    assert.equal(await quorlet("fault proxy app"), endpoints);
+    assert.match(await quorlet("fault reset-client app"), /no open connection/);
+    assert.match(await quorlet("fault lose-response app"), /^proxy app: loses the response/);
+    const args = ["put", "lost", "1", `--endpoints=${endpoints.trim()}`, "--command-timeout=60s"];
+    assert.notEqual((await ownCtl({ tool: "quorlet", args })).code, 0);
+    assert.equal((await client.get("lost"))?.version, 1);
+    await quorlet("fault isolate-client app");
+    assert.equal(
+      await quorlet("fault delay-client app --latency 9ms"),
+      "proxy app: isolated\nproxy app: latency 9 ms\n",
+    );
+    assert.equal(await quorlet("fault heal"), "No active faults.\n");
+  });
+
+  await t.test("a fault that can have no effect is an error", async () => {
+    for (const line of ["partition m1", "flap m1", "slow-link m1 --latency 9ms"])
+      assert.match(await quorlet(`fault ${line}`), /only one member/);
+    assert.match(await quorlet("fault restart m1"), /it is running/);
+  });
+
   await t.test("with authentication, only root can inject faults", async () => {
     const users = { root: { password: "r" }, ann: { password: "a" } };
     await cluster.asOwner((channel) => enableTestUsers(channel, users));
@@ -170,11 +193,13 @@ test("the command of dev ignores the TLS variables of another cluster", () => {
 
 test("dev runs a command on a seeded, read-only dashboard and returns its exit code", () => {
   writeFileSync(file, "a: 007");
-  const script = '"$0" "$1" get a; "$0" "$1" fault fill-disk m1; exit 7';
+  const script =
+    '"$0" "$1" get a; ETCDCTL_ENDPOINTS=$QUORLET_PROXY_MY_APP "$0" "$1" get a; "$0" "$1" fault fill-disk m1; exit 7';
   const args = [
     "dev",
     "--members=1",
     "--no-warm-up",
+    "--proxy=my-app",
     "--seed",
     file,
     "--",
@@ -188,6 +213,6 @@ test("dev runs a command on a seeded, read-only dashboard and returns its exit c
   const { status, stdout, stderr } = spawnSync(process.execPath, [main, ...args], {
     encoding: "utf8",
   });
-  assert.deepEqual([status, stdout], [7, "a\n007\n"]);
+  assert.deepEqual([status, stdout], [7, "a\n007\n".repeat(2)]);
   assert.match(stderr, /read-only; start the server with --ui write/);
 });

@@ -79,26 +79,59 @@ export const slowDisk = command(slowDiskFlags, ({ flags, ...call }) =>
   }),
 );
 
-const slowLinkFlags = {
+const delayFlags = {
   bandwidth: { kind: "integer", help: "bytes per second in each direction (0: no limit)" },
   jitter: { kind: "duration", fallback: "0s", help: "maximum additional random delay" },
   latency: { kind: "duration", fallback: "0s", help: "delay in each direction" },
 } as const satisfies FlagTable;
 
-export const slowLink = command(slowLinkFlags, ({ flags, ...call }) => {
-  if (!Object.keys(slowLinkFlags).some((name) => call.line.given.has(name)))
-    throw badArguments("fault slow-link requires --latency, --jitter or --bandwidth");
-  return send(call, {
-    kind: "slowLink",
-    ...linkOf(call.words),
-    latencyMs: Math.ceil(flags.latency),
-    jitterMs: Math.ceil(flags.jitter),
-    bytesPerSecond: flags.bandwidth,
-  });
+function delayOf(
+  { bandwidth, jitter, latency }: { readonly [Name in keyof typeof delayFlags]: number },
+  { line }: Omit<Call, "flags">,
+): { latencyMs: number; jitterMs: number; bytesPerSecond: number } {
+  if (!Object.keys(delayFlags).some((name) => line.given.has(name)))
+    throw badArguments("this fault requires --latency, --jitter or --bandwidth");
+  return { latencyMs: Math.ceil(latency), jitterMs: Math.ceil(jitter), bytesPerSecond: bandwidth };
+}
+
+export const slowLink = command(delayFlags, ({ flags, ...call }) =>
+  send(call, { kind: "slowLink", ...linkOf(call.words), ...delayOf(flags, call) }),
+);
+
+const proxyOf = (words: readonly string[]): string =>
+  onlyArgument(words, "expected the name of one proxy");
+
+const onProxy = (kind: "isolateClient" | "resetClient" | "loseResponse"): Command =>
+  command({}, (call) => send(call, { kind, proxy: proxyOf(call.words) }));
+
+export const isolateClient = onProxy("isolateClient");
+export const resetClient = onProxy("resetClient");
+export const loseResponse = onProxy("loseResponse");
+export const delayClient = command(delayFlags, ({ flags, ...call }) =>
+  send(call, { kind: "delayClient", proxy: proxyOf(call.words), ...delayOf(flags, call) }),
+);
+
+const proxyFlags = {
+  port: { kind: "integer", help: "port of the first member; the others follow (0: free ports)" },
+} as const satisfies FlagTable;
+
+/** Prints only the endpoints, for scripts. */
+export const proxy = command(proxyFlags, async ({ flags, ...call }) => {
+  const name = proxyOf(call.words);
+  const { proxies } = await execute(call, { kind: "openProxy", proxy: name, port: flags.port });
+  call.io.write(`${proxies?.find((each) => each.name === name)?.endpoints.join()}\n`);
 });
 
 /** Sends the action, if there is one, and prints the active faults. */
 async function send(call: Omit<Call, "flags">, order: DashboardAction | undefined): Promise<void> {
+  const { descriptions = [] } = await execute(call, order);
+  call.io.write(`${descriptions.join("\n") || "No active faults."}\n`);
+}
+
+async function execute(
+  call: Omit<Call, "flags">,
+  order: DashboardAction | undefined,
+): Promise<ActiveFaults> {
   const { endpoints, isSecure, tls, credentials, commandTimeoutMs } = await settingsOf(
     call.globals(),
     call,
@@ -130,7 +163,7 @@ async function send(call: Omit<Call, "flags">, order: DashboardAction | undefine
     } catch (cause) {
       if (!(cause instanceof CallError) || cause.reason !== "unavailable") throw cause;
       throw new Failure(
-        `${cause.message}\nFaults require a running member of 'quorlet dev --ui write' in --endpoints.`,
+        `${cause.message}\nFaults require a running member of 'quorlet dev --ui write' in --endpoints, not a proxy.`,
         ExitCode.badConnection,
         { cause },
       );
@@ -148,8 +181,7 @@ async function send(call: Omit<Call, "flags">, order: DashboardAction | undefine
       resolved,
     );
   }
-  const { descriptions = [] } = active;
-  call.io.write(`${descriptions.join("\n") || "No active faults."}\n`);
+  return active;
 }
 
 /** The member at the default endpoint may be the one that was killed. */
