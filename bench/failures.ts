@@ -43,11 +43,11 @@ export function failuresOf(run: Run): readonly string[] {
   const after = `after ${seconds(1000 * elapsedSec)}`;
   return [
     ...(stopped === interruptedReason ? [`the run was interrupted ${after}`] : []),
-    ...(stopped && stopped !== interruptedReason ? [`the run ended ${after}: ${stopped}`] : []),
-    ...(failed > 0 ? [`${failed} operations failed`] : []),
+    ...(failed > 0 ? [`${failed} operation${failed > 1 ? "s" : ""} failed`] : []),
     ...(omitted > 0
       ? stalls.toSpliced(stallsListedMax - 1, omitted, `progress stopped ${omitted} more times`)
       : stalls),
+    ...(stopped && stopped !== interruptedReason ? [`the run ended ${after}: ${stopped}`] : []),
   ];
 }
 

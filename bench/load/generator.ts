@@ -164,7 +164,10 @@ class Generator implements Recorder {
 
   #onFailure(reason: string, nowMs: number): void {
     this.fail(reason);
-    if (isPersistent(reason) || nowMs - this.#lastSuccessMs > failingMsMax) this.#stop(reason);
+    if (!isPersistent(reason) && nowMs - this.#lastSuccessMs <= failingMsMax) return;
+    const waiting = this.#activeCount - this.#idle.length - 1;
+    if (waiting > 0) this.fail("still in progress when the run ended", waiting);
+    this.#stop(reason);
   }
 
   /** Ends the run without waiting for responses, which a server that hangs would not send. */

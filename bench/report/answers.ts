@@ -21,7 +21,17 @@ export function answersOf(results: readonly BenchResult[]): readonly Answer[] {
   if (steps.length > 0) return capacityAnswers(sidesOf(steps));
   const [first = [], second = []] = sidesOf(results.filter(({ section }) => !section));
   const rows = comparisons(first, second);
-  return rows.length > 0 ? comparisonAnswers(rows) : runAnswers(first);
+  const speed = rows.length > 0 ? comparisonAnswers(rows) : runAnswers(first);
+  return [...speed, ...memoryAnswers(results.filter(({ section }) => section === "cost"))];
+}
+
+function memoryAnswers(cost: readonly BenchResult[]): readonly Answer[] {
+  const [first = [], second = []] = sidesOf(cost);
+  const ratios = comparisons(first, second).flatMap(({ rss }) => rss?.median ?? []);
+  if (ratios.length === 0) return [];
+  const value = `${digits(minOf(ratios))}× to ${digits(maxOf(ratios))}×`;
+  const detail = `${first[0]?.name} relative to ${second[0]?.name}, in ${ratios.length} states`;
+  return [{ label: "Memory (lower is better)", value, detail }];
 }
 
 function capacityAnswers(sides: readonly (readonly BenchResult[])[]): readonly Answer[] {

@@ -204,7 +204,7 @@ function lineChart(chart: {
     title(chart.title, 17),
     ...chart.sides.map(
       ([run], i) =>
-        `<circle cx="${left + 5 + i * 200}" cy="33" r="5" fill="${colours[i % colours.length]}"/>${text(run?.name.slice(0, 28) ?? "", left + 15 + i * 200, 37)}`,
+        `<circle cx="${left + 5 + i * 200}" cy="33" r="5" fill="${colours[i % colours.length]}"/>${text(run?.name.replace(/^(.{27}).{2,}/su, "$1…") ?? "", left + 15 + i * 200, 37)}`,
     ),
     ...(chart.bands ?? []).map(
       ([from, to]) =>

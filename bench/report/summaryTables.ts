@@ -37,10 +37,11 @@ function runName({ name, row, round, step }: BenchResult, all: readonly BenchRes
 export function failureTables(results: readonly BenchResult[]): readonly Table[] {
   const rows = reportedRuns(results).flatMap((result) => {
     const verdict = verdictOf(result);
-    const text = [...failuresOf(result), ...errorLines(result)].join("; ");
+    const text = [failuresOf(result).join("; "), ...errorLines(result)].join("\n");
     return verdict ? [[runName(result, results), `${verdict}: ${text}`]] : [];
   });
-  for (const name of new Set(results.filter((one) => one.isPartial).map(({ name }) => name)))
+  const partial = results.filter(({ isPartial }) => isPartial).map(({ name }) => name);
+  for (const name of new Set(partial.map((one) => (partial.length < results.length ? one : "all"))))
     rows.push([name, "PARTIAL: the command ended before it had completed every run"]);
   const title = "Failed or incomplete: do not trust the figures of these runs";
   return withRows([{ title, head: ["run", "failure"], isText: true, rows }]);
@@ -105,9 +106,9 @@ export function figureTables(results: readonly BenchResult[]): readonly Table[] 
 }
 
 export function warningTables(results: readonly BenchResult[]): readonly Table[] {
-  const rows = reportedRuns(results).flatMap((result) =>
-    otherWarnings(result).map((text) => [runName(result, results), text]),
-  );
+  const rows = reportedRuns(results)
+    .map((result) => [runName(result, results), otherWarnings(result).join("\n")])
+    .filter(([, text]) => text !== "");
   const title = "Warnings: do not trust the figures of these runs";
   return withRows([{ title, head: ["run", "warning"], isText: true, rows }]);
 }

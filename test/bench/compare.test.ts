@@ -38,7 +38,10 @@ function compare(...sides: (readonly Partial<BenchResult>[])[]): string {
 
 test("a comparison of files begins with failures, keeps warnings and names both sides", () => {
   const text = compare([{ warnings: ["it was busy"] }], [{ errors: { gone: 7 } }]);
-  assert.match(text, /^\nFailed.*\n.*\n +1.jsonl: put × 1 +FAILED: 7 operations failed; 7 × gone/);
+  assert.match(
+    text,
+    /^\nFailed.*\n.*\n +1.jsonl: put × 1 +FAILED: 7 operations failed\n +7 × gone/,
+  );
   assert.match(text, /load × clients +0.jsonl +1.jsonl +ratio\n.*1.00×\n +failed run/);
   assert.match(text, /0.jsonl: put × 1 +it was busy/);
 });
