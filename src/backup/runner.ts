@@ -1,7 +1,13 @@
 // Runs a continuous backup: continues the last period or starts a new one, repeats what failed, and
 // stands by while another process writes to the same destination.
 import { AssertionFailure } from "../base/assert.ts";
-import { EtcdError, errAuthFailed, errPermissionDenied, errUserEmpty } from "../base/errors.ts";
+import {
+  EtcdError,
+  errAuthFailed,
+  errPermissionDenied,
+  errUserEmpty,
+  StatusCode,
+} from "../base/errors.ts";
 import type { Log } from "../base/ports.ts";
 import type { Channel } from "../client/connection/channel.ts";
 import { Backoff, pause } from "../client/connection/retry.ts";
@@ -41,6 +47,8 @@ export interface BackupStatus {
 
 export interface BackupOptions {
   readonly channel: Channel;
+  /** Explains why the channel cannot connect. */
+  readonly connectionErrors?: () => string;
   readonly destination: Destination;
   readonly settings: BackupSettings;
   /** A cluster that may continue the backup of another one, in hexadecimal. */
@@ -206,8 +214,13 @@ export class BackupRunner {
     if (performance.now() - loggedMs < repeatedFailureIntervalMs) return;
     if (this.#loggedFailures.size >= loggedFailuresMax) this.#loggedFailures.clear();
     this.#loggedFailures.set(message, performance.now());
+    const isTimeout = error instanceof EtcdError && error.code === StatusCode.deadlineExceeded;
+    const connection = isTimeout && this.#options.connectionErrors?.();
     const subject = error instanceof EtcdError ? "a request to the cluster" : "a backup step";
-    this.#options.log.warn(`${subject} failed; retrying`, { error: message });
+    this.#options.log.warn(`${subject} failed; retrying`, {
+      error: message,
+      ...(connection && { connection }),
+    });
   }
 
   #isFatal(error: unknown): boolean {

@@ -225,8 +225,8 @@ export class Cluster {
       : this.#sockets;
   }
 
-  #timeoutError(timeoutMs: number, lastError?: EtcdError): EtcdError {
-    if (!this.#settings.hasDetailedErrors) return deadlineExceeded();
+  /** The last connection error of each endpoint; "" if there was none. */
+  get connectionErrors(): string {
     const reasons = [...this.#parsed].flatMap(([text, endpoint]) => {
       const reason = endpoint
         ? this.#sockets?.errors.get(text)
@@ -234,7 +234,12 @@ export class Cluster {
       if (!reason) return [];
       return this.#parsed.size === 1 ? [reason] : [`${text}: ${reason}`];
     });
-    const detail = lastError?.message ?? reasons.join("; ");
+    return reasons.join("; ");
+  }
+
+  #timeoutError(timeoutMs: number, lastError?: EtcdError): EtcdError {
+    if (!this.#settings.hasDetailedErrors) return deadlineExceeded();
+    const detail = lastError?.message ?? this.connectionErrors;
     const summary = `no response from ${this.endpoints.join(", ")} within ${durationText(timeoutMs)}`;
     return new EtcdError(StatusCode.deadlineExceeded, detail ? `${summary}: ${detail}` : summary);
   }

@@ -60,6 +60,7 @@ export const run = command(flags, (call) =>
     };
     const runner = new BackupRunner({
       channel: cluster.channel,
+      connectionErrors: () => cluster.connectionErrors,
       destination,
       settings,
       newClusterId: call.flags["new-cluster-id"].toLowerCase(),
