@@ -1,4 +1,4 @@
-// Loads the JWT, X.509 and YAML libraries at first use, so that a process that does not need one
+// Loads libraries at first use, so that a process that does not need one
 // neither reads nor parses it.
 import { loadPackage } from "../base/loadPackage.ts";
 
@@ -9,6 +9,10 @@ type X509Library = typeof import("@peculiar/asn1-schema") &
 export const loadJwt = (): typeof import("fast-jwt") => loadPackage("fast-jwt");
 
 export const loadYaml = (): typeof import("yaml") => loadPackage("yaml");
+
+export const loadDotenv = (): typeof import("dotenv") => loadPackage("dotenv");
+
+export const loadProperties = (): typeof import("dot-properties") => loadPackage("dot-properties");
 
 let x509: X509Library | undefined;
 

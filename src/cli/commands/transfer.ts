@@ -8,6 +8,7 @@ import { command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
+import { formatNames } from "../import/formatNames.ts";
 import { importKeyFile, readKeyFile } from "../import/keyFile.ts";
 import { resolveTimeFlag, timeForms } from "../timeFlag.ts";
 
@@ -76,6 +77,11 @@ async function printLines(lines: Lines, io: CommandIo, skipLeased: boolean): Pro
 }
 
 const importFlags = {
+  format: {
+    kind: "text",
+    choices: formatNames,
+    help: "format of a file that is not an export, a dump or a flat map",
+  },
   "dry-run": { kind: "bool", help: "validate the file and count the keys without writing them" },
   overwrite: { kind: "bool", help: "replace existing keys instead of skipping them" },
   ...skipLeasedFlag,
@@ -85,7 +91,12 @@ const importFlags = {
 export const importKeys = command(importFlags, async ({ flags, words, io, ...call }) => {
   const path = onlyArgument(words, "import needs one file, or - for standard input");
   const { overwrite: overwrites, "dry-run": dryRun, "skip-leased": skipLeased, force } = flags;
-  const file = await readKeyFile(path === "-" ? io.input : path, { force, skipLeased });
+  const format = formatNames.find((name) => name === flags.format);
+  if (format === undefined && call.line.given.has("format"))
+    throw badArguments(
+      `--format must be one of ${formatNames.join(", ")}; received ${JSON.stringify(flags.format)}`,
+    );
+  const file = await readKeyFile(path === "-" ? io.input : path, { force, skipLeased, format });
   for (const warning of file.warnings) io.writeError(`Warning: ${warning}`);
   await (await call.cluster()).connect(call.globals()["command-timeout"]);
   const { written, kept } = await importKeyFile(await call.client(), file, { overwrites, dryRun });

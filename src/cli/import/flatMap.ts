@@ -1,11 +1,11 @@
 // Parses a flat YAML or JSON map. YAML includes JSON, and its failsafe schema keeps the spelling of
 // every value. A syntax tree takes 40 times the size of its text, so the entries are taken from the
 // parser in batches.
-import type { CST } from "yaml";
+import type { CST, Scalar } from "yaml";
 import { describe } from "../../client/numbers.ts";
 import { type FilePair, pairOf } from "../../client/transfer.ts";
 import { loadYaml } from "../../server/libraries.ts";
-import { bufferedMiBMax, located } from "./textFile.ts";
+import { bufferedMiBMax, lineAt, located } from "./textFile.ts";
 
 const batchCharacters = 1 << 14;
 const entryMiBMax = 32;
@@ -15,9 +15,10 @@ const tokenCharacters = 4;
 const nested = { depthMax: 32, charactersMax: 1 << 16 };
 
 const notAMap =
-  "the file must contain a JSON or YAML map, an export, or the output of etcdctl get -w json";
-const notAScalar = "expected a single value; put maps and lists in quotes";
-const multipleDocuments = "the file must contain one YAML document";
+  "the file must contain a JSON or YAML map, an export, or the output of etcdctl get -w json; other files need --format";
+const notAScalar =
+  "expected a single value; for nested YAML or JSON, pass --format yaml or --format json";
+export const multipleDocuments = "the file must contain one YAML document";
 const jsonSyntaxErrors =
   "JSON must not contain comments, curly or unmatched quotes, or non-breaking spaces outside strings";
 
@@ -63,15 +64,7 @@ function* yamlPairs(text: string): Generator<FilePair, void> {
       throw new RangeError(`aliases must expand to at most ${bufferedMiBMax} MiB in total`);
     }
     if (!isScalar(node)) throw new SyntaxError(notAScalar);
-    // YAML would read these syntax errors in a JSON file as part of a key or value.
-    if (
-      isInBraces &&
-      node.type === "PLAIN" &&
-      /(?<!:)\/[/*]|["“”„‘\u00a0]/.test(String(node.value))
-    )
-      throw new SyntaxError(jsonSyntaxErrors);
-    if (isInBraces && node.type === "QUOTE_DOUBLE")
-      checkEscapes(text.slice(node.range?.[0], node.range?.[1]));
+    if (isInBraces) checkJsonScalar(text, node);
     if (node.anchor) anchors.set(node.anchor, node.value);
     return node.value;
   }
@@ -81,7 +74,7 @@ function* yamlPairs(text: string): Generator<FilePair, void> {
     const composer = new Composer({ schema: "failsafe", uniqueKeys: false });
     const [document] = composer.compose(tokens, true, text.length);
     const problem = document?.errors[0] ?? document?.warnings[0];
-    if (problem !== undefined) throw errorAt(text, problem.pos[0], problem.message);
+    if (problem !== undefined) throw yamlErrorAt(text, problem.pos[0], problem.message);
     const contents = document?.contents;
     if (!contents || (isScalar(contents) && contents.value === "")) return;
     if (!isMap(contents)) throw new SyntaxError(notAMap);
@@ -111,10 +104,10 @@ function* batchesOf(text: string): Generator<readonly CST.Token[], void> {
     }
     const [document, map, inner] = parser.stack;
     if (document?.type === "document" && hasDocument)
-      throw errorAt(text, document.offset, multipleDocuments);
+      throw yamlErrorAt(text, document.offset, multipleDocuments);
     entrySize += lexeme.length + tokenCharacters;
     if (entrySize > entryMiBMax << 20)
-      throw errorAt(text, entryStart, `an entry of a map must be at most ${entryMiBMax} MiB`);
+      throw yamlErrorAt(text, entryStart, `an entry of a map must be at most ${entryMiBMax} MiB`);
     if (document?.type !== "document" || map === undefined || !("items" in map)) continue;
     const isDeep = parser.stack.length > nested.depthMax;
     if (map.type === "block-seq" || (map.type === "flow-collection" && map.start.source === "[")) {
@@ -127,7 +120,7 @@ function* batchesOf(text: string): Generator<readonly CST.Token[], void> {
       "items" in inner &&
       (isDeep || parser.offset - inner.offset > nested.charactersMax)
     )
-      throw errorAt(text, inner.offset, notAScalar);
+      throw yamlErrorAt(text, inner.offset, notAScalar);
     if (map.items.length === entries) continue;
     // The parser may still change the last two entries.
     if (map.items.length > 3 && parser.offset - batchStart >= batchCharacters) {
@@ -155,6 +148,13 @@ function takeBatch(map: CST.BlockMap | CST.FlowCollection): CST.Token {
   return { ...map, items, end: [{ type: "flow-map-end", offset, indent, source: "}" }] };
 }
 
+/** YAML would read some syntax errors in a JSON file as part of a key or value. */
+export function checkJsonScalar(text: string, { type, value, range }: Scalar): void {
+  if (type === "PLAIN" && /(?<!:)\/[/*]|["“”„‘\u00a0]/.test(String(value)))
+    throw new SyntaxError(jsonSyntaxErrors);
+  if (type === "QUOTE_DOUBLE") checkEscapes(text.slice(range?.[0], range?.[1]));
+}
+
 /** YAML has more escapes than JSON, and would change a path such as "C:\Programs". */
 function checkEscapes(source: string): void {
   if (!source.includes("\\")) return;
@@ -163,13 +163,7 @@ function checkEscapes(source: string): void {
       throw new SyntaxError(`JSON has no escape ${pair}; write a backslash as \\\\`);
 }
 
-function errorAt(text: string, offset: number, reason: string): SyntaxError {
+export function yamlErrorAt(text: string, offset: number, reason: string): SyntaxError {
   const isComment = /^\/[/*]/.test(text.slice(offset, offset + 2));
   return new SyntaxError(`${lineAt(text, offset)}: ${isComment ? jsonSyntaxErrors : reason}`);
-}
-
-function lineAt(text: string, offset: number): string {
-  let line = 1;
-  for (let at = text.indexOf("\n"); at >= 0 && at < offset; at = text.indexOf("\n", at + 1)) line++;
-  return `line ${line}`;
 }

@@ -2,18 +2,16 @@
 
 import { describe } from "../../client/numbers.ts";
 import { type FilePair, pairOf } from "../../client/transfer.ts";
+import { parseEnv, parseProperties } from "./assignments.ts";
 import { mapPairs } from "./flatMap.ts";
-import { linesOf, located, type TextFile, wholeText } from "./textFile.ts";
-
-export interface ParsedFile {
-  /** Can be iterated repeatedly. The pairs are created again each time, to save memory. */
-  readonly pairs: Iterable<FilePair>;
-  /** The reason why the file is probably not what the user meant to save. */
-  readonly defect?: string | undefined;
-  readonly warning?: string | undefined;
-}
+import type { FormatName } from "./formatNames.ts";
+import { lookalikeOf } from "./lookalikes.ts";
+import { parseNested } from "./nestedMap.ts";
+import { linesOf, located, type ParsedFile, type TextFile, wholeText } from "./textFile.ts";
 
 const recordField = /^((key|value)(Base64)?|(create|mod)Revision|version|lease)$/;
+/** Files with a named format are held in memory with all their keys. */
+const namedFormatMiBMax = 32;
 const recordFieldsMax = 16;
 const errorCharactersMax = 1 << 16;
 /** Fields in the error responses of etcd's JSON gateway, its v2 API and HTTP proxies. */
@@ -27,18 +25,80 @@ const repeatable = (pairs: () => Iterator<FilePair>): Iterable<FilePair> => ({
   [Symbol.iterator]: pairs,
 });
 
-export function parseFile(file: TextFile): ParsedFile {
-  if (isExport(linesOf(file))) return { pairs: repeatable(() => exportedPairs(linesOf(file))) };
+/** @param path only for the advice in errors. */
+export function parseFile(file: TextFile, format?: FormatName, path?: string): ParsedFile {
+  const hasRecords = isExport(linesOf(file));
+  if (hasRecords && format === undefined)
+    return { pairs: repeatable(() => exportedPairs(linesOf(file))) };
   const text = wholeText(file);
   if (/^\s*```/.test(text)) throw new SyntaxError("remove the Markdown code fence (```)");
-  return (
-    parseDump(text) ?? {
-      pairs: repeatable(() => mapPairs(text)),
-      defect: isError(text)
-        ? `the file contains an error response instead of keys: ${describe(text.trim())}`
-        : undefined,
+  const defect = isError(text)
+    ? `the file contains an error response instead of keys: ${describe(text.trim())}`
+    : undefined;
+  if (format === undefined) {
+    if (isDump(text)) return parseDump(text);
+    return defect ? { pairs: repeatable(() => mapPairs(text)), defect } : parseFlatMap(text, path);
+  }
+  if (text.length > namedFormatMiBMax << 20)
+    throw new RangeError(`with --format, a file must be at most ${namedFormatMiBMax} MiB`);
+  const isSaved =
+    (hasRecords && text.trim() !== "") || (isDump(text) && /"revision"\s*:/.test(text));
+  const mistake =
+    defect ??
+    (isSaved ? "the file looks like an export or a dump, which needs no --format" : undefined);
+  // Report the likely mistake instead of the syntax errors that it causes.
+  try {
+    return { ...parsers[format](text), defect: mistake };
+  } catch (cause) {
+    throw mistake === undefined ? cause : new SyntaxError(mistake, { cause });
+  }
+}
+
+const parsers: Readonly<Record<FormatName, (text: string) => ParsedFile>> = {
+  yaml: parseNested,
+  json: (text) => {
+    if (/^\s*[^\s{/]/.test(text)) throw new SyntaxError("the file must contain a JSON object");
+    return parseNested(text);
+  },
+  env: parseEnv,
+  properties: parseProperties,
+  consul: parseConsul,
+};
+
+function parseFlatMap(text: string, path: string | undefined): ParsedFile {
+  const { advice, asYaml } = lookalikeOf(text, path) ?? {};
+  if (asYaml === "reject") throw new SyntaxError(advice);
+  const pairs = repeatable(function* () {
+    try {
+      yield* mapPairs(text);
+    } catch (cause) {
+      throw advice === undefined ? cause : new SyntaxError(advice, { cause });
     }
+  });
+  return {
+    pairs,
+    warning: asYaml === "warn" ? `keys contain "="; ${advice} if it is one` : undefined,
+  };
+}
+
+/** Parses the output of `consul kv export`, whose values are in base64. */
+function parseConsul(text: string): ParsedFile {
+  const requirement = "the file must contain the JSON array of consul kv export";
+  const entries: unknown = located(
+    () => requirement,
+    () => JSON.parse(text),
   );
+  if (!Array.isArray(entries)) throw new SyntaxError(requirement);
+  const flagged = entries.filter((entry) => entry?.flags).length;
+  return {
+    pairs: entries.map((entry, i) =>
+      located(
+        () => `entry ${i + 1}, which must have a key and a base64 value`,
+        () => pairOf({ key: entry?.key, valueBase64: entry?.value === null ? "" : entry?.value }),
+      ),
+    ),
+    warning: flagged > 0 ? `Consul flags are not imported; keys with flags: ${flagged}` : undefined,
+  };
 }
 
 function jsonFields(text: string): Readonly<Record<string, unknown>> {
@@ -72,11 +132,12 @@ function* exportedPairs(lines: Iterable<string>): Generator<FilePair, void> {
   }
 }
 
+const isDump = (text: string): boolean =>
+  /^\s*\{\s*"(header"\s*:\s*\{|kvs"\s*:\s*\[|count"\s*:|more"\s*:)/.test(text) &&
+  /"header"\s*:\s*\{|"kvs"\s*:\s*\[/.test(text);
+
 /** Parses a range response, as etcdctl and the JSON gateway print it. */
-function parseDump(text: string): ParsedFile | undefined {
-  if (!/^\s*\{\s*"(header"\s*:\s*\{|kvs"\s*:\s*\[|count"\s*:|more"\s*:)/.test(text))
-    return undefined;
-  if (!/"header"\s*:\s*\{|"kvs"\s*:\s*\[/.test(text)) return undefined;
+function parseDump(text: string): ParsedFile {
   const requirement = "the file must contain one complete response of etcdctl get -w json";
   const response: Readonly<Record<string, unknown>> = located(
     () => requirement,
@@ -84,7 +145,7 @@ function parseDump(text: string): ParsedFile | undefined {
   );
   const { header, kvs = [], count = 0, more, ...others } = response;
   if (!("revision" in Object(header)) || !Array.isArray(kvs) || Object.keys(others).length > 0)
-    throw new SyntaxError(`${requirement}, or a map without nested values`);
+    throw new SyntaxError(`${requirement}; for nested JSON, pass --format json`);
   const pairs = repeatable(function* () {
     for (const [i, kv] of kvs.entries())
       yield located(

@@ -14,6 +14,7 @@ import {
 import { compare, op } from "../../client/txn.ts";
 import type { KeyValue } from "../../protocol/proto/kv.ts";
 import { ExitCode, Failure } from "../failure.ts";
+import type { FormatName } from "./formatNames.ts";
 import { parseFile } from "./formats.ts";
 import { KeyHashes } from "./keyHashes.ts";
 import { openText } from "./textFile.ts";
@@ -28,6 +29,7 @@ interface ReadOptions {
   /** Accept an incomplete dump, or a map that looks like an error response. */
   readonly force?: boolean;
   readonly skipLeased?: boolean;
+  readonly format?: FormatName | undefined;
 }
 
 const sizeOf = ({ key, value }: FilePair): number => key.length + value.length;
@@ -36,10 +38,11 @@ const messageOf = (error: unknown): string => escapeControls(errorMessage(error)
 /** @throws {Failure} if any part of the file is invalid. */
 export async function readKeyFile(
   source: string | AsyncIterable<Uint8Array>,
-  { force, skipLeased }: ReadOptions = {},
+  { force, skipLeased, format }: ReadOptions = {},
 ): Promise<KeyFile> {
+  const path = typeof source === "string" ? source : undefined;
   try {
-    const { pairs, defect, warning = defect } = parseFile(await openText(source));
+    const { pairs, defect, warning = defect } = parseFile(await openText(source), format, path);
     if (defect !== undefined && !force)
       throw new SyntaxError(`${defect} (quorlet import --force accepts it)`);
     const hashes = new KeyHashes();
@@ -63,7 +66,7 @@ export async function readKeyFile(
       );
     return { pairs: skipLeased ? withoutLeased(pairs) : pairs, largest, warnings };
   } catch (cause) {
-    const name = typeof source === "string" ? source : "standard input";
+    const name = path ?? "standard input";
     throw new Failure(`cannot import ${name}: ${messageOf(cause)}`, ExitCode.invalidInput, {
       cause,
     });

@@ -1,7 +1,16 @@
 // Reads a text file as often as needed, in UTF-8 or in UTF-16 with a byte order mark.
 import { closeSync, createReadStream, openSync, readSync, statSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
+import type { FilePair } from "../../client/transfer.ts";
 import { startsLikeBoltFile } from "../../storage/bolt/page.ts";
+
+export interface ParsedFile {
+  /** Can be iterated repeatedly. Large formats create the pairs again each time, to save memory. */
+  readonly pairs: Iterable<FilePair>;
+  /** The reason why the file is probably not what the user meant to save. */
+  readonly defect?: string | undefined;
+  readonly warning?: string | undefined;
+}
 
 const chunkBytes = 1 << 16;
 /** Limits what is held in memory: one line, one JSON or YAML document, or the contents of a pipe. */
@@ -98,6 +107,12 @@ export function located<T>(location: () => string, parse: () => T): T {
       cause,
     });
   }
+}
+
+export function lineAt(text: string, offset: number): string {
+  let line = 1;
+  for (let at = text.indexOf("\n"); at >= 0 && at < offset; at = text.indexOf("\n", at + 1)) line++;
+  return `line ${line}`;
 }
 
 /** Without a chunk, ends the text. */

@@ -5,6 +5,7 @@ import { isLoopback } from "../../base/loopback.ts";
 import type { ProxyOptions } from "../../cluster/clientProxies.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
 import { parseLine } from "../flags/serverSyntax.ts";
+import type { FormatName } from "../import/formatNames.ts";
 import { ConfigError } from "./configError.ts";
 import { devFlags } from "./flags.ts";
 import { readLine, Settings } from "./settings.ts";
@@ -15,6 +16,7 @@ export interface DevScenario {
   /** The words after `--`. */
   readonly command: readonly string[];
   readonly seedFile: string | undefined;
+  readonly seedFormat?: FormatName;
   readonly rttMs: number;
   readonly proxies: readonly ProxyOptions[];
   readonly chaosSeed: number | undefined;
@@ -68,10 +70,13 @@ function scenarioOf(settings: Settings, command: readonly string[]): DevScenario
   const rttMs = parseDuration(settings.text("rtt")) ?? -1;
   if (rttMs < 0 || rttMs > rttMsMax)
     throw settings.invalid("rtt", `a duration from 0ms to ${rttMsMax}ms`);
+  if (settings.isSet("format") && !settings.isSet("seed"))
+    throw new ConfigError("--format requires --seed");
   return {
     command,
     rttMs,
     seedFile: settings.text("seed") || undefined,
+    ...(settings.isSet("format") && { seedFormat: settings.choice("format") }),
     proxies: settings.list("proxy").map((text) => proxyOf(settings, text)),
     chaosSeed: settings.isSet("chaos") ? settings.integer("chaos") : undefined,
   };

@@ -17,10 +17,10 @@ export async function startDevCluster(
   scenario: DevScenario,
   print: Print,
 ): Promise<Cluster> {
-  const { seedFile, chaosSeed } = scenario;
+  const { seedFile, seedFormat, chaosSeed } = scenario;
   const cluster = await (seedFile === undefined
     ? Cluster.start(options)
-    : startSeeded(options, seedFile, print));
+    : startSeeded(options, { path: seedFile, format: seedFormat }, print));
   try {
     await prepareNetwork(cluster, scenario, print);
   } catch (cause) {
@@ -47,7 +47,11 @@ async function prepareNetwork(
   }
 }
 
-async function startSeeded(options: ClusterOptions, path: string, print: Print): Promise<Cluster> {
+async function startSeeded(
+  options: ClusterOptions,
+  { path, format }: { readonly path: string; readonly format: DevScenario["seedFormat"] },
+  print: Print,
+): Promise<Cluster> {
   const { importKeyFile, keyFileOf, readKeyFile } = await import("../import/keyFile.ts");
   const { withSnapshot } = await import("../import/snapshot.ts");
   const { isSnapshot } = await import("../../cluster/restore/snapshotKeys.ts");
@@ -62,9 +66,9 @@ async function startSeeded(options: ClusterOptions, path: string, print: Print):
     return cluster;
   }
   try {
-    return await (isSnapshot(path)
+    return await (format === undefined && isSnapshot(path)
       ? withSnapshot(path, print, (snapshot) => startWith(keyFileOf(snapshot.current())))
-      : startWith(await readKeyFile(path)));
+      : startWith(await readKeyFile(path, { format })));
   } catch (cause) {
     await cluster?.close();
     throw cause instanceof Failure ? new StartError(cause.message, { cause }) : cause;

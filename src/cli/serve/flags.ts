@@ -3,6 +3,7 @@ import { defaultRequestLimits } from "../../base/requestLimits.ts";
 import { uiModes } from "../../base/uiMode.ts";
 import { storeEngines } from "../../storage/engineNames.ts";
 import { choice, flag, list, marked, type ServerFlagTable, setting } from "../flags/serverFlag.ts";
+import { type FormatName, formatNames } from "../import/formatNames.ts";
 
 const experimental = { experimental: true } as const;
 const uint64 = [0, 2 ** 64] as const;
@@ -269,7 +270,9 @@ export const serverFlagGroups: Readonly<Record<string, ServerFlagTable>> = {
 export const serverFlags: ServerFlagTable = Object.assign({}, ...Object.values(serverFlagGroups));
 
 /** The flags that have choices, with the types of their values. */
-export type FlagChoices = ChoicesOf<typeof clustering & typeof monitoring & typeof extensions>;
+export type FlagChoices = ChoicesOf<typeof clustering & typeof monitoring & typeof extensions> & {
+  readonly format: FormatName;
+};
 type ChoicesOf<Table> = {
   [Name in keyof Table]: Table[Name] extends { choices: readonly (infer Value)[] } ? Value : never;
 };
@@ -288,6 +291,10 @@ export const devFlags: ServerFlagTable = {
     fallback: "",
   },
   seed: flag("", "keys to create at startup: a snapshot, or a file for quorlet import"),
+  format: {
+    ...choice(formatNames, "format of the --seed file, as in quorlet import"),
+    fallback: "",
+  },
   rtt: flag("0ms", "simulate three regions with this round-trip time between them"),
   proxy: flag(
     "",

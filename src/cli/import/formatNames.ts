@@ -1,0 +1,4 @@
+// The formats that must be named with --format, since their text alone is ambiguous.
+export const formatNames = ["yaml", "json", "env", "properties", "consul"] as const;
+
+export type FormatName = (typeof formatNames)[number];
