@@ -189,6 +189,10 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     await cells.first().waitFor();
     assert.deepEqual(await cells.allTextContents(), ["1", "22 B", "22 B", "2"]);
     await tab.waitForText(`${prefix}key`, "Most rewritten keys");
+    const watch = client.watch({ prefix: "observed/" });
+    await tab.waitForText("observed/", "Load by prefix");
+    await tab.card("Table of clients").waitFor();
+    watch.close();
     await tab.card("Storage by prefix").getByRole("link", { name: prefix, exact: true }).click();
     await row("key").waitFor();
   });

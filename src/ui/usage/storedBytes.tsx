@@ -18,7 +18,7 @@ import { numberText, sizeText } from "../text/numbers.ts";
 import { FigureRow, Figures } from "./figures.tsx";
 
 const prefixesListed = 100;
-const keysListed = 10;
+const keysListed = 5;
 
 /** @param prefix in latin1. */
 export function StoredBytes({
