@@ -2,8 +2,8 @@
 
 import { fromLatin1 } from "../../base/bytes.ts";
 import { maxOf } from "../../base/extremes.ts";
+import { withPrefix } from "../../base/intervals.ts";
 import type { Interval } from "../../base/rangeTree.ts";
-import { withPrefix } from "../../server/inspect/intervals.ts";
 import type { ClusterLoad, Load } from "../../server/inspect/loadReport.ts";
 import { quoted, sizeText } from "../goText.ts";
 

@@ -1,6 +1,7 @@
 // What a request does and which keys it names, for the load report and for traces.
 
 import { emptyBytes, latin1Of } from "../../base/bytes.ts";
+import { withPrefix } from "../../base/intervals.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import type { KeySpan } from "../../protocol/proto/auth.ts";
 import {
@@ -18,7 +19,6 @@ import {
 import type { TxnRequest } from "../../protocol/proto/kv.ts";
 import { decodeLockRequest, decodeUnlockRequest } from "../../protocol/proto/lockCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
-import { withPrefix } from "../inspect/intervals.ts";
 
 export interface RequestSummary {
   readonly kind: "read" | "write";

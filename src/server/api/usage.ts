@@ -6,6 +6,7 @@ import {
   errPermissionDenied,
   StatusCode,
 } from "../../base/errors.ts";
+import { clip, withPrefix } from "../../base/intervals.ts";
 import type { MemberService, ReadCompletion } from "../../member/service.ts";
 import {
   type UsageReport,
@@ -14,9 +15,8 @@ import {
 } from "../../protocol/usage/report.ts";
 import { defaultReadBounds } from "../../state/apply/readBounds.ts";
 import { ReadTask } from "../../state/apply/readTask.ts";
-import { clip, withPrefix } from "../inspect/intervals.ts";
-import { JsonRequest } from "../inspect/request.ts";
 import type { StreamCall, StreamHandler } from "./call.ts";
+import { JsonRequest } from "./jsonRequest.ts";
 import { rejectionOf } from "./read.ts";
 
 export class UsageStream implements StreamHandler, ReadCompletion {

@@ -1,11 +1,11 @@
 // Lists, searches and histories of keys. They walk only the intervals that the user may read, so
 // that no name, count or cursor reveals other keys.
 import { asBuffer, emptyBytes, fromLatin1 } from "../../base/bytes.ts";
+import { clip, laterKey, withPrefix } from "../../base/intervals.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import { rowValue } from "../../protocol/proto/row.ts";
 import type { KeyVersion } from "../../state/mvcc/keyHistory.ts";
 import type { KeyBounds } from "../../state/mvcc/sortedKeys.ts";
-import { clip, laterKey, withPrefix } from "./intervals.ts";
 import type { KeyEntry, KeyRevision, RequestOf, ResponseOf } from "./protocol.ts";
 import type { QueryContext } from "./view.ts";
 

@@ -1,6 +1,7 @@
 // Lists leases, and finds the locks and elections that their keys stand in line for.
+
+import { withPrefix } from "../../base/intervals.ts";
 import type { GrantedLease } from "../../state/lease/lessor.ts";
-import { withPrefix } from "./intervals.ts";
 import type { LeaseEntry, RequestOf, ResponseOf } from "./protocol.ts";
 import type { QueryContext } from "./view.ts";
 

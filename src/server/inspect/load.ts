@@ -1,13 +1,13 @@
 // Builds a member's load report for one user. Requests are sampled only while reports are requested.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { withPrefix } from "../../base/intervals.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import type { WatchStream } from "../../state/watch/stream.ts";
 import { Pace, type Watcher } from "../../state/watch/watcher.ts";
 import type { CallObservers, ClientId } from "../api/callObservers.ts";
 import type { LeaseHolders } from "../api/leaseHolders.ts";
 import { shortened } from "../api/requestSummary.ts";
-import { withPrefix } from "./intervals.ts";
 import {
   type LaggingWatcher,
   type Load,

@@ -5,12 +5,14 @@ import { EtcdError, errCanceled, errNoLeader, StatusCode } from "../../base/erro
 import type { Access } from "../../state/auth/access.ts";
 import type { MethodTable, StreamMethod, UnaryCall, UnaryMethod } from "../api/call.ts";
 import { dashboardPaths } from "../api/dashboardPaths.ts";
+import { JsonRequest } from "../api/jsonRequest.ts";
 import type { BoundMethods } from "../api/methods.ts";
 import { Activity, type ActivityParts } from "./activity.ts";
 import { Budget } from "./budget.ts";
 import { historyOf, listKeys, searchKeys } from "./keys.ts";
 import { listLeases, listQueues } from "./leases.ts";
 import { LoadMonitor, loadReport } from "./load.ts";
+import { clientGroupings } from "./loadReport.ts";
 import {
   type ActiveFaults,
   type CallName,
@@ -19,7 +21,6 @@ import {
   type ResponseOf,
 } from "./protocol.ts";
 import { QueryQueue } from "./queryQueue.ts";
-import { JsonRequest } from "./request.ts";
 import { listUsers } from "./users.ts";
 import type { QueryContext } from "./view.ts";
 import { listWatchers } from "./watchers.ts";
@@ -152,7 +153,10 @@ function callsOf(
     queryMethod("Watchers", listWatchers),
     method("Load", async (request, call) => {
       reject(access.existingUser());
-      const options = request.load();
+      const options = {
+        depth: request.natural("depth"),
+        groupBy: request.choice("groupBy", clientGroupings),
+      };
       const sampler = await load.sampler();
       await queue.turn(request.bytes);
       if (call.cancelled) throw errCanceled;

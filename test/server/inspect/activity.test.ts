@@ -31,7 +31,8 @@ test("a lagging reader misses samples, and sampling stops when the last reader l
   const { member, clock } = cluster.members[0] ?? {};
   assert.ok(member && clock);
   t.mock.timers.enable({ apis: ["setTimeout"] });
-  const observe = t.mock.method(member.internals, "observe");
+  const stopObserving = t.mock.fn();
+  const observe = t.mock.method(member.internals, "observe", () => stopObserving);
   const activity = new Activity({ member, clock, link: {}, syncSec: new Histogram([]) });
   assert.equal(observe.mock.callCount(), 0);
 
@@ -46,5 +47,5 @@ test("a lagging reader misses samples, and sampling stops when the last reader l
   const status = t.mock.method(member.service, "status");
   t.mock.timers.tick(10 * sampleMs);
   assert.equal(status.mock.callCount(), 0);
-  assert.deepEqual(observe.mock.calls.at(-1)?.arguments, [undefined]);
+  assert.equal(stopObserving.mock.callCount(), 1);
 });

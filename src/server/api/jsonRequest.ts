@@ -1,8 +1,7 @@
 // Reads the fields of a request in JSON. Each reader throws an EtcdError for a field of another type.
 import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import { clientGroupings, type LoadRequest } from "./loadReport.ts";
-import type { DashboardAction } from "./protocol.ts";
+import type { DashboardAction } from "../inspect/protocol.ts";
 
 const errInvalid = (reason: string): EtcdError =>
   new EtcdError(StatusCode.invalidArgument, `invalid request: ${reason}`);
@@ -53,10 +52,10 @@ export class JsonRequest {
     throw errInvalid(`${name} must be true or false`);
   }
 
-  load(): LoadRequest {
-    const groupBy = clientGroupings.find((name) => name === this.#fields.groupBy);
-    if (groupBy !== undefined) return { depth: this.natural("depth"), groupBy };
-    throw errInvalid(`groupBy must be one of ${clientGroupings.join(", ")}`);
+  choice<Value extends string>(name: string, values: readonly Value[]): Value {
+    const value = values.find((each) => each === this.#fields[name]);
+    if (value !== undefined) return value;
+    throw errInvalid(`${name} must be one of ${values.join(", ")}`);
   }
 
   action(): DashboardAction {

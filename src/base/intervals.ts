@@ -1,5 +1,5 @@
 // Arithmetic on intervals of latin1 keys, for members and the page alike.
-import type { Interval } from "../../base/rangeTree.ts";
+import type { Interval } from "./rangeTree.ts";
 
 export function withPrefix(prefix: string): Interval {
   let last = prefix.length - 1;
