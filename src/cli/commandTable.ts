@@ -348,8 +348,8 @@ export const commands: CommandTable = {
   },
   revert: {
     usage: "",
-    summary: "Restore keys to their state at an earlier revision",
-    example: "revert --prefix app/ --to-revision 120000 --dry-run",
+    summary: "Restore keys to their state at an earlier revision or time",
+    example: "revert --prefix app/ --to-time 1h --dry-run",
     load: async () => (await import("./commands/revert.ts")).revert,
   },
   "role add": {

@@ -107,7 +107,7 @@ test("development commands work against a running cluster", async (t) => {
       );
       assert.match(await quorlet("put w/z 2 --ttl="), /--ttl must be/);
       assert.equal(await quorlet("ls w/"), "w/many/\nw/z\n");
-      assert.match(await quorlet("history w/z"), /^\d+ put "1"\n$/);
+      assert.match(await quorlet("history w/z"), /^\d+ put "1" \d{4}-\S+\n$/);
     },
   );
 

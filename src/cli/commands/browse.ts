@@ -1,5 +1,6 @@
 // The commands ls and history.
 
+import { formatPointInTime } from "../../base/pointInTime.ts";
 import type { Client } from "../../client/client.ts";
 import { prefixEnd, rangeOf } from "../../client/requests.ts";
 import { bytesOf } from "../byteStrings.ts";
@@ -74,13 +75,17 @@ export const history = command(historyFlags, async ({ flags: { limit }, words, i
     ...(limit > 0 && { limit }),
   });
   if (format === "json") return io.write(`${JSON.stringify(events)}\n`);
-  const rows = events.map(({ kind, pair }) => [
+  const rows = events.map(({ kind, pair, time }) => [
     `${pair.modRevision}`,
     kind,
     kind === "put" ? quoted(pair.value) : "",
+    time === undefined ? "" : formatPointInTime(time.getTime(), { exact: true }),
   ]);
   await call.print({
-    simple: () => rows.map((row) => row.join(" ").trimEnd()),
-    table: () => ({ head: ["REVISION", "CHANGE", "VALUE"], rows }),
+    simple: () => rows.map((row) => row.filter((cell) => cell !== "").join(" ")),
+    table: () => ({ head: ["REVISION", "CHANGE", "VALUE", "TIME"], rows }),
   });
+  const unknown = events.filter(({ time }) => time === undefined).length;
+  if (unknown > 0)
+    io.writeError(`The server knows no time for ${unknown} of ${events.length} changes.`);
 });
