@@ -97,6 +97,7 @@ async function injectFault(
       await member.restart();
       return name;
     case "pause":
+      if (member.state === "down" || member.state === "failed") return "nobody";
       faults.pause(name, order.ms);
       return name;
     case "cut": {

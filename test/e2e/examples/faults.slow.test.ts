@@ -26,6 +26,8 @@ after(() => run.close());
 /** Each fault for as long as `meanwhile` takes. */
 async function runDuringFaults(meanwhile: (name: FaultName) => Promise<void>): Promise<void> {
   for (const name of faults) {
+    // Not every example has a lease at all times.
+    if (name === "leaseExpiry") await run.client().lease({ ttl: 600 });
     const fault = await run.injectFault(name);
     // Nothing can be done while no member responses.
     if (name === "clusterCrash") await fault.heal();
