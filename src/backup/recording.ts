@@ -1,5 +1,5 @@
 // Records one period: stores segments at short intervals, takes snapshots and applies retention.
-import { once } from "node:events";
+import { once, setMaxListeners } from "node:events";
 import { EtcdError } from "../base/errors.ts";
 import { Backoff, pause } from "../client/connection/retry.ts";
 import { filesOf } from "./archive.ts";
@@ -22,6 +22,7 @@ const eventBytesPerSnapshotMin = 256 << 20;
 const snapshotPauseFactor = 4;
 /** Interval at which the destination is checked for missing files. */
 const inventoryIntervalMs = 3_600_000;
+const stopListenersMax = 32;
 
 export interface BackupSettings extends Retention {
   readonly flushIntervalMs: number;
@@ -60,6 +61,8 @@ export class Recording {
 
   constructor(options: RecordingOptions) {
     const { source, writer, onError } = options;
+    // Each loop and each of its requests listens.
+    setMaxListeners(stopListenersMax, this.#stop.signal);
     this.#options = options;
     this.#writer = writer;
     this.#buffer = new ChangeBuffer(source, writer.period.end);
