@@ -22,7 +22,7 @@ const commandsByTopic = [
   ["Members", "member, move-leader, autojoin, leave, token, downgrade"],
   ["Access", "auth, user, role, credentials, ca"],
   ["Diagnosis", "doctor, top, ui, endpoint, probe, alarm"],
-  ["Storage", "snapshot, compaction, defrag, hashkv, make-mirror"],
+  ["Storage", "backup, snapshot, compaction, defrag, hashkv, make-mirror"],
   ["Testing", "bench, check, fault"],
   ["Other", "ctl (as etcdctl), utl (as etcdutl), completion, version"],
 ] as const;

@@ -1,0 +1,133 @@
+// The backup runner with a destination that fails, and with a watch that ends within a transaction.
+import assert from "node:assert/strict";
+import { readdirSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { test } from "node:test";
+import { type Destination, DestinationError } from "../../src/backup/destination/destination.ts";
+import { openDestination } from "../../src/backup/destination/open.ts";
+import { BackupRunner } from "../../src/backup/runner.ts";
+import { errNoLeader } from "../../src/base/errors.ts";
+import { silentLog } from "../../src/base/ports.ts";
+import { openChannel } from "../../src/client/connect.ts";
+import type { Channel } from "../../src/client/connection/channel.ts";
+import { Reader } from "../../src/protocol/proto/reader.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import { Cluster, op } from "../../src/quorlet.ts";
+import { retryTransient } from "../support/turns.ts";
+import { servedKeys, TestBackup } from "./support.ts";
+
+interface Faults {
+  readonly channel?: (real: Channel) => Channel;
+  readonly destination?: (real: Destination) => Destination;
+}
+
+async function startRunner(faults: Faults) {
+  const cluster = await Cluster.start({ members: 1 });
+  const backup = new TestBackup();
+  const channel = openChannel(cluster.endpoints, {}, "test");
+  const destination = await openDestination(backup.directory, { write: true });
+  const runner = new BackupRunner({
+    channel: faults.channel?.(channel) ?? channel,
+    destination: faults.destination?.(destination) ?? destination,
+    settings: {
+      flushIntervalMs: 10,
+      snapshotIntervalMs: 200,
+      keepMs: 0,
+      keepSnapshots: 0,
+      scratchDirectory: tmpdir(),
+    },
+    log: silentLog,
+  });
+  const stop = new AbortController();
+  const running = runner.run(stop.signal);
+  const dispose = async (): Promise<void> => {
+    stop.abort();
+    await running.finally(() => {
+      channel.close();
+      return cluster.close();
+    });
+  };
+  await backup.caughtUp();
+  return { client: cluster.client(), backup, runner, [Symbol.asyncDispose]: dispose };
+}
+
+function eventsOf(response: Uint8Array): Uint8Array[] {
+  const reader = new Reader(response);
+  const events: Uint8Array[] = [];
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === 0x5a) events.push(reader.bytes());
+    else reader.skip(tag, 0);
+  }
+  return events;
+}
+
+test("a transaction in several fragments is stored whole, also if the stream ends within it", async () => {
+  let endStream: (() => void) | undefined;
+  let interrupts = true;
+  const channel = (real: Channel): Channel => ({
+    closed: false,
+    close: () => real.close(),
+    unary: (...call) => real.unary(...call),
+    stream: (path, reader, options) => {
+      if (!path.endsWith("/Watch")) return real.stream(path, reader, options);
+      const onMessage = (message: Uint8Array): void => {
+        const events = eventsOf(message);
+        if (events.length === 0) reader.onMessage(message);
+        for (const [index, event] of events.entries()) {
+          const writer = new Writer();
+          writer.bytes(0x5a, event);
+          writer.bool(0x38, index < events.length - 1);
+          reader.onMessage(writer.finish());
+          if (!interrupts) continue;
+          interrupts = false;
+          endStream = () => reader.onEnd(errNoLeader);
+          return;
+        }
+      };
+      return real.stream(path, { ...reader, onMessage }, options);
+    },
+  });
+  await using running = await startRunner({ channel });
+  const { client, backup } = running;
+  await client.txn().then(op.put("a", "1"), op.put("b", "2"), op.put("c", "3")).commit();
+  await retryTransient(() => assert.ok(endStream), "the first fragment arrived");
+  assert.equal((await backup.periods())[0]?.end.revision, 1);
+  endStream?.();
+  assert.equal((await backup.caughtUp()).number, 1);
+  assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
+  assert.equal(readdirSync(backup.directory).filter((name) => /^segment/.test(name)).length, 1);
+});
+
+test("failed and unacknowledged writes to the destination leave a valid backup without gaps", async () => {
+  let calls = 0;
+  let isFailing = false;
+  const destination = (real: Destination): Destination => ({
+    location: real.location,
+    read: (name) => real.read(name),
+    list: (prefix) => real.list(prefix),
+    remove: (name) => real.remove(name),
+    create: async (name, content) => {
+      const fault = isFailing ? ++calls % 7 : 0;
+      if (fault === 1) throw new DestinationError("unavailable", "the request was lost");
+      const isCreated = await real.create(name, content);
+      if (fault === 3) throw new DestinationError("unavailable", "the response was lost");
+      return fault === 5 ? false : isCreated;
+    },
+  });
+  await using running = await startRunner({ destination });
+  const { client, backup, runner } = running;
+  isFailing = true;
+  await retryTransient(async () => {
+    await client.put(`key${calls % 5}`, `${calls}`);
+    assert.ok(calls > 80);
+  }, "many writes to the destination failed");
+  isFailing = false;
+  const { number, end } = await backup.caughtUp();
+  assert.deepEqual([number, runner.status.gaps, runner.status.state], [1, 0, "active"]);
+  assert.ok(runner.status.failures > 0);
+  for (let revision = end.revision; revision > 0; revision -= 7) {
+    const keys = await backup.restoredKeys(`--to-revision=${revision}`);
+    assert.deepEqual(keys, await servedKeys(client, revision));
+  }
+  assert.equal((await backup.command("verify")).code, 0);
+});

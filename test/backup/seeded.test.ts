@@ -1,0 +1,180 @@
+// Random writes, compactions and crashes of members and of the backup, followed by random restores.
+import assert from "node:assert/strict";
+import { randomInt } from "node:crypto";
+import { type TestContext, test } from "node:test";
+import { Child } from "../../bench/harness/child.ts";
+import { ProcessCluster } from "../../bench/harness/processCluster.ts";
+import { type Program, quorlet as quorletProgram } from "../../bench/harness/programs.ts";
+import { recoverablePeriods } from "../../src/backup/restorePoint.ts";
+import { EtcdError } from "../../src/base/errors.ts";
+import { Prng } from "../../src/base/prng.ts";
+import { type Client, connect, op } from "../../src/quorlet.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../support/etcd.ts";
+import { scaled } from "../support/scale.ts";
+import { retryTransient } from "../support/turns.ts";
+import { quorlet, readRestored, servedKeys, TestBackup } from "./support.ts";
+
+const seed = Number(process.env.QUORLET_SEED ?? randomInt(2 ** 31));
+const rounds = scaled(6);
+const writesPerRound = 30;
+const restores = scaled(50);
+const etcd = findEtcd();
+
+class Workload {
+  readonly #client: Client;
+  readonly #random: Prng;
+  readonly #leases: bigint[] = [];
+  /** What the cluster served at each revision. */
+  readonly served = new Map<number, string[]>();
+
+  constructor(client: Client, random: Prng) {
+    this.#client = client;
+    this.#random = random;
+  }
+
+  async write(count: number): Promise<void> {
+    for (let i = 0; i < count; i++) {
+      await this.#writeOnce().catch((error: unknown) => {
+        // A write may fail or time out during a failover. Its effect is read back like any other.
+        if (!(error instanceof EtcdError)) throw error;
+      });
+    }
+  }
+
+  /** @returns the current revision. */
+  readHistory(): Promise<number> {
+    return retryTransient(async () => {
+      const { revision } = (await this.#client.getAll("k")).header;
+      for (let at = this.served.size + 1; at <= revision; at++) {
+        this.served.set(at, await servedKeys(this.#client, at));
+      }
+      return revision;
+    }, "the history was read");
+  }
+
+  async #writeOnce(): Promise<unknown> {
+    const client = this.#client;
+    const below = (limit: number): number => this.#random.integer(limit);
+    const key = `k${below(4)}/${below(8)}`;
+    const value = "v".repeat(below(10) === 0 ? below(9_000) : below(3));
+    const lease = this.#leases[below(2 * this.#leases.length + 1)] ?? 0n;
+    switch (below(10)) {
+      case 0:
+        return await client.delete(below(3) === 0 ? { prefix: key.slice(0, 2) } : key);
+      case 1: {
+        const granted = await client.lease({ ttl: below(3) === 0 ? 1 : 600 });
+        granted.stopKeepAlive();
+        this.#leases.push(granted.id);
+        return await client.put(key, value, { lease: granted.id });
+      }
+      case 2:
+        return await client.revokeLease(this.#leases.splice(below(3), 1)[0] ?? 1n);
+      case 3:
+      case 4:
+      case 5: {
+        const parts = Array.from({ length: 2 + below(6) }, (_, i) =>
+          below(3) === 0 ? op.delete(`t/${i}`) : op.put(`t/${i}`, value, { lease }),
+        );
+        return await client
+          .txn()
+          .then(...parts)
+          .commit();
+      }
+      default:
+        return await client.put(key, value, { lease });
+    }
+  }
+}
+
+async function backUpAndRestore(t: TestContext, program: Program): Promise<void> {
+  t.diagnostic(`QUORLET_SEED=${seed}`);
+  const random = new Prng(seed);
+  const flags = ["--heartbeat-interval=30", "--election-timeout=300"];
+  await using cluster = await ProcessCluster.start({ program, flags });
+  const client = connect(cluster.endpoints, { limits: { timeoutMsDefault: 1_000 } });
+  t.after(() => client.close());
+  const workload = new Workload(client, random);
+  const backup = new TestBackup();
+  const args = [quorletProgram.path, ...backup.runArguments(cluster.endpoints)];
+  const startBackup = (): Child =>
+    new Child({ command: process.execPath, args: [...args, "--snapshot-interval=700ms"] });
+  const compact = (revision: number): Promise<unknown> =>
+    retryTransient(
+      () =>
+        client.compact(revision).catch((error: Error) => assert.match(error.message, /compacted/)),
+      "the compaction succeeded",
+    );
+  let child = startBackup();
+  t.after(() => child.kill9());
+  await backup.caughtUp();
+
+  const gapRound = random.integer(rounds);
+  for (let round = 0; round < rounds; round++) {
+    const member = random.integer(3);
+    const killsMember = round % 2 === 0;
+    const killsBackup = round % 3 === 1 || round === gapRound;
+    const writing = workload.write(writesPerRound);
+    await workload.write(random.integer(writesPerRound));
+    await Promise.all([killsMember && cluster.kill9(member), killsBackup && child.kill9()]);
+    await writing;
+    const revision = await workload.readHistory();
+    if (round === gapRound) {
+      // A member that is down could still serve the history that the others compact.
+      if (killsMember) await cluster.run(member);
+      await retryTransient(() => client.put("gap", ""), "a write succeeded");
+      await compact(await workload.readHistory());
+    } else {
+      const stored = (await backup.periods()).at(-1)?.end.revision ?? 1;
+      await compact(Math.max(1, Math.min(revision, stored) - random.integer(3)));
+      if (killsMember) await cluster.run(member);
+    }
+    if (killsBackup) child = startBackup();
+    if (round === gapRound) await backup.caughtUp();
+  }
+  const { end } = await backup.caughtUp();
+  await child.stop();
+  assert.equal(child.ending, "ended with 0", child.output);
+  await workload.readHistory();
+
+  const periods = recoverablePeriods(await backup.periods());
+  const reasons = periods.slice(1).map(({ period }) => period.gapReason);
+  assert.ok(reasons.length <= 1, `only one compaction overtook the backup: ${reasons}`);
+  assert.equal(periods[0]?.first.revision, 1);
+  const recoverable = periods.flatMap(({ first, last }) =>
+    Array.from({ length: last.revision - first.revision + 1 }, (_, i) => first.revision + i),
+  );
+  assert.ok(recoverable.length >= restores, `${recoverable.length} recoverable revisions`);
+  for (let i = 0; i < restores; i++) {
+    const [revision = 0] = recoverable.splice(random.integer(recoverable.length), 1);
+    const keys = await backup.restoredKeys(`--to-revision=${revision}`);
+    assert.deepEqual(keys, workload.served.get(revision), `revision ${revision}`);
+    assert.deepEqual(readRestored(backup.out).missingLeases, []);
+  }
+  const verified = await backup.command("verify");
+  assert.equal(verified.code, 0, verified.stderr);
+
+  // The other program must serve a restored file in the same way.
+  await backup.restoredKeys(`--to-revision=${end.revision}`);
+  await using restored = await (program.kind === "quorlet" && etcd
+    ? Etcd.start({ binary: etcd, snapshot: backup.out, flags })
+    : ProcessCluster.start({
+        members: 1,
+        prepare: (identity) =>
+          quorlet("snapshot", "restore", backup.out, "--bump-revision=0", ...identity),
+      }));
+  const restoredClient = connect(restored.endpoints);
+  t.after(() => restoredClient.close());
+  assert.deepEqual(
+    await servedKeys(restoredClient, end.revision),
+    workload.served.get(end.revision),
+  );
+}
+
+test("restores equal what Quorlet served, after crashes and compactions", (t) =>
+  backUpAndRestore(t, quorletProgram));
+
+test(
+  "restores equal what etcd served, after crashes and compactions",
+  { skip: etcd === undefined && noEtcdReason },
+  (t) => backUpAndRestore(t, etcd ?? assert.fail()),
+);
