@@ -139,7 +139,7 @@ export class S3Destination implements Destination {
 }
 
 const hasCode = (error: unknown, code: string): boolean =>
-  error instanceof S3RequestError && error.code === code;
+  error instanceof S3RequestError && error.errorCode === code;
 
 /** @returns false if the request failed because the object exists. */
 const ifAbsent = (request: Promise<unknown>): Promise<boolean> =>

@@ -34,13 +34,13 @@ const hints: Readonly<Record<string, string>> = {
 export class S3RequestError extends Error {
   override readonly name = "S3RequestError";
   readonly kind: DestinationFault;
-  /** S3's error code, or that of the system. */
-  readonly code: string;
+  /** S3's error code, or that of the system. s3mini would replace an error with a `code`. */
+  readonly errorCode: string;
 
   constructor(kind: DestinationFault, code: string, message: string) {
     super(escapeControls(message));
     this.kind = kind;
-    this.code = code;
+    this.errorCode = code;
   }
 }
 

@@ -61,7 +61,7 @@ describe("SeaweedFS", { skip }, () => {
     const AWS_ENDPOINT_URL = `http://127.0.0.1:${await freePorts(1)}`;
     await assert.rejects(open(undefined, { AWS_ENDPOINT_URL }), {
       kind: "unavailable",
-      message: /ECONNREFUSED/,
+      message: /the request to http:\/\/127\.0\.0\.1:\d+ failed: .*ECONNREFUSED/,
     });
   });
 });
