@@ -1,7 +1,7 @@
 // The names and records of a continuous backup. src/docs/internals/backup-format.md describes them.
 import { createHash } from "node:crypto";
 
-export const formatVersion = 1;
+const formatVersion = 1;
 
 /** A revision with the CRC-32C of its puts and that of its deleted keys; 0 if it has none. */
 export type RevisionDigest = readonly [revision: number, puts: number, deletes: number];
