@@ -398,7 +398,7 @@ export const commands: CommandTable = {
   },
   top: {
     usage: "",
-    summary: "Monitor member roles, lag, throughput and alarms",
+    summary: "Monitor members and the load by client and prefix",
     example: "top --sort=lag",
     load: async () => (await import("./commands/top.ts")).top,
   },
