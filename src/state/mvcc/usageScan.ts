@@ -21,7 +21,8 @@ export class UsageScan {
   readonly #summary: UsageSummary;
   readonly #bounds: StepBounds;
   #unfinished: Unfinished | undefined;
-  /** Counted within a step. A visited key counts as a row too. */
+  /** Counted within a step. */
+  #keys = 0;
   #rows = 0;
   #bytes = 0;
 
@@ -56,7 +57,7 @@ export class UsageScan {
   #step(range: KeyBounds): Uint8Array | undefined {
     const { index } = this.#state;
     let next: Uint8Array | undefined;
-    this.#rows = this.#bytes = 0;
+    this.#keys = this.#rows = this.#bytes = 0;
     index.visit(range, (slot) => {
       if (this.#isFull || !this.#countKey(slot)) next = copyOf(index.key(slot));
       return next === undefined;
@@ -65,7 +66,8 @@ export class UsageScan {
   }
 
   get #isFull(): boolean {
-    return this.#rows >= this.#bounds.keys || this.#bytes >= this.#bounds.bytes;
+    const { keys, rows, bytes } = this.#bounds;
+    return this.#keys >= keys || this.#rows >= rows || this.#bytes >= bytes;
   }
 
   /** @returns false if the next step must continue with this key. */
@@ -79,7 +81,7 @@ export class UsageScan {
       revision: this.#revision,
     };
     this.#unfinished = undefined;
-    this.#rows++;
+    this.#keys++;
     let previousMain = 0;
     index.visitChanges(slot, revision, (main, sub, version) => {
       const isCompacted = main <= this.#compacted;
