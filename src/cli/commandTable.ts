@@ -106,6 +106,13 @@ export const commands: CommandTable = {
     example: "downgrade validate 3.5",
     load: async () => (await downgrade()).validate,
   },
+  du: {
+    usage: "[prefix]",
+    summary: "Show the keys, bytes and history of each prefix",
+    example: "du web/ --depth 2",
+    firstBinaryArgument: 0,
+    load: async () => (await import("./commands/du.ts")).du,
+  },
   elect: {
     usage: "<election> [proposal]",
     summary: "Campaign in a leader election, or observe it",

@@ -1,8 +1,9 @@
 // The command hashkv: etcd's hash of the keys in a file, to compare it with other files and with the
 // responses of an etcd. It leaves out what a compaction removes, whether that has happened yet or not.
 import { crc32c } from "../../base/crc.ts";
+import { compactionOf, mainOf } from "../../cluster/restore/snapshotKeys.ts";
 import { rowKeyText } from "../../protocol/proto/row.ts";
-import { type BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
+import type { BoltFile } from "../../storage/bolt/fileReader.ts";
 import { command } from "../command.ts";
 import { badArguments, Failure } from "../failure.ts";
 import { fieldLine } from "../output/fieldLines.ts";
@@ -75,18 +76,6 @@ function hashOf(bolt: BoltFile, wanted: number): KeysHash {
   return { hash, revision: wanted > 0 ? wanted : last, compacted };
 }
 
-function compactionOf(bolt: BoltFile): { readonly compacted: number; readonly isSwept: boolean } {
-  let [scheduled, finished] = [-1, -1];
-  for (const { name, rows } of bolt.buckets()) {
-    if (name.toString("latin1") !== "meta") continue;
-    for (const { key, value } of rows) {
-      if (key.toString("latin1") === "scheduledCompactRev") scheduled = mainOf(value);
-      if (key.toString("latin1") === "finishedCompactRev") finished = mainOf(value);
-    }
-  }
-  return { compacted: Math.max(scheduled, finished), isSwept: finished >= scheduled };
-}
-
 /** The rows with the value that each key had at a revision. */
 function valuesAt(bolt: BoltFile, revision: number): ReadonlySet<string> {
   const last = new Map<string, string>();
@@ -103,12 +92,6 @@ function* keysOf(bolt: BoltFile): Generator<{ readonly key: Buffer; readonly val
   for (const { name, rows } of bolt.buckets()) {
     if (name.toString("latin1") === "key") yield* rows;
   }
-}
-
-function mainOf(revision: Buffer): number {
-  if (revision.length < revisionBytes)
-    throw new BoltFileError(`a revision must have ${revisionBytes} bytes, got ${revision.length}`);
-  return Number(revision.readBigUInt64BE(0));
 }
 
 const isTombstone = (key: Buffer): boolean => key.length > revisionBytes;

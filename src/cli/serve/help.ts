@@ -21,7 +21,7 @@ const commandsByTopic = [
   ["Leases", "lease, lock, elect"],
   ["Members", "member, move-leader, autojoin, leave, token, downgrade"],
   ["Access", "auth, user, role, credentials, ca"],
-  ["Diagnosis", "doctor, top, ui, endpoint, probe, alarm"],
+  ["Diagnosis", "doctor, top, du, ui, endpoint, probe, alarm"],
   ["Storage", "backup, snapshot, compaction, defrag, hashkv, make-mirror"],
   ["Testing", "bench, check, fault"],
   ["Other", "ctl (as etcdctl), utl (as etcdutl), completion, version"],

@@ -18,6 +18,7 @@ export interface SnapshotChange {
   /** Of a deletion, only the key is set. */
   readonly keyValue: KeyValue;
   readonly isDeletion: boolean;
+  readonly revision: number;
   /** The size of the encoded key-value. */
   readonly bytes: number;
 }
@@ -93,12 +94,18 @@ export class SnapshotKeys {
     return this.#file.hasSum;
   }
 
+  /** The last compaction, whose rows may still be in the file; -1 if there is none. */
+  compactedRevision(): number {
+    return compactionOf(this.#bolt).compacted;
+  }
+
   /** Yields every put and deletion that the file holds, oldest first, in constant memory. */
   *changes(): Generator<SnapshotChange, void> {
     for (const { key, value } of this.#rows()) {
       yield {
         keyValue: decode(value),
         isDeletion: key.length > revisionBytes,
+        revision: mainOf(key),
         bytes: value.length,
       };
     }
@@ -140,6 +147,27 @@ export class SnapshotKeys {
     }
     throw new BoltFileError("it is a bbolt database, but not one of etcd: it has no key bucket");
   }
+}
+
+export function compactionOf(bolt: BoltFile): {
+  readonly compacted: number;
+  readonly isSwept: boolean;
+} {
+  let [scheduled, finished] = [-1, -1];
+  for (const { name, rows } of bolt.buckets()) {
+    if (name.toString("latin1") !== "meta") continue;
+    for (const { key, value } of rows) {
+      if (key.toString("latin1") === "scheduledCompactRev") scheduled = mainOf(value);
+      if (key.toString("latin1") === "finishedCompactRev") finished = mainOf(value);
+    }
+  }
+  return { compacted: Math.max(scheduled, finished), isSwept: finished >= scheduled };
+}
+
+export function mainOf(revision: Buffer): number {
+  if (revision.length < revisionBytes)
+    throw new BoltFileError(`a revision must have ${revisionBytes} bytes, got ${revision.length}`);
+  return Number(revision.readBigUInt64BE(0));
 }
 
 function decode(row: Uint8Array): KeyValue {
