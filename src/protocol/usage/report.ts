@@ -6,8 +6,8 @@ export const usagePath = "/quorlet.Inspect/Usage";
 
 /** Longer keys are grouped and reported by their beginning. */
 export const usageNameBytesMax = 1_024;
-export const usageDepthMax = 32;
-export const usageLimitMax = 1_000;
+const usageDepthMax = 32;
+const usageLimitMax = 1_000;
 export const usageDefaults = { separator: "/", depth: 1, limit: 10 } as const;
 
 export interface UsageRequest {
