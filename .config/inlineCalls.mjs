@@ -23,7 +23,10 @@ export function inlineCalls(script, hotModules) {
   const { program, comments, errors } = parseSync("bundle.cjs", script, { preserveParens: true });
   if (errors.length > 0) throw new Error(errors[0].message);
   const text = withoutComments(script, comments);
-  const helpers = findHelpers(descendants(program));
+  const nodes = descendants(program);
+  const helpers = findHelpers(nodes);
+  const takenNames = new Set(nodes.filter(isVariable).map(({ name }) => name));
+  const unusedName = (name) => (takenNames.has(name) ? unusedName(`$${name}`) : name);
   // esbuild starts each module with a comment that names its file.
   const modules = comments.filter(({ type, value }) => type === "Line" && /^ \S+\.[cm]?[jt]s$/.test(value));
   const isHot = ({ start }) => hotModules.test(modules.findLast(({ end }) => end < start)?.value ?? "");
@@ -39,8 +42,9 @@ export function inlineCalls(script, hotModules) {
     if (/Function/.test(node.type)) return printFunction(node);
     if (node.type === "ClassBody") return printChildren(node, (child) => print(child, {}));
     const helper = scope.variables && helperOf(node, helpers);
-    if (helper && !scope.callers.includes(helper)) return printCall(helper, node.arguments ?? [], scope);
-    return printChildren(node, (child) => print(child, scope));
+    if (!helper || scope.callers.includes(helper)) return printChildren(node, (child) => print(child, scope));
+    const call = printCall(helper, node.arguments ?? [], scope);
+    return `(${call}${"\n".repeat(lineCount(text.slice(node.start, node.end)) - lineCount(call))})`;
   }
 
   function printChildren(node, printChild) {
@@ -65,11 +69,16 @@ export function inlineCalls(script, hotModules) {
   function printCall(helper, args, caller) {
     const { variables } = caller;
     let { usedCount } = caller;
-    const newVariable = () => (variables[usedCount] = `$${usedCount++}`);
+    const newVariable = () => (variables[usedCount] = unusedName(`$${usedCount++}`));
     const names = new Map(helper.names.map((name) => [name, newVariable()]));
     const places = helper.params.map((param) => names.get(param.name) ?? newVariable());
     const scope = { variables, usedCount, names, callers: [...caller.callers, helper] };
-    const values = places.map((place, i) => `${place} = ${args[i] ? print(args[i], { ...caller, usedCount }) : "void 0"}`);
+    const printArgument = (arg) => {
+      const value = print(arg, { ...caller, usedCount });
+      // An anonymous function would take the name of the variable.
+      return /Function|Class/.test(arg.type) ? `(0, ${value})` : value;
+    };
+    const values = places.map((place, i) => `${place} = ${args[i] ? printArgument(args[i]) : "void 0"}`);
     const patterns = helper.params.flatMap((param, i) => {
       if (param.type === "Identifier") return [];
       if (param.type !== "AssignmentPattern") return `(${print(param, scope)} = ${places[i]})`;
@@ -77,7 +86,7 @@ export function inlineCalls(script, hotModules) {
     });
     const body = helper.expression ? print(helper.body, scope) : printStatements([helper.body], scope);
     // The leading 0 keeps a resulting function from being called as a method.
-    return `(${[0, ...values, [...patterns, body].join(", ").replaceAll("\n", " ")].join(", ")})`;
+    return [0, ...values, [...patterns, body].join(", ").replaceAll("\n", " ")].join(", ");
   }
 
   /** @returns an expression that runs the statements and has the value that they return. */
@@ -123,7 +132,8 @@ function asHelper(node, isMethod) {
     (type === "ThisExpression" && !isMethod) ||
     (type === "TemplateElement" && value.raw.includes("\n")) ||
     name === "arguments";
-  if (node.async || node.generator || inner.length > nodesMax || inner.some(isUnsupported)) return undefined;
+  const hasInnerName = node.type === "FunctionExpression" && node.id !== null;
+  if (node.async || node.generator || hasInnerName || inner.length > nodesMax || inner.some(isUnsupported)) return undefined;
   const declared = [...node.params, ...inner.filter(({ type }) => type === "VariableDeclarator").map(({ id }) => id)];
   return Object.assign(node, { names: [...new Set(declared.flatMap(namesIn))] });
 }
@@ -143,7 +153,7 @@ function helperOf(node, helpers) {
   if (!isPrivate && !(isCall && target.type === "Identifier")) return undefined;
   const helper = helpers.get(keyOf(isPrivate ? target.property : target));
   if (helper === undefined || (helper.parent.kind === "get") === isCall) return undefined;
-  if (!isCall) return node.parent.callee === node ? undefined : helper;
+  if (!isCall) return (node.parent.callee ?? node.parent.tag) === node ? undefined : helper;
   const { arguments: args } = node;
   return args.length <= helper.params.length && args.every(({ type }) => type !== "SpreadElement") ? helper : undefined;
 }
@@ -192,6 +202,10 @@ function descendants(node, found = []) {
     descendants(child, found);
   }
   return found;
+}
+
+function lineCount(text) {
+  return text.split("\n").length;
 }
 
 /** Replaces comments by spaces, since a line comment cannot be moved into the middle of a line. */

@@ -47,6 +47,18 @@ const inlined = {
         1;
     }
     function main() { return helper(1) * 2; }`,
+  "a call that spans several lines keeps them": `
+    var helper = (a, b) => a - b;
+    function main() { return helper(
+      log(3),
+      log(2)
+    ); }`,
+  "the caller's own names do not collide with the new variables": `
+    var helper = (a) => a + 1;
+    function main() { const $0 = 5; return [helper(1), $0]; }`,
+  "an anonymous function does not take the name of a variable": `
+    var helper = (f) => f.name;
+    function main() { return [helper(() => {}), helper(class {})]; }`,
   "a recursive helper still ends": `
     function helper(n) { return n === 0 ? 0 : helper(n - 1) + n; }
     function main() { return helper(4); }`,
@@ -59,6 +71,9 @@ const kept = {
   "has a loop": `function helper(a) { while (a < 3) a++; return a; } function main() { return helper(0); }`,
   "reads its arguments": `function helper(a) { return arguments.length; } function main() { return helper(1); }`,
   "gets a further argument": `var helper = () => 1; function main() { return helper(log(2)); }`,
+  "has a name of its own": `var helper = function self(n) { return n && self(n - 1); }; function main() { return helper(2); }`,
+  "returns the tag of a template": `class A { get #helper() { return log; } run() { return this.#helper\`\`; } }
+    function main() { return new A().run(); }`,
   "has a setter": `class A { #n = 1; get #helper() { return this.#n; } set #helper(n) { this.#n = n; }
     run() { return ++this.#helper; } } function main() { return new A().run(); }`,
 };
