@@ -5,6 +5,7 @@ import { errNoLeader, errTimeout } from "../../src/base/errors.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import { defaultTiming } from "../../src/member/events.ts";
 import { Stalls } from "../../src/member/stalls.ts";
+import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
 import type { LogWrite, RaftLog } from "../../src/storage/wal/log.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { assertEqualStates, kindOf, put } from "./support.ts";
@@ -142,4 +143,17 @@ test("a hung store causes rejections once its backlog is full", () => {
   store.batch++;
   assert.deepEqual(stateAfter(1), [false, false, undefined]);
   assert.deepEqual(causes, ["store"]);
+});
+
+test("a store batch that waits for a slow log is written after the sync, without a tick", (t) => {
+  const cluster = new LocalCluster(3);
+  cluster.tick(30);
+  const follower = cluster.ids.find((id) => id !== cluster.leader().id) ?? assert.fail();
+  const resume = hangLog(t, cluster.logOf(follower));
+  put(cluster.leader(), "key", "value");
+  cluster.tick(8);
+  const submit = t.mock.method(MemoryEngine.prototype, "submit");
+  resume();
+  cluster.settleCounting();
+  assert.equal(submit.mock.callCount(), 1);
 });

@@ -123,7 +123,7 @@ export class StoreMaintenance {
   }
 
   #newWriter(): StoreWriter {
-    const { ports, raft, state, scheduler, counters } = this.#context;
+    const { ports, turns, raft, state, scheduler, counters } = this.#context;
     return new StoreWriter({
       clock: ports.clock,
       engine: ports.backend.engine,
@@ -133,6 +133,9 @@ export class StoreMaintenance {
       flushSec: counters.storeFlushSec,
       wakeIn: ports.requestTurnIn,
       isAwaited: () => scheduler.hasTasks,
+      onAwaitingLog: () => {
+        turns.isFullTurnDue = true;
+      },
     });
   }
 

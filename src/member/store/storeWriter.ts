@@ -59,6 +59,7 @@ export class StoreWriter {
   readonly #flushSec: Histogram | undefined;
   readonly #wakeIn: ((ms: number) => void) | undefined;
   readonly #isAwaited: () => boolean;
+  readonly #onAwaitingLog: (() => void) | undefined;
   /** The applied index, and when its series ends. */
   #appliedIndex = 0;
   #seriesEndMs = Number.NEGATIVE_INFINITY;
@@ -88,7 +89,10 @@ export class StoreWriter {
     wakeIn?: ((ms: number) => void) | undefined;
     /** Whether a background task may be waiting for the next batch. */
     isAwaited?: () => boolean;
+    /** Called by each `turn` that leaves a batch waiting for the log, whose sync causes a turn. */
+    onAwaitingLog?: () => void;
   }) {
+    this.#onAwaitingLog = parts.onAwaitingLog;
     this.#isAwaited = parts.isAwaited ?? (() => false);
     this.#wakeIn = parts.wakeIn;
     this.#flushSec = parts.flushSec;
@@ -162,7 +166,11 @@ export class StoreWriter {
 
   #submitHeld(): void {
     const held = this.#batchAwaitingLogSync;
-    if (held === undefined || held.index > this.#log.durableIndex) return;
+    if (held === undefined) return;
+    if (held.index > this.#log.durableIndex) {
+      this.#onAwaitingLog?.();
+      return;
+    }
     this.#batchAwaitingLogSync = undefined;
     this.#submit(held.batch, this.#clock.nowMs());
   }

@@ -3,7 +3,7 @@
 import type { MemberPorts } from "../context.ts";
 
 export class TurnRequests {
-  /** Whether a component has requested a turn since the last full one began. */
+  /** Whether the next turn must visit all components. Setting it requests no turn. */
   isFullTurnDue = true;
   /** The owner's ports, whose requests lead to a full turn. */
   readonly ports: MemberPorts;

@@ -159,8 +159,8 @@ const replication: readonly Mutant[] = [
     name: "the store is written before its entries are in the log",
     trap: "own",
     file: "src/member/store/storeWriter.ts",
-    find: " || held.index > this.#log.durableIndex",
-    replace: "",
+    find: "held.index > this.#log.durableIndex",
+    replace: "false",
   },
   {
     name: "truncated entries still count as durable",
