@@ -563,3 +563,17 @@ function allOf(list: SortSteps<LeaseEnd> | undefined): readonly LeaseId[] {
   }
   return ids;
 }
+
+test("a new leader answers requests that arrive before its first commit, without a tick", () => {
+  const cluster = started();
+  const [old, successor] = [cluster.leader(), followerOf(cluster)];
+  grant(old, lease, 10);
+  cluster.tick(1);
+  let results: [Renewal, { text: string }] | undefined;
+  cluster.onStep = () => {
+    if (old.service.status().leader === successor.id) results ??= [renew(old), timeToLive(old)];
+  };
+  old.service.transferLeadership(successor.id, { onResult() {}, onRejected: assert.fail });
+  cluster.settle();
+  assert.deepEqual(results, [{ ttlSec: 10, error: undefined }, { text: "10 of 10 []" }]);
+});

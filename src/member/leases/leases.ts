@@ -383,7 +383,8 @@ export class Leases implements LeaseRequests {
   /** Drops the query above the limit, since the peer will repeat it. */
   #onRequest(query: PeerQuery): void {
     const { peer, request, id } = query;
-    if (this.#leadership() === undefined) {
+    // A new leader queues requests: their quorum round ends once it has applied an entry of its term.
+    if (this.#context.raft.role !== "leader") {
       this.#forwards.reply(peer, { request, ...notLeaderReply });
       return;
     }
