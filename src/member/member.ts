@@ -274,9 +274,11 @@ export class Member {
     heartbeat.tick();
     this.#checkRelay();
     pending.tick();
-    reads.tick();
+    if (reads.count > 0) {
+      reads.tick();
+      counters.onReadsTick(reads.slowCount, rateLimitedLog);
+    }
     localClients.tick();
-    counters.onReadsTick(reads.slowCount, rateLimitedLog);
     leases.tick();
     watches.hub.tick();
     store.tick();

@@ -46,7 +46,8 @@ export class Stalls {
   readonly #sources: StallSources;
   readonly #diskTicksMax: number;
   readonly #waits = { log: new Wait(), store: new Wait(), commit: new Wait() };
-  #rejectsRequests = false;
+  /** Whether requests fail immediately, so that clients move to another member. */
+  rejectsRequests = false;
 
   constructor(timing: MemberTiming, log: Log, sources: StallSources) {
     this.#timing = timing;
@@ -56,11 +57,6 @@ export class Stalls {
       2 * timing.electionTicks,
       Math.ceil(diskStallMsMin / timing.tickMs),
     );
-  }
-
-  /** Whether requests fail immediately, so that clients move to another member. */
-  get rejectsRequests(): boolean {
-    return this.#rejectsRequests;
   }
 
   /** Whether a blocking operation on the disk would probably hang. */
@@ -81,9 +77,9 @@ export class Stalls {
     this.#waits.commit.tick(unapplied());
     this.#watchDisk("store", storeWrite(), storeFactor * this.#diskTicksMax);
     this.#watchDisk("log", logWrite(), this.#diskTicksMax);
-    const wasRejecting = this.#rejectsRequests;
-    this.#rejectsRequests = (this.#isLogBlocking || this.#isStoreBlocking) && hasPeers();
-    if (this.#rejectsRequests && !wasRejecting) onRejecting(this.#isLogBlocking ? "log" : "store");
+    const wasRejecting = this.rejectsRequests;
+    this.rejectsRequests = (this.#isLogBlocking || this.#isStoreBlocking) && hasPeers();
+    if (this.rejectsRequests && !wasRejecting) onRejecting(this.#isLogBlocking ? "log" : "store");
   }
 
   get #isLogStalled(): boolean {

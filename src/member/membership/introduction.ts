@@ -19,6 +19,8 @@ export class Introduction implements ProposalCompletion {
   readonly #propose: Propose;
   #isPublishing = false;
   #mayPublish = true;
+  /** This member's record when it was last found correct. A change replaces the object. */
+  #correctRecord: MemberAttributes | undefined;
 
   constructor(context: MemberContext, directory: MemberDirectory, propose: Propose) {
     this.#context = context;
@@ -33,7 +35,8 @@ export class Introduction implements ProposalCompletion {
   }
 
   tick(): void {
-    this.#mayPublish = true;
+    const record = this.#directory.get(this.#context.identity.id);
+    this.#mayPublish = record === undefined || record !== this.#correctRecord;
   }
 
   onOutcome(): void {
@@ -64,9 +67,12 @@ export class Introduction implements ProposalCompletion {
     if (attributes === undefined || this.#isPublishing) return;
     const known = this.#directory.get(self);
     if (known === undefined || raft.leader === noMember) return;
-    // Compare once per tick, not in every turn.
+    // Try at most once per tick.
     this.#mayPublish = false;
-    if (isSame(known, attributes)) return;
+    if (isSame(known, attributes)) {
+      this.#correctRecord = known;
+      return;
+    }
     this.#isPublishing = true;
     const body = encodeAttributes({ ...attributes, id: self, peerUrls: [] });
     this.#propose(CommandKind.memberPublish, body, this);

@@ -35,7 +35,7 @@ export class MemberDirectory {
    */
   readonly #initialMembers: readonly MemberInfo[];
   readonly #peerLogIds: PeerLogIds;
-  #isLearner = false;
+  isLearner = false;
   /** Whether the list may have changed since the last `takeChanged`. */
   #hasChanged = true;
   #seenIndex = 0;
@@ -53,10 +53,6 @@ export class MemberDirectory {
   /** False until the entry with the initial members is applied. No change is possible before. */
   get isKnown(): boolean {
     return this.#state.current.members.known;
-  }
-
-  get isLearner(): boolean {
-    return this.#isLearner;
   }
 
   /** Whether this member was removed from the cluster. */
@@ -175,7 +171,7 @@ export class MemberDirectory {
     this.#hasChanged = true;
     const membership = this.#membership();
     if (membership === undefined) return;
-    this.#isLearner = membership.learners.includes(this.#self);
+    this.isLearner = membership.learners.includes(this.#self);
     const ids = everyMember(membership);
     const { members } = this.#state.current;
     assert(

@@ -55,10 +55,12 @@ export class Reads {
   /** Scans in progress. One of them continues in each turn, in rotation. */
   #scans: ReadCompletion[] = [];
   #lastRequestId: number;
-  #count = 0;
+  /** Unanswered reads. */
+  count = 0;
   #tick = 0;
   #failedCount = 0;
-  #slowCount = 0;
+  /** Rounds that were repeated because no response came in time. */
+  slowCount = 0;
 
   /** @param options.incarnation differs from those of this member's recent starts. */
   constructor(options: {
@@ -88,32 +90,22 @@ export class Reads {
     return this.#longReads.length > 0 || this.#scans.length > 0;
   }
 
-  /** Rounds that were repeated because no response came in time. */
-  get slowCount(): number {
-    return this.#slowCount;
-  }
-
-  /** Unanswered reads. */
-  get count(): number {
-    return this.#count;
-  }
-
   add(completion: ReadCompletion): void {
-    if (this.#count >= readsMax) {
+    if (this.count >= readsMax) {
       completion.onRejected(errTooManyRequests);
       return;
     }
-    this.#count++;
+    this.count++;
     this.#queuedReads.push(completion);
   }
 
   /** Adds a read that has already started and needs no quorum round. */
   addLong(completion: ReadCompletion): void {
-    if (this.#count >= readsMax) {
+    if (this.count >= readsMax) {
       completion.onRejected(errTooManyRequests);
       return;
     }
-    this.#count++;
+    this.count++;
     this.#continue(completion);
   }
 
@@ -181,12 +173,11 @@ export class Reads {
   }
 
   /**
-   * Called once per tick. Rejects reads after their timeout and repeats unanswered rounds with a
-   * new id.
+   * Called once per tick while there are reads. Rejects them after their timeout and repeats
+   * unanswered rounds with a new id.
    */
   tick(): void {
     this.#tick++;
-    if (this.#count === 0) return;
     this.#rejectLate();
     for (const [requestId, round] of [...this.#rounds]) {
       if (this.#isLate(round)) {
@@ -194,7 +185,7 @@ export class Reads {
         this.#reject(round.completions, errTimeout);
       } else if (this.#tick - round.requestedTick >= this.#retryTicks) {
         this.#rounds.delete(requestId);
-        this.#slowCount++;
+        this.slowCount++;
         this.#sendRequest(round);
       }
     }
@@ -241,7 +232,7 @@ export class Reads {
       const read = this.#readyReads[this.#nextReadyIndex++];
       if (read !== undefined) serve(read);
       if (read?.hasMore === true) this.#continue(read);
-      else this.#count--;
+      else this.count--;
     } while (this.#nextReadyIndex < this.#readyReads.length && hasTime());
     if (this.#nextReadyIndex < this.#readyReads.length) return;
     this.#readyReads = [];
@@ -261,7 +252,7 @@ export class Reads {
     serve(read);
     if (read.hasMore === true) return true;
     queue.shift();
-    this.#count--;
+    this.count--;
     return false;
   }
 
@@ -294,7 +285,7 @@ export class Reads {
 
   #reject(completions: readonly ReadCompletion[], error: EtcdError): void {
     this.#failedCount += completions.length;
-    this.#count -= completions.length;
+    this.count -= completions.length;
     for (const completion of completions) completion.onRejected(error);
   }
 }

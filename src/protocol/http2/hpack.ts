@@ -16,7 +16,8 @@ export class HpackDecoder {
   #bytes: Buffer = this.#scratch;
   #at = 0;
   #to = 0;
-  #listBytes = 0;
+  /** Size of the last block's fields, as in SETTINGS_MAX_HEADER_LIST_SIZE. */
+  listBytes = 0;
 
   /** Fields of the last block: the first `count` elements. The next `decode` reuses the array. */
   readonly fields: HeaderField[] = [];
@@ -24,11 +25,6 @@ export class HpackDecoder {
 
   constructor(options: { readonly listBytesMax: number }) {
     this.#listBytesMax = options.listBytesMax;
-  }
-
-  /** Size of the last block's fields, as in SETTINGS_MAX_HEADER_LIST_SIZE. */
-  get listBytes(): number {
-    return this.#listBytes;
   }
 
   /** Releases the fields of the last block. */
@@ -51,16 +47,16 @@ export class HpackDecoder {
     this.#bytes = bytes;
     this.#at = from;
     this.#to = to;
-    this.#listBytes = 0;
+    this.listBytes = 0;
     this.count = 0;
     this.#sizeUpdates();
     while (this.#at < to) {
       const field = this.#field(bytes[this.#at] as number);
-      this.#listBytes += field.sizeBytes;
-      if (this.#listBytes <= this.#listBytesMax) this.fields[this.count++] = field;
+      this.listBytes += field.sizeBytes;
+      if (this.listBytes <= this.#listBytesMax) this.fields[this.count++] = field;
     }
     this.#bytes = this.#scratch;
-    return this.#listBytes <= this.#listBytesMax;
+    return this.listBytes <= this.#listBytesMax;
   }
 
   #sizeUpdates(): void {

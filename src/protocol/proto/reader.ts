@@ -58,7 +58,7 @@ export class Reader {
   #offset = 0;
   #end: number;
   #depth = 0;
-  #fault: Malformed | undefined;
+  fault: Malformed | undefined;
   // Halves of the last varint, 32 unsigned bits each.
   #low = 0;
   #high = 0;
@@ -67,10 +67,6 @@ export class Reader {
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
     this.#end = bytes.length;
-  }
-
-  get fault(): Malformed | undefined {
-    return this.#fault;
   }
 
   /** Whether the present message has no bytes left. */
@@ -110,7 +106,7 @@ export class Reader {
    */
   #skipGroup(field: number): void {
     const open = [field];
-    while (open.length > 0 && this.#fault === undefined) {
+    while (open.length > 0 && this.fault === undefined) {
       const tag = this.tag();
       if (tag === 0) this.#fail(truncated);
       else if ((tag & 7) === WireType.groupStart) open.push(tag >>> 3);
@@ -154,13 +150,13 @@ export class Reader {
     const length = this.#length();
     if (this.#depth >= nestingMax) this.#fail(nestedTooDeep);
     this.#depth++;
-    if (this.#fault === undefined) this.#end = this.#offset + length;
+    if (this.fault === undefined) this.#end = this.#offset + length;
     return outerEnd;
   }
 
   leave(outerEnd: number): void {
     this.#depth--;
-    if (this.#fault === undefined) this.#end = outerEnd;
+    if (this.fault === undefined) this.#end = outerEnd;
   }
 
   /** @returns a view into the input; the shared empty array if there are no bytes. */
@@ -305,7 +301,7 @@ export class Reader {
   }
 
   #fail(fault: Malformed): 0 {
-    this.#fault ??= fault;
+    this.fault ??= fault;
     // End the present message and all outer ones.
     this.#offset = this.#bytes.length;
     this.#end = 0;
