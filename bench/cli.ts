@@ -8,7 +8,7 @@ import { addBackup } from "./backup/command.ts";
 import { type CapacityOptions, runCapacity } from "./capacity.ts";
 import { addCatchUp } from "./catchUp/command.ts";
 import { readResults, sidesOfFiles } from "./compare.ts";
-import { addEtcdFlags, normalizeArguments } from "./etcdSyntax.ts";
+import { addEtcdSyntax, normalizeArguments } from "./etcdSyntax.ts";
 import { addFailover } from "./failover/command.ts";
 import { addInterference } from "./interference/command.ts";
 import { handleInterrupts, interrupted, reportError } from "./interrupt.ts";
@@ -161,11 +161,8 @@ function benchCommand(commandLine: string): Command {
   addCompare(program);
 
   program.commandsGroup("Single request types:");
-  for (const [kind, text] of Object.entries(requestCommands) as [LoadKind, string][]) {
-    const command = add(kind, text, allFlags(kind), runLoad(kind));
-    addEtcdFlags(command);
-    if (kind === "range") addRangeArguments(command);
-  }
+  for (const [kind, text] of Object.entries(requestCommands) as [LoadKind, string][])
+    addEtcdSyntax(add(kind, text, allFlags(kind), runLoad(kind)));
 
   program.commandsGroup("Workloads and result files:");
   addWorkloads(program);
@@ -262,20 +259,6 @@ function timedFlags(
 function withDefaults<Options extends BenchOptions>(options: Options): Options {
   const defaults = allFlags("put").map((flag) => [flag.attributeName(), flag.defaultValue]);
   return { ...Object.fromEntries(defaults), ...options };
-}
-
-function addRangeArguments(command: Command): void {
-  command
-    .argument("[key]", "read this existing key instead of the benchmark's own")
-    .argument("[range-end]", "read all keys from key up to this one")
-    .hook("preAction", () => {
-      const [key, end = ""] = command.args;
-      if (key === undefined) return;
-      if (command.getOptionValue("prefix")) throw new Error("--prefix cannot be used with a key");
-      const hasLimit = command.getOptionValueSource("limit") === "cli";
-      const limit: number = hasLimit ? command.getOptionValue("limit") : 0;
-      command.setOptionValue("givenRange", { key, end, limit });
-    });
 }
 
 function addWorkloads(program: Command): void {

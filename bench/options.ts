@@ -37,6 +37,8 @@ export interface ScenarioOptions {
   readonly compare: boolean;
   readonly watchers: number;
   readonly streams: number;
+  /** Replaces `streams`, which counts per connection. */
+  readonly totalStreams?: number;
 }
 
 /** For a cluster that the benchmark starts. */

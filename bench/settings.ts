@@ -56,7 +56,7 @@ function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<st
     ...flags("clients conns rate generators client batch store"),
     ...flags("targetLeader compact profile", false),
     ...(verb !== "run" && flags("keySize valSize keySpace sequential serializable limit")),
-    ...(verb !== "run" && flags("reads txnOps watchers streams")),
+    ...(verb !== "run" && flags("reads txnOps watchers streams totalStreams")),
     "workload definition":
       workload && digest([workload.keys, workload.operations, workload.compactEvery]),
     "most popular key": isZipfian ? (setup ? "3.8%" : "about 10% (release 0.3)") : undefined,

@@ -35,7 +35,8 @@ export function parseYcsbProperties(
     take(name, choices.join(" or "), (value = choices[0]) => choices.find((one) => one === value));
 
   const { keysMax, valueBytesMin, valueBytesMax } = workloadLimits;
-  take("workload", "CoreWorkload", (value = "CoreWorkload") => /CoreWorkload$/.exec(value)?.[0]);
+  // go-ycsb calls it "core".
+  take("workload", "CoreWorkload", (value = "core") => /CoreWorkload$|^core$/.exec(value)?.[0]);
   oneOf("fieldlengthdistribution", ["constant"]);
   oneOf("scanlengthdistribution", ["uniform"]);
   oneOf("minscanlength", ["1"]);

@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
+import type { BenchResult } from "../../bench/result.ts";
 import { projectRoot, serverEntry } from "../support/paths.ts";
 import { Server } from "../support/server.ts";
 import { userData } from "./support.ts";
@@ -84,6 +85,7 @@ test("each command measures an existing cluster and leaves its keys, leases and 
     { args: ["range", "--serializable", "--prefix", "--limit", "5"], done: 40 },
     { args: ["txn-put", "--compare", "--txn-ops", "3"], done: 40 },
     { args: ["txn-mixed", "--reads", "2"], done: 40 },
+    { args: ["watch", "--streams=2", "--watch-per-stream=4", "--watched-key-total=1"], done: 320 },
     { args: ["mixed", "--reads", "2"], done: 40 },
     { args: ["lease-keepalive"], done: 40 },
     { args: ["stm", "--txn-ops", "2"], done: 40 },
@@ -93,6 +95,16 @@ test("each command measures an existing cluster and leaves its keys, leases and 
   await assertDone(
     rows.map(({ args, done }) => ({ args: [...args, ...where, ...tiny, "--json"], done })),
   );
+});
+
+test("etcd's txn-mixed line reads ranges at a fractional ratio", async () => {
+  const line = ["txn-mixed", "", "--rw-ratio", ".25", "--limit", "5", "--memory", "--members=1"];
+  const { row, operations }: BenchResult = JSON.parse(await bench(...line, ...tiny, "--json"));
+  assert.equal(row, "txn-mixed of 5 × 6");
+  assert.deepEqual(Object.fromEntries(operations?.map(({ name, done }) => [name, done]) ?? []), {
+    read: 8,
+    write: 32,
+  });
 });
 
 test("--compact allows compaction of an existing cluster", async () => {

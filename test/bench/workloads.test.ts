@@ -293,6 +293,8 @@ test("a YCSB properties file is a workload, and an unsupported value is an error
     ],
   );
   assert.deepEqual(ignored, ["operationcount"]);
+  for (const name of ["site.ycsb.workloads.CoreWorkload", "core"])
+    assert.deepEqual(parseYcsbProperties(`${text}workload=${name}`, "e").workload, workload);
   assert.throws(() => parseYcsbProperties(`${text}requestdistribution=hotspot`, "e"), {
     message: /^e:10: requestdistribution must be uniform or zipfian or latest; received hotspot/,
   });

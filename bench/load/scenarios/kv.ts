@@ -24,7 +24,8 @@ export function kvScenario(parts: ScenarioParts): Scenario {
   let count = 0;
   return {
     run(client, caller, onReply, dueMs) {
-      const isWrite = count++ % (scenario.reads + 1) === 0;
+      // `reads` may be a fraction.
+      const isWrite = count++ % (scenario.reads + 1) < 1;
       const record: typeof onReply = (reply, reason) => {
         if (reply) parts.recorder.recordAs(isWrite ? "write" : "read", performance.now() - dueMs);
         onReply(reply, reason);

@@ -15,8 +15,11 @@ export function watchScenario({ task, recorder }: ScenarioParts): Scenario {
   return {
     recordsItself: true,
     prepare(callers) {
-      const streams = Array.from({ length: scenario.streams }, () => [...new Set(callers)]);
-      return watchers.open(streams.flat(), { key });
+      const connections = [...new Set(callers)];
+      const { streams, totalStreams = streams * connections.length } = scenario;
+      const length = Math.ceil(totalStreams / connections.length);
+      const all = Array.from({ length }, () => connections).flat();
+      return watchers.open(all.slice(0, totalStreams), { key });
     },
     run: (_client, caller, onReply, dueMs) =>
       caller.call(paths.put, put, (reply, reason) => {
