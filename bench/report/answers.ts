@@ -3,6 +3,7 @@ import { maxOf, minOf } from "../../src/base/extremes.ts";
 import { failedCount } from "../failures.ts";
 import { comparisons, mediansOf, type RowComparison, sidesOf } from "../pairs.ts";
 import { type BenchResult, capacityOf } from "../result.ts";
+import { type Limits, violations } from "../thresholds.ts";
 import { capacityLimit, caveatOf } from "./summaryTables.ts";
 import { digits } from "./table.ts";
 
@@ -23,6 +24,24 @@ export function answersOf(results: readonly BenchResult[]): readonly Answer[] {
   const rows = comparisons(first, second);
   const speed = rows.length > 0 ? comparisonAnswers(rows) : runAnswers(first);
   return [...speed, ...memoryAnswers(results.filter(({ section }) => section === "cost"))];
+}
+
+/** Whether the results meet their thresholds. The target of a capacity search is not one. */
+export function thresholdAnswers(
+  results: readonly BenchResult[],
+  limits: Limits,
+): readonly Answer[] {
+  const { p99, minRate, lossMax, workload } = limits;
+  const given = [
+    p99 && !results[0]?.step && `p99 ≤ ${p99} ms`,
+    minRate && `at least ${grouped(minRate)}/s`,
+    lossMax && `at most ${lossMax}% more CPU`,
+    ...(workload?.operations ?? []).map(({ name, p99Ms }) => p99Ms && `${name} p99 ≤ ${p99Ms} ms`),
+  ].filter(Boolean);
+  if (given.length === 0 || results.some(({ isPartial }) => isPartial)) return [];
+  const missed = violations(results, limits);
+  const [value, lines] = missed.length > 0 ? ["missed", missed] : ["met", given];
+  return [{ label: "Thresholds", value, detail: [...new Set(lines)].join("\n") }];
 }
 
 function memoryAnswers(cost: readonly BenchResult[]): readonly Answer[] {

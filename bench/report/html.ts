@@ -4,7 +4,8 @@ import type { BenchOptions } from "../options.ts";
 import { sidesOf } from "../pairs.ts";
 import type { BenchResult } from "../result.ts";
 import { counted } from "../targets/setup.ts";
-import { type Answer, answersOf } from "./answers.ts";
+import type { Limits } from "../thresholds.ts";
+import { type Answer, answersOf, thresholdAnswers } from "./answers.ts";
 import { latencyChart, latencyOverTimeChart, rateChart, summaryChart } from "./charts.ts";
 import {
   failureTables,
@@ -25,7 +26,7 @@ interface Page {
   readonly body: readonly string[];
 }
 
-export function htmlReport(results: readonly BenchResult[]): string {
+export function htmlReport(results: readonly BenchResult[], limits: Limits = {}): string {
   const unique = (texts: readonly string[]) => [...new Set(texts)];
   const runs = results.filter(({ buckets, step }) => buckets.length > 0 && step === undefined);
   const rows = unique(results.map(({ row }) => row));
@@ -38,7 +39,7 @@ export function htmlReport(results: readonly BenchResult[]): string {
     machine: results[0]?.machine,
     commands: unique(results.flatMap(({ command }) => command ?? [])),
     failures: failureTables(results),
-    answers: answersOf(results),
+    answers: [...answersOf(results), ...thresholdAnswers(results, limits)],
     body: [
       ...warningTables(results).map((table) => `<div class="warning">${htmlTable(table)}</div>`),
       ...setupTables(results).map(htmlTable),

@@ -110,7 +110,12 @@ export async function reportResults(
     isFinished = true;
     const records = isPartial ? results.map((result) => ({ ...result, isPartial })) : results;
     const tables = summaryTables(records);
-    const report = { records, tables, html: htmlReport(records), chart: summaryChart(records) };
+    const report = {
+      records,
+      tables,
+      html: htmlReport(records, options),
+      chart: summaryChart(records),
+    };
     // The details of a single run are already on the screen.
     const isShown = !isBrief && results.length === 1 && (!isPartial || results[0]?.stopped);
     output.finish(report, isShown ? setupTables(records) : tables);

@@ -201,3 +201,11 @@ test("the ratio chart shows each row that both sides share, and requires two sid
   assert.doesNotMatch(picture, /<b>|NaN|Infinity|undefined|var\(--(?!ink)/);
   assert.throws(() => ratioPicture([ours]), /two sides/);
 });
+
+test("the HTML report says whether a complete result meets its thresholds", () => {
+  const report = (p99: number, changes = {}) => htmlReport([resultOf(changes)], { p99 });
+  assert.match(report(5), /Thresholds<.*<b>met<\/b>p99 ≤ 5 ms/);
+  assert.match(report(3), /Thresholds<.*<b>missed<\/b>.* exceeds 3 ms/);
+  assert.doesNotMatch(report(5, { isPartial: true }), /Thresholds/);
+  assert.doesNotMatch(htmlReport([resultOf()]), /Thresholds/);
+});
