@@ -5,6 +5,7 @@ import { type BenchOptions, clientsMax } from "./options.ts";
 import {
   type BenchResult,
   type CapacityStep,
+  capacityResolution,
   generatorBusyMax,
   type OnResult,
   rateShareMin,
@@ -17,8 +18,6 @@ export interface CapacityOptions extends BenchOptions {
   readonly steps: number;
 }
 
-/** The search ends when the lowest failed rate is within this factor of the highest passed one. */
-const resolution = 1.05;
 const rateMin = 10;
 
 export async function runCapacity(options: CapacityOptions, onResult: OnResult): Promise<void> {
@@ -61,7 +60,7 @@ export async function searchRate(
   passes: (rate: number) => Promise<boolean>,
 ): Promise<void> {
   let [passed, failed, next] = [0, Infinity, first];
-  for (let step = 0; step < steps && failed > passed * resolution; step++) {
+  for (let step = 0; step < steps && failed > passed * capacityResolution; step++) {
     const rate = Math.max(rateMin, Math.round(Number(next.toPrecision(3))));
     if (rate === passed || rate === failed) return;
     if ((await passes(rate)) || (failed === Infinity && (await passes(rate)))) passed = rate;

@@ -105,6 +105,8 @@ const foreignShareMax = 0.1;
 /** On a virtual disk, steal time rises with the servers' own fsyncs: up to 6% on two cores. */
 const stealShareMax = 0.08;
 export const rateShareMin = 0.95;
+/** A capacity search ends when the lowest failed rate is within this factor of the highest passed one. */
+export const capacityResolution = 1.05;
 const startLateMsMax = 250;
 
 /** The highest rate of a capacity search that met the target; 0 if none did. */

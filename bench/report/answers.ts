@@ -83,7 +83,12 @@ function comparisonAnswers(rows: readonly RowComparison[]): readonly Answer[] {
     const [low, high] = [minOf(ratios), maxOf(ratios)].map((value) => `${digits(value)}×`);
     const { first, second } = row;
     if (rows.length > 1) {
-      const detail = `${first.name} relative to ${second.name}, in ${ratios.length} loads`;
+      const scope = `${first.name} relative to ${second.name}, in ${ratios.length} loads`;
+      const caveats = rows.map((one) => caveatOf(one, ratio)).filter(Boolean);
+      const counts = [...new Set(caveats)].map(
+        (caveat) => `${caveat}: ${caveats.filter((one) => one === caveat).length}`,
+      );
+      const detail = [scope, ...counts].join("\n");
       return [{ label, value: `${low} to ${high}`, detail }];
     }
     const sides = [first, second].map((side) => `${side.name}: ${text(side[figure])}`);

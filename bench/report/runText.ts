@@ -2,6 +2,7 @@
 import { maxOf } from "../../src/base/extremes.ts";
 import { failuresOf, verdictOf } from "../failures.ts";
 import type { BenchResult } from "../result.ts";
+import { counted } from "../targets/setup.ts";
 import { cpuText, errorLines, operationsTable, otherWarnings } from "./summaryTables.ts";
 import { columns, columnsMax, digits, integerText, wrap } from "./table.ts";
 
@@ -53,12 +54,13 @@ export function briefLines(result: BenchResult): readonly string[] {
 }
 
 export function detailLines(result: BenchResult): readonly string[] {
-  const { name, row, conns, done, elapsedSec, perSec, latencyMs, shares } = result;
+  const { name, row, done, elapsedSec, perSec, latencyMs, shares } = result;
+  const conns = Math.min(result.conns, result.clients);
   const { p50, p90, p99, p999, max } = latencyMs;
   const { head, rows } = operationsTable(result);
   const profile = Object.entries(shares ?? {}).map(([part, percent]) => `${part} ${percent}%`);
   return [
-    ...wrap(`${name}: ${row}${conns > 0 ? ` on ${conns} connections` : ""}`),
+    ...wrap(`${name}: ${row}${conns > 0 ? ` on ${counted(conns, "connection")}` : ""}`),
     ...failureLines(result),
     ...(verdictOf(result) ? timeAxis(result) : []),
     ...indented([

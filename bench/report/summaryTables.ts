@@ -8,7 +8,7 @@ import {
   type Spread,
   sidesOf,
 } from "../pairs.ts";
-import { type BenchResult, capacityOf } from "../result.ts";
+import { type BenchResult, capacityOf, capacityResolution } from "../result.ts";
 import { differencesOf } from "../settings.ts";
 import type { Setup } from "../targets/setup.ts";
 import { digits, integerText, type Table } from "./table.ts";
@@ -219,14 +219,18 @@ export function capacityLimit(results: readonly BenchResult[]): {
   if (results.some(({ isPartial }) => isPartial))
     return { isLowerBound: true, note: "The search is incomplete." };
   const capacity = capacityOf(results);
-  const limit = byRate(results).find((one) => (one.step?.rate ?? 0) > capacity)?.step?.outcome;
+  const limit = byRate(results).find((one) => (one.step?.rate ?? 0) > capacity)?.step;
   if (limit === undefined)
     return { isLowerBound: true, note: "Every rate met the target. Increase --steps." };
-  if (limit !== "generator limit") return { isLowerBound: false };
-  return {
-    isLowerBound: true,
-    note: "The load generator was the limit. Increase --generators or run it on another machine.",
-  };
+  if (limit.outcome === "generator limit")
+    return {
+      isLowerBound: true,
+      note: "The load generator was the limit. Increase --generators or run it on another machine.",
+    };
+  // Rates are integers.
+  if (capacity > 0 && limit.rate > Math.max(capacity + 1, capacity * capacityResolution))
+    return { isLowerBound: true, note: `The capacity is below ${limit.rate}. Increase --steps.` };
+  return { isLowerBound: false };
 }
 
 function capacityTable(results: readonly BenchResult[]): Table {

@@ -51,7 +51,7 @@ test("the threshold of an operation applies only to the rates at which it occurr
   assert.equal(outcomeOf(resultOf({ operations }), 50_000, { p99: 10, workload }), "too slow");
 });
 
-test("a capacity is only a lower bound if the generator was the limit", () => {
+test("a capacity is only a lower bound if the generator was the limit or the steps ran out", () => {
   const step = (rate: number, busy: number) => {
     const result = resultOf({ section: "capacity", load: { cpuUs: 1, busy } });
     return {
@@ -59,10 +59,11 @@ test("a capacity is only a lower bound if the generator was the limit", () => {
       step: { rate, targetMs: 10, outcome: outcomeOf(result, rate, { p99: 10 }) },
     };
   };
-  const title = (busy: number) =>
-    summaryTables([step(50_000, 0.4), step(90_000, busy)])[0]?.title ?? "";
-  assert.match(title(0.4), /ms: 50000 operations/);
-  assert.match(title(0.95), /ms: at least 50000 operations/);
+  const title = (rate: number, busy: number) =>
+    summaryTables([step(52_000, 0.4), step(rate, busy)])[0]?.title ?? "";
+  assert.match(title(54_000, 0.4), /ms: 52000 operations/);
+  assert.match(title(54_000, 0.95), /ms: at least 52000 operations/);
+  assert.match(title(90_000, 0.4), /ms: at least 52000 operations/);
   assert.deepEqual(violations([step(90_000, 0.4)], {}), ["no rate met the latency target"]);
 });
 

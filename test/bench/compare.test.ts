@@ -16,6 +16,7 @@ import { figure } from "../../bench/measure/counters.ts";
 import { comparisons, losses, sidesOf } from "../../bench/pairs.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { ratioPicture } from "../../bench/report/picture.ts";
+import { detailLines } from "../../bench/report/runText.ts";
 import { summaryTables } from "../../bench/report/summaryTables.ts";
 import { textTable } from "../../bench/report/table.ts";
 import { type BenchResult, warningsOf } from "../../bench/result.ts";
@@ -208,4 +209,16 @@ test("the HTML report says whether a complete result meets its thresholds", () =
   assert.match(report(3), /Thresholds<.*<b>missed<\/b>.* exceeds 3 ms/);
   assert.doesNotMatch(report(5, { isPartial: true }), /Thresholds/);
   assert.doesNotMatch(htmlReport([resultOf()]), /Thresholds/);
+});
+
+test("the answer for several loads counts the ratios that have a caveat", () => {
+  const pair = (row: string, valSize: number) => [
+    resultOf({ row, options: { valSize: 1 } }),
+    resultOf({ row, name: "b", options: { valSize } }),
+  ];
+  assert.match(htmlReport([...pair("x", 1), ...pair("y", 2)]), /in 2 loads\nsettings differ: 1</);
+});
+
+test("a run reports only the connections that its clients use", () => {
+  assert.equal(detailLines(resultOf({ conns: 10 }))[0], "a: put × 1 on 1 connection");
 });

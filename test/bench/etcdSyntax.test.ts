@@ -10,8 +10,8 @@ function optionsOf(line: string): Readonly<Record<string, unknown>> {
   const names = Object.keys(requestCommands);
   let options = {};
   for (const name of names) {
-    const command = program.command(name).action((given) => {
-      options = given;
+    const command = program.command(name).action(() => {
+      options = command.opts();
     });
     for (const flag of [...loadFlags("put"), ...requestFlags()]) command.addOption(flag);
     addEtcdSyntax(command);
