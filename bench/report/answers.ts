@@ -86,7 +86,8 @@ function comparisonAnswers(rows: readonly RowComparison[]): readonly Answer[] {
       const scope = `${first.name} relative to ${second.name}, in ${ratios.length} loads`;
       const caveats = rows.map((one) => caveatOf(one, ratio)).filter(Boolean);
       const counts = [...new Set(caveats)].map(
-        (caveat) => `${caveat}: ${caveats.filter((one) => one === caveat).length}`,
+        (caveat) =>
+          `${caveat}: ${caveats.filter((one) => one === caveat).length} of ${rows.length}`,
       );
       const detail = [scope, ...counts].join("\n");
       return [{ label, value: `${low} to ${high}`, detail }];

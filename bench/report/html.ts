@@ -118,8 +118,8 @@ h1 { font-size: 24px; margin-top: 0; overflow-wrap: anywhere; }
 h2 { font-size: 18px; margin: 36px 0 0; } h3 { margin: 28px 0 0; font-size: 15px; }
 p { margin: 4px 0 8px; color: var(--soft); } code { font-size: 12px; overflow-wrap: anywhere; }
 dl { display: grid; grid-template-columns: repeat(auto-fit, minmax(240px, 1fr)); gap: 12px; }
-dl div { padding: 14px 18px; border-radius: 8px; background: var(--card); color: var(--soft); }
-dd { margin: 0; } dd b { display: block; font-size: 25px; color: var(--ink); }
+dl div { display: grid; grid-row: span 2; grid-template-rows: subgrid; gap: 0; padding: 14px 16px; border-radius: 8px; background: var(--card); color: var(--soft); }
+dd { margin: 0; } dd b { display: block; font-size: 22px; color: var(--ink); }
 dd, td, .lines { white-space: pre-line; }
 .failure, .warning { margin: 16px 0; padding: 10px 16px 2px; border-left: 4px solid; border-radius: 4px; }
 .failure { border-color: #ef4444; background: #ef44441f; } .warning { border-color: #d97706; background: #d977061a; }

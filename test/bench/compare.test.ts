@@ -216,7 +216,10 @@ test("the answer for several loads counts the ratios that have a caveat", () => 
     resultOf({ row, options: { valSize: 1 } }),
     resultOf({ row, name: "b", options: { valSize } }),
   ];
-  assert.match(htmlReport([...pair("x", 1), ...pair("y", 2)]), /in 2 loads\nsettings differ: 1</);
+  assert.match(
+    htmlReport([...pair("x", 1), ...pair("y", 2)]),
+    /in 2 loads\nsettings differ: 1 of 2</,
+  );
 });
 
 test("a run reports only the connections that its clients use", () => {
