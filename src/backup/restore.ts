@@ -52,6 +52,13 @@ export async function restoreBackup(
   for (const { message } of damageOf(archive)) {
     options.onWarning(`${message}; the end of the backup may be missing`);
   }
+  const current = archive.manifest.periods.at(-1);
+  const wantsLatest = (target.timeMs ?? target.revision ?? target.period) === undefined;
+  if (wantsLatest && current !== undefined && current !== period) {
+    options.onWarning(
+      `later writes are not recoverable: ${current.gapReason}, and period ${current.number} has no complete snapshot yet`,
+    );
+  }
   const { snapshot, scratch } = await fetchFirstIntact(archive, { period, snapshots }, options);
   try {
     const restored = new RestoredFile(new BoltFile(new SnapshotFile(scratch.fd)), options);
