@@ -63,10 +63,10 @@ export class ArchiveWriter {
     const { destination, period } = this;
     const { backupId } = this.#manifest;
     const name = segmentName(period.number, content.end.segment);
-    const bytes = await encodeSegment({ backupId, period: period.number, ...content });
+    const chunks = await encodeSegment({ backupId, period: period.number, ...content });
     const isStored =
-      (await destination.create(name, [bytes])) ||
-      bytes.equals(await readObject(destination, name).catch(asSuperseded));
+      (await destination.create(name, chunks)) ||
+      Buffer.concat(chunks).equals(await readObject(destination, name).catch(asSuperseded));
     if (!isStored) throw new Superseded();
     this.#manifest = withLastPeriod(this.#manifest, { ...period, end: content.end });
   }
@@ -77,7 +77,7 @@ export class ArchiveWriter {
     const manifest = { ...this.#manifest, periods };
     const previous = this.#number;
     let number = previous + 1;
-    while (!(await destination.create(manifestName(number), [encodeFile(manifest)]))) {
+    while (!(await destination.create(manifestName(number), encodeFile(manifest)))) {
       // An earlier attempt of this process may have succeeded without a response.
       const existing = await readManifest(destination, number).catch(asSuperseded);
       if (existing.writerId !== manifest.writerId) throw new Superseded();

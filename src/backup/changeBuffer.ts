@@ -10,7 +10,8 @@ import type { Source } from "./source.ts";
 /** A segment is stored early when it reaches either limit. */
 const segmentBytesMax = 16 << 20;
 const segmentLeasesMax = 10_000;
-const initialBytes = 64 << 10;
+/** Has space for the revision that fills a segment. Unused pages of a buffer take no memory. */
+const usualCapacityBytes = segmentBytesMax + (4 << 20);
 /** Revisions that arrive within this time share a mark. */
 const markIntervalMs = 10;
 /** Number of revisions that are compared after a reconnection. */
@@ -22,7 +23,9 @@ export class ChangeBuffer {
   readonly #source: Pick<Source, "leaseTtl">;
   /** The end of the last segment that was taken. */
   #taken: Position;
-  #bytes: Buffer = Buffer.allocUnsafeSlow(initialBytes);
+  #bytes: Buffer = Buffer.allocUnsafeSlow(usualCapacityBytes);
+  /** Holds the events that were taken last. Reusing it avoids page faults and garbage collections. */
+  #previousBytes: Buffer = Buffer.allocUnsafeSlow(usualCapacityBytes);
   #length = 0;
   /** The offset after each complete revision. */
   #revisionEnds: number[] = [];
@@ -57,7 +60,7 @@ export class ChangeBuffer {
   /** Adds an event of the revision after `revision`. */
   add(event: Uint8Array, { lease }: Change): void {
     const end = this.#length + eventLengthBytes + event.length;
-    if (end > this.#bytes.length) this.#moveToNewBuffer(0, Math.max(end, 2 * this.#bytes.length));
+    if (end > this.#bytes.length) this.#moveTo(Buffer.allocUnsafeSlow(2 * end), 0);
     this.#bytes.writeUInt32BE(event.length, this.#length);
     this.#bytes.set(event, this.#length + eventLengthBytes);
     this.#length = end;
@@ -98,7 +101,10 @@ export class ChangeBuffer {
     this.#taken = { ...this.#taken, digests: [...digests, digest] };
   }
 
-  /** Removes the complete revisions. Without any, the content has no events and only `end` counts. */
+  /**
+   * Removes the complete revisions. Without any, the content has no events and only `end` counts.
+   * The events are overwritten after the next call.
+   */
   async take(): Promise<SegmentContent> {
     const previous = this.#taken;
     const events = this.#bytes.subarray(0, this.#completeBytes);
@@ -118,13 +124,15 @@ export class ChangeBuffer {
     this.#revisionEnds = [];
     this.#times = [];
     this.#leases = new LeaseTtls(this.#source);
-    // The next segment probably has a similar size, and growing the buffer is expensive.
-    this.#moveToNewBuffer(events.length, initialBytes + Math.ceil(1.25 * this.#length));
+    const capacity = Math.max(usualCapacityBytes, this.#length - events.length);
+    const isReusable = this.#previousBytes.length === capacity;
+    const next = isReusable ? this.#previousBytes : Buffer.allocUnsafeSlow(capacity);
+    this.#previousBytes = this.#bytes;
+    this.#moveTo(next, events.length);
     return { ...content, leases: await leases.finish(() => this.#leases) };
   }
 
-  #moveToNewBuffer(from: number, capacity: number): void {
-    const bytes = Buffer.allocUnsafeSlow(capacity);
+  #moveTo(bytes: Buffer, from: number): void {
     this.#length = this.#bytes.copy(bytes, 0, from, this.#length);
     this.#bytes = bytes;
   }

@@ -51,8 +51,8 @@ export class Follower {
   /** Whether a stream is open and is known to continue the recorded history. */
   #isVerified = false;
   /**
-   * Set once a message has exceeded the server's limit. etcd needs quadratic time to split a message
-   * with many small events, which takes minutes after a short downtime.
+   * Set if a message exceeded the server's limit or did not arrive in time, until the watch has caught
+   * up. etcd needs quadratic time to split a message with many small events, which can take minutes.
    */
   #wantsFragments = false;
   #compactRevision = 1;
@@ -72,16 +72,19 @@ export class Follower {
       const abort = (): void => stream.abort();
       signal.addEventListener("abort", abort);
       this.#stream = stream;
+      let isOversized = false;
       try {
         await this.#readHead(signal);
         await this.#watch(stream.signal);
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
-        if (error.code === StatusCode.resourceExhausted) this.#wantsFragments = true;
+        isOversized = error.code === StatusCode.resourceExhausted;
         if (this.#isVerified) backoff.succeeded();
         else if (!stream.signal.aborted) this.#options.onError(error);
       } finally {
         signal.removeEventListener("abort", abort);
+        if (isOversized || stream.signal.aborted) this.#wantsFragments = true;
+        else if (this.#isVerified && this.#heads.length === 0) this.#wantsFragments = false;
         this.#isVerified = false;
         this.#buffer.discardIncompleteRevision();
       }
@@ -151,7 +154,7 @@ export class Follower {
     this.#confirm();
   }
 
-  /** Returns if the stream must be opened again at a later revision. */
+  /** Returns if the stream was aborted, or must be opened again at a later revision. */
   async #watch(signal: AbortSignal): Promise<void> {
     const buffer = this.#buffer;
     const recorded = buffer.digests();
@@ -204,24 +207,33 @@ export class Follower {
           const timeoutMs = lastRecorded === 1 ? 0 : replayTimeoutMs;
           replayTimer = setTimeout(() => this.#markVerified(), timeoutMs);
         }
-        for (const event of response.events) {
+        for (const event of eventsOf(message)) {
           const change = changeOf(event);
           if (change.revision !== current) {
             endRevision(nowMs);
+            // A message from etcd can contain 1,000 revisions of any size.
+            if (buffer.isFull && !(await this.#waitForSpace(signal))) return;
             if (change.revision > lastRecorded) startNewRevision(change.revision);
             current = change.revision;
           }
           if (current > lastRecorded) buffer.add(event, change);
           else repeated = extendDigest(repeated, change);
         }
-        if (!response.isFragment && response.events.length > 0) endRevision(nowMs);
-        if (buffer.isFull) await this.#options.whenFull();
+        if (!response.isFragment && response.hasEvents) endRevision(nowMs);
+        if (buffer.isFull && !(await this.#waitForSpace(signal))) return;
         this.#lastMessageMs = performance.now();
       }
       throw errStreamEnded;
     } finally {
       clearTimeout(replayTimer);
     }
+  }
+
+  /** @returns false if the stream was aborted meanwhile. */
+  async #waitForSpace(signal: AbortSignal): Promise<boolean> {
+    await this.#options.whenFull();
+    this.#lastMessageMs = performance.now();
+    return !signal.aborted;
   }
 
   #onCompacted(compactRevision: number): void {
@@ -255,10 +267,21 @@ interface Response {
   isFragment: boolean;
   compactRevision: number;
   cancelReason: string;
-  readonly events: Uint8Array[];
+  hasEvents: boolean;
 }
 
-/** Decodes a WatchResponse, but leaves its events encoded. */
+const eventTag = 0x5a;
+
+/** Yields the encoded events of a valid WatchResponse, which can have millions of them. */
+function* eventsOf(message: Uint8Array): Generator<Uint8Array, void> {
+  const reader = new Reader(message);
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === eventTag) yield reader.bytes();
+    else reader.skip(tag, 0);
+  }
+}
+
+/** Decodes a WatchResponse without its events. */
 function decodeResponse(message: Uint8Array): Response {
   const response: Response = {
     isCreated: false,
@@ -266,12 +289,12 @@ function decodeResponse(message: Uint8Array): Response {
     isFragment: false,
     compactRevision: 0,
     cancelReason: "",
-    events: [],
+    hasEvents: false,
   };
   const reader = new Reader(message);
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === 0x5a) response.events.push(reader.bytes());
-    else if (tag === 0x18) response.isCreated = reader.bool();
+    response.hasEvents ||= tag === eventTag;
+    if (tag === 0x18) response.isCreated = reader.bool();
     else if (tag === 0x20) response.isCanceled = reader.bool();
     else if (tag === 0x28) response.compactRevision = reader.int64();
     else if (tag === 0x32) response.cancelReason = reader.string();

@@ -102,10 +102,11 @@ const checksumBytes = 64;
 const newline = 0x0a;
 
 /** Builds a manifest or segment: a line of JSON, the body, and the SHA-256 of both. */
-export function encodeFile(header: object, body: Uint8Array = Buffer.alloc(0)): Buffer {
+export function encodeFile(header: object, body: readonly Buffer[] = []): Buffer[] {
   const line = Buffer.from(`${JSON.stringify({ format: formatVersion, ...header })}\n`);
-  const checksum = createHash("sha256").update(line).update(body).digest("hex");
-  return Buffer.concat([line, body, Buffer.from(checksum)]);
+  const hash = createHash("sha256").update(line);
+  for (const chunk of body) hash.update(chunk);
+  return [line, ...body, Buffer.from(hash.digest("hex"))];
 }
 
 /** @throws {BackupError} */

@@ -1,6 +1,6 @@
 // A segment: the events of consecutive, complete revisions, with their times and lease TTLs.
 import { promisify } from "node:util";
-import { brotliCompress, brotliDecompress, constants } from "node:zlib";
+import { brotliDecompress, constants, createBrotliCompress } from "node:zlib";
 import { decodeFile, encodeFile, type Position } from "./format.ts";
 
 /** The revisions from `revision` to the next mark were written between the two times. */
@@ -28,10 +28,11 @@ const chunkSize = 256 << 10;
 /** As compact as gzip's fastest level in a third of the CPU time, which is often a member's. */
 const brotliOptions = { params: { [constants.BROTLI_PARAM_QUALITY]: 1 }, chunkSize };
 
-export async function encodeSegment(segment: Segment): Promise<Buffer> {
+export async function encodeSegment(segment: Segment): Promise<Buffer[]> {
   const { times, leases, events, ...header } = segment;
-  const body = Buffer.concat([Buffer.from(`${JSON.stringify({ times, leases })}\n`), events]);
-  return encodeFile(header, await promisify(brotliCompress)(body, brotliOptions));
+  const compressor = createBrotliCompress(brotliOptions);
+  compressor.write(`${JSON.stringify({ times, leases })}\n`);
+  return encodeFile(header, await compressor.end(events).toArray());
 }
 
 /** @throws {BackupError} */

@@ -13,6 +13,9 @@ import { dirname, join } from "node:path";
 import { after, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ProcessCluster } from "../../bench/harness/processCluster.ts";
+import { openArchive } from "../../src/backup/archive.ts";
+import { ArchiveWriter } from "../../src/backup/archiveWriter.ts";
+import { openDestination } from "../../src/backup/destination/open.ts";
 import { encodeFile, manifestName, segmentName } from "../../src/backup/format.ts";
 import { Cluster, connect } from "../../src/quorlet.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
@@ -188,6 +191,22 @@ describe("continuous backup", { concurrency: true }, () => {
     assert.match(stderr, /before it is revision 1 .*\n.*after it is revision 4 /);
   });
 
+  test("a restore of the latest state warns if the period after a gap has no snapshot", async () => {
+    await using member = await startMember();
+    const backup = new TestBackup();
+    await using run = backup.start(member.endpoints);
+    const period = await backup.caughtUp();
+    await run.stop();
+    assert.equal((await backup.command("restore")).stderr, "");
+    const destination = await openDestination(backup.directory, { write: true });
+    const writer = new ArchiveWriter(destination, await openArchive(destination));
+    await writer.commit([period, { ...period, number: 2, gapReason: "a gap", snapshots: [] }]);
+    for (const command of ["restore", "verify"]) {
+      const { stderr } = await backup.command(command);
+      assert.match(stderr, /^Warning: later writes are not recoverable: a gap, and period 2/);
+    }
+  });
+
   test("a restored cluster with the same ID starts a period, whatever its revision is", async () => {
     const flags = ["--initial-cluster-token=same"];
     await using member = await ProcessCluster.start({ members: 1, flags });
@@ -321,7 +340,7 @@ describe("continuous backup", { concurrency: true }, () => {
     const withoutManifests = damaged(manifests, (path) => rmSync(path));
     assert.match((await withoutManifests.start(member.endpoints).result).stderr, /are missing/);
     const newer = damaged([manifestName(10 ** 9)], (path) =>
-      writeFileSync(path, encodeFile({ format: 2 })),
+      writeFileSync(path, Buffer.concat(encodeFile({ format: 2 }))),
     );
     assert.match((await newer.command("list")).stderr, /has format version 2/);
     assert.match((await newer.start(member.endpoints).result).stderr, /has format version 2/);

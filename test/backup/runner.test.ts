@@ -6,10 +6,10 @@ import { test } from "node:test";
 import { type Destination, DestinationError } from "../../src/backup/destination/destination.ts";
 import { openDestination } from "../../src/backup/destination/open.ts";
 import { BackupRunner } from "../../src/backup/runner.ts";
-import { errNoLeader } from "../../src/base/errors.ts";
+import { errNoLeader, errResponseTooLarge } from "../../src/base/errors.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import { openChannel } from "../../src/client/connect.ts";
-import type { Channel } from "../../src/client/connection/channel.ts";
+import type { Channel, StreamReader } from "../../src/client/connection/channel.ts";
 import { Reader } from "../../src/protocol/proto/reader.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { Cluster, op } from "../../src/quorlet.ts";
@@ -19,7 +19,19 @@ import { servedKeys, TestBackup } from "./support.ts";
 interface Faults {
   readonly channel?: (real: Channel) => Channel;
   readonly destination?: (real: Destination) => Destination;
+  readonly snapshotIntervalMs?: number;
 }
+
+/** Replaces the reader of each watch. */
+const withWatchReader =
+  (replace: (reader: StreamReader) => StreamReader) =>
+  (real: Channel): Channel => ({
+    closed: false,
+    close: () => real.close(),
+    unary: (...call) => real.unary(...call),
+    stream: (path, reader, options) =>
+      real.stream(path, path.endsWith("/Watch") ? replace(reader) : reader, options),
+  });
 
 async function startRunner(faults: Faults) {
   const cluster = await Cluster.start({ members: 1 });
@@ -31,7 +43,7 @@ async function startRunner(faults: Faults) {
     destination: faults.destination?.(destination) ?? destination,
     settings: {
       flushIntervalMs: 10,
-      snapshotIntervalMs: 200,
+      snapshotIntervalMs: faults.snapshotIntervalMs ?? 200,
       keepMs: 0,
       keepSnapshots: 0,
       scratchDirectory: tmpdir(),
@@ -64,29 +76,23 @@ function eventsOf(response: Uint8Array): Uint8Array[] {
 test("a transaction in several fragments is stored whole, also if the stream ends within it", async () => {
   let endStream: (() => void) | undefined;
   let interrupts = true;
-  const channel = (real: Channel): Channel => ({
-    closed: false,
-    close: () => real.close(),
-    unary: (...call) => real.unary(...call),
-    stream: (path, reader, options) => {
-      if (!path.endsWith("/Watch")) return real.stream(path, reader, options);
-      const onMessage = (message: Uint8Array): void => {
-        const events = eventsOf(message);
-        if (events.length === 0) reader.onMessage(message);
-        for (const [index, event] of events.entries()) {
-          const writer = new Writer();
-          writer.bytes(0x5a, event);
-          writer.bool(0x38, index < events.length - 1);
-          reader.onMessage(writer.finish());
-          if (!interrupts) continue;
-          interrupts = false;
-          endStream = () => reader.onEnd(errNoLeader);
-          return;
-        }
-      };
-      return real.stream(path, { ...reader, onMessage }, options);
+  const channel = withWatchReader((reader) => ({
+    ...reader,
+    onMessage: (message) => {
+      const events = eventsOf(message);
+      if (events.length === 0) reader.onMessage(message);
+      for (const [index, event] of events.entries()) {
+        const writer = new Writer();
+        writer.bytes(0x5a, event);
+        writer.bool(0x38, index < events.length - 1);
+        reader.onMessage(writer.finish());
+        if (!interrupts) continue;
+        interrupts = false;
+        endStream = () => reader.onEnd(errNoLeader);
+        return;
+      }
     },
-  });
+  }));
   await using running = await startRunner({ channel });
   const { client, backup } = running;
   await client.txn().then(op.put("a", "1"), op.put("b", "2"), op.put("c", "3")).commit();
@@ -96,6 +102,47 @@ test("a transaction in several fragments is stored whole, also if the stream end
   assert.equal((await backup.caughtUp()).number, 1);
   assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
   assert.equal(readdirSync(backup.directory).filter((name) => /^segment/.test(name)).length, 1);
+});
+
+test("after a watch message is too large, the watch continues with fragments", async () => {
+  const sendBytesMax = 2 << 20;
+  let rejections = 0;
+  const channel = withWatchReader((reader) => ({
+    ...reader,
+    onMessage: (message) => {
+      if (message.length <= sendBytesMax + 100) return reader.onMessage(message);
+      rejections++;
+      reader.onEnd(errResponseTooLarge(message.length, sendBytesMax));
+    },
+  }));
+  await using running = await startRunner({ channel });
+  const { client, backup } = running;
+  for (let i = 0; i < 30; i++) await client.put(`long/${i}`.padEnd(100_000), "");
+  await client.put("kept", "");
+  await client.delete({ prefix: "long/" });
+  assert.equal((await backup.caughtUp()).number, 1);
+  assert.equal(rejections, 1);
+  assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
+});
+
+test("a watch message that is larger than a segment is stored in several segments", async () => {
+  const revisions = 36;
+  const held: Uint8Array[] = [];
+  const channel = withWatchReader((reader) => ({
+    ...reader,
+    onMessage: (message) => {
+      // Concatenated protobuf messages are one message with all of their events.
+      if (eventsOf(message).length === 0) return reader.onMessage(message);
+      held.push(message.slice());
+      const all = held.flatMap(eventsOf).length === revisions;
+      if (all) reader.onMessage(new Uint8Array(Buffer.concat(held)));
+    },
+  }));
+  await using running = await startRunner({ channel, snapshotIntervalMs: 3_600_000 });
+  const { client, backup } = running;
+  for (let i = 0; i < revisions; i++) await client.put(`key${i}`, `${i}`.padEnd(1 << 20));
+  assert.ok((await backup.caughtUp()).end.segment >= 3);
+  assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
 });
 
 test("failed and unacknowledged writes to the destination leave a valid backup without gaps", async () => {
