@@ -12,6 +12,7 @@ export function runScript(file, variant = 0) {
   const require = (name) =>
     process.getBuiltinModule(name) ??
     process.getBuiltinModule("node:module").createRequire(file)(name);
+  globalThis.importForScript = (name) => import(name);
   // Node applies source maps only to what it has loaded itself.
   if (process.sourceMapsEnabled || process.env.NODE_DISABLE_COMPILE_CACHE) return require(file);
   const cacheFile = `${file}.${process.version}-${process.arch}-${variant}.cache`;

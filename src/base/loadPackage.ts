@@ -10,3 +10,9 @@ export function loadPackage<Exports>(name: string): Exports {
   );
   return requireFrom(import.meta.url)(name);
 }
+
+/** Loads a dependency that is only an ES module. Yarn Plug'n'Play cannot `require` one that has dependencies. */
+export function importPackage<Exports>(name: string): Promise<Exports> {
+  // A script that runs from cached bytecode has no `import()`; see .config/cachedScript.mjs.
+  return Reflect.get(globalThis, "importForScript")?.(name) ?? import(name);
+}

@@ -1,7 +1,8 @@
 // Encrypts every object of a destination as a file in the age format (https://age-encryption.org/v1).
 import { readFile } from "node:fs/promises";
-import { Decrypter, Encrypter, identityToRecipient } from "age-encryption";
+import type { Decrypter, Encrypter } from "age-encryption";
 import { errorMessage } from "../../base/builtins.ts";
+import { importPackage } from "../../base/loadPackage.ts";
 import { type Chunks, type Destination, DestinationError } from "./destination.ts";
 import { isEncrypted, withHead, withMethods } from "./plain.ts";
 
@@ -29,7 +30,8 @@ export async function readKeys(file: string): Promise<Keys> {
   });
   // PowerShell redirects output as UTF-16.
   const lines = bytes.toString(bytes[0] === 0xff ? "utf16le" : "utf8").split("\n");
-  const keys = { file, encrypter: new Encrypter(), decrypter: new Decrypter() };
+  const age = await importPackage<typeof import("age-encryption")>("age-encryption");
+  const keys = { file, encrypter: new age.Encrypter(), decrypter: new age.Decrypter() };
   const invalid = (problem: string): DestinationError =>
     new DestinationError(
       "configuration",
@@ -40,7 +42,7 @@ export async function readKeys(file: string): Promise<Keys> {
     if (line === "" || line.startsWith("#")) continue;
     try {
       keys.decrypter.addIdentity(line);
-      if (count++ === 0) keys.encrypter.addRecipient(await identityToRecipient(line));
+      if (count++ === 0) keys.encrypter.addRecipient(await age.identityToRecipient(line));
     } catch {
       // The library's message may quote the key.
       throw invalid(`line ${index + 1} is ${line.startsWith("age1") ? "a public key" : "invalid"}`);

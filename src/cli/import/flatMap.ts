@@ -150,7 +150,7 @@ function takeBatch(map: CST.BlockMap | CST.FlowCollection): CST.Token {
 
 /** YAML would read some syntax errors in a JSON file as part of a key or value. */
 export function checkJsonScalar(text: string, { type, value, range }: Scalar): void {
-  if (type === "PLAIN" && /(?<!:)\/[/*]|["“”„‘\u00a0]/.test(String(value)))
+  if (type === "PLAIN" && /(?<!:)\/[/*]|["\u201c-\u201e\u2018\u00a0]/.test(String(value)))
     throw new SyntaxError(jsonSyntaxErrors);
   if (type === "QUOTE_DOUBLE") checkEscapes(text.slice(range?.[0], range?.[1]));
 }

@@ -1,5 +1,6 @@
 // The package as a project gets it: what it holds, every way of importing it, and the examples of the documents.
 import assert from "node:assert/strict";
+import { isAscii } from "node:buffer";
 import { execFile } from "node:child_process";
 import {
   copyFileSync,
@@ -13,6 +14,7 @@ import { join } from "node:path";
 import { before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
+import { generateIdentity } from "age-encryption";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { projectRoot } from "../../support/paths.ts";
@@ -144,6 +146,23 @@ test("the bytecode cache is reused by the next run, and replaced only if it is i
   writeFileSync(file, damaged);
   assert.deepEqual(await help(), plain);
   assert.ok(!readFileSync(file).equals(damaged));
+});
+
+test("an encrypted backup does not require() an ES module, which Yarn Plug'n'Play cannot do", async () => {
+  const keyFile = join(project, "key.txt");
+  writeFileSync(keyFile, await generateIdentity());
+  const main = join(project, "node_modules/quorlet/.build/bundle/main.js");
+  const args = [main, "backup", "list", "--from", tempDir(), "--key-file", keyFile];
+  await assert.rejects(run(process.execPath, ["--no-experimental-require-module", ...args]), {
+    stderr: /^Error: .* contains no backup/,
+  });
+});
+
+test("the scripts are ASCII, which is read without decoding", () => {
+  const scripts = files.filter((path) => /-[A-Z\d]{8}\.cjs$/.test(path));
+  assert.ok(scripts.length > 0);
+  for (const path of scripts)
+    assert.ok(isAscii(readFileSync(join(project, "node_modules/quorlet", path))), path);
 });
 
 test("the browser client is a single file", async () => {
