@@ -1,4 +1,5 @@
 // The fault schedule of `quorlet dev --chaos`: one member or proxy at a time, determined by the seed.
+import { errorMessage } from "../base/builtins.ts";
 import { Prng } from "../base/prng.ts";
 import { pause } from "../client/connection/retry.ts";
 import type { ClientProxy } from "./clientProxy.ts";
@@ -84,7 +85,7 @@ export async function runChaos(
       print(`chaos: healed ${target}`);
     } catch (error) {
       // For example, the member was removed, or the proxy has no connection.
-      if (!signal.aborted) print(`chaos: ${error}`);
+      if (!signal.aborted) print(`chaos: skipped: ${errorMessage(error)}`);
     }
   }
 }

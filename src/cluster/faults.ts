@@ -9,13 +9,7 @@ import { isBlockedOn, newGate, openGate } from "../server/host/pauseGate.ts";
 import type { ActiveFaults } from "../server/inspect/protocol.ts";
 import type { LinkConditions } from "../server/transport/slowLink.ts";
 import { ClientProxies, type ClientProxiesParts } from "./clientProxies.ts";
-import {
-  checkDuration,
-  conditionOptions,
-  conditionsOf,
-  noConditions,
-  requireLinks,
-} from "./faultOptions.ts";
+import { checkDuration, conditionOptions, conditionsOf, noConditions } from "./faultOptions.ts";
 import { findMember, type MemberSelector } from "./findMember.ts";
 import { type DirectedLink, LinkFaults } from "./linkFaults.ts";
 import type { Supervisor } from "./supervisor.ts";
@@ -135,7 +129,6 @@ export class Faults {
 
   /** Distributes the members over three regions. @internal */
   setRegions(roundTripMs: number): void {
-    requireLinks("--rtt", this.#supervisors);
     this.#links.regionLatencyMs = roundTripMs / 2;
     this.#links.sendAll();
   }

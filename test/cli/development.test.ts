@@ -5,6 +5,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
+import { devConfig } from "../../src/cli/serve/dev.ts";
+import { startDevCluster } from "../../src/cli/serve/devCluster.ts";
 import { enableTestUsers } from "../../src/cluster/testing/users.ts";
 import { Cluster } from "../../src/quorlet.ts";
 import { projectRoot } from "../support/paths.ts";
@@ -189,6 +191,20 @@ test("the command of dev ignores the TLS variables of another cluster", () => {
   const args = [main, "dev", "--members=1", "--no-warm-up", "--", ...put];
   const { status, stdout } = spawnSync(process.execPath, args, { encoding: "utf8", env });
   assert.deepEqual([status, stdout], [0, "OK\n"]);
+});
+
+test("--rtt with one member is an error, unless the dashboard can add members", async () => {
+  const { scenario } = devConfig(["--rtt=80ms"]);
+  const options = { members: 1, warmUp: false, signal: new AbortController().signal };
+  await assert.rejects(
+    startDevCluster(options, scenario, () => {}),
+    /--rtt .* only one member/,
+  );
+  const lines: string[] = [];
+  await using _ = await startDevCluster({ ...options, ui: "write" }, scenario, (line) =>
+    lines.push(line),
+  );
+  assert.match(lines.join(), /round-trip time of 80 ms/);
 });
 
 test("dev runs a command on a seeded, read-only dashboard and returns its exit code", () => {

@@ -5,6 +5,7 @@ import { Client } from "../../client/client.ts";
 import { runChaos } from "../../cluster/chaos.ts";
 import { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
+import { requireLinks } from "../../cluster/faultOptions.ts";
 import { Failure } from "../failure.ts";
 import type { KeyFile } from "../import/keyFile.ts";
 import type { DevScenario } from "./dev.ts";
@@ -22,6 +23,8 @@ export async function startDevCluster(
     ? Cluster.start(options)
     : startSeeded(options, { path: seedFile, format: seedFormat }, print));
   try {
+    // The dashboard can add members, whose links are then delayed.
+    if (scenario.rttMs > 0 && options.ui !== "write") requireLinks("--rtt", cluster.members);
     await prepareNetwork(cluster, scenario, print);
   } catch (cause) {
     await cluster.close();
