@@ -83,10 +83,22 @@ test("a properties file follows Java's rules", async () => {
 });
 
 test("the values of a Consul export are decoded", async () => {
-  const text = '[{"key":"a/","flags":0,"value":""},{"key":"a/b","flags":7,"value":"w6k="}]';
+  // As Consul 1.7.3 writes it.
+  const text = String.raw`[
+	{
+		"key": "a/",
+		"flags": 0,
+		"value": ""
+	},
+	{
+		"key": "a/\u003c\u0026\u003e",
+		"flags": 18446744073709551615,
+		"value": "w7w="
+	}
+]`;
   assert.deepEqual(await read(text, "consul"), {
     "a/": "",
-    "a/b": "é",
+    "a/<&>": "ü",
     warning: "Consul flags are not imported; keys with flags: 1",
   });
 });
