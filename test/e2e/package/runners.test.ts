@@ -36,7 +36,15 @@ test("a new data directory, TLS and both transports work", async (t) => {
 });`;
 
 const examples = [...(guide.match(/(?<=```js\n).*?(?=```)/gs) ?? []), sandboxExample].map(asTest);
-const testsTotal = examples.join("").match(/^test\(/gm)?.length;
+/** These have all that depends on the sandbox, so the runs with jsdom need no others. */
+const isForSandbox = (example: string): boolean => /dataDir|keySpace/.test(example);
+
+/** @returns a part of the selected files' names, and the number of their tests. */
+function selectionOf(environment: string): readonly [string, number | undefined] {
+  const isAll = environment === "node";
+  const selected = isAll ? examples : examples.filter(isForSandbox);
+  return [isAll ? "" : "sandbox.", selected.join("").match(/^test\(/gm)?.length];
+}
 
 /** Turns a program into a test that compares each printed value with the comment on its line. */
 function asTest(example: string): string {
@@ -69,8 +77,9 @@ suite("the packed package", { skip }, () => {
     symlinkSync(join(`${tools}`, "node_modules/vitest"), join(project, "node_modules/vitest"));
     writeFileSync(join(project, "package.json"), "{}");
     for (const [i, example] of examples.entries()) {
-      writeFileSync(join(project, `${i}.vitest.test.mjs`), forVitest(example));
-      writeFileSync(join(project, `${i}.jest.test.js`), forCommonJsJest(example));
+      const name = isForSandbox(example) ? `${i}.sandbox` : i;
+      writeFileSync(join(project, `${name}.vitest.test.mjs`), forVitest(example));
+      writeFileSync(join(project, `${name}.jest.test.js`), forCommonJsJest(example));
     }
   });
 
@@ -99,7 +108,8 @@ suite("the packed package", { skip }, () => {
         cacheDirectory: join(project, "node_modules/.cache"),
         ...(environment === "node" && hooks),
       });
-      const output = await runTool("jest", ["jest.test", "--runInBand", "--config", config]);
+      const [part, testsTotal] = selectionOf(environment);
+      const output = await runTool("jest", [`${part}jest.test`, "--runInBand", "--config", config]);
       assert.match(output, new RegExp(`Tests: +${testsTotal} passed, ${testsTotal} total`));
       assert.doesNotMatch(output, /did not exit|was not closed/);
     });
@@ -114,7 +124,8 @@ suite("the packed package", { skip }, () => {
       const settings = { pool, environment, globalSetup, testTimeout: 60_000, maxWorkers: 1 };
       const config = `export default ${JSON.stringify({ test: settings })};`;
       writeFileSync(join(project, "vitest.config.mjs"), config);
-      const output = await runTool("vitest", ["run", "vitest.test"]);
+      const [part, testsTotal] = selectionOf(environment);
+      const output = await runTool("vitest", ["run", `${part}vitest.test`]);
       assert.match(output, new RegExp(`Tests +${testsTotal} passed \\(${testsTotal}\\)`));
     });
   }
