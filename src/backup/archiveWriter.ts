@@ -9,7 +9,7 @@ import {
   readObject,
   withLastPeriod,
 } from "./archive.ts";
-import type { Destination } from "./destination/destination.ts";
+import { type Destination, DestinationError } from "./destination/destination.ts";
 import {
   BackupFileError,
   encodeFile,
@@ -69,6 +69,19 @@ export class ArchiveWriter {
       Buffer.concat(chunks).equals(await readObject(destination, name).catch(asSuperseded));
     if (!isStored) throw new Superseded();
     this.#manifest = withLastPeriod(this.#manifest, { ...period, end: content.end });
+  }
+
+  /** Like `commit`, but a full destination gets space for the manifest by losing its oldest one. */
+  async commitRetention(periods: readonly Period[]): Promise<void> {
+    const { destination } = this;
+    try {
+      await this.commit(periods);
+    } catch (error) {
+      if (!(error instanceof DestinationError) || periods === this.#manifest.periods) throw error;
+      const spare = (await manifestNumbers(destination)).slice(manifestsKept - 1);
+      for (const old of spare) await destination.remove(manifestName(old));
+      await this.commit(periods);
+    }
   }
 
   /** @throws {Superseded | DestinationError} */

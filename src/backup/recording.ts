@@ -8,7 +8,13 @@ import { ChangeBuffer, type SegmentContent } from "./changeBuffer.ts";
 import { Follower, HistoryGap } from "./follower.ts";
 import { type Period, type Position, type SnapshotRecord, snapshotName } from "./format.ts";
 import { type Retention, retainedPeriods, unneededFiles } from "./retention.ts";
-import { downloadSnapshot, type OnTransfer, openScratchFile, uploadSnapshot } from "./snapshots.ts";
+import {
+  downloadSnapshot,
+  namingScratchDirectory,
+  type OnTransfer,
+  openScratchFile,
+  uploadSnapshot,
+} from "./snapshots.ts";
 import type { Source } from "./source.ts";
 
 /** How long a flush waits for the watch to reach the cluster's revision. */
@@ -149,12 +155,16 @@ export class Recording {
 
   /** Stores the buffer, and then a manifest if anything has changed or `change` is given. */
   #flush(change?: PeriodsChange): Promise<void> {
-    const flushed = this.#writing.then(async () => {
+    return this.#write(async () => {
       if (this.#unstored !== undefined) await this.#store(this.#unstored, undefined);
       await this.#store(await this.#buffer.take(), change);
     });
-    this.#writing = flushed.catch(() => {});
-    return flushed;
+  }
+
+  #write(step: () => Promise<void>): Promise<void> {
+    const written = this.#writing.then(step);
+    this.#writing = written.catch(() => {});
+    return written;
   }
 
   async #store(content: SegmentContent, change: PeriodsChange | undefined): Promise<void> {
@@ -194,6 +204,8 @@ export class Recording {
       inventoryDueMs = 0;
       try {
         await this.#takeSnapshot(auth, reason);
+      } catch (error) {
+        throw namingScratchDirectory(error, settings.scratchDirectory);
       } finally {
         snapshotAllowedMs = performance.now() + (performance.now() - startMs) * snapshotPauseFactor;
       }
@@ -277,7 +289,12 @@ export class Recording {
     this.#hasMissingFiles = [...filesOf(period, -1)].some((name) => !stored.has(name));
     if (this.#hasMissingFiles) return;
     // A commit after the listing proves that no other process can still record a listed snapshot.
-    await this.#flush((periods) => retainedPeriods(periods, this.#options.settings, Date.now()));
+    // No segment is stored before it, since the destination may be full.
+    await this.#write(() =>
+      writer.commitRetention(
+        retainedPeriods(writer.manifest.periods, this.#options.settings, Date.now()),
+      ),
+    );
     for (const name of unneededFiles(writer.manifest.periods, names)) {
       if (this.#stop.signal.aborted) return;
       await destination.remove(name);

@@ -31,6 +31,14 @@ export async function openScratchFile(directory: string): Promise<FileHandle> {
   return file;
 }
 
+/** An error of the system has no path for a scratch file. Other errors are returned unchanged. */
+export function namingScratchDirectory(error: unknown, directory: string): unknown {
+  const { syscall, message } = error as NodeJS.ErrnoException;
+  if (syscall === undefined) return error;
+  const text = `cannot write a temporary file in ${directory} (see --scratch-dir): ${message}`;
+  return new DestinationError("unavailable", text, { cause: error });
+}
+
 export interface Transfer {
   readonly file: FileHandle;
   readonly signal?: AbortSignal;

@@ -5,6 +5,8 @@ import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { type Destination, DestinationError } from "../../src/backup/destination/destination.ts";
 import { openDestination } from "../../src/backup/destination/open.ts";
+import { withMethods } from "../../src/backup/destination/plain.ts";
+import type { BackupSettings } from "../../src/backup/recording.ts";
 import { BackupRunner } from "../../src/backup/runner.ts";
 import { errNoLeader, errResponseTooLarge } from "../../src/base/errors.ts";
 import { silentLog } from "../../src/base/ports.ts";
@@ -19,7 +21,7 @@ import { servedKeys, TestBackup } from "./support.ts";
 interface Faults {
   readonly channel?: (real: Channel) => Channel;
   readonly destination?: (real: Destination) => Destination;
-  readonly snapshotIntervalMs?: number;
+  readonly settings?: Partial<BackupSettings>;
 }
 
 /** Replaces the reader of each watch. */
@@ -43,10 +45,11 @@ async function startRunner(faults: Faults) {
     destination: faults.destination?.(destination) ?? destination,
     settings: {
       flushIntervalMs: 10,
-      snapshotIntervalMs: faults.snapshotIntervalMs ?? 200,
+      snapshotIntervalMs: 200,
       keepMs: 0,
       keepSnapshots: 0,
       scratchDirectory: tmpdir(),
+      ...faults.settings,
     },
     log: silentLog,
   });
@@ -138,11 +141,34 @@ test("a watch message that is larger than a segment is stored in several segment
       if (all) reader.onMessage(new Uint8Array(Buffer.concat(held)));
     },
   }));
-  await using running = await startRunner({ channel, snapshotIntervalMs: 3_600_000 });
+  await using running = await startRunner({ channel, settings: { snapshotIntervalMs: 3_600_000 } });
   const { client, backup } = running;
   for (let i = 0; i < revisions; i++) await client.put(`key${i}`, `${i}`.padEnd(1 << 20));
   assert.ok((await backup.caughtUp()).end.segment >= 3);
   assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
+});
+
+test("retention removes expired files from a full destination, and the backup continues", async () => {
+  let filesMax = Number.POSITIVE_INFINITY;
+  let rejections = 0;
+  const destination = (real: Destination): Destination =>
+    withMethods(real, {
+      create: async (name, content) => {
+        if (name.startsWith("segment") && filesMax === 0) filesMax = (await real.list()).length;
+        if (filesMax === 0 || (await real.list()).length < filesMax)
+          return real.create(name, content);
+        rejections++;
+        throw new DestinationError("unavailable", "no space left on device");
+      },
+    });
+  await using running = await startRunner({ destination, settings: { keepMs: 2_000 } });
+  const { client, backup } = running;
+  await backup.until("there are several snapshots", ({ snapshots }) => snapshots.length > 3);
+  filesMax = 0;
+  await client.put("key", "value");
+  await backup.until("the write is stored", ({ end }) => end.revision === 2);
+  assert.ok(rejections > 0);
+  filesMax = Number.POSITIVE_INFINITY;
 });
 
 test("failed and unacknowledged writes to the destination leave a valid backup without gaps", async () => {

@@ -12,6 +12,7 @@ import {
   recoverablePeriods,
   timeText,
 } from "../../backup/restorePoint.ts";
+import { namingScratchDirectory } from "../../backup/snapshots.ts";
 import { verifyBackup } from "../../backup/verify.ts";
 import { isRangeError } from "../../base/builtins.ts";
 import { parsePointInTime } from "../../base/pointInTime.ts";
@@ -150,9 +151,11 @@ async function replaceFile(
   write: (file: fs.FileHandle) => Promise<Restored>,
 ): Promise<Restored> {
   const part = `${path}.${randomBytes(4).toString("hex")}.part`;
-  const file = await fs.open(part, "wx+", 0o600).catch((cause: unknown) => {
+  const fail = (cause: unknown): never => {
+    if ((cause as NodeJS.ErrnoException).syscall === undefined) throw cause;
     throw new Failure(`cannot write ${path} (${systemText(cause)})`, undefined, { cause });
-  });
+  };
+  const file = await fs.open(part, "wx+", 0o600).catch(fail);
   try {
     const restored = await write(file);
     await syncHandle(file);
@@ -160,6 +163,8 @@ async function replaceFile(
     await fs.rename(part, path);
     await syncParent(path);
     return restored;
+  } catch (error) {
+    return fail(error);
   } finally {
     await file.close();
     await fs.rm(part, { force: true });
@@ -191,7 +196,9 @@ export const verify = command(verifyFlags, (call) =>
     const archive = await openArchive(await openLocation(call, "from"));
     const scratchDirectory = call.flags["scratch-dir"] || tmpdir();
     const { snapshots, segments, ...latest } = await withProgress(call.io, (options) =>
-      verifyBackup(archive, { ...options, scratchDirectory }),
+      verifyBackup(archive, { ...options, scratchDirectory }).catch((error: unknown) => {
+        throw namingScratchDirectory(error, scratchDirectory);
+      }),
     );
     await call.print({
       simple: () => [
