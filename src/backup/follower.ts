@@ -37,6 +37,8 @@ export interface FollowerOptions {
   readonly source: Source;
   readonly buffer: ChangeBuffer;
   readonly clusterId: string;
+  /** Whether the period has a snapshot, on which later revisions build. */
+  readonly hasSnapshot: () => boolean;
   /** Called when the buffer is full. The stream is paused until the result resolves. */
   readonly whenFull: () => Promise<void>;
   /** Reports a failed request, which is repeated unless this throws. */
@@ -161,6 +163,8 @@ export class Follower {
     const lastRecorded = buffer.revision;
     // A compaction at this revision may have removed its deletions, but not its puts.
     const mustRepeatLast = recorded.some(([at, puts]) => at === lastRecorded && puts !== 0);
+    // A bumped revision has no events. If it gains some, the cluster was restored once more.
+    const mustLackLast = this.#options.hasSnapshot() && recorded.at(-1)?.[0] !== lastRecorded;
     const startRevision = Math.max(this.#compactRevision, lastRecorded - digestCount + 1);
     /** The revision whose events are arriving; 0 between revisions. */
     let current = 0;
@@ -176,6 +180,7 @@ export class Follower {
         const [, puts, deletes] = repeated;
         const expected = recorded.find(([revision]) => revision === current);
         const mayLackDeletes = current === startRevision;
+        if (current === lastRecorded && mustLackLast) throw differentHistory(current);
         if (expected === undefined) buffer.addEarlierDigest(repeated);
         else if (puts !== expected[1] || (deletes !== expected[2] && !mayLackDeletes)) {
           throw differentHistory(current);

@@ -76,6 +76,7 @@ export class Recording {
       source,
       buffer: this.#buffer,
       clusterId: writer.period.clusterId,
+      hasSnapshot: () => writer.period.snapshots.length > 0,
       whenFull: () => this.#flushFullBuffer(),
       onError,
     });

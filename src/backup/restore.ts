@@ -52,12 +52,8 @@ export async function restoreBackup(
   for (const { message } of damageOf(archive)) {
     options.onWarning(`${message}; the end of the backup may be missing`);
   }
-  const current = archive.manifest.periods.at(-1);
-  const wantsLatest = (target.timeMs ?? target.revision ?? target.period) === undefined;
-  if (wantsLatest && current !== undefined && current !== period) {
-    options.onWarning(
-      `later writes are not recoverable: ${current.gapReason}, and period ${current.number} has no complete snapshot yet`,
-    );
+  if ((target.timeMs ?? target.revision ?? target.period) === undefined) {
+    warnAboutLatest(archive.manifest.periods, period, options);
   }
   const { snapshot, scratch } = await fetchFirstIntact(archive, { period, snapshots }, options);
   try {
@@ -73,6 +69,25 @@ export async function restoreBackup(
     return { ...moment, period: period.number };
   } finally {
     await scratch.close();
+  }
+}
+
+/** Warns if the latest recoverable state may not be the one that the user expects. */
+function warnAboutLatest(
+  periods: readonly Period[],
+  period: Period,
+  { onWarning }: RestoreOptions,
+): void {
+  const [previous, next] = [-1, 1].map((step) => periods[periods.indexOf(period) + step]);
+  if (next !== undefined) {
+    onWarning(
+      `later writes are not recoverable: ${next.gapReason}, and period ${next.number} has no complete snapshot yet`,
+    );
+  }
+  if (previous !== undefined && previous.end.revision > period.end.revision) {
+    onWarning(
+      `the cluster was reset or restored after revision ${previous.end.revision}; --period ${previous.number} selects the state before that`,
+    );
   }
 }
 

@@ -45,7 +45,7 @@ async function restoreMember(file: string, member: ProcessCluster, bump: number)
   await member.run(0);
 }
 
-describe("continuous backup", { concurrency: true }, () => {
+describe("continuous backup", { concurrency: 3 }, () => {
   test("--to-time restores the state of that time, also in a period without writes", async () => {
     await using member = await startMember();
     const backup = new TestBackup();
@@ -219,15 +219,17 @@ describe("continuous backup", { concurrency: true }, () => {
       { values: ["a", "b", "last"], bump: 0, reason: /^$/ },
       { values: ["a", "x", "last"], bump: 0, reason: /its revision 3 differs/ },
       { values: ["y", "x", "last", "more"], bump: 0, reason: /its revision 2 differs/ },
-      { values: ["y"], bump: 0, reason: /its revision fell from 5 to 2/ },
-      { values: ["y"], bump: 1_000, reason: /compacted, or the cluster was restored/ },
+      { values: ["y"], bump: 0, reason: /its revision fell from 5 to 2/, warning: /--period 3 / },
+      { values: [], bump: 1_001, reason: /compacted, or the cluster was restored/ },
+      { values: ["a", "b"], bump: 1_000, reason: /its revision 1002 differs/ },
     ];
-    for (const [index, { values, bump, reason }] of histories.entries()) {
-      await restoreMember(empty, member, bump);
+    for (const [index, { values, bump, reason, warning = /^$/ }] of histories.entries()) {
+      if (index > 0) await restoreMember(empty, member, bump);
       for (const value of values) await retryTransient(() => client.put("key", value), "a put");
       await using _ = backup.start(member.endpoint);
       const period = await backup.until("a period began", ({ number }) => number === index + 1);
       assert.match(period.gapReason, reason);
+      assert.match((await backup.command("restore")).stderr, warning);
       assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
     }
     const ambiguous = await backup.command("restore", "--to-revision=4");
