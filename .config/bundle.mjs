@@ -160,6 +160,7 @@ if (!isCurrent()) {
     ".build/workers/load.js",
     ".build/bench/path/pipelineThread.js",
   ]);
+  await bundleTraceExporter();
   await bundleCommonJs();
   await bundleMember();
   await bundleCommand();
@@ -235,6 +236,11 @@ async function bundleCommonJs() {
   const forward = (file) => (name) => `exports.${name} = async () => (await import("./${file}.js")).${name}();`;
   write("setup", ["default", "globalSetup", "globalTeardown"].map(forward("setup")));
   write("teardown", ["default"].map(forward("teardown")));
+}
+
+/** OpenTelemetry and grpc-js would add 40 MB to an installation. Only the exporter's thread loads this file. */
+async function bundleTraceExporter() {
+  await bundleForNode([".build/workers/traceExporter.js"], { splitting: false, minifyWhitespace: true, lineLimit: 120 });
 }
 
 /** Bundles the member thread as a script and its loader. Cached bytecode saves 60 ms per start. */

@@ -156,6 +156,20 @@ const monitoring = {
       "log unary requests slower than this",
       (request) => ({ slowMs: { request } }),
     ),
+    "enable-distributed-tracing": flag(false, "export traces of requests with OpenTelemetry"),
+    "distributed-tracing-address": flag(
+      "localhost:4317",
+      "OTLP/gRPC collector, as HOST:PORT, or https://HOST:PORT for TLS",
+    ),
+    "distributed-tracing-service-name": flag("etcd", "service name in traces"),
+    "distributed-tracing-instance-id": flag(
+      "",
+      "instance ID in traces (default: the member's name)",
+    ),
+    "distributed-tracing-sampling-rate": flag(
+      0,
+      "traces per million requests that have no traceparent header",
+    ),
   }),
 };
 
@@ -191,7 +205,6 @@ const extensions = {
 };
 
 const noV2 = "the v2 API is not implemented";
-const noTracing = "tracing is not implemented";
 const fixedTimeouts = "discovery uses built-in timeouts";
 const ignored = marked(
   { status: "ignored" },
@@ -226,11 +239,6 @@ const ignored = marked(
     "proxy-read-timeout": flag(0, noV2),
     ...marked(experimental, {
       "memory-mlock": flag(false, "Node.js cannot lock memory"),
-      "enable-distributed-tracing": flag(false, noTracing),
-      "distributed-tracing-address": flag("localhost:4317", noTracing),
-      "distributed-tracing-service-name": flag("etcd", noTracing),
-      "distributed-tracing-instance-id": flag("", noTracing),
-      "distributed-tracing-sampling-rate": flag(0, noTracing),
       "compaction-batch-limit": flag(1000, "compaction runs incrementally between requests"),
       "compaction-sleep-interval": flag("10ms", "compaction runs incrementally between requests"),
       "bootstrap-defrag-threshold-megabytes": flag(0, "use the defrag command instead"),

@@ -17,6 +17,7 @@ import { logOutputs } from "./logging.ts";
 import { peerTlsOf } from "./peerTls.ts";
 import { gatherSettings, type SettingSources, type Settings } from "./settings.ts";
 import { sharedOptions } from "./sharedOptions.ts";
+import { tracingOf } from "./tracing.ts";
 import { isWildcardUrl, parseServerUrl, type ServerUrl } from "./urls.ts";
 
 /** Options that are passed to the member unchanged. */
@@ -89,6 +90,7 @@ export function serveConfig(
       quota: quotaOf(settings),
       auth: authSettings(settings),
       accessLog: accessLog(settings),
+      tracing: tracingOf(settings),
       metrics: settings.text("metrics") === "extensive" ? "extensive" : "basic",
       logFormat: log.format,
     }),

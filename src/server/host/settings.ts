@@ -5,10 +5,12 @@ import type { JwtMethod } from "../../base/jwtMethods.ts";
 import type { LogFormat, LogLevel } from "../../base/system.ts";
 import { type Overrides, withDefaults } from "../../base/withDefaults.ts";
 import { defaultMemberSettings, type MemberSettings } from "../../member/settings.ts";
+import type { TracingSettings } from "../tracing/traceRecord.ts";
 
 export interface ServerSettings extends MemberSettings {
   readonly auth: AuthSettings;
   readonly accessLog: AccessLogSettings | undefined;
+  readonly tracing: TracingSettings | undefined;
   /** "extensive" also measures the duration of requests. */
   readonly metrics: "basic" | "extensive";
   readonly logLevel: LogLevel;
@@ -21,6 +23,7 @@ const defaults: ServerSettings = {
   ...defaultMemberSettings,
   auth: {},
   accessLog: undefined,
+  tracing: undefined,
   metrics: "basic",
   logLevel: "silent",
   logFormat: "json",

@@ -23,6 +23,7 @@ import { EnrollmentService } from "../enrollment/service.ts";
 import { withReflection } from "../grpc/reflection.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import { type HttpFrontendOptions, openHttpFrontend } from "../listener/httpFrontend.ts";
+import { startTracing } from "../tracing/tracing.ts";
 import { AccessFile } from "./accessFile.ts";
 import { authOptionsOf } from "./authOptions.ts";
 import { accessOf } from "./clientListeners.ts";
@@ -274,6 +275,11 @@ function serve(
     accessLog,
     requiresKnownUser: host.trust !== undefined,
   });
+  if (settings.tracing !== undefined) {
+    const self = { name: host.data.name, incarnation: start.message.incarnation };
+    const parts = { ...self, member, observers: bound.observers, log: host.log };
+    lifecycle.onClose(startTracing(settings.tracing, parts));
+  }
   const methods = withReflection(bound);
   const dashboard = openDashboard(start, member, bound);
   const pages = host.pages.open(member, member.id, {

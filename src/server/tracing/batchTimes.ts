@@ -1,0 +1,93 @@
+// Records when each of a member's recent batches passed the steps of the write path.
+
+import type { MemberId } from "../../base/brand.ts";
+import type { Clock } from "../../base/ports.ts";
+import type { MemberObserver } from "../../member/observer.ts";
+import { type Entry, EntryKind } from "../../raft/types.ts";
+import { batchOrigin } from "../../state/apply/command.ts";
+import type { RaftLog } from "../../storage/wal/log.ts";
+
+/** Far more than a member has in progress. */
+const timedBatchesMax = 256;
+
+export interface BatchTime {
+  readonly sequence: number;
+  readonly closedMs: number;
+  /** When this member began to write the batch to its log, and when that was durable. */
+  saveMs: number | undefined;
+  syncedMs: number | undefined;
+  applyMs: number | undefined;
+}
+
+export class BatchTimes implements MemberObserver {
+  /** Of the last batch that was closed. */
+  lastSequence = 0;
+  /** The batch whose callers are being answered. */
+  answering: BatchTime | undefined = undefined;
+  readonly #clock: Clock;
+  readonly #self: { readonly id: MemberId; readonly incarnation: number };
+  /** By sequence number modulo the limit. */
+  readonly #batches: BatchTime[] = [];
+  #applyMs = 0;
+
+  constructor(clock: Clock, self: { readonly id: MemberId; readonly incarnation: number }) {
+    this.#clock = clock;
+    this.#self = self;
+  }
+
+  get(sequence: number): BatchTime | undefined {
+    const batch = this.#batches[sequence % timedBatchesMax];
+    return batch?.sequence === sequence ? batch : undefined;
+  }
+
+  /** Replaces the log's `save`, so that the write path has no code for this while tracing is off. */
+  timeSaves(log: Pick<RaftLog, "save">): void {
+    const save = log.save.bind(log);
+    log.save = (write, mustSync, done) => {
+      const batches = write.entries.flatMap((entry) => this.#batchOf(entry) ?? []);
+      if (batches.length === 0) return save(write, mustSync, done);
+      const onSynced = (): void => {
+        for (const batch of batches) batch.syncedMs = this.#clock.nowMs();
+      };
+      for (const batch of batches) batch.saveMs = this.#clock.nowMs();
+      const isDurable = save(write, mustSync, (error) => {
+        onSynced();
+        done(error);
+      });
+      if (isDurable) onSynced();
+      return isDurable;
+    };
+  }
+
+  onMessages(): void {}
+
+  onBatch(sequence: number): void {
+    this.lastSequence = sequence;
+    this.#batches[sequence % timedBatchesMax] = {
+      sequence,
+      closedMs: this.#clock.nowMs(),
+      saveMs: undefined,
+      syncedMs: undefined,
+      applyMs: undefined,
+    };
+  }
+
+  onApply(): void {
+    this.#applyMs = this.#clock.nowMs();
+  }
+
+  onOutcome(sequence: number): void {
+    this.answering = this.get(sequence);
+    if (this.answering !== undefined) this.answering.applyMs = this.#applyMs;
+    queueMicrotask(() => {
+      this.answering = undefined;
+    });
+  }
+
+  #batchOf({ kind, data }: Entry): BatchTime | undefined {
+    if (kind !== EntryKind.normal) return undefined;
+    const { member, incarnation, sequence } = batchOrigin(data);
+    const isOwn = member === this.#self.id && incarnation === this.#self.incarnation;
+    return isOwn ? this.get(sequence) : undefined;
+  }
+}

@@ -1,0 +1,144 @@
+// Decides which requests are traced, and divides the duration of each into phases.
+
+import type { Clock } from "../../base/ports.ts";
+import type { CallMetadata } from "../api/call.ts";
+import type { CallTrace, CallTracer, EndedRequest } from "../api/callObservers.ts";
+import { isFiniteMethod } from "../api/finiteMethods.ts";
+import type { BatchTime, BatchTimes } from "./batchTimes.ts";
+import type { Phase, TraceParent, TraceRecord } from "./traceRecord.ts";
+
+export interface TracerParts {
+  readonly samplesPerMillion: number;
+  readonly clock: Clock;
+  readonly batches: BatchTimes;
+  readonly exporter: {
+    /** False while further records would be dropped. */
+    readonly hasCapacity: boolean;
+    add(record: TraceRecord): void;
+  };
+}
+
+/** W3C Trace Context, section 3.2. Versions after 00 may append fields. */
+const traceParentFormat =
+  /^(?!ff|00.{53}.)[\da-f]{2}-(?!0{32})([\da-f]{32})-(?!0{16})([\da-f]{16})-([\da-f]{2})(?:-|$)/;
+const sampledFlag = 1;
+const traceStateBytesMax = 512;
+
+export class Tracer implements CallTracer {
+  readonly #parts: TracerParts;
+
+  constructor(parts: TracerParts) {
+    this.#parts = parts;
+  }
+
+  /** As in etcd, a valid `traceparent` decides, and the sampling rate applies without one. */
+  begin(call: CallMetadata): CallTrace | undefined {
+    const { samplesPerMillion, exporter } = this.#parts;
+    if (!exporter.hasCapacity) return undefined;
+    const header = call.metadata("traceparent");
+    const match = header === undefined ? null : traceParentFormat.exec(header);
+    if (match === null) {
+      const isSampled = Math.random() * 1e6 < samplesPerMillion;
+      return isSampled ? new RequestTrace(this.#parts, undefined) : undefined;
+    }
+    const [, traceId = "", spanId = "", flags = ""] = match;
+    if ((Number.parseInt(flags, 16) & sampledFlag) === 0) return undefined;
+    const state = call.metadata("tracestate");
+    const traceState = (state?.length ?? 0) <= traceStateBytesMax ? state : undefined;
+    return new RequestTrace(this.#parts, { traceId, spanId, traceState });
+  }
+}
+
+/** Each phase with its end; undefined if the request did not get that far. */
+type Steps = readonly (readonly [Phase["name"], number | undefined])[];
+
+class RequestTrace implements CallTrace {
+  readonly #parts: TracerParts;
+  readonly #parent: TraceParent | undefined;
+  /** The batch that was open when the request arrived. */
+  readonly #sequence: number;
+  /** False while the request is handled within the event that delivered it. */
+  #hasWaited = false;
+  #readMs: number | undefined;
+
+  constructor(parts: TracerParts, parent: TraceParent | undefined) {
+    this.#parts = parts;
+    this.#parent = parent;
+    this.#sequence = parts.batches.lastSequence + 1;
+    queueMicrotask(() => {
+      this.#hasWaited = true;
+    });
+  }
+
+  onRead(): void {
+    if (this.#hasWaited) this.#readMs ??= this.#parts.clock.nowMs();
+  }
+
+  onRequest(request: EndedRequest): void {
+    const { path, startMs, endMs, requestBytes, responseBytes, error } = request;
+    this.#parts.exporter.add({
+      path,
+      parent: this.#parent,
+      startMs: epochMs() - (endMs - startMs),
+      durationMs: endMs - startMs,
+      phases: phasesOf(this.#stepsOf(request), request),
+      ...request.client(),
+      requestBytes,
+      responseBytes,
+      error: error && { code: error.code, message: error.message },
+    });
+  }
+
+  #stepsOf(request: EndedRequest): Steps {
+    // A lock takes several writes, and mostly waits for another client.
+    if (!this.#hasWaited || !isFiniteMethod(request.path)) return [];
+    if (request.summary()?.kind === "write") return writeSteps(this.#batch());
+    if (this.#readMs === undefined) return [];
+    return [
+      ["quorum", this.#readMs],
+      ["read", undefined],
+    ];
+  }
+
+  /** A request joins a later batch if the open one is full, or if it needs a check first. */
+  #batch(): BatchTime | undefined {
+    const { batches } = this.#parts;
+    const { answering } = batches;
+    return answering !== undefined && answering.sequence >= this.#sequence
+      ? answering
+      : batches.get(this.#sequence);
+  }
+}
+
+function writeSteps(batch: BatchTime | undefined): Steps {
+  if (batch === undefined) return [];
+  const { closedMs, saveMs, syncedMs, applyMs } = batch;
+  return [
+    ["queue", closedMs],
+    ["propose", saveMs ?? applyMs],
+    // The other members may form a majority before this member's sync has ended.
+    ["log sync", syncedMs ?? applyMs],
+    ["quorum", applyMs],
+    ["apply", undefined],
+  ];
+}
+
+/** The phases follow each other without gaps. The first step without an end lasts to the response. */
+function phasesOf(steps: Steps, { startMs, endMs }: EndedRequest): readonly Phase[] {
+  const phases: Phase[] = [];
+  let fromMs = 0;
+  for (const [name, untilMs] of steps) {
+    const toMs = Math.max(fromMs, (untilMs ?? endMs) - startMs);
+    phases.push({ name, fromMs, toMs });
+    if (untilMs === undefined) break;
+    fromMs = toMs;
+  }
+  return phases;
+}
+
+/** More precise than `Date.now`, which takes over if the system's time was set since the start. */
+function epochMs(): number {
+  const preciseMs = performance.timeOrigin + performance.now();
+  const wallMs = Date.now();
+  return Math.abs(preciseMs - wallMs) < 2 ? preciseMs : wallMs;
+}
