@@ -64,7 +64,7 @@ function errorOf(lookup: Exclude<TimeLookup, { kind: "found" }>, nowMs: number):
       return new EtcdError(StatusCode.outOfRange, `the time is in the future: ${clock}`);
     case "wrongClock":
       return unresolved(
-        `revision ${lookup.next.first} is dated ${utc(lookup.next.timeMs)}, but ${clock}`,
+        `revision ${lookup.next.first} is dated ${utc(lookup.next.timeMs)}, but ${clock}. If that date is wrong, new writes get no time. To correct this, write a key and compact at its revision, which discards the history`,
       );
     case "unknown": {
       const { first, last } = lookup;
@@ -75,7 +75,12 @@ function errorOf(lookup: Exclude<TimeLookup, { kind: "found" }>, nowMs: number):
       const { oldest, isCompacted } = lookup;
       if (oldest === undefined) return unresolved("no revision has a recorded time");
       const earliest = `the earliest available time is ${utc(oldest.timeMs)}`;
-      const reason = isCompacted ? errCompacted.message : "no write was recorded before that time";
+      // The first write creates revision 2.
+      const unrecorded =
+        oldest.first > 2
+          ? `no time was recorded for the revisions before ${oldest.first}`
+          : "no write was recorded before that time";
+      const reason = isCompacted ? errCompacted.message : unrecorded;
       return new EtcdError(StatusCode.outOfRange, `${reason}; ${earliest}`);
     }
   }

@@ -2,9 +2,10 @@
 // (raft/timestamp.ts) form a span. A revision outside all spans has no known time. Rows in Table.meta,
 // with numbers as f64 BE:
 //
-//   "time/" | first revision  →  last revision | time      a span
+//   "time/" | first revision  →  (first revision | last revision | time)…   one or more spans
 //   "time"                    →  applied index | time      the timestamp in force at that index
 //
+// The newest spans have a row each. Older ones are packed, since the rows are read at every start.
 // A release without timestamps keeps these rows but does not update them. Both therefore state how
 // far they are valid.
 import { asBuffer } from "../../base/bytes.ts";
@@ -15,7 +16,10 @@ import type { Store } from "../mvcc/store.ts";
 /** A timestamp this far before the newest span gets that span's time. An earlier one is ignored. */
 export const clockSkewMsMax = 1_000;
 /** Most rows of compacted spans that one batch deletes. */
-export const deletedSpansMax = 2_000;
+export const deletedRowsMax = 2_000;
+/** The spans in a packed row. This is part of the stored format. */
+export const packedSpans = 16;
+const spanBytes = 24;
 
 const currentKey = Buffer.from("time");
 const spanPrefix = Buffer.from("time/");
@@ -37,9 +41,10 @@ export class RevisionTimes {
   readonly #firsts: number[] = [];
   readonly #lasts: number[] = [];
   readonly #timesMs: number[] = [];
-  /** Spans before `#start` are compacted, and the rows of those before `#deleted` are deleted. */
+  /** Spans before this position are compacted, but still stored. */
   #start = 0;
-  #deleted = 0;
+  /** Spans before this position are in packed rows. */
+  #packed = 0;
   /** The time of new revisions; undefined if it is unknown. */
   #currentMs: number | undefined;
   /** Later revisions are not in the spans yet. They are added on demand, not with each write. */
@@ -48,10 +53,14 @@ export class RevisionTimes {
   constructor(engine: Engine, store: TimedStore) {
     this.#store = store;
     this.#recorded = store.revision;
-    engine.scan(spanRows, (key, value) => {
-      this.#firsts.push(asBuffer(key).readDoubleBE(spanPrefix.length));
-      this.#lasts.push(asBuffer(value).readDoubleBE(0));
-      this.#timesMs.push(asBuffer(value).readDoubleBE(8));
+    engine.scan(spanRows, (_, value) => {
+      const row = new DataView(value.buffer, value.byteOffset, value.length);
+      for (let at = 0; at + spanBytes <= value.length; at += spanBytes) {
+        this.#firsts.push(row.getFloat64(at));
+        this.#lasts.push(row.getFloat64(at + 8));
+        this.#timesMs.push(row.getFloat64(at + 16));
+      }
+      if (value.length > spanBytes) this.#packed = this.#firsts.length;
       return true;
     });
     const current = engine.get(Table.meta, currentKey);
@@ -89,7 +98,7 @@ export class RevisionTimes {
 
   /** Stages the changed rows for a batch that contains the entries up to `applied`. */
   stageChanges(applied: number): void {
-    if (this.#deleted < this.#start) this.#deleteCompacted();
+    if (this.#start > 0) this.#deleteCompacted();
     if (applied === this.#store.savedApplied.index || this.#currentMs === undefined) return;
     this.#record();
     this.#store.stage(Table.meta, currentKey, encodeNumbers(applied, this.#currentMs));
@@ -109,18 +118,40 @@ export class RevisionTimes {
       this.#timesMs.push(timeMs);
     }
     this.#lasts.push(revision);
-    const key = spanKey(isExtended ? newest.first : first);
-    this.#store.stage(Table.meta, key, encodeNumbers(revision, timeMs));
+    this.#stageRow(this.#lasts.length - 1, 1);
+    // The newest span is never packed, because it can still be extended.
+    if (this.#lasts.length > this.#packed + packedSpans) this.#pack();
   }
 
+  #pack(): void {
+    const from = this.#packed;
+    this.#packed += packedSpans;
+    this.#stageRow(from, packedSpans);
+    for (let position = from + 1; position < this.#packed; position++) this.#stageRow(position, 0);
+  }
+
+  /** Stages the row of `count` spans from a position on. With none, the row is deleted. */
+  #stageRow(position: number, count: number): void {
+    const numbers: number[] = [];
+    for (let at = position; at < position + count; at++)
+      numbers.push(this.#firsts[at] ?? 0, this.#lasts[at] ?? 0, this.#timesMs[at] ?? 0);
+    const value = count === 0 ? undefined : encodeNumbers(...numbers);
+    this.#store.stage(Table.meta, spanKey(this.#firsts[position] ?? 0), value);
+  }
+
+  /** Deletes the rows that hold only compacted spans. */
   #deleteCompacted(): void {
-    const end = Math.min(this.#start, this.#deleted + deletedSpansMax);
-    for (const first of this.#firsts.slice(this.#deleted, end))
-      this.#store.stage(Table.meta, spanKey(first), undefined);
-    this.#deleted = end;
-    if (end < this.#start) return;
+    let end = 0;
+    for (let rows = 0; rows < deletedRowsMax; rows++) {
+      const next = end + (end < this.#packed ? packedSpans : 1);
+      if (next > this.#start) break;
+      this.#stageRow(end, 0);
+      end = next;
+    }
+    if (end === 0) return;
     for (const numbers of [this.#firsts, this.#lasts, this.#timesMs]) numbers.splice(0, end);
-    this.#start = this.#deleted = 0;
+    this.#start -= end;
+    this.#packed = Math.max(0, this.#packed - end);
   }
 
   #spanAt(position: number): Span | undefined {
@@ -160,7 +191,9 @@ export function lookUpTime(
 ): TimeLookup {
   const { before, after } = revisionTimes.around(timeMs);
   if (timeMs > Math.max(nowMs, before?.timeMs ?? 0) + clockSkewMsMax) return { kind: "future" };
+  const isAhead = after !== undefined && after.timeMs > nowMs + clockSkewMsMax;
   if (before === undefined) {
+    if (isAhead) return { kind: "wrongClock", next: after };
     const { compactedRevision } = store;
     const isCompacted = after !== undefined && after.first <= compactedRevision;
     return { kind: "tooEarly", oldest: after, isCompacted };
@@ -170,7 +203,6 @@ export function lookUpTime(
   if (timeMs < before.timeMs + timestampIntervalMs) return found;
   const last = after === undefined ? store.revision : after.first - 1;
   if (last > before.last) return { kind: "unknown", first: before.last + 1, last };
-  const isAhead = after !== undefined && after.timeMs > nowMs + clockSkewMsMax;
   return isAhead ? { kind: "wrongClock", next: after } : found;
 }
 

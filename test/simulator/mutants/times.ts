@@ -34,6 +34,13 @@ export const timeMutants: readonly Mutant[] = [
     replace: `=== -1)`,
   },
   {
+    name: "a packed row omits a span",
+    trap,
+    file,
+    find: `this.#stageRow(from, packedSpans)`,
+    replace: `this.#stageRow(from, packedSpans - 1)`,
+  },
+  {
     name: "a compaction removes the time of its own revision",
     trap,
     file,

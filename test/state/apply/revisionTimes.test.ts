@@ -6,7 +6,7 @@ import { emptyBytes } from "../../../src/base/bytes.ts";
 import { encodeTimestamp } from "../../../src/raft/timestamp.ts";
 import { EntryKind } from "../../../src/raft/types.ts";
 import { Applier } from "../../../src/state/apply/applier.ts";
-import { deletedSpansMax, lookUpTime } from "../../../src/state/apply/revisionTimes.ts";
+import { deletedRowsMax, lookUpTime, packedSpans } from "../../../src/state/apply/revisionTimes.ts";
 import { Table } from "../../../src/storage/engine.ts";
 import { command, Machine } from "./support.ts";
 
@@ -77,6 +77,8 @@ test("a time from a clock far ahead is reported, and a compaction removes it", (
   const machine = new TimedMachine();
   for (const timeMs of [10_000, 9_000_000, 20_000]) machine.write(timeMs);
   assert.equal(machine.at(30_000), "wrongClock");
+  machine.do(command.compact(3));
+  assert.equal(machine.at(30_000), "wrongClock");
   machine.do(command.compact(4));
   machine.write(40_000);
   assert.equal(machine.at(50_000), 5);
@@ -104,18 +106,44 @@ test("revisions that an earlier release applied to the store have no time", () =
   assert.deepEqual(machine.times, [10_000, undefined, undefined, 30_000]);
 });
 
+test("older spans share rows, and keep their times across compactions and restarts", () => {
+  const machine = new TimedMachine();
+  machine.write(1_000);
+  machine.flush();
+  const otherRows = machine.disk.rowCount(Table.meta) - 1;
+  const expected: (number | undefined)[] = [1_000];
+  for (let second = 2; second <= 20 * packedSpans; second++) {
+    machine.write(second * 1_000);
+    if (second % 3 === 0) machine.flush();
+    if (second % 7 === 0) machine.reopen();
+    machine.do(command.put("k"));
+    expected.push(second * 1_000, second * 1_000);
+    if (second % 45 === 0) {
+      // An even revision is the last of its span. The first compactions leave no packed row.
+      const revision = second < 100 ? 2 * second - 4 : 2 * Math.floor(second / 2) + 100;
+      machine.do(command.compact(revision));
+      expected.fill(undefined, 0, revision - 3);
+    }
+    assert.deepEqual(machine.times, expected);
+  }
+  machine.flush();
+  const spans = new Set(expected).size - 1;
+  assert.ok(machine.disk.rowCount(Table.meta) - otherRows <= spans / packedSpans + packedSpans + 1);
+});
+
 test("a compaction removes the rows of earlier spans in batches, also across a restart", () => {
   const machine = new TimedMachine();
   machine.write(1_000, 2);
   machine.flush();
   const rowsWithOneSpan = machine.disk.rowCount(Table.meta);
-  const spans = 2 * deletedSpansMax + 10;
+  const rows = deletedRowsMax + 10;
+  const spans = rows * packedSpans + 1;
   for (let second = 2; second <= spans; second++) machine.write(second * 1_000);
   machine.flush();
   const { revision } = machine.applier;
   machine.do(command.compact(revision));
   machine.reopen();
-  assert.equal(machine.disk.rowCount(Table.meta), rowsWithOneSpan + spans - 1 - deletedSpansMax);
+  assert.equal(machine.disk.rowCount(Table.meta), rowsWithOneSpan + rows - deletedRowsMax);
   const lastMs = spans * 1_000;
   for (let batch = 0; batch < 2; batch++) {
     assert.deepEqual([machine.at(lastMs - 1, lastMs), machine.at(lastMs)], ["compacted", revision]);
