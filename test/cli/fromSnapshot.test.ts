@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
+import { gzipSync } from "node:zlib";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { startDevCluster } from "../../src/cli/serve/devCluster.ts";
 import { type Client, Cluster, connect } from "../../src/quorlet.ts";
@@ -74,10 +75,13 @@ test("a damaged, truncated, missing or foreign file exports nothing", async () =
   };
   await check(file, /bad\.db: ENOENT/);
   await check("", /ENOENT/);
-  await check(folder, /must be a regular file/);
+  for (const path of [folder, "-"]) await check(path, /must be a regular file/);
   for (const [content, message] of [
     [flipped, /bad\.db: expected sha256/],
     [bytes.subarray(0, 16_384), /truncated/],
+    [gzipSync(bytes), /compressed; decompress it with gunzip/],
+    ["PK\x03\x04", /extract it with unzip/],
+    ["age-encryption.org/v1\n", /encrypted; decrypt it with age/],
     ["a: 1\n", /from snapshot save/],
   ] as const) {
     writeFileSync(file, content);
@@ -89,6 +93,14 @@ test("import of a snapshot names the command that reads it", async () => {
   const { code, stderr } = await quorlet("import", saved, `--endpoints=${cluster.endpoints}`);
   assert.equal(code, 3);
   assert.match(stderr, /it is a snapshot; .*quorlet export --from-snapshot/);
+});
+
+test("import of a compressed file names the command that decompresses it", async () => {
+  const file = join(folder, "quorlet.db.gz");
+  writeFileSync(file, gzipSync(readFileSync(saved)));
+  const { code, stderr } = await quorlet("import", file, `--endpoints=${cluster.endpoints}`);
+  assert.equal(code, 3);
+  assert.match(stderr, /decompress it with gunzip/);
 });
 
 test("dev --seed creates the keys of a snapshot, except those with a lease", async (t) => {

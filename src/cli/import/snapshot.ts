@@ -1,9 +1,11 @@
 // Reads the keys of a snapshot file for a command.
+import { statSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
 import { SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
-import { SnapshotKeys } from "../../cluster/restore/snapshotKeys.ts";
+import { headOf, isSnapshot, SnapshotKeys } from "../../cluster/restore/snapshotKeys.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { ExitCode, Failure } from "../failure.ts";
+import { unpackingAdvice } from "./packaging.ts";
 
 /** @throws {Failure} if the file cannot be read, also while `use` iterates over it. */
 export async function withSnapshot<T>(
@@ -15,7 +17,7 @@ export async function withSnapshot<T>(
     const message = `cannot read the snapshot ${path}: ${errorMessage(cause)}`;
     throw new Failure(message, ExitCode.invalidInput, { cause });
   };
-  const snapshot = await SnapshotKeys.open(path).catch(fail);
+  const snapshot = await open(path).catch(fail);
   try {
     if (!snapshot.hasChecksum) {
       warn(`Warning: ${path} has no checksum, so its contents cannot be verified`);
@@ -27,4 +29,17 @@ export async function withSnapshot<T>(
   } finally {
     await snapshot.close();
   }
+}
+
+async function open(path: string): Promise<SnapshotKeys> {
+  if (isSnapshot(path)) return await SnapshotKeys.open(path);
+  if (path === "-" || !statSync(path).isFile()) {
+    throw new SnapshotFileError(
+      "it must be a regular file; quorlet backup restore writes one from the directory of a backup",
+    );
+  }
+  throw new SnapshotFileError(
+    unpackingAdvice(headOf(path)) ??
+      "it is not a file from snapshot save or backup restore, or its first page is damaged",
+  );
 }

@@ -3,6 +3,7 @@ import { closeSync, createReadStream, openSync, readSync, statSync } from "node:
 import { errorMessage } from "../../base/builtins.ts";
 import type { FilePair } from "../../client/transfer.ts";
 import { startsLikeBoltFile } from "../../storage/bolt/page.ts";
+import { unpackingAdvice } from "./packaging.ts";
 
 export interface ParsedFile {
   /** Can be iterated repeatedly. Large formats create the pairs again each time, to save memory. */
@@ -23,11 +24,13 @@ function checkBuffered(length: number): void {
     );
 }
 
-function rejectSnapshot(head: Uint8Array): void {
+function rejectBinary(head: Uint8Array): void {
   if (startsLikeBoltFile(head))
     throw new SyntaxError(
       "it is a snapshot; extract its keys with quorlet export --from-snapshot FILE, or start a new cluster from it with quorlet snapshot restore",
     );
+  const advice = unpackingAdvice(head);
+  if (advice !== undefined) throw new SyntaxError(advice);
 }
 
 /** Each call starts at the beginning, and yields the text in pieces. Line breaks become LF. */
@@ -39,7 +42,7 @@ export async function openText(source: string | AsyncIterable<Uint8Array>): Prom
   const chunks: Uint8Array[] = [];
   let length = 0;
   for await (const chunk of typeof source === "string" ? createReadStream(source) : source) {
-    if (length === 0) rejectSnapshot(chunk);
+    if (length === 0) rejectBinary(chunk);
     length += chunk.length;
     checkBuffered(length);
     chunks.push(chunk);
@@ -64,7 +67,7 @@ function* textOf(chunks: Iterable<Uint8Array>): Generator<string, void> {
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   let isAfterCr = false;
   for (const chunk of chunks) {
-    if (decoder === undefined) rejectSnapshot(chunk);
+    if (decoder === undefined) rejectBinary(chunk);
     decoder ??= new TextDecoder(encodingsByFirstByte[chunk[0] ?? 0], { fatal: true });
     const text = decode(decoder, chunk);
     // A CRLF can span two chunks.

@@ -12,7 +12,7 @@ import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
 
 /** The key of a row is its revision. A deletion has one more byte. */
 const revisionBytes = 17;
-const headBytes = 64;
+const headBytes = 512;
 
 export interface SnapshotChange {
   /** Of a deletion, only the key is set. */
@@ -23,21 +23,20 @@ export interface SnapshotChange {
   readonly bytes: number;
 }
 
-/** False if the file cannot be read. */
+/** False if the file cannot be read. Does not read from a pipe, which would consume its contents. */
 export function isSnapshot(path: string): boolean {
   try {
-    return hasSnapshotHead(path);
+    return statSync(path).isFile() && startsLikeBoltFile(headOf(path));
   } catch {
     return false;
   }
 }
 
-/** Does not read from a pipe, which would consume its contents. */
-function hasSnapshotHead(path: string): boolean {
-  if (!statSync(path).isFile()) return false;
+/** The first bytes of a regular file, which identify its format. */
+export function headOf(path: string): Uint8Array {
   const file = new SnapshotFile(path);
   try {
-    return startsLikeBoltFile(file.read(0, headBytes));
+    return file.read(0, headBytes);
   } finally {
     file.close();
   }
@@ -69,9 +68,6 @@ export class SnapshotKeys {
    * @throws {SnapshotFileError | BoltFileError}, or an error of the system.
    */
   static async open(path: string): Promise<SnapshotKeys> {
-    if (!hasSnapshotHead(path)) {
-      throw new SnapshotFileError("it must be a regular file from snapshot save or backup restore");
-    }
     const lock = await lockForReading(path);
     if (lock === undefined) {
       throw new SnapshotFileError("it is in use by a running etcd; use snapshot save to copy it");
