@@ -24,6 +24,8 @@ const headsMax = 10_000;
 const stallTimeoutMs = 60_000;
 /** How long to wait for repeated revisions that may not exist. etcd sends them within 100 ms. */
 const replayTimeoutMs = 500;
+/** How long to wait for the last recorded revision if the cluster is compacted up to it. */
+const compactedReplayTimeoutMs = 10_000;
 
 /** The recorded history cannot be continued. The message is the reason. */
 export class HistoryGap extends Error {
@@ -59,6 +61,8 @@ export class Follower {
   #wantsFragments = false;
   #compactRevision = 1;
   #lastMessageMs = 0;
+  /** If no event has arrived at this time, the cluster lacks the last recorded revision. */
+  #replayDueMs = Infinity;
   #stream: AbortController | undefined;
 
   constructor(options: FollowerOptions) {
@@ -101,6 +105,7 @@ export class Follower {
       !signal.aborted;
       await pause(headIntervalMs, signal)
     ) {
+      if (performance.now() > this.#replayDueMs) throw differentHistory(this.#buffer.revision);
       const wasBehind = this.#heads.length > 0 && !this.#buffer.isFull;
       if (wasBehind && performance.now() - this.#lastMessageMs > stallTimeoutMs) {
         this.#stream?.abort();
@@ -161,10 +166,9 @@ export class Follower {
     const buffer = this.#buffer;
     const recorded = buffer.digests();
     const lastRecorded = buffer.revision;
-    // A compaction at this revision may have removed its deletions, but not its puts.
-    const mustRepeatLast = recorded.some(([at, puts]) => at === lastRecorded && puts !== 0);
+    const mustRepeatLast = recorded.at(-1)?.[0] === lastRecorded;
     // A bumped revision has no events. If it gains some, the cluster was restored once more.
-    const mustLackLast = this.#options.hasSnapshot() && recorded.at(-1)?.[0] !== lastRecorded;
+    const mustLackLast = !mustRepeatLast && this.#options.hasSnapshot();
     const startRevision = Math.max(this.#compactRevision, lastRecorded - digestCount + 1);
     /** The revision whose events are arriving; 0 between revisions. */
     let current = 0;
@@ -179,6 +183,7 @@ export class Follower {
       } else if (repeated !== undefined) {
         const [, puts, deletes] = repeated;
         const expected = recorded.find(([revision]) => revision === current);
+        // Older releases of etcd remove the deletions of the revision at which they compact.
         const mayLackDeletes = current === startRevision;
         if (current === lastRecorded && mustLackLast) throw differentHistory(current);
         if (expected === undefined) buffer.addEarlierDigest(repeated);
@@ -211,7 +216,10 @@ export class Follower {
         if (response.isCreated && !mustRepeatLast) {
           const timeoutMs = lastRecorded === 1 ? 0 : replayTimeoutMs;
           replayTimer = setTimeout(() => this.#markVerified(), timeoutMs);
+        } else if (response.isCreated && startRevision === lastRecorded) {
+          this.#replayDueMs = performance.now() + compactedReplayTimeoutMs;
         }
+        if (response.hasEvents) this.#replayDueMs = Infinity;
         for (const event of eventsOf(message)) {
           const change = changeOf(event);
           if (change.revision !== current) {
@@ -231,6 +239,7 @@ export class Follower {
       throw errStreamEnded;
     } finally {
       clearTimeout(replayTimer);
+      this.#replayDueMs = Infinity;
     }
   }
 

@@ -180,7 +180,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
     await first.stop();
     for (const value of ["a", "b", "c"]) await member.client.put("key", value);
     await member.client.compact(4);
-    await using _ = backup.start(member.endpoints);
+    await using second = backup.start(member.endpoints);
     await backup.until("a second period began", ({ number }) => number === 2);
     assert.match(
       (await backup.command("list")).stdout,
@@ -189,6 +189,12 @@ describe("continuous backup", { concurrency: 3 }, () => {
     const { code, stderr } = await backup.command("restore", "--to-revision=3");
     assert.equal(code, 1);
     assert.match(stderr, /before it is revision 1 .*\n.*after it is revision 4 /);
+
+    await member.client.delete("key");
+    await second.stop();
+    await member.client.compact(5, { physical: true });
+    await using _ = backup.start(member.endpoints);
+    assert.equal((await backup.caughtUp()).number, 2, "a compaction of stored writes is no gap");
   });
 
   test("a restore of the latest state warns if the period after a gap has no snapshot", async () => {
@@ -215,17 +221,21 @@ describe("continuous backup", { concurrency: 3 }, () => {
     const backup = new TestBackup();
     const empty = `${backup.out}.empty`;
     await quorlet("snapshot", "save", empty, `--endpoints=${member.endpoint}`);
+    const deleted = "";
+    const write = (value: string): Promise<unknown> =>
+      value === deleted ? client.delete("key") : client.put("key", value);
     const histories = [
       { values: ["a", "b", "last"], bump: 0, reason: /^$/ },
       { values: ["a", "x", "last"], bump: 0, reason: /its revision 3 differs/ },
       { values: ["y", "x", "last", "more"], bump: 0, reason: /its revision 2 differs/ },
       { values: ["y"], bump: 0, reason: /its revision fell from 5 to 2/, warning: /--period 3 / },
       { values: [], bump: 1_001, reason: /compacted, or the cluster was restored/ },
-      { values: ["a", "b"], bump: 1_000, reason: /its revision 1002 differs/ },
+      { values: ["a", "b", deleted], bump: 1_000, reason: /its revision 1002 differs/ },
+      { values: ["a"], bump: 1_003, reason: /its revision 1004 differs/ },
     ];
     for (const [index, { values, bump, reason, warning = /^$/ }] of histories.entries()) {
       if (index > 0) await restoreMember(empty, member, bump);
-      for (const value of values) await retryTransient(() => client.put("key", value), "a put");
+      for (const value of values) await retryTransient(() => write(value), "a write");
       await using _ = backup.start(member.endpoint);
       const period = await backup.until("a period began", ({ number }) => number === index + 1);
       assert.match(period.gapReason, reason);
