@@ -46,6 +46,7 @@ export const coverageMarks: readonly string[] = [
   "time.raised",
   "time.unknown",
   "timer.fired",
+  "usage.verified",
   "watch.deferredProgress",
   "watch.fragment",
   "write.throttled",
@@ -55,6 +56,7 @@ export const coverageMarks: readonly string[] = [
 export const rareMarks: readonly string[] = [
   ...["read", "catchUp", "deletion"].map((name) => `${name}+noSpace`),
   ...["backup", "defragment", "compaction", "noSpace"].map((name) => `${name}+snapshot`),
+  "usage.overtakenByCompaction",
 ];
 
 /** Observes one incarnation of a member. */

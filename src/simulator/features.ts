@@ -10,6 +10,7 @@ const choices = {
   defragmentUs: [150_000, 1_000_000],
   backupUs: [400_000, 2_000_000],
   physicalCompactUs: [200_000, 1_500_000],
+  usageScanUs: [500_000, 2_000_000],
   /** One backup in so many is not read until the end of the run. */
   stalledBackup: [3, 10],
   /** Retention of automatic compaction. */

@@ -1,13 +1,18 @@
-// Requests defragmentations, backups and physical compactions from any member, and checks the results.
+// Requests defragmentations, backups, physical compactions and usage scans from any member, and
+// checks the results.
 import type { MemberId } from "../base/brand.ts";
-import { errBackupInterrupted, errStopped, errTooManyRequests } from "../base/errors.ts";
+import { EtcdError, errBackupInterrupted, errStopped, errTooManyRequests } from "../base/errors.ts";
 import type { MemberService } from "../member/service.ts";
 import { encodeCompactionRequest } from "../protocol/proto/encodeRequests.ts";
 import { Writer } from "../protocol/proto/writer.ts";
+import { usageDefaults } from "../protocol/usage/report.ts";
 import { CommandKind } from "../state/apply/command.ts";
+import { ReadTask } from "../state/apply/readTask.ts";
 import type { CheckerSet } from "./checkerSet.ts";
 import { checkBackup } from "./checkers/backups.ts";
-import type { SimMember } from "./simMember.ts";
+import { checkUsage, type ScanResult } from "./checkers/usage.ts";
+import { readBounds, type SimMember } from "./simMember.ts";
+import { finish, StepwiseRead } from "./stepwiseRead.ts";
 import { check } from "./violation.ts";
 import type { World } from "./world.ts";
 
@@ -16,7 +21,7 @@ const pollUs = 100_000;
 /** Time that the client takes for one chunk of a backup. */
 const readUsMax = 100_000;
 
-type RequestKind = "defragment" | "backup" | "compaction";
+type RequestKind = "defragment" | "backup" | "compaction" | "usage";
 
 export class MaintenanceClient {
   readonly #world: World;
@@ -39,10 +44,11 @@ export class MaintenanceClient {
   }
 
   begin(): void {
-    const { defragmentUs, backupUs, physicalCompactUs } = this.#world.config.features;
+    const { defragmentUs, backupUs, physicalCompactUs, usageScanUs } = this.#world.config.features;
     this.#repeat(defragmentUs, (member, service) => this.#defragment(member, service));
     this.#repeat(backupUs, (member, service) => this.#backup(member, service));
     this.#repeat(physicalCompactUs, (member, service) => this.#compact(member, service));
+    this.#repeat(usageScanUs, (member, service) => this.#scanUsage(member, service));
   }
 
   end(): void {
@@ -73,11 +79,12 @@ export class MaintenanceClient {
     const { trace } = this.#world;
     const request = { kind, at: id };
     this.#open.add(request);
-    if (kind !== "compaction") coverage.open[kind]++;
+    const isCounted = kind === "backup" || kind === "defragment";
+    if (isCounted) coverage.open[kind]++;
     if (trace.on) trace.line(`m${id} receives a ${kind} request`);
     return () => {
       check(this.#open.delete(request), name, () => `m${id} responds twice to a ${kind} request`);
-      if (kind !== "compaction") coverage.open[kind]--;
+      if (isCounted) coverage.open[kind]--;
       if (trace.on) trace.line(`m${id} ends a ${kind} request`);
     };
   }
@@ -142,6 +149,46 @@ export class MaintenanceClient {
         );
       },
     });
+  }
+
+  #scanUsage(member: SimMember, service: MemberService): void {
+    const { random, sites } = this.#world;
+    const { history } = this.#checkers;
+    const end = this.#track("usage", member);
+    const serializable = random.oneIn(2);
+    const revisionMin = serializable ? service.state.revision : history.latest;
+    const request = { ...usageDefaults, prefix: "", serializable };
+    const task = new ReadTask<ScanResult>(
+      function* (store) {
+        const compacted = store.compactedRevision;
+        const allKeys = { from: Uint8Array.of(0), to: undefined };
+        const lists = yield* store.read.usage(request, readBounds.step).run([allKeys]);
+        if (store.compactedRevision > compacted) sites.count("usage.overtakenByCompaction");
+        return { ...lists, compacted };
+      },
+      () => undefined,
+    );
+    const read = new StepwiseRead(finish(service, task), member.coverage, {
+      onResult: (result) => {
+        end();
+        // A member serves no reads during log repair.
+        if (result instanceof EtcdError) {
+          const { isRepairing } = service.status();
+          return check(isRepairing, name, () => `m${member.id} fails to scan: ${result.message}`);
+        }
+        check(
+          result.revision >= revisionMin,
+          name,
+          () => `m${member.id} scans revision ${result.revision}, requested at ${revisionMin}`,
+        );
+        checkUsage(result, history);
+        sites.count("usage.verified");
+      },
+      onRejected: end,
+    });
+    read.isScan = true;
+    if (serializable) service.readOn(read);
+    else service.readIndex(read);
   }
 
   #compact(member: SimMember, service: MemberService): void {

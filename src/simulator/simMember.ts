@@ -41,7 +41,7 @@ const wallClockStartMs = 1_800_000_000_000;
 const clockStepTicks = 50;
 
 /** Every range has steps, between which others write. */
-const readBounds = {
+export const readBounds = {
   singleStepKeysMax: 1,
   singleStepBytesMax: 1_000,
   step: { keys: 2, rows: 1, bytes: 1_000 },

@@ -30,6 +30,7 @@ export class StepwiseRead<T> implements ReadCompletion {
   readonly #coverage: Coverage;
   readonly #sink: ReadSink<T>;
   hasMore = false;
+  isScan = false;
 
   constructor(task: Task<T>, coverage: Coverage, sink: ReadSink<T>) {
     this.#task = task;
@@ -107,7 +108,7 @@ export function* readRest<T extends Outcome>(outcome: T): Task<T> {
   }
 }
 
-function* finish<T>(service: MemberService, read: ReadTask<T>): Task<T> {
+export function* finish<T>(service: MemberService, read: ReadTask<T>): Task<T> {
   try {
     for (;;) {
       yield;

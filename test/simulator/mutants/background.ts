@@ -26,6 +26,20 @@ export const backgroundMutants: readonly Mutant[] = [
     replace: ``,
   },
   {
+    name: "the history of a usage scan is not held",
+    trap,
+    file: "src/state/mvcc/usageScan.ts",
+    find: `holds.hold(this.#compacted)`,
+    replace: `holds.hold(this.#revision)`,
+  },
+  {
+    name: "a usage scan counts compacted rows that are not deleted yet",
+    trap,
+    file: "src/state/mvcc/usageScan.ts",
+    find: `return !isCompacted;`,
+    replace: `return true;`,
+  },
+  {
     name: "a backup pins a store that is being replaced",
     trap,
     file: "src/member/store/storeCopy.ts",
