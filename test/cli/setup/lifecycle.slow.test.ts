@@ -45,12 +45,13 @@ function start(host: SetupHost, line: string, env: Environment = {}): Child {
   return child;
 }
 
-async function ctl(host: SetupHost, line: string): Promise<string> {
+async function ctl(host: SetupHost, line: string, overrides: Environment = {}): Promise<string> {
   const printed = await succeeds(host.quorlet(["credentials", "root", "--out", tempDir()]));
   const env = {
     ...exportedVariables(printed),
     ETCDCTL_COMMAND_TIMEOUT: "50s",
     ETCDCTL_ENDPOINTS: `https://127.0.0.1:${portsOf(host)[0]}`,
+    ...overrides,
   };
   return succeeds(host.spawn([process.execPath, serverEntry, ...line.split(" ")], env));
 }
@@ -266,9 +267,36 @@ test("three hosts are operated under continuous writes, and no acknowledged writ
   await load.progress();
 
   await step(
+    "writes get times only from an upgraded leader, and members of 46d0862f follow it",
+    async () => {
+      const putUnder = async (leader: SetupHost, value: string): Promise<void> => {
+        const [, id] = (await ctl(leader, "endpoint status")).split(", ");
+        const all = trio.map((host) => `https://${endpointOf(host)}`);
+        await ctl(a, `move-leader ${id}`, { ETCDCTL_ENDPOINTS: all.join() });
+        await ctl(c, `put timed ${value}`);
+      };
+      await restart(a);
+      await putUnder(b, "old");
+      await putUnder(a, "new");
+      const history = await ctl(a, "history timed");
+      assert.match(history, /^\d+ put "old"$/m);
+      const [, time] = /^\d+ put "new" (\S+)$/m.exec(history) ?? assert.fail(history);
+      assert.match(await ctl(a, `get timed --at ${time}`), /^new$/m);
+
+      await running.get(a)?.stop();
+      await serve(a, runRelease(a, `init ${flagsOf(a)}`));
+      await ctl(a, "put timed rolledBack");
+      await restart(a);
+      const later = await ctl(a, "history timed");
+      assert.ok(later.includes(`put "new" ${time}`), later);
+      assert.match(later, /^\d+ put "rolledBack"$/m);
+    },
+    release === undefined && "the checkout lacks the commit 46d0862f",
+  );
+
+  await step(
     "a rotation waits for members of 46d0862f, and completes after their upgrade",
     async () => {
-      await restart(a);
       await restart(b);
       await fails(a.quorlet(["credentials", "revoke", "nobody"]), /earlier release .*: c/);
       await fails(a.quorlet(["ca", "rotate", "--timeout", "1s"]), /c runs an earlier release/);
