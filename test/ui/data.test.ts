@@ -93,13 +93,16 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     await tab.waitForText("This key does not exist.");
   });
 
-  await t.test("revisions can be compared, and a deleted key can be restored", async () => {
-    await tab.button(/version 2$/).click();
-    await page.locator("del", { hasText: "first" }).waitFor();
-    await page.locator("ins", { hasText: "theirs" }).waitFor();
-    await tab.button("Restore").click();
-    await tab.waitForText("theirs", "Value");
-  });
+  await t.test(
+    "revisions show their time and can be compared, and a deleted key can be restored",
+    async () => {
+      await tab.button(/\d:\d\d:\d\d.* version 2$/).click();
+      await page.locator("del", { hasText: "first" }).waitFor();
+      await page.locator("ins", { hasText: "theirs" }).waitFor();
+      await tab.button("Restore").click();
+      await tab.waitForText("theirs", "Value");
+    },
+  );
 
   await t.test(
     "script tags in keys and values are shown as text, including in a watch",
