@@ -25,8 +25,8 @@ export interface Segment extends SegmentHeader, SegmentTables {
 }
 
 const chunkSize = 256 << 10;
-/** As compact as gzip's fastest level in a third of the CPU time, which is often a member's. */
-const brotliOptions = { params: { [constants.BROTLI_PARAM_QUALITY]: 1 }, chunkSize };
+/** The fastest level, because the backup often shares its cores with a member. */
+const brotliOptions = { params: { [constants.BROTLI_PARAM_QUALITY]: 0 }, chunkSize };
 
 export async function encodeSegment(segment: Segment): Promise<Buffer[]> {
   const { times, leases, events, ...header } = segment;
