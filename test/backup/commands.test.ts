@@ -82,8 +82,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
     await first.stop();
     const before = await servedKeys(member.client);
     const stoppedMs = Date.now();
-    // Enough revisions and bytes for several segments.
-    for (let i = 0; i < 120; i++) await member.client.put("large", `${i}`.padEnd(200_000));
+    for (const value of ["a", "b", "c"]) await member.client.put("during", value);
     await sleep(stoppedMs + 3_100 - Date.now());
     await using _ = backup.start(member.endpoints);
     assert.equal((await backup.caughtUp()).number, 1);

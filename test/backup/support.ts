@@ -16,7 +16,7 @@ import { ownCtl } from "../cli/testEnvironment.ts";
 import type { EtcdctlResponse } from "../support/etcdctl.ts";
 import { retryTransient } from "../support/turns.ts";
 
-const pollIntervalMs = 30;
+const pollIntervalMs = 50;
 
 export const quorlet = (...args: string[]): Promise<EtcdctlResponse> =>
   ownCtl({ tool: "quorlet", args });
@@ -34,7 +34,7 @@ export class TestBackup {
 
   runArguments(endpoints: unknown): string[] {
     const where = [`--to=${this.directory}`, `--endpoints=${endpoints}`];
-    return ["backup", "run", ...where, "--flush-interval=50ms"];
+    return ["backup", "run", ...where, "--flush-interval=100ms"];
   }
 
   start(endpoints: unknown, ...flags: string[]): RunningBackup {
