@@ -107,7 +107,7 @@ const interrupted = (message: string): Failure => new Failure(message, ExitCode.
 export function systemText(error: unknown): string {
   const [, reason = "", call = "", path = ""] =
     /^\w+: ([^,]+), (\w+)(?: '([^']*)')?/.exec(isError(error) ? error.message : "") ?? [];
-  return reason === "" ? String(error) : `${call} ${path}: ${reason}`;
+  return reason === "" ? String(error) : `${call}${path && ` ${path}`}: ${reason}`;
 }
 
 export const status = command({}, async ({ tool, words, io, ...call }) => {
