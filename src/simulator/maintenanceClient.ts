@@ -20,6 +20,7 @@ const name = "maintenance";
 const pollUs = 100_000;
 /** Time that the client takes for one chunk of a backup. */
 const readUsMax = 100_000;
+const usageBounds = { ...readBounds.step, batchRows: 16 };
 
 type RequestKind = "defragment" | "backup" | "compaction" | "usage";
 
@@ -162,7 +163,7 @@ export class MaintenanceClient {
       function* (store) {
         const compacted = store.compactedRevision;
         const allKeys = { from: Uint8Array.of(0), to: undefined };
-        const lists = yield* store.read.usage(request, readBounds.step).run([allKeys]);
+        const lists = yield* store.read.usage(request, usageBounds).run([allKeys]);
         if (store.compactedRevision > compacted) sites.count("usage.overtakenByCompaction");
         return { ...lists, compacted };
       },

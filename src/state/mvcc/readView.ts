@@ -18,11 +18,11 @@ import {
   type RangeQuery,
   Target,
 } from "./rangeQuery.ts";
-import { RangeSteps, type StepBounds } from "./rangeSteps.ts";
+import { RangeSteps } from "./rangeSteps.ts";
 import type { ResponseBytes } from "./responseBytes.ts";
 import type { KeyBounds } from "./sortedKeys.ts";
 import type { StoreState } from "./state.ts";
-import { UsageScan } from "./usageScan.ts";
+import { type UsageBounds, UsageScan } from "./usageScan.ts";
 
 export interface RangeRows {
   readonly rows: readonly Uint8Array[];
@@ -74,7 +74,7 @@ export class ReadView {
   }
 
   /** Counts the stored bytes by prefix in steps, at the current revision. */
-  usage(request: UsageRequest, bounds: StepBounds): UsageScan {
+  usage(request: UsageRequest, bounds: UsageBounds): UsageScan {
     return new UsageScan(this.#state, request, bounds);
   }
 

@@ -5,28 +5,34 @@ import type { Task } from "../../base/task.ts";
 import type { UsageLists, UsageRequest } from "../../protocol/usage/report.ts";
 import { emptyKeyCounts, type KeyCounts, UsageSummary } from "../../protocol/usage/summary.ts";
 import type { StepBounds } from "./rangeSteps.ts";
+import { RowBatch } from "./rowBatch.ts";
 import type { KeyBounds } from "./sortedKeys.ts";
 import type { StoreState } from "./state.ts";
 
-/** A key whose changes did not fit into a step. Those up to `revision` remain. */
-interface Unfinished {
-  readonly counts: KeyCounts;
-  readonly revision: number;
+export interface UsageBounds extends StepBounds {
+  /** The sizes of about this many rows are read together. */
+  readonly batchRows?: number;
 }
+
+/** With the rows of one more step, a batch has less than 2^19 rows and takes at most 20 MiB. */
+const batchRowsDefault = 500_000;
 
 export class UsageScan {
   readonly #state: StoreState;
   readonly #revision: number;
   readonly #compacted: number;
   readonly #summary: UsageSummary;
-  readonly #bounds: StepBounds;
-  #unfinished: Unfinished | undefined;
-  /** Counted within a step. */
-  #keys = 0;
-  #rows = 0;
-  #bytes = 0;
+  readonly #bounds: UsageBounds;
+  /** Rows that are listed but not counted. They are held, so their keys keep their slots. */
+  readonly #batch = new RowBatch();
+  /** If the changes of a key did not fit into a step: those up to this revision remain. */
+  #unlistedRevision: number | undefined;
+  /** Keys and rows that the current step has listed. */
+  #listed = 0;
+  /** The key of the last counted row. The next batch may have more of its rows. */
+  #key: { readonly slot: number; readonly bytes: number; readonly counts: KeyCounts } | undefined;
 
-  constructor(state: StoreState, request: UsageRequest, bounds: StepBounds) {
+  constructor(state: StoreState, request: UsageRequest, bounds: UsageBounds) {
     this.#state = state;
     this.#revision = state.revision;
     this.#compacted = state.compacted;
@@ -39,14 +45,18 @@ export class UsageScan {
    * @param ranges in ascending order, without overlap.
    */
   *run(ranges: readonly KeyBounds[]): Task<UsageLists & { readonly revision: number }> {
+    const { batchRows = batchRowsDefault } = this.#bounds;
     const release = this.#state.holds.hold(this.#compacted);
     try {
       for (const { from, to } of ranges) {
         for (let next: Uint8Array | undefined = from; next !== undefined; ) {
           yield;
-          next = this.#step({ from: next, to });
+          next = this.#listRows({ from: next, to });
+          if (this.#batch.count >= batchRows) yield* this.#countBatch();
         }
       }
+      yield* this.#countBatch();
+      if (this.#key !== undefined) this.#summary.add(this.#key.counts);
       return { revision: this.#revision, ...this.#summary.finish() };
     } finally {
       release();
@@ -54,53 +64,63 @@ export class UsageScan {
   }
 
   /** @returns the key at which the next step continues; undefined at the end of the range. */
-  #step(range: KeyBounds): Uint8Array | undefined {
+  #listRows(range: KeyBounds): Uint8Array | undefined {
     const { index } = this.#state;
     let next: Uint8Array | undefined;
-    this.#keys = this.#rows = this.#bytes = 0;
+    this.#listed = 0;
     index.visit(range, (slot) => {
-      if (this.#isFull || !this.#countKey(slot)) next = copyOf(index.key(slot));
+      if (this.#isStepFull || !this.#listRowsOf(slot)) next = copyOf(index.key(slot));
       return next === undefined;
     });
     return next;
   }
 
-  get #isFull(): boolean {
-    const { keys, rows, bytes } = this.#bounds;
-    return this.#keys >= keys || this.#rows >= rows || this.#bytes >= bytes;
+  get #isStepFull(): boolean {
+    return this.#listed >= this.#bounds.keys;
   }
 
-  /** @returns false if the next step must continue with this key. */
-  #countKey(slot: number): boolean {
-    const { index, rows } = this.#state;
-    const key = index.key(slot);
-    const keyBytes = key.to - key.from;
+  /** Lists the newest row first. @returns false if the next step must continue with this key. */
+  #listRowsOf(slot: number): boolean {
     // An unfinished key has changes after the held revision, so it is still the first in the range.
-    const { counts, revision } = this.#unfinished ?? {
-      counts: emptyKeyCounts(key),
-      revision: this.#revision,
-    };
-    this.#unfinished = undefined;
-    this.#keys++;
+    const revision = this.#unlistedRevision ?? this.#revision;
+    this.#unlistedRevision = undefined;
     let previousMain = 0;
-    index.visitChanges(slot, revision, (main, sub, version) => {
+    this.#state.index.visitChanges(slot, revision, (main, sub, version) => {
       const isCompacted = main <= this.#compacted;
       if (isCompacted && version === 0) return false;
-      if (!isCompacted && previousMain > main && this.#isFull) {
-        this.#unfinished = { counts, revision: main };
+      if (!isCompacted && previousMain > main && this.#isStepFull) {
+        this.#unlistedRevision = main;
         return false;
       }
-      const bytes = keyBytes + (version === 0 ? 0 : rows.valueBytes(main, sub));
-      if (counts.revisions++ === 0 && version > 0) {
-        counts.liveBytes = bytes;
-        counts.version = version;
-      } else counts.historyBytes += bytes;
+      this.#batch.add(slot, main, sub, version);
       previousMain = main;
-      this.#rows++;
-      this.#bytes += bytes;
+      this.#listed++;
       return !isCompacted;
     });
-    if (this.#unfinished === undefined) this.#summary.add(counts);
-    return this.#unfinished === undefined;
+    if (previousMain === 0) this.#listed++;
+    return this.#unlistedRevision === undefined;
+  }
+
+  *#countBatch(): Task {
+    const batch = this.#batch;
+    yield* batch.readSizes(this.#state.rows, this.#bounds);
+    for (let row = 0; row < batch.count; row++) {
+      if (row % this.#bounds.keys === 0) yield;
+      this.#countRow(batch.slot(row), batch.version(row), batch.valueBytes(row));
+    }
+    batch.clear();
+  }
+
+  #countRow(slot: number, version: number, valueBytes: number): void {
+    if (this.#key?.slot !== slot) {
+      if (this.#key !== undefined) this.#summary.add(this.#key.counts);
+      const key = this.#state.index.key(slot);
+      this.#key = { slot, bytes: key.to - key.from, counts: emptyKeyCounts(key) };
+    }
+    const { bytes, counts } = this.#key;
+    if (counts.revisions++ === 0 && version > 0) {
+      counts.liveBytes = bytes + valueBytes;
+      counts.version = version;
+    } else counts.historyBytes += bytes + valueBytes;
   }
 }

@@ -14,7 +14,7 @@ const request: UsageRequest = {
   serializable: true,
 };
 const allKeys = [{ from: bytes(""), to: undefined }];
-const smallSteps = { keys: 3, rows: 3, bytes: 1 << 20 };
+const smallSteps = { keys: 3, rows: 3, bytes: 1 << 20, batchRows: 7 };
 
 interface Change {
   readonly key: string;
