@@ -199,4 +199,6 @@ test("the advice covers keys without a prefix, sparse pages and a partial count"
 test("the output fits 80 columns and escapes control characters", () => {
   const report = reportOf(["\x1b[2J/\n/\u202e", `${"n".repeat(2_000)}/a`, `z/${"n".repeat(99)}/a`]);
   for (const line of usageLines(report, 80)) assert.match(line, /^[^\p{Cc}\u202e]{0,80}$/u);
+  const wide = usageLines(reportOf([`${"語".repeat(40)}/a`]), 80);
+  for (const line of wide) assert.ok(line.replaceAll("語", "xx").length <= 80, line);
 });

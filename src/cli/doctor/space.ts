@@ -11,7 +11,8 @@ import { usagePath } from "../../protocol/usage/report.ts";
 import type { Cluster } from "../cluster.ts";
 import { Failure } from "../failure.ts";
 import { sizeText } from "../goText.ts";
-import { nameText, shortened } from "../usage/usageText.ts";
+import { shortened } from "../output/columns.ts";
+import { nameText } from "../usage/usageText.ts";
 import type { MemberState } from "./survey.ts";
 
 const nameWidthMax = 64;

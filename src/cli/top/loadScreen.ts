@@ -6,6 +6,7 @@ import { withPrefix } from "../../base/intervals.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import type { ClusterLoad, Load } from "../../server/inspect/loadReport.ts";
 import { quoted, sizeText } from "../goText.ts";
+import { truncated } from "../output/columns.ts";
 
 /** Most rows of a table, if the terminal has room for them. */
 const rowsMax = 10;
@@ -136,16 +137,4 @@ function tableLines({ head, numberColumns, rows }: Table, rowCount: number): rea
       })
       .join("  "),
   );
-}
-
-/** Assumes two columns for every character from the first wide one in Unicode on. */
-function truncated(line: string, width: number): string {
-  const letters = [...line];
-  let columns = 0;
-  let fitting = 0;
-  for (const letter of letters) {
-    columns += letter >= "\u1100" ? 2 : 1;
-    if (columns < width) fitting++;
-  }
-  return columns <= width ? line : `${letters.slice(0, fitting).join("")}…`;
 }

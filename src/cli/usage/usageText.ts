@@ -9,6 +9,7 @@ import {
   unlistedUsage,
 } from "../../protocol/usage/report.ts";
 import { quoted, sizeText } from "../goText.ts";
+import { shortened } from "../output/columns.ts";
 import type { Table } from "../output/report.ts";
 
 /** A name is not shortened below this, however narrow the terminal is. */
@@ -20,14 +21,6 @@ const countText = (count: number): string => count.toLocaleString("en");
 export function nameText(latin1: string): string {
   const text = quoted(fromLatin1(latin1));
   return /\\|^"[ (]| "$/.test(text) ? text : text.slice(1, -1);
-}
-
-/** Shortens a text in the middle, since keys often differ only at one end. */
-export function shortened(text: string, widthMax: number): string {
-  const characters = Array.from(text);
-  if (characters.length <= widthMax) return text;
-  const head = widthMax >> 1;
-  return `${characters.slice(0, head).join("")}…${characters.slice(head + 1 - widthMax).join("")}`;
 }
 
 export function prefixTable(report: UsageReport): Table {

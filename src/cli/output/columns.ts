@@ -1,0 +1,28 @@
+// Fits text into the columns of a terminal.
+
+/** An upper bound: every character from the first wide one in Unicode on counts as two columns. */
+const columnsOf = (character: string): number => (character >= "\u1100" ? 2 : 1);
+
+/** How many of the first characters fit. */
+function fitting(characters: readonly string[], width: number): number {
+  let used = 0;
+  const count = characters.findIndex((character) => {
+    used += columnsOf(character);
+    return used > width;
+  });
+  return count < 0 ? characters.length : count;
+}
+
+/** Replaces the end of a text that is too wide by an ellipsis. */
+export const truncated = (text: string, width: number): string => elided(text, width, width - 1);
+
+/** Shortens a text in the middle, since keys often differ only at one end. */
+export const shortened = (text: string, width: number): string => elided(text, width, width >> 1);
+
+function elided(text: string, width: number, headWidth: number): string {
+  const characters = Array.from(text);
+  if (fitting(characters, width) === characters.length) return text;
+  const head = characters.slice(0, fitting(characters, headWidth));
+  const tailCount = fitting(characters.toReversed(), width - 1 - headWidth);
+  return [...head, "…", ...characters.slice(characters.length - tailCount)].join("");
+}
