@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { loadLines } from "../../src/cli/top/loadScreen.ts";
+import type { MemberStatus } from "../../src/cli/top/member.ts";
 import { samplesOf, Trend } from "../../src/cli/top/samples.ts";
-import { screenLines } from "../../src/cli/top/screen.ts";
+import { type Row, screenLines } from "../../src/cli/top/screen.ts";
 import { Cluster } from "../../src/quorlet.ts";
-import { noLoad } from "../../src/server/inspect/loadReport.ts";
+import { mergeLoad, noLoad } from "../../src/server/inspect/loadReport.ts";
 import { retryTransient } from "../support/turns.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
@@ -40,6 +41,37 @@ test("top escapes terminal control characters in keys", () => {
   assert.equal(
     screenLines({ rows: [], alarms: [], prefixes }, "").at(-1),
     "     1.0  a\\x1b[2J\\n/",
+  );
+});
+
+const idleStatus = {
+  id: 1n,
+  role: "follower",
+  version: "",
+  term: 1,
+  index: 1,
+  applied: 1,
+  revision: 1,
+  sizeBytes: 0,
+  usedBytes: 0,
+  readMs: 0,
+  errors: [] as readonly string[],
+};
+
+test("top names the members whose load is missing", () => {
+  const samples = samplesOf("", 0);
+  const rowOf = (endpoint: string, load: object | undefined): Row => ({
+    endpoint,
+    status: { ...idleStatus, endpoint, samples, load } as MemberStatus,
+    trend: new Trend({ now: samples, before: undefined }),
+  });
+  const load = mergeLoad([]);
+  const rows = [rowOf("new:1", load), rowOf("old:1", undefined)];
+  assert.deepEqual(
+    screenLines({ rows, alarms: [], load, prefixes: undefined }, "").filter((line) =>
+      line.includes("include"),
+    ),
+    ["The load below does not include old:1."],
   );
 });
 

@@ -29,10 +29,11 @@ export function jsonLine({ rows, alarms, load: merged }: View, sortBy: string): 
 
 function memberFields(row: Row, indexMax: number): object {
   if (row.status === undefined) return { endpoint: row.endpoint, errors: [row.reason] };
-  const { id, samples: _, load: __, ...status } = row.status;
+  const { id, samples: _, load, ...status } = row.status;
   return {
     id: hexId(id),
     ...status,
+    reportsLoad: load !== undefined,
     lag: Math.max(0, indexMax - status.applied),
     callsPerSec: row.trend.perSec("grpc_server_handled_total"),
   };

@@ -23,7 +23,7 @@ export interface MemberStatus {
   readonly readMs: number;
   /** Empty if the page of metrics cannot be read. */
   readonly samples: Samples;
-  /** Undefined for etcd and for older releases. */
+  /** Undefined for etcd, for older releases, and after an error. */
   readonly load: MemberLoad | undefined;
   readonly errors: readonly string[];
 }

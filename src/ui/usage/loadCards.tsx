@@ -158,7 +158,8 @@ async function surveyOf(session: Session, request: LoadRequest): Promise<Survey>
   const reports = session.directory.map(async ({ id }) => {
     const link = session.links.of(id);
     try {
-      if (!link?.isResponsive) throw new Error("it is unreachable");
+      // The dashboard also has no link to a member of an earlier release.
+      if (!link?.isResponsive) throw new Error("it is unreachable or runs an earlier release");
       return [await inspect(link.channel, "Load", request)];
     } catch (error) {
       const isOlder = error instanceof EtcdError && error.code === StatusCode.unimplemented;
