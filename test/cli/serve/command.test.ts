@@ -195,7 +195,8 @@ test("every flag that dev shares with the server produces the same option", () =
   };
   assert.deepEqual(
     Object.keys(samples),
-    Object.keys(devFlags).filter((name) => name in serverFlags),
+    // The server ignores --proxy, which belongs to the v2 API of etcd.
+    Object.keys(devFlags).filter((name) => name in serverFlags && name !== "proxy"),
   );
   const args = Object.entries(samples).map(([name, [value]]) => `--${name}=${value}`);
   const served: Readonly<Record<string, unknown>> = {
