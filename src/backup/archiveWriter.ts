@@ -98,7 +98,7 @@ export class ArchiveWriter {
     }
     // After a long pause, the number may be free only because its manifest was removed as old.
     const numbers = await manifestNumbers(destination);
-    if (numbers.some((stored) => stored > number)) throw new Superseded();
+    if (numbers[0] !== number) throw new Superseded();
     if (previous > 0 && !numbers.includes(previous)) this.hasLostFiles = true;
     for (const old of numbers.slice(manifestsKept)) await destination.remove(manifestName(old));
     this.#manifest = manifest;

@@ -234,8 +234,8 @@ export class Recording {
     const { source, settings, onTransfer, onSnapshot } = this.#options;
     const { signal } = this.#stop;
     const writer = this.#writer;
-    const start = writer.period.end;
     const file = await openScratchFile(settings.scratchDirectory);
+    const start = writer.period.end;
     const ends = [start];
     this.#endsDuringSnapshot = ends;
     try {

@@ -1,6 +1,7 @@
 // The backup runner with a destination that fails, and with a watch that ends within a transaction.
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
+import fs from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { type Destination, DestinationError } from "../../src/backup/destination/destination.ts";
@@ -145,6 +146,28 @@ test("a watch message that is larger than a segment is stored in several segment
   const { client, backup } = running;
   for (let i = 0; i < revisions; i++) await client.put(`key${i}`, `${i}`.padEnd(1 << 20));
   assert.ok((await backup.caughtUp()).end.segment >= 3);
+  assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
+});
+
+test("a snapshot is restorable if a segment is stored while its scratch file is opened", async (t) => {
+  await using running = await startRunner({});
+  const { client, backup } = running;
+  const { open } = fs;
+  const mocked = t.mock.method(fs, "open", async (...call: Parameters<typeof open>) => {
+    if (`${call[0]}`.includes(".quorlet-backup-")) {
+      mocked.mock.restore();
+      await client.put("key", "before the snapshot");
+      await backup.caughtUp();
+    }
+    return await open(...call);
+  });
+  await backup.until(
+    "a snapshot has the write",
+    ({ snapshots }) => snapshots.at(-1)?.revision === 2,
+  );
+  await client.put("key", "after the snapshot");
+  const { snapshots } = await backup.caughtUp();
+  assert.equal(snapshots.find(({ revision }) => revision === 2)?.nextSegment, 2);
   assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
 });
 
