@@ -33,7 +33,7 @@ function documentOf(text: string): Document {
   const tokens = [];
   let count = 0;
   for (const lexeme of new Lexer().lex(text)) {
-    tokens.push(...parser.next(lexeme));
+    for (const token of parser.next(lexeme)) tokens.push(token);
     if (parser.stack.length > depthMax) throw yamlErrorAt(text, parser.offset, tooDeep);
     if (++count > tokensMax)
       throw new RangeError(`a nested file must have at most ${tokensMax} tokens; split it`);
@@ -98,7 +98,7 @@ class Flattener {
       if (entries.has(name)) throw this.#error(key, `key ${describe(name)} must appear only once`);
       if (value === null) throw this.#error(key, `key ${describe(name)} must have a value`);
       if (name !== "<<" || !isScalar(key) || key.type !== "PLAIN") entries.set(name, value);
-      else merged.push(...(isSeq(value) ? value.items : [value]));
+      else for (const item of isSeq(value) ? value.items : [value]) merged.push(item);
     }
     for (const given of merged) {
       const source = this.#resolve(given, depth);
