@@ -21,6 +21,8 @@ const pollUs = 100_000;
 /** Time that the client takes for one chunk of a backup. */
 const readUsMax = 100_000;
 const usageBounds = { ...readBounds.step, batchRows: 16 };
+/** With the simulator's tiny steps, more scans of a long history would miss the deadline for progress. */
+const openScansMax = 3;
 
 type RequestKind = "defragment" | "backup" | "compaction" | "usage";
 
@@ -155,6 +157,7 @@ export class MaintenanceClient {
   #scanUsage(member: SimMember, service: MemberService): void {
     const { random, sites } = this.#world;
     const { history } = this.#checkers;
+    if (this.open.filter((kind) => kind === "usage").length >= openScansMax) return;
     const end = this.#track("usage", member);
     const serializable = random.oneIn(2);
     const revisionMin = serializable ? service.state.revision : history.latest;
