@@ -14,8 +14,8 @@ import { projectRoot } from "../../support/paths.ts";
 
 /** About 15% above the measured counts. Lower them when the write path gets shorter. */
 const ceilings = [
-  { clients: 1, puts: 300, callsMax: 3_600, functionsMax: 800 },
-  { clients: 100, puts: 5_000, callsMax: 600, functionsMax: 250 },
+  { clients: 1, puts: 300, callsMax: 2_700, functionsMax: 570 },
+  { clients: 100, puts: 5_000, callsMax: 450, functionsMax: 200 },
 ] as const;
 
 /** A function counts if it is called at least this often per put. */
