@@ -168,8 +168,8 @@ test("a user sees only its own client and the keys that it may read, and root se
   );
   assert.doesNotMatch(JSON.stringify(forAnn), /secret|bob/);
 
-  const stranger = new WireClient(cluster.endpoints[0] ?? "");
+  const anonymous = new WireClient(cluster.endpoints[0] ?? "");
   const request = Buffer.from('{"depth":2,"groupBy":"user"}');
-  assert.equal((await stranger.call("/quorlet.Inspect/Load", request)).kind, "error");
-  stranger.close();
+  assert.equal((await anonymous.call("/quorlet.Inspect/Load", request)).kind, "error");
+  anonymous.close();
 });
