@@ -151,7 +151,6 @@ if (!isCurrent()) {
       ...hookEntries.map((path) => `.build/src/${path}.js`),
       ".build/workers/passwords.js",
       ".build/workers/storeCheck.js",
-      ".build/workers/logWriter.js",
     ],
     { inject: [nodeGlobals] },
   );

@@ -1,38 +1,56 @@
-// Writes log lines immediately, and drops those that cannot be written: a reader that has left or
-// is stuck, or a disk full of logs, must not affect the server.
+// Writes log lines, and drops those that cannot be written: a reader that has left or is stuck, or
+// a disk full of logs, must not affect the server.
 import { errorCode } from "./builtins.ts";
 
-/** Longest wait for a reader. After a dropped line, the following ones do not wait. */
-const readerWaitMsMax = 100;
 const retryIntervalMs = 5;
+/** Longest time for which `lineWriter` blocks its thread. */
+const blockMsMax = 100;
+
+export interface Output {
+  /**
+   * @returns the number of bytes written.
+   * @throws EAGAIN if there is no space now.
+   */
+  writeSync(bytes: Uint8Array): number;
+}
+
+/** A write that is to be attempted after a delay. */
+export interface Attempt<To extends Output> {
+  readonly output: To;
+  readonly bytes: Uint8Array;
+  readonly delayMs: number;
+}
+
+/** The caller performs each attempt, blocking or not, and passes back the bytes written or throws the error. */
+export type Attempts<To extends Output, Result> = Generator<Attempt<To>, Result, number>;
 
 /**
- * @param write returns the number of bytes written, and throws EAGAIN if there is no space now.
+ * @param waitMsMax longest wait for a reader. After a dropped line, the following ones do not wait.
  * @returns a function that writes a line and returns whether it succeeded.
  */
-export function lineWriter(
-  write: (bytes: Uint8Array) => number,
-  waitMsMax = readerWaitMsMax,
-): (line: string) => boolean {
-  const bell = new Int32Array(new SharedArrayBuffer(4));
+export function lineAttempts<To extends Output>(
+  output: To,
+  waitMsMax: number,
+): (line: string) => Attempts<To, boolean> {
   let isRead = true;
   /** Whether the end of the last line is missing. */
   let isTorn = false;
-  return (line) => {
+  return function* (line) {
     const whole: Uint8Array = Buffer.from(isTorn ? `\n${line}` : line);
-    let rest = whole;
-    for (let waitedMs = 0; rest.length > 0; ) {
+    let bytes = whole;
+    for (let waitedMs = 0, delayMs = 0; bytes.length > 0; waitedMs += delayMs) {
       try {
-        rest = rest.subarray(write(rest));
+        bytes = bytes.subarray(yield { output, bytes, delayMs });
         isRead = true;
+        delayMs = 0;
       } catch (error) {
-        isRead = isRead && waitedMs < waitMsMax && isFull(error);
+        // Node's pipes return EAGAIN instead of blocking.
+        isRead = isRead && waitedMs < waitMsMax && errorCode(error) === "EAGAIN";
         if (!isRead) {
-          isTorn ||= rest.length < whole.length;
+          isTorn ||= bytes.length < whole.length;
           return false;
         }
-        Atomics.wait(bell, 0, 0, retryIntervalMs);
-        waitedMs += retryIntervalMs;
+        delayMs = retryIntervalMs;
       }
     }
     isTorn = false;
@@ -40,5 +58,26 @@ export function lineWriter(
   };
 }
 
-/** Node's pipes return EAGAIN instead of blocking. */
-const isFull = (error: unknown): boolean => errorCode(error) === "EAGAIN";
+/** Performs one attempt in this thread. @returns the next one. */
+export function attemptSync<To extends Output, Result>(
+  attempts: Attempts<To, Result>,
+  { output, bytes, delayMs }: Attempt<To>,
+): IteratorResult<Attempt<To>, Result> {
+  if (delayMs > 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, delayMs);
+  try {
+    return attempts.next(output.writeSync(bytes));
+  } catch (error) {
+    return attempts.throw(error);
+  }
+}
+
+/** @returns a function that writes a line immediately and returns whether it succeeded. */
+export function lineWriter(writeSync: Output["writeSync"]): (line: string) => boolean {
+  const attemptsFor = lineAttempts({ writeSync }, blockMsMax);
+  return (line) => {
+    const attempts = attemptsFor(line);
+    let step = attempts.next();
+    while (!step.done) step = attemptSync(attempts, step.value);
+    return step.value;
+  };
+}

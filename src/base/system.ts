@@ -5,7 +5,6 @@ import { readFileSync, writeSync } from "node:fs";
 import { performance } from "node:perf_hooks";
 import { setFlagsFromString } from "node:v8";
 import { MessageChannel } from "node:worker_threads";
-import { type Logger, pino } from "pino";
 import { escapeLine } from "./controlCharacters.ts";
 import { lineWriter } from "./lineWriter.ts";
 import type { Clock, Log, LogFields, Random } from "./ports.ts";
@@ -45,56 +44,48 @@ export type LogFormat = "json" | "text";
  * Writes lines to stderr immediately, also in workers: JSON with etcd's keys (level, ts, caller,
  * msg), or text for people. `write` replaces stderr.
  */
-export function systemLog(options: LogOptions & { readonly format?: LogFormat | undefined }): Log {
-  return options.format === "text" ? textLog(options) : jsonLog(options);
+export function systemLog(options: LogOptions): Log {
+  const { caller, format = "json", write = lineWriter((bytes) => writeSync(2, bytes)) } = options;
+  const print = (level: Level) => (message: string, fields?: LogFields) => {
+    if (levels.indexOf(level) < levels.indexOf(options.level)) return;
+    write(formatLine[format]({ time: new Date(), level, caller, message, fields }));
+  };
+  return { debug: print("debug"), info: print("info"), warn: print("warn"), error: print("error") };
 }
 
 interface LogOptions {
   readonly level: LogLevel;
   readonly caller: string;
+  readonly format?: LogFormat | undefined;
   readonly write?: ((line: string) => void) | undefined;
 }
 
-/** pino is loaded for the first line, which a cluster in a test may never write. */
-function jsonLog(options: LogOptions): Log {
-  let logger: Logger | undefined;
-  const print = (level: Level) => (message: string, fields?: LogFields) => {
-    if (levels.indexOf(level) < levels.indexOf(options.level)) return;
-    logger ??= loggerOf(options);
-    write(logger, level, message, fields);
-  };
-  return { debug: print("debug"), info: print("info"), warn: print("warn"), error: print("error") };
-}
-
-function loggerOf(options: LogOptions): Logger {
-  const { write = stderrLines() } = options;
-  return pino(
-    {
-      level: options.level,
-      base: { caller: options.caller },
-      messageKey: "msg",
-      timestamp: () => `,"ts":"${new Date().toISOString()}"`,
-      formatters: { level: (label) => ({ level: label }) },
-    },
-    { write: (line) => write(escapeLine(line)) },
-  );
-}
-
-const stderrLines = (): ((line: string) => void) => lineWriter((bytes) => writeSync(2, bytes));
-
 const levels = ["debug", "info", "warn", "error", "silent"] as const;
 
-/** `12:34:56.789 WARN  m1  slow fdatasync  took=1200ms` */
-export function textLine(parts: {
+type Level = Exclude<LogLevel, "silent">;
+
+interface LogRecord {
   readonly time: Date;
   readonly level: Level;
   readonly caller: string;
   readonly message: string;
   readonly fields?: LogFields | undefined;
-}): string {
-  const { time, level, caller, message, fields = {} } = parts;
+}
+
+export const formatLine = { json: jsonLine, text: textLine } as const;
+
+/** A field may have the name of a standard key. Both are written. */
+function jsonLine({ time, level, caller, message, fields = {} }: LogRecord): string {
+  const pairs = [{ level, ts: time, caller }, fields, { msg: message }]
+    .map((part) => JSON.stringify(part, (_name, value) => printable(value)).slice(1, -1))
+    .filter((text) => text !== "");
+  return escapeLine(`{${pairs.join()}}\n`);
+}
+
+/** `12:34:56.789 WARN  m1  slow fdatasync  took=1200ms` */
+export function textLine({ time, level, caller, message, fields = {} }: LogRecord): string {
   const facts = Object.entries(fields).map(([name, value]) => {
-    const text = typeof value === "bigint" ? value.toString(16) : `${value}`;
+    const text = `${printable(value)}`;
     return `  ${name}=${/[\s"=\p{Cc}]/u.test(text) ? JSON.stringify(text) : text}`;
   });
   const clock = time.toISOString().slice(11, 23);
@@ -103,24 +94,9 @@ export function textLine(parts: {
   );
 }
 
-function textLog({ level: least, caller, write = stderrLines() }: LogOptions): Log {
-  const print = (level: Level) => (message: string, fields?: LogFields) => {
-    if (levels.indexOf(level) < levels.indexOf(least)) return;
-    write(textLine({ time: new Date(), level, caller, message, fields }));
-  };
-  return { debug: print("debug"), info: print("info"), warn: print("warn"), error: print("error") };
-}
-
-type Level = "debug" | "info" | "warn" | "error";
-
-function write(logger: Logger, level: Level, message: string, fields: LogFields = {}): void {
-  const plain: Record<string, string | number | boolean> = {};
-  for (const [name, value] of Object.entries(fields)) {
-    // Print 64-bit ids as etcd does: in lower-case hexadecimal.
-    plain[name] = typeof value === "bigint" ? value.toString(16) : value;
-  }
-  logger[level](plain, message);
-}
+/** Prints 64-bit IDs as etcd does: in lower-case hexadecimal. */
+const printable = (value: unknown): unknown =>
+  typeof value === "bigint" ? value.toString(16) : value;
 
 /**
  * Gives threads that start from now on more heap before their first full garbage collections. Only

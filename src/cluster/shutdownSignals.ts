@@ -22,6 +22,8 @@ export class GracefulShutdown {
   readonly #controller = new AbortController();
   readonly #manager: ServiceManager | undefined;
   #close: () => Promise<void> = () => Promise.resolve();
+  /** Runs last. Whoever ends the process without a signal must also call it. */
+  beforeExit: () => Promise<void> = () => Promise.resolve();
 
   constructor(manager: ServiceManager | undefined) {
     this.#manager = manager;
@@ -40,9 +42,14 @@ export class GracefulShutdown {
     this.#close = close;
   }
 
+  async exit(code?: number): Promise<never> {
+    await this.beforeExit();
+    return process.exit(code);
+  }
+
   async #leave(): Promise<void> {
     this.#controller.abort();
     await Promise.all([this.#manager?.stopping(), this.#close()]);
-    process.exit(0);
+    await this.exit(0);
   }
 }

@@ -52,7 +52,7 @@ export interface SoloOptions {
    * (--force-new-cluster).
    */
   readonly forceAlone?: boolean;
-  /** Creates a feed for each thread, to the thread that writes the log. Default: stderr. */
+  /** Creates a feed for each thread, to the main thread's LogWriter. Default: stderr. */
   readonly newLogFeed?: () => LogFeed;
   /** Called when the member goes down after it has served, serves again or fails permanently. */
   readonly onMember?: (notice: MemberNotice) => void;

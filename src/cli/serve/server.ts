@@ -22,7 +22,7 @@ import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
 import { discoverMembers } from "../../cluster/srvDiscovery.ts";
 import { RotatedFile } from "../../server/logging/logFile.ts";
-import { LogThread } from "../../server/logging/logThread.ts";
+import { LogWriter } from "../../server/logging/logWriter.ts";
 import { requestLogReopen } from "../../server/logging/reopen.ts";
 import { PeerTls } from "../../server/tls/peerTls.ts";
 import { isInUse, nestedName } from "../../storage/directory/dataDir.ts";
@@ -93,7 +93,7 @@ async function runServe({ printNextSteps, beforeStop, ...command }: ServerComman
     {
       ...config,
       ...planned,
-      ...logFeeds(config),
+      ...logFeeds(config, server),
       clientUrls: config.advertiseClientUrls,
       listenPeers: config.listenPeers.map(({ address, isTls }) => ({ ...address, isTls })),
       listenClient: config.clients.listen,
@@ -202,7 +202,10 @@ async function firstMembers(
 }
 
 /** @throws {StartError} if a log file cannot be written. */
-function logFeeds({ log, settings }: ServeConfig): Pick<SoloOptions, "newLogFeed"> {
+function logFeeds(
+  { log, settings }: ServeConfig,
+  { shutdown }: Server,
+): Pick<SoloOptions, "newLogFeed"> {
   if (settings.logLevel === "silent") return {};
   for (const target of log.targets) {
     if (!("path" in target)) continue;
@@ -213,9 +216,11 @@ function logFeeds({ log, settings }: ServeConfig): Pick<SoloOptions, "newLogFeed
       throw new StartError(`the log cannot be written: ${reason}`, { cause: error });
     }
   }
-  const thread = new LogThread();
-  process.on("exit", () => thread.flush());
-  return { newLogFeed: () => thread.feed(log) };
+  const writer = new LogWriter(log);
+  process.on("SIGUSR1", () => writer.reopenFiles());
+  shutdown.beforeExit = () => writer.stop();
+  process.on("exit", () => writer.flush());
+  return { newLogFeed: () => writer.feed() };
 }
 
 /** @throws {StartError} if the certificates cannot be used. */
@@ -281,13 +286,13 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
       report(notice);
       // Exit, so that a service manager notices the failure.
       const { kind } = notice;
-      if (kind === "failed") void member.close().then(() => process.exit(1));
+      if (kind === "failed") void member.close().then(() => shutdown.exit(1));
       // Exit without an error, so that the member is not restarted.
       if (kind === "removed")
         void member
           .close()
           .then(() => secured?.onRemoved())
-          .then(() => process.exit());
+          .then(() => shutdown.exit());
     },
   });
   shutdown.closes(async () => {
@@ -308,7 +313,9 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
     printReady(member.clientUrls.join().replaceAll("http://", ""));
     manager?.ready(`serving clients at ${member.clientUrls.join()}`);
   } catch (error) {
-    if (!shutdown.signal.aborted && !member.failed) throw error;
+    if (shutdown.signal.aborted || member.failed) return;
+    await shutdown.beforeExit();
+    throw error;
   }
 }
 

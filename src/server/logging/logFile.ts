@@ -1,23 +1,11 @@
 // A log file that is rotated at a size limit, as in etcd: etcd.log becomes
-// etcd-2026-01-31T23-59-59.000.log, and optionally .gz. It blocks on the disk, so use it in the log
-// thread only.
-import {
-  closeSync,
-  constants,
-  createReadStream,
-  createWriteStream,
-  existsSync,
-  fstatSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeSync,
-} from "node:fs";
+// etcd-2026-01-31T23-59-59.000.log, and optionally .gz. Its methods use libuv's thread pool,
+// except `check` and `writeSync`.
+import * as fs from "node:fs";
+import { mkdir, readdir, rename, rm, stat } from "node:fs/promises";
 import path from "node:path";
 import { pipeline } from "node:stream/promises";
+import { promisify } from "node:util";
 import { createGzip } from "node:zlib";
 import type { LogRotation } from "./outputs.ts";
 
@@ -34,7 +22,7 @@ const fileMode = 0o600;
  * Do not block if the log is a pipe without a reader, since a blocked thread could not be stopped.
  */
 const appending =
-  constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NONBLOCK;
+  fs.constants.O_WRONLY | fs.constants.O_APPEND | fs.constants.O_CREAT | fs.constants.O_NONBLOCK;
 
 export class RotatedFile {
   readonly #path: string;
@@ -42,6 +30,8 @@ export class RotatedFile {
   #fd: number | undefined;
   #bytes = 0;
   #checkedMs = 0;
+  /** Writes and reopenings run one after the other. */
+  #last: Promise<unknown> = Promise.resolve();
   /** Clean-ups run one after the other. */
   #pruning: Promise<void> = Promise.resolve();
 
@@ -55,9 +45,9 @@ export class RotatedFile {
    * @throws the system's error.
    */
   static check(file: string, rotation?: LogRotation): void {
-    if (statSync(file, { throwIfNoEntry: false })?.isFIFO() === true) return;
-    const one = new RotatedFile(file, rotation);
-    closeSync(one.#open());
+    if (fs.statSync(file, { throwIfNoEntry: false })?.isFIFO() === true) return;
+    if (rotation !== undefined) fs.mkdirSync(path.dirname(file), { recursive: true });
+    fs.closeSync(fs.openSync(file, appending, fileMode));
   }
 
   /** Resolves when no file is being removed or compressed. */
@@ -69,61 +59,76 @@ export class RotatedFile {
    * @returns the number of bytes written.
    * @throws the system's error.
    */
-  write(bytes: Uint8Array): number {
-    this.#closeIfMoved();
-    const bytesMax = (this.#rotation?.maxsize ?? Number.POSITIVE_INFINITY) * megabyte;
-    let fd = this.#open();
-    if (this.#bytes > 0 && this.#bytes + bytes.length > bytesMax) {
-      this.#rotate();
-      fd = this.#open();
-    }
-    const taken = writeSync(fd, bytes);
-    this.#bytes += taken;
-    return taken;
+  write(bytes: Uint8Array): Promise<number> {
+    return this.#inOrder(async () => {
+      await this.#closeIfMoved();
+      const bytesMax = (this.#rotation?.maxsize ?? Number.POSITIVE_INFINITY) * megabyte;
+      let fd = await this.#open();
+      if (this.#bytes > 0 && this.#bytes + bytes.length > bytesMax) {
+        await this.#rotate();
+        fd = await this.#open();
+      }
+      const { bytesWritten } = await promisify(fs.write)(fd, bytes);
+      this.#bytes += bytesWritten;
+      return bytesWritten;
+    });
+  }
+
+  /** For the last lines of the process. The file is not rotated. */
+  writeSync(bytes: Uint8Array): number {
+    this.#fd ??= fs.openSync(this.#path, appending, fileMode);
+    return fs.writeSync(this.#fd, bytes);
   }
 
   /** Switches to the file that now has this path. After an error, the next write tries again. */
   reopen(): void {
-    if (this.#fd === undefined) return;
-    this.#checkedMs = 0;
-    try {
-      this.#closeIfMoved();
-      this.#open();
-    } catch {
-      // `write` counts the lines that are lost.
-    }
+    void this.#inOrder(async () => {
+      if (this.#fd === undefined) return;
+      this.#checkedMs = 0;
+      await this.#closeIfMoved();
+      await this.#open();
+    });
   }
 
-  #closeIfMoved(): void {
+  #inOrder<Result>(operation: () => Promise<Result>): Promise<Result> {
+    const result = this.#last.then(operation);
+    this.#last = result.catch(() => undefined);
+    return result;
+  }
+
+  async #closeIfMoved(): Promise<void> {
     const nowMs = Date.now();
     if (this.#fd === undefined || nowMs - this.#checkedMs < checkEveryMs) return;
     this.#checkedMs = nowMs;
-    const { ino } = fstatSync(this.#fd);
-    if (statSync(this.#path, { throwIfNoEntry: false })?.ino === ino) return;
-    closeSync(this.#fd);
-    this.#fd = undefined;
+    const { ino } = await promisify(fs.fstat)(this.#fd);
+    if ((await inodeOf(this.#path)) !== ino) await this.#close();
   }
 
-  #open(): number {
+  async #open(): Promise<number> {
     if (this.#fd !== undefined) return this.#fd;
-    if (this.#rotation !== undefined) mkdirSync(path.dirname(this.#path), { recursive: true });
-    this.#fd = openSync(this.#path, appending, fileMode);
-    this.#bytes = fstatSync(this.#fd).size;
+    if (this.#rotation !== undefined) await mkdir(path.dirname(this.#path), { recursive: true });
+    this.#fd = await promisify(fs.open)(this.#path, appending, fileMode);
+    this.#bytes = (await promisify(fs.fstat)(this.#fd)).size;
     this.#checkedMs = Date.now();
     return this.#fd;
   }
 
-  #rotate(): void {
-    const rotation = this.#rotation;
-    if (rotation === undefined || this.#fd === undefined) return;
-    closeSync(this.#fd);
+  async #close(): Promise<void> {
+    const fd = this.#fd;
     this.#fd = undefined;
+    if (fd !== undefined) await promisify(fs.close)(fd);
+  }
+
+  async #rotate(): Promise<void> {
+    const rotation = this.#rotation;
+    if (rotation === undefined) return;
+    await this.#close();
     const { dir, name, ext } = path.parse(this.#path);
     const asideAt = (ms: number): string =>
       path.join(dir, `${name}-${timeText(new Date(ms), rotation.localtime)}${ext}`);
     let nowMs = Date.now();
-    while (existsSync(asideAt(nowMs))) nowMs++;
-    renameSync(this.#path, asideAt(nowMs));
+    while ((await inodeOf(asideAt(nowMs))) !== undefined) nowMs++;
+    await rename(this.#path, asideAt(nowMs));
     this.#pruning = this.#pruning.then(() => this.#prune(rotation)).catch(() => undefined);
   }
 
@@ -136,7 +141,7 @@ export class RotatedFile {
     const oldestMs = maxage > 0 ? Date.now() - maxage * dayMs : 0;
     const oldest = `${name}-${timeText(new Date(oldestMs), localtime)}`;
     // The names sort by time.
-    const rotated = readdirSync(dir || ".")
+    const rotated = (await readdir(dir || "."))
       .filter(
         (file) => file.startsWith(`${name}-`) && rotatedSuffix.test(file) && file.includes(ext),
       )
@@ -145,11 +150,18 @@ export class RotatedFile {
     for (const [i, file] of rotated.entries()) {
       const fullPath = path.join(dir, file);
       const isSpare = file < oldest || (maxbackups > 0 && i >= maxbackups);
-      if (isSpare || file.endsWith(partialSuffix)) rmSync(fullPath);
+      if (isSpare || file.endsWith(partialSuffix)) await rm(fullPath);
       else if (compress && !file.endsWith(".gz")) await compressFile(fullPath);
     }
   }
 }
+
+/** @returns undefined if the file is missing or cannot be examined. */
+const inodeOf = (file: string): Promise<number | undefined> =>
+  stat(file).then(
+    ({ ino }) => ino,
+    () => undefined,
+  );
 
 const rotatedSuffix = /-\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}[^/]*$/;
 
@@ -158,9 +170,13 @@ const partialSuffix = ".gz.half";
 
 async function compressFile(file: string): Promise<void> {
   const half = `${file}${partialSuffix}`;
-  await pipeline(createReadStream(file), createGzip(), createWriteStream(half, { mode: fileMode }));
-  renameSync(half, `${file}.gz`);
-  rmSync(file);
+  await pipeline(
+    fs.createReadStream(file),
+    createGzip(),
+    fs.createWriteStream(half, { mode: fileMode }),
+  );
+  await rename(half, `${file}.gz`);
+  await rm(file);
 }
 
 function timeText(time: Date, isLocal: boolean): string {

@@ -1,86 +1,169 @@
-// The work of the log thread: writes the lines of all feeds to files and streams. A failing target
-// does not affect the others.
-import { writeSync } from "node:fs";
-import { lineWriter } from "../../base/lineWriter.ts";
-import type { Log } from "../../base/ports.ts";
-import { type LogFormat, systemLog } from "../../base/system.ts";
+// Writes the lines of all threads to the log's files and streams, in order. The writes run in
+// libuv's thread pool, one at a time, so a hung disk or a stopped terminal blocks one pool thread only.
+import { write, writeSync } from "node:fs";
+import { promisify } from "node:util";
+import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
+import {
+  type Attempt,
+  type Attempts,
+  attemptSync,
+  lineAttempts,
+  type Output,
+} from "../../base/lineWriter.ts";
+import { formatLine, type LogFormat } from "../../base/system.ts";
 import { RotatedFile } from "./logFile.ts";
 import {
   droppedLinesAt,
-  hasStartedAt,
-  hasStateAt,
-  type LogLine,
+  type LogFeed,
+  type LogOutputs,
   type LogTarget,
   waitingBytesAt,
 } from "./outputs.ts";
 
-/**
- * How long to wait for a reader that is stuck. After a dropped line, the following ones do not
- * wait.
- */
+/** Longest wait for a reader that is stuck. After a dropped line, the following ones do not wait. */
 const readerWaitMsMax = 1_000;
+/** Longest time that `stop` and `flush` each delay the end of the process. */
+const flushMsMax = 500;
+
+interface AsyncOutput extends Output {
+  write(bytes: Uint8Array): Promise<number>;
+}
 
 export class LogWriter {
-  /** By path, or by the name of the stream. */
-  readonly #sinks = new Map<string, Sink>();
-  readonly #files: RotatedFile[] = [];
+  readonly #gauge = new Int32Array(new SharedArrayBuffer(8));
+  readonly #ports = new Set<MessagePort>();
+  readonly #outputs: readonly AsyncOutput[];
+  readonly #sinks: readonly Sink[];
+  readonly #lines: string[] = [];
+  #attempts = this.#writeLines();
+  #step = this.#attempts.next();
+  /** The write that is in the thread pool. */
+  #writing: Promise<void> | undefined;
+  #isStopped = false;
 
-  write({ gauge, outputs, text }: LogLine): void {
-    Atomics.store(gauge, hasStartedAt, 1);
-    const dropped = Atomics.exchange(gauge, droppedLinesAt, 0);
-    for (const target of outputs.targets) {
-      const isWritten = this.#sinkOf(target, outputs.format).write(text, dropped);
-      if (!isWritten || "path" in target) Atomics.store(gauge, hasStateAt, 1);
-    }
-    Atomics.sub(gauge, waitingBytesAt, text.length);
-    Atomics.notify(gauge, waitingBytesAt);
+  constructor({ targets, format }: LogOutputs) {
+    this.#outputs = targets.map(outputOf);
+    this.#sinks = this.#outputs.map((output) => new Sink(output, format));
+  }
+
+  get openFeeds(): number {
+    return this.#ports.size;
+  }
+
+  /** A feed for one thread. */
+  feed(): LogFeed {
+    const { port1, port2 } = new MessageChannel();
+    this.#ports.add(port2);
+    port2.on("message", (line: string) => this.#add(line));
+    // Node crashes when it reads a closed port.
+    port2.on("close", () => this.#ports.delete(port2));
+    port1.unref();
+    port2.unref();
+    return { port: port1, gauge: this.#gauge };
   }
 
   reopenFiles(): void {
-    for (const file of this.#files) file.reopen();
+    for (const output of this.#outputs) if (output instanceof RotatedFile) output.reopen();
   }
 
-  #writerTo(target: LogTarget): (bytes: Uint8Array) => number {
-    if ("stream" in target) {
-      const fd = target.stream === "stdout" ? 1 : 2;
-      return (bytes) => writeSync(fd, bytes);
+  /** Waits for the current write and starts no other. Call it before `process.exit`, which would hide that write's result. */
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    return new Promise((resolve) => {
+      setTimeout(resolve, flushMsMax).unref();
+      void Promise.resolve(this.#writing).then(resolve);
+    });
+  }
+
+  /** Writes the remaining lines in this thread. Call it when the process exits. */
+  flush(): void {
+    this.#isStopped = true;
+    // After an uncaught error, the pool still completes its write.
+    if (this.#writing && this.#step.value)
+      this.#step = this.#attempts.next(this.#step.value.bytes.length);
+    for (const port of this.#ports) {
+      for (let next = receiveMessageOnPort(port); next; next = receiveMessageOnPort(port))
+        this.#add(next.message);
     }
-    const file = new RotatedFile(target.path, target.rotation);
-    this.#files.push(file);
-    return (bytes) => file.write(bytes);
+    const endMs = Date.now() + flushMsMax;
+    while (!this.#step.done && Date.now() < endMs)
+      this.#step = attemptSync(this.#attempts, this.#step.value);
   }
 
-  #sinkOf(target: LogTarget, format: LogFormat): Sink {
-    const name = "path" in target ? target.path : target.stream;
-    const sink = this.#sinks.get(name) ?? new Sink(this.#writerTo(target), format);
-    this.#sinks.set(name, sink);
-    return sink;
+  #add(line: string): void {
+    this.#lines.push(line);
+    if (!this.#step.done) return;
+    this.#attempts = this.#writeLines();
+    this.#step = this.#attempts.next();
+    this.#continue();
   }
+
+  *#writeLines(): Attempts<AsyncOutput, void> {
+    while (this.#lines.length > 0) {
+      for (const line of this.#lines.splice(0)) {
+        const dropped = Atomics.exchange(this.#gauge, droppedLinesAt, 0);
+        for (const sink of this.#sinks) yield* sink.write(line, dropped);
+        Atomics.sub(this.#gauge, waitingBytesAt, line.length);
+      }
+    }
+  }
+
+  /** Starts the next attempt, if there is one. */
+  #continue(): void {
+    const { value: attempt } = this.#step;
+    if (attempt === undefined) return;
+    if (attempt.delayMs === 0) this.#start(attempt);
+    // A stuck reader does not keep the process alive.
+    else setTimeout(() => this.#start(attempt), attempt.delayMs).unref();
+  }
+
+  #start({ output, bytes }: Attempt<AsyncOutput>): void {
+    if (this.#isStopped) return;
+    const advance = (step: IteratorResult<Attempt<AsyncOutput>, void>): void => {
+      this.#step = step;
+      this.#writing = undefined;
+      this.#continue();
+    };
+    this.#writing = output.write(bytes).then(
+      (written) => advance(this.#attempts.next(written)),
+      (error) => advance(this.#attempts.throw(error)),
+    );
+  }
+}
+
+function outputOf(target: LogTarget): AsyncOutput {
+  if ("path" in target) return new RotatedFile(target.path, target.rotation);
+  const fd = target.stream === "stdout" ? 1 : 2;
+  return {
+    write: async (bytes) => (await promisify(write)(fd, bytes)).bytesWritten,
+    writeSync: (bytes) => writeSync(fd, bytes),
+  };
 }
 
 /** One target. Before the next line that it accepts, it logs how many were lost. */
 class Sink {
-  readonly #write: (line: string) => boolean;
-  readonly #log: Log;
+  readonly #attemptsFor: (line: string) => Attempts<AsyncOutput, boolean>;
+  readonly #format: LogFormat;
   #lostLines = 0;
 
-  constructor(write: (bytes: Uint8Array) => number, format: LogFormat) {
-    this.#write = lineWriter(write, readerWaitMsMax);
-    const sayLost = (line: string): void => {
-      if (this.#write(line)) this.#lostLines = 0;
-    };
-    this.#log = systemLog({ level: "warn", caller: "log", format, write: sayLost });
+  constructor(output: AsyncOutput, format: LogFormat) {
+    this.#attemptsFor = lineAttempts(output, readerWaitMsMax);
+    this.#format = format;
   }
 
-  /** @returns whether the line was written. */
-  write(line: string, droppedBefore: number): boolean {
+  *write(line: string, droppedBefore: number): Attempts<AsyncOutput, void> {
     this.#lostLines += droppedBefore;
-    if (this.#lostLines > 0) {
-      this.#log.warn("log lines were lost because their target did not accept them", {
-        lines: this.#lostLines,
-      });
-    }
-    if (this.#lostLines > 0 || !this.#write(line)) this.#lostLines++;
-    return this.#lostLines === 0;
+    if (this.#lostLines > 0 && (yield* this.#attemptsFor(this.#lossReport()))) this.#lostLines = 0;
+    if (this.#lostLines > 0 || !(yield* this.#attemptsFor(line))) this.#lostLines++;
+  }
+
+  #lossReport(): string {
+    return formatLine[this.#format]({
+      time: new Date(),
+      level: "warn",
+      caller: "log",
+      message: "log lines were lost because their target did not accept them",
+      fields: { lines: this.#lostLines },
+    });
   }
 }

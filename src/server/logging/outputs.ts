@@ -24,29 +24,19 @@ export interface LogOutputs {
   readonly format: LogFormat;
 }
 
-/** Connects one thread with the log thread. The port is transferred. */
+/** Connects one thread with the main thread's LogWriter. The port is transferred. */
 export interface LogFeed {
   readonly port: MessagePort;
-  /** Shared by all feeds: bytes that wait for the log thread, and the number of dropped lines. */
+  /** Shared by all feeds: bytes that wait to be written, and the number of dropped lines. */
   readonly gauge: Int32Array<SharedArrayBuffer>;
-}
-
-/** Message to the log thread. */
-export interface LogLine extends Pick<LogFeed, "gauge"> {
-  readonly outputs: LogOutputs;
-  readonly text: string;
 }
 
 /** Indexes in the gauge. */
 export const waitingBytesAt = 0;
 export const droppedLinesAt = 1;
-/** 1 once the log thread has opened a file or lost a line. It must then keep running. */
-export const hasStateAt = 2;
-/** 1 once the present log thread has received a line. */
-export const hasStartedAt = 3;
 
 /**
- * Limit of bytes that wait for the log thread: some ten thousand lines. Beyond it, lines are
+ * Limit of bytes that wait to be written: some ten thousand lines. Beyond it, lines are
  * dropped, so that no thread waits.
  */
 export const waitingBytesMax = 4 << 20;

@@ -38,10 +38,10 @@ function firstLetters(folder: string): readonly string[] {
   return names.map((name) => readFileSync(join(folder, name), "latin1")[0] ?? "");
 }
 
-test("a file at its size limit is rotated to a timestamped name without splitting lines", (t) => {
+test("a file at its size limit is rotated to a timestamped name without splitting lines", async (t) => {
   const folder = join(folderFor(t), "made");
   const file = new RotatedFile(join(folder, "etcd.log"), usual);
-  for (const letter of "abc") file.write(large(letter));
+  for (const letter of "abc") await file.write(large(letter));
   const [first = "", second = "", last] = readdirSync(folder).sort();
   assert.match(first, rotatedName);
   assert.match(second, rotatedName);
@@ -49,37 +49,37 @@ test("a file at its size limit is rotated to a timestamped name without splittin
   assert.deepEqual(firstLetters(folder), ["a", "b", "c"]);
 });
 
-test("rotation counts the existing file size and leaves no empty file", (t) => {
+test("rotation counts the existing file size and leaves no empty file", async (t) => {
   const folder = folderFor(t);
   const path = join(folder, "etcd.log");
   writeFileSync(path, large("a"));
-  new RotatedFile(path, usual).write(large("b"));
+  await new RotatedFile(path, usual).write(large("b"));
   assert.deepEqual(firstLetters(folder), ["a", "b"]);
   const other = join(folderFor(t), "etcd.log");
-  new RotatedFile(other, usual).write(Buffer.alloc(3 << 20, "x"));
+  await new RotatedFile(other, usual).write(Buffer.alloc(3 << 20, "x"));
   assert.equal(readFileSync(other).length, 3 << 20);
 });
 
-test("without rotation, the log file keeps growing and its directory must exist", (t) => {
+test("without rotation, the log file keeps growing and its directory must exist", async (t) => {
   const folder = folderFor(t);
   const file = new RotatedFile(join(folder, "etcd.log"));
-  for (const letter of "abc") file.write(large(letter));
+  for (const letter of "abc") await file.write(large(letter));
   assert.deepEqual(readdirSync(folder), ["etcd.log"]);
   assert.throws(() => RotatedFile.check(join(folder, "none", "etcd.log")), { code: "ENOENT" });
   assert.throws(() => RotatedFile.check(join(folder, "etcd.log", "below")), { code: "ENOTDIR" });
 });
 
-test("a moved log file is recreated at the next check", (t) => {
+test("a moved log file is recreated at the next check", async (t) => {
   t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
   const folder = folderFor(t);
   const path = join(folder, "etcd.log");
   const file = new RotatedFile(path);
-  file.write(Buffer.from("a"));
+  await file.write(Buffer.from("a"));
   renameSync(path, `${path}.1`);
-  file.write(Buffer.from("b"));
+  await file.write(Buffer.from("b"));
   assert.deepEqual(readdirSync(folder), ["etcd.log.1"]);
   t.mock.timers.tick(checkEveryMs);
-  file.write(Buffer.from("c"));
+  await file.write(Buffer.from("c"));
   assert.equal(readFileSync(`${path}.1`, "utf8"), "ab");
   assert.equal(readFileSync(path, "utf8"), "c");
 });
@@ -96,7 +96,7 @@ test("rotated files are limited by count and age, and compressed if configured",
     maxbackups: 2,
     compress: true,
   });
-  for (const letter of "abcd") file.write(large(letter));
+  for (const letter of "abcd") await file.write(large(letter));
   await file.pruning;
   const names = readdirSync(folder).sort();
   const aside = names.filter((name) => name.endsWith(".gz"));
@@ -108,9 +108,9 @@ test("rotated files are limited by count and age, and compressed if configured",
   assert.deepEqual(texts, [large("b"), large("c")]);
 });
 
-test("a directory at the log file's path is reported as an error", (t) => {
+test("a directory at the log file's path is reported as an error", async (t) => {
   const folder = folderFor(t);
   mkdirSync(join(folder, "etcd.log"));
   const file = new RotatedFile(join(folder, "etcd.log"));
-  assert.throws(() => file.write(large("a")), { code: "EISDIR" });
+  await assert.rejects(file.write(large("a")), { code: "EISDIR" });
 });
