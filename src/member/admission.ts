@@ -108,12 +108,15 @@ export class Admission {
     );
   }
 
-  tick(): void {
-    this.stalls.tick();
+  /** @returns whether a write is unfinished or there is no leader. */
+  tick(): boolean {
+    const isWaiting = this.stalls.tick();
     const { rejectsRequests } = this.stalls;
     if (rejectsRequests) this.#parts.store.backups.failWaiting(errNoLeader);
-    this.leaderLoss.tick(this.#context.raft.leader !== noMember && !rejectsRequests);
+    const hasLeader = this.#context.raft.leader !== noMember && !rejectsRequests;
+    this.leaderLoss.tick(hasLeader);
     this.#quorumLoss.update(this.leaderLoss.isOver);
+    return isWaiting || !hasLeader;
   }
 
   /** Rejects the waiting requests and all later ones. */
@@ -135,7 +138,7 @@ export class Admission {
     const { pending, reads, pump, store } = this.#parts;
     return new Stalls(settings.timing, ports.log, {
       logWrite: () => (pump.unsavedCount > 0 ? raft.durableIndex : undefined),
-      storeWrite: () => store.batchInProgress,
+      storeWrite: () => store.writer.batchInProgress,
       isLogLagging: () => raft.diskLags,
       isBacklogFull: () => state.isBacklogFull,
       unapplied: () =>

@@ -10,6 +10,7 @@ import { CommandKind } from "../state/apply/command.ts";
 import { internalCaller } from "../state/auth/access.ts";
 import type { Admission } from "./admission.ts";
 import type { MemberContext } from "./context.ts";
+import { fullTickIntervalMsMax } from "./events.ts";
 import type { MembershipManager } from "./membership/membershipManager.ts";
 import type { ProposalCompletion } from "./service.ts";
 import type { AutoCompaction } from "./settings.ts";
@@ -42,10 +43,11 @@ export class AutoMaintenance {
     parts.store.onWritten(() => this.quota.onWritten());
   }
 
-  tick(): void {
+  /** @returns whether a data check is in progress, or a compaction may be due soon. */
+  tick(): boolean {
     this.compactor?.tick();
     this.quota.tick();
-    this.checks.tick();
+    return this.checks.tick() || this.compactor?.isDueWithin(fullTickIntervalMsMax) === true;
   }
 
   #newAutoCompactor(wanted: AutoCompaction): AutoCompactor {

@@ -27,6 +27,9 @@ export interface MemberTiming {
 /** etcd's defaults: a heartbeat every 100 ms, an election after 1 to 2 s of silence. */
 export const defaultTiming: MemberTiming = { tickMs: 100, electionTicks: 10, heartbeatTicks: 1 };
 
+/** Every component gets a tick at least this often, and at least once per election timeout. */
+export const fullTickIntervalMsMax = 1_000;
+
 /** Durations in milliseconds above which a request is slow. */
 export interface SlowMs {
   /** Time for applying a command or for a read. */

@@ -14,6 +14,7 @@ import { MemberInternals } from "./internals.ts";
 import { RequestService } from "./requestService.ts";
 import type { Job } from "./scheduler.ts";
 import type { MemberService } from "./service.ts";
+import { Ticks } from "./ticks.ts";
 import { completeAll } from "./turn/pending.ts";
 
 /** Time for Raft and committed entries in one turn. The rest of a backlog waits for the next turn. */
@@ -28,12 +29,12 @@ export class Member {
   /** For metrics, health checks and the dashboard. */
   readonly internals: MemberInternals;
   readonly #components: Components;
+  readonly #ticks: Ticks;
   /** Continues the reads that are too large for one turn. */
   readonly #longReads: Job;
   /** The leader and term of the previous turn. */
   #leader: MemberId = noMember;
   #term = -1;
-  #isLeaderRelayed = false;
   /** Whether this turn has applied entries or confirmed reads. */
   #hasProgress = false;
 
@@ -47,6 +48,7 @@ export class Member {
     });
     this.id = context.identity.id;
     this.#components = components;
+    this.#ticks = new Ticks(components);
     this.#longReads = context.scheduler.job(() => components.reads.serveLong());
     this.service = new RequestService(components);
     this.internals = new MemberInternals(components, this.service);
@@ -57,8 +59,8 @@ export class Member {
     if (admission.isStopped) return;
     switch (event.kind) {
       case "tick":
-        this.#tick();
-        break;
+        this.#ticks.tick();
+        return;
       case "timePassed":
         this.#onTimePassed();
         break;
@@ -159,7 +161,7 @@ export class Member {
 
   /** Applies committed entries, in log order. */
   #apply(entries: readonly Entry[]): void {
-    const { ports, raft, state, membership, counters, times } = this.#components;
+    const { ports, turns, raft, state, membership, counters, times } = this.#components;
     const { reads, localClients, store } = this.#components;
     const startMs = ports.clock.nowMs();
     this.#hasProgress = true;
@@ -172,8 +174,11 @@ export class Member {
       }
     }
     const tookMs = ports.clock.nowMs() - startMs;
-    // Followers must not lag in users, leases, alarms or compactions.
-    if (counters.apply.hasControlCommands) raft.releaseDeferred();
+    if (counters.apply.hasControlCommands) {
+      // Followers must not lag in users, leases, alarms or compactions.
+      raft.releaseDeferred();
+      turns.isFullTickDue = true;
+    }
     counters.onApplied(tookMs);
     times.onRound(entries.length, tookMs);
     reads.onApplied(state.current.applied);
@@ -239,16 +244,6 @@ export class Member {
     ports.onLeader?.(this.service.status());
   }
 
-  /** When another member begins to relay to the leader, repeats the requests lost on the direct link. */
-  #checkRelay(): void {
-    const { ports, raft, pending, reads } = this.#components;
-    const wasRelayed = this.#isLeaderRelayed;
-    this.#isLeaderRelayed = ports.link.route?.(raft.leader).state === "relayed";
-    if (wasRelayed || !this.#isLeaderRelayed) return;
-    pending.resend();
-    reads.resend();
-  }
-
   /** Reports a changed list of members to the owner, which connects to them. */
   #updateLinks(): void {
     const { ports, membership } = this.#components;
@@ -258,35 +253,6 @@ export class Member {
     if (!directory.isSelfRemoved) return;
     this.#stop();
     ports.onRemoved?.();
-  }
-
-  /** Advances the timeouts of all components. */
-  #tick(): void {
-    const { settings, ports, raft, counters, rateLimitedLog, pending, reads } = this.#components;
-    const { rounds, monitor, heartbeat, leases, watches, store } = this.#components;
-    const { maintenance, admission, localClients, membership } = this.#components;
-    const isLeader = raft.role === "leader";
-    const followers = isLeader ? raft.peers().length : 0;
-    counters.onTick(ports.clock.nowMs(), followers, settings.timing, ports.log);
-    rounds.tick();
-    raft.tick();
-    monitor.tick();
-    heartbeat.tick();
-    this.#checkRelay();
-    pending.tick();
-    if (reads.count > 0) {
-      reads.tick();
-      counters.onReadsTick(reads.slowCount, rateLimitedLog);
-    }
-    localClients.tick();
-    leases.tick();
-    watches.hub.tick();
-    store.tick();
-    maintenance.tick();
-    // Another member may still have free space, and should lead.
-    if (admission.diskSpace.tick() === "full" && isLeader) membership.transfers.handOver(() => {});
-    admission.tick();
-    membership.tick();
   }
 
   /** A test has moved the clock: ends what has expired, without a Raft tick. */

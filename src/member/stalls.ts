@@ -72,7 +72,8 @@ export class Stalls {
     return isStuck ? "commit stalled" : undefined;
   }
 
-  tick(): void {
+  /** @returns whether some work has been unfinished since the previous tick. */
+  tick(): boolean {
     const { logWrite, storeWrite, unapplied, hasPeers, onRejecting } = this.#sources;
     this.#waits.commit.tick(unapplied());
     this.#watchDisk("store", storeWrite(), storeFactor * this.#diskTicksMax);
@@ -80,6 +81,8 @@ export class Stalls {
     const wasRejecting = this.rejectsRequests;
     this.rejectsRequests = (this.#isLogBlocking || this.#isStoreBlocking) && hasPeers();
     if (this.rejectsRequests && !wasRejecting) onRejecting(this.#isLogBlocking ? "log" : "store");
+    const { log, store, commit } = this.#waits;
+    return log.ticks + store.ticks + commit.ticks > 0;
   }
 
   get #isLogStalled(): boolean {

@@ -370,6 +370,11 @@ export class RaftNode {
     return { id, role, term, vote, leader, commit, applied, lastIndex };
   }
 
+  /** 0 unless this member leads. */
+  get peerCount(): number {
+    return this.#core.leadership?.peers.size ?? 0;
+  }
+
   /** Empty unless this member leads. */
   peers(): readonly PeerStatus[] {
     const peers = this.#core.leadership?.peers.values() ?? [];

@@ -13,7 +13,7 @@ const operations = {
 
 for (const [operation, role, expected] of [
   ["tick", "leader", { turns: 3, frames: 4, syncs: 0 }],
-  ["tick", "follower", { turns: 1, frames: 0, syncs: 0 }],
+  ["tick", "follower", { turns: 0, frames: 0, syncs: 0 }],
   ["put", "leader", { turns: 6, frames: 6, syncs: 3 }],
   ["put", "follower", { turns: 7, frames: 7, syncs: 3 }],
   ["get", "leader", { turns: 4, frames: 4, syncs: 0 }],

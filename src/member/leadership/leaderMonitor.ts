@@ -45,7 +45,6 @@ export class LeaderMonitor {
   /** Set while this member leads. */
   #rules: TransferRules | undefined;
   #rulesTerm = 0;
-  #tick = 0;
   /** The latest attempt in this term. */
   #attempt: (Backoff & { readonly reason: TransferReason }) | undefined;
   /**
@@ -85,21 +84,22 @@ export class LeaderMonitor {
     this.#syncTimer?.turn();
   }
 
-  tick(): void {
-    const { raft } = this.#context;
-    const { pending } = this.#parts;
-    this.#tick++;
+  /** @returns whether this member leads, measures its links, or reports to the leader in every tick. */
+  tick(): boolean {
     const rules = this.#currentRules();
     if (rules !== undefined) {
       rules.tick(this.#parts.isSendingSnapshot());
       this.#considerTransfer(rules, this.#priorityRule?.tick(rules.commitMs));
-      return;
+      return true;
     }
+    const { settings, raft } = this.#context;
+    const wasProbing = this.#probes.isActive;
     this.#probes.tick(0);
-    if (raft.leader === noMember) return;
+    if (raft.leader === noMember) return true;
     this.#reportPlacement();
-    if (pending.isOverdue(this.#context.settings.timing.electionTicks, Infinity))
+    if (this.#parts.pending.isOverdue(settings.timing.electionTicks, Infinity))
       this.#probes.send(raft.leader, { type: "stalled" });
+    return wasProbing || this.#priority > 0 || settings.placement.readReplica;
   }
 
   /** @returns false for an invalid frame. */
@@ -177,6 +177,10 @@ export class LeaderMonitor {
     });
     this.#priorityBackoff = this.#nextBackoff(this.#priorityBackoff, backoffTimeouts);
     raft.transferLeadership(preferred);
+  }
+
+  get #tick(): number {
+    return this.#context.turns.tickCount;
   }
 
   #isOver(backoff: Backoff | undefined): boolean {

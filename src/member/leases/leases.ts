@@ -198,14 +198,17 @@ export class Leases implements LeaseRequests {
     return true;
   }
 
-  tick(): void {
+  /** @returns whether requests are waiting, or this member leads and has leases. */
+  tick(): boolean {
     this.#tick++;
-    this.#leadership()?.tick();
-    if (this.#count === 0) return;
+    const counted = this.#leadership();
+    counted?.tick();
+    if (this.#count === 0) return counted !== undefined && counted.lessor.count > 0;
     const silent = this.#forwards.takeOlder(this.#context.ports.clock.nowMs() - retryMs);
     for (const query of silent) this.#queuedQueries.push(query);
     this.#queuedQueries = this.#dropTimedOut(this.#queuedQueries);
     this.#waitingRenewals = this.#dropTimedOut(this.#waitingRenewals);
+    return true;
   }
 
   /** @see LeaseTerm.onBusy */

@@ -64,7 +64,6 @@ export class Changes {
   #resendAtTick = 0;
   /** On the leader: the latest request of each member. */
   readonly #inbox = new Map<MemberId, ReceivedChange>();
-  #tick = 0;
   #mayPromote = false;
   /** Ticks in which each learner responded to this leader since it last reported as a replica. */
   readonly #responsiveTicksByLearner = new Map<MemberId, number>();
@@ -101,8 +100,8 @@ export class Changes {
     else if (this.#mayPromote) this.#promote();
   }
 
-  tick(): void {
-    this.#tick++;
+  /** @returns whether a request is waiting, or a learner may be promoted later. */
+  tick(): boolean {
     const late = this.#waiting.filter(
       ({ createdTick }) => this.#tick - createdTick >= this.#waitTicksMax,
     );
@@ -120,6 +119,8 @@ export class Changes {
     if (this.#isRequested && this.#isDone(self, { incarnation, sequence: this.#sequence })) {
       this.#onDone();
     }
+    const hasLearners = this.#context.raft.latestMembership.learners.length > 0;
+    return this.#waiting.length > 0 || this.#inbox.size > 0 || (this.#mayPromote && hasLearners);
   }
 
   /** Called for a new leader or when there is none. Requests to the old leader must be repeated. */
@@ -160,6 +161,10 @@ export class Changes {
     this.#waiting = [];
     this.#isRequested = false;
     for (const { completion } of waiting) completion.onRejected(error);
+  }
+
+  get #tick(): number {
+    return this.#context.turns.tickCount;
   }
 
   #sendRequest(leader: MemberId): void {

@@ -34,9 +34,11 @@ export class Introduction implements ProposalCompletion {
     else if (this.#context.raft.mayChangeMembership) this.#begin();
   }
 
-  tick(): void {
+  /** @returns whether the record of this member may still have to be published. */
+  tick(): boolean {
     const record = this.#directory.get(this.#context.identity.id);
     this.#mayPublish = record === undefined || record !== this.#correctRecord;
+    return this.#mayPublish && this.#context.identity.attributes !== undefined;
   }
 
   onOutcome(): void {

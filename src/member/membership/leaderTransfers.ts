@@ -66,12 +66,13 @@ export class Transfers {
     for (const { completion } of moved) completion.onResult();
   }
 
-  tick(): void {
+  /** @returns whether callers are still waiting. */
+  tick(): boolean {
     this.#tick++;
     const late = this.#waiting.filter(({ createdTick }) => this.#isLate(createdTick));
-    if (late.length === 0) return;
     this.#waiting = this.#waiting.filter(({ createdTick }) => !this.#isLate(createdTick));
     for (const { completion } of late) completion.onRejected(errTimeoutLeaderTransfer);
+    return this.#waiting.length > 0;
   }
 
   rejectAll(error: EtcdError): void {

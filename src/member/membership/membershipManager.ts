@@ -31,10 +31,9 @@ export class MembershipManager {
     this.changes.turn();
   }
 
-  tick(): void {
-    this.#introduction.tick();
-    this.changes.tick();
-    this.transfers.tick();
+  /** @returns whether any part needs the next tick. */
+  tick(): boolean {
+    return [this.#introduction.tick(), this.changes.tick(), this.transfers.tick()].includes(true);
   }
 
   onLeader(leader: MemberId): void {

@@ -86,10 +86,12 @@ export class Backups implements BackupRequests {
     };
   }
 
-  tick(): void {
+  /** @returns whether a backup is in progress. */
+  tick(): boolean {
     for (const run of this.#runs) {
       if (++run.stalledTicks > backupStalledTicksMax) this.#fail(run, errTimeout);
     }
+    return this.#runs.size > 0;
   }
 
   /**

@@ -142,9 +142,11 @@ export class SnapshotTransfers {
     return this.#turnReceiver() || more;
   }
 
-  tick(): void {
+  /** @returns whether a transfer is in progress. */
+  tick(): boolean {
     for (const sender of this.#senders.values()) sender.tick();
     this.#receiver?.tick();
+    return this.#senders.size > 0 || this.#receiver !== undefined;
   }
 
   /**

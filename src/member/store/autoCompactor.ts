@@ -50,6 +50,10 @@ export class AutoCompactor {
     return this.#isCompacting;
   }
 
+  isDueWithin(ms: number): boolean {
+    return this.#checkMs - this.#parts.clock.nowMs() <= ms;
+  }
+
   tick(): void {
     const { clock, isLeader, revision } = this.#parts;
     const nowMs = clock.nowMs();

@@ -83,7 +83,8 @@ export class DataChecks {
     this.#lastCompactedCheckMs = nowMs;
   }
 
-  tick(): void {
+  /** @returns whether a check is in progress or must be repeated. */
+  tick(): boolean {
     const nowMs = this.#parts.clock.nowMs();
     if (this.#earlyRequests.size > 0)
       for (const [from, peerRequest] of [...this.#earlyRequests]) this.#respond(from, peerRequest);
@@ -93,6 +94,9 @@ export class DataChecks {
       const cause = this.#suspectedCause ?? this.#due(nowMs);
       if (cause !== undefined) this.#begin(cause);
     }
+    const isChecking = this.#isHashing || this.#comparison !== undefined;
+    const isRepeating = this.#suspectedCause !== undefined || this.#startupAttemptsLeft > 0;
+    return isChecking || isRepeating || this.#earlyRequests.size > 0;
   }
 
   /** @returns false for an invalid frame. */

@@ -28,18 +28,19 @@ export class StoreMaintenance {
   readonly #locks: StoreLocks;
   readonly #logCompaction: LogCompaction;
   readonly #writeListeners: (() => void)[] = [];
-  #writer: StoreWriter;
+  /** Replaced together with the state. */
+  writer: StoreWriter;
 
   constructor(context: MemberContext, pending: Pending) {
     const { settings, ports, raft, state, scheduler, counters } = context;
     const locks = new StoreLocks({
-      isWriterIdle: () => this.#writer.isIdle,
+      isWriterIdle: () => this.writer.isIdle,
       isPinned: () => this.#isPinned(),
       isReceiving: () => this.snapshots.receivingFrom !== undefined,
     });
     this.#context = context;
     this.#locks = locks;
-    this.#writer = this.#newWriter();
+    this.writer = this.#newWriter();
     this.#logCompaction = new LogCompaction({
       raft,
       log: ports.raftLog,
@@ -49,7 +50,7 @@ export class StoreMaintenance {
     });
     state.onReplaced(({ applied }) => {
       this.#logCompaction.onRestored(applied);
-      this.#writer = this.#newWriter();
+      this.writer = this.#newWriter();
     });
     this.snapshots = new SnapshotTransfers(context, {
       locks,
@@ -69,16 +70,12 @@ export class StoreMaintenance {
   }
 
   get isOutOfSpace(): boolean {
-    return this.#writer.isOutOfSpace;
-  }
-
-  get batchInProgress(): number | undefined {
-    return this.#writer.batchInProgress;
+    return this.writer.isOutOfSpace;
   }
 
   /** Starts the next batch if one is due. */
   write(): void {
-    if (this.#locks.canWrite()) this.#writer.turn();
+    if (this.#locks.canWrite()) this.writer.turn();
   }
 
   /** Called after entries have been applied. */
@@ -97,14 +94,16 @@ export class StoreMaintenance {
     else this.history.addHash(revision, completion, kind);
   }
 
-  tick(): void {
-    this.snapshots.tick();
-    this.backups.tick();
+  /** @returns whether a transfer or a backup is in progress. */
+  tick(): boolean {
+    const hasTransfers = this.snapshots.tick();
+    const hasBackups = this.backups.tick();
     // The quota counts freed pages as free, but they cannot be reused while a backup pins them.
     this.backups.limitGrowth(this.#context.settings.quota.bytes, this.#stallTicks);
     // Resumes a compaction that a restart has interrupted.
     this.history.startPending();
     this.#logCompaction.tick(this.snapshots.oldestIndex);
+    return hasTransfers || hasBackups;
   }
 
   stop(): void {

@@ -71,7 +71,10 @@ export class StoreWriter {
   #lastFlushMs: number;
   /** The disk had no space for it. */
   #batchAwaitingSpace: EngineBatch | undefined;
-  #isInProgress = false;
+  /** Whether the engine is writing a batch. */
+  isWriting = false;
+  /** False if the last `turn` found nothing to write. */
+  mayHaveChanges = true;
   readonly #log: LogPosition;
   /** A batch that waits until the log is durable up to `index`. */
   #batchAwaitingLogSync: { readonly batch: EngineBatch; readonly index: number } | undefined;
@@ -121,7 +124,7 @@ export class StoreWriter {
 
   /** Number of the batch that the engine is writing, if any. */
   get batchInProgress(): number | undefined {
-    return this.#isInProgress ? this.#startedBatchCount : undefined;
+    return this.isWriting ? this.#startedBatchCount : undefined;
   }
 
   /** The disk had no space for the last batch. */
@@ -129,8 +132,9 @@ export class StoreWriter {
     return this.#batchAwaitingSpace !== undefined;
   }
 
-  /** Called once per turn and per tick. */
+  /** Call it after changes, and in each tick while `mayHaveChanges`. */
   turn(): void {
+    this.mayHaveChanges = true;
     if (this.#batchAwaitingSpace !== undefined) this.#tryAgain(this.#batchAwaitingSpace);
     if (this.#batchAwaitingLogSync !== undefined) this.#submitHeld();
     // One batch at a time.
@@ -143,6 +147,7 @@ export class StoreWriter {
       return;
     }
     const batch = this.#source.takeBatch();
+    this.mayHaveChanges = batch !== undefined;
     if (batch === undefined) return;
     this.#startedBatchCount++;
     this.#unflushedBytesAtLastBatch = this.#source.unflushedBytes;
@@ -185,14 +190,14 @@ export class StoreWriter {
 
   #tryAgain(batch: EngineBatch): void {
     const nowMs = this.#clock.nowMs();
-    if (!this.#isInProgress && nowMs - this.#lastFlushMs >= retryMs) this.#submit(batch, nowMs);
+    if (!this.isWriting && nowMs - this.#lastFlushMs >= retryMs) this.#submit(batch, nowMs);
   }
 
   #submit(batch: EngineBatch, nowMs: number): void {
     this.#lastFlushMs = nowMs;
-    this.#isInProgress = true;
+    this.isWriting = true;
     this.#engine.submit(batch, (error) => {
-      this.#isInProgress = false;
+      this.isWriting = false;
       const tookMs = this.#clock.nowMs() - nowMs;
       this.#flushSec?.observe(tookMs / 1000);
       this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);

@@ -9,7 +9,7 @@ export class BusyHeartbeat {
   readonly #context: MemberContext;
   readonly #outbox: Outbox;
   readonly #onBeat: () => void;
-  #dueMs = 0;
+  #lastBeatMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: MemberContext, outbox: Outbox, onBeat: () => void) {
     this.#context = context;
@@ -19,17 +19,14 @@ export class BusyHeartbeat {
     context.state.onReplaced(({ store }) => store.setWorkListener(this.#beat));
   }
 
-  /** While ticks come, raft sends its own heartbeats. */
-  tick(): void {
-    const { settings, ports } = this.#context;
-    this.#dueMs = ports.clock.nowMs() + settings.timing.heartbeatTicks * settings.timing.tickMs;
-  }
-
   /** The store calls it often during long work. */
   readonly #beat = (): void => {
-    const { raft, ports } = this.#context;
-    if (ports.clock.nowMs() <= this.#dueMs) return;
-    this.tick();
+    const { settings, ports, turns, raft } = this.#context;
+    const nowMs = ports.clock.nowMs();
+    // While ticks come, Raft sends its own heartbeats.
+    const silentMs = nowMs - Math.max(this.#lastBeatMs, turns.lastTickMs);
+    if (silentMs <= settings.timing.heartbeatTicks * settings.timing.tickMs) return;
+    this.#lastBeatMs = nowMs;
     for (const beat of this.#outbox.lastBeats) {
       const leader = beat.kind === "heartbeat" ? beat.from : beat.to;
       if (beat.term === raft.term && leader === raft.leader) this.#outbox.add([beat]);

@@ -9,7 +9,6 @@ import { supportsVersion2 } from "../peer/link.ts";
 export class LocalClients {
   readonly #context: MemberContext;
   readonly #admission: Admission;
-  #tick = 0;
   #reportDueTick = 0;
   #reportedIndex = 0;
   #appliedTick = Number.NEGATIVE_INFINITY;
@@ -58,9 +57,14 @@ export class LocalClients {
     this.#reportDueTick = this.#reportedIndex = 0;
   }
 
-  tick(): void {
-    this.#tick++;
+  /** @returns whether callers are still waiting. */
+  tick(): boolean {
     for (const [finish, dueTick] of this.#waiting) if (this.#tick >= dueTick) finish();
+    return this.#waiting.size > 0;
+  }
+
+  get #tick(): number {
+    return this.#context.turns.tickCount;
   }
 
   get #isFollowing(): boolean {

@@ -89,7 +89,8 @@ export class Pending {
   /** Tick of the first command in the open batch. */
   #batchOpenedAtTick = 0;
   #batchOpenedAtMs = 0;
-  #commands = 0;
+  /** Commands that are waiting for their outcome. */
+  commands = 0;
   #tick = 0;
   #electionTick = Number.NEGATIVE_INFINITY;
 
@@ -124,16 +125,11 @@ export class Pending {
     return this.#failedCount;
   }
 
-  /** Commands that are waiting for their outcome. */
-  get commands(): number {
-    return this.#commands;
-  }
-
   /**
    * Adds a command to the batch of this turn. Rejects it within the call if a limit is exceeded.
    */
   add(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
-    if (this.#bodyBytes >= pendingBytesMax || this.#commands >= pendingCommandsMax) {
+    if (this.#bodyBytes >= pendingBytesMax || this.commands >= pendingCommandsMax) {
       completion.onRejected(errTooManyRequests);
       return;
     }
@@ -148,7 +144,7 @@ export class Pending {
     }
     this.#builder.add(kind, body);
     this.#openBatchCompletions.push(completion);
-    this.#commands++;
+    this.commands++;
     this.#bodyBytes += body.length;
     this.#openBodyBytes += body.length;
   }
@@ -267,10 +263,10 @@ export class Pending {
   }
 
   /**
-   * Called once per tick. Rejects batches after their timeout, and repeats unanswered ones, oldest
-   * first.
+   * Rejects batches after their timeout, and repeats unanswered ones, oldest first.
+   * @returns whether commands are still waiting.
    */
-  tick(): void {
+  tick(): boolean {
     this.#tick++;
     let resend = false;
     for (const batch of this.#waiting.values()) {
@@ -289,6 +285,7 @@ export class Pending {
       for (const batch of lost) batch.resendTicks *= 2;
       this.#proposeAgain(lost);
     }
+    return this.commands > 0;
   }
 
   /** Rejects all commands, including those not proposed yet. */
@@ -298,7 +295,7 @@ export class Pending {
     this.#waiting.clear();
     this.#sealedBatches = [];
     this.#bodyBytes = 0;
-    this.#commands = 0;
+    this.commands = 0;
     for (const batch of batches) rejectAll(batch.completions, error);
   }
 
@@ -355,7 +352,7 @@ export class Pending {
 
   #uncount(batch: Batch, { isApplied }: { readonly isApplied: boolean }): void {
     this.#times?.requests.onBatch(batch.data, this.#times.nowMs() - batch.createdMs, isApplied);
-    this.#commands -= batch.completions.length;
+    this.commands -= batch.completions.length;
     this.#bodyBytes -= batch.bodyBytes;
   }
 

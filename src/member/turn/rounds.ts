@@ -63,8 +63,10 @@ export class Rounds {
     for (const data of forward.datas) this.#forwardBytes += data.length;
   }
 
-  tick(): void {
+  /** @returns whether commands are waiting. */
+  tick(): boolean {
     this.#ticks++;
+    return this.#isWaiting;
   }
 
   /** Whether `begin` would propose something. */

@@ -77,9 +77,12 @@ export class Deferrals {
     if (deferral !== undefined) deferral.ticksSinceLastRead = 0;
   }
 
-  /** Ends the protection of clients that have stopped reading, or delayed a compaction too long. */
-  tick(store: Store): void {
-    if (this.#streams.size === 0) return;
+  /**
+   * Ends the protection of clients that have stopped reading, or delayed a compaction too long.
+   * @returns whether any stream is still protected.
+   */
+  tick(store: Store): boolean {
+    if (this.#streams.size === 0) return false;
     for (const [stream, deferral] of this.#streams) {
       const isBlocking = stream.stalled && oldestNeeded(deferral) < store.compactedRevision;
       if (isBlocking) deferral.stalledTicks++;
@@ -88,6 +91,7 @@ export class Deferrals {
       if (ticks > this.#stalledTicksMax) this.#streams.delete(stream);
     }
     this.update(store);
+    return this.#streams.size > 0;
   }
 
   /** Responds to the queued requests that are due, and releases the history that was delivered. */

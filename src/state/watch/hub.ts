@@ -165,12 +165,19 @@ export class WatchHub implements WatchStreamHost {
     return this.#catchUp.round(this.#store);
   }
 
-  /** Counts one tick of the member, and sends progress messages to idle watchers that are due. */
-  tick(): void {
+  /**
+   * Counts one tick of the member, and sends progress messages to idle watchers that are due.
+   * @returns whether a progress message or the timeout of a stream is pending.
+   */
+  tick(): boolean {
     this.#ticks++;
     this.deliver();
-    this.#deferrals.tick(this.#store);
-    if (this.#ticks < this.#nextProgressTick) return;
+    const hasDeferrals = this.#deferrals.tick(this.#store);
+    if (this.#ticks >= this.#nextProgressTick) this.#sendDueProgress();
+    return hasDeferrals || this.#progressStreams.size > 0;
+  }
+
+  #sendDueProgress(): void {
     this.#nextProgressTick = Number.POSITIVE_INFINITY;
     for (const stream of this.#progressStreams) {
       if (stream.nextProgressTick <= this.#ticks) {

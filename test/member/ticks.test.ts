@@ -1,0 +1,55 @@
+// Ticks skip the components without a timeout, and timeouts still expire at their exact tick.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { errTimeout } from "../../src/base/errors.ts";
+import { defaultTiming, requestTicksMax } from "../../src/member/events.ts";
+import { Leases } from "../../src/member/leases/leases.ts";
+import type { Member } from "../../src/member/member.ts";
+import { StoreWriter } from "../../src/member/store/storeWriter.ts";
+import { Rounds } from "../../src/member/turn/rounds.ts";
+import { LocalCluster } from "../support/localCluster.ts";
+import { kindOf, put } from "./support.ts";
+
+const { electionTicks } = defaultTiming;
+
+function idleCluster(ticks: number): { cluster: LocalCluster; follower: Member } {
+  const cluster = new LocalCluster(3);
+  cluster.tick(100 + ticks);
+  const id = cluster.ids.find((each) => each !== cluster.leader().id) ?? assert.fail();
+  return { cluster, follower: cluster.member(id) };
+}
+
+test("an idle member visits its components once per election timeout", (t) => {
+  const { cluster } = idleCluster(0);
+  const leases = t.mock.method(Leases.prototype, "tick").mock;
+  const writer = t.mock.method(StoreWriter.prototype, "turn").mock;
+  cluster.tick(5 * electionTicks);
+  assert.deepEqual([leases.callCount(), writer.callCount()], [3 * 5, 3 * 5]);
+});
+
+test("a write times out at the same tick, whenever it arrives between two full ticks", (t) => {
+  for (let phase = 0; phase < electionTicks; phase++) {
+    const { cluster, follower } = idleCluster(phase);
+    // The leader still sends heartbeats, so nothing else makes the follower visit its components.
+    const lost = t.mock.method(Rounds.prototype, "add", () => {});
+    const result = put(follower, "key", "value");
+    cluster.tick(requestTicksMax(defaultTiming) - 1);
+    assert.equal(kindOf(result), "waiting");
+    cluster.tick(1);
+    assert.match(kindOf(result), new RegExp(`^${errTimeout.message}`));
+    lost.mock.restore();
+  }
+});
+
+test("the last write of a series reaches the store within three ticks", () => {
+  for (let phase = 0; phase < electionTicks; phase++) {
+    const { cluster } = idleCluster(phase);
+    for (const key of ["first", "last"]) {
+      put(cluster.leader(), key, "value");
+      cluster.settle();
+    }
+    cluster.tick(3);
+    for (const { internals } of cluster.members.values())
+      assert.equal(internals.applier.unflushedRows, 0);
+  }
+});
