@@ -320,6 +320,7 @@ export class SimMember implements EventOwner {
 
   #newRelay(link: PeerLink): RelayLink {
     const relay = new RelayLink(link, {
+      self: this.id,
       clock: this.clock,
       log: silentLog,
       timeoutTicks: defaultTiming.electionTicks,

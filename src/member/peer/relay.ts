@@ -6,7 +6,8 @@
 //
 // Heartbeats replace the pings between a leader and its followers. A reply proves both directions to
 // the leader. A heartbeat proves them to the follower, unless the leader also pings repeatedly, which
-// it does when it receives no replies.
+// it does when it receives no replies. Between two followers, the pings of the lower ID take the place
+// of heartbeats while each confirms the previous pong.
 import type { MemberId } from "../../base/brand.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { defaultFrameLimits, firstMessageKind } from "./frame.ts";
@@ -21,6 +22,7 @@ import {
 } from "./relayFrames.ts";
 
 export interface RelayOptions {
+  readonly self: MemberId;
   readonly clock: Clock;
   readonly log: Log;
   /** A route is down after this many ticks without a pong: one election timeout. */
@@ -42,19 +44,25 @@ interface Pong {
   readonly roundTripMs: number | undefined;
 }
 
+interface Relay extends Pong {
+  readonly via: MemberId;
+}
+
 interface Routes {
   direct: Pong;
-  /** Last ticks in which a heartbeat reply, or a heartbeat, proved the direct route. */
+  /** Last ticks in which a heartbeat reply, or a heartbeat or confirming ping, proved the direct route. */
   lastHeartbeatReplyTick: number;
   lastHeartbeatTick: number;
   /** Last ticks in which a ping was sent, arrived, and arrived soon after another. */
   pingSentTick: number;
   lastPingReceivedTick: number;
   lastRepeatedPingTick: number;
-  /** Last tick in which the direct route was down. */
+  /** By this tick, the next confirming ping should have arrived. */
+  pingExpectedTick: number;
+  /** While frames are relayed, the last tick in which the direct route was down. */
   lastDirectFailureTick: number;
   /** Set while frames are relayed. */
-  relay: (Pong & { readonly via: MemberId }) | undefined;
+  relay: Relay | undefined;
 }
 
 const newRoutes = (tick: number): Routes => ({
@@ -64,9 +72,13 @@ const newRoutes = (tick: number): Routes => ({
   pingSentTick: tick,
   lastPingReceivedTick: never,
   lastRepeatedPingTick: never,
+  pingExpectedTick: never,
   lastDirectFailureTick: 0,
   relay: undefined,
 });
+
+const provedTick = (routes: Routes): number =>
+  Math.max(routes.direct.tick, routes.lastHeartbeatReplyTick, routes.lastHeartbeatTick);
 
 export class RelayLink implements PeerLink {
   onFrame: PeerLink["onFrame"];
@@ -76,6 +88,8 @@ export class RelayLink implements PeerLink {
   readonly #pingTicks: number;
   #peers = new Map<MemberId, Routes>();
   #tick = 0;
+  /** Earlier ticks have nothing to do. */
+  #dueTick = 0;
 
   /** Takes over `link`: sets its `onFrame` and closes it. */
   constructor(link: PeerLink, options: RelayOptions) {
@@ -91,15 +105,18 @@ export class RelayLink implements PeerLink {
   /** Sets the peers that take part in relaying. Frames to others are always sent directly. */
   setPeers(ids: readonly MemberId[]): void {
     this.#peers = new Map(ids.map((id) => [id, this.#peers.get(id) ?? newRoutes(this.#tick)]));
+    this.#dueTick = 0;
   }
 
   tick(): void {
-    this.#tick++;
-    for (const [peer, routes] of this.#peers) {
-      if (!this.#isDirectUp(peer)) routes.lastDirectFailureTick = this.#tick;
-      this.#checkRelay(peer, routes);
-      if (this.#isPingDue(routes)) this.#ping(peer, routes);
-    }
+    if (++this.#tick >= this.#dueTick) this.#checkRoutes();
+  }
+
+  /** Stops waiting for the peer's next ping. */
+  onDisconnected(peer: MemberId): void {
+    const routes = this.#peers.get(peer);
+    if (routes !== undefined) routes.pingExpectedTick = never;
+    this.#dueTick = 0;
   }
 
   send(to: MemberId, frame: Uint8Array): void {
@@ -156,22 +173,42 @@ export class RelayLink implements PeerLink {
     else if (!this.#isRecent(routes.lastRepeatedPingTick)) routes.lastHeartbeatTick = this.#tick;
   }
 
-  /** A leader's second ping shows that it has received no reply for two intervals. */
-  #onDirectPing(routes: Routes): void {
+  #onDirectPing(routes: Routes, confirms: boolean): void {
     const sinceTick = this.#tick - 2 * this.#pingTicks;
-    if (routes.lastPingReceivedTick >= sinceTick) {
+    if (confirms && routes.relay === undefined) {
+      routes.lastHeartbeatTick = this.#tick;
+      // The ticks of two members are not in phase.
+      routes.pingExpectedTick = this.#tick + this.#pingTicks + 1;
+    } else if (routes.lastPingReceivedTick >= sinceTick) {
+      // The peer may have received no reply for two intervals.
       routes.lastRepeatedPingTick = this.#tick;
       routes.lastHeartbeatTick = Math.min(routes.lastHeartbeatTick, sinceTick);
+      this.#dueTick = 0;
     }
     routes.lastPingReceivedTick = this.#tick;
   }
 
-  #isPingDue({ direct, lastHeartbeatReplyTick, lastHeartbeatTick, pingSentTick }: Routes): boolean {
-    if (this.#tick - pingSentTick < this.#pingTicks) return false;
-    if (this.#tick - Math.max(lastHeartbeatReplyTick, lastHeartbeatTick) >= this.#pingTicks)
-      return true;
-    const measureTicks = measureTimeouts * this.#options.timeoutTicks;
-    return direct.roundTripMs === undefined || this.#tick - direct.tick >= measureTicks;
+  #checkRoutes(): void {
+    this.#dueTick = Number.POSITIVE_INFINITY;
+    for (const [peer, routes] of this.#peers) {
+      if (routes.relay !== undefined) this.#checkRelay(peer, routes, routes.relay);
+      if (this.#tick >= this.#nextPingTick(routes)) this.#ping(peer, routes);
+      const dueTick = routes.relay === undefined ? this.#nextPingTick(routes) : 0;
+      this.#dueTick = Math.min(this.#dueTick, dueTick);
+    }
+  }
+
+  #nextPingTick(routes: Routes): number {
+    const { direct, lastHeartbeatReplyTick, lastHeartbeatTick, pingSentTick } = routes;
+    const { timeoutTicks } = this.#options;
+    const heardTick = Math.max(lastHeartbeatReplyTick, lastHeartbeatTick);
+    const silentTick = Math.max(heardTick + this.#pingTicks, routes.pingExpectedTick);
+    const measureTick =
+      direct.roundTripMs === undefined ? never : direct.tick + measureTimeouts * timeoutTicks;
+    const tick = Math.max(pingSentTick + this.#pingTicks, Math.min(silentTick, measureTick));
+    // Look for a relay as soon as the direct route is down.
+    const downTick = provedTick(routes) + timeoutTicks + 1;
+    return pingSentTick < downTick ? Math.min(tick, downTick) : tick;
   }
 
   #forward(origin: MemberId, envelope: Envelope): void {
@@ -193,11 +230,11 @@ export class RelayLink implements PeerLink {
     else this.#onProbe(via, origin, message);
   }
 
-  #onProbe(via: MemberId | undefined, peer: MemberId, { type, sentMs }: Probe): void {
+  #onProbe(via: MemberId | undefined, peer: MemberId, { type, sentMs, confirms }: Probe): void {
     const routes = this.#peers.get(peer);
     if (type === "ping") {
-      if (via === undefined && routes !== undefined) this.#onDirectPing(routes);
-      this.#sendVia(via, peer, encodeRelayFrame({ type: "pong", sentMs }), false);
+      if (via === undefined && routes !== undefined) this.#onDirectPing(routes, confirms);
+      this.#sendVia(via, peer, encodeRelayFrame({ type: "pong", sentMs, confirms }), false);
       return;
     }
     if (routes === undefined) return;
@@ -207,28 +244,32 @@ export class RelayLink implements PeerLink {
     else if (routes.relay?.via === via) routes.relay = { ...pong, via };
     else if (routes.relay === undefined && !this.#isDirectUp(peer)) {
       routes.relay = { ...pong, via };
+      routes.lastDirectFailureTick = this.#tick;
+      this.#dueTick = 0;
       log.warn("direct link to peer is down; relaying through another member", { peer, via });
     }
   }
 
   /** Ends relaying when the relay fails, or the direct route has been up for a whole timeout. */
-  #checkRelay(peer: MemberId, routes: Routes): void {
-    const { relay, lastDirectFailureTick } = routes;
-    if (relay === undefined) return;
+  #checkRelay(peer: MemberId, routes: Routes, relay: Relay): void {
     const { log } = this.#options;
+    if (!this.#isDirectUp(peer)) routes.lastDirectFailureTick = this.#tick;
     const isRelayUp = this.#isRecent(relay.tick) && this.#canCarry(relay.via);
-    if (isRelayUp && this.#isRecent(lastDirectFailureTick)) return;
+    if (isRelayUp && this.#isRecent(routes.lastDirectFailureTick)) return;
     routes.relay = undefined;
     if (this.#isDirectUp(peer)) log.info("direct link to peer is restored", { peer });
     else log.warn("peer is no longer reachable through its relay", { peer, via: relay.via });
   }
 
   #ping(peer: MemberId, routes: Routes): void {
-    const { relay } = routes;
+    const { relay, direct } = routes;
+    const { self, clock } = this.#options;
     routes.pingSentTick = this.#tick;
-    const sentMs = this.#options.clock.nowMs();
+    const sentMs = clock.nowMs();
+    const hasPong = direct.roundTripMs !== undefined && this.#tick - direct.tick <= this.#pingTicks;
+    const confirms = hasPong && self < peer;
     const ping = (via: MemberId | undefined): void =>
-      this.#sendVia(via, peer, encodeRelayFrame({ type: "ping", sentMs }), false);
+      this.#sendVia(via, peer, encodeRelayFrame({ type: "ping", sentMs, confirms }), false);
     if (this.#link.connected(peer) && supportsVersion2(this.#link, peer)) ping(undefined);
     if (relay !== undefined) ping(relay.via);
     else if (!this.#isDirectUp(peer)) {
@@ -240,13 +281,8 @@ export class RelayLink implements PeerLink {
     if (!this.#link.connected(peer)) return false;
     const routes = this.#peers.get(peer);
     if (routes === undefined) return true;
-    const provedTick = Math.max(
-      routes.direct.tick,
-      routes.lastHeartbeatReplyTick,
-      routes.lastHeartbeatTick,
-    );
     // A peer of version 1 answers no pings.
-    return this.#isRecent(provedTick) || !supportsVersion2(this.#link, peer);
+    return this.#isRecent(provedTick(routes)) || !supportsVersion2(this.#link, peer);
   }
 
   /** Whether envelopes may be sent directly to this peer. */

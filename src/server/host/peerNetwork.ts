@@ -163,13 +163,17 @@ export class PeerNetwork {
     this.#members = members;
     this.#sockets = sockets;
     this.#relay = new RelayLink(sockets, {
+      self: self.id,
       clock: systemClock,
       log: this.#log,
       timeoutTicks: electionTicks,
       logId: self.logId ?? 0,
       accepts: (id, logId) => peerStatus(id, logId) === "member",
     });
-    sockets.onDisconnected = (peer) => this.onEvent?.({ kind: "peerDisconnected", peer });
+    sockets.onDisconnected = (peer) => {
+      this.#relay?.onDisconnected(peer);
+      this.onEvent?.({ kind: "peerDisconnected", peer });
+    };
     sockets.onExited = (peer) => this.onEvent?.({ kind: "peerExited", peer });
   }
 

@@ -10,10 +10,12 @@ import type { Message } from "../../../src/raft/message.ts";
 const timeoutTicks = 10;
 const idOf = (n: number): MemberId => MemberId(BigInt(n));
 
-function network(count: number, { old = 0, lostData = 0 } = {}) {
+function network(count: number, { old = 0, lostData = 0, unmarked = 0 } = {}) {
   const ids = Array.from({ length: count }, (_, i) => idOf(i + 1));
   /** Directions that drop frames silently, such as "1>2". */
   const dropped = new Set<string>();
+  /** Directions without a connection. */
+  const closed = new Set<string>();
   const received: string[] = [];
   /** Directions of the relay frames that were sent. */
   const sent: string[] = [];
@@ -22,6 +24,8 @@ function network(count: number, { old = 0, lostData = 0 } = {}) {
     const send = (to: MemberId, frame: Uint8Array): boolean => {
       assert.ok(to !== idOf(old) || frame[1] !== FrameKind.relay, "version 1 gets no relay frames");
       if (frame[1] === FrameKind.relay) sent.push(`${id}>${to}`);
+      // Release 0.4.0 neither sets nor reads the sign of a ping's time.
+      if ([id, to].includes(idOf(unmarked)) && frame[2] === 0) frame[10] = 0;
       if (!dropped.has(`${id}>${to}`)) link(to).receive(id, frame);
       return true;
     };
@@ -32,11 +36,12 @@ function network(count: number, { old = 0, lostData = 0 } = {}) {
         sendBulk: send,
         onFrame: undefined,
         bulkConnection: () => 1,
-        connected: () => true,
+        connected: (peer) => !closed.has(`${id}>${peer}`),
         close: () => {},
         versionWith: (peer) => ([id, peer].includes(idOf(old)) ? 1 : 2),
       },
       {
+        self: id,
         clock: { nowMs: () => 0 },
         log: silentLog,
         timeoutTicks,
@@ -53,7 +58,7 @@ function network(count: number, { old = 0, lostData = 0 } = {}) {
     for (let i = 0; i < ticks; i++) for (const each of links) each.tick();
     return link(1).route(idOf(2)).state;
   };
-  return { link, dropped, received, sent, routeAfter };
+  return { link, dropped, closed, received, sent, routeAfter };
 }
 
 test("all kinds of frames are relayed when one or both directions fail", () => {
@@ -70,6 +75,42 @@ test("all kinds of frames are relayed when one or both directions fail", () => {
     dropped.clear();
     assert.equal(routeAfter(5), "relayed", "the direct link must first stay up");
     assert.equal(routeAfter(timeoutTicks), "direct");
+  }
+});
+
+test("without heartbeats, one ping and one pong per interval prove both directions", () => {
+  const { link, sent, routeAfter } = network(2);
+  routeAfter(timeoutTicks);
+  sent.length = 0;
+  for (let i = 0; i < 6 * timeoutTicks; i++)
+    assert.deepEqual([routeAfter(1), link(2).route(idOf(1)).state], ["direct", "direct"]);
+  assert.equal(sent.length, 2 * (20 + 3), "20 intervals, and 3 round trips that member 2 measures");
+});
+
+test("without heartbeats, both ends relay one timeout after a failure of either direction", () => {
+  for (const unmarked of [0, 1, 2]) {
+    for (const directions of [["1>2"], ["2>1"], ["1>2", "2>1"]]) {
+      for (let phase = 0; phase < 2 * timeoutTicks; phase++) {
+        const { link, dropped, routeAfter } = network(3, { unmarked });
+        const routesAfter = (ticks: number) => [routeAfter(ticks), link(2).route(idOf(1)).state];
+        const label = `${directions}, phase ${phase}, unmarked ${unmarked}`;
+        routesAfter(30 + phase);
+        for (const direction of directions) dropped.add(direction);
+        assert.deepEqual(routesAfter(timeoutTicks + 1), ["relayed", "relayed"], label);
+        dropped.clear();
+        assert.deepEqual(routesAfter(15), ["direct", "direct"], label);
+      }
+    }
+  }
+});
+
+test("both ends relay within one ping interval after their connection has closed", () => {
+  for (let phase = 0; phase < 2 * timeoutTicks; phase++) {
+    const { link, closed, routeAfter } = network(3);
+    routeAfter(30 + phase);
+    closed.add("1>2").add("2>1");
+    link(2).onDisconnected(idOf(1));
+    assert.deepEqual([routeAfter(3), link(2).route(idOf(1)).state], ["relayed", "relayed"]);
   }
 });
 
