@@ -1,13 +1,20 @@
 // Reads and writes a socket without Node's stream layers, which cost more than the system call for a small message.
-// Node has no public API for this on an accepted socket. Both functions test for the internals that they need, and
+// Node has no public API for this on an accepted socket. The functions test for the internals that they need, and
 // leave the bytes to the socket's stream if those are missing.
 import { writeSync } from "node:fs";
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 
+interface Handle {
+  readonly fd?: number;
+  readonly bytesRead: number;
+  onread?: (chunk: unknown) => unknown;
+  useUserBuffer?(buffer: Uint8Array): void;
+}
+
 type SocketInternals = Duplex & {
-  readonly _handle?: { readonly fd?: number; useUserBuffer?(buffer: Uint8Array): void } | null;
-  [option: symbol]: unknown;
+  readonly _writableState?: { readonly length?: number };
+  [field: symbol]: unknown;
 };
 
 /** Other runtimes imitate the names of Node's internals, but not their behaviour. */
@@ -16,29 +23,50 @@ const isNode = process.versions.bun === undefined && process.versions.deno === u
 /** Shared by the sockets of a thread. It has the size of Node's own reads. */
 const readBuffer = new Uint8Array(65_536);
 
+/** Keys of a socket's handle, and of the buffer whose presence makes `pause` stop the handle. */
+const socketKeys = isNode ? Object.getOwnPropertySymbols(new Socket()) : [];
+const [handleKey, bufferKey] = ["kHandle", "kBuffer"].map((name) =>
+  socketKeys.find(({ description }) => description === name),
+);
+
+const handleOf = (socket: Duplex): Handle | undefined =>
+  handleKey && ((socket as SocketInternals)[handleKey] as Handle | undefined);
+
+/** The same as `socket.writableLength`, without its getter. */
+export const queuedBytes = (socket: Duplex): number =>
+  (isNode ? (socket as SocketInternals)._writableState?.length : undefined) ??
+  socket.writableLength;
+
 /**
  * Makes the socket call `onRead` instead of emitting "data", as the `onread` option of `net.connect` does. The owner
  * must also listen for "data", which delivers the first chunk, and all chunks if the socket lacks this feature.
+ * The socket must have no timeout, since these reads do not refresh it.
  * @param onRead receives `bytes[0, length)`, which are valid only during the call.
  */
 export function readDirectly(
-  stream: Duplex,
+  socket: Duplex,
   onRead: (bytes: Uint8Array, length: number) => void,
 ): void {
-  if (!isNode || !(stream instanceof Socket)) return;
-  const socket = stream as Duplex as SocketInternals;
-  const [buffer, callback] = ["kBuffer", "kBufferCb"].map((name) =>
-    Object.getOwnPropertySymbols(socket).find(({ description }) => description === name),
-  );
-  if (buffer === undefined || callback === undefined) return;
+  if (bufferKey === undefined || !(socket instanceof Socket)) return;
   socket.prependListener("data", function switchOver(): void {
     // Chunks that the stream has buffered must be delivered first.
     if (socket.readableLength > 0) return;
     socket.off("data", switchOver);
-    if (socket._handle?.useUserBuffer === undefined) return;
-    socket[buffer] = readBuffer;
-    socket[callback] = (length: number): void => onRead(readBuffer, length);
-    socket._handle.useUserBuffer(readBuffer);
+    const handle = handleOf(socket);
+    const onStreamRead = handle?.onread;
+    if (!handle?.useUserBuffer || !onStreamRead || !(handle.bytesRead > 0)) return;
+    let consumedBytes = handle.bytesRead;
+    handle.onread = (chunk) => {
+      const length = handle.bytesRead - consumedBytes;
+      consumedBytes += length;
+      if (length > 0) onRead(readBuffer, length);
+      // Node handles errors and the end of the stream.
+      else onStreamRead.call(handle, chunk);
+    };
+    // Only a new callback may find the data in this buffer.
+    if (handle.onread === onStreamRead) return;
+    (socket as Duplex as SocketInternals)[bufferKey] = readBuffer;
+    handle.useUserBuffer(readBuffer);
   });
 }
 
@@ -48,8 +76,8 @@ export function readDirectly(
  * caller passes the rest to `socket.write`.
  */
 export function writeDirectly(socket: Duplex, bytes: Uint8Array, length: number): number {
-  if (!isNode || socket.writableLength > 0 || socket.constructor !== Socket) return 0;
-  const fd = (socket as Duplex as SocketInternals)._handle?.fd ?? -1;
+  if (socket.constructor !== Socket || queuedBytes(socket) > 0) return 0;
+  const fd = handleOf(socket)?.fd ?? -1;
   if (fd < 0) return 0;
   try {
     return writeSync(fd, bytes, undefined, length);

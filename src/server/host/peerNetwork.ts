@@ -178,6 +178,7 @@ export class PeerNetwork {
   }
 
   tick(): void {
+    this.#sockets?.tick(systemClock.nowMs());
     this.#relay?.tick();
   }
 

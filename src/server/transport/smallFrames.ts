@@ -1,13 +1,19 @@
 // Sends and receives small peer frames, each one binary WebSocket message (RFC 6455, 5.2), without the
-// stream layers of ws and Node. ws handles all others: long, fragmented, masked, control and invalid frames.
+// stream layers of ws and Node. The same applies to empty pings and pongs. ws handles all other frames.
 import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
-import { readDirectly, writeDirectly } from "../../protocol/net/directIo.ts";
+import type { MemberId } from "../../base/brand.ts";
+import { emptyBytes } from "../../base/bytes.ts";
+import type { PeerLink } from "../../member/peer/link.ts";
+import { queuedBytes, readDirectly, writeDirectly } from "../../protocol/net/directIo.ts";
 
 /** With its header, a copied frame fits into Node's buffer pool. */
 export const copiedBytesMax = 4_000;
 
+/** First bytes of unfragmented frames. */
 const finalBinary = 0x82;
+const ping = 0x89;
+const pong = 0x8a;
 const maskedBit = 0x80;
 const maskBytes = 4;
 /** Announces a 16-bit length; shorter lengths take its place. */
@@ -18,12 +24,22 @@ const sendOptions = { binary: true, compress: false } as const;
 /** The message that is being sent. */
 const message = new Uint8Array(4 + maskBytes + copiedBytesMax);
 
-interface FrameConnection {
+export interface FrameConnection {
   /** Must not use compression: ws then has no queue, so messages stay in order. */
   readonly socket: WebSocket;
   readonly stream: Duplex;
   /** The side that dialled must send a mask, which is zero (peerDialler.ts). */
   readonly isOutgoing: boolean;
+  /** Set when a complete message or a ping arrives. */
+  hasReceived: boolean;
+  /** Set when a frame or a pong is sent. */
+  hasSent: boolean;
+}
+
+interface Receiver {
+  readonly peer: MemberId;
+  readonly link: Pick<PeerLink, "onFrame">;
+  readonly frameBytesMax: number;
 }
 
 /** The state of ws's parser, which is not public. Without these fields, ws receives every frame. */
@@ -34,18 +50,27 @@ interface Parser {
   readonly _errored?: boolean;
 }
 
-export function sendFrame(
-  { socket, stream, isOutgoing }: FrameConnection,
-  frame: Uint8Array,
-): void {
+/** Without this field, ws sends and receives every frame. */
+const isOpen = (socket: WebSocket): boolean =>
+  (socket as { readonly _readyState?: number })._readyState === open;
+
+export function sendFrame(connection: FrameConnection, frame: Uint8Array): void {
+  connection.hasSent = true;
+  if (frame.length <= copiedBytesMax && isOpen(connection.socket))
+    write(connection, finalBinary, frame);
+  else connection.socket.send(frame, sendOptions);
+}
+
+export function sendPing(connection: FrameConnection): void {
+  if (isOpen(connection.socket)) write(connection, ping, emptyBytes);
+  else connection.socket.ping();
+}
+
+function write({ stream, isOutgoing }: FrameConnection, type: number, frame: Uint8Array): void {
   const { length } = frame;
-  if (length > copiedBytesMax || socket.readyState !== open) {
-    socket.send(frame, sendOptions);
-    return;
-  }
   const maskOffset = length < length16 ? 2 : 4;
   const payloadOffset = isOutgoing ? maskOffset + maskBytes : maskOffset;
-  message[0] = finalBinary;
+  message[0] = type;
   message[1] = Math.min(length, length16) | (isOutgoing ? maskedBit : 0);
   message[2] = length >>> 8;
   message[3] = length;
@@ -57,14 +82,14 @@ export function sendFrame(
 }
 
 /**
- * Calls `onFrame` with a copy of each usual frame at the start of a read. The first other frame and the rest
+ * Passes a copy of each usual frame at the start of a read to the link. The first other frame and the rest
  * of that read go to ws, which emits its messages synchronously, so the order is kept.
  */
 export function receiveFrames(
-  { socket, stream, isOutgoing }: FrameConnection,
-  frameBytesMax: number,
-  onFrame: (frame: Uint8Array) => void,
+  connection: FrameConnection,
+  { peer, link, frameBytesMax }: Receiver,
 ): void {
+  const { socket, stream, isOutgoing } = connection;
   const parser = (socket as { readonly _receiver?: Parser })._receiver ?? {};
   const expectedMask = isOutgoing ? 0 : maskedBit;
   readDirectly(stream, (bytes, end) => {
@@ -74,16 +99,25 @@ export function receiveFrames(
       parser._fragmented === 0 &&
       parser._errored === false;
     let at = 0;
-    while (isBetweenMessages && at < end && bytes[at] === finalBinary) {
+    while (isBetweenMessages && at < end && isOpen(socket)) {
+      const type = bytes[at];
       // A header that is incomplete is read from stale bytes, but its frame then ends after `end`.
       let length = (bytes[at + 1] ?? 0) ^ expectedMask;
       let from = at + 2;
-      if (length > length16 || socket.readyState !== open) break;
+      // ws limits the pongs that wait for a peer that does not read.
+      const isControl = type === pong || (type === ping && queuedBytes(stream) === 0);
+      if (type === finalBinary ? length > length16 : !isControl || length > 0) break;
       if (length === length16) length = ((bytes[from++] ?? 0) << 8) | (bytes[from++] ?? 0);
       if (!isOutgoing && (bytes[from++] || bytes[from++] || bytes[from++] || bytes[from++])) break;
       if (from + length > end || length > frameBytesMax) break;
       at = from + length;
-      onFrame(bytes.slice(from, at));
+      if (type === pong) continue;
+      connection.hasReceived = true;
+      if (type === finalBinary) link.onFrame?.(peer, bytes.slice(from, at));
+      else {
+        connection.hasSent = true;
+        write(connection, pong, emptyBytes);
+      }
     }
     if (at < end) stream.emit("data", Buffer.from(bytes.subarray(at, end)));
   });

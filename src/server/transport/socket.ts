@@ -9,6 +9,7 @@ import type { Log, Random } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { defaultFrameLimits } from "../../member/peer/frame.ts";
 import { type LinkCounters, type PeerLink, peerProtocolVersion } from "../../member/peer/link.ts";
+import { queuedBytes } from "../../protocol/net/directIo.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import {
   checkHandshake,
@@ -23,8 +24,8 @@ import {
 } from "./handshake.ts";
 import type { PortLink } from "./port.ts";
 import { RejectionLog } from "./rejectionLog.ts";
-import { sendFrame } from "./smallFrames.ts";
-import { type ConnectionSlot, type PeerLimits, SocketPeer } from "./socketPeer.ts";
+import { type FrameConnection, sendFrame } from "./smallFrames.ts";
+import { type PeerLimits, SocketPeer } from "./socketPeer.ts";
 import { steadyClock } from "./steadyClock.ts";
 
 export interface SocketLinkLimits extends PeerLimits {
@@ -86,7 +87,7 @@ export class SocketLink implements PeerLink {
   readonly #limits: SocketLinkLimits;
   readonly #peers = new Map<MemberId, SocketPeer>();
   readonly #server: WebSocketServer;
-  readonly #heartbeat: NodeJS.Timeout;
+  #heartbeatDueMs = 0;
   #closed = false;
   readonly #peerStatus: PeerStatusOf;
   readonly #rejections: RejectionLog;
@@ -111,9 +112,6 @@ export class SocketLink implements PeerLink {
     this.#server.on("headers", (lines, request) => {
       lines.push(...responseHeaders(options.self, request.headers));
     });
-    this.#heartbeat = setInterval(() => {
-      for (const peer of this.#peers.values()) peer.heartbeat();
-    }, this.#limits.heartbeatMs);
   }
 
   get counters(): LinkCounters & { readonly rejectedHandshakes: number } {
@@ -146,7 +144,7 @@ export class SocketLink implements PeerLink {
       onExcluded: (reason: Exclusion) => onExcluded?.(reason, id),
     };
     const peer = new SocketPeer(target, this.#limits, {
-      onFrame: (frame) => this.onFrame?.(id, frame),
+      link: this,
       onText: () => this.#badFrames++,
       onError: ({ message: reason }) => {
         this.#badFrames++;
@@ -170,6 +168,15 @@ export class SocketLink implements PeerLink {
     // Close gracefully: the last frames may inform the peer of its removal.
     this.#peers.get(id)?.close(this.#closed ? "terminate" : "close");
     this.#peers.delete(id);
+  }
+
+  /** Call it regularly. Once per heartbeat interval, it pings idle connections and closes silent ones. */
+  tick(nowMs: number): void {
+    if (nowMs < this.#heartbeatDueMs) return;
+    const { heartbeatMs } = this.#limits;
+    // Keep the rate although ticks are late, but leave time for the pong.
+    this.#heartbeatDueMs = Math.max(this.#heartbeatDueMs + heartbeatMs, nowMs + 0.9 * heartbeatMs);
+    for (const peer of this.#peers.values()) peer.heartbeat();
   }
 
   /** Handles an HTTP server's `upgrade` event. */
@@ -211,20 +218,22 @@ export class SocketLink implements PeerLink {
   send(to: MemberId, frame: Uint8Array): void {
     const slot = this.#peers.get(to)?.main;
     if (slot === undefined && this.#options.local) this.#options.local.send(to, frame);
-    else if (!sendWithin(this.#limits.backlogBytesMax, slot, frame)) this.#droppedFrames++;
+    else if (!sendWithin(this.#limits.backlogBytesMax, slot?.connection, frame))
+      this.#droppedFrames++;
   }
 
   sendLong(to: MemberId, frame: Uint8Array): void {
     const peer = this.#peers.get(to);
     const slot = peer?.bulk.connection ? peer.bulk : peer?.main;
     if (slot === undefined) this.send(to, frame);
-    else if (!sendWithin(this.#limits.longBacklogBytesMax, slot, frame)) this.#droppedFrames++;
+    else if (!sendWithin(this.#limits.longBacklogBytesMax, slot.connection, frame))
+      this.#droppedFrames++;
   }
 
   sendBulk(to: MemberId, frame: Uint8Array): boolean {
     const slot = this.#peers.get(to)?.bulk;
     if (slot === undefined) return this.#options.local?.sendBulk(to, frame) ?? false;
-    return sendWithin(this.#limits.bulkBacklogBytesMax, slot, frame);
+    return sendWithin(this.#limits.bulkBacklogBytesMax, slot.connection, frame);
   }
 
   bulkConnection(peer: MemberId): number {
@@ -245,7 +254,6 @@ export class SocketLink implements PeerLink {
   close(): void {
     this.#closed = true;
     this.#options.local?.close();
-    clearInterval(this.#heartbeat);
     for (const id of [...this.#peers.keys()]) this.removePeer(id);
     this.#server.close();
   }
@@ -254,12 +262,11 @@ export class SocketLink implements PeerLink {
 /** @returns false if there is no connection, or its backlog exceeds the limit. */
 function sendWithin(
   backlogBytesMax: number,
-  slot: ConnectionSlot | undefined,
+  connection: FrameConnection | undefined,
   frame: Uint8Array,
 ): boolean {
-  if (!slot?.connection || slot.connection.stream.writableLength > backlogBytesMax) return false;
-  slot.hasSent = true;
-  sendFrame(slot.connection, frame);
+  if (connection === undefined || queuedBytes(connection.stream) > backlogBytesMax) return false;
+  sendFrame(connection, frame);
   return true;
 }
 

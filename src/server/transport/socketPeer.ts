@@ -2,10 +2,12 @@
 // succeed, both keep the one that the lower ID dialled.
 import type { Socket } from "node:net";
 import type { WebSocket } from "ws";
+import type { MemberId } from "../../base/brand.ts";
 import { copyBytes } from "../../base/bytes.ts";
+import type { PeerLink } from "../../member/peer/link.ts";
 import { type PeerConnectionKind, versionWith } from "./handshake.ts";
 import { type DialLimits, type DialTarget, PeerDialler } from "./peerDialler.ts";
-import { receiveFrames } from "./smallFrames.ts";
+import { type FrameConnection, receiveFrames, sendPing } from "./smallFrames.ts";
 
 export interface PeerLimits extends DialLimits {
   /** A connection is closed after this many pings without a byte from the peer. */
@@ -18,7 +20,8 @@ export interface PeerLimits extends DialLimits {
 }
 
 interface PeerEvents {
-  onFrame(frame: Uint8Array): void;
+  /** Receives the frames. */
+  readonly link: Pick<PeerLink, "onFrame">;
   /** The peer has sent a text message, and its connection is closed. */
   onText(): void;
   onError(error: Error): void;
@@ -26,27 +29,25 @@ interface PeerEvents {
   onExited(): void;
 }
 
-interface Connection {
-  readonly socket: WebSocket;
+interface Connection extends FrameConnection {
   /** Its `bytesRead` shows that the peer is alive even before a long frame is complete. */
   readonly stream: Socket;
-  readonly isOutgoing: boolean;
-  readonly version: number;
+  /** At the last heartbeat, which also clears `hasSent` and `hasReceived`. */
+  bytesRead: number;
+  missedHeartbeats: number;
 }
 
-export interface ConnectionSlot {
+type OpenedSocket = Pick<Connection, "socket" | "stream" | "isOutgoing"> & {
+  readonly version: number;
+};
+
+interface ConnectionSlot {
   readonly dialler: PeerDialler;
   connection: Connection | undefined;
   /** A duplicate that is only read until it closes, so that no frame is lost. */
   retired: WebSocket | undefined;
   /** Identifies the connection; 0 before the first. */
   number: number;
-  bytesRead: number;
-  missedHeartbeats: number;
-  /** Whether a complete message or a ping has arrived since the last heartbeat. */
-  hasReceived: boolean;
-  /** Whether a frame or a pong was sent since the last heartbeat. */
-  hasSent: boolean;
 }
 
 let connectionCount = 0;
@@ -56,6 +57,7 @@ export class SocketPeer {
   readonly bulk: ConnectionSlot;
   /** Protocol version of the latest connection; 0 before the first. */
   version = 0;
+  readonly #id: MemberId;
   readonly #hasLowerId: boolean;
   readonly #limits: PeerLimits;
   readonly #events: PeerEvents;
@@ -64,6 +66,7 @@ export class SocketPeer {
   #exitReportTimer: NodeJS.Timeout | undefined;
 
   constructor(target: DialTarget, limits: PeerLimits, events: PeerEvents) {
+    this.#id = target.peer;
     this.#hasLowerId = target.self.id < target.peer;
     this.#limits = limits;
     this.#events = events;
@@ -76,12 +79,19 @@ export class SocketPeer {
     const { connection } = this[name];
     if (!this.#hasLowerId || connection?.isOutgoing !== true) return false;
     // If the peer dials because it has restarted, its host resets the old connection now.
-    connection.socket.ping();
+    sendPing(connection);
     return true;
   }
 
   /** Takes ownership of an open connection. */
-  adopt(name: PeerConnectionKind, connection: Connection): void {
+  adopt(name: PeerConnectionKind, { version, ...opened }: OpenedSocket): void {
+    const connection = {
+      ...opened,
+      bytesRead: 0,
+      missedHeartbeats: 0,
+      hasReceived: false,
+      hasSent: false,
+    };
     const slot = this[name];
     const older = slot.connection;
     this.#listen(slot, connection);
@@ -94,9 +104,8 @@ export class SocketPeer {
     }
     slot.connection = connection;
     slot.number = ++connectionCount;
-    slot.missedHeartbeats = 0;
     slot.dialler.onConnected();
-    this.version = connection.version;
+    this.version = version;
     if (slot !== this.main) return;
     this.#endSuspicion();
     if (connection.isOutgoing) this.bulk.dialler.dial();
@@ -105,16 +114,17 @@ export class SocketPeer {
 
   /** Pings connections without traffic in both directions, and closes those that stay silent. */
   heartbeat(): void {
-    for (const slot of [this.main, this.bulk]) {
-      if (slot.connection === undefined) continue;
-      const { socket, stream } = slot.connection;
-      if (stream.bytesRead !== slot.bytesRead) slot.missedHeartbeats = 0;
-      slot.bytesRead = stream.bytesRead;
-      if (slot.missedHeartbeats++ >= this.#limits.missedHeartbeatsMax) socket.terminate();
+    for (const { connection } of [this.main, this.bulk]) {
+      if (connection === undefined) continue;
+      const { bytesRead } = connection.stream;
+      if (bytesRead !== connection.bytesRead) connection.missedHeartbeats = 0;
+      connection.bytesRead = bytesRead;
+      if (connection.missedHeartbeats++ >= this.#limits.missedHeartbeatsMax)
+        connection.socket.terminate();
       // Part of a long frame is not enough: the peer's pings wait behind it, so this member must ping.
-      else if (!slot.hasReceived || !slot.hasSent) socket.ping();
-      slot.hasSent = false;
-      slot.hasReceived = false;
+      else if (!connection.hasReceived || !connection.hasSent) sendPing(connection);
+      connection.hasSent = false;
+      connection.hasReceived = false;
     }
   }
 
@@ -143,35 +153,26 @@ export class SocketPeer {
       },
       onRejected: () => this.#onRejected(),
     });
-    return {
-      dialler,
-      connection: undefined,
-      retired: undefined,
-      number: 0,
-      bytesRead: 0,
-      missedHeartbeats: 0,
-      hasReceived: false,
-      hasSent: false,
-    };
+    return { dialler, connection: undefined, retired: undefined, number: 0 };
   }
 
   #listen(slot: ConnectionSlot, connection: Connection): void {
     const { socket } = connection;
     const openedMs = performance.now();
-    const onFrame = (frame: Uint8Array): void => {
-      if (slot.connection !== connection && slot.retired !== socket) return;
-      slot.hasReceived = true;
-      this.#events.onFrame(frame);
-    };
-    receiveFrames(connection, this.#limits.frameBytesMax, onFrame);
+    const { link } = this.#events;
+    receiveFrames(connection, { peer: this.#id, link, frameBytesMax: this.#limits.frameBytesMax });
     socket.on("message", (data: Buffer, isBinary: boolean) => {
-      if (isBinary) return onFrame(ownedBytes(data));
-      this.#events.onText();
-      socket.terminate();
+      if (!isBinary) {
+        this.#events.onText();
+        socket.terminate();
+      } else if (slot.connection === connection || slot.retired === socket) {
+        connection.hasReceived = true;
+        link.onFrame?.(this.#id, ownedBytes(data));
+      }
     });
     socket.on("ping", () => {
-      slot.hasReceived = true;
-      slot.hasSent = true;
+      connection.hasReceived = true;
+      connection.hasSent = true;
     });
     socket.on("error", (error) => this.#events.onError(error));
     socket.on("close", () => {

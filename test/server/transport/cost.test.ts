@@ -1,6 +1,8 @@
 // The socket writes and pings that a peer connection costs.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { WebSocket } from "ws";
@@ -12,11 +14,13 @@ import { copiedBytesMax } from "../../../src/server/transport/smallFrames.ts";
 import { defaultSocketLinkLimits, SocketLink } from "../../../src/server/transport/socket.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
-type Exchange = (frames: readonly Buffer[]) => Promise<void>;
+interface Pair {
+  readonly links: readonly [SocketLink, SocketLink];
+  /** Sends frames in both directions and checks what arrives. */
+  readonly exchange: (frames: readonly Buffer[], method?: "send" | "sendBulk") => Promise<void>;
+}
 
-/** Connects two members. The result sends frames in both directions and checks what arrives. */
-async function connectPair(t: TestContext): Promise<Exchange> {
-  t.mock.timers.enable({ apis: ["setInterval"] });
+async function connectPair(t: TestContext): Promise<Pair> {
   const [one, two] = [MemberId(1n), MemberId(2n)];
   const open = async (id: MemberId): Promise<[SocketLink, string]> => {
     const self = { clusterId: 1n, id };
@@ -33,22 +37,23 @@ async function connectPair(t: TestContext): Promise<Exchange> {
   // The second member dials itself in vain, so that no duplicate connection has to be closed.
   second.setPeer(one, url);
   await turnsUntil(() => first.bulkConnection(two) > 0, "both connections are open");
-  return async (frames) => {
+  const exchange: Pair["exchange"] = async (frames, method = "send") => {
     for (const [sender, receiver, to] of [
       [first, second, two],
       [second, first, one],
     ] as const) {
       const received: Buffer[] = [];
       receiver.onFrame = (_from, frame) => received.push(Buffer.from(frame));
-      for (const frame of frames) sender.send(to, frame);
+      for (const frame of frames) sender[method](to, frame);
       await turnsUntil(() => received.length === frames.length, "the frames arrive");
       assert.deepEqual(received, frames);
     }
   };
+  return { links: [first, second], exchange };
 }
 
 test("small frames bypass the streams of ws and Node, and stay in order with large ones", async (t) => {
-  const exchange = await connectPair(t);
+  const { exchange } = await connectPair(t);
   const sizes = [1, 125, 126, 127, 1 << 20, copiedBytesMax, copiedBytesMax + 1, 0, 256];
   await exchange(sizes.map((size) => randomBytes(size)));
   const write = t.mock.method(Socket.prototype, "write");
@@ -62,18 +67,38 @@ test("small frames bypass the streams of ws and Node, and stay in order with lar
 });
 
 test("small frames stay intact and in order when they exceed the kernel's buffers", async (t) => {
-  const exchange = await connectPair(t);
+  const { exchange } = await connectPair(t);
   await exchange(
     Array.from({ length: 4_000 }, (_, i) => randomBytes(copiedBytesMax - (i % 1_000))),
   );
 });
 
-test("only connections without traffic are pinged", async (t) => {
-  const exchange = await connectPair(t);
-  const { mock } = t.mock.method(WebSocket.prototype, "ping", () => {});
+test("only connections without traffic are pinged, by one end and without the streams", async (t) => {
+  const { links, exchange } = await connectPair(t);
+  const { heartbeatMs } = defaultSocketLinkLimits;
+  const { mock } = t.mock.method(fs, "writeSync");
+  syncBuiltinESMExports();
+  t.after(() => {
+    mock.restore();
+    syncBuiltinESMExports();
+  });
+  /** Pings and pongs have no payload, so they consist of a header and at most a mask. */
+  const controlCount = (): number =>
+    mock.calls.filter(({ arguments: args }) => [2, 6].includes((args as unknown[])[3] as number))
+      .length;
+  const runInterval = async (nowMs: number, expected: number): Promise<void> => {
+    mock.resetCalls();
+    links[0].tick(nowMs);
+    await turnsUntil(() => controlCount() === expected, `${expected} pings and pongs`);
+    links[1].tick(nowMs);
+    for (const link of links) link.tick(nowMs + heartbeatMs / 2);
+    assert.equal(controlCount(), expected);
+  };
+  // The first read of a connection uses its stream.
   await exchange([Buffer.of(1)]);
-  t.mock.timers.tick(defaultSocketLinkLimits.heartbeatMs);
-  assert.equal(mock.callCount(), 2, "both ends of the bulk connection");
-  t.mock.timers.tick(defaultSocketLinkLimits.heartbeatMs);
-  assert.equal(mock.callCount(), 2 + 4, "both ends of both connections");
+  await exchange([Buffer.of(1)], "sendBulk");
+  await runInterval(0, 0);
+  await exchange([Buffer.of(1)]);
+  await runInterval(heartbeatMs, 2);
+  await runInterval(2 * heartbeatMs, 4);
 });

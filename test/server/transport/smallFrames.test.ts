@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { test } from "node:test";
 import { WebSocketServer } from "ws";
+import { MemberId } from "../../../src/base/brand.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { receiveFrames } from "../../../src/server/transport/smallFrames.ts";
 import { turnsUntil } from "../../support/turns.ts";
@@ -30,19 +31,27 @@ test("usual, masked and fragmented messages and pings arrive in order, wherever 
     client.destroy();
     server.close();
   });
-  client.setNoDelay().resume().write(upgrade);
+  const responses: Buffer[] = [];
+  client.on("data", (chunk: Buffer) => responses.push(chunk));
+  client.setNoDelay().write(upgrade);
   const [socket, request] = await once(server, "connection");
   const stream: Socket = request.socket;
   const received: Buffer[] = [];
   let directCount = 0;
   socket.on("message", (data: Buffer) => received.push(data));
-  receiveFrames({ socket, stream, isOutgoing: false }, 1_000, (frame) => {
+  const onFrame = (_from: MemberId, frame: Uint8Array): void => {
     directCount++;
     received.push(Buffer.from(frame));
-  });
+  };
+  receiveFrames(
+    { socket, stream, isOutgoing: false, hasReceived: false, hasSent: false },
+    { peer: MemberId(1n), link: { onFrame }, frameBytesMax: 1_000 },
+  );
 
   const sent: Buffer[] = [];
   const lookalike = encode(0x82, Buffer.from("not a message"));
+  const empty = Buffer.alloc(0);
+  let pingCount = 0;
   for (let i = 0; i < 300; i++) {
     const payload = Buffer.concat([lookalike, Buffer.alloc(random.integer(200), i)]);
     const forms = [
@@ -50,8 +59,10 @@ test("usual, masked and fragmented messages and pings arrive in order, wherever 
       encode(0x82, payload, 0x5a),
       Buffer.concat([encode(0x02, payload.subarray(0, 3)), encode(0x80, payload.subarray(3))]),
       Buffer.concat([encode(0x89, lookalike), encode(0x82, payload)]),
+      Buffer.concat([encode(0x89, empty), encode(0x8a, empty), encode(0x82, payload)]),
     ];
     const bytes = forms[random.integer(forms.length)] ?? assert.fail();
+    if (bytes[0] === 0x89) pingCount++;
     const split = random.integer(2) * random.integer(12);
     for (const part of [bytes.subarray(0, split), bytes.subarray(split)]) {
       client.write(part);
@@ -60,5 +71,11 @@ test("usual, masked and fragmented messages and pings arrive in order, wherever 
     sent.push(payload);
   }
   assert.deepEqual(received, sent);
+  const pongCount = (): number => Buffer.concat(responses).filter((byte) => byte === 0x8a).length;
+  await turnsUntil(() => pongCount() === pingCount, "each ping is answered once");
   assert.ok(directCount > 0 && directCount < sent.length, `${directCount} frames bypassed ws`);
+
+  client.write(Buffer.of(0x89, 0xfe, 0, 0, 0, 0, 0, 0));
+  const [error] = await once(socket, "error");
+  assert.match(error.message, /invalid payload length/, "a ping must not have a 16-bit length");
 });

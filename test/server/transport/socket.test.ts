@@ -38,7 +38,11 @@ function linkOf(
     log,
     limits: { ...shortTimeouts, ...limits },
   });
-  t.after(() => link.close());
+  const ticker = setInterval(() => link.tick(performance.now()), limits.heartbeatMs ?? 100);
+  t.after(() => {
+    clearInterval(ticker);
+    link.close();
+  });
   return link;
 }
 
