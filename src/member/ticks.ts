@@ -7,14 +7,20 @@ import { fullTickIntervalMsMax } from "./events.ts";
 /** Advances one component. @returns whether it also needs the next tick. */
 type Tick = () => boolean;
 
+/** @returns those that also need the next tick. */
+const advance = (ticks: readonly Tick[]): readonly Tick[] => ticks.filter((tick) => tick());
+
 export class Ticks {
   readonly #components: Components;
-  readonly #all: readonly Tick[];
+  /** The timeouts of proposals and of the disk. Their components need no full turn. */
+  readonly #writeTicks: readonly Tick[];
+  readonly #otherTicks: readonly Tick[];
   readonly #fullIntervalTicks: number;
-  /** The components that need the next tick. */
-  #active: readonly Tick[] = [];
-  #isMonitorActive = false;
   #nextFullTick = 0;
+  /** What needs the next tick. */
+  #isMonitorActive = false;
+  #areWritesActive = false;
+  #activeOthers: readonly Tick[] = [];
   #isLeaderRelayed = false;
 
   constructor(components: Components) {
@@ -23,18 +29,20 @@ export class Ticks {
     const { tickMs, electionTicks } = settings.timing;
     this.#components = components;
     this.#fullIntervalTicks = Math.min(electionTicks, Math.floor(fullTickIntervalMsMax / tickMs));
-    this.#all = [
+    this.#writeTicks = [
       () => rounds.tick(),
       () => this.#checkRelay(),
       () => pending.tick(),
+      () => this.#checkDiskSpace(),
+      () => admission.tick(),
+    ];
+    this.#otherTicks = [
       () => this.#tickReads(),
       () => localClients.tick(),
       () => leases.tick(),
       () => watches.hub.tick(),
       () => store.tick(),
       () => maintenance.tick(),
-      () => this.#checkDiskSpace(),
-      () => admission.tick(),
       () => membership.tick(),
       () => scheduler.hasTasks,
     ];
@@ -46,25 +54,26 @@ export class Ticks {
     const { leader, role } = raft;
     turns.tickCount++;
     turns.lastTickMs = ports.clock.nowMs();
-    const isFull = this.#isFullTickDue;
+    const isFull = turns.isFullTickDue || turns.tickCount >= this.#nextFullTick;
     if (isFull) this.#nextFullTick = turns.tickCount + this.#fullIntervalTicks;
     turns.isFullTickDue = false;
+    const hasWrites = isFull || this.#areWritesActive || this.#hasUnfinishedWrite;
     raft.tick();
-    if (isFull || this.#isMonitorActive) this.#isMonitorActive = this.#tickMonitor();
-    const due = isFull ? this.#all : this.#active;
-    if (due.length > 0) {
-      this.#active = due.filter((tick) => tick());
+    if (hasWrites || this.#isMonitorActive) this.#isMonitorActive = this.#tickMonitor();
+    if (isFull || this.#activeOthers.length > 0) {
+      this.#activeOthers = advance(isFull ? this.#otherTicks : this.#activeOthers);
       turns.isFullTurnDue = true;
     }
-    const hasRaftWork = role === "leader" || raft.leader !== leader || raft.hasReady();
+    if (hasWrites) this.#areWritesActive = advance(this.#writeTicks).length > 0;
+    const hasRaftWork = hasWrites || role === "leader" || raft.leader !== leader || raft.hasReady();
     if (turns.isFullTurnDue || hasRaftWork) turns.raftOnly.requestTurn();
+    // Only a full turn is certain to do this.
     if (!turns.isFullTurnDue && store.writer.mayHaveChanges && !pump.isHeld) store.write();
   }
 
-  /** Writes do not call `ports.requestTurn`, so an unfinished one is found by its state. */
-  get #isFullTickDue(): boolean {
-    const { ports, turns, raft, pending, pump, store } = this.#components;
-    if (turns.isFullTickDue || turns.tickCount >= this.#nextFullTick) return true;
+  /** Writes do not call `ports.requestTurn`, so they are found by their state. */
+  get #hasUnfinishedWrite(): boolean {
+    const { ports, raft, pending, pump, store } = this.#components;
     if (pending.commands > 0 || pump.unsavedCount > 0 || store.writer.isWriting) return true;
     return ports.raftLog.lastIndex() > raft.appliedIndex;
   }
