@@ -45,11 +45,8 @@ export class HostResources {
 
   constructor(data: MemberThreadData, { post, turn, onInternalError }: ResourceHooks) {
     const { settings } = data;
-    this.loop = new EventLoop(() => {
-      turn();
-      this.flush();
-    });
-    const requestFlush = this.loop.requestTurn;
+    this.loop = new EventLoop({ turn, flush: this.flush });
+    const { requestFlush } = this.loop;
     this.gate = new ThreadGate(data.gate);
     this.data = data;
     this.limits = serverLimitsFor(settings.requests);
@@ -109,10 +106,10 @@ export class HostResources {
   }
 
   /** Sends the responses that are waiting. */
-  flush(): void {
+  readonly flush = (): void => {
     this.listener.flush();
     this.embedded.flush();
-  }
+  };
 }
 
 function fileBudgetOf(
