@@ -75,14 +75,14 @@ export class Network {
 
   /** The link of one incarnation of a member. */
   linkOf(from: MemberId): PeerLink {
-    const send = (to: MemberId, bytes: Uint8Array): void => {
-      this.#parts.sites.pass(from, "link.send");
-      this.#send(from, to, bytes);
-    };
     return {
-      send,
+      send: (to, bytes) => {
+        this.#parts.sites.pass(from, "link.send");
+        this.#send(from, to, bytes);
+        return true;
+      },
       // As on sockets, log entries do not share a frame with heartbeats.
-      sendLong: send,
+      separatesLongFrames: true,
       sendBulk: (to, bytes) => {
         this.#parts.sites.pass(from, "link.send");
         this.#send(from, to, copyBytes(bytes));

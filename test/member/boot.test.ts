@@ -52,7 +52,7 @@ function boot(raftLog: MemoryLog, engine: MemoryEngine): Member {
       random: new Prng(1),
       log: silentLog,
       link: {
-        send: () => {},
+        send: () => false,
         sendBulk: () => false,
         onFrame: undefined,
         connected: () => false,

@@ -44,6 +44,7 @@ function follower(delay?: (complete: () => void) => void, committedBytesMax = 1 
       const frame = decodeFrame({ from: self, to, bytes });
       assert.ok(frame.kind !== "bad");
       for (const message of frame.messages) done.push(`${message.kind} ${indexOf(message)}`);
+      return true;
     },
     sendBulk: () => true,
     onFrame: undefined,
@@ -75,13 +76,12 @@ const indexOf = (message: Message): number | string => ("index" in message ? mes
 
 test("potentially large messages use separate frames if the link supports it", () => {
   const sent: string[] = [];
-  const note =
-    (way: string) =>
-    (to: MemberId, bytes: Uint8Array): void => {
-      const frame = decodeFrame({ from: self, to, bytes });
-      assert.ok(frame.kind !== "bad");
-      sent.push(`${way}: ${frame.messages.map(({ kind }) => kind)}`);
-    };
+  const send = (to: MemberId, bytes: Uint8Array, isLong = false): boolean => {
+    const frame = decodeFrame({ from: self, to, bytes });
+    assert.ok(frame.kind !== "bad");
+    sent.push(`${isLong ? "long" : "short"}: ${frame.messages.map(({ kind }) => kind)}`);
+    return true;
+  };
   const [to, commit] = [leader, LogIndex(0)];
   const messages: readonly Message[] = [
     { ...append(1), from: self, to },
@@ -89,21 +89,21 @@ test("potentially large messages use separate frames if the link supports it", (
     { kind: "forward", from: self, to, term: Term(0), datas: [Buffer.from("a")] },
   ];
   const plain = {
-    send: note("send"),
+    send,
     sendBulk: () => true,
     onFrame: undefined,
     connected: () => true,
     close: () => {},
   };
-  for (const link of [plain, { ...plain, sendLong: note("sendLong") }]) {
+  for (const link of [plain, { ...plain, separatesLongFrames: true }]) {
     const outbox = new Outbox(link, () => {});
     outbox.add(messages);
     outbox.flush();
   }
   assert.deepEqual(sent, [
-    "send: append,heartbeat,forward",
-    "send: heartbeat",
-    "sendLong: append,forward",
+    "short: append,heartbeat,forward",
+    "short: heartbeat",
+    "long: append,forward",
   ]);
 });
 

@@ -66,9 +66,12 @@ test("a leader whose entries are queued on a slow link keeps its leadership", ()
   let slowId: bigint | undefined;
   const doubles: Doubles = {
     link: (link, id) => ({
-      send: (to, frame) => link.send(to, frame),
-      sendLong: (to, frame) =>
-        cluster.queue.after(id === slowId ? 5_000_000 : 0, () => link.send(to, frame)),
+      send: (to, frame, isLong) => {
+        if (!isLong) return link.send(to, frame);
+        cluster.queue.after(id === slowId ? 5_000_000 : 0, () => link.send(to, frame));
+        return true;
+      },
+      separatesLongFrames: true,
       sendBulk: (to, frame) => link.sendBulk(to, frame),
       connected: (peer) => link.connected(peer),
       onFrame: undefined,

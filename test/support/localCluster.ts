@@ -107,7 +107,10 @@ export class LocalCluster {
     if (disk === undefined) throw new Error(`no member ${id}`);
     disk.incarnation++;
     const link: PeerLink = {
-      send: (to, bytes) => void this.#frames.push({ from: id, to, bytes }),
+      send: (to, bytes) => {
+        this.#frames.push({ from: id, to, bytes });
+        return true;
+      },
       sendBulk: (to, bytes) => {
         this.#frames.push({ from: id, to, bytes: copyBytes(bytes) });
         return true;

@@ -30,7 +30,7 @@ function failingLinks(): Doubles {
       ...link,
       send(to, frame) {
         if (++frames === 100) throw new Error("planted");
-        link.send(to, frame);
+        return link.send(to, frame);
       },
     }),
   };

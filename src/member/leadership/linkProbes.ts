@@ -158,9 +158,7 @@ export class LinkProbes {
   send(to: MemberId, frame: ProbeFrame): void {
     const { link } = this.#parts;
     if (!supportsVersion2(link, to)) return;
-    if (isLarge(frame) && !frame.urgent && link.sendLong !== undefined)
-      link.sendLong(to, encodeProbeFrame(frame));
-    else link.send(to, encodeProbeFrame(frame));
+    link.send(to, encodeProbeFrame(frame), isLarge(frame) && !frame.urgent);
   }
 
   #onProbe(from: MemberId, { sequence, large }: Required<ProbeFrame>): void {

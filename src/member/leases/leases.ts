@@ -76,7 +76,7 @@ export class Leases implements LeaseRequests {
     this.#context = context;
     this.#admission = admission;
     this.#view = new LeaseView(context);
-    const send = (to: MemberId, frame: Uint8Array): void => ports.link.send(to, frame);
+    const send = (to: MemberId, frame: Uint8Array): boolean => ports.link.send(to, frame);
     this.#forwards = new LeaseForwards({ incarnation, send });
     this.ttlSecMin = leaseTtlSecMinOf(timing);
     this.#graceMs = graceMsOf(timing);

@@ -4,17 +4,17 @@ import type { MemberId } from "../../base/brand.ts";
 
 export interface PeerLink {
   /**
-   * Sends one frame. Its bytes then belong to the link, which may transfer the ArrayBuffer: it must
-   * hold nothing else. The frame is dropped silently if the peer is unreachable or its backlog
-   * full; raft repeats what matters.
+   * Sends one frame. Its bytes then belong to the link, which may transfer an ArrayBuffer that holds
+   * nothing else.
+   *
+   * @param isLong whether the frame may be long. Such frames keep their order among themselves, but
+   * not with other frames, which never wait for them.
+   * @returns false if it was dropped, as when the peer is unreachable or its backlog full. Raft
+   * repeats what matters.
    */
-  send(to: MemberId, frame: Uint8Array): void;
-  /**
-   * Like `send`, for frames that may be long. They keep their order among themselves, but not with
-   * other frames, which never wait for them. Missing: frames on this link never wait long enough to
-   * matter.
-   */
-  readonly sendLong?: (to: MemberId, frame: Uint8Array) => void;
+  send(to: MemberId, frame: Uint8Array, isLong?: boolean): boolean;
+  /** Unless set, `isLong` has no effect: frames on this link never wait long enough to matter. */
+  readonly separatesLongFrames?: boolean;
   /**
    * Sends one frame that gives way to all others: it is rejected unless most of the link's backlog
    * is free. The caller keeps the bytes, may send them again and never changes them; a link that

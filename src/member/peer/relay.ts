@@ -82,7 +82,7 @@ const provedTick = (routes: Routes): number =>
 
 export class RelayLink implements PeerLink {
   onFrame: PeerLink["onFrame"];
-  readonly sendLong?: (to: MemberId, frame: Uint8Array) => void;
+  readonly separatesLongFrames: boolean;
   readonly #link: PeerLink;
   readonly #options: RelayOptions;
   readonly #pingTicks: number;
@@ -97,9 +97,7 @@ export class RelayLink implements PeerLink {
     this.#options = options;
     this.#pingTicks = Math.ceil(options.timeoutTicks / pingsPerTimeout);
     link.onFrame = this.receive;
-    if (link.sendLong !== undefined) {
-      this.sendLong = (to, frame) => this.#sendVia(this.#relayOf(to), to, frame, true);
-    }
+    this.separatesLongFrames = link.separatesLongFrames === true;
   }
 
   /** Sets the peers that take part in relaying. Frames to others are always sent directly. */
@@ -119,8 +117,8 @@ export class RelayLink implements PeerLink {
     this.#dueTick = 0;
   }
 
-  send(to: MemberId, frame: Uint8Array): void {
-    this.#sendVia(this.#relayOf(to), to, frame, false);
+  send(to: MemberId, frame: Uint8Array, isLong = false): boolean {
+    return this.#sendVia(this.#relayOf(to), to, frame, isLong);
   }
 
   sendBulk(to: MemberId, frame: Uint8Array): boolean {
@@ -214,11 +212,7 @@ export class RelayLink implements PeerLink {
   #forward(origin: MemberId, envelope: Envelope): void {
     const { member: to, isLong } = envelope;
     if (to === origin || !this.#peers.has(origin) || !this.#canCarry(to)) return;
-    this.#sendDirectly(
-      to,
-      encodeRelayFrame({ ...envelope, type: "deliver", member: origin }),
-      isLong,
-    );
+    this.#link.send(to, encodeRelayFrame({ ...envelope, type: "deliver", member: origin }), isLong);
   }
 
   #deliver(via: MemberId, { member: origin, logId, frame }: Envelope): void {
@@ -268,7 +262,7 @@ export class RelayLink implements PeerLink {
     const sentMs = clock.nowMs();
     const hasPong = direct.roundTripMs !== undefined && this.#tick - direct.tick <= this.#pingTicks;
     const confirms = hasPong && self < peer;
-    const ping = (via: MemberId | undefined): void =>
+    const ping = (via: MemberId | undefined): boolean =>
       this.#sendVia(via, peer, encodeRelayFrame({ type: "ping", sentMs, confirms }), false);
     if (this.#link.connected(peer) && supportsVersion2(this.#link, peer)) ping(undefined);
     if (relay !== undefined) ping(relay.via);
@@ -298,16 +292,10 @@ export class RelayLink implements PeerLink {
     return this.#peers.get(peer)?.relay?.via;
   }
 
-  #sendVia(via: MemberId | undefined, to: MemberId, frame: Uint8Array, isLong: boolean): void {
-    if (via === undefined) this.#sendDirectly(to, frame, isLong);
-    else if (frame.length + envelopeBytes <= defaultFrameLimits.frameBytesMax) {
-      this.#sendDirectly(via, this.#wrap(to, frame, isLong), isLong);
-    }
-  }
-
-  #sendDirectly(to: MemberId, frame: Uint8Array, isLong: boolean): void {
-    if (isLong && this.#link.sendLong !== undefined) this.#link.sendLong(to, frame);
-    else this.#link.send(to, frame);
+  #sendVia(via: MemberId | undefined, to: MemberId, frame: Uint8Array, isLong: boolean): boolean {
+    if (via === undefined) return this.#link.send(to, frame, isLong);
+    const fits = frame.length + envelopeBytes <= defaultFrameLimits.frameBytesMax;
+    return fits && this.#link.send(via, this.#wrap(to, frame, isLong), isLong);
   }
 
   #wrap(member: MemberId, frame: Uint8Array, isLong: boolean): Uint8Array {

@@ -278,7 +278,7 @@ export class SnapshotTransfers {
       this.#reject(from, { transfer: offer.transfer, reason: Rejection.failed });
       return;
     }
-    const send = (frame: Uint8Array): void => link.send(from, frame);
+    const send = (frame: Uint8Array): boolean => link.send(from, frame);
     const state = this.#context.state.newArrivingState();
     this.#receiver = new SnapshotReceiver({ from, offer, incoming, state, send, wake, clock });
     this.#job.start();

@@ -44,8 +44,7 @@ export class Outbox {
       const isBeat = message.kind === "heartbeat" || message.kind === "heartbeatReply";
       if (isBeat) this.#lastHeartbeats.set(message.to, message);
       const isLong = message.kind === "append" || message.kind === "forward";
-      const writers =
-        isLong && this.#link.sendLong !== undefined ? this.#longWriters : this.#writers;
+      const writers = isLong && this.#link.separatesLongFrames ? this.#longWriters : this.#writers;
       let writer = writers.get(message.to);
       if (writer === undefined) {
         writer = new FrameWriter();
@@ -71,7 +70,6 @@ export class Outbox {
   }
 
   #send(writers: Writers, peer: MemberId, frame: Uint8Array): void {
-    if (writers === this.#longWriters) this.#link.sendLong?.(peer, frame);
-    else this.#link.send(peer, frame);
+    this.#link.send(peer, frame, writers === this.#longWriters);
   }
 }

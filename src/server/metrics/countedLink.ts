@@ -24,7 +24,7 @@ export class CountedLink implements PeerLink {
   /** Only a leader measures: followers answer it at once, while a leader may delay its responses. */
   isLeader = false;
   readonly peers = new Map<MemberId, PeerCounters>();
-  readonly sendLong?: (to: MemberId, frame: Uint8Array) => void;
+  readonly separatesLongFrames: boolean;
   readonly bulkConnection?: (peer: MemberId) => number | undefined;
   readonly versionWith?: (peer: MemberId) => number;
   readonly route?: (peer: MemberId) => PeerRoute;
@@ -32,15 +32,11 @@ export class CountedLink implements PeerLink {
   constructor(link: PeerLink, clock: Clock) {
     this.#link = link;
     this.#clock = clock;
-    const { sendLong, bulkConnection, versionWith, route } = link;
+    this.separatesLongFrames = link.separatesLongFrames === true;
+    const { bulkConnection, versionWith, route } = link;
     if (versionWith !== undefined) this.versionWith = versionWith.bind(link);
     if (route !== undefined) this.route = route.bind(link);
     if (bulkConnection !== undefined) this.bulkConnection = bulkConnection.bind(link);
-    if (sendLong === undefined) return;
-    this.sendLong = (to, frame) => {
-      this.#onSend(to, frame);
-      sendLong.call(link, to, frame);
-    };
   }
 
   get onFrame(): PeerLink["onFrame"] {
@@ -58,16 +54,15 @@ export class CountedLink implements PeerLink {
       });
   }
 
-  send(to: MemberId, frame: Uint8Array): void {
-    this.#onSend(to, frame);
-    this.#link.send(to, frame);
-  }
-
-  #onSend(to: MemberId, frame: Uint8Array): void {
+  send(to: MemberId, frame: Uint8Array, isLong = false): boolean {
     const peer = this.peers.get(to) ?? this.#add(to);
-    if (this.#link.connected(to)) {
-      peer.wasConnected = true;
-      peer.sentBytes += frame.length;
+    // A transfer empties the array.
+    const { length } = frame;
+    const isSent = this.#link.send(to, frame, isLong);
+    if (isSent || this.#link.connected(to)) {
+      // The connection for long frames may outlast the other.
+      peer.wasConnected ||= !isLong;
+      peer.sentBytes += length;
       if (peer.probeSentAtMs < 0 && this.isLeader) peer.probeSentAtMs = this.#clock.nowMs();
     } else {
       peer.sendFailures++;
@@ -75,6 +70,7 @@ export class CountedLink implements PeerLink {
       if (peer.wasConnected) peer.disconnects++;
       peer.wasConnected = false;
     }
+    return isSent;
   }
 
   sendBulk(to: MemberId, frame: Uint8Array): boolean {

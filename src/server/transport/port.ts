@@ -86,9 +86,10 @@ export class PortLink implements PeerLink {
     for (const [peer, port] of this.#ports) port.slow(peers.get(peer));
   }
 
-  send(to: MemberId, frame: Uint8Array): void {
-    if (this.#muted.has(to)) this.#droppedFrames++;
-    else if (this.#ports.get(to)?.send(frame) !== true) this.#droppedFrames++;
+  send(to: MemberId, frame: Uint8Array): boolean {
+    const isSent = !this.#muted.has(to) && this.#ports.get(to)?.send(frame) === true;
+    if (!isSent) this.#droppedFrames++;
+    return isSent;
   }
 
   sendBulk(to: MemberId, frame: Uint8Array): boolean {

@@ -78,6 +78,7 @@ export interface SocketLinkOptions {
 }
 
 export class SocketLink implements PeerLink {
+  readonly separatesLongFrames = true;
   onFrame: ((from: MemberId, frame: Uint8Array) => void) | undefined;
   /** Called when a connection has closed, so that frames may have been lost. */
   onDisconnected: ((peer: MemberId) => void) | undefined;
@@ -215,19 +216,14 @@ export class SocketLink implements PeerLink {
     }
   }
 
-  send(to: MemberId, frame: Uint8Array): void {
-    const slot = this.#peers.get(to)?.main;
-    if (slot === undefined && this.#options.local) this.#options.local.send(to, frame);
-    else if (!sendWithin(this.#limits.backlogBytesMax, slot?.connection, frame))
-      this.#droppedFrames++;
-  }
-
-  sendLong(to: MemberId, frame: Uint8Array): void {
+  send(to: MemberId, frame: Uint8Array, isLong = false): boolean {
     const peer = this.#peers.get(to);
-    const slot = peer?.bulk.connection ? peer.bulk : peer?.main;
-    if (slot === undefined) this.send(to, frame);
-    else if (!sendWithin(this.#limits.longBacklogBytesMax, slot.connection, frame))
-      this.#droppedFrames++;
+    if (peer === undefined && this.#options.local) return this.#options.local.send(to, frame);
+    const connection = (isLong ? peer?.bulk.connection : undefined) ?? peer?.main.connection;
+    const { backlogBytesMax, longBacklogBytesMax } = this.#limits;
+    const isSent = sendWithin(isLong ? longBacklogBytesMax : backlogBytesMax, connection, frame);
+    if (!isSent) this.#droppedFrames++;
+    return isSent;
   }
 
   sendBulk(to: MemberId, frame: Uint8Array): boolean {

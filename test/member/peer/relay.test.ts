@@ -32,7 +32,6 @@ function network(count: number, { old = 0, lostData = 0, unmarked = 0 } = {}) {
     const relay = new RelayLink(
       {
         send,
-        sendLong: send,
         sendBulk: send,
         onFrame: undefined,
         bulkConnection: () => 1,
@@ -68,7 +67,7 @@ test("all kinds of frames are relayed when one or both directions fail", () => {
     for (const direction of directions) dropped.add(direction);
     assert.equal(routeAfter(15), "relayed");
     link(1).send(idOf(2), Uint8Array.of(1));
-    link(2).sendLong?.(idOf(1), Uint8Array.of(2));
+    link(2).send(idOf(1), Uint8Array.of(2), true);
     assert.ok(link(1).sendBulk(idOf(2), Uint8Array.of(3)));
     assert.deepEqual(received, ["1>2: 1", "2>1: 2", "1>2: 3"]);
     assert.equal(link(1).bulkConnection(idOf(2)), undefined, "a relay may drop chunks");

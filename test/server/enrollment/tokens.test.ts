@@ -51,9 +51,10 @@ test("a member that missed a revocation learns it from any majority", async (t) 
   let isolated = 3n;
   const nodes = members.map(({ id }): { store: TokenStore; exchange: TokenExchange } => {
     const store = new TokenStore(newFile());
-    const send = (to: MemberId, frame: Uint8Array): void => {
-      if (id !== isolated && to !== isolated)
-        void nodes[Number(to) - 1]?.exchange.onFrame(id, frame);
+    const send = (to: MemberId, frame: Uint8Array): boolean => {
+      if (id === isolated || to === isolated) return false;
+      void nodes[Number(to) - 1]?.exchange.onFrame(id, frame);
+      return true;
     };
     return {
       store,

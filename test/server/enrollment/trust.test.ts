@@ -42,8 +42,10 @@ async function clusterOf(size: number, listed = size) {
     await pki.renew(subject);
     const store = new TrustStore(pki, subject, silentLog);
     const member = { id, members: () => (id > listed ? list : list.slice(0, listed)) };
-    const send = (to: MemberId, frame: Uint8Array): void =>
+    const send = (to: MemberId, frame: Uint8Array): boolean => {
       void exchanges.get(to)?.onFrame(id, frame);
+      return true;
+    };
     const exchange = new TokenExchange(
       member,
       { send },

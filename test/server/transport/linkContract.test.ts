@@ -210,17 +210,17 @@ for (const { name, open } of [
       assert.equal(pair.one.counters.droppedFrames, 0, "what was refused is not lost");
     });
 
-    test("silently drops frames for an unreachable peer", async (t) => {
+    test("drops frames for an unreachable peer, and returns false", async (t) => {
       const pair = await open();
       t.after(pair.close);
       assert.equal(pair.one.connected(second), false);
-      pair.one.send(second, frameOf(1));
+      assert.equal(pair.one.send(second, frameOf(1)), false);
       await pair.connect();
-      pair.one.send(unknownPeer, frameOf(2));
+      assert.equal(pair.one.send(unknownPeer, frameOf(2)), false);
       assert.equal(pair.one.counters.droppedFrames, 2);
       assert.equal(pair.one.connected(unknownPeer), false);
       const received = collect(pair.two);
-      pair.one.send(second, frameOf(3));
+      assert.equal(pair.one.send(second, frameOf(3)), true);
       await turnsUntil(() => received.length === 1, "the third arrives");
       assert.deepEqual(received.map(numberOf), [3]);
     });

@@ -133,7 +133,7 @@ test("long frames keep their order, and a heartbeat overtakes them", async (t) =
   await turnsUntil(() => link.sendBulk(two, new Uint8Array(1)), "the lane is known to be open");
   // More than the kernel takes of what is not read.
   const longBytes = 16 << 20;
-  for (const bytes of [longBytes, 2, longBytes, 3]) link.sendLong(two, new Uint8Array(bytes));
+  for (const bytes of [longBytes, 2, longBytes, 3]) link.send(two, new Uint8Array(bytes), true);
   link.send(two, new Uint8Array(7));
   await turnsUntil(() => got.length === 1, "the heartbeat arrives");
   lanes.get("bulk")?.resume();

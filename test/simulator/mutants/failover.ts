@@ -219,8 +219,8 @@ export const failoverMutants: readonly Mutant[] = [
     name: "log entries bypass the relay",
     trap: "own",
     file: "src/member/peer/relay.ts",
-    find: "this.#relayOf(to), to, frame, true",
-    replace: "undefined, to, frame, true",
+    find: "this.#relayOf(to), to, frame, isLong",
+    replace: "isLong ? undefined : this.#relayOf(to), to, frame, isLong",
     focus: onlyScenario("followerPartitionedFromLeader"),
   },
 ];
