@@ -9,7 +9,6 @@ import type {
 } from "./auth.ts";
 import {
   bool,
-  bytes,
   bytesAsText,
   decodeAs,
   enumeration,
@@ -78,8 +77,8 @@ export const decodeGrantRequest = message<GrantRequest>({
 }).decode;
 export const decodeRevokeRequest = message<RevokeRequest>({
   role: string,
-  key: bytes,
-  rangeEnd: bytes,
+  key: ownedBytes,
+  rangeEnd: ownedBytes,
 }).decode;
 
 const authStatus = response({ enabled: bool, authRevision: integer });

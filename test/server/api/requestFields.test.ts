@@ -102,7 +102,10 @@ function recordingMember(record: (...values: unknown[]) => number): FakeMember {
   member.auth.apply({ kind: "userAdd", request }, () => {});
   member.auth.apply({ kind: "roleAdd", name: "root" }, () => {});
   member.auth.apply({ kind: "userGrant", name: "root", role: "root" }, () => {});
-  member.auth.prepare = () => ({});
+  member.auth.prepare = (change) => {
+    record(change);
+    return {};
+  };
   member.propose = (kind, body, completion) => {
     // The service itself handles `physical`, once the compaction is applied.
     if (kind === CommandKind.compact)
@@ -131,7 +134,7 @@ function recordingMember(record: (...values: unknown[]) => number): FakeMember {
   return member;
 }
 
-function effectsOf(path: string, message: Uint8Array): string {
+function effectsOf(path: string, message: Uint8Array, isOverwritten = false): string {
   const effects: string[] = [];
   const record = (...values: unknown[]): number => effects.push(inspect(values, { depth: null }));
   const member = recordingMember(record);
@@ -148,6 +151,7 @@ function effectsOf(path: string, message: Uint8Array): string {
   });
   unary.get(path)?.(call, message);
   stream.get(path)?.(call).onMessage(message);
+  if (isOverwritten) message.fill(0xff);
   for (const read of member.reads) read.onReady();
   for (const read of member.longReads) read.onReady();
   const { reads, ranges, txns, hashes, changes, transfers } = member;
@@ -167,6 +171,17 @@ test("every request field has an effect or an exemption", () => {
     }
   }
   assert.deepEqual(ignored.sort(), Object.keys(exemptions).sort());
+});
+
+test("no method uses the bytes of its request after it has returned", () => {
+  mock.method(Date, "now", () => 0);
+  for (const [path, { request }] of methodDescriptors()) {
+    for (const [field, fields] of variants(request)) {
+      const effects = (isOverwritten: boolean): string =>
+        effectsOf(path, encodeMessage(request.name, fields), isOverwritten);
+      assert.equal(effects(true), effects(false), `${path} ${field}`);
+    }
+  }
 });
 
 test("the protobuf definitions include every request field of the etcd3 package's rpc.proto", () => {
