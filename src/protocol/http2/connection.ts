@@ -3,6 +3,7 @@
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { addressOf } from "../../base/addressOf.ts";
+import { asBuffer } from "../../base/bytes.ts";
 import { readDirectly } from "../net/directIo.ts";
 import {
   ConnectionFault,
@@ -140,13 +141,17 @@ export class Connection {
   /** Starts to serve the socket; `first` was already read from it. */
   start(first: Buffer): void {
     const socket = this.#socket;
-    socket.on("data", (chunk: Buffer) => this.#onChunk(chunk));
-    readDirectly(socket, (bytes, length) => this.#onChunk(Buffer.from(bytes.subarray(0, length))));
+    socket.on("data", (chunk: Buffer) => this.#onChunk(chunk, chunk.length));
+    let shared: Buffer | undefined;
+    readDirectly(socket, (bytes, length) => {
+      shared ??= asBuffer(bytes);
+      this.#onChunk(shared, length);
+    });
     socket.on("end", () => this.#close());
     socket.on("error", () => this.#close());
     socket.on("close", () => this.#close());
     this.#sendSettings();
-    if (first.length > 0) this.#onChunk(first);
+    if (first.length > 0) this.#onChunk(first, first.length);
   }
 
   /** Writes the output of the turn. The owner calls it once per turn. */
@@ -239,23 +244,26 @@ export class Connection {
     this.#markDirty();
   }
 
-  #onChunk(chunk: Buffer): void {
+  /** `chunk[0, length)` is valid only during the call. */
+  #onChunk(chunk: Buffer, length: number): void {
     if (this.#phase === "ending" || this.#phase === "closed") return;
     this.#hasReceived = true;
     try {
-      const from = this.#phase === "preface" ? this.#matchPreface(chunk) : 0;
-      if (from < chunk.length) this.#reader.push(chunk, from, this);
+      const from = this.#phase === "preface" ? this.#matchPreface(chunk, length) : 0;
+      if (from < length) this.#reader.push(chunk, from, this, length);
     } catch (fault) {
       if (!(fault instanceof ConnectionFault)) throw fault;
       this.#goaway(fault.code, fault.reason);
     }
+    // A new PING needs no turn: it is acknowledged or held at once.
+    if (this.#ping.isDelayed && this.#ping.delayedSinceTick < 0 && !this.#dirty) this.flush();
     // Do not read from a client that does not read its responses.
     if (this.#blocked && this.#out.bytes > this.#limits.outputBytesMax) this.#socket.pause();
   }
 
-  #matchPreface(chunk: Buffer): number {
+  #matchPreface(chunk: Buffer, length: number): number {
     let at = 0;
-    while (at < chunk.length && this.#prefaceBytesMatched < connectionPreface.length) {
+    while (at < length && this.#prefaceBytesMatched < connectionPreface.length) {
       if (chunk[at++] !== connectionPreface[this.#prefaceBytesMatched++]) {
         throw new ConnectionFault(ErrorCode.protocolError, "bad connection preface");
       }
@@ -349,14 +357,12 @@ export class Connection {
     requireConnection(frame);
     if (frame.to - frame.from !== 8) throw sizeFault("PING is not 8 bytes long");
     this.#countIdle(1);
-    const payload = frame.bytes.subarray(frame.from, frame.to);
     if (frame.flags & Flag.ack) {
-      if (drainProbe.equals(payload)) this.#onDrained();
+      if (drainProbe.equals(frame.bytes.subarray(frame.from, frame.to))) this.#onDrained();
       return;
     }
-    if (this.#ping.isDelayed) this.#writePing();
-    this.#ping.take(payload);
-    this.#markDirty();
+    if (this.#ping.isDelayed) this.releasePing();
+    this.#ping.take(frame);
   }
 
   // Send the response after other output of the turn: a separate one would only trigger the next
@@ -367,7 +373,7 @@ export class Connection {
     else this.#host.heldPings.hold(this.#ping, this);
   }
 
-  /** Called by `HeldPings` when the response was held long enough. */
+  /** Ends the delay of the held response, after its time or because the next PING has arrived. */
   releasePing(): void {
     this.#writePing();
     this.#markDirty();

@@ -106,15 +106,17 @@ export class Http2FrameReader {
   #partialFrame: Buffer = this.#header;
   #partialFrameBytes = 0;
 
-  /** @throws {ConnectionFault} FRAME_SIZE_ERROR, as soon as the length is known. */
-  push(chunk: Buffer, from: number, sink: FrameSink): void {
+  /**
+   * Reads `chunk[from, end)`, which the caller may then reuse.
+   * @throws {ConnectionFault} FRAME_SIZE_ERROR, as soon as the length is known.
+   */
+  push(chunk: Buffer, from: number, sink: FrameSink, end: number = chunk.length): void {
     let at = from;
     if (this.#partialFrameBytes > 0) {
-      at = this.#complete(chunk, at);
+      at = this.#complete(chunk, at, end);
       if (at < 0) return;
       if (!sink.onFrame(this.#frame)) return;
     }
-    const end = chunk.length;
     while (end - at >= frameHeaderBytes) {
       const length = payloadLength(chunk, at);
       const next = at + frameHeaderBytes + length;
@@ -123,7 +125,7 @@ export class Http2FrameReader {
       if (!sink.onFrame(this.#frame)) return;
       at = next;
     }
-    if (at < end) this.#keep(chunk, at);
+    if (at < end) this.#keep(chunk, at, end);
   }
 
   #fill(bytes: Buffer, at: number, to: number): void {
@@ -136,26 +138,26 @@ export class Http2FrameReader {
     frame.to = to;
   }
 
-  #keep(chunk: Buffer, at: number): void {
-    const length = chunk.length - at;
+  #keep(chunk: Buffer, at: number, end: number): void {
+    const length = end - at;
     if (length < frameHeaderBytes) {
       this.#partialFrame = this.#header;
     } else {
       this.#partialFrame = Buffer.allocUnsafe(frameHeaderBytes + payloadLength(chunk, at));
     }
-    chunk.copy(this.#partialFrame, 0, at);
+    chunk.copy(this.#partialFrame, 0, at, end);
     this.#partialFrameBytes = length;
   }
 
   // Returns the offset after the completed frame, or -1 if more bytes are needed.
-  #complete(chunk: Buffer, from: number): number {
-    let at = this.#grow(chunk, from);
+  #complete(chunk: Buffer, from: number, end: number): number {
+    let at = this.#grow(chunk, from, end);
     if (this.#partialFrameBytes < this.#partialFrame.length) return -1;
     if (this.#partialFrame === this.#header) {
       const length = payloadLength(this.#header, 0);
       this.#partialFrame = Buffer.allocUnsafe(frameHeaderBytes + length);
       this.#header.copy(this.#partialFrame);
-      at = this.#grow(chunk, at);
+      at = this.#grow(chunk, at, end);
       if (this.#partialFrameBytes < this.#partialFrame.length) return -1;
     }
     this.#fill(this.#partialFrame, 0, this.#partialFrame.length);
@@ -164,11 +166,8 @@ export class Http2FrameReader {
     return at;
   }
 
-  #grow(chunk: Buffer, from: number): number {
-    const count = Math.min(
-      this.#partialFrame.length - this.#partialFrameBytes,
-      chunk.length - from,
-    );
+  #grow(chunk: Buffer, from: number, end: number): number {
+    const count = Math.min(this.#partialFrame.length - this.#partialFrameBytes, end - from);
     chunk.copy(this.#partialFrame, this.#partialFrameBytes, from, from + count);
     this.#partialFrameBytes += count;
     return from + count;

@@ -1,7 +1,10 @@
 // Delays responses to PING until there is other output. Clients such as Go's send a PING for each
 // response, to measure the path. An immediate reply would cost an extra write and wake-up for every
 // call; here it is sent together with the call's response (src/docs/internals/runtime.md).
+import type { Frame } from "./frames.ts";
 import type { Timers } from "./timers.ts";
+
+const payloadBytes = 8;
 
 /** A connection as `HeldPings` sees it. */
 export interface PingHolder {
@@ -11,15 +14,15 @@ export interface PingHolder {
 
 /** The held response of one connection, if any. */
 export class HeldPing {
-  readonly payload = Buffer.alloc(8);
+  readonly payload = Buffer.alloc(payloadBytes);
   isDelayed = false;
-  /** Beat at which the delay began. */
+  /** Tick of the timer at which the delay began; -1 until then. */
   delayedSinceTick = 0;
   /** Whether the connection is in the list of `HeldPings`. */
   isListed = false;
 
-  take(payload: Uint8Array): void {
-    this.payload.set(payload);
+  take({ bytes, from }: Frame): void {
+    for (let i = 0; i < payloadBytes; i++) this.payload[i] = bytes[from + i] ?? 0;
     this.isDelayed = true;
     this.delayedSinceTick = -1;
   }

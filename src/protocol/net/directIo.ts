@@ -41,7 +41,7 @@ export const queuedBytes = (socket: Duplex): number =>
  * Makes the socket call `onRead` instead of emitting "data", as the `onread` option of `net.connect` does. The owner
  * must also listen for "data", which delivers the first chunk, and all chunks if the socket lacks this feature.
  * The socket must have no timeout, since these reads do not refresh it.
- * @param onRead receives `bytes[0, length)`, which are valid only during the call.
+ * @param onRead receives `bytes[0, length)`, which are valid only during the call. The array is always the same.
  */
 export function readDirectly(
   socket: Duplex,

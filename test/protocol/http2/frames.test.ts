@@ -38,9 +38,10 @@ function readAll(chunks: readonly Buffer[]): Chunk[] {
     return true;
   };
   for (const chunk of chunks) {
-    reader.push(chunk, 0, { onFrame });
-    // A reader that kept a view of the chunk would read these zeros.
-    chunk.fill(0);
+    const buffer = Buffer.concat([chunk, Buffer.alloc(20, 0xff)]);
+    reader.push(buffer, 0, { onFrame }, chunk.length);
+    // A reader that kept a view of the buffer would read these zeros.
+    buffer.fill(0);
   }
   return pieces;
 }

@@ -23,6 +23,7 @@ const receiver = { onData() {}, onDrain() {}, onAborted() {} };
 function openConnection() {
   const timers = new ManualTimers();
   const calls: Http2Stream[] = [];
+  const turns = { requested: 0 };
   const open = (stream: Http2Stream) => {
     calls.push(stream);
     return receiver;
@@ -32,7 +33,7 @@ function openConnection() {
     defaultFields: usualFields,
     limits: defaultHttp2Limits,
     timers,
-    requestFlush() {},
+    requestFlush: () => void turns.requested++,
   });
   /** Kinds of the frames of each write; a PING's with its first byte. */
   const writes: string[][] = [];
@@ -63,7 +64,7 @@ function openConnection() {
     frameBytes(FrameType.settings, 0, 0, none),
     frameBytes(FrameType.settings, Flag.ack, 0, none),
   );
-  return { timers, calls, turn, socket, server };
+  return { timers, calls, turns, turn, socket, server };
 }
 
 const ping = (first: number): Uint8Array =>
@@ -79,6 +80,14 @@ test("a PING is acknowledged in the same turn when no call is open", () => {
   assert.deepEqual(turn(ping(1)), ["ping 1"]);
   assert.deepEqual(turn(ping(2), ping(3)), ["ping 2", "ping 3"]);
   assert.equal(timers.pending, before);
+});
+
+test("a single PING requests no turn, whether it is acknowledged or held", () => {
+  const { turn, turns } = openConnection();
+  turns.requested = 0;
+  assert.deepEqual(turn(ping(1)), ["ping 1"]);
+  assert.deepEqual(turn(call(1), ping(2)), []);
+  assert.equal(turns.requested, 0);
 });
 
 test("a PING acknowledgement is sent after the response to an open call", () => {
