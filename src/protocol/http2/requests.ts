@@ -331,15 +331,15 @@ export class Requests implements StreamHost {
   #rejectionOf(inList: boolean): ErrorCode | undefined {
     if (this.#rejectsNewStreams) return ErrorCode.refusedStream;
     if (!inList) return ErrorCode.enhanceYourCalm;
-    this.#request = this.#cachedRequest() ?? this.#newRequest();
+    // Clients repeat a few header lists: reuse head and route of the last requests.
+    if (!this.#request.head.matches(this.#decoder.fields, this.#decoder.count))
+      this.#request = this.#recentRequest() ?? this.#newRequest();
     if (this.#request.head.fault !== undefined) return ErrorCode.protocolError;
     return this.#parts.held.take(this.#headBytes) ? undefined : ErrorCode.enhanceYourCalm;
   }
 
-  // Clients repeat a few header lists: reuse head and route of the last requests.
-  #cachedRequest(): RoutedRequest | undefined {
+  #recentRequest(): RoutedRequest | undefined {
     const { fields, count } = this.#decoder;
-    if (this.#request.head.matches(fields, count)) return this.#request;
     return this.#recentRoutes.find(({ head }) => head.matches(fields, count));
   }
 
