@@ -5,6 +5,7 @@ import type { Duplex } from "node:stream";
 import { addressOf } from "../../base/addressOf.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { readDirectly } from "../net/directIo.ts";
+import { ConnectionWindow } from "./flow.ts";
 import {
   ConnectionFault,
   connectionPreface,
@@ -32,6 +33,7 @@ import { type DefaultFields, ResponseBlocks } from "./responseBlocks.ts";
 import { ResponseCapacity } from "./responseCapacity.ts";
 import { Sender } from "./sender.ts";
 import type { RequestHandler } from "./stream.ts";
+import { StreamTable } from "./streamTable.ts";
 import type { Timers } from "./timers.ts";
 
 /** Shared by the connections of a server. */
@@ -68,6 +70,8 @@ export class Connection {
   readonly #responses: ResponseCapacity;
   readonly #sender: Sender;
   readonly #requests: Requests;
+  readonly #streams = new StreamTable();
+  readonly #window: ConnectionWindow;
   readonly #idleFrames: TokenBucket;
   // A plain socket has copied the bytes when its write completes; other streams may still use our
   // buffer.
@@ -98,7 +102,8 @@ export class Connection {
     this.#sinceMs = host.timers.nowMs();
     this.#socketCopiesWrites = socket.constructor === Socket;
     this.#out = new Output(host.pool);
-    this.#idleFrames = new TokenBucket({
+    this.#window = new ConnectionWindow(limits.connectionWindowBytes);
+    this.#idleFrames = new TokenBucket("too many frames without work", {
       burstMax: limits.idleFramesBurstMax,
       perSecMax: limits.idleFramesPerSecMax,
     });
@@ -117,6 +122,8 @@ export class Connection {
     this.#requests = new Requests({
       out: this.#out,
       sender: this.#sender,
+      streams: this.#streams,
+      window: this.#window,
       handler: host.handler,
       isSecure: "encrypted" in socket,
       caller: { name: callerName, address: socket instanceof Socket ? addressOf(socket) : "" },
@@ -130,7 +137,7 @@ export class Connection {
 
   /** Number of open streams. */
   get streamCount(): number {
-    return this.#requests.size;
+    return this.#streams.open.size;
   }
 
   /** Whether responses wait for flow control or the socket, or may still be in the kernel. */
@@ -158,11 +165,11 @@ export class Connection {
   flush(): void {
     this.#dirty = false;
     if (this.#phase === "closed" || this.#blocked) return;
-    this.#requests.replenishWindow();
-    this.#sender.pump();
+    if (this.#window.isLow) this.#out.windowUpdate(0, this.#window.replenish());
+    if (this.#sender.hasWork) this.#sender.pump();
     this.#respondToPing();
     this.#write();
-    if (this.#hasSentFinalGoaway && this.#requests.size === 0) this.#end();
+    if (this.#hasSentFinalGoaway && this.#streams.open.size === 0) this.#end();
     else if (!this.#blocked && this.#sender.hasWork) this.#markDirty();
   }
 
@@ -240,7 +247,8 @@ export class Connection {
       this.#out.chunk.writeUInt32BE(value, at + 2);
       at += 6;
     }
-    this.#requests.openWindow();
+    const { openingBytes } = this.#window;
+    if (openingBytes > 0) this.#out.windowUpdate(0, openingBytes);
     this.#markDirty();
   }
 
@@ -307,7 +315,7 @@ export class Connection {
       case FrameType.pushPromise:
         throw new ConnectionFault(ErrorCode.protocolError, "PUSH_PROMISE from a client");
       default:
-        this.#countIdle(1);
+        this.#idleFrames.take(1);
     }
     return this.#phase === "open";
   }
@@ -325,12 +333,12 @@ export class Connection {
     if (frame.flags & Flag.ack) {
       if (length !== 0) throw sizeFault("SETTINGS acknowledgement with a payload");
       this.#acknowledged = true;
-      this.#countIdle(1);
+      this.#idleFrames.take(1);
       return;
     }
     if (length % 6 !== 0) throw sizeFault("SETTINGS length is not a multiple of 6");
     // High cost, since each SETTINGS frame may require a look at every waiting stream.
-    this.#countIdle(settingsCost);
+    this.#idleFrames.take(settingsCost);
     for (let at = frame.from; at < frame.to; at += 6) {
       this.#onSetting(frame.bytes.readUInt16BE(at), frame.bytes.readUInt32BE(at + 2));
     }
@@ -356,7 +364,7 @@ export class Connection {
   #onPing(frame: Frame): void {
     requireConnection(frame);
     if (frame.to - frame.from !== 8) throw sizeFault("PING is not 8 bytes long");
-    this.#countIdle(1);
+    this.#idleFrames.take(1);
     if (frame.flags & Flag.ack) {
       if (drainProbe.equals(frame.bytes.subarray(frame.from, frame.to))) this.#onDrained();
       return;
@@ -369,7 +377,7 @@ export class Connection {
   // PING.
   #respondToPing(): void {
     if (!this.#ping.isDelayed) return;
-    if (this.#out.bytes > 0 || this.#requests.size === 0) this.#writePing();
+    if (this.#out.bytes > 0 || this.#streams.open.size === 0) this.#writePing();
     else this.#host.heldPings.hold(this.#ping, this);
   }
 
@@ -388,19 +396,14 @@ export class Connection {
     if (this.#hasSentFinalGoaway) return;
     this.#hasSentFinalGoaway = true;
     this.#requests.rejectNew();
-    this.#out.goaway(this.#requests.lastId, ErrorCode.noError, "shutting down");
+    this.#out.goaway(this.#streams.lastId, ErrorCode.noError, "shutting down");
     this.#markDirty();
   }
 
   #onGoaway(frame: Frame): void {
     requireConnection(frame);
     if (frame.to - frame.from < 8) throw sizeFault("GOAWAY is shorter than 8 bytes");
-    this.#countIdle(1);
-  }
-
-  #countIdle(cost: number): void {
-    if (this.#idleFrames.take(cost)) return;
-    throw new ConnectionFault(ErrorCode.enhanceYourCalm, "too many frames without work");
+    this.#idleFrames.take(1);
   }
 
   #markDirty(): void {
@@ -443,7 +446,7 @@ export class Connection {
   // Sends GOAWAY and ends the socket; whatever the peer still sends is not read.
   #goaway(code: ErrorCode, reason: string): void {
     if (this.#phase === "ending" || this.#phase === "closed") return;
-    this.#out.goaway(this.#requests.lastId, code, reason);
+    this.#out.goaway(this.#streams.lastId, code, reason);
     this.#end();
   }
 

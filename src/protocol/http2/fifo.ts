@@ -3,18 +3,17 @@
 export class Fifo<T> {
   #items: (T | undefined)[] = [];
   #head = 0;
-
-  get length(): number {
-    return this.#items.length - this.#head;
-  }
+  length = 0;
 
   push(item: T): void {
     this.#items.push(item);
+    this.length++;
   }
 
   shift(): T | undefined {
+    if (this.length === 0) return undefined;
+    this.length--;
     const item = this.#items[this.#head];
-    if (this.#head === this.#items.length) return undefined;
     this.#items[this.#head++] = undefined;
     // Half of the array is unused: cutting it off now moves each element at most once.
     if (this.#head >= 64 && this.#head * 2 >= this.#items.length) {
@@ -34,5 +33,6 @@ export class Fifo<T> {
   clear(): void {
     this.#items = [];
     this.#head = 0;
+    this.length = 0;
   }
 }

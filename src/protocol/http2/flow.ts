@@ -8,6 +8,8 @@ import type { Http2Stream } from "./stream.ts";
 export class ConnectionWindow {
   readonly #sizeBytes: number;
   #leftBytes: number;
+  /** Whether half is used, so that the window should be replenished. */
+  isLow = false;
 
   constructor(sizeBytes: number) {
     this.#sizeBytes = Math.max(sizeBytes, initialWindowBytes);
@@ -22,17 +24,13 @@ export class ConnectionWindow {
   /** @returns false if the peer exceeded the window. */
   take(bytes: number): boolean {
     this.#leftBytes -= bytes;
+    this.isLow = this.#leftBytes * 2 <= this.#sizeBytes;
     return this.#leftBytes >= 0;
   }
 
-  /** Whether half is used, so that the window should be replenished. */
-  get isLow(): boolean {
-    return this.#leftBytes * 2 <= this.#sizeBytes;
-  }
-
-  /** @returns the increment to announce; 0 if the window need not be replenished. */
+  /** @returns the increment to announce. */
   replenish(): number {
-    if (!this.isLow) return 0;
+    this.isLow = false;
     const increment = this.#sizeBytes - this.#leftBytes;
     this.#leftBytes = this.#sizeBytes;
     return increment;

@@ -1,4 +1,5 @@
 // All limits of the HTTP/2 server, with their defaults.
+import { ConnectionFault, ErrorCode } from "./frames.ts";
 
 export interface Http2Limits {
   /** Open streams of one connection. Further ones are rejected. */
@@ -119,18 +120,21 @@ export const immediateBytesMax = 64 * kib;
 export class TokenBucket {
   readonly #burstMax: number;
   readonly #perSecMax: number;
+  readonly #reason: string;
   #left: number;
 
-  constructor(options: { readonly burstMax: number; readonly perSecMax: number }) {
+  /** @param reason sent to a peer that exceeds the limit. */
+  constructor(reason: string, options: { readonly burstMax: number; readonly perSecMax: number }) {
+    this.#reason = reason;
     this.#burstMax = options.burstMax;
     this.#perSecMax = options.perSecMax;
     this.#left = options.burstMax;
   }
 
-  /** @returns false if the bucket is empty. */
-  take(cost: number): boolean {
+  /** @throws {ConnectionFault} ENHANCE_YOUR_CALM if the bucket is empty. */
+  take(cost: number): void {
     this.#left -= cost;
-    return this.#left >= 0;
+    if (this.#left < 0) throw new ConnectionFault(ErrorCode.enhanceYourCalm, this.#reason);
   }
 
   /** Adds tokens for useful work of the peer. */

@@ -31,18 +31,14 @@ const noChunk = Buffer.alloc(0);
 export class Output {
   readonly #pool: ChunkPool;
   readonly #fullChunks: Buffer[] = [];
-  #fullChunkBytes = 0;
   #at = 0;
+  /** Bytes written and not yet taken. */
+  bytes = 0;
   /** The chunk in which `reserve` and `begin` reserve space; each call may replace it. */
   chunk: Buffer = noChunk;
 
   constructor(pool: ChunkPool) {
     this.#pool = pool;
-  }
-
-  /** Bytes written and not yet taken. */
-  get bytes(): number {
-    return this.#fullChunkBytes + this.#at;
   }
 
   /**
@@ -53,6 +49,7 @@ export class Output {
     if (this.#at + length > this.chunk.length) this.#next();
     const at = this.#at;
     this.#at = at + length;
+    this.bytes += length;
     return at;
   }
 
@@ -91,10 +88,11 @@ export class Output {
 
   /** Removes what the kernel accepts at once, if the output is a single chunk. */
   writeDirectly(socket: Duplex): void {
-    if (this.#at === 0 || this.#fullChunkBytes > 0) return;
+    if (this.#at === 0 || this.#fullChunks.length > 0) return;
     const written = writeDirectly(socket, this.chunk, this.#at);
-    if (written > 0) this.chunk.copyWithin(0, written, this.#at);
+    if (written > 0 && written < this.#at) this.chunk.copyWithin(0, written, this.#at);
     this.#at -= written;
+    this.bytes -= written;
     if (this.#at > 0) return;
     this.#pool.release(this.chunk);
     this.chunk = noChunk;
@@ -103,7 +101,7 @@ export class Output {
   /** Returns everything written, in order; the chunks belong to the caller. */
   take(): Buffer[] {
     if (this.#at > 0) this.#fullChunks.push(this.chunk.subarray(0, this.#at));
-    this.#fullChunkBytes = 0;
+    this.bytes = 0;
     this.#at = 0;
     this.chunk = noChunk;
     return this.#fullChunks.splice(0);
@@ -126,7 +124,6 @@ export class Output {
 
   #next(): void {
     if (this.#at > 0) this.#fullChunks.push(this.chunk.subarray(0, this.#at));
-    this.#fullChunkBytes += this.#at;
     this.#at = 0;
     this.chunk = this.#pool.take();
   }

@@ -1,7 +1,7 @@
 // The receiving half of a connection: opens and closes streams, delivers their bodies, manages
 // receive windows.
 
-import { ConnectionWindow, WindowLender } from "./flow.ts";
+import { type ConnectionWindow, WindowLender } from "./flow.ts";
 import {
   ConnectionFault,
   ErrorCode,
@@ -22,18 +22,19 @@ import type { CapacityWaiter } from "./responseQueue.ts";
 import type { Sender } from "./sender.ts";
 import {
   type ConnectionCaller,
-  type Ending,
   Http2Stream,
   type PartialMessage,
   type RequestHandler,
   type Route,
   type StreamHost,
 } from "./stream.ts";
-import { ClosedBy, StreamTable } from "./streamTable.ts";
+import { ClosedBy, type StreamTable } from "./streamTable.ts";
 
 export interface RequestsParts {
   readonly out: Output;
   readonly sender: Sender;
+  readonly streams: StreamTable;
+  readonly window: ConnectionWindow;
   readonly handler: RequestHandler;
   readonly isSecure: boolean;
   readonly caller: ConnectionCaller;
@@ -60,7 +61,7 @@ const noRequest: RoutedRequest = { head: new RequestHead([]), route: noRoute };
 
 export class Requests implements StreamHost {
   readonly #parts: RequestsParts;
-  readonly #streams = new StreamTable();
+  readonly #streams: StreamTable;
   readonly #decoder: HpackDecoder;
   readonly #assembly: HeaderAssembly;
   readonly #window: ConnectionWindow;
@@ -78,11 +79,12 @@ export class Requests implements StreamHost {
     this.#parts = parts;
     this.#decoder = new HpackDecoder({ listBytesMax: limits.headerListBytesMax });
     this.#assembly = new HeaderAssembly(limits);
-    this.#window = new ConnectionWindow(limits.connectionWindowBytes);
+    this.#streams = parts.streams;
+    this.#window = parts.window;
     this.#lender = new WindowLender(limits.lentBytesPerConnectionMax, (stream, bytes) =>
       this.#announce(stream.id, bytes),
     );
-    this.resets = new TokenBucket({
+    this.resets = new TokenBucket("too many streams reset", {
       burstMax: limits.resetsBurstMax,
       perSecMax: limits.resetsPerSecMax,
     });
@@ -90,20 +92,6 @@ export class Requests implements StreamHost {
 
   get responseBytesMax(): number {
     return this.#parts.limits.queuedBytesPerConnectionMax;
-  }
-
-  get size(): number {
-    return this.#streams.size;
-  }
-
-  /** Highest id of a stream, for GOAWAY. */
-  get lastId(): number {
-    return this.#streams.lastId;
-  }
-
-  openWindow(): void {
-    const bytes = this.#window.openingBytes;
-    if (bytes > 0) this.#announce(0, bytes);
   }
 
   /** Rejects new streams from now on. */
@@ -152,22 +140,16 @@ export class Requests implements StreamHost {
     }
     stripPadding(frame, this.#fragment, false);
     const ended = (frame.flags & Flag.endStream) !== 0;
-    if (this.#fragment.from === this.#fragment.to && !ended) this.#countIdle(1);
-    const stream = this.#streams.get(streamId);
+    if (this.#fragment.from === this.#fragment.to && !ended) this.#parts.idleFrames.take(1);
+    const stream = this.#streams.open.get(streamId);
     if (stream === undefined) this.#onLateFrame(streamId, "DATA");
     else this.#onBody(stream, frame, length, ended);
     if (this.#window.isLow) this.#parts.onOutput();
   }
 
-  /** Replenishes the connection's window, once per turn. */
-  replenishWindow(): void {
-    const increment = this.#window.replenish();
-    if (increment > 0) this.#parts.out.windowUpdate(0, increment);
-  }
-
   onWindowUpdate(frame: Frame): void {
     if (frame.to - frame.from !== 4) throw sizeFault("WINDOW_UPDATE is not 4 bytes long");
-    this.#countIdle(1);
+    this.#parts.idleFrames.take(1);
     const increment = uint32At(frame.bytes, frame.from) & windowBytesMax;
     const { streamId } = frame;
     if (streamId === 0) {
@@ -175,7 +157,7 @@ export class Requests implements StreamHost {
       this.#parts.sender.onConnectionWindow(increment);
       return;
     }
-    const stream = this.#streams.get(streamId);
+    const stream = this.#streams.open.get(streamId);
     if (stream === undefined) this.#requireUsed(streamId, "WINDOW_UPDATE");
     else if (increment === 0) this.#violation(stream, ErrorCode.protocolError);
     else if (!this.#parts.sender.onStreamWindow(stream, increment)) {
@@ -186,27 +168,27 @@ export class Requests implements StreamHost {
   onReset(frame: Frame): void {
     if (frame.to - frame.from !== 4) throw sizeFault("RST_STREAM is not 4 bytes long");
     if (frame.streamId === 0) throw idFault("RST_STREAM on the connection");
-    const stream = this.#streams.get(frame.streamId);
+    const stream = this.#streams.open.get(frame.streamId);
     if (stream === undefined) {
       this.#requireUsed(frame.streamId, "RST_STREAM");
-      this.#countIdle(1);
+      this.#parts.idleFrames.take(1);
       return;
     }
-    this.#countReset();
+    this.resets.take(1);
     this.#abort(stream, ClosedBy.peerReset);
   }
 
   onPriority(frame: Frame): void {
     if (frame.streamId === 0) throw idFault("PRIORITY on the connection");
-    this.#countIdle(1);
+    this.#parts.idleFrames.take(1);
     if (frame.to - frame.from === 5) return;
-    const stream = this.#streams.get(frame.streamId);
+    const stream = this.#streams.open.get(frame.streamId);
     if (stream === undefined) throw sizeFault("PRIORITY is not 5 bytes long");
     this.#violation(stream, ErrorCode.frameSizeError);
   }
 
   onInitialWindow(bytes: number): void {
-    this.#parts.sender.onInitialWindow(bytes, this.#streams.all());
+    this.#parts.sender.onInitialWindow(bytes, this.#streams.open.values());
   }
 
   /** The response is complete. If the request is still being sent, stop it with NO_ERROR. */
@@ -228,36 +210,12 @@ export class Requests implements StreamHost {
   }
 
   abortAll(): void {
-    for (const stream of [...this.#streams.all()]) this.#abort(stream, ClosedBy.ourReset);
-  }
-
-  respond(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean {
-    return this.#parts.sender.respond(stream, prefix, body);
-  }
-
-  writeInParts(stream: Http2Stream, prefix: Uint8Array, parts: readonly Uint8Array[]): boolean {
-    return this.#parts.sender.writeInParts(stream, prefix, parts);
-  }
-
-  write(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean {
-    return this.#parts.sender.write(stream, prefix, body);
-  }
-
-  begin(stream: Http2Stream, fields: Uint8Array): void {
-    this.#parts.sender.begin(stream, fields);
-  }
-
-  end(stream: Http2Stream, ending: Ending): void {
-    this.#parts.sender.end(stream, ending);
+    for (const stream of [...this.#streams.open.values()]) this.#abort(stream, ClosedBy.ourReset);
   }
 
   reset(stream: Http2Stream, code: ErrorCode): void {
     this.#sendReset(stream.id, code);
     this.#close(stream, ClosedBy.ourReset);
-  }
-
-  discardBacklog(stream: Http2Stream): void {
-    this.#parts.sender.discard(stream);
   }
 
   expect(stream: Http2Stream, { bufferedBytes, missingBytes }: PartialMessage): void {
@@ -291,7 +249,7 @@ export class Requests implements StreamHost {
   }
 
   #onBlock(id: number, inList: boolean, ended: boolean): void {
-    const stream = this.#streams.get(id);
+    const stream = this.#streams.open.get(id);
     if (stream !== undefined) this.#onTrailers(stream, inList, ended);
     else if (id <= this.#streams.lastId) this.#onLateFrame(id, "HEADERS");
     else this.#onRequest(id, inList, ended);
@@ -304,19 +262,19 @@ export class Requests implements StreamHost {
     this.#streams.lastId = id;
     const rejection = this.#rejectionOf(inList);
     if (rejection !== undefined) {
-      this.#countReset();
+      this.resets.take(1);
       this.#sendReset(id, rejection);
       this.#streams.close(id, ClosedBy.ourReset);
       return;
     }
     this.#parts.idleFrames.addTokens(tokensPerRequest);
-    const stream = new Http2Stream(id, this, ended);
+    const stream = new Http2Stream(id, this, this.#parts.sender, ended);
     stream.headBytes = this.#headBytes;
-    if (this.#streams.size >= this.#parts.limits.streamsPerConnectionMax) {
+    if (this.#streams.open.size >= this.#parts.limits.streamsPerConnectionMax) {
       this.#parts.handler.reject(this.#request.head, stream);
       return;
     }
-    this.#streams.add(stream);
+    this.#streams.open.set(id, stream);
     const receiver = this.#request.route.open(stream, ended);
     if (!stream.closed) stream.receiver = receiver;
   }
@@ -335,7 +293,8 @@ export class Requests implements StreamHost {
     if (!this.#request.head.matches(this.#decoder.fields, this.#decoder.count))
       this.#request = this.#recentRequest() ?? this.#newRequest();
     if (this.#request.head.fault !== undefined) return ErrorCode.protocolError;
-    return this.#parts.held.take(this.#headBytes) ? undefined : ErrorCode.enhanceYourCalm;
+    const isHeld = this.#headBytes === 0 || this.#parts.held.take(this.#headBytes);
+    return isHeld ? undefined : ErrorCode.enhanceYourCalm;
   }
 
   #recentRequest(): RoutedRequest | undefined {
@@ -389,9 +348,9 @@ export class Requests implements StreamHost {
     this.#requireUsed(id, name);
     const by = this.#streams.closedBy(id);
     if (by === ClosedBy.ourReset) {
-      this.#countIdle(1);
+      this.#parts.idleFrames.take(1);
     } else if (by === ClosedBy.peerReset || name === "DATA") {
-      this.#countReset();
+      this.resets.take(1);
       this.#sendReset(id, ErrorCode.streamClosed);
     } else if (by === ClosedBy.ends) {
       throw new ConnectionFault(ErrorCode.streamClosed, `${name} on closed stream ${id}`);
@@ -407,7 +366,7 @@ export class Requests implements StreamHost {
 
   // The peer violated a rule on one stream: reset only that stream.
   #violation(stream: Http2Stream, code: ErrorCode): void {
-    this.#countReset();
+    this.resets.take(1);
     this.#sendReset(stream.id, code);
     this.#abort(stream, ClosedBy.ourReset);
   }
@@ -422,9 +381,10 @@ export class Requests implements StreamHost {
     stream.closed = true;
     stream.receiver = undefined;
     this.#streams.close(stream.id, by);
-    this.settle(stream);
-    this.#parts.held.release(stream.headBytes);
-    if (stream.waitsForWindow) this.#lender.release(stream);
+    const heldBytes = stream.headBytes + stream.heldBytes;
+    if (heldBytes > 0) this.#parts.held.release(heldBytes);
+    stream.headBytes = stream.heldBytes = 0;
+    if (stream.lentBytes > 0 || stream.waitsForWindow) this.#lender.release(stream);
     if (stream.waitsForCapacity) this.#parts.responses.leave(stream);
     this.#parts.sender.discard(stream);
     // After its last stream, a draining connection closes in the flush that this requests.
@@ -439,16 +399,6 @@ export class Requests implements StreamHost {
   #announce(id: number, increment: number): void {
     this.#parts.out.windowUpdate(id, increment);
     this.#parts.onOutput();
-  }
-
-  #countIdle(cost: number): void {
-    if (this.#parts.idleFrames.take(cost)) return;
-    throw new ConnectionFault(ErrorCode.enhanceYourCalm, "too many frames without work");
-  }
-
-  #countReset(): void {
-    if (this.resets.take(1)) return;
-    throw new ConnectionFault(ErrorCode.enhanceYourCalm, "too many streams reset");
   }
 }
 

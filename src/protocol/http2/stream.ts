@@ -5,6 +5,7 @@ import type { ByteQueue } from "./byteQueue.ts";
 import { type ErrorCode, initialWindowBytes } from "./frames.ts";
 import type { RequestHead } from "./requestHead.ts";
 import type { CapacityWaiter } from "./responseQueue.ts";
+import type { Sender } from "./sender.ts";
 
 /** The client of a connection. */
 export interface ConnectionCaller {
@@ -50,17 +51,11 @@ export interface PartialMessage {
   readonly missingBytes: number;
 }
 
-/** The connection as its streams see it. */
+/** The receiving half of the connection as its streams see it. */
 export interface StreamHost {
   /** Limit for a queued response. */
   readonly responseBytesMax: number;
-  respond(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean;
-  writeInParts(stream: Http2Stream, prefix: Uint8Array, parts: readonly Uint8Array[]): boolean;
-  write(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean;
-  begin(stream: Http2Stream, fields: Uint8Array): void;
-  end(stream: Http2Stream, ending: Ending): void;
   reset(stream: Http2Stream, code: ErrorCode): void;
-  discardBacklog(stream: Http2Stream): void;
   expect(stream: Http2Stream, unfinished: PartialMessage): void;
   hold(stream: Http2Stream, bytes: number): boolean;
   settle(stream: Http2Stream): void;
@@ -85,6 +80,7 @@ export type Schedule = (typeof Schedule)[keyof typeof Schedule];
 export class Http2Stream {
   readonly id: number;
   readonly #host: StreamHost;
+  readonly #sender: Sender;
 
   receiver: StreamReceiver | undefined;
   remoteEnded: boolean;
@@ -110,9 +106,10 @@ export class Http2Stream {
   /** Time by the server's clock when the client gives up. */
   readDeadlineMs = Number.POSITIVE_INFINITY;
 
-  constructor(id: number, host: StreamHost, remoteEnded: boolean) {
+  constructor(id: number, host: StreamHost, sender: Sender, remoteEnded: boolean) {
     this.id = id;
     this.#host = host;
+    this.#sender = sender;
     this.remoteEnded = remoteEnded;
   }
 
@@ -131,7 +128,7 @@ export class Http2Stream {
    * @returns false, without sending anything, if the limit of queued bytes is reached.
    */
   respond(prefix: Uint8Array, body: Uint8Array): boolean {
-    return this.closed || this.#host.respond(this, prefix, body);
+    return this.closed || this.#sender.respond(this, prefix, body);
   }
 
   /**
@@ -146,7 +143,7 @@ export class Http2Stream {
 
   /** The same for one message of many. */
   writeInParts(prefix: Uint8Array, parts: readonly Uint8Array[]): boolean {
-    return this.closed || this.#host.writeInParts(this, prefix, parts);
+    return this.closed || this.#sender.writeInParts(this, prefix, parts);
   }
 
   /** @returns true if the read must wait until clients have received more of their responses. */
@@ -159,7 +156,7 @@ export class Http2Stream {
    * @returns false as `respond` does.
    */
   write(prefix: Uint8Array, body: Uint8Array): boolean {
-    return this.closed || this.#host.write(this, prefix, body);
+    return this.closed || this.#sender.write(this, prefix, body);
   }
 
   /**
@@ -167,27 +164,27 @@ export class Http2Stream {
    * :status.
    */
   begin(fields: Uint8Array): void {
-    if (!this.closed) this.#host.begin(this, fields);
+    if (!this.closed) this.#sender.begin(this, fields);
   }
 
   /** Ends a response that has a custom head, after queued data and without trailers. */
   finish(): void {
-    if (!this.closed) this.#host.end(this, plainEnding);
+    if (!this.closed) this.#sender.end(this, plainEnding);
   }
 
   /** Ends with the default trailer, after queued data. */
   end(): void {
-    if (!this.closed) this.#host.end(this, defaultEnding);
+    if (!this.closed) this.#sender.end(this, defaultEnding);
   }
 
   /** Ends with `fields` (see `literalFields`). `status` is used only if nothing was sent before. */
   endWith(fields: Uint8Array, status: number): void {
-    if (!this.closed) this.#host.end(this, { kind: "fields", status, fields });
+    if (!this.closed) this.#sender.end(this, { kind: "fields", status, fields });
   }
 
   /** Drops queued data, so that the end is sent at once. */
   discardBacklog(): void {
-    if (!this.closed) this.#host.discardBacklog(this);
+    if (!this.closed) this.#sender.discard(this);
   }
 
   reset(code: ErrorCode): void {

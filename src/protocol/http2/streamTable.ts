@@ -16,31 +16,16 @@ export type ClosedBy = (typeof ClosedBy)[keyof typeof ClosedBy];
 const closedStreamsMax = 1024;
 
 export class StreamTable {
-  readonly #open = new Map<number, Http2Stream>();
+  /** Remove a stream with `close`. */
+  readonly open = new Map<number, Http2Stream>();
   readonly #closedIds = new Uint32Array(closedStreamsMax);
   readonly #closedBy = new Uint8Array(closedStreamsMax);
   #nextClosedIndex = 0;
   /** Highest id that the peer has used. */
   lastId = 0;
 
-  get size(): number {
-    return this.#open.size;
-  }
-
-  get(id: number): Http2Stream | undefined {
-    return this.#open.get(id);
-  }
-
-  add(stream: Http2Stream): void {
-    this.#open.set(stream.id, stream);
-  }
-
-  all(): IterableIterator<Http2Stream> {
-    return this.#open.values();
-  }
-
   close(id: number, by: ClosedBy): void {
-    this.#open.delete(id);
+    this.open.delete(id);
     const slot = this.#nextClosedIndex;
     this.#closedIds[slot] = id;
     this.#closedBy[slot] = by;

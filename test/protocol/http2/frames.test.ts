@@ -200,12 +200,15 @@ test("an HPACK table size update precedes the next header block", () => {
 });
 
 test("TokenBucket allows a burst, then refills at its rate up to the burst size", () => {
-  const allowance = new TokenBucket({ burstMax: 10, perSecMax: 2 });
-  for (let i = 0; i < 10; i++) assert.ok(allowance.take(1));
+  const allowance = new TokenBucket("too many", { burstMax: 10, perSecMax: 2 });
+  const isEmpty = (): void => assert.throws(() => allowance.take(1), { reason: "too many" });
+  for (let i = 0; i < 10; i++) allowance.take(1);
   allowance.refill(1000);
-  assert.deepEqual([allowance.take(1), allowance.take(1), allowance.take(1)], [true, true, false]);
+  allowance.take(2);
+  isEmpty();
   allowance.addTokens(1000);
-  assert.deepEqual([allowance.take(10), allowance.take(1)], [true, false]);
+  allowance.take(10);
+  isEmpty();
 });
 
 test("ByteBudget charges its parent, and a rejected request is not charged", () => {
