@@ -28,6 +28,7 @@ import {
   encodeTxnResponse,
 } from "../../protocol/proto/encodeResponses.ts";
 import type { RequestOp, TxnRequest } from "../../protocol/proto/kv.ts";
+import { PlainPut } from "../../protocol/proto/plainPut.ts";
 import { encodeWriteParts } from "../../protocol/proto/rangeParts.ts";
 import { Malformed, nestedTooDeep } from "../../protocol/proto/reader.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
@@ -49,6 +50,9 @@ import { RangeStream } from "./rangeStream.ts";
 import { type ReadContext, readNow, rejectionOf } from "./read.ts";
 import { type RowsCallback, UnreadOutcome } from "./unreadOutcome.ts";
 import { checkDeleteRange, checkPut, checkRange, checkSize, checkTxn } from "./validate.ts";
+
+/** Shared, since it keeps its last request in memory and each user has a service. */
+const plainPut = new PlainPut();
 
 export class KvService {
   readonly #member: MemberService;
@@ -83,9 +87,9 @@ export class KvService {
   readonly rangeStream: StreamMethod = (call) => new RangeStream(this.#readContext, call);
 
   readonly put: UnaryMethod = (call, message) => {
-    const request = decodePutRequest(message);
-    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
-    this.#propose(call, CommandKind.put, message, checkPut(request));
+    // A put of only a key and a value is valid.
+    const isPlain = plainPut.read(message, 0, message.length);
+    this.#propose(call, CommandKind.put, message, isPlain ? undefined : putRejection(message));
   };
 
   readonly deleteRange: UnaryMethod = (call, message) => {
@@ -259,6 +263,11 @@ class ResponseEncoder {
         return unreachable(`${outcome.kind} is no answer of the KV service`);
     }
   }
+}
+
+function putRejection(message: Uint8Array): EtcdError | undefined {
+  const request = decodePutRequest(message);
+  return request instanceof Malformed ? errMalformed(request.reason) : checkPut(request);
 }
 
 function isReadOnly(request: TxnRequest): boolean {

@@ -156,11 +156,8 @@ function methodsFor(
     [revisionAtPath, history.revisionAt],
     [revisionTimesPath, history.times],
   ]);
-  for (const [path, open] of unary) {
-    const method = withAccessRule(member, path, open);
-    const served = learnerPaths.has(path) ? method : withLearnerRule(member, method);
-    unary.set(path, withLeaderRule(member, served));
-  }
+  for (const [path, open] of unary)
+    unary.set(path, withMemberRules(member, path, withAccessRule(member, path, open)));
   const stream = new Map<string, StreamMethod>([
     ["/etcdserverpb.KV/RangeStream", kv.rangeStream],
     ["/etcdserverpb.Watch/Watch", watch.watch],
@@ -208,19 +205,17 @@ const learnerPaths: ReadonlySet<string> = new Set([
   "/grpc.health.v1.Health/List",
 ]);
 
-function withLearnerRule(member: MemberService, method: UnaryMethod): UnaryMethod {
+/**
+ * Rejects a call with the header `hasleader: true` if the member knows no leader, and a call that a
+ * learner does not serve.
+ */
+function withMemberRules(member: MemberService, path: string, method: UnaryMethod): UnaryMethod {
+  const isForLearners = learnerPaths.has(path);
   return (call, message) => {
-    if (member.rejectsClients) call.fail(errLearnerRejects);
-    else method(call, message);
-  };
-}
-
-/** Rejects a call with the header `hasleader: true` if the member knows no leader. */
-function withLeaderRule(member: MemberService, method: UnaryMethod): UnaryMethod {
-  return (call, message) => {
-    if (call.metadata("hasleader") === "true" && member.status().leader === noMember) {
+    if (call.metadata("hasleader") === "true" && member.status().leader === noMember)
       call.fail(errNoLeader);
-    } else method(call, message);
+    else if (!isForLearners && member.rejectsClients) call.fail(errLearnerRejects);
+    else method(call, message);
   };
 }
 
