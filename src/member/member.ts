@@ -37,6 +37,7 @@ export class Member {
   #term = -1;
   /** Whether this turn has applied entries or confirmed reads. */
   #hasProgress = false;
+  #deadlineMs = 0;
 
   constructor(context: MemberContext) {
     const components = createComponents(context, {
@@ -97,7 +98,7 @@ export class Member {
     if (isFullTurn) this.#collectProposals();
     this.#runRaft();
     const hasChanges = isFullTurn || this.#hasProgress;
-    if (hasChanges) this.#respond();
+    if (hasChanges) this.#respond(isFullTurn);
     // 10. Run background tasks before the store starts its next batch, since some need it idle.
     const hadTasks = scheduler.turn();
     // 11. Start no batch if a snapshot is about to replace the store, which would have to wait.
@@ -142,22 +143,26 @@ export class Member {
     monitor.turn();
   }
 
-  #respond(): void {
+  #respond(isFullTurn: boolean): void {
     const { ports, reads, leases, watches } = this.#components;
     // 8. Serve reads and lease renewals, which see everything that this turn has applied.
-    if (reads.hasDue && reads.serveDue(this.#timeBudget(readBudgetMs))) ports.requestTurn();
-    if (reads.hasLong) this.#longReads.start();
-    leases.flush();
+    const hasReads = reads.count > 0;
+    if (hasReads) {
+      if (reads.hasDue && reads.serveDue(this.#timeBudget(readBudgetMs))) ports.requestTurn();
+      if (reads.hasLong) this.#longReads.start();
+    }
+    if (hasReads || isFullTurn) leases.flush();
     // 9. Send watch events after the responses, so that a put never waits for its own event.
     watches.turn();
   }
 
-  /** @returns a function that is true for the next `ms` milliseconds. */
+  /** @returns a function that is true for the next `ms` milliseconds, or until the next call. */
   #timeBudget(ms: number): () => boolean {
-    const { clock } = this.#components.ports;
-    const untilMs = clock.nowMs() + ms;
-    return () => clock.nowMs() < untilMs;
+    this.#deadlineMs = this.#components.ports.clock.nowMs() + ms;
+    return this.#hasTime;
   }
+
+  readonly #hasTime = (): boolean => this.#components.ports.clock.nowMs() < this.#deadlineMs;
 
   /** Applies committed entries, in log order. */
   #apply(entries: readonly Entry[]): void {
@@ -181,8 +186,8 @@ export class Member {
     }
     counters.onApplied(tookMs);
     times.onRound(entries.length, tookMs);
-    reads.onApplied(state.current.applied);
-    localClients.onApplied();
+    if (reads.count > 0) reads.onApplied(state.current.applied);
+    localClients.appliedTick = turns.tickCount;
     store.onApplied(entries);
   }
 

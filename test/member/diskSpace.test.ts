@@ -18,8 +18,10 @@ test("a member with a full disk rejects writes, except those that still fit into
       checkSpace: () => void checks++,
     },
     store: {
-      get isOutOfSpace() {
-        return full.store;
+      writer: {
+        get isOutOfSpace() {
+          return full.store;
+        },
       },
     },
     state: {

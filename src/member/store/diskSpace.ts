@@ -6,7 +6,7 @@ import type { AppliedState } from "../appliedState.ts";
 
 interface DiskSpaceParts {
   readonly raftLog: Pick<RaftLog, "isOutOfSpace" | "hasSpace" | "checkSpace">;
-  readonly store: { readonly isOutOfSpace: boolean };
+  readonly store: { readonly writer: { readonly isOutOfSpace: boolean } };
   readonly state: Pick<AppliedState, "isBacklogFull">;
   readonly log: Log;
 }
@@ -20,7 +20,7 @@ export class DiskSpace {
   }
 
   get isFull(): boolean {
-    return this.#parts.raftLog.isOutOfSpace || this.#parts.store.isOutOfSpace;
+    return this.#parts.raftLog.isOutOfSpace || this.#parts.store.writer.isOutOfSpace;
   }
 
   /** Whether there is still space for these entries from another member. */
@@ -28,7 +28,7 @@ export class DiskSpace {
     if (!this.isFull || datas.length === 0) return true;
     const { raftLog, store, state } = this.#parts;
     const bytes = datas.reduce((sum, { length }) => sum + length, 0);
-    return raftLog.hasSpace(bytes) && !(store.isOutOfSpace && state.isBacklogFull);
+    return raftLog.hasSpace(bytes) && !(store.writer.isOutOfSpace && state.isBacklogFull);
   }
 
   /** @returns the new condition of the disk, if it has changed. */

@@ -69,10 +69,6 @@ export class StoreMaintenance {
     });
   }
 
-  get isOutOfSpace(): boolean {
-    return this.writer.isOutOfSpace;
-  }
-
   /** Starts the next batch if one is due. */
   write(): void {
     if (this.#locks.canWrite()) this.writer.turn();

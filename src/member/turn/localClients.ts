@@ -11,7 +11,8 @@ export class LocalClients {
   readonly #admission: Admission;
   #reportDueTick = 0;
   #reportedIndex = 0;
-  #appliedTick = Number.NEGATIVE_INFINITY;
+  /** The tick in which an entry was last applied. */
+  appliedTick = Number.NEGATIVE_INFINITY;
   /** The callbacks of `whenCurrent`, each with the tick at which it stops waiting. */
   readonly #waiting = new Map<() => void, number>();
 
@@ -37,7 +38,7 @@ export class LocalClients {
    */
   whenCurrent(done: () => void): void {
     const waitTicks = 2 * this.#context.settings.timing.heartbeatTicks;
-    if (!this.#isFollowing || this.#tick - this.#appliedTick > waitTicks) {
+    if (!this.#isFollowing || this.#tick - this.appliedTick > waitTicks) {
       done();
       return;
     }
@@ -46,10 +47,6 @@ export class LocalClients {
     };
     this.#waiting.set(finish, this.#tick + waitTicks);
     this.#admission.readIndex({ onReady: finish, onRejected: finish });
-  }
-
-  onApplied(): void {
-    this.#appliedTick = this.#tick;
   }
 
   /** A new leader has received no reports. */

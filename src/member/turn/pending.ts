@@ -367,23 +367,19 @@ export class Pending {
 }
 
 function proposeInGroups(batches: readonly Batch[], propose: ProposeBatches): void {
-  let group: Batch[] = [];
-  let bytes = 0;
-  const proposeGroup = (): void => {
-    const isInLeaderLog = propose(group.map(({ data }) => data));
-    for (const batch of group) batch.isInLeaderLog = isInLeaderLog;
-  };
-  for (const batch of batches) {
-    const { length } = batch.data;
-    if (group.length > 0 && bytes + length > proposalBytesMax) {
-      proposeGroup();
-      group = [];
-      bytes = 0;
+  for (let from = 0; from < batches.length; ) {
+    const datas: Uint8Array[] = [];
+    let bytes = 0;
+    for (let batch = batches[from]; batch !== undefined; batch = batches[from + datas.length]) {
+      bytes += batch.data.length;
+      if (datas.length > 0 && bytes > proposalBytesMax) break;
+      datas.push(batch.data);
     }
-    group.push(batch);
-    bytes += length;
+    const isInLeaderLog = propose(datas);
+    for (const batch of batches.slice(from, from + datas.length))
+      batch.isInLeaderLog = isInLeaderLog;
+    from += datas.length;
   }
-  if (group.length > 0) proposeGroup();
 }
 
 /** Passes the outcomes to the callers, which are in the same order. */

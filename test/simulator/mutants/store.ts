@@ -37,7 +37,7 @@ const state: readonly Mutant[] = [
     trap: "own",
     file: "src/member/store/storeWriter.ts",
     find: `    this.#engine.submit(batch, (error) => {
-      this.#isInProgress = false;
+      this.isWriting = false;
       const tookMs = this.#clock.nowMs() - nowMs;
       this.#flushSec?.observe(tookMs / 1000);
       this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);
@@ -52,7 +52,7 @@ const state: readonly Mutant[] = [
 `,
     replace: `    this.#source.batchWritten();
     this.#engine.submit(batch, (error) => {
-      this.#isInProgress = false;
+      this.isWriting = false;
       const tookMs = this.#clock.nowMs() - nowMs;
       this.#flushSec?.observe(tookMs / 1000);
       this.#pausedUntilMs = nowMs + tookMs + Math.min(tookMs, pauseMsMax);
