@@ -1,9 +1,9 @@
-// The header of a frame: one flat msgpack array of counters. It is parsed by hand, in one pass and
-// without building an array, so that no claim of the bytes is trusted: no maps, extensions, nesting
+// The header of a frame: one flat msgpack array of counters. It is parsed by hand, in one pass,
+// so that no claim of the bytes is trusted: no maps, extensions, nesting
 // or records, and no length beyond the bytes at hand. "msgpackr" itself would load native code for
 // strings, and there are none here.
 import { Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE } from "msgpackr/pack";
-import { type ByteSpan, emptyBytes } from "../../base/bytes.ts";
+import type { ByteSpan } from "../../base/bytes.ts";
 
 /** Most bytes of one counter. */
 export const counterBytesMax = 9;
@@ -31,59 +31,65 @@ export class FrameFault extends Error {
   override readonly name = "FrameFault";
 }
 
-/** Reads the counters in [from, to) one by one; each is a non-negative safe integer. */
-export class CounterReader {
-  /** Counters not yet read. */
-  countersLeft = 0;
-  protected bytes: Uint8Array = emptyBytes;
-  #to = 0;
-  #offset = 0;
-
-  /** @throws {FrameFault} unless an array of at most `countMax` counters begins at `from`. */
-  startHeader(bytes: Uint8Array, from: number, to: number, countMax: number): void {
-    this.bytes = bytes;
-    this.#to = to;
-    this.#offset = from + 1;
-    const tag = from < to ? (bytes[from] ?? 0) : 0;
-    if (tag >= 0x90 && tag <= 0x9f) this.countersLeft = tag & 0x0f;
-    else if (tag === 0xdc || tag === 0xdd) this.countersLeft = this.#number(tag === 0xdc ? 2 : 4);
-    else throw new FrameFault("the header is not an array");
-    if (this.countersLeft > countMax) throw new FrameFault("the header claims too many numbers");
-  }
-
-  /** @throws {FrameFault} for a value that is no counter, or after the last one. */
-  counter(): number {
-    if (this.countersLeft === 0) throw new FrameFault("a message is truncated");
-    this.countersLeft--;
-    const tag = this.#offset < this.#to ? this.bytes[this.#offset++] : undefined;
-    if (tag === undefined) throw new FrameFault(cutOff);
-    if (tag <= 0x7f) return tag;
-    if (tag >= 0xcc && tag <= 0xce) return this.#number(1 << (tag - 0xcc));
-    if (tag !== 0xcb)
-      throw new FrameFault(`the header holds a value of type 0x${tag.toString(16)}`);
-    // msgpackr writes numbers as doubles from 2^32 on, and never below.
-    const value = this.#number(8);
-    if (Number.isSafeInteger(value) && value >= 0x1_0000_0000) return value;
-    throw new FrameFault("the header holds a number that is not a counter");
-  }
-
-  /** @throws {FrameFault} if bytes follow the array. */
-  endHeader(): void {
-    if (this.#offset !== this.#to) throw new FrameFault("the header has bytes after its end");
-  }
-
-  /** An integer of 1, 2 or 4 bytes, most significant first, or a double of 8. */
-  #number(lengthBytes: number): number {
-    const { bytes } = this;
-    const at = this.#offset;
-    this.#offset += lengthBytes;
-    if (this.#offset > this.#to) throw new FrameFault(cutOff);
-    if (lengthBytes === 8)
-      return new DataView(bytes.buffer, bytes.byteOffset + at, 8).getFloat64(0);
-    let value = 0;
-    for (let i = at; i < this.#offset; i++) value = value * 256 + (bytes[i] ?? 0);
-    return value;
-  }
+export function rejectFrame(reason: string): never {
+  throw new FrameFault(reason);
 }
 
+/** msgpack's types. Shorter arrays and smaller integers are part of their tag. */
+const Tag = { float64: 0xcb, uint8: 0xcc, uint32: 0xce, array16: 0xdc, array32: 0xdd } as const;
 const cutOff = "the header is truncated";
+
+/**
+ * @returns the counters in [from, to); each is a non-negative safe integer.
+ * @throws {FrameFault} unless these bytes are exactly one array of at most `countMax` counters.
+ */
+export function unpackCounters({ bytes, from, to }: ByteSpan, countMax: number): number[] {
+  const head = from < to ? (bytes[from] ?? 0) : 0;
+  const countBytes = head >> 4 === 0x9 ? 0 : countBytesOf(head);
+  let at = from + 1 + countBytes;
+  if (at > to) rejectFrame(cutOff);
+  const count = countBytes === 0 ? head & 0x0f : numberAt(bytes, from + 1, countBytes);
+  if (count > countMax) rejectFrame("the header claims too many numbers");
+  const counters: number[] = [];
+  while (counters.length < count) {
+    if (at >= to) rejectFrame(cutOff);
+    const tag = bytes[at++] ?? 0;
+    const valueBytes = tag <= 0x7f ? 0 : valueBytesOf(tag);
+    if (at + valueBytes > to) rejectFrame(cutOff);
+    counters.push(valueBytes === 0 ? tag : numberAt(bytes, at, valueBytes));
+    at += valueBytes;
+  }
+  if (at !== to) rejectFrame("the header has bytes after its end");
+  return counters;
+}
+
+function countBytesOf(tag: number): number {
+  if (tag === Tag.array16) return 2;
+  return tag === Tag.array32 ? 4 : rejectFrame("the header is not an array");
+}
+
+function valueBytesOf(tag: number): number {
+  if (tag >= Tag.uint8 && tag <= Tag.uint32) return 1 << (tag - Tag.uint8);
+  if (tag === Tag.float64) return 8;
+  return rejectFrame(`the header holds a value of type 0x${tag.toString(16)}`);
+}
+
+/** An integer of 1, 2 or 4 bytes, most significant first, or a double of 8. */
+function numberAt(bytes: Uint8Array, at: number, lengthBytes: number): number {
+  if (lengthBytes === 1) return bytes[at] ?? 0;
+  if (lengthBytes === 2) return uint16At(bytes, at);
+  return lengthBytes === 4 ? uint32At(bytes, at) : doubleAt(bytes, at);
+}
+
+const uint16At = (bytes: Uint8Array, at: number): number =>
+  ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);
+
+const uint32At = (bytes: Uint8Array, at: number): number =>
+  uint16At(bytes, at) * 0x1_0000 + uint16At(bytes, at + 2);
+
+/** msgpackr writes numbers as doubles from 2^32 on, and never below. */
+function doubleAt(bytes: Uint8Array, at: number): number {
+  const value = new DataView(bytes.buffer, bytes.byteOffset + at, 8).getFloat64(0);
+  if (Number.isSafeInteger(value) && value >= 0x1_0000_0000) return value;
+  throw new FrameFault("the header holds a number that is not a counter");
+}

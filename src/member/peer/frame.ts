@@ -11,9 +11,21 @@ import { assert } from "../../base/assert.ts";
 import type { MemberId } from "../../base/brand.ts";
 import { requestBytesCeiling } from "../../base/requestLimits.ts";
 import type { Message } from "../../raft/message.ts";
-import { arrayHeadBytesMax, counterBytesMax, FrameFault, packCounters } from "./counters.ts";
-import { FrameReader } from "./frameReader.ts";
-import { entryCountersMax, messageCountersMax, readMessage, writeMessage } from "./messageCodec.ts";
+import {
+  arrayHeadBytesMax,
+  counterBytesMax,
+  FrameFault,
+  packCounters,
+  rejectFrame,
+  unpackCounters,
+} from "./counters.ts";
+import {
+  entryCountersMax,
+  type FrameParts,
+  messageCountersMax,
+  readMessage,
+  writeMessage,
+} from "./messageCodec.ts";
 
 /** Kinds of frames. The numbers are on the wire: never reuse one. */
 export const FrameKind = {
@@ -63,8 +75,22 @@ export type DecodedFrame =
 
 const formatVersion = 1;
 const prefixBytes = 6;
-/** Decoding is synchronous, so one reader serves all frames. */
-const reader = new FrameReader();
+
+/** Shorter frames share a buffer, since allocating one costs more than filling it. */
+const pooledBytesMax = 1_023;
+const poolBytes = 16_384;
+let pool = new ArrayBuffer(0);
+let poolOffset = 0;
+
+function allocateFrame(length: number): Uint8Array {
+  if (length > pooledBytesMax) return Buffer.allocUnsafeSlow(length);
+  if (poolOffset + length > pool.byteLength) {
+    pool = new ArrayBuffer(poolBytes);
+    poolOffset = 0;
+  }
+  poolOffset += length;
+  return new Uint8Array(pool, poolOffset - length, length);
+}
 
 const countersMax = ({ messagesMax, entriesMax }: FrameLimits): number =>
   messageCountersMax * messagesMax + entryCountersMax * entriesMax;
@@ -72,8 +98,7 @@ const countersMax = ({ messagesMax, entriesMax }: FrameLimits): number =>
 /** Collects the messages for one peer. Entry data must not change before `finish`. */
 export class FrameWriter {
   readonly #limits: FrameLimits;
-  #counters: number[] = [];
-  #payload: Uint8Array[] = [];
+  #parts: FrameParts = { counters: [], payload: [] };
   #payloadBytes = 0;
   /** Number of messages in the frame. */
   count = 0;
@@ -88,18 +113,16 @@ export class FrameWriter {
    * @throws {AssertionFailure} if the message alone exceeds the limits of a frame.
    */
   add(message: Message): boolean {
-    const countersBefore = this.#counters.length;
-    const payloadBefore = this.#payload.length;
-    const parts = { counters: this.#counters, payload: this.#payload };
-    const entries = this.#entries + writeMessage(parts, message);
+    const { counters, payload } = this.#parts;
+    const countersBefore = counters.length;
+    const payloadBefore = payload.length;
+    const entries = this.#entries + writeMessage(this.#parts, message);
     let payloadBytes = this.#payloadBytes;
-    for (let i = payloadBefore; i < this.#payload.length; i++) {
-      payloadBytes += this.#payload[i]?.length ?? 0;
-    }
+    for (let i = payloadBefore; i < payload.length; i++) payloadBytes += payload[i]?.length ?? 0;
     if (!this.#fits(entries, payloadBytes)) {
       assert(this.count > 0, `a ${message.kind} message is larger than a frame may be`);
-      this.#counters.length = countersBefore;
-      this.#payload.length = payloadBefore;
+      counters.length = countersBefore;
+      payload.length = payloadBefore;
       return false;
     }
     this.count++;
@@ -108,14 +131,12 @@ export class FrameWriter {
     return true;
   }
 
-  /**
-   * @returns an array that owns its memory, so that it may be transferred. The writer is then
-   * empty.
-   */
+  /** @returns the frame, which owns its buffer unless it is short. The writer is then empty. */
   finish(): Uint8Array {
-    const header = packCounters(this.#counters);
+    const { counters, payload } = this.#parts;
+    const header = packCounters(counters);
     const headerBytes = header.to - header.from;
-    const frame = Buffer.allocUnsafeSlow(prefixBytes + headerBytes + this.#payloadBytes);
+    const frame = allocateFrame(prefixBytes + headerBytes + this.#payloadBytes);
     frame[0] = formatVersion;
     frame[1] = FrameKind.raft;
     for (let i = 0; i < 4; i++) frame[2 + i] = headerBytes >>> (8 * i);
@@ -123,7 +144,7 @@ export class FrameWriter {
     for (let i = 0; i < headerBytes; i++)
       frame[prefixBytes + i] = header.bytes[header.from + i] ?? 0;
     let offset = prefixBytes + headerBytes;
-    for (const data of this.#payload) {
+    for (const data of payload) {
       frame.set(data, offset);
       offset += data.length;
     }
@@ -133,7 +154,7 @@ export class FrameWriter {
 
   #fits(entries: number, payloadBytes: number): boolean {
     const { frameBytesMax, sharedBytesMax, messagesMax, entriesMax } = this.#limits;
-    const headerBytesMax = arrayHeadBytesMax + counterBytesMax * this.#counters.length;
+    const headerBytesMax = arrayHeadBytesMax + counterBytesMax * this.#parts.counters.length;
     const bytesMax = this.count === 0 ? frameBytesMax : sharedBytesMax;
     return (
       this.count < messagesMax &&
@@ -143,8 +164,7 @@ export class FrameWriter {
   }
 
   #clear(): void {
-    this.#counters = [];
-    this.#payload = [];
+    this.#parts = { counters: [], payload: [] };
     this.#payloadBytes = 0;
     this.count = 0;
     this.#entries = 0;
@@ -154,18 +174,8 @@ export class FrameWriter {
 /** Kind of the frame, to choose its decoder; undefined unless it has this format version. */
 export function frameKind(bytes: Uint8Array): FrameKind | undefined {
   if (bytes.length < prefixBytes || bytes[0] !== formatVersion) return undefined;
-  const kind = bytes[1];
-  switch (kind) {
-    case FrameKind.raft:
-    case FrameKind.bulk:
-    case FrameKind.lease:
-    case FrameKind.membership:
-    case FrameKind.hash:
-    case FrameKind.probe:
-      return kind;
-    default:
-      return undefined;
-  }
+  const kind = bytes[1] ?? 0;
+  return kind >= FrameKind.raft && kind <= FrameKind.probe ? (kind as FrameKind) : undefined;
 }
 
 /** Kind of the first message, if this is a raft frame with a short header, as that of a heartbeat. */
@@ -197,21 +207,28 @@ function readMessages(
   frame: { readonly from: MemberId; readonly to: MemberId; readonly bytes: Uint8Array },
   limits: FrameLimits,
 ): readonly Message[] {
-  const { bytes } = frame;
-  if (bytes.length > limits.frameBytesMax) throw new FrameFault("the frame is too large");
-  if (frameKind(bytes) !== FrameKind.raft) throw new FrameFault("not a raft frame of this version");
-  const payloadOffset = prefixBytes + headerBytesOf(bytes);
-  if (payloadOffset > bytes.length) throw new FrameFault("the header is truncated");
-  const { entriesMax, messagesMax } = limits;
-  reader.startHeader(bytes, prefixBytes, payloadOffset, countersMax(limits));
-  reader.startPayload(payloadOffset, entriesMax);
+  const { from, to, bytes } = frame;
+  if (bytes.length > limits.frameBytesMax) rejectFrame("the frame is too large");
+  if (frameKind(bytes) !== FrameKind.raft) rejectFrame("not a raft frame of this version");
+  const offset = prefixBytes + headerBytesOf(bytes);
+  if (offset > bytes.length) rejectFrame("the header is truncated");
+  const counters = unpackCounters({ bytes, from: prefixBytes, to: offset }, countersMax(limits));
+  const reader = {
+    from,
+    to,
+    bytes,
+    counters,
+    nextCounter: 0,
+    offset,
+    entriesLeft: limits.entriesMax,
+  };
   // Most frames hold one message, and pushing to an empty array reserves capacity for many.
-  const messages: Message[] = reader.countersLeft > 0 ? [readMessage(reader, frame)] : [];
-  while (reader.countersLeft > 0) {
-    if (messages.length >= messagesMax) throw new FrameFault("the frame holds too many messages");
-    messages.push(readMessage(reader, frame));
+  const messages: Message[] = counters.length > 0 ? [readMessage(reader)] : [];
+  while (reader.nextCounter < counters.length) {
+    if (messages.length >= limits.messagesMax) rejectFrame("the frame holds too many messages");
+    messages.push(readMessage(reader));
   }
-  reader.end();
+  if (reader.offset < bytes.length) rejectFrame("the frame has bytes after its end");
   return messages;
 }
 

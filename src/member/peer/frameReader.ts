@@ -1,71 +1,71 @@
-// Reads the parts of one frame after another, in order and never beyond a frame's end.
-import { copyBytes, emptyBytes } from "../../base/bytes.ts";
-import { CounterReader, FrameFault } from "./counters.ts";
+// Reads the parts of a frame in order, and never beyond its end. Each function throws a FrameFault
+// for bytes that no member sends.
+import type { MemberId } from "../../base/brand.ts";
+import { emptyBytes } from "../../base/bytes.ts";
+import { rejectFrame } from "./counters.ts";
 
 /** A message keeps at most this many times its own payload in memory. */
 const pinRatioMax = 4;
 
-export class FrameReader extends CounterReader {
-  /** Position in the payload. */
-  #offset = 0;
-  #entriesLeft = 0;
-  /** The unread part of the present message's payload. */
-  #part: Uint8Array = emptyBytes;
-  #partOffset = 0;
-  #partEnd = 0;
+export interface FrameReader {
+  readonly from: MemberId;
+  readonly to: MemberId;
+  readonly bytes: Uint8Array;
+  readonly counters: readonly number[];
+  nextCounter: number;
+  /** Start of the unread payload in `bytes`. */
+  offset: number;
+  entriesLeft: number;
+}
 
-  /** Call it after `startHeader`. */
-  startPayload(offset: number, entriesMax: number): void {
-    this.#offset = offset;
-    this.#entriesLeft = entriesMax;
-  }
+/** The unread bytes of one message's payload. */
+export interface PayloadPart {
+  readonly buffer: ArrayBufferLike;
+  offset: number;
+  readonly end: number;
+}
 
-  /** @throws {FrameFault} if anything is left. */
-  end(): void {
-    this.endHeader();
-    if (this.#offset < this.bytes.length) throw new FrameFault("the frame has bytes after its end");
-    this.bytes = this.#part = emptyBytes;
-  }
+export const readCounter = (reader: FrameReader): number =>
+  reader.counters[reader.nextCounter++] ?? rejectFrame("a message is truncated");
 
-  flag(): boolean {
-    const value = this.counter();
-    if (value > 1) throw new FrameFault("a flag is neither 0 nor 1");
-    return value === 1;
-  }
+export function readFlag(reader: FrameReader): boolean {
+  const value = readCounter(reader);
+  if (value > 1) rejectFrame("a flag is neither 0 nor 1");
+  return value === 1;
+}
 
-  /** The number of entries, proposals or ids that follow. */
-  count(): number {
-    const value = this.counter();
-    if (value > this.#entriesLeft) throw new FrameFault("the frame holds too many entries");
-    this.#entriesLeft -= value;
-    return value;
-  }
+/** The number of entries, proposals or ids that follow. */
+export function readCount(reader: FrameReader): number {
+  const value = readCounter(reader);
+  if (value > reader.entriesLeft) rejectFrame("the frame holds too many entries");
+  reader.entriesLeft -= value;
+  return value;
+}
 
-  /**
-   * Assigns the next bytes of the payload to one message. Views keep the whole frame in memory, so
-   * a message that is a small part of its frame gets a copy.
-   */
-  startPart(lengthBytes: number): void {
-    const from = this.#offset;
-    if (lengthBytes > this.bytes.length - from) throw new FrameFault("the payload is truncated");
-    this.#offset += lengthBytes;
-    const isShared = lengthBytes === 0 || lengthBytes * pinRatioMax >= this.bytes.length;
-    this.#part = isShared ? this.bytes : copyBytes(this.bytes.subarray(from, this.#offset));
-    this.#partOffset = isShared ? from : 0;
-    this.#partEnd = this.#partOffset + lengthBytes;
-  }
+/**
+ * Assigns the next bytes of the payload to one message. Views keep the whole frame in memory, so
+ * a message that is a small part of its frame gets a copy.
+ */
+export function readPart(reader: FrameReader, lengthBytes: number): PayloadPart {
+  const { bytes, offset: from } = reader;
+  if (lengthBytes > bytes.length - from) rejectFrame("the payload is truncated");
+  reader.offset += lengthBytes;
+  if (lengthBytes === 0) return { buffer: emptyBytes.buffer, offset: 0, end: 0 };
+  const { buffer } = bytes;
+  const offset = bytes.byteOffset + from;
+  const end = offset + lengthBytes;
+  if (lengthBytes * pinRatioMax >= bytes.length) return { buffer, offset, end };
+  return { buffer: buffer.slice(offset, end), offset: 0, end: lengthBytes };
+}
 
-  /** The next bytes of the message's part. */
-  piece(lengthBytes: number): Uint8Array {
-    const from = this.#partOffset;
-    if (lengthBytes > this.#partEnd - from) throw new FrameFault("the payload is truncated");
-    this.#partOffset += lengthBytes;
-    if (lengthBytes === 0) return emptyBytes;
-    return new Uint8Array(this.#part.buffer, this.#part.byteOffset + from, lengthBytes);
-  }
+export function readPiece(part: PayloadPart, lengthBytes: number): Uint8Array {
+  const { buffer, offset, end } = part;
+  if (lengthBytes > end - offset) rejectFrame("the payload is truncated");
+  part.offset += lengthBytes;
+  return lengthBytes === 0 ? emptyBytes : new Uint8Array(buffer, offset, lengthBytes);
+}
 
-  /** @throws {FrameFault} unless the pieces have filled the part exactly. */
-  endPart(): void {
-    if (this.#partOffset !== this.#partEnd) throw new FrameFault("lengths and payload differ");
-  }
+/** The pieces must have filled the part exactly. */
+export function endPart({ offset, end }: PayloadPart): void {
+  if (offset !== end) rejectFrame("lengths and payload differ");
 }

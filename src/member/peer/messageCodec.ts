@@ -3,8 +3,16 @@ import { LogIndex, MemberId, Term } from "../../base/brand.ts";
 import { asBuffer, totalBytes } from "../../base/bytes.ts";
 import type { AppendMessage, Message } from "../../raft/message.ts";
 import { type Entry, EntryKind, type Membership } from "../../raft/types.ts";
-import { FrameFault } from "./counters.ts";
-import type { FrameReader } from "./frameReader.ts";
+import { rejectFrame } from "./counters.ts";
+import {
+  endPart,
+  type FrameReader,
+  readCount,
+  readCounter,
+  readFlag,
+  readPart,
+  readPiece,
+} from "./frameReader.ts";
 
 /** On the wire: never reuse a number. */
 export const Kind = {
@@ -33,12 +41,13 @@ export interface FrameParts {
 }
 
 /** @returns the number of entries and forwarded proposals in the message. */
-export function writeMessage({ counters, payload }: FrameParts, message: Message): number {
+export function writeMessage(parts: FrameParts, message: Message): number {
+  const { counters, payload } = parts;
   counters.push(Kind[message.kind], message.term);
   switch (message.kind) {
     case "append":
       counters.push(message.prevIndex, message.prevTerm, message.commit);
-      writeEntries({ counters, payload }, message.entries);
+      writeEntries(parts, message.entries);
       return message.entries.length;
     case "appendReply":
       counters.push(Number(message.rejected), message.index, message.hintIndex, message.hintTerm);
@@ -71,7 +80,7 @@ export function writeMessage({ counters, payload }: FrameParts, message: Message
       return 0;
     case "snapshot":
       counters.push(message.meta.index, message.meta.term);
-      return writeMembership({ counters, payload }, message.meta.membership);
+      return writeMembership(parts, message.meta.membership);
   }
 }
 
@@ -112,125 +121,117 @@ function writeMembership({ counters, payload }: FrameParts, membership: Membersh
  * The next message of a frame.
  * @throws {FrameFault} for bytes that no member sends.
  */
-export function readMessage(reader: FrameReader, ends: { from: MemberId; to: MemberId }): Message {
-  const { from, to } = ends;
-  const kind = reader.counter();
-  const term = Term(reader.counter());
+export function readMessage(reader: FrameReader): Message {
+  const { from, to } = reader;
+  const kind = readCounter(reader);
+  const term = Term(readCounter(reader));
   switch (kind) {
     case Kind.append:
-      return readAppend(reader, { from, to, term });
+      return readAppend(reader, term);
     case Kind.appendReply: {
-      const rejected = reader.flag();
-      const index = LogIndex(reader.counter());
-      const hintIndex = LogIndex(reader.counter());
-      const hintTerm = Term(reader.counter());
+      const rejected = readFlag(reader);
+      const index = LogIndex(readCounter(reader));
+      const hintIndex = LogIndex(readCounter(reader));
+      const hintTerm = Term(readCounter(reader));
       return { kind: "appendReply", from, to, term, rejected, index, hintIndex, hintTerm };
     }
     case Kind.heartbeat: {
-      const commit = LogIndex(reader.counter());
-      return { kind: "heartbeat", from, to, term, commit, readId: reader.counter() };
+      const commit = LogIndex(readCounter(reader));
+      return { kind: "heartbeat", from, to, term, commit, readId: readCounter(reader) };
     }
     case Kind.heartbeatReply:
-      return { kind: "heartbeatReply", from, to, term, readId: reader.counter() };
+      return { kind: "heartbeatReply", from, to, term, readId: readCounter(reader) };
     case Kind.vote: {
-      const pre = reader.flag();
-      const lastIndex = LogIndex(reader.counter());
-      const lastTerm = Term(reader.counter());
-      return { kind: "vote", from, to, term, pre, lastIndex, lastTerm, transfer: reader.flag() };
+      const pre = readFlag(reader);
+      const lastIndex = LogIndex(readCounter(reader));
+      const lastTerm = Term(readCounter(reader));
+      return { kind: "vote", from, to, term, pre, lastIndex, lastTerm, transfer: readFlag(reader) };
     }
     case Kind.voteReply: {
-      const pre = reader.flag();
-      return { kind: "voteReply", from, to, term, pre, granted: reader.flag() };
+      const pre = readFlag(reader);
+      return { kind: "voteReply", from, to, term, pre, granted: readFlag(reader) };
     }
     case Kind.forward:
       return { kind: "forward", from, to, term, datas: readDatas(reader) };
     case Kind.readIndex:
-      return { kind: "readIndex", from, to, term, requestId: reader.counter() };
+      return { kind: "readIndex", from, to, term, requestId: readCounter(reader) };
     case Kind.readIndexReply: {
-      const requestId = reader.counter();
+      const requestId = readCounter(reader);
       return {
         kind: "readIndexReply",
         from,
         to,
         term,
         requestId,
-        index: LogIndex(reader.counter()),
+        index: LogIndex(readCounter(reader)),
       };
     }
     case Kind.timeoutNow:
       return { kind: "timeoutNow", from, to, term };
     case Kind.snapshot: {
-      const index = LogIndex(reader.counter());
-      const metaTerm = Term(reader.counter());
+      const index = LogIndex(readCounter(reader));
+      const metaTerm = Term(readCounter(reader));
       const membership = readMembership(reader);
       return { kind: "snapshot", from, to, term, meta: { index, term: metaTerm, membership } };
     }
     default:
-      throw new FrameFault(`unknown message kind ${kind}`);
+      return rejectFrame(`unknown message kind ${kind}`);
   }
 }
 
-function readAppend(
-  reader: FrameReader,
-  envelope: { from: MemberId; to: MemberId; term: Term },
-): AppendMessage {
-  const { from, to, term } = envelope;
-  const prevIndex = LogIndex(reader.counter());
-  const prevTerm = Term(reader.counter());
-  const commit = LogIndex(reader.counter());
+function readAppend(reader: FrameReader, term: Term): AppendMessage {
+  const { from, to } = reader;
+  const prevIndex = LogIndex(readCounter(reader));
+  const prevTerm = Term(readCounter(reader));
+  const commit = LogIndex(readCounter(reader));
   const entries = readEntries(reader, prevIndex);
   return { kind: "append", from, to, term, prevIndex, prevTerm, commit, entries };
 }
 
 function readEntries(reader: FrameReader, prevIndex: LogIndex): readonly Entry[] {
-  const count = reader.count();
-  if (prevIndex > Number.MAX_SAFE_INTEGER - count) throw new FrameFault("an index is too large");
-  reader.startPart(reader.counter());
+  const count = readCount(reader);
+  if (prevIndex > Number.MAX_SAFE_INTEGER - count) rejectFrame("an index is too large");
+  const part = readPart(reader, readCounter(reader));
   const entries: Entry[] = [];
   while (entries.length < count) {
-    const term = Term(reader.counter());
-    const kind = entryKind(reader.counter());
-    const runLength = reader.counter();
+    const term = Term(readCounter(reader));
+    const kind = entryKind(readCounter(reader));
+    const runLength = readCounter(reader);
     const runEnd = entries.length + runLength;
-    if (runLength === 0 || runEnd > count)
-      throw new FrameFault("a run of entries has an invalid length");
+    if (runLength === 0 || runEnd > count) rejectFrame("a run of entries has an invalid length");
     while (entries.length < runEnd) {
       const index = LogIndex(prevIndex + 1 + entries.length);
-      entries.push({ term, index, kind, data: reader.piece(reader.counter()) });
+      entries.push({ term, index, kind, data: readPiece(part, readCounter(reader)) });
     }
   }
-  reader.endPart();
+  endPart(part);
   return entries;
 }
 
 function entryKind(value: number): EntryKind {
-  switch (value) {
-    case EntryKind.normal:
-    case EntryKind.barrier:
-    case EntryKind.membership:
-      return value;
-    default:
-      throw new FrameFault(`unknown entry kind ${value}`);
-  }
+  const { normal, barrier, membership } = EntryKind;
+  const isKnown = value === normal || value === barrier || value === membership;
+  return isKnown ? value : rejectFrame(`unknown entry kind ${value}`);
 }
 
 function readDatas(reader: FrameReader): readonly Uint8Array[] {
-  const count = reader.count();
-  reader.startPart(reader.counter());
+  const count = readCount(reader);
+  const part = readPart(reader, readCounter(reader));
   const datas: Uint8Array[] = [];
-  while (datas.length < count) datas.push(reader.piece(reader.counter()));
-  reader.endPart();
+  while (datas.length < count) datas.push(readPiece(part, readCounter(reader)));
+  endPart(part);
   return datas;
 }
 
 function readMembership(reader: FrameReader): Membership {
-  const voterCount = reader.count();
-  const outgoingCount = reader.count();
-  const learnerCount = reader.count();
+  const voterCount = readCount(reader);
+  const outgoingCount = readCount(reader);
+  const learnerCount = readCount(reader);
   const count = voterCount + outgoingCount + learnerCount;
-  reader.startPart(idBytes * count);
+  const part = readPart(reader, idBytes * count);
   const ids: MemberId[] = [];
-  while (ids.length < count) ids.push(MemberId(asBuffer(reader.piece(idBytes)).readBigUInt64LE()));
+  while (ids.length < count)
+    ids.push(MemberId(asBuffer(readPiece(part, idBytes)).readBigUInt64LE()));
   return {
     voters: ids.slice(0, voterCount),
     outgoing: ids.slice(voterCount, voterCount + outgoingCount),

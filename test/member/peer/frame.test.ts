@@ -316,7 +316,7 @@ test("the frame decoder enforces the same limits as the writer", () => {
   }
 });
 
-test("a frame owns its memory and an entry never pins a much larger frame", () => {
+test("a long frame owns its memory and an entry never pins a much larger frame", () => {
   const frame = frameOf([forward(100_000), forward(300), forward(50_000)]);
   assert.equal(frame.byteLength, frame.buffer.byteLength, "transferable");
   assert.equal(frameKind(frame), FrameKind.raft);
@@ -325,4 +325,15 @@ test("a frame owns its memory and an entry never pins a much larger frame", () =
   const datas = decoded.messages.map((m) => (m.kind === "forward" ? m.datas[0] : undefined));
   assert.equal(datas[0]?.buffer, frame.buffer, "most of the frame: a view");
   assert.equal(datas[1]?.buffer.byteLength, 300, "a small part: a copy");
+});
+
+test("short frames share buffers, and later frames leave earlier ones intact", () => {
+  const messages = Array.from({ length: 1_100 }, (_, length) => forward(length));
+  const frames = messages.map((message) => frameOf([message]));
+  const buffers = new Set(frames.slice(0, 100).map(({ buffer }) => buffer));
+  assert.ok(buffers.size <= 2, `${buffers.size} buffers`);
+  for (const [i, message] of messages.entries()) {
+    const copy = Uint8Array.from(frames[i] ?? []);
+    assert.deepEqual(copy, Uint8Array.from(frameOf([message])));
+  }
 });
