@@ -46,7 +46,7 @@ const compact = { minifyWhitespace: true, lineLimit: 120 };
 
 /** The modules that run for each request or frame. */
 const hotModules =
-  /src\/(raft|member\/(\w+\.|peer|turn|store\/(store|log|quota)|leadership)|state\/(apply|mvcc)|storage\/(wal|lmdb\/nodeLmdb)|protocol\/(http2|proto\/(reader|writer|row|plainPut|\w+code(Requests|Responses)))|server\/(grpc|api\/(kv|callers)|metrics\/(countedLink|timedDisk)|transport\/s\w+\.))/;
+  /src\/(raft|member\/(\w+\.|peer|turn|store\/(store|log|quota)|leadership)|state\/(apply|mvcc)|storage\/(wal|lmdb\/nodeLmdb)|protocol\/(http2|proto\/(reader|writer|row|plainPut|\w+code(Requests|Responses)))|server\/(grpc|api\/(kv|callers)|metrics\/countedLink|transport\/s\w+\.))/;
 
 /** The directories of the packages whose code is in a bundle. */
 const bundledPackages = new Set();

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { LogIndex } from "../../src/base/brand.ts";
+import { DiskCounters } from "../../src/server/metrics/diskCounters.ts";
 import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
 import { LogFault } from "../../src/storage/wal/log.ts";
 import { syncWaitersMax } from "../../src/storage/wal/logFile.ts";
@@ -117,6 +118,25 @@ describe("log syncs on a slow disk", () => {
     count = 0;
     while (!(save() && save())) assert.ok(++count < 5000, "it never came back");
   });
+});
+
+test("the log measures its writes and both kinds of syncs, and logs a slow sync", () => {
+  for (const sync of ["inline", "pooled"] as const) {
+    const disk = new FaultyDisk();
+    const counters = new DiskCounters();
+    const { log, lines } = recordingLog();
+    let nowMs = 0;
+    let stepMs = 0;
+    const clock = { nowMs: () => (nowMs += stepMs) };
+    const raftLog = openRaftLog(options(disk, { sync, clock, counters, log }));
+    const { writtenBytes } = counters;
+    stepMs = 2_000;
+    raftLog.save({ entries: [entry(1)] }, true, () => {});
+    while (disk.syncs.length > 0) disk.completeSync();
+    assert.equal(counters.writtenBytes - writtenBytes, sector);
+    assert.deepEqual([counters.writeSec.sum, counters.syncSec.sum], [2, 2], sync);
+    assert.deepEqual(lines, ["slow fdatasync"]);
+  }
 });
 
 describe("log writes on a failing disk", () => {

@@ -63,7 +63,7 @@ export class HostResources {
       enrollment &&
       new TrustStore(new PkiDirectory(enrollment.directory), enrollment.subject, this.log);
     this.peers = new PeerNetwork(this.log, files?.shares.peers);
-    this.pages = new MemberPages(this.log, {
+    this.pages = new MemberPages({
       isTimed: settings.metrics === "extensive",
       peerTls: data.mesh?.tls,
     });

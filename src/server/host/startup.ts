@@ -132,7 +132,8 @@ function openLog(
   const check = folders?.isLocked ? guard?.checkIfExpired : () => guard?.check();
   const logDisk = folders && new FsLogDisk(folders.log, check);
   const raftLog = openRaftLog({
-    disk: host.pages.watchDisk(logDisk ?? sharedDisk(host)),
+    disk: logDisk ?? sharedDisk(host),
+    counters: host.pages.disk,
     clock: systemClock,
     log: host.log,
     owner: { clusterId, memberId: id },
@@ -315,7 +316,7 @@ function openDashboard(
     mayWrite: ui === "write",
     clock: systemClock,
     log: host.log,
-    syncSec: host.pages.syncSec,
+    syncSec: host.pages.disk.syncSec,
     leaderForMs: () => host.pages.leaderForMs,
     link: host.peers.link,
     post: host.data.mesh === undefined && ui !== "off" ? host.post : undefined,

@@ -7,6 +7,7 @@ import type { ServerSettings } from "../host/settings.ts";
 import type { PeerInstance } from "../transport/instances.ts";
 import { writeConstants } from "./constantFamilies.ts";
 import type { CountedLink } from "./countedLink.ts";
+import type { DiskCounters } from "./diskCounters.ts";
 import { writeInstances, writeSettings } from "./doctorFamilies.ts";
 import { writeFeatures } from "./features.ts";
 import { writeClients, writeGrpc } from "./grpcFamilies.ts";
@@ -24,7 +25,6 @@ import { writeApply, writeRequests } from "./requestFamilies.ts";
 import { writeRoutes } from "./routeFamilies.ts";
 import { Runtime } from "./runtime.ts";
 import { type Labels, MetricsText } from "./text.ts";
-import type { DiskCounters } from "./timedDisk.ts";
 
 export interface HealthNumbers {
   readonly successes: number;

@@ -33,6 +33,7 @@ export class FsLogDisk implements LogDisk {
    */
   readonly #spareName = `spare-${randomBytes(4).toString("hex")}${temporarySuffix}`;
   readonly #queue = new DiskQueue();
+  isBackground = false;
   #log: Log | undefined;
   #spare: Spare | undefined;
   #preparing = false;
@@ -57,14 +58,10 @@ export class FsLogDisk implements LogDisk {
     syncDirectory(directory);
   }
 
-  get isBackground(): boolean {
-    return this.#queue.isBackground;
-  }
-
   /** From now on, the thread does not wait for the device. Call it after recovery, which needs to block. */
   runInBackground(log: Log): void {
     this.#log = log;
-    this.#queue.isBackground = true;
+    this.isBackground = this.#queue.isBackground = true;
   }
 
   /** Resolves when the operations requested so far have finished. */

@@ -1,6 +1,7 @@
 // Writes a log: one active segment, one write per batch, one sync for many batches.
 
 import { isError } from "../../base/builtins.ts";
+import type { Histogram } from "../../base/histogram.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { LogFault } from "./log.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
@@ -23,6 +24,15 @@ export const firstSegmentBytes = 4 * 1024 * 1024;
 /** Saves that may wait for a sync on the pool; one more blocks until the disk has caught up. */
 export const syncWaitersMax = 1024;
 
+/** etcd's threshold for a warning. */
+const slowSyncMs = 1_000;
+
+export interface LogCounters {
+  readonly syncSec: Histogram;
+  readonly writeSec: Histogram;
+  writtenBytes: number;
+}
+
 export interface LogFileOptions {
   readonly disk: LogDisk;
   readonly clock: Clock;
@@ -34,6 +44,8 @@ export interface LogFileOptions {
   readonly defer: (run: () => void) => void;
   readonly segmentBytesMax: number;
   readonly sync: SyncChoice;
+  /** If set, writes and syncs are measured, and a slow sync is logged. */
+  readonly counters?: LogCounters;
 }
 
 export interface LogTail {
@@ -59,6 +71,9 @@ export class LogFile {
   #waiters: { readonly number: number; readonly done: Done }[] = [];
   /** A sync on the pool is in progress, or its callbacks are running. */
   #busy = false;
+  /** The last batch that this sync covers, and when it began. */
+  #syncingBatchNumber = 0;
+  #syncStartMs = 0;
   /** Segment after which the next one was last prepared: one attempt for each. */
   #lastPreparedAfterSegment = 0;
   #isPreparing = false;
@@ -111,11 +126,17 @@ export class LogFile {
     if (this.#fault) return undefined;
     batch.finish({ number: this.#nextBatchNumber, synced: this.#syncedBatchNumber, summary });
     const offset = this.#offset;
+    const { clock, counters } = this.#options;
+    const startMs = clock.nowMs();
     try {
       this.active.file.write(batch.bytes, batch.length, offset);
     } catch (error) {
       this.#fail(error);
       return undefined;
+    }
+    if (counters !== undefined) {
+      counters.writeSec.observe((clock.nowMs() - startMs) / 1000);
+      counters.writtenBytes += batch.length;
     }
     this.#nextBatchNumber++;
     this.#offset += batch.length;
@@ -154,12 +175,14 @@ export class LogFile {
    */
   syncNow(): boolean {
     if (this.#fault) return false;
+    const startMs = this.#options.clock.nowMs();
     try {
       this.active.file.syncNow();
     } catch (error) {
       this.#fail(error);
       return false;
     }
+    this.#observeSync(startMs);
     this.#syncedBatchNumber = this.#nextBatchNumber - 1;
     return true;
   }
@@ -232,34 +255,49 @@ export class LogFile {
   }
 
   #startSync(): void {
-    const covers = this.#nextBatchNumber - 1;
     this.#busy = true;
-    this.active.file.sync((error) => {
-      if (error !== undefined) this.#fail(error);
-      if (this.#fault) {
-        this.#failWaiters();
-        return;
-      }
-      this.#syncedBatchNumber = Math.max(this.#syncedBatchNumber, covers);
-      this.#completeWaiters();
-    });
+    this.#syncingBatchNumber = this.#nextBatchNumber - 1;
+    this.#syncStartMs = this.#options.clock.nowMs();
+    this.active.file.sync(this.#onSynced);
   }
 
   // A callback may save again. As long as `#busy` is set, such a save only joins the waiters, which
   // keeps the order: 1. call all covered waiters, 2. start one sync for those that came meanwhile.
-  #completeWaiters(): void {
-    let count = 0;
-    for (const waiter of this.#waiters) {
-      if (waiter.number > this.#syncedBatchNumber) break;
-      count++;
-    }
-    for (const { done } of this.#waiters.splice(0, count)) done();
+  readonly #onSynced = (error: Error | undefined): void => {
+    this.#observeSync(this.#syncStartMs);
+    if (error !== undefined) this.#fail(error);
+    if (!this.#fault) this.#completeWaiters();
     if (this.#fault) {
       this.#failWaiters();
       return;
     }
     this.#busy = false;
     if (this.#waiters.length > 0) this.#startSync();
+  };
+
+  #completeWaiters(): void {
+    this.#syncedBatchNumber = Math.max(this.#syncedBatchNumber, this.#syncingBatchNumber);
+    let count = 0;
+    for (const waiter of this.#waiters) {
+      if (waiter.number > this.#syncedBatchNumber) break;
+      count++;
+    }
+    for (const { done } of this.#waiters.splice(0, count)) done();
+  }
+
+  #observeSync(startMs: number): void {
+    const { clock, counters } = this.#options;
+    if (counters === undefined) return;
+    const tookMs = clock.nowMs() - startMs;
+    counters.syncSec.observe(tookMs / 1000);
+    if (tookMs > slowSyncMs) this.#logSlowSync(tookMs);
+  }
+
+  #logSlowSync(tookMs: number): void {
+    this.#options.log.warn("slow fdatasync", {
+      took: `${Math.round(tookMs)}ms`,
+      "expected-duration": `${slowSyncMs / 1000}s`,
+    });
   }
 
   #failWaiters(): void {
