@@ -140,7 +140,7 @@ test("EntryIndex agrees with a plain list", () => {
         assert.equal(index.first, first);
         assert.equal(index.next, first + model.length);
         for (const [i, want] of model.entries()) {
-          const got = { term: index.term(first + i), ...index.place(first + i) };
+          const got = { term: index.terms.at(first + i), ...index.place(first + i) };
           assert.deepEqual(got, want);
         }
       }

@@ -59,14 +59,15 @@ export class EntryIndex {
   /** Offsets divided by 8. Entry i has slot `#head + i - first`. */
   #slots = new Uint32Array(1024);
   #head = 0;
-  readonly #terms = new Runs();
+  /** Defined within [first, next). */
+  readonly terms = new Runs();
   readonly #sequences = new Runs();
 
   /** Removes all entries; the next one may have any index from `first` on. */
   reset(first: number): void {
     this.first = this.next = first;
     this.#head = 0;
-    this.#terms.clear();
+    this.terms.clear();
     this.#sequences.clear();
   }
 
@@ -75,7 +76,7 @@ export class EntryIndex {
     const count = this.next - this.first;
     if (this.#head + count === this.#slots.length) this.#prepareTarget(count);
     this.#slots[this.#head + count] = place.offset / 8;
-    this.#terms.push(this.next, term);
+    this.terms.push(this.next, term);
     this.#sequences.push(this.next, place.sequence);
     this.next++;
   }
@@ -84,7 +85,7 @@ export class EntryIndex {
   truncateFrom(index: number): void {
     if (index >= this.next) return;
     this.next = Math.max(this.first, index);
-    this.#terms.truncateFrom(index);
+    this.terms.truncateFrom(index);
     this.#sequences.truncateFrom(index);
   }
 
@@ -94,13 +95,8 @@ export class EntryIndex {
     assert(index <= this.next, "dropping entries that are not held");
     this.#head += index - this.first;
     this.first = index;
-    this.#terms.dropBefore(index);
+    this.terms.dropBefore(index);
     this.#sequences.dropBefore(index);
-  }
-
-  /** @param index within [first, next). */
-  term(index: number): number {
-    return this.#terms.at(index);
   }
 
   /** @param index within [first, next). */

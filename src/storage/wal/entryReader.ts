@@ -58,7 +58,7 @@ export class EntryReader {
       const head = readRecordHead(bytes, view, at, segment.seed);
       const end = at + recordHeadBytes + (head?.payloadBytes ?? 0);
       if (index > range.from && end > bytes.length) break;
-      const term = this.#index.term(index);
+      const term = this.#index.terms.at(index);
       entries.push(checked({ bytes, at, head, segment, place, index, term }));
     }
     return entries;

@@ -55,7 +55,7 @@ export class LogState {
   term(index: number): Term | undefined {
     if (index === this.base.index) return this.base.term;
     if (index < this.entries.first || index >= this.entries.next) return undefined;
-    return Term(this.entries.term(index));
+    return Term(this.entries.terms.at(index));
   }
 
   /** Adds the entry in place of everything from its index on. */

@@ -28,6 +28,10 @@ export function checkEntries(write: LogWrite, log: LogReader): void {
 /** Whether a crash may undo the save: only `commit` differs from `present`. */
 export function onlyCommitMoves(write: LogWrite, present: HardState): boolean {
   if (write.snapshot || write.repair || write.repaired || write.entries.length > 0) return false;
-  const next = write.hardState ?? present;
-  return next.term === present.term && next.vote === present.vote;
+  return !isNewVote(write.hardState, present);
+}
+
+/** Whether the term or the vote differs from `present`. */
+export function isNewVote(next: HardState | undefined, present: HardState): boolean {
+  return next !== undefined && (next.term !== present.term || next.vote !== present.vote);
 }

@@ -14,7 +14,7 @@ import { EntryReader } from "./entryReader.ts";
 import type { LogFault, LogWrite, RaftLog } from "./log.ts";
 import { LogFile } from "./logFile.ts";
 import type { LogState } from "./logState.ts";
-import { checkEntries, onlyCommitMoves } from "./logWrite.ts";
+import { checkEntries, isNewVote, onlyCommitMoves } from "./logWrite.ts";
 import { openLog, type RaftLogOptions } from "./openLog.ts";
 import { RecentEntries } from "./recentEntries.ts";
 import {
@@ -200,13 +200,13 @@ export class DiskRaftLog implements RaftLog {
     const { snapshot, entries, repair, repaired } = write;
     const hardState =
       write.hardState ?? (this.#hasUnwrittenHardState ? this.#state.hardState : undefined);
-    const isVote = !onlyCommitMoves({ hardState, entries: [] }, this.#state.hardState);
+    const isVote = isNewVote(hardState, this.#state.hardState);
     this.#begin(recordsBytes(write, hardState !== undefined));
     if (snapshot) this.#batch.addBase(RecordType.snapshot, snapshot);
     if (hardState) this.#batch.addHardState(hardState);
     if (repair || repaired) this.#batch.addRepair(repair);
-    const offsets: number[] = [];
-    for (const entry of entries) offsets.push(this.#batch.addEntry(entry));
+    const entriesOffset = this.#batch.length;
+    for (const entry of entries) this.#batch.addEntry(entry);
     const { sequence } = this.#file.active;
     if (repair || repaired) this.#setFloor(repair);
     if (hardState) this.#state.hardState = hardState;
@@ -215,12 +215,12 @@ export class DiskRaftLog implements RaftLog {
     // Entries of a failed write are not on disk, but Raft may read them until it learns of the error.
     if (batchOffset === undefined) this.#recent.keepAll();
     this.#hasUnwrittenHardState = false;
-    let position = 0;
+    let offset = (batchOffset ?? 0) + entriesOffset;
     for (const entry of entries) {
-      const offset = (batchOffset ?? 0) + (offsets[position++] ?? 0);
       const rejection = this.#state.append(entry.index, entry.term, { sequence, offset });
       assert(rejection === undefined, "the entries were checked");
       this.#recent.push(entry);
+      offset += entryRecordBytes(entry);
     }
     if (isVote) this.#repeatVote();
   }

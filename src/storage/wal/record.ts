@@ -194,20 +194,21 @@ export class RecordBuilder {
    * @param seed of their segment.
    */
   start(recordsBytes: number, seed: number): void {
-    this.#reserve(padToSector(batchHeadBytes + recordsBytes));
+    const bytes = padToSector(batchHeadBytes + recordsBytes);
+    const have = this.bytes.length;
+    // A rare huge buffer is released with the next batch of ordinary size.
+    if (bytes > have || (have > keptBytesMax && bytes <= keptBytesMax)) this.#allocate(bytes);
     this.length = batchHeadBytes;
     this.#recordCount = 0;
     this.#seed = seed;
   }
 
-  /** @returns the record's offset within the batch. */
-  addEntry(entry: Entry): number {
+  addEntry(entry: Entry): void {
     const at = this.length;
     const { data } = entry;
     this.bytes.set(data, at + recordHeadBytes);
     this.#view.setUint8(at + 13, entry.kind);
     this.#endRecord(RecordType.entry, entry.index, entry.term, data.length);
-    return at;
   }
 
   addHardState(state: HardState): void {
@@ -273,15 +274,12 @@ export class RecordBuilder {
     writeInteger(view, at + 24, term);
     view.setUint32(at, crc32c(this.bytes, at + 4, at + recordHeadBytes, this.#seed), true);
     this.length = at + recordHeadBytes + padTo8(payloadBytes);
-    this.bytes.fill(0, payloadTo, this.length);
+    for (let pad = payloadTo; pad < this.length; pad++) this.bytes[pad] = 0;
     this.#recordCount++;
   }
 
-  // Grows by doubling. A rare huge buffer is released with the next batch of ordinary size.
-  #reserve(bytes: number): void {
+  #allocate(bytes: number): void {
     assert(bytes <= recordBatchBytesMax, `a log batch of ${bytes} bytes`);
-    const have = this.bytes.length;
-    if (bytes <= have && (have <= keptBytesMax || bytes > keptBytesMax)) return;
     let want = bufferBytesMin;
     while (want < bytes) want *= 2;
     this.bytes = new Uint8Array(want);
