@@ -108,8 +108,9 @@ export class Applier {
   readonly #times: ApplyTimes | undefined;
   readonly #readBounds: ReadBounds;
   readonly #plainPut = new PlainPut();
-  #applied: LogIndex;
-  #term: Term;
+  /** Index of the last entry whose changes are visible, and its term. Only the applier sets them. */
+  applied: LogIndex;
+  appliedTerm: Term;
 
   readonly #stageRow: StageRow = (table, key, value) => this.store.stage(table, key, value);
 
@@ -144,8 +145,8 @@ export class Applier {
     this.#origins = origins;
     this.#ownGates = gates;
     this.#renewGates();
-    this.#applied = store.savedApplied.index;
-    this.#term = store.savedApplied.term;
+    this.applied = store.savedApplied.index;
+    this.appliedTerm = store.savedApplied.term;
   }
 
   /** Loads the state of the engine's last batch. */
@@ -178,15 +179,6 @@ export class Applier {
   /** The last applied batch of this member. */
   lastBatchOf(member: MemberId): BatchOrigin | undefined {
     return this.#origins.last(member);
-  }
-
-  /** Index of the last entry whose changes are visible. */
-  get applied(): LogIndex {
-    return this.#applied;
-  }
-
-  get appliedTerm(): Term {
-    return this.#term;
   }
 
   get revision(): Revision {
@@ -319,8 +311,8 @@ export class Applier {
   takeBatch(): EngineBatch | undefined {
     this.#origins.takeChanged((key, value) => this.store.stage(Table.meta, key, value));
     this.members.takeChanged(this.#stageRow);
-    this.revisionTimes.stageChanges(this.#applied);
-    const applied = { index: this.#applied, term: this.#term };
+    this.revisionTimes.stageChanges(this.applied);
+    const applied = { index: this.applied, term: this.appliedTerm };
     return this.store.takeBatch(applied, { hasUsers: this.auth.isUsed });
   }
 
@@ -359,10 +351,10 @@ export class Applier {
   }
 
   #advance(entry: Entry): boolean {
-    if (entry.index <= this.#applied) return false;
-    assert(entry.index === this.#applied + 1, `entry ${entry.index} after ${this.#applied}`);
-    this.#applied = entry.index;
-    this.#term = entry.term;
+    if (entry.index <= this.applied) return false;
+    assert(entry.index === this.applied + 1, `entry ${entry.index} after ${this.applied}`);
+    this.applied = entry.index;
+    this.appliedTerm = entry.term;
     return true;
   }
 
@@ -511,7 +503,7 @@ export class Applier {
       this.auth.apply(change, this.#stageRow);
     if (error !== undefined) return rejected(error);
     this.#renewGates();
-    return { kind: "auth", revision: this.revision, index: this.#applied };
+    return { kind: "auth", revision: this.revision, index: this.applied };
   }
 
   #renewGates(): void {

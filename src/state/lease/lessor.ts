@@ -60,6 +60,8 @@ export class Lessor {
   readonly #leases = new Map<LeaseId, LeaseRecord>();
   /** After a long deletion, it may still contain deleted keys for some time. */
   readonly #attached = new Attachments<LeaseRecord>();
+  /** Number of keys attached to any lease. */
+  attachedCount = 0;
   readonly #coverage = new Map<LeaseId, Coverage>();
   #keys = noKeys;
   #sink: LeaseSink | undefined;
@@ -90,11 +92,6 @@ export class Lessor {
 
   get count(): number {
     return this.#leases.size;
-  }
-
-  /** Number of keys attached to any lease. */
-  get attachedCount(): number {
-    return this.#attached.count;
   }
 
   get(id: LeaseId): GrantedLease | undefined {
@@ -205,11 +202,13 @@ export class Lessor {
     if (this.#attached.leaseOf(slot) === lease) return;
     this.#attached.detach(slot);
     if (lease !== undefined) this.#attached.attach(lease, slot);
+    this.attachedCount = this.#attached.count;
   }
 
   /** Detaches the key of a slot. */
   detach(slot: number): void {
     this.#attached.detach(slot);
+    this.attachedCount = this.#attached.count;
   }
 
   #slotsOf(id: LeaseId): readonly number[] {

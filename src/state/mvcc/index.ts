@@ -31,6 +31,8 @@ const visitsPerSearch = 2_048;
 export class Index {
   /** Revisions and version of the last `put`; the object is reused. */
   readonly lastPut = { created: 0, main: 0, version: 0 };
+  /** Whether all deletions are entered completely. */
+  isSettled = true;
   readonly #table: KeyTable;
   readonly #sorted: SortedKeys;
   readonly #histories: KeyHistories;
@@ -102,6 +104,7 @@ export class Index {
    */
   endAll(range: KeyBounds, first: RevisionOf, count: number): SlotList {
     const ended = this.#pendingDeletes.begin(count, first);
+    this.isSettled = false;
     this.#sorted.endAll(range, ended);
     return ended;
   }
@@ -109,17 +112,13 @@ export class Index {
   /** The same for the keys in these slots, which may be in any order. The call may sort them. */
   deleteMany(slots: Uint32Array, first: RevisionOf): SlotList {
     const ended = this.#pendingDeletes.begin(slots.length, first);
+    this.isSettled = false;
     if (slots.length * visitsPerSearch < this.size) {
       this.sort(slots);
       for (const slot of slots) this.#sorted.noteDead(slot, 1);
       ended.set(slots, 0);
     } else ended.set(this.#sorted.deleteMany(slots, this.#table.slotEnd), 0);
     return ended;
-  }
-
-  /** Whether all deletions are entered completely. */
-  get isSettled(): boolean {
-    return this.#pendingDeletes.isEmpty;
   }
 
   /** Main revision of the oldest deletion that is not entered completely; Infinity if there is none. */
@@ -135,6 +134,7 @@ export class Index {
     const slots = this.#pendingDeletes.next(slotsMax);
     for (const slot of slots) this.#settle(slot);
     this.#pendingDeletes.advance(slots.length);
+    this.isSettled = this.#pendingDeletes.isEmpty;
     return slots;
   }
 

@@ -60,8 +60,8 @@ export class RecentRows {
   /** Size of the rows that the engine does not have yet, including overhead. */
   pendingBytes = 0;
   #bytesInBatch = 0;
-  #pendingRows = 0;
-  #rowsInBatch = 0;
+  /** Rows that are not part of a batch yet. */
+  waitingRows = 0;
 
   /** @param nextMain the next main revision. */
   constructor(nextMain: number, budgetBytes: number) {
@@ -76,11 +76,6 @@ export class RecentRows {
   /** Oldest main revision whose rows are all here. */
   get first(): number {
     return this.#firstRevision;
-  }
-
-  /** Rows that are not part of a batch yet. */
-  get waitingRows(): number {
-    return this.#pendingRows - this.#rowsInBatch;
   }
 
   /** Size of all rows here, including overhead. */
@@ -106,7 +101,7 @@ export class RecentRows {
     this.#slabs[slot] = place.slab;
     this.#startOffsets[slot] = place.from;
     this.#lengths[slot] = length;
-    this.#pendingRows++;
+    this.waitingRows++;
     this.pendingBytes += length + rowOverheadBytes;
   }
 
@@ -118,7 +113,7 @@ export class RecentRows {
       "rows come in order",
     );
     this.#runs.push({ main, sub, run });
-    this.#pendingRows += run.count;
+    this.waitingRows += run.count;
     this.pendingBytes += run.bytes;
   }
 
@@ -184,7 +179,7 @@ export class RecentRows {
       return false;
     const slot = this.#slotOf(main, sub);
     if (slot === undefined) return true;
-    this.#pendingRows--;
+    this.waitingRows--;
     this.pendingBytes -= (this.#lengths[slot] ?? 0) + rowOverheadBytes;
     this.#slabs[slot] = noSlab;
     this.#lengths[slot] = dropped;
@@ -202,13 +197,14 @@ export class RecentRows {
     this.#batchedUpToRevision = this.#nextRevision;
     this.#batchedRowsOfPartialRevision = 0;
     const from = { main: this.#writtenUpToRevision, sub: this.#writtenRowsOfPartialRevision };
+    const rowsLeft = this.waitingRows - rowsMax;
     this.visit(from, (main, sub, stored, bytes) => {
-      if (this.#rowsInBatch === rowsMax) {
+      if (this.waitingRows === rowsLeft) {
         this.#batchedUpToRevision = main;
         this.#batchedRowsOfPartialRevision = sub;
         return false;
       }
-      this.#rowsInBatch++;
+      this.waitingRows--;
       this.#bytesInBatch += bytes;
       visit(main, sub, stored);
       return true;
@@ -222,10 +218,8 @@ export class RecentRows {
     this.#writtenUpToRevision = this.#batchedUpToRevision;
     this.#writtenRowsOfPartialRevision = this.#batchedRowsOfPartialRevision;
     this.pendingBytes -= this.#bytesInBatch;
-    this.#pendingRows -= this.#rowsInBatch;
     this.#retainedBytes += this.#bytesInBatch;
     this.#bytesInBatch = 0;
-    this.#rowsInBatch = 0;
     while (
       this.#firstRevision < this.#writtenUpToRevision &&
       (this.#isOverBudget || this.#hasWrittenRun)

@@ -241,7 +241,7 @@ export class SortedKeys {
     const cut = appended ? position : chunk.count >>> 1;
     const right = chunk.slots.subarray(cut, chunk.count);
     let dead = 0;
-    for (const slot of right) if (!this.#isAlive(slot)) dead++;
+    if (chunk.dead > 0) for (const slot of right) if (!this.#isAlive(slot)) dead++;
     chunk.count = cut;
     chunk.dead -= dead;
     this.#chunks.splice(at + 1, 0, chunkOf(right, dead));
