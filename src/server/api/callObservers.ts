@@ -7,16 +7,9 @@ import type { Clock } from "../../base/ports.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import type { MemberService } from "../../member/service.ts";
 import type { Access } from "../../state/auth/access.ts";
-import {
-  type CallMetadata,
-  type StreamCall,
-  type StreamHandler,
-  type StreamMethod,
-  type UnaryCall,
-  writeParts,
-} from "./call.ts";
+import type { CallMetadata, StreamCall, StreamHandler, StreamMethod, UnaryCall } from "./call.ts";
+import { StreamWrapper, UnaryWrapper } from "./callWrappers.ts";
 import { LeaseHolders } from "./leaseHolders.ts";
-import { CallWrapper } from "./loggedCalls.ts";
 import { type RequestSummary, type Summarize, summarizers } from "./requestSummary.ts";
 
 export interface ClientId {
@@ -178,7 +171,7 @@ class ObservedRequest implements EndedRequest {
   }
 }
 
-class ObservedCall extends CallWrapper<UnaryCall> implements UnaryCall {
+class ObservedCall extends UnaryWrapper {
   readonly #request: ObservedRequest;
 
   constructor(call: UnaryCall, request: ObservedRequest) {
@@ -186,24 +179,16 @@ class ObservedCall extends CallWrapper<UnaryCall> implements UnaryCall {
     this.#request = request;
   }
 
-  get responseBytesMax(): number {
-    return this.call.responseBytesMax;
-  }
-
   get takesSharedParts(): boolean {
     return this.call.takesSharedParts === true;
   }
 
-  get cancelled(): boolean {
-    return this.call.cancelled;
-  }
-
-  mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
+  override mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
     this.#request.trace?.onRead();
     return this.call.mustWait(isLong, read);
   }
 
-  onCancel(listener: () => void): void {
+  override onCancel(listener: () => void): void {
     this.call.onCancel(() => {
       this.#request.end(errCanceled);
       listener();
@@ -222,13 +207,13 @@ class ObservedCall extends CallWrapper<UnaryCall> implements UnaryCall {
     this.call.respondInParts(parts);
   }
 
-  fail(error: EtcdError): void {
+  override fail(error: EtcdError): void {
     this.#request.end(error);
     this.call.fail(error);
   }
 }
 
-class ObservedStream extends CallWrapper<StreamCall> implements StreamCall {
+class ObservedStream extends StreamWrapper {
   readonly #request: ObservedRequest;
 
   constructor(call: StreamCall, request: ObservedRequest) {
@@ -236,47 +221,20 @@ class ObservedStream extends CallWrapper<StreamCall> implements StreamCall {
     this.#request = request;
   }
 
-  start(method: StreamMethod): StreamHandler {
-    const handler = method(this);
-    return {
-      onMessage: (message) => {
-        this.#request.onMessage(message);
-        handler.onMessage(message);
-      },
-      onHalfClose: () => handler.onHalfClose(),
-      onDrain: () => handler.onDrain(),
-      onCancel: () => {
-        this.#request.end(errCanceled);
-        handler.onCancel();
-      },
-    };
+  protected onRequest(message: Uint8Array): void {
+    this.#request.onMessage(message);
   }
 
-  get cancelled(): boolean {
-    return this.call.cancelled;
-  }
-
-  get backlogBytes(): number {
-    return this.call.backlogBytes;
-  }
-
-  write(message: Uint8Array): boolean {
+  protected onResponse(message: Uint8Array): void {
     this.#request.responseBytes += message.length;
-    return this.call.write(message);
   }
 
-  writeInParts(parts: readonly Uint8Array[]): boolean {
-    this.#request.responseBytes += totalBytes(parts);
-    return writeParts(this.call, parts);
-  }
-
-  end(): void {
-    this.#request.end();
-    this.call.end();
-  }
-
-  fail(error: EtcdError): void {
+  protected onEnd(error: EtcdError | undefined): void {
     this.#request.end(error);
-    this.call.fail(error);
+  }
+
+  override writeInParts(parts: readonly Uint8Array[]): boolean {
+    this.#request.responseBytes += totalBytes(parts);
+    return super.writeInParts(parts);
   }
 }

@@ -1,15 +1,9 @@
 // Wrappers that report the outcome of calls to the access log. The methods use them like the
 // original calls.
-import { type EtcdError, errCanceled, StatusCode } from "../../base/errors.ts";
+import { type EtcdError, StatusCode } from "../../base/errors.ts";
 import { Reader } from "../../protocol/proto/reader.ts";
-import {
-  type CallMetadata,
-  type StreamCall,
-  type StreamHandler,
-  type StreamMethod,
-  type UnaryCall,
-  writeParts,
-} from "./call.ts";
+import type { StreamCall, UnaryCall } from "./call.ts";
+import { StreamWrapper, UnaryWrapper } from "./callWrappers.ts";
 
 /** A logged request. Only the first result counts. */
 export interface LoggedRequest {
@@ -17,52 +11,12 @@ export interface LoggedRequest {
   failed(error: Pick<EtcdError, "code" | "message">): void;
 }
 
-export class CallWrapper<Call extends CallMetadata> implements CallMetadata {
-  protected readonly call: Call;
-
-  constructor(call: Call) {
-    this.call = call;
-  }
-
-  metadata(name: string): string | undefined {
-    return this.call.metadata(name);
-  }
-
-  commonName(): string | undefined {
-    return this.call.commonName?.();
-  }
-
-  get isOwner(): boolean {
-    return this.call.isOwner === true;
-  }
-
-  get address(): string {
-    return this.call.address ?? "";
-  }
-}
-
-export class LoggedCall extends CallWrapper<UnaryCall> implements UnaryCall {
+export class LoggedCall extends UnaryWrapper {
   readonly #logged: LoggedRequest;
 
   constructor(call: UnaryCall, logged: LoggedRequest) {
     super(call);
     this.#logged = logged;
-  }
-
-  get responseBytesMax(): number {
-    return this.call.responseBytesMax;
-  }
-
-  get cancelled(): boolean {
-    return this.call.cancelled;
-  }
-
-  mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
-    return this.call.mustWait(isLong, read);
-  }
-
-  onCancel(listener: () => void): void {
-    this.call.onCancel(listener);
   }
 
   /** Logs the outcome even if the call is cancelled, since the change remains. */
@@ -76,7 +30,7 @@ export class LoggedCall extends CallWrapper<UnaryCall> implements UnaryCall {
     this.call.respondInParts(parts);
   }
 
-  fail(error: EtcdError): void {
+  override fail(error: EtcdError): void {
     this.#logged.failed(error);
     this.call.fail(error);
   }
@@ -94,7 +48,8 @@ export interface StreamLogger {
   statusOf(response: Uint8Array): ResponseStatus;
 }
 
-export class LoggedStream extends CallWrapper<StreamCall> implements StreamCall {
+/** Only events come in parts, and they answer no request. */
+export class LoggedStream extends StreamWrapper {
   readonly #streamLogger: StreamLogger;
   readonly #logged: LoggedRequest[] = [];
 
@@ -103,62 +58,25 @@ export class LoggedStream extends CallWrapper<StreamCall> implements StreamCall 
     this.#streamLogger = streamLogger;
   }
 
-  start(method: StreamMethod): StreamHandler {
-    const handler = method(this);
-    return {
-      onMessage: (message) => {
-        if (this.#logged.length >= pendingMax) this.#logged.shift()?.onSuccess();
-        const logged = this.#streamLogger.begin(message);
-        if (logged !== undefined) this.#logged.push(logged);
-        handler.onMessage(message);
-      },
-      onHalfClose: () => handler.onHalfClose(),
-      onDrain: () => handler.onDrain(),
-      onCancel: () => {
-        this.#endAll(errCanceled);
-        handler.onCancel();
-      },
-    };
+  protected onRequest(message: Uint8Array): void {
+    if (this.#logged.length >= pendingMax) this.#logged.shift()?.onSuccess();
+    const logged = this.#streamLogger.begin(message);
+    if (logged !== undefined) this.#logged.push(logged);
   }
 
-  get cancelled(): boolean {
-    return this.call.cancelled;
-  }
-
-  get backlogBytes(): number {
-    return this.call.backlogBytes;
-  }
-
-  write(message: Uint8Array): boolean {
-    if (this.#logged.length > 0) this.#onResponse(message);
-    return this.call.write(message);
-  }
-
-  /** Only events come in parts, and they answer no request. */
-  writeInParts(parts: readonly Uint8Array[]): boolean {
-    return writeParts(this.call, parts);
-  }
-
-  end(): void {
-    for (const logged of this.#logged.splice(0)) logged.onSuccess();
-    this.call.end();
-  }
-
-  fail(error: EtcdError): void {
-    this.#endAll(error);
-    this.call.fail(error);
-  }
-
-  #onResponse(message: Uint8Array): void {
-    const status = this.#streamLogger.statusOf(message);
+  protected onResponse(message: Uint8Array): void {
+    const status = this.#logged.length > 0 ? this.#streamLogger.statusOf(message) : undefined;
     if (status === undefined) return;
     const logged = this.#logged.shift();
     if (status === "OK") logged?.onSuccess(message);
     else logged?.failed(status);
   }
 
-  #endAll(error: EtcdError): void {
-    for (const logged of this.#logged.splice(0)) logged.failed(error);
+  protected onEnd(error: EtcdError | undefined): void {
+    for (const logged of this.#logged.splice(0)) {
+      if (error === undefined) logged.onSuccess();
+      else logged.failed(error);
+    }
   }
 }
 

@@ -11,7 +11,7 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import type { TxnResponse } from "../../protocol/proto/responses.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import type { MethodTable, UnaryCall } from "../api/call.ts";
-import { LoggedCall } from "../api/loggedCalls.ts";
+import { UnaryWrapper } from "../api/callWrappers.ts";
 
 export interface ProxyHooks {
   /** Whether the response to a write that arrives now may be lost. */
@@ -76,19 +76,19 @@ function withProxyUrls(message: Uint8Array, hooks: ProxyHooks): Uint8Array {
 }
 
 /** Passes a successful response through a function. */
-class InterceptedCall extends LoggedCall {
+class InterceptedCall extends UnaryWrapper {
   readonly #intercept: (response: Uint8Array) => Uint8Array;
 
   constructor(call: UnaryCall, intercept: (response: Uint8Array) => Uint8Array) {
-    super(call, { onSuccess() {}, failed() {} });
+    super(call);
     this.#intercept = intercept;
   }
 
-  override respond(message: Uint8Array): void {
+  respond(message: Uint8Array): void {
     this.call.respond(this.#intercept(message));
   }
 
-  override respondInParts(parts: readonly Uint8Array[]): void {
+  respondInParts(parts: readonly Uint8Array[]): void {
     this.call.respondInParts([this.#intercept(joinBytes(parts))]);
   }
 }

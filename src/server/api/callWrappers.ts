@@ -1,0 +1,108 @@
+// Base classes of calls that pass everything on to another call, and observe or change a part of it.
+import { type EtcdError, errCanceled } from "../../base/errors.ts";
+import {
+  type CallMetadata,
+  type StreamCall,
+  type StreamHandler,
+  type StreamMethod,
+  type UnaryCall,
+  writeParts,
+} from "./call.ts";
+
+class CallWrapper<Call extends UnaryCall | StreamCall> implements CallMetadata {
+  protected readonly call: Call;
+
+  constructor(call: Call) {
+    this.call = call;
+  }
+
+  metadata(name: string): string | undefined {
+    return this.call.metadata(name);
+  }
+
+  commonName(): string | undefined {
+    return this.call.commonName?.();
+  }
+
+  get isOwner(): boolean {
+    return this.call.isOwner === true;
+  }
+
+  get address(): string {
+    return this.call.address ?? "";
+  }
+
+  get cancelled(): boolean {
+    return this.call.cancelled;
+  }
+}
+
+export abstract class UnaryWrapper extends CallWrapper<UnaryCall> implements UnaryCall {
+  abstract respond(message: Uint8Array): void;
+  abstract respondInParts(parts: readonly Uint8Array[]): void;
+
+  get responseBytesMax(): number {
+    return this.call.responseBytesMax;
+  }
+
+  mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
+    return this.call.mustWait(isLong, read);
+  }
+
+  onCancel(listener: () => void): void {
+    this.call.onCancel(listener);
+  }
+
+  fail(error: EtcdError): void {
+    this.call.fail(error);
+  }
+}
+
+/** Each of the abstract methods is called before its event is passed on. */
+export abstract class StreamWrapper extends CallWrapper<StreamCall> implements StreamCall {
+  protected abstract onRequest(message: Uint8Array): void;
+  protected abstract onResponse(message: Uint8Array): void;
+  /** @param error undefined if the stream has ended with status OK. */
+  protected abstract onEnd(error: EtcdError | undefined): void;
+
+  /** Runs the method with this call. */
+  start(method: StreamMethod): StreamHandler {
+    const handler = method(this);
+    return {
+      onMessage: (message) => {
+        this.onRequest(message);
+        handler.onMessage(message);
+      },
+      onHalfClose: () => handler.onHalfClose(),
+      onDrain: () => handler.onDrain(),
+      onCancel: () => {
+        this.onEnd(errCanceled);
+        handler.onCancel();
+      },
+    };
+  }
+
+  get backlogBytes(): number {
+    return this.call.backlogBytes;
+  }
+
+  write(message: Uint8Array): boolean {
+    this.onResponse(message);
+    return this.call.write(message);
+  }
+
+  /** Does not call `onResponse`. */
+  writeInParts(parts: readonly Uint8Array[]): boolean {
+    return writeParts(this.call, parts);
+  }
+
+  end(): void {
+    this.onEnd(undefined);
+    this.call.end();
+  }
+
+  fail(error: EtcdError): void {
+    this.onEnd(error);
+    this.call.fail(error);
+  }
+}
