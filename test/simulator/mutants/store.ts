@@ -243,8 +243,8 @@ const log: readonly Mutant[] = [
     name: "a vote is saved without a sync",
     trap: "own",
     file: "src/storage/wal/logWrite.ts",
-    find: `  return next.term === present.term && next.vote === present.vote;`,
-    replace: `  return next.term === present.term || next.vote !== present.vote;`,
+    find: `(next.term !== present.term || next.vote !== present.vote)`,
+    replace: `(next.term !== present.term && next.vote === present.vote)`,
     // Raft also requests the sync.
     also: {
       file: "src/storage/wal/raftLog.ts",
