@@ -38,7 +38,7 @@ export function crc32c(bytes: Uint8Array, from = 0, to: number = bytes.length, s
   const { native } = accelerator;
   if (native === undefined || to - from <= tableBytesMax) return byTable(bytes, from, to, seed);
   // Costs half as much as Buffer's subarray.
-  return native(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from), seed);
+  return native(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from), seed >>> 0);
 }
 
 /**

@@ -91,7 +91,7 @@ export class Connection {
   readonly #ping = new HeldPing();
   /** Whether data has arrived since the last sweep. */
   #hasReceived = true;
-  #lastReceivedMs = 0;
+  #lastReceivedMs: number;
   #isPingPending = false;
 
   constructor(socket: Duplex, host: ConnectionHost, callerName?: string) {
@@ -99,7 +99,8 @@ export class Connection {
     this.#socket = socket;
     this.#host = host;
     this.#limits = limits;
-    this.#sinceMs = host.timers.nowMs();
+    // If a field that starts as an integer later gets a fraction, V8 discards the code that uses this class.
+    this.#sinceMs = this.#lastReceivedMs = host.timers.nowMs();
     this.#socketCopiesWrites = socket.constructor === Socket;
     this.#out = new Output(host.pool);
     this.#window = new ConnectionWindow(limits.connectionWindowBytes);
@@ -199,7 +200,7 @@ export class Connection {
     this.#requests.resets.refill(elapsedMs);
     this.#requests.dropUnread(nowMs, elapsedMs);
     const unreadBytes = Math.min(this.#unreadBytes, kernelBytesMax);
-    this.#unreadBytes = Math.max(0, unreadBytes - slowBytesPerMs * elapsedMs);
+    this.#unreadBytes = Math.max(0, unreadBytes - Math.floor(slowBytesPerMs * elapsedMs));
     const forMs = nowMs - this.#sinceMs;
     if (this.#phase === "ending") {
       // During a shutdown, the server's deadline bounds the wait for a slow client.

@@ -196,13 +196,6 @@ export class Writer {
 
 /** Length of a varint, 1 to 10 bytes. */
 export function varintBytes(low: number, high: number): number {
-  if (high === 0) {
-    if (low < 0x80) return 1;
-    if (low < 0x4000) return 2;
-    if (low < 0x20_0000) return 3;
-    if (low < 0x1000_0000) return 4;
-    return 5;
-  }
-  // Above 35 bits, each further byte holds seven more.
-  return 10 - Math.floor((Math.clz32(high) + 6) / 7);
+  const bits = high === 0 ? 32 - Math.clz32(low | 1) : 64 - Math.clz32(high);
+  return ((bits + 6) / 7) | 0;
 }

@@ -66,11 +66,12 @@ export class KeyBytes {
   compare(address: number, length: number, { bytes, from, to }: ByteSpan, known: number): number {
     const slab = this.#slabs[address >>> 16] ?? noBytes;
     const start = 4 * (address & 0xffff);
+    const extraBytes = length - (to - from);
     const end = Math.min(length, to - from);
     let i = known;
     while (i < end && slab[start + i] === bytes[from + i]) i++;
     this.commonPrefixLength = i;
-    return i < end ? (slab[start + i] ?? 0) - (bytes[from + i] ?? 0) : length - (to - from);
+    return i < end ? (slab[start + i] ?? 0) - (bytes[from + i] ?? 0) : extraBytes;
   }
 
   #place(length: number): number {

@@ -200,7 +200,8 @@ export class RecordBuilder {
     if (bytes > have || (have > keptBytesMax && bytes <= keptBytesMax)) this.#allocate(bytes);
     this.length = batchHeadBytes;
     this.#recordCount = 0;
-    this.#seed = seed;
+    // Signed, so that V8 sees the same type of number in every segment.
+    this.#seed = seed | 0;
   }
 
   addEntry(entry: Entry): void {
