@@ -82,8 +82,7 @@ export class ResponseBlocks {
 
   /** `:status 200` and the usual header. */
   head(): Uint8Array {
-    const settled = this.#isTrailerIndexed && this.#useTable && this.#update.length === 0;
-    if (settled) return this.#indexedHead;
+    if (this.#isSettled) return this.#indexedHead;
     return Buffer.concat([this.#takeUpdate(), statusOkBlock, this.#header()]);
   }
 
@@ -97,6 +96,7 @@ export class ResponseBlocks {
 
   /** Only the default trailer. */
   trailers(): Uint8Array {
+    if (this.#isSettled) return newestIndex;
     if (!this.#useTable) return this.trailersWith(this.#defaultFields.trailer.literal);
     if (this.#isTrailerIndexed) return this.trailersWith(newestIndex);
     this.#isTrailerIndexed = true;
@@ -106,6 +106,11 @@ export class ResponseBlocks {
   /** Trailers from `literalFields`. */
   trailersWith(fields: Uint8Array): Uint8Array {
     return this.#update.length === 0 ? fields : Buffer.concat([this.#takeUpdate(), fields]);
+  }
+
+  /** Whether both fields are in the peer's table, and no change of its size is due. */
+  get #isSettled(): boolean {
+    return this.#isTrailerIndexed && this.#useTable && this.#update.length === 0;
   }
 
   #header(): Uint8Array {

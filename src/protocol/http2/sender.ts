@@ -101,7 +101,7 @@ export class Sender {
 
   write(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean {
     const length = prefix.length + body.length;
-    if (this.#canSendImmediately(stream, length)) {
+    if (stream.backlogBytes === 0 && this.#canSendImmediately(stream, length)) {
       this.#sendHead(stream);
       const at = this.#out.begin(FrameType.data, 0, stream.id, length);
       this.#out.chunk.set(prefix, at);
@@ -206,6 +206,7 @@ export class Sender {
     return unread;
   }
 
+  /** @param stream must have no backlog, as before its head is sent. */
   #canSendImmediately(stream: Http2Stream, length: number): boolean {
     return (
       length <= framePayloadBytesMax &&
@@ -213,7 +214,6 @@ export class Sender {
       length <= this.#initialWindow + stream.sendCredit &&
       // As soon as any stream has queued data, all streams take turns, so that none waits for ever.
       this.#ready.length === 0 &&
-      stream.backlogBytes === 0 &&
       this.#out.bytes + this.unsentBytes < this.#limits.outputBytesHigh
     );
   }

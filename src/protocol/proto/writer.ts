@@ -101,7 +101,9 @@ export class Writer {
 
   /** @param value any safe integer; negative ones take ten bytes. */
   integer(tag: number, value: number): void {
-    if (value !== 0) this.integerPresent(tag, value);
+    if (value === 0) return;
+    this.#varint(value);
+    this.#tag(tag);
   }
 
   integerPresent(tag: number, value: number): void {
