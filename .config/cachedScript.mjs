@@ -16,14 +16,14 @@ export function runScript(file, variant = 0) {
   // Node applies source maps only to what it has loaded itself.
   if (process.sourceMapsEnabled || process.env.NODE_DISABLE_COMPILE_CACHE) return require(file);
   const cacheFile = `${file}.${process.version}-${process.arch}-${variant}.cache`;
-  const cachedData = readCache(cacheFile);
   const { Script } = require("node:vm");
-  const bytes = fs.readFileSync(file);
-  // Decoding a megabyte as UTF-8 takes 4 ms.
-  const body = bytes.toString(require("node:buffer").isAscii(bytes) ? "latin1" : "utf8");
-  const text = `(function (module, require, __filename) {${body}\n})`;
-  const script = new Script(text, { filename: file, cachedData });
-  if (cachedData === undefined || script.cachedDataRejected) {
+  const text = withContents(file, ["(function (module, require, __filename) {", "\n})"], (bytes) =>
+    // Decoding a megabyte as UTF-8 takes 4 ms.
+    bytes.toString(require("node:buffer").isAscii(bytes) ? "latin1" : "utf8"),
+  );
+  const compile = (cachedData) => new Script(text, { filename: file, cachedData });
+  const script = withCache(cacheFile, compile) ?? compile();
+  if (script.cachedDataRejected !== false) {
     // V8 compiles a function at its first call, so the cache is most complete at exit.
     process.once("exit", (code) => code === 0 && writeCache(cacheFile, script));
   }
@@ -36,13 +36,40 @@ export function runScript(file, variant = 0) {
  * V8 verifies no checksum, and damaged bytecode crashes the process. So the file holds the bytecode twice: unlike a
  * checksum, a comparison needs neither node:zlib nor node:crypto to be loaded.
  */
-function readCache(file) {
+function withCache(file, use) {
   try {
-    const copies = fs.readFileSync(file);
-    const bytecode = copies.subarray(0, copies.length >>> 1);
-    return bytecode.length > 0 && bytecode.equals(copies.subarray(bytecode.length)) ? bytecode : undefined;
+    return withContents(file, ["", ""], (copies) => {
+      const bytecode = copies.subarray(0, copies.length >>> 1);
+      return bytecode.length > 0 && bytecode.equals(copies.subarray(bytecode.length)) ? use(bytecode) : undefined;
+    });
   } catch {
     return undefined;
+  }
+}
+
+/**
+ * Passes a file's bytes, between two ASCII texts, to a function. Their memory then returns to the system, because V8 maps
+ * a resizable buffer itself. malloc would keep these megabytes for the life of the process.
+ */
+function withContents(file, [before, after], use) {
+  const descriptor = fs.openSync(file);
+  try {
+    const { size } = fs.fstatSync(descriptor);
+    const length = before.length + size + after.length;
+    const memory = new ArrayBuffer(length, { maxByteLength: length });
+    const bytes = Buffer.from(memory, 0, length);
+    bytes.write(before);
+    for (let done = 0; done < size; ) {
+      const read = fs.readSync(descriptor, bytes, before.length + done, size - done, done);
+      if (read === 0) throw new Error(`${file} was truncated while it was read`);
+      done += read;
+    }
+    bytes.write(after, before.length + size);
+    const result = use(bytes);
+    memory.resize?.(0);
+    return result;
+  } finally {
+    fs.closeSync(descriptor);
   }
 }
 
