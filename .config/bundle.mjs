@@ -130,17 +130,6 @@ const replaceModule = (filter, contents) => ({
   },
 });
 
-/** `require` would load all of msgpackr and its native code, so the script's loader imports this part. Saves 14 ms per member. */
-const msgpackrFromLoader = {
-  name: "msgpackr-from-loader",
-  setup({ onResolve, onLoad }) {
-    onResolve({ filter: /^msgpackr\/pack$/ }, ({ path }) => ({ path, namespace: "imported" }));
-    onLoad({ filter: /./, namespace: "imported" }, () => ({
-      contents: "module.exports = globalThis.msgpackrPack;",
-    }));
-  },
-};
-
 if (!isCurrent()) {
   rmSync(folder, { recursive: true, force: true });
   await bundleForNode(
@@ -247,14 +236,11 @@ async function bundleMember() {
   const entry = ".build/workers/member.js";
   const path = await bundleScript("member", entry);
   const contents = `
-    import * as pack from "msgpackr/pack";
     import { runScript } from "./cachedScript.mjs";
-    globalThis.msgpackrPack = pack;
     runScript(${path}, process.getBuiltinModule("node:v8").cachedDataVersionTag());`;
   await bundle({
     entryPoints: [entry],
     platform: "node",
-    external: ["msgpackr"],
     plugins: [replaceModule(/[/\\]member\.js$/, contents)],
   });
 }
@@ -283,7 +269,7 @@ async function bundleScript(name, entry) {
     target: "node20",
     supported: { "dynamic-import": false },
     external: installed,
-    plugins: [importsToRequire, msgpackrFromLoader, inlineAssertions],
+    plugins: [importsToRequire, inlineAssertions],
     ...(name === "member" ? { sourcemap: "inline" } : compact),
     // Loading Node's `performance` would add two milliseconds to every command.
     define: { "import.meta.url": "importMeta.url", ...(name !== "member" && { "performance.now": "processUptimeMs" }) },
