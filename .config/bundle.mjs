@@ -6,7 +6,7 @@
 //   .build/bundle/quorlet.js, client.js   the library
 //   .build/bundle/testing.js              the test kit
 //   .build/bundle/browser.js              the client for browsers
-//   .build/bundle/member.js, load.js, …   worker threads
+//   .build/bundle/member.cjs, load.js, …  worker threads
 //   .build/bundle/ui                      the dashboard, compressed
 //   .build/bundle/member-*.cjs, ctl-*.cjs scripts that run from cached bytecode
 //   .build/bundle/quorlet.cjs, …          the entry points for loaders that cannot require an ES module, such as Jest's
@@ -72,7 +72,7 @@ const externalBench = {
 };
 
 /** Modules that are loaded on first use. A minimal member needs none of them, and none is on a hot path. */
-const lazyModules = /^(ws|piscina|pino|yaml|node:(child_process|(dns|fs)\/promises|https|os|tls|zlib))$/;
+const lazyModules = /^(ws|piscina|pino|yaml|node:(child_process|(dns|fs|stream|timers)\/promises|https?|os|tls|zlib))$/;
 
 /** Prefers the installed ws. The copy serves applications that are bundled and shipped without node_modules. */
 const installedOrBundledWs = `(() => {
@@ -231,15 +231,20 @@ async function bundleTraceExporter() {
   await bundleForNode([".build/workers/traceExporter.js"], { splitting: false, minifyWhitespace: true, lineLimit: 120 });
 }
 
-/** Bundles the member thread as a script and its loader. Cached bytecode saves 60 ms per start. */
+/**
+ * Bundles the member thread as a script and its loader. Cached bytecode saves 60 ms per start. The loader is CommonJS,
+ * so that the thread does not need Node's loader for ES modules.
+ */
 async function bundleMember() {
   const entry = ".build/workers/member.js";
-  const path = await bundleScript("member", entry);
+  const file = await bundleScript("member", entry);
   const contents = `
     import { runScript } from "./cachedScript.mjs";
-    runScript(${path}, process.getBuiltinModule("node:v8").cachedDataVersionTag());`;
+    runScript(__dirname + "/${file}", process.getBuiltinModule("node:v8").cachedDataVersionTag());`;
   await bundle({
     entryPoints: [entry],
+    outExtension: { ".js": ".cjs" },
+    format: "cjs",
     platform: "node",
     plugins: [replaceModule(/[/\\]member\.js$/, contents)],
   });
@@ -250,15 +255,15 @@ async function bundleMember() {
  * The server shares no chunks with the library, which saves 19 ms per start.
  */
 async function bundleCommand() {
-  const path = await bundleScript("ctl", ".build/src/cli/process.js");
+  const file = await bundleScript("ctl", ".build/src/cli/process.js");
   const contents = `
     import { runScript } from "./cachedScript.mjs";
-    export const runInProcess = (line) => runScript(${path}).runInProcess(line);`;
+    export const runInProcess = (line) => runScript(import.meta.dirname + "/${file}").runInProcess(line);`;
   const loader = replaceModule(/[/\\]cli[/\\]process\.js$/, contents);
-  await bundleForNode([".build/src/main.js"], { plugins: [loader] });
+  await bundleForNode([".build/src/main.js"], { plugins: [loader], ...compact });
 }
 
-/** @returns an expression that gives the script's path in a module of the same directory. */
+/** @returns the name of the script's file. */
 async function bundleScript(name, entry) {
   await bundle({
     entryPoints: { [name]: entry },
@@ -280,7 +285,7 @@ async function bundleScript(name, entry) {
   });
   const file = readdirSync(folder).find((entry) => entry.startsWith(`${name}-`) && entry.endsWith(".cjs"));
   if (name === "member") await inlineHelpers(join(folder, file));
-  return `import.meta.dirname + "/${file}"`;
+  return file;
 }
 
 /** Rewrites a script that ends with its source map. See inlineCalls.mjs. */

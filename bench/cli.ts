@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { Argument, Command, Option } from "commander";
 import { parseDuration } from "../src/base/duration.ts";
-import { tuneThreads } from "../src/base/system.ts";
+import { keepFreedMemory, tuneThreads } from "../src/base/system.ts";
 import { runInProcess } from "../src/cli/process.ts";
 import { addBackup } from "./backup/command.ts";
 import { type CapacityOptions, runCapacity } from "./capacity.ts";
@@ -62,6 +62,7 @@ const mainGroup = "Main commands:";
 export async function runBenchCommand(args: readonly string[]): Promise<void> {
   // Applies to threads started later, as in `quorlet dev`.
   tuneThreads();
+  keepFreedMemory();
   // `check` handles signals itself, and must not exit before it has deleted its keys.
   using _ = args[0] === "check" ? undefined : handleInterrupts();
   try {

@@ -2,7 +2,6 @@
 // pure module.
 import { randomInt } from "node:crypto";
 import { readFileSync, writeSync } from "node:fs";
-import { performance } from "node:perf_hooks";
 import { setFlagsFromString } from "node:v8";
 import { MessageChannel } from "node:worker_threads";
 import { escapeLine } from "./controlCharacters.ts";
@@ -108,7 +107,6 @@ export function tuneThreads(): void {
   setFlagsFromString("--min-semi-space-size=4");
   // For IdleMemory. Set once, before any thread starts, because flags apply to the whole process.
   setFlagsFromString("--expose-gc");
-  keepFreedMemory();
   if (process.versions.v8.startsWith("11."))
     for (const flag of tieringFlags) setFlagsFromString(flag);
 }
@@ -124,16 +122,14 @@ const tieringFlags = [
 ];
 
 /**
- * Makes glibc keep freed memory and reuse it for buffers below this size, and keep up to twice as
+ * Makes glibc keep freed memory and reuse it for buffers below 8 MiB, and keep up to twice as
  * much. glibc adjusts itself when a buffer of this size is freed. By default it returns the chunks
  * of a snapshot to the kernel each time, and clearing new pages then costs more than all copies
- * (bench catch-up).
+ * (bench catch-up). Call it after startup, whose temporary buffers should return to the system.
  */
-const keptBytes = 8 << 20;
-
-function keepFreedMemory(): void {
+export function keepFreedMemory(): void {
   const { port1, port2 } = new MessageChannel();
-  const bytes = new ArrayBuffer(keptBytes);
+  const bytes = new ArrayBuffer(8 << 20);
   // A buffer sent to a closing port is freed at once, without waiting for the garbage collector.
   port1.postMessage(bytes, [bytes]);
   port1.close();

@@ -3,6 +3,7 @@
 import type { MemberId } from "../base/brand.ts";
 import { errorMessage } from "../base/builtins.ts";
 import type { Log } from "../base/ports.ts";
+import { systemClock } from "../base/system.ts";
 import type { RaftRole } from "../raft/types.ts";
 import { addressText } from "../server/host/address.ts";
 import type {
@@ -244,7 +245,7 @@ export class Supervisor {
         break;
       case "started":
         this.#state = "serving";
-        this.#servingSinceMs = performance.now();
+        this.#servingSinceMs = systemClock.nowMs();
         void this.#markStarted();
         this.#hooks.onServing(this, message);
         break;
@@ -296,7 +297,7 @@ export class Supervisor {
     for (const resolve of this.#advanceCallbacks.splice(0)) resolve(undefined);
     for (const resolve of this.#proxyCallbacks.values()) resolve({ error: `${this.name} is down` });
     this.#proxyCallbacks.clear();
-    const lived = this.#state === "serving" ? performance.now() - this.#servingSinceMs : 0;
+    const lived = this.#state === "serving" ? systemClock.nowMs() - this.#servingSinceMs : 0;
     this.role = "follower";
     this.leader = 0n;
     this.#state = "down";

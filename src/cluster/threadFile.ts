@@ -9,14 +9,14 @@ export function threadFile(here: string | undefined): URL {
   const file = here === undefined ? undefined : candidates(here).find(existsSync);
   if (file !== undefined) return file;
   throw new StartError(
-    'cannot find member.js, the code of member threads; if this program is bundled, mark the package "quorlet" as external (esbuild: --external:quorlet)',
+    'cannot find member.cjs, the code of member threads; if this program is bundled, mark the package "quorlet" as external (esbuild: --external:quorlet)',
   );
 }
 
 function candidates(here: string): readonly URL[] {
   if (here.endsWith(".ts")) return [new URL("../../workers/source.mjs", here)];
-  if (!here.endsWith("/src/cluster/memberThread.js")) return [new URL("./member.js", here)];
-  const [bundle, module] = ["../../bundle/member.js", "../../workers/member.js"].map(
+  if (!here.endsWith("/src/cluster/memberThread.js")) return [new URL("./member.cjs", here)];
+  const [bundle, module] = ["../../bundle/member.cjs", "../../workers/member.js"].map(
     (path) => new URL(path, here),
   );
   if (bundle === undefined || module === undefined) return [];

@@ -29,14 +29,14 @@ const modules = { "src/cluster/memberThread.js": 5, "src/raft/core.js": 5, "work
 
 test("a thread runs the bundle if it is up to date, and otherwise the modules", () => {
   const rows = [
-    { files: { ...modules, "bundle/member.js": 9 }, want: "bundle/member.js" },
+    { files: { ...modules, "bundle/member.cjs": 9 }, want: "bundle/member.cjs" },
     // A copy may give all files one time.
-    { files: { ...modules, "bundle/member.js": 5 }, want: "bundle/member.js" },
-    { files: { ...modules, "bundle/member.js": 9, "src/raft/core.js": 10 } },
-    { files: { ...modules, "bundle/member.js": 9, "src/server/host/memberHost.js": 10 } },
+    { files: { ...modules, "bundle/member.cjs": 5 }, want: "bundle/member.cjs" },
+    { files: { ...modules, "bundle/member.cjs": 9, "src/raft/core.js": 10 } },
+    { files: { ...modules, "bundle/member.cjs": 9, "src/server/host/memberHost.js": 10 } },
     {
-      files: { ...modules, "bundle/member.js": 9, "src/raft/core.js.map": 10 },
-      want: "bundle/member.js",
+      files: { ...modules, "bundle/member.cjs": 9, "src/raft/core.js.map": 10 },
+      want: "bundle/member.cjs",
     },
     { files: modules },
   ];
@@ -44,8 +44,8 @@ test("a thread runs the bundle if it is up to date, and otherwise the modules", 
     assert.equal(fileOf(files), want, JSON.stringify(files));
   }
   // Bundled code uses its own bundle; code that runs from source needs no build.
-  const old = { ...modules, "bundle/member.js": 1, "bundle/chunk.js": 1 };
-  assert.equal(fileOf(old, "bundle/chunk.js"), "bundle/member.js");
+  const old = { ...modules, "bundle/member.cjs": 1, "bundle/chunk.js": 1 };
+  assert.equal(fileOf(old, "bundle/chunk.js"), "bundle/member.cjs");
   const source = { "src/cluster/memberThread.ts": 5, "workers/source.mjs": 5 };
   assert.equal(fileOf(source, "src/cluster/memberThread.ts"), "workers/source.mjs");
   assert.throws(() => fileOf({ "src/cluster/memberThread.js": 5 }));

@@ -10,7 +10,7 @@ import { EtcdError } from "../../base/errors.ts";
 import { etcdVersion } from "../../base/etcdVersion.ts";
 import { silentLog } from "../../base/ports.ts";
 import { StartError } from "../../base/startError.ts";
-import { tuneThreads } from "../../base/system.ts";
+import { keepFreedMemory, systemClock, tuneThreads } from "../../base/system.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.ts";
 import { isWhole } from "../../cluster/identity.ts";
@@ -66,6 +66,7 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
   });
   try {
     const cluster = await starting;
+    keepFreedMemory();
     printCluster(cluster, config);
     manager?.ready(`serving clients at ${cluster.endpoints.join()}`);
   } catch (error) {
@@ -134,10 +135,10 @@ async function takeOver(
     warnOfIgnoredEtcdData(dataDir);
     return;
   }
-  let reportedMs = performance.now();
+  let reportedMs = systemClock.nowMs();
   const onProgress = (done: number, total: number): void => {
-    if (performance.now() - reportedMs < progressMs) return;
-    reportedMs = performance.now();
+    if (systemClock.nowMs() - reportedMs < progressMs) return;
+    reportedMs = systemClock.nowMs();
     const awaited = `importing ${source ?? dataDir}: ${Math.floor((100 * done) / total)} %`;
     printInfo(awaited);
     manager?.starting(awaited);
@@ -301,6 +302,7 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
   });
   try {
     await member.start();
+    keepFreedMemory();
     await secured?.onStarted();
     printMember(member, options, waiting);
     const timer = setTimeout(() => manager?.ready(waiting), leaderWaitMsMax);

@@ -1,6 +1,7 @@
 // Waits for a data directory that another process still uses, as during a rolling update.
 import { setTimeout as pause } from "node:timers/promises";
 import type { Log } from "../../base/ports.ts";
+import { systemClock } from "../../base/system.ts";
 import { DataDirError } from "./dataDirError.ts";
 import { type DataDirLock, lockDirectory } from "./dataDirLock.ts";
 
@@ -25,13 +26,13 @@ const retryMs = 250;
 /** @throws {DataDirError} inUse when the time is over; or io. */
 export async function lockWithRetry(directory: string, options: WaitOptions): Promise<DataDirLock> {
   const { lockTimeout, log } = options;
-  const endMs = performance.now() + (lockTimeout?.ms ?? 0);
+  const endMs = systemClock.nowMs() + (lockTimeout?.ms ?? 0);
   for (let tries = 0; ; tries++) {
     try {
       return await lockExclusively(directory, options);
     } catch (error) {
       const isInUse = error instanceof DataDirError && error.failure.kind === "inUse";
-      if (!isInUse || lockTimeout === undefined || performance.now() >= endMs) throw error;
+      if (!isInUse || lockTimeout === undefined || systemClock.nowMs() >= endMs) throw error;
       if (tries === 0) {
         const secondsMax = lockTimeout.ms / 1000;
         log.warn("waiting for another process to release the data directory", {

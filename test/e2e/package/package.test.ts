@@ -117,7 +117,7 @@ test("the SBOM lists the bundled packages, and dependencies are not bundled", ()
       (path) =>
         read(path).match(/(?<=^\/\/ .*node_modules\/)(@[^/]+\/)?[^/]+(?!.*node_modules)/gm) ?? [],
     );
-  assert.ok(inCode.includes("pino"));
+  assert.ok(inCode.includes("ws"));
   for (const name of [...inCode, "preact"]) assert.ok(listed.includes(name), name);
   const { dependencies } = JSON.parse(read("package.json"));
   // Applications that are bundled again need ws.
