@@ -46,7 +46,7 @@ const compact = { minifyWhitespace: true, lineLimit: 120 };
 
 /** The modules that run for each request or frame. */
 const hotModules =
-  /src\/(raft|member\/(\w+\.|peer|turn|store\/(store|log|quota)|leadership)|state\/(apply|mvcc)|storage\/(wal|lmdb\/nodeLmdb)|protocol\/(http2|proto\/(reader|writer|row|plainPut|\w+code(Requests|Responses)))|server\/(grpc|api\/(kv|callers)|metrics\/countedLink|transport\/s\w+\.))/;
+  /src\/(raft|member\/(\w+\.|peer|turn|store\/(store|log|quota)|leadership)|state\/(apply|mvcc)|storage\/(wal|lmdb\/nodeLmdb)|protocol\/(http2|net\/directIo|proto\/(reader|writer|row|plainPut|\w+code(Requests|Responses)))|server\/(grpc|api\/(kv|callers)|metrics\/countedLink|transport\/s\w+\.))/;
 
 /** The directories of the packages whose code is in a bundle. */
 const bundledPackages = new Set();
@@ -129,6 +129,14 @@ const replaceModule = (filter, contents) => ({
     onLoad({ filter }, () => ({ contents, resolveDir: resolve(".config") }));
   },
 });
+
+/** With `require`, "msgpackr/pack" would also load native code for strings. This entry point has none. */
+const msgpackrWithoutAddon = {
+  name: "msgpackr-without-addon",
+  setup({ onResolve }) {
+    onResolve({ filter: /^msgpackr\/pack$/ }, () => ({ path: "msgpackr/index-no-eval", external: true }));
+  },
+};
 
 if (!isCurrent()) {
   rmSync(folder, { recursive: true, force: true });
@@ -274,7 +282,7 @@ async function bundleScript(name, entry) {
     target: "node20",
     supported: { "dynamic-import": false },
     external: installed,
-    plugins: [importsToRequire, inlineAssertions],
+    plugins: [importsToRequire, msgpackrWithoutAddon, inlineAssertions],
     ...(name === "member" ? { sourcemap: "inline" } : compact),
     // Loading Node's `performance` would add two milliseconds to every command.
     define: { "import.meta.url": "importMeta.url", ...(name !== "member" && { "performance.now": "processUptimeMs" }) },

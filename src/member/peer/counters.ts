@@ -1,6 +1,8 @@
 // The header of a frame: one flat msgpack array of counters. It is parsed by hand, in one pass,
 // so that no claim of the bytes is trusted: no maps, extensions, nesting
-// or records, and no length beyond the bytes at hand.
+// or records, and no length beyond the bytes at hand. "msgpackr" itself would load native code for
+// strings, and there are none here.
+import { Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE } from "msgpackr/pack";
 import type { ByteSpan } from "../../base/bytes.ts";
 
 /** Most bytes of one counter. */
@@ -8,39 +10,20 @@ export const counterBytesMax = 9;
 /** Most bytes of the array's own header. */
 export const arrayHeadBytesMax = 5;
 
-/** One buffer for all headers. It grows to the largest one. */
-let packed = Buffer.allocUnsafeSlow(256);
+const packr = new Packr({ useRecords: false });
+/** One buffer for all headers; packing creates no view of it. */
+const packMode = REUSE_BUFFER_MODE | RESET_BUFFER_MODE;
 
 /**
  * @param counters non-negative safe integers.
- * @returns a part of a shared buffer: copy it before the next call.
+ * @returns a part of msgpackr's buffer: copy it before the next call.
  */
 export function packCounters(counters: readonly number[]): ByteSpan {
-  const count = counters.length;
-  const bytesMax = arrayHeadBytesMax + counterBytesMax * count;
-  if (packed.length < bytesMax) packed = Buffer.allocUnsafeSlow(2 * bytesMax);
-  let to = 1;
-  if (count < 0x10) packed[0] = 0x90 | count;
-  else to = count < 0x1_0000 ? putNumber(0, 0xdc, count, 2) : putNumber(0, 0xdd, count, 4);
-  for (let i = 0; i < count; i++) {
-    const value = counters[i] ?? 0;
-    if (value < 0x80) packed[to++] = value;
-    else if (value < 0x1_0000_0000) {
-      const size = value < 0x100 ? 0 : value < 0x1_0000 ? 1 : 2;
-      to = putNumber(to, 0xcc + size, value, 1 << size);
-    } else {
-      packed[to] = 0xcb;
-      to = packed.writeDoubleBE(value, to + 1);
-    }
-  }
-  return { bytes: packed, from: 0, to };
-}
-
-/** Writes a tag and an integer, most significant byte first. @returns the offset after them. */
-function putNumber(at: number, tag: number, value: number, lengthBytes: number): number {
-  packed[at] = tag;
-  for (let i = 0; i < lengthBytes; i++) packed[at + lengthBytes - i] = value >>> (8 * i);
-  return at + 1 + lengthBytes;
+  const bytes = packr.pack(counters, packMode) as Buffer & {
+    readonly start: number;
+    readonly end: number;
+  };
+  return { bytes, from: bytes.start, to: bytes.end };
 }
 
 /** A frame that no member sends. */
@@ -104,7 +87,7 @@ const uint16At = (bytes: Uint8Array, at: number): number =>
 const uint32At = (bytes: Uint8Array, at: number): number =>
   uint16At(bytes, at) * 0x1_0000 + uint16At(bytes, at + 2);
 
-/** Members write numbers as doubles from 2^32 on, and never below. */
+/** msgpackr writes numbers as doubles from 2^32 on, and never below. */
 function doubleAt(bytes: Uint8Array, at: number): number {
   const value = new DataView(bytes.buffer, bytes.byteOffset + at, 8).getFloat64(0);
   if (Number.isSafeInteger(value) && value >= 0x1_0000_0000) return value;

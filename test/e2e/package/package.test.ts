@@ -120,10 +120,10 @@ test("the SBOM lists the bundled packages, and dependencies are not bundled", ()
   assert.ok(inCode.includes("ws"));
   for (const name of [...inCode, "preact"]) assert.ok(listed.includes(name), name);
   const { dependencies } = JSON.parse(read("package.json"));
-  // Applications that are bundled again need ws.
+  // Browsers need msgpackr, and applications that are bundled again need ws.
   assert.deepEqual(
     listed.filter((name) => name in dependencies),
-    ["ws"],
+    ["msgpackr", "ws"],
   );
 });
 

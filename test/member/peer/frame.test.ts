@@ -2,9 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { Packr, pack } from "msgpackr";
+import { pack } from "msgpackr";
 import { LogIndex, MemberId, Term } from "../../../src/base/brand.ts";
-import { packCounters } from "../../../src/member/peer/counters.ts";
 import {
   decodeFrame,
   FrameKind,
@@ -336,15 +335,5 @@ test("short frames share buffers, and later frames leave earlier ones intact", (
   for (const [i, message] of messages.entries()) {
     const copy = Uint8Array.from(frames[i] ?? []);
     assert.deepEqual(copy, Uint8Array.from(frameOf([message])));
-  }
-});
-
-test("a header has the bytes that msgpackr wrote in earlier releases", () => {
-  const packr = new Packr({ useRecords: false });
-  const edges = [0, 5, 6, 7, 8, 16, 31, 32, 52].flatMap((bits) => [2 ** bits - 1, 2 ** bits]);
-  for (const length of [0, 1, 15, 16, edges.length, 0xffff, 0x1_0000]) {
-    const counters = Array.from({ length }, (_, i) => edges[i % edges.length] ?? 0);
-    const { bytes, from, to } = packCounters(counters);
-    assert.ok(packr.pack(counters).equals(bytes.subarray(from, to)), `${length} counters`);
   }
 });
