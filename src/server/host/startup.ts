@@ -105,7 +105,7 @@ export async function startMember(
   const served = serve(start, member, accessLog);
   host.loop.startTicks(host.data.settings.timing.tickMs, () => {
     // Check regularly: a member that writes nothing would otherwise continue to answer reads.
-    guard?.check();
+    guard?.checkIfExpired();
     host.peers.tick();
     member.handle({ kind: "tick" });
   });

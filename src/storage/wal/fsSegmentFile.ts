@@ -13,13 +13,7 @@ export type Check = () => void;
  * on the calling thread. An append then takes one pool operation instead of two, and a device that
  * hangs blocks the next sync rather than the write.
  */
-const responsiveMs = 15;
-/**
- * Large batches are further apart, so the time grows with the size of the write. In the pool, such a
- * write would be copied, and its sync could not start before the end of a long turn.
- */
-const bytesPerExtraMs = 1_024;
-const responsiveMsMax = 50;
+const responsiveMs = 50;
 
 /** Adjacent writes that wait in the queue, or are in progress. */
 interface QueuedWrite extends Step {
@@ -66,7 +60,7 @@ export class FsSegmentFile implements SegmentFile {
   }
 
   write(from: Uint8Array, count: number, offset: number): void {
-    const mayBlock = !this.#queue.isBackground || (this.#queue.isIdle && this.#isResponsive(count));
+    const mayBlock = !this.#queue.isBackground || (this.#queue.isIdle && this.#isResponsive);
     if (!mayBlock) this.#enqueue(Buffer.from(from.subarray(0, count)), offset);
     else {
       this.#check?.();
@@ -102,9 +96,8 @@ export class FsSegmentFile implements SegmentFile {
     });
   };
 
-  #isResponsive(bytes: number): boolean {
-    const limitMs = Math.min(responsiveMs + bytes / bytesPerExtraMs, responsiveMsMax);
-    return systemClock.nowMs() - this.#syncedMs < limitMs;
+  get #isResponsive(): boolean {
+    return systemClock.nowMs() - this.#syncedMs < responsiveMs;
   }
 
   #readFile(into: Uint8Array, offset: number): number {
@@ -134,7 +127,7 @@ export class FsSegmentFile implements SegmentFile {
       };
       const lost = this.#check && failureOf(this.#check);
       if (lost !== undefined) done(lost);
-      else if (!this.#isResponsive(bytes.length)) writeAsync(this.fd, bytes, offset, done);
+      else if (!this.#isResponsive) writeAsync(this.fd, bytes, offset, done);
       else done(failureOf(() => writeAll(this.fd, bytes, bytes.length, offset)));
     };
     const write = { offset, end: offset + part.length, parts, run };
