@@ -41,6 +41,30 @@ test("a write times out at the same tick, whenever it arrives between two full t
   }
 });
 
+test("the first progress message of a watcher is on time, whenever the watcher is created", () => {
+  const progressTicks = 3;
+  const settings = { watchProgressMs: progressTicks * defaultTiming.tickMs };
+  const wants = { prevKv: false, noPut: false, noDelete: false, fragment: false, progress: true };
+  for (let phase = 0; phase < electionTicks; phase++) {
+    const cluster = new LocalCluster(1);
+    const member = cluster.start(cluster.ids[0] ?? assert.fail(), settings);
+    cluster.tick(100 + phase);
+    let messages = 0;
+    const stream = member.service.watches.open({
+      onProgress: () => ++messages > 0,
+      onEvents: () => assert.fail(),
+      onDenied: () => assert.fail(),
+      onCompacted: () => assert.fail(),
+      onStopped: () => {},
+    });
+    stream.create({ id: 0, key: Buffer.from("key"), rangeEnd: Buffer.of(), start: 0, wants });
+    cluster.tick(progressTicks - 1);
+    assert.equal(messages, 0);
+    cluster.tick(1);
+    assert.equal(messages, 1);
+  }
+});
+
 test("the last write of a series reaches the store within three ticks", () => {
   for (let phase = 0; phase < electionTicks; phase++) {
     const { cluster } = idleCluster(phase);

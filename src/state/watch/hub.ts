@@ -51,7 +51,7 @@ export interface WatchHubOptions {
   readonly store: Store;
   readonly encode: EncodeEvent;
   readonly random: Random;
-  /** Requests a call of `turn()` soon. */
+  /** Requests a call of `turn()` soon, and of `tick()` in the next tick. */
   readonly wake: () => void;
   /** Interval of progress messages to an idle watcher; each stream adds up to a tenth. */
   readonly progressTicks: number;
@@ -484,6 +484,7 @@ export class WatchHub implements WatchStreamHost {
     const { random, progressTicks } = this.#options;
     stream.progressWatchers.add(watcher);
     if (this.#progressStreams.has(stream)) return;
+    if (this.#progressStreams.size === 0) this.#options.wake();
     this.#progressStreams.add(stream);
     const jitter = random.integer(Math.floor(progressTicks / 10) + 1);
     stream.nextProgressTick = this.#ticks + progressTicks + jitter;
