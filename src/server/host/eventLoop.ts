@@ -13,6 +13,8 @@ interface LoopWork {
   readonly turn: () => void;
   /** Sends the waiting responses. It follows every turn. */
   readonly flush: () => void;
+  /** Receives their exceptions. In a microtask they would be rejections, which Node can be told to ignore. */
+  readonly onError: (error: unknown) => void;
 }
 
 export class EventLoop {
@@ -84,14 +86,18 @@ export class EventLoop {
     else if (this.#busyRunsLeft > 0) this.#busyRunsLeft--;
     this.#requestCount = 0;
     if (this.#isStopped) return;
-    if (this.#isTurnDue) {
-      this.#isTurnDue = false;
-      this.#requestedMs = Number.POSITIVE_INFINITY;
-      this.#isInTurn = true;
-      this.#work.turn();
-      this.#isInTurn = false;
+    try {
+      if (this.#isTurnDue) {
+        this.#isTurnDue = false;
+        this.#requestedMs = Number.POSITIVE_INFINITY;
+        this.#isInTurn = true;
+        this.#work.turn();
+        this.#isInTurn = false;
+      }
+      this.#work.flush();
+    } catch (error) {
+      this.#work.onError(error);
     }
-    this.#work.flush();
   };
 
   #setTimer(dueMs: number, ms: number): void {

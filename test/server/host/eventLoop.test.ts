@@ -13,7 +13,9 @@ function recordingLoop(t: TestContext, onTurn: (loop: EventLoop) => void = () =>
     work.push("turn");
     onTurn(loop);
   };
-  const loop = new EventLoop({ turn, flush: () => void work.push("flush") }, timing);
+  const flush = (): void => void work.push("flush");
+  const onError = (error: unknown): void => void work.push(String(error));
+  const loop = new EventLoop({ turn, flush, onError }, timing);
   t.after(() => loop.stop());
   /** @returns whether the turn ran before the next iteration. */
   const request = async ({ count = 1, hasSlept = true } = {}): Promise<boolean> => {
@@ -62,6 +64,19 @@ test("a flush causes no turn, and a flush that a turn requests causes no second 
   await request();
   await nextIteration();
   assert.deepEqual(work, ["flush", "turn", "flush"]);
+});
+
+test("an exception in a turn is reported instead of a flush, also if the turn runs in a microtask", async (t) => {
+  for (const hasSlept of [true, false]) {
+    let isBroken = false;
+    const { request, work } = recordingLoop(t, () => {
+      if (isBroken) throw new Error("broken");
+    });
+    await request();
+    isBroken = true;
+    assert.equal(await request({ hasSlept }), hasSlept);
+    assert.deepEqual(work, ["turn", "flush", "turn", "Error: broken"]);
+  }
 });
 
 test("the timer is replaced only by an earlier deadline, and its delay is at least 1 ms", (t) => {
