@@ -196,8 +196,8 @@ test("in the background, a save takes one pool operation under load and two afte
   await save(log, 1, 2, 10);
   const [writes, syncs] = [t.mock.method(fs, "write").mock, t.mock.method(fs, "fdatasync").mock];
   for (const [pauseMs, bytes, pooledWrites] of [
-    [14, 10, 0],
-    [20, 10, 1],
+    [49, 10, 0],
+    [50, 10, 1],
     [20, 100_000, 0],
     [50, 100_000, 1],
   ] as const) {
