@@ -42,9 +42,10 @@ export class GracefulShutdown {
     this.#close = close;
   }
 
+  /** @param code default: `process.exitCode`, which `process.exit(undefined)` would reset. */
   async exit(code?: number): Promise<never> {
     await this.beforeExit();
-    return process.exit(code);
+    return process.exit(code ?? process.exitCode);
   }
 
   async #leave(): Promise<void> {
