@@ -1,15 +1,67 @@
-// The exit status of a server that ends itself.
+// A server handles shutdown signals from the start, including as PID 1, which has no default handlers.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
+import { rmSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
-import { pathToFileURL } from "node:url";
-import { projectRoot } from "../support/paths.ts";
+import { Child } from "../../bench/harness/child.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { Cluster } from "../../src/quorlet.ts";
+import { loaderFlags, runnable } from "../support/paths.ts";
+
+const timeoutMs = 60_000;
+const module = runnable(new URL("../../src/cluster/shutdownSignals.ts", import.meta.url)).href;
+
+test("a shutdown signal closes all resources and exits successfully", async () => {
+  const program = `
+    const { GracefulShutdown } = await import(${JSON.stringify(module)});
+    const departure = new GracefulShutdown(undefined);
+    if (process.argv[1] === "closes") departure.closes(async () => console.log("closed"));
+    departure.signal.addEventListener("abort", () => console.log("leaves"));
+    setInterval(() => {}, 1_000);
+    console.log("runs");
+  `;
+  const rows = [
+    { args: [], output: "runs\nleaves" },
+    { args: ["closes"], output: "runs\nleaves\nclosed" },
+  ];
+  for (const { args, output } of rows) {
+    const child = new Child({
+      command: process.execPath,
+      args: [...loaderFlags, "--input-type=module", "-e", program, "--", ...args],
+    });
+    await child.line({ pattern: /^runs$/, timeoutMs });
+    await child.stop();
+    assert.equal(child.ending, "ended with 0");
+    assert.equal(child.output, output);
+  }
+});
 
 test("an exit without a code keeps the status that was set before", () => {
-  const module = pathToFileURL(`${projectRoot}/.build/src/cluster/shutdownSignals.js`);
-  const script = `
-    import { GracefulShutdown } from "${module}";
+  const program = `
+    const { GracefulShutdown } = await import(${JSON.stringify(module)});
     process.exitCode = 7;
-    await new GracefulShutdown().exit();`;
-  assert.equal(spawnSync(process.execPath, ["--input-type=module", "-e", script]).status, 7);
+    await new GracefulShutdown(undefined).exit();
+  `;
+  const args = [...loaderFlags, "--input-type=module", "-e", program];
+  assert.equal(spawnSync(process.execPath, args).status, 7);
+});
+
+test("an aborted startup leaves nothing behind and can be retried", async () => {
+  const folder = tempDir();
+  const dataDir = join(folder, "data");
+  const controller = new AbortController();
+  const reason = new Error("enough");
+  const starting = Cluster.start({ members: 1, dataDir, signal: controller.signal });
+  controller.abort(reason);
+  await assert.rejects(starting, reason);
+  await assert.rejects(Cluster.start({ members: 1, dataDir, signal: controller.signal }), reason);
+  const cluster = await Cluster.start({
+    members: 1,
+    dataDir,
+    signal: new AbortController().signal,
+  });
+  await cluster.client().put("a", "b");
+  await cluster.close();
+  rmSync(folder, { recursive: true, force: true });
 });
