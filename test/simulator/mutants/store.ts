@@ -16,7 +16,7 @@ const state: readonly Mutant[] = [
     replace: `    const batch = this.store.takeBatch(applied, { hasUsers: this.auth.isUsed });
     const rows = batch?.puts.filter(({ table }) => table !== Table.key) ?? [];
     if (batch === undefined || rows.length === batch.puts.length) return batch;
-    return this.#applied % 7 === 0 ? { puts: rows, deletes: [] } : batch;`,
+    return this.applied % 7 === 0 ? { puts: rows, deletes: [] } : batch;`,
   },
   {
     name: "the applied index is saved later than the changes",
