@@ -67,8 +67,8 @@ export interface LeaderState {
   isLeaseRevoked: boolean;
   /** Tick at which the newest confirmed read round was sent. */
   leaseTick: number;
-  /** The second of the wall clock in which the last timestamp of this term was appended. */
-  timestampSecond: number;
+  /** The last timestamp of this term. */
+  timestampMs: number;
 }
 
 /** Mutable on purpose; only the files of this module see it. */

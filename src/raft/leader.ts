@@ -11,7 +11,7 @@ import { Progress } from "./progress.ts";
 import { jointIndex, jointVote } from "./quorum.ts";
 import { confirmReads, openReadRound } from "./readIndex.ts";
 import type { ProposeResult } from "./ready.ts";
-import { encodeTimestamp, timestampIntervalMs } from "./timestamp.ts";
+import { encodeTimestamp, isCoveredBy } from "./timestamp.ts";
 import { abandonTransferTo, continueTransfer, sendTimeoutNow } from "./transfer.ts";
 import { type Entry, EntryKind } from "./types.ts";
 
@@ -40,7 +40,7 @@ export function becomeLeader(core: Core): void {
     transferee: noMember,
     isLeaseRevoked: false,
     leaseTick: Number.NEGATIVE_INFINITY,
-    timestampSecond: Number.NEGATIVE_INFINITY,
+    timestampMs: Number.NEGATIVE_INFINITY,
   };
   addPeers(core, core.leadership, { next: barrierIndex });
   // A majority does not commit entries of earlier terms; an entry of this term commits them too.
@@ -87,13 +87,10 @@ export function proposeAsLeader(
   // otherwise.
   if (leadership.uncommittedBytes >= core.config.uncommittedBytesMax) return "overloaded";
   const timeMs = core.config.wallClock?.nowMs();
-  if (timeMs !== undefined) {
-    const second = Math.floor(timeMs / timestampIntervalMs);
-    if (second !== leadership.timestampSecond) {
-      leadership.timestampSecond = second;
-      const { data } = append(core, EntryKind.barrier, encodeTimestamp(timeMs));
-      leadership.uncommittedBytes += data.length;
-    }
+  if (timeMs !== undefined && !isCoveredBy(leadership.timestampMs, timeMs)) {
+    leadership.timestampMs = timeMs;
+    const { data } = append(core, EntryKind.barrier, encodeTimestamp(timeMs));
+    leadership.uncommittedBytes += data.length;
   }
   for (const data of datas) {
     leadership.uncommittedBytes += data.length;

@@ -8,6 +8,12 @@ import { type Entry, EntryKind } from "./types.ts";
 export const timestampIntervalMs = 1_000;
 const timestampBytes = 8;
 
+/** Whether a timestamp applies to this time. It does not if the clock was set back to before it. */
+export function isCoveredBy(timestampMs: number, timeMs: number): boolean {
+  const secondEndMs = (Math.floor(timestampMs / timestampIntervalMs) + 1) * timestampIntervalMs;
+  return timeMs >= timestampMs && timeMs < secondEndMs;
+}
+
 export function encodeTimestamp(timeMs: number): Uint8Array {
   const data = new Uint8Array(timestampBytes);
   new DataView(data.buffer).setFloat64(0, Math.floor(timeMs));

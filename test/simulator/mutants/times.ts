@@ -9,8 +9,8 @@ export const timeMutants: readonly Mutant[] = [
     name: "a leader writes only one timestamp",
     trap,
     file: "src/raft/leader.ts",
-    find: `second !== leadership.timestampSecond`,
-    replace: `leadership.timestampSecond < 0`,
+    find: `!isCoveredBy(leadership.timestampMs, timeMs)`,
+    replace: `leadership.timestampMs < 0`,
   },
   {
     name: "times run backwards after a failover",
