@@ -12,16 +12,16 @@ import { leaderFirst } from "../../../bench/targets/started.ts";
 import { encodePutRequest } from "../../../src/protocol/proto/encodeRequests.ts";
 import { projectRoot } from "../../support/paths.ts";
 
-/** About 15% above the measured counts. Lower them when the write path gets shorter. */
+/** 8 to 15% above the measured counts. Lower them when the write path gets shorter. */
 const ceilings = [
-  { clients: 1, puts: 300, callsMax: 2_700, functionsMax: 570 },
-  { clients: 100, puts: 5_000, callsMax: 450, functionsMax: 200 },
+  { clients: 1, puts: 300, callsMax: 1_850, functionsMax: 450 },
+  { clients: 100, puts: 5_000, callsMax: 370, functionsMax: 155 },
 ] as const;
 
 /** A function counts if it is called at least this often per put. */
 const callsPerPutMin = 0.3;
 /** Heartbeats and elections on a busy machine only add calls, so the best of several attempts counts. */
-const attemptsMax = 3;
+const attemptsMax = 5;
 
 /** @returns the calls of each function since the last time, summed over the members, the most frequent first. */
 async function takeCounts(ports: readonly number[]): Promise<readonly [string, number][]> {
