@@ -22,7 +22,7 @@ export class GracefulShutdown {
   readonly #controller = new AbortController();
   readonly #manager: ServiceManager | undefined;
   #close: () => Promise<void> = () => Promise.resolve();
-  /** Runs last. Whoever ends the process without a signal must also call it. */
+  /** Called by `exit`. Code that ends the process by throwing an error must call it first. */
   beforeExit: () => Promise<void> = () => Promise.resolve();
 
   constructor(manager: ServiceManager | undefined) {

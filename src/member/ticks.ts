@@ -67,7 +67,7 @@ export class Ticks {
     if (hasWrites) this.#areWritesActive = advance(this.#writeTicks).length > 0;
     const hasRaftWork = hasWrites || role === "leader" || raft.leader !== leader || raft.hasReady();
     if (turns.isFullTurnDue || hasRaftWork) turns.raftOnly.requestTurn();
-    // Only a full turn is certain to do this.
+    // A full turn starts the store's next batch itself.
     if (!turns.isFullTurnDue && store.writer.mayHaveChanges && !pump.isHeld) store.write();
   }
 

@@ -1,7 +1,6 @@
 // The header of a frame: one flat msgpack array of counters. It is parsed by hand, in one pass,
-// so that no claim of the bytes is trusted: no maps, extensions, nesting
-// or records, and no length beyond the bytes at hand. "msgpackr" itself would load native code for
-// strings, and there are none here.
+// to reject maps, extensions, nesting, records and lengths beyond the end of the header. Only the
+// packer of msgpackr is imported, because its main module loads native code for strings.
 import { Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE } from "msgpackr/pack";
 import type { ByteSpan } from "../../base/bytes.ts";
 
@@ -91,5 +90,5 @@ const uint32At = (bytes: Uint8Array, at: number): number =>
 function doubleAt(bytes: Uint8Array, at: number): number {
   const value = new DataView(bytes.buffer, bytes.byteOffset + at, 8).getFloat64(0);
   if (Number.isSafeInteger(value) && value >= 0x1_0000_0000) return value;
-  throw new FrameFault("the header holds a number that is not a counter");
+  return rejectFrame("the header holds a number that is not a counter");
 }
