@@ -25,7 +25,7 @@ import {
   statSync,
   writeFileSync,
 } from "node:fs";
-import { basename, dirname, join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { gzipSync } from "node:zlib";
 import { licensesOf, packagesIn, sbomOf } from "./bundledPackages.mjs";
 
@@ -43,10 +43,6 @@ const nodeGlobals = ".config/nodeGlobals.mjs";
 
 /** Makes a file a third smaller. Names are kept for stack traces and profiles. */
 const compact = { minifyWhitespace: true, lineLimit: 120 };
-
-/** The modules that run for each request or frame. */
-const hotModules =
-  /src\/(raft|member\/(\w+\.|peer|turn|store\/(store|log|quota)|leadership)|state\/(apply|mvcc)|storage\/(wal|lmdb\/nodeLmdb)|protocol\/(http2|net\/directIo|proto\/(reader|writer|row|plainPut|\w+code(Requests|Responses)))|server\/(grpc|api\/(kv|callers)|metrics\/countedLink|transport\/s\w+\.))/;
 
 /** The directories of the packages whose code is in a bundle. */
 const bundledPackages = new Set();
@@ -106,18 +102,6 @@ const importsToRequire = {
       // For each importer esbuild copies the own properties of a module, and only keeps its prototype.
       const contents = `module.exports = Object.create(${lazyModules.test(path) ? lazy : loaded});`;
       return { contents, resolveDir: resolve() };
-    });
-  },
-};
-
-/** Calls `assert` only if its condition fails, which also spares building the message. Lines keep their numbers. */
-const inlineAssertions = {
-  name: "inline-assertions",
-  setup({ onLoad }) {
-    onLoad({ filter: /[/\\]\.build[/\\]src[/\\].*\.js$/ }, ({ path }) => {
-      const contents = readFileSync(path, "utf8");
-      if (!/^import {[^}]*\bassert\b[^}]*} from "[./]+(?:base\/)?assert\.js";/m.test(contents)) return { contents };
-      return { contents: contents.replace(/^( *)assert\((.+), ("[^"]*"|`[^`]*`)\);$/gm, "$1void (($2) || assert(false, $3));") };
     });
   },
 };
@@ -282,8 +266,8 @@ async function bundleScript(name, entry) {
     target: "node20",
     supported: { "dynamic-import": false },
     external: installed,
-    plugins: [importsToRequire, msgpackrWithoutAddon, inlineAssertions],
-    ...(name === "member" ? { sourcemap: "inline" } : compact),
+    plugins: [importsToRequire, msgpackrWithoutAddon],
+    ...compact,
     // Loading Node's `performance` would add two milliseconds to every command.
     define: { "import.meta.url": "importMeta.url", ...(name !== "member" && { "performance.now": "processUptimeMs" }) },
     banner: {
@@ -291,18 +275,7 @@ async function bundleScript(name, entry) {
       js: '"use strict"; const { Buffer, process } = globalThis; const processUptimeMs = () => process.uptime() * 1000; const importMeta = { get url() { return require("node:url").pathToFileURL(__filename).href; } };',
     },
   });
-  const file = readdirSync(folder).find((entry) => entry.startsWith(`${name}-`) && entry.endsWith(".cjs"));
-  if (name === "member") await inlineHelpers(join(folder, file));
-  return file;
-}
-
-/** Rewrites a script that ends with its source map. See inlineCalls.mjs. */
-async function inlineHelpers(file) {
-  const [{ transform }, { inlineCalls }] = await Promise.all([import("esbuild"), import("./inlineCalls.mjs")]);
-  const [script, sourceMap] = readFileSync(file, "utf8").split(/^(?=\/\/# sourceMappingURL=)/m);
-  const { code, map } = await transform(inlineCalls(script, hotModules) + sourceMap, { ...compact, target: "node20", sourcemap: true });
-  writeFileSync(file, `${code}//# sourceMappingURL=${basename(file)}.map\n`);
-  writeFileSync(`${file}.map`, map);
+  return readdirSync(folder).find((entry) => entry.startsWith(`${name}-`) && entry.endsWith(".cjs"));
 }
 
 async function bundleForBrowsers() {

@@ -45,7 +45,7 @@ export class HostResources {
 
   constructor(data: MemberThreadData, { post, turn, onInternalError }: ResourceHooks) {
     const { settings } = data;
-    this.loop = new EventLoop({ turn, flush: this.flush, onError: onInternalError });
+    this.loop = new EventLoop({ turn, flush: this.flush });
     const { requestFlush } = this.loop;
     this.gate = new ThreadGate(data.gate);
     this.data = data;

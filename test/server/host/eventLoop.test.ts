@@ -3,29 +3,21 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setImmediate as nextIteration } from "node:timers/promises";
 import { systemClock } from "../../../src/base/system.ts";
-import { busyRuns, EventLoop, lightRequestsMax } from "../../../src/server/host/eventLoop.ts";
+import { EventLoop } from "../../../src/server/host/eventLoop.ts";
 
-/** A loop that records its work, in a thread that sleeps only when the test says so. */
+/** A loop that records its work. */
 function recordingLoop(t: TestContext, onTurn: (loop: EventLoop) => void = () => {}) {
   const work: string[] = [];
-  const timing = { idleTime: 0 };
   const turn = (): void => {
     work.push("turn");
     onTurn(loop);
   };
   const flush = (): void => void work.push("flush");
-  const onError = (error: unknown): void => void work.push(String(error));
-  const loop = new EventLoop({ turn, flush, onError }, timing);
+  const loop = new EventLoop({ turn, flush });
   t.after(() => loop.stop());
-  /** @returns whether the turn ran before the next iteration. */
-  const request = async ({ count = 1, hasSlept = true } = {}): Promise<boolean> => {
-    if (hasSlept) timing.idleTime++;
-    const before = work.length;
-    for (let i = 0; i < count; i++) loop.requestTurn();
-    await Promise.resolve();
-    const isDirect = work.length > before;
+  const request = async (): Promise<void> => {
+    loop.requestTurn();
     await nextIteration();
-    return isDirect;
   };
   return { loop, work, request };
 }
@@ -44,17 +36,13 @@ function manualTimers(t: TestContext) {
   };
 }
 
-test("a turn follows its event directly only once per sleep", async (t) => {
-  const { request, work } = recordingLoop(t);
-  assert.deepEqual([await request(), await request({ hasSlept: false })], [true, false]);
-  assert.deepEqual(work, ["turn", "flush", "turn", "flush"]);
-});
-
-test("after many requests for one turn, events are collected until the load is light again", async (t) => {
-  const { request } = recordingLoop(t);
-  await request({ count: lightRequestsMax + 1 });
-  for (let run = 0; run < busyRuns; run++) assert.equal(await request(), false);
-  assert.equal(await request(), true);
+test("the requests of one iteration share one turn", async (t) => {
+  const { loop, request, work } = recordingLoop(t);
+  loop.requestTurn();
+  await Promise.resolve();
+  loop.requestFlush();
+  await request();
+  assert.deepEqual(work, ["turn", "flush"]);
 });
 
 test("a flush causes no turn, and a flush that a turn requests causes no second run", async (t) => {
@@ -64,19 +52,6 @@ test("a flush causes no turn, and a flush that a turn requests causes no second 
   await request();
   await nextIteration();
   assert.deepEqual(work, ["flush", "turn", "flush"]);
-});
-
-test("an exception in a turn is reported instead of a flush, also if the turn runs in a microtask", async (t) => {
-  for (const hasSlept of [true, false]) {
-    let isBroken = false;
-    const { request, work } = recordingLoop(t, () => {
-      if (isBroken) throw new Error("broken");
-    });
-    await request();
-    isBroken = true;
-    assert.equal(await request({ hasSlept }), hasSlept);
-    assert.deepEqual(work, ["turn", "flush", "turn", "Error: broken"]);
-  }
 });
 
 test("the timer is replaced only by an earlier deadline, and its delay is at least 1 ms", (t) => {
