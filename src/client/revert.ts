@@ -27,7 +27,12 @@ export interface RevertOptions extends WaitOptions {
   readonly revision: number;
   /** Write nothing, and only report what would change. */
   readonly dryRun?: boolean;
-  /** Called for each key after its transaction, in the order of the keys of each transaction. */
+  /**
+   * Also revert the keys that have a lease now or had one at the revision. This can delete the key
+   * of a lock that is held, and restore the key of a former holder without its lease.
+   */
+  readonly includeLeased?: boolean;
+  /** Called for each skipped key before the first write, and for any other after its transaction. */
   readonly onChange?: (change: RevertChange) => void;
   /** Cancels the revert. Transactions that have been committed are not rolled back. */
   readonly signal?: AbortSignal;
@@ -37,6 +42,7 @@ export const revertOptions: OptionsOf<RevertOptions & RevertToTimeOptions> = {
   at: true,
   revision: true,
   dryRun: true,
+  includeLeased: true,
   onChange: true,
   ...waitOptions,
 };
@@ -62,6 +68,13 @@ export type RevertChange =
       readonly key: Uint8Array;
       /** The present pair; undefined if the key was deleted. */
       readonly pair: KeyValue | undefined;
+    }
+  | {
+      /** The key has a lease or had one at the old revision, and stays as it is. */
+      readonly kind: "skipped";
+      readonly key: Uint8Array;
+      /** The present pair; undefined if the key does not exist. */
+      readonly pair: KeyValue | undefined;
     };
 
 /** Numbers of keys. */
@@ -70,6 +83,8 @@ export interface RevertResult {
   readonly deleted: number;
   /** Keys that were modified concurrently and were left unchanged. */
   readonly kept: number;
+  /** Keys that differ and were left unchanged because of a lease. See `includeLeased`. */
+  readonly skipped: number;
 }
 
 /** The part of the client that this uses. */
@@ -104,10 +119,10 @@ export async function revertRange(
   options: RevertOptions,
   heldBytesMax = heldBytesMaxDefault,
 ): Promise<RevertResult> {
-  const { dryRun = false, onChange, signal } = options;
+  const { dryRun = false, includeLeased = false, onChange, signal } = options;
   const revision = boundOf("revision", requiredInteger("revision", options.revision));
   const read = signal === undefined ? {} : { signal };
-  const counts = { put: 0, delete: 0, kept: 0 };
+  const counts = { put: 0, delete: 0, kept: 0, skipped: 0 };
   const report = (change: RevertChange): void => {
     counts[change.kind]++;
     onChange?.(change);
@@ -119,6 +134,12 @@ export async function revertRange(
     store.scan(range, { ...read, revision }),
     store.scan(range, read),
   )) {
+    const leased = includeLeased ? undefined : [present, old].find(hasLease);
+    if (leased !== undefined) {
+      if (!isDone({ old, lease: old?.lease ?? noLease }, present))
+        report({ kind: "skipped", key: copyBytes(leased.key), pair: present && ownPair(present) });
+      continue;
+    }
     const step = await stepOf(old, present, leases);
     if (step === undefined) continue;
     heldBytes += sizeOf(step);
@@ -133,8 +154,11 @@ export async function revertRange(
   }
   if (dryRun) for (const step of steps) report(changeOf(step));
   else for (const part of partsOf(steps)) await write(part, { store, leases, read, report });
-  return { put: counts.put, deleted: counts.delete, kept: counts.kept };
+  return { put: counts.put, deleted: counts.delete, kept: counts.kept, skipped: counts.skipped };
 }
+
+const hasLease = (pair: KeyValue | undefined): boolean =>
+  pair !== undefined && pair.lease !== noLease;
 
 interface Difference {
   readonly old: KeyValue | undefined;

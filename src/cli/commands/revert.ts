@@ -13,6 +13,10 @@ import { resolveTimeFlag, timeForms } from "../timeFlag.ts";
 
 const revertFlags = {
   "dry-run": { kind: "bool", help: "print the changes without applying them" },
+  "include-leased": {
+    kind: "bool",
+    help: "also restore and delete keys that have or had a lease, such as those of locks",
+  },
   prefix: { kind: "text", help: "prefix of the keys to restore; an empty prefix selects all keys" },
   "to-revision": { kind: "integer", help: "revision to restore; it must not be compacted" },
   "to-time": { kind: "text", help: `time to restore: ${timeForms}` },
@@ -20,6 +24,10 @@ const revertFlags = {
 
 /** Longer values are cut in the output. */
 const shownBytesMax = 60;
+
+const skippedAdvice = `Keys with leases were skipped, because they can belong to locks or elections.
+To revert them too, stop the programs that use them and add --include-leased.
+`;
 
 export const revert = command(revertFlags, async ({ flags, line, words, io, ...call }) => {
   const isByTime = line.given.has("to-time");
@@ -49,7 +57,7 @@ export const revert = command(revertFlags, async ({ flags, line, words, io, ...c
   const client = await call.client();
   const signal = io.interrupted();
   const progress = new ProgressLine(io, "revert");
-  const counts = { put: 0, delete: 0, kept: 0 };
+  const counts = { put: 0, delete: 0, kept: 0, skipped: 0 };
   const lines: string[] = [];
   const onChange = (change: RevertChange): void => {
     counts[change.kind]++;
@@ -58,7 +66,8 @@ export const revert = command(revertFlags, async ({ flags, line, words, io, ...c
   };
   let failure: unknown;
   try {
-    await client.revert(range, { revision, dryRun, onChange, signal });
+    const includeLeased = flags["include-leased"];
+    await client.revert(range, { revision, dryRun, includeLeased, onChange, signal });
     // Scripts see by the exit code that the range is not as it was.
     if (counts.kept > 0) failure = new Failure("");
   } catch (error) {
@@ -70,12 +79,15 @@ export const revert = command(revertFlags, async ({ flags, line, words, io, ...c
   if (failure === undefined || lines.length > 0) {
     io.write(`${[...lines, sumOf(counts, dryRun)].join("\n")}\n`);
   }
+  if (counts.skipped > 0) io.writeError(skippedAdvice);
   if (failure !== undefined) throw failure;
 });
 
 function lineFor(change: RevertChange): string {
   const key = quoted(change.key);
   if (change.kind === "delete") return `delete ${key}`;
+  if (change.kind === "skipped")
+    return `skip ${key}, which ${change.pair?.lease ? "has" : "had"} a lease`;
   if (change.kind === "put") {
     const { lostLease, pair } = change;
     const without =
@@ -95,9 +107,9 @@ function shown(value: Uint8Array): string {
 }
 
 function sumOf(
-  { put, delete: deleted, kept }: Readonly<Record<RevertChange["kind"], number>>,
+  { put, delete: deleted, kept, skipped }: Readonly<Record<RevertChange["kind"], number>>,
   dryRun: boolean,
 ): string {
-  const sum = `${put} put back, ${deleted} deleted, ${kept} kept`;
+  const sum = `${put} put back, ${deleted} deleted, ${kept} kept${skipped > 0 ? `, ${skipped} skipped` : ""}`;
   return dryRun ? `${sum} (dry run: nothing was written)` : sum;
 }

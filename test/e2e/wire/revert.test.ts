@@ -99,25 +99,51 @@ for (const { name, skip, start } of servers) {
       "put app/ended=1 without lease",
       "delete app/new",
     ];
-    const counts = { put: 4, deleted: 1, kept: 0 };
+    const counts = { put: 4, deleted: 1, kept: 0, skipped: 0 };
     for (const dryRun of [true, false]) {
       assert.equal((await client.getAll("other")).header.revision, header.revision);
       const changes: string[] = [];
       const onChange = (change: RevertChange): void => void changes.push(describeChange(change));
-      assert.deepEqual(await client.revert(range, { revision, dryRun, onChange }), counts);
+      const options = { revision, dryRun, includeLeased: true, onChange };
+ assert.deepEqual(await client.revert(range, options), counts);
       assert.deepEqual(changes, want);
     }
     assert.deepEqual(await valuesOf(client), before);
     assert.equal((await client.get("app/alive"))?.lease, alive.id);
     assert.equal((await client.get("app/ended"))?.lease, 0n);
     assert.equal((await client.get("other"))?.text(), "2");
-    const nothing = { put: 0, deleted: 0, kept: 0 };
-    assert.deepEqual(await client.revert(range, { revision }), nothing, "a second time");
+    const nothing = { put: 0, deleted: 0, kept: 0, skipped: 0 };
+    assert.deepEqual(await client.revert(range, { revision, includeLeased: true }), nothing, "a second time");
     const within = client.namespace("app/");
     await client.delete("app/same");
-    assert.deepEqual(await within.revert({ all: true }, { revision }), { ...nothing, put: 1 });
+    assert.deepEqual(await within.revert({ all: true }, { revision }), { ...nothing, put: 1, skipped: 1 });
     assert.deepEqual(await valuesOf(client), before);
     client.close();
+  });
+
+  test(`${name}: revert leaves locks and other keys with leases unchanged`, { skip }, async () => {
+    await using server = await start();
+    using client = connect(server.endpoints);
+    const lease = await client.lease({ ttl: 600 });
+    const former = await client.lock("app/lock");
+    await client.put("app/gained", "1");
+    await client.put("app/lost", "1", { lease: lease.id });
+    await client.put("app/rewritten", "1", { lease: lease.id });
+    const { revision } = (await client.put("app/plain", "1")).header;
+    await former.release();
+    const current = await client.lock("app/lock");
+    await client.put("app/gained", "2", { lease: lease.id });
+    await client.put("app/lost", "2");
+    await client.put("app/rewritten", "1", { lease: lease.id });
+    const before = await valuesOf(client);
+    await client.put("app/plain", "2");
+
+    const counts = await client.revert(range, { revision });
+    assert.deepEqual(counts, { put: 1, deleted: 0, kept: 0, skipped: 4 });
+    assert.deepEqual(await valuesOf(client), before);
+    assert.equal(await client.tryLock("app/lock"), undefined);
+    await current.release();
+    assert.notEqual(await client.tryLock("app/lock"), undefined);
   });
 
   test(`${name}: revert keeps a key that is written after it was read`, { skip }, async () => {
@@ -141,8 +167,8 @@ for (const { name, skip, start } of servers) {
     });
     const changes: string[] = [];
     const onChange = (change: RevertChange): void => void changes.push(describeChange(change));
-    const counts = await revertRange(store, range, { revision, onChange });
-    assert.deepEqual(counts, { put: 2, deleted: 1, kept: 2 });
+    const counts = await revertRange(store, range, { revision, includeLeased: true, onChange });
+    assert.deepEqual(counts, { put: 2, deleted: 1, kept: 2, skipped: 0 });
     assert.deepEqual(changes, [
       "kept app/a=3",
       "kept app/b=undefined",
@@ -212,7 +238,7 @@ for (const { name, skip, start } of servers) {
       throw new EtcdError(StatusCode.unavailable, "the connection was lost");
     });
     const counts = await revertRange(store, range, { revision });
-    assert.deepEqual(counts, { put: 1, deleted: 1, kept: 0 });
+    assert.deepEqual(counts, { put: 1, deleted: 1, kept: 0, skipped: 0 });
     assert.deepEqual(await valuesOf(client), { "app/a": "1" });
     client.close();
   });
@@ -273,7 +299,12 @@ for (const { name, skip, start } of servers) {
       `put "app/b" "${"é".repeat(30)}"… (100 bytes) without lease ${lease.id.toString(16)}, which is gone`,
       'put "app/c" "\\xff"',
     ];
-    const flags = ["--prefix", "app/", "--to-revision", `${revision}`];
+    const target = ["--prefix", "app/", "--to-revision", `${revision}`];
+    const skipping = await send(...target, "--dry-run");
+    assert.equal(skipping.code, 0);
+    assert.match(skipping.stdout, /^skip "app\/b", which had a lease\n.*0 kept, 1 skipped \(dry/s);
+    assert.match(skipping.stderr, /^Keys with leases were skipped.*--include-leased/s);
+    const flags = [...target, "--include-leased"];
     assert.deepEqual(await send(...flags, "--dry-run"), {
       code: 0,
       stdout: `${[...lines, "3 put back, 1 deleted, 0 kept (dry run: nothing was written)"].join("\n")}\n`,
@@ -327,7 +358,7 @@ for (const { name, skip, start } of servers) {
     ]) {
       assert.match(await send(line), /\n0$/, line);
     }
-    const flags = `--to-revision=${revision} --user=alice:a`;
+    const flags = `--to-revision=${revision} --include-leased --user=alice:a`;
     assert.equal(
       await send(`revert --prefix=app/ ${flags}`),
       `put "app/a" "1"\nput "app/b" "1" without lease ${ended.id.toString(16)}, which is gone\n2 put back, 0 deleted, 0 kept\n0`,
