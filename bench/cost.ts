@@ -1,6 +1,5 @@
 // The cost rows: CPU and memory of separate processes with TLS and authentication, at low load.
 import { setTimeout as delay } from "node:timers/promises";
-import { tempDir } from "./harness/tempDir.ts";
 import { usageOf } from "./measure/usage.ts";
 import type { BenchOptions } from "./options.ts";
 import { showProgress } from "./report/progress.ts";
@@ -25,9 +24,9 @@ export async function measureCost(
   base: BenchOptions & { duration: number },
   onResult: OnResult,
 ): Promise<void> {
-  const { duration, dataDir, label = base.transport === "ws" ? "quorlet ws" : "quorlet" } = base;
+  const { duration, label = base.transport === "ws" ? "quorlet ws" : "quorlet" } = base;
   const settings = { transport: "ws", tls: true, auth: true, client: "node", rounds: 1 } as const;
-  const options = { ...base, ...settings, label, ...(dataDir && { dataDir: tempDir(dataDir) }) };
+  const options = { ...base, ...settings, label };
   const report: OnResult = (result) => onResult({ ...result, section: "cost" });
   await using session = new Session(options);
   const targets = await session.targets();

@@ -45,6 +45,7 @@ export interface ScenarioOptions {
 export interface ClusterOptions {
   readonly members: number;
   readonly memory?: boolean;
+  /** The parent of the temporary data directory. */
   readonly dataDir?: string;
   /** Threads of one process (the default), or separate processes connected by WebSockets. */
   readonly transport?: "port" | "ws";
@@ -182,7 +183,7 @@ export function clusterFlags(): readonly Option[] {
     new Option("--tls", "use TLS for clients and peers").implies(processes),
     new Option("--auth", "enable authentication and run as a non-root user"),
     duration("--rtt <time>", "round-trip time between members, such as 80ms", 0).implies(processes),
-    new Option("--data-dir <path>", "data directory (default: a temporary one)"),
+    dataDirFlag(),
     toggle("--memory", "keep data in memory only").conflicts("durable"),
     toggle("--durable", "keep data on disk").hideHelp(),
     toggle("--embedded", "run the cluster in this process, without sockets"),
@@ -238,7 +239,7 @@ export function applyFlags(): readonly Option[] {
       .choices(["none", "memory", "lmdb"])
       .default("memory"),
     toggle("--wanted", "also build the responses"),
-    new Option("--data-dir <path>", "data directory (default: a temporary one)"),
+    dataDirFlag(),
     count("--seed <n>", "random seed", 1, 0),
     count("--rounds <n>", "number of runs", 1),
     ...only(outputFlags(), "json report out"),
@@ -278,6 +279,9 @@ export function pidList(flags: string, text: string): Option {
     value.split(",").map((pid) => integer(pid, 1, Infinity)),
   );
 }
+
+const dataDirFlag = (): Option =>
+  new Option("--data-dir <path>", "keep the data in a temporary subdirectory of this one");
 
 const toggle = (flags: string, text: string): Option =>
   new Option(flags, text).default(false, "off");

@@ -92,23 +92,23 @@ export async function runHeadline(
       warmupTime = options.warmupTime ?? 0.4 * duration;
     }
   }
-  if (!usesExisting(options) && !options.dataDir)
+  if (!usesExisting(options))
     await measureColdStart(options, coldStart, onResult);
   const canStart = !usesExisting(options) && !memory && !embedded && peer !== "users";
   if (canStart && "cost".includes(only)) await measureCost({ ...options, duration }, onResult);
 }
 
 export async function runSuite(options: SuiteOptions, onResult: OnResult): Promise<void> {
-  const { only = "", peer, startKeys = 0 } = options;
+  const { only = "", peer, dataDir, startKeys = 0 } = options;
   await runHeadline(options, onResult, {
     rows: [...headlineRows(), ...additionalRows()],
     coldStart: atOnce,
   });
-  if (usesExisting(options) || options.dataDir) return;
+  if (usesExisting(options)) return;
   await measureColdStart(options, afterIdle, onResult);
   const canRestart = !options.memory && (peer?.startsWith("etcd") ?? true);
   if (canRestart && startKeys > 0 && "start".includes(only))
-    for await (const result of startResults({ keys: startKeys, peer })) onResult(result);
+    for await (const result of startResults({ keys: startKeys, peer, dataDir })) onResult(result);
 }
 
 async function measureColdStart(

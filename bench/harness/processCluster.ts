@@ -21,8 +21,10 @@ export interface ProcessClusterOptions {
   /** Runs all members in the process of member 0, with `quorlet dev`. Ignored for etcd. */
   readonly threads?: boolean;
   readonly flags?: readonly string[];
-  /** Kept afterwards. Default: a temporary directory. */
+  /** Used as it is, and kept afterwards. Default: a temporary directory. */
   readonly dataDir?: string | undefined;
+  /** Where the temporary directory is created. Default: the system's. */
+  readonly parentDir?: string | undefined;
   /** Scheme of the client URLs. */
   readonly scheme?: "http" | "https";
   readonly peerScheme?: "http" | "https";
@@ -57,7 +59,7 @@ export class ProcessCluster implements AsyncDisposable {
     this.#isThreaded = options.threads === true && this.#program.kind === "quorlet";
     this.#initialCount = options.members ?? 3;
     this.name = this.#program.name;
-    this.folder = options.dataDir ?? tempDir();
+    this.folder = options.dataDir ?? tempDir(options.parentDir);
   }
 
   /** Resolves when every member is ready. @throws with the output of a member that is not. */

@@ -1,8 +1,6 @@
 // apply: encoded commands into the state machine of one member and the store behind it. No network, no
 // log. A turn applies one entry, as a member does, and hands what waits to the store as a member does.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { removeDir, tempDir } from "../harness/tempDir.ts";
 import { PerformanceObserver } from "node:perf_hooks";
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { systemClock } from "../../src/base/system.ts";
@@ -202,13 +200,13 @@ function openStore({ store, dataDir }: ApplyOptions): {
     const engine = new MemoryEngine({ defer: (run) => void setImmediate(run) });
     return { engine, close: () => engine.close() };
   }
-  const directory = dataDir ?? mkdtempSync(join(tmpdir(), "quorlet-bench-apply-"));
+  const directory = tempDir(dataDir);
   const engine = new LmdbEngine({ directory, mapBytes: defaultMapBytes });
   return {
     engine,
     close: async () => {
       await engine.close();
-      if (dataDir === undefined) rmSync(directory, { recursive: true, force: true });
+      removeDir(directory);
     },
   };
 }

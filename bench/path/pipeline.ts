@@ -1,7 +1,6 @@
 // pipeline: propose, durable on a majority, applied, completed; over member threads, without a listener. The
 // callers live in the leader's thread.
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { removeDir, tempDir } from "../harness/tempDir.ts";
 import { join } from "node:path";
 import { MessageChannel, Worker } from "node:worker_threads";
 import { coarseBuckets, latencyMs } from "../load/histogram.ts";
@@ -21,9 +20,7 @@ type PipelineOptions = Omit<BenchOptions, "connection">;
 
 export async function runPipeline(options: PipelineOptions, round: number): Promise<BenchResult> {
   const { memory, dataDir } = options;
-  const folder = memory
-    ? undefined
-    : (dataDir ?? mkdtempSync(join(tmpdir(), "quorlet-bench-pipeline-")));
+  const folder = memory ? undefined : tempDir(dataDir);
   const members = startMembers(options.members, folder);
   try {
     await Promise.all(members.map((member) => member.received("started")));
@@ -38,7 +35,7 @@ export async function runPipeline(options: PipelineOptions, round: number): Prom
     return summary(options, round, result, before);
   } finally {
     await Promise.all(members.map((member) => member.stop()));
-    if (folder !== undefined && dataDir === undefined) rmSync(folder, { recursive: true });
+    if (folder !== undefined) removeDir(folder);
   }
 }
 

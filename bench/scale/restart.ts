@@ -83,12 +83,14 @@ async function restarts(program: Program, options: Options): Promise<void> {
 export async function* startResults(options: {
   readonly keys: number;
   readonly peer: string | undefined;
+  readonly dataDir?: string | undefined;
 }): AsyncGenerator<BenchResult> {
   const { keys, peer } = options;
   for (const program of programsOf(peer)) {
     await using members = await ProcessCluster.start({
       program,
       members: 1,
+      parentDir: options.dataDir,
       flags: quotaFlags(program),
     });
     await fill(members, keys);

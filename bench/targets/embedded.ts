@@ -9,7 +9,7 @@ import type { Target } from "./target.ts";
 
 export async function embeddedTarget(options: TargetOptions): Promise<Target> {
   const { members, memory, dataDir, label } = options;
-  const folder = dataDir ?? (memory ? undefined : tempDir());
+  const folder = memory ? undefined : tempDir(dataDir);
   const cluster = await Cluster.start({ members, ...(folder ? { dataDir: folder } : {}) });
   return {
     name: label ?? "quorlet embedded",

@@ -3,7 +3,6 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { type Program, quorlet, requireEtcd } from "../harness/programs.ts";
-import { tempDir } from "../harness/tempDir.ts";
 import { newScope, type Scope } from "../load/scope.ts";
 import type { TargetOptions } from "../options.ts";
 import { buildCommit } from "./commit.ts";
@@ -53,12 +52,8 @@ function scopeOf(options: TargetOptions): Scope {
   );
 }
 
-function start(program: Program, options: TargetOptions): Promise<Target> {
-  const { peer, dataDir } = options;
-  // Both servers start empty, on the same disk.
-  const folder = peer !== undefined && dataDir !== undefined && { dataDir: tempDir(dataDir) };
-  return startTarget(program, { ...options, ...folder }, scopeOf(options));
-}
+const start = (program: Program, options: TargetOptions): Promise<Target> =>
+  startTarget(program, options, scopeOf(options));
 
 function peerOf(peer: string, options: TargetOptions): OpenTarget {
   const [, kind, path] = /^(\w+)(?:=(.+))?$/.exec(peer) ?? [];

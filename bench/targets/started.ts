@@ -31,7 +31,7 @@ export async function startTarget(
   const cluster = await ProcessCluster.start({
     program,
     members,
-    dataDir,
+    parentDir: dataDir,
     threads: transport !== "ws",
     flags: [...flags, ...quotaFlags(program), ...(memory ? ["--memory"] : [])],
     ...(tls && { scheme: "https", peerScheme: "https" }),

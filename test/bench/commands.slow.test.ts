@@ -1,7 +1,7 @@
 // Runs each benchmark command with a tiny input, to check that it still works.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
@@ -123,6 +123,21 @@ test("a new cluster is measured in threads, in processes and embedded", async ()
     ["pipeline", "--memory", "--members", "1"],
   ];
   await assertDone(rows.map((args) => ({ args: [...args, ...tiny, "--json"], done: 40 })));
+});
+
+test("--data-dir selects the disk, and the directory's contents stay unchanged", async () => {
+  const folder = tempDir();
+  // No server could start in a directory with this file.
+  writeFileSync(join(folder, "quorlet.json"), "damaged");
+  const commands = [
+    ["put", "--members=1", ...tiny],
+    ["put", "--members=1", "--embedded", ...tiny],
+    ["pipeline", "--members=1", "--total=40", "--warmup=0"],
+    ["apply", "--store=lmdb", "--total=100", "--key-space=20"],
+  ];
+  const output = await benchAll(commands.map((args) => [...args, "--json", "--data-dir", folder]));
+  assert.equal(lines(output).length, commands.length);
+  assert.deepEqual(readdirSync(folder), ["quorlet.json"]);
 });
 
 test("a restarted member catches up by log and by snapshot", async () => {
