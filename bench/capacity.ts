@@ -8,7 +8,6 @@ import {
   capacityResolution,
   generatorBusyMax,
   type OnResult,
-  rateShareMin,
 } from "./result.ts";
 import { Session } from "./session.ts";
 import { latencyViolations } from "./thresholds.ts";
@@ -19,6 +18,8 @@ export interface CapacityOptions extends BenchOptions {
 }
 
 const rateMin = 10;
+/** The share of the offered rate that must be achieved. The rest allows for the last responses. */
+const achievedShareMin = 0.98;
 
 export async function runCapacity(options: CapacityOptions, onResult: OnResult): Promise<void> {
   const { p99, steps, warmupTime, duration, workload } = options;
@@ -87,8 +88,10 @@ export function outcomeOf(
   };
   const isSlow = latencyViolations(result, { ...limits, ...(workload && { workload }) }).length > 0;
   if (hasErrors && !isSlow) return "errors";
-  // The last responses may take as long as the target allows.
-  const keptUp = perSec * (1 + limits.p99 / 1000 / result.elapsedSec) >= rateShareMin * rate;
+  // A run ends one response time after its last request. Only the fastest response is deducted,
+  // because a backlog also stays within a generous latency target until a short run ends.
+  const fastestSec = (result.buckets[0]?.[0] ?? 0) / 1000;
+  const keptUp = perSec * (1 + fastestSec / result.elapsedSec) >= achievedShareMin * rate;
   if (!isSlow && keptUp) return "met";
   if (load.busy > generatorBusyMax || (load.lateP99Ms ?? 0) > latencyMs.p99 / 2)
     return "generator limit";

@@ -277,8 +277,8 @@ function addWorkloads(program: Command): void {
 
 function addCompare(program: Command): void {
   program
-    .command("compare <first> <second>")
-    .description("compare two files written with --json or --out")
+    .command("compare <before> <after>")
+    .description("compare two result files; each ratio is after divided by before")
     .option("--report <file.html>", "write an HTML report")
     .action((first: string, second: string, { report }: { report?: string }) => {
       const results = sidesOfFiles(first, second);
@@ -310,6 +310,8 @@ function addResultCommands(program: Command, commandLine: string): void {
         if (report === undefined && picture === undefined)
           throw new Error("draw requires --report FILE.html or --picture FILE.svg");
         const results = files.flatMap(readResults);
+        if (report !== undefined) checkWritable("--report", report);
+        if (picture !== undefined) checkWritable("--picture", picture);
         if (report !== undefined) writeFileSync(report, htmlReport(results));
         if (picture !== undefined) writeFileSync(picture, ratioPicture(results));
       },

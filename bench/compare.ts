@@ -6,8 +6,9 @@ import type { BenchResult } from "./result.ts";
 import { decodeText } from "./workloads/file.ts";
 
 /**
- * The results of two files as the two sides of a comparison. A file that holds a comparison
- * contributes its first side. Sides with the same name are named after their files.
+ * The results of two files as the two sides of a comparison. The first file is the baseline, so it
+ * becomes the side by which ratios are divided. A file that holds a comparison contributes its first
+ * side. Sides with the same name are named after their files.
  */
 export function sidesOfFiles(first: string, second: string): readonly BenchResult[] {
   const [a = [], b = []] = [first, second].map((file) => sidesOf(readResults(file))[0]);
@@ -22,7 +23,7 @@ export function sidesOfFiles(first: string, second: string): readonly BenchResul
     [first, second],
   ];
   const [one = "first", two = "second"] = candidates.find(([x, y]) => x !== y) ?? [];
-  return [...a.map((run) => ({ ...run, name: one })), ...b.map((run) => ({ ...run, name: two }))];
+  return [...b.map((run) => ({ ...run, name: two })), ...a.map((run) => ({ ...run, name: one }))];
 }
 
 /** @throws with file and line if a line is not a result. */

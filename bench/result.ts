@@ -104,7 +104,7 @@ export const generatorBusyMax = 0.85;
 const foreignShareMax = 0.1;
 /** On a virtual disk, steal time rises with the servers' own fsyncs: up to 6% on two cores. */
 const stealShareMax = 0.08;
-export const rateShareMin = 0.95;
+const rateShareMin = 0.95;
 /** A capacity search ends when the lowest failed rate is within this factor of the highest passed one. */
 export const capacityResolution = 1.05;
 const startLateMsMax = 250;
@@ -162,19 +162,25 @@ export function usageResult(
   };
 }
 
-/** Whether other work on the machine, or the hypervisor, took CPU time from the run. */
-export function wasDisturbed({ foreignCores = 0, stealCores = 0, machine }: BenchResult): boolean {
-  return (
-    foreignCores > foreignShareMax * machine.cores || stealCores > stealShareMax * machine.cores
-  );
+/** The warnings about CPU time that other work on the machine, or the hypervisor, took from the run. */
+export function disturbancesOf(result: Omit<BenchResult, "warnings">): readonly string[] {
+  const { foreignCores = 0, stealCores = 0, machine } = result;
+  const warnings: string[] = [];
+  if (foreignCores > foreignShareMax * machine.cores)
+    warnings.push(`${foreignCores.toFixed(2)} cores were busy elsewhere`);
+  if (stealCores > stealShareMax * machine.cores)
+    warnings.push(`${stealCores.toFixed(2)} cores were taken by the host`);
+  return warnings;
 }
+
+export const wasDisturbed = (result: BenchResult): boolean => disturbancesOf(result).length > 0;
 
 /** The reasons to distrust a run. */
 export function warningsOf(
   result: Omit<BenchResult, "warnings">,
   requested: Pick<BenchOptions, "total" | "rate" | "isColdStart" | "startAt">,
 ): readonly string[] {
-  const { elapsedSec, machine, foreignCores = 0, stealCores = 0, load, server, done } = result;
+  const { elapsedSec, load, server, done } = result;
   const { rate, isColdStart, startAt = Infinity } = requested;
   const lateMs = Date.parse(result.startedAt ?? "") - startAt;
   const { lateP99Ms = 0 } = load;
@@ -186,14 +192,7 @@ export function warningsOf(
       `the run took ${elapsedSec.toFixed(2)} s: increase --duration or --total`,
     ],
     [rate === 0 && done < 20 * result.clients, "fewer than 20 operations per client"],
-    [
-      foreignCores > foreignShareMax * machine.cores,
-      `${foreignCores.toFixed(2)} cores were busy elsewhere`,
-    ],
-    [
-      stealCores > stealShareMax * machine.cores,
-      `${stealCores.toFixed(2)} cores were taken by the host`,
-    ],
+    ...disturbancesOf(result).map((text) => [true, text] as const),
     [
       load.busy > generatorBusyMax,
       `a generator was ${percent(load.busy)} busy: it limited the result; increase --generators`,

@@ -2,7 +2,7 @@
 import { maxOf, minOf } from "../../src/base/extremes.ts";
 import { failedCount } from "../failures.ts";
 import { comparisons, mediansOf, type RowComparison, sidesOf } from "../pairs.ts";
-import { type BenchResult, capacityOf } from "../result.ts";
+import { type BenchResult, capacityOf, wasDisturbed } from "../result.ts";
 import { type Limits, violations } from "../thresholds.ts";
 import { capacityLimit, caveatOf } from "./summaryTables.ts";
 import { digits } from "./table.ts";
@@ -56,17 +56,19 @@ function memoryAnswers(cost: readonly BenchResult[]): readonly Answer[] {
 function capacityAnswers(sides: readonly (readonly BenchResult[])[]): readonly Answer[] {
   const answers = sides.map((steps) => {
     const [capacity, { isLowerBound }] = [capacityOf(steps), capacityLimit(steps)];
+    const caveat = steps.some(wasDisturbed) ? "\nthe machine was busy: see warnings" : "";
     return {
       label: `Capacity of ${steps[0]?.name}`,
       value: capacity === 0 ? "none" : `${isLowerBound ? "at least " : ""}${grouped(capacity)}/s`,
-      detail: `${steps[0]?.row} with p99 ≤ ${steps[0]?.step?.targetMs} ms`,
+      detail: `${steps[0]?.row} with p99 ≤ ${steps[0]?.step?.targetMs} ms${caveat}`,
     };
   });
   const [first = 0, second = 0] = sides.map(capacityOf);
   if (first === 0 || second === 0) return answers;
   const isExact = sides.every((steps) => !capacityLimit(steps).isLowerBound);
   const detail = isExact ? "each capacity is exact within 5%" : "a capacity is only a lower bound";
-  return [...answers, { label: "Ratio", value: `${digits(first / second)}×`, detail }];
+  const label = sides.map((steps) => steps[0]?.name).join(" divided by ");
+  return [...answers, { label, value: `${digits(first / second)}×`, detail }];
 }
 
 function comparisonAnswers(rows: readonly RowComparison[]): readonly Answer[] {

@@ -85,6 +85,8 @@ export function checkWritable(flag: string, file: string): void {
     mkdirSync(dirname(file), { recursive: true });
     if (existsSync(file)) {
       if (statSync(file).isDirectory()) throw new Error("it is a directory");
+      if (flag !== "--out" && file.endsWith(".jsonl"))
+        throw new Error("it would replace a file of results");
       accessSync(file, constants.W_OK);
     } else {
       writeFileSync(file, "");

@@ -1,7 +1,7 @@
 // The lines that the terminal shows after each run.
 import { maxOf } from "../../src/base/extremes.ts";
 import { failuresOf, verdictOf } from "../failures.ts";
-import type { BenchResult } from "../result.ts";
+import { type BenchResult, wasDisturbed } from "../result.ts";
 import { counted } from "../targets/setup.ts";
 import { cpuText, errorLines, operationsTable, otherWarnings } from "./summaryTables.ts";
 import { columns, columnsMax, digits, integerText, wrap } from "./table.ts";
@@ -46,7 +46,8 @@ export function briefLines(result: BenchResult): readonly string[] {
     section === "cost"
       ? `CPU ${cpuText(result)}, ${integerText(server?.rssMiB)} MiB`
       : `${integerText(perSec)} per second, p99 ${digits(latencyMs.p99)} ms`;
-  const outcome = step ? ` (${step.outcome})` : "";
+  const busy = wasDisturbed(result) ? "; the machine was busy" : "";
+  const outcome = step ? ` (${step.outcome}${busy})` : "";
   const failures = failureLines(result);
   return failures.length === 0
     ? wrap(`${name}: ${row}: ${figures}${outcome}`)

@@ -8,7 +8,7 @@ import {
   type Spread,
   sidesOf,
 } from "../pairs.ts";
-import { type BenchResult, capacityOf, capacityResolution } from "../result.ts";
+import { type BenchResult, capacityOf, capacityResolution, disturbancesOf } from "../result.ts";
 import { differencesOf } from "../settings.ts";
 import type { Setup } from "../targets/setup.ts";
 import { digits, integerText, type Table } from "./table.ts";
@@ -106,8 +106,12 @@ export function figureTables(results: readonly BenchResult[]): readonly Table[] 
 }
 
 export function warningTables(results: readonly BenchResult[]): readonly Table[] {
-  const rows = reportedRuns(results)
-    .map((result) => [runName(result, results), otherWarnings(result).join("\n")])
+  const reported = new Set(reportedRuns(results));
+  // A disturbance can be the reason why a step of a capacity search failed.
+  const warningsFor = (result: BenchResult): readonly string[] =>
+    reported.has(result) ? otherWarnings(result) : disturbancesOf(result);
+  const rows = results
+    .map((result) => [runName(result, results), warningsFor(result).join("\n")])
     .filter(([, text]) => text !== "");
   const title = "Warnings: do not trust the figures of these runs";
   return withRows([{ title, head: ["run", "warning"], isText: true, rows }]);
@@ -144,10 +148,11 @@ function comparisonTables(rows: readonly RowComparison[]): readonly Table[] {
       ]),
     };
   };
-  const note =
+  const noise =
     pairs === 1
       ? "One run each, so the noise is unknown. Use --rounds for more."
       : `Medians of ${pairs} runs each, with the range of the ratios in parentheses.`;
+  const note = `Each ratio is ${first?.name} divided by ${second?.name}. ${noise}`;
   const throughput = (side: RowMedians) => integerText(side.perSec);
   return [
     { ...table("Throughput, operations per second", "perSec", throughput), note },

@@ -51,9 +51,22 @@ test("the threshold of an operation applies only to the rates at which it occurr
   assert.equal(outcomeOf(resultOf({ operations }), 50_000, { p99: 10, workload }), "too slow");
 });
 
+test("a rate that the server missed is not met, however generous the latency target", () => {
+  assert.equal(outcomeOf(resultOf(), 52_000, { p99: 5_000 }), "too slow");
+  const distant = resultOf({ perSec: 47_500, buckets: [[100, 1]] });
+  assert.equal(outcomeOf(distant, 50_000, { p99: 5_000 }), "met");
+});
+
+test("a capacity search warns about a busy machine also in the steps that failed", () => {
+  const step = { rate: 10, targetMs: 1, outcome: "too slow" } as const;
+  const warnings = ["the rate of 10 per second was not reached"];
+  const tables = summaryTables([resultOf({ section: "capacity", step, warnings, foreignCores: 1 })]);
+  assert.deepEqual(tables.at(-1)?.rows, [["a: put × 1 at 10/s", "1.00 cores were busy elsewhere"]]);
+});
+
 test("a capacity is only a lower bound if the generator was the limit or the steps ran out", () => {
   const step = (rate: number, busy: number) => {
-    const result = resultOf({ section: "capacity", load: { cpuUs: 1, busy } });
+    const result = resultOf({ section: "capacity", perSec: 52_000, load: { cpuUs: 1, busy } });
     return {
       ...result,
       step: { rate, targetMs: 10, outcome: outcomeOf(result, rate, { p99: 10 }) },

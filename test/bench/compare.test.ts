@@ -17,6 +17,7 @@ import { comparisons, losses, sidesOf } from "../../bench/pairs.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { ratioPicture } from "../../bench/report/picture.ts";
 import { detailLines } from "../../bench/report/runText.ts";
+import { checkWritable } from "../../bench/report/output.ts";
 import { summaryTables } from "../../bench/report/summaryTables.ts";
 import { textTable } from "../../bench/report/table.ts";
 import { type BenchResult, warningsOf } from "../../bench/result.ts";
@@ -43,7 +44,7 @@ test("a comparison of files begins with failures, keeps warnings and names both 
     text,
     /^\nFailed.*\n.*\n +1.jsonl: put × 1 +FAILED: 7 operations failed\n +7 × gone/,
   );
-  assert.match(text, /load × clients +0.jsonl +1.jsonl +ratio\n.*1.00×\n +failed run/);
+  assert.match(text, /load × clients +1.jsonl +0.jsonl +ratio\n.*1.00×\n +failed run/);
   assert.match(text, /0.jsonl: put × 1 +it was busy/);
 });
 
@@ -52,7 +53,7 @@ test("a comparison lists the settings that differ", () => {
     [{ options: { members: 3, conns: 1 } }],
     [{ options: { members: 5, conns: 2 } }],
   );
-  assert.match(text, /--members +3 +5\n +--conns +1 +2\n/);
+  assert.match(text, /--members +5 +3\n +--conns +2 +1\n/);
   assert.match(text, /1.00×\n +settings differ/);
   assert.throws(() => compare([{}], [{ row: "put × 2" }]), /no row in common/);
 });
@@ -156,7 +157,9 @@ test("result files are compared row by row, and invalid input is rejected with i
   };
   const one = file("a", `${JSON.stringify(resultOf({ perSec: 30 }))}\n`);
   const two = file("b", `${JSON.stringify(resultOf({ name: "b", perSec: 10 }))}\n`);
-  assert.match(compareFiles(one, two).join("\n"), /put × 1 +30 +10 +3\.00×/);
+  assert.match(compareFiles(one, two).join("\n"), /put × 1 +10 +30 +0\.33×\nEach ratio is b divided by a\./);
+  assert.throws(() => compareFiles(one, folder), (error: Error) => error.message.includes(folder));
+  assert.throws(() => checkWritable("--report", file("d.jsonl", "{}")), /a file of results/);
   assert.throws(() => compareFiles(one, file("c", `\n{"name":"x"}\n`)), /c:2 is not a result/);
 });
 
