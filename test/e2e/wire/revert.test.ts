@@ -105,7 +105,7 @@ for (const { name, skip, start } of servers) {
       const changes: string[] = [];
       const onChange = (change: RevertChange): void => void changes.push(describeChange(change));
       const options = { revision, dryRun, includeLeased: true, onChange };
- assert.deepEqual(await client.revert(range, options), counts);
+      assert.deepEqual(await client.revert(range, options), counts);
       assert.deepEqual(changes, want);
     }
     assert.deepEqual(await valuesOf(client), before);
@@ -113,10 +113,18 @@ for (const { name, skip, start } of servers) {
     assert.equal((await client.get("app/ended"))?.lease, 0n);
     assert.equal((await client.get("other"))?.text(), "2");
     const nothing = { put: 0, deleted: 0, kept: 0, skipped: 0 };
-    assert.deepEqual(await client.revert(range, { revision, includeLeased: true }), nothing, "a second time");
+    assert.deepEqual(
+      await client.revert(range, { revision, includeLeased: true }),
+      nothing,
+      "a second time",
+    );
     const within = client.namespace("app/");
     await client.delete("app/same");
-    assert.deepEqual(await within.revert({ all: true }, { revision }), { ...nothing, put: 1, skipped: 1 });
+    assert.deepEqual(await within.revert({ all: true }, { revision }), {
+      ...nothing,
+      put: 1,
+      skipped: 1,
+    });
     assert.deepEqual(await valuesOf(client), before);
     client.close();
   });
@@ -130,7 +138,7 @@ for (const { name, skip, start } of servers) {
     await client.put("app/lost", "1", { lease: lease.id });
     await client.put("app/rewritten", "1", { lease: lease.id });
     const { revision } = (await client.put("app/plain", "1")).header;
-    await former.release();
+    await former.unlock();
     const current = await client.lock("app/lock");
     await client.put("app/gained", "2", { lease: lease.id });
     await client.put("app/lost", "2");
@@ -142,7 +150,7 @@ for (const { name, skip, start } of servers) {
     assert.deepEqual(counts, { put: 1, deleted: 0, kept: 0, skipped: 4 });
     assert.deepEqual(await valuesOf(client), before);
     assert.equal(await client.tryLock("app/lock"), undefined);
-    await current.release();
+    await current.unlock();
     assert.notEqual(await client.tryLock("app/lock"), undefined);
   });
 

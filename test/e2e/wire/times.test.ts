@@ -51,7 +51,7 @@ test("keys are read and reverted at a time", async (t) => {
       pages.push(`${pairs[0]?.text()}`);
     assert.deepEqual(pages, ["good", "good"]);
     const counts = await client.revert(range, { at, dryRun: true });
-    assert.deepEqual(counts, { put: 2, deleted: 0, kept: 0 });
+    assert.deepEqual(counts, { put: 2, deleted: 0, kept: 0, skipped: 0 });
   });
 
   await t.test("history shows times that select the same values again", async () => {
