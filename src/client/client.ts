@@ -1,28 +1,8 @@
-// The client of a cluster: typed calls over any channel.
+// The public API of the client. Each method checks its options and calls the module that implements it.
 
 import { emptyBytes } from "../base/bytes.ts";
-import {
-  decodeCompactionResponse,
-  decodeDeleteRangeResponse,
-  decodePutResponse,
-  decodeRangeResponse,
-  decodeTxnResponse,
-} from "../protocol/proto/decodeResponses.ts";
-import {
-  encodeCompactionRequest,
-  encodeDeleteRangeRequest,
-  encodePutRequest,
-  encodeRangeRequest,
-  encodeTxnRequest,
-} from "../protocol/proto/encodeRequests.ts";
-import type { CompactionRequest, Compare, PutRequest } from "../protocol/proto/kv.ts";
-import { Writer } from "../protocol/proto/writer.ts";
-import {
-  decodeMemberList,
-  decodeStatus,
-  type MemberListResult,
-  type StatusResult,
-} from "./clusterResponses.ts";
+import { requestMemberList, requestStatus } from "./clusterCalls.ts";
+import type { MemberListResult, StatusResult } from "./clusterResponses.ts";
 import { Election } from "./concurrency/election.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import {
@@ -53,6 +33,7 @@ import {
 } from "./follow.ts";
 import { type HistoryEvent, type HistoryOptions, readHistory } from "./history.ts";
 import { allKeys, type KeyScope } from "./keyScope.ts";
+import { KvCalls } from "./kvCalls.ts";
 import { Maintenance } from "./maintenance.ts";
 import { describe, requiredInteger } from "./numbers.ts";
 import {
@@ -61,7 +42,6 @@ import {
   deleteOptions,
   getOptions,
   historyOptions,
-  onlyCallOptions,
   putOptions,
   timeToLiveOptions,
   updateOptions,
@@ -71,30 +51,14 @@ import {
 import {
   type Bytes,
   type DeleteOptions,
-  deleteRequest,
   type KeyRange,
   leaseIdOf,
   putRequest,
   type RangeOptions,
-  rangeRequest,
   toBytes,
   type WriteOptions,
 } from "./requests.ts";
-import {
-  type DeleteResult,
-  type Header,
-  type KeyValue,
-  ownResponse,
-  type PutResult,
-  parsed,
-  type RangeResult,
-  serializable,
-  toDeleteResult,
-  toHeader,
-  toPutResult,
-  toRangeResult,
-  toTxnResult,
-} from "./results.ts";
+import type { DeleteResult, Header, KeyValue, PutResult, RangeResult } from "./results.ts";
 import {
   type RevertOptions,
   type RevertResult,
@@ -103,17 +67,10 @@ import {
   revertRange,
 } from "./revert.ts";
 import { type ScanOptions, scanOptions, scanRange } from "./scan.ts";
-import {
-  type PointInTime,
-  revisionAt,
-  type TimedRevision,
-  type TimeOptions,
-  timeMsOf,
-  withRevision,
-} from "./times.ts";
+import { TimeResolver } from "./timeResolver.ts";
+import type { PointInTime, TimedRevision, TimeOptions } from "./times.ts";
 import { writeWithTtl } from "./ttl.ts";
-import { compare, Txn } from "./txn.ts";
-import { unaryCall } from "./unaryCall.ts";
+import { compare, type Txn } from "./txn.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 import {
   countUsage,
@@ -133,7 +90,8 @@ import { WatchPool } from "./watchPool.ts";
  */
 export class Client implements KeyStore, Disposable {
   readonly #channel: Channel;
-  readonly #writer = new Writer();
+  readonly #kv: KvCalls;
+  readonly #times: TimeResolver;
   readonly #watches: WatchPool;
   readonly #leases: LeaseKeeper;
   readonly #scope: KeyScope;
@@ -150,6 +108,8 @@ export class Client implements KeyStore, Disposable {
     this.#watches = parts.watches;
     this.#leases = parts.leases;
     this.#scope = parts.scope;
+    this.#kv = new KvCalls(channel, parts.scope);
+    this.#times = new TimeResolver(channel);
     this.maintenance = new Maintenance(channel);
   }
 
@@ -190,20 +150,10 @@ export class Client implements KeyStore, Disposable {
   }
 
   async #getAll(range: KeyRange, options: ReadOptions = {}): Promise<RangeResult> {
-    if (options.at !== undefined) {
-      const resolve = (wait: WaitOptions) => (at: PointInTime) =>
-        this.#revisionAt(at, { ...options, ...wait });
-      return withTimeout(options, async (wait) =>
-        this.#getAll(range, await withRevision({ ...options, ...wait }, resolve(wait))),
-      );
-    }
-    const request = encodeRangeRequest(
-      this.#writer,
-      this.#scope.keys(rangeRequest(range, options)),
+    if (options.at === undefined) return await this.#kv.range(range, options);
+    return await withTimeout(options, async (wait) =>
+      this.#kv.range(range, await this.#times.resolve({ ...options, ...wait })),
     );
-    const info = { path: "/etcdserverpb.KV/Range", name: "get", keys: range };
-    const response = await unaryCall(this.#channel, info, request, options);
-    return toRangeResult(parsed(decodeRangeResponse(ownResponse(response))), this.#scope);
   }
 
   /**
@@ -220,14 +170,7 @@ export class Client implements KeyStore, Disposable {
     if (options.ttl !== undefined) {
       return writeWithTtl(this.#channel, options, (leased) => this.put(key, value, leased));
     }
-    const request = encodePutRequest(
-      this.#writer,
-      this.#scope.put(putRequest({ key, value }, options)),
-    );
-    const info = { path: "/etcdserverpb.KV/Put", name: "put", keys: key, isWrite: true };
-    const response = await unaryCall(this.#channel, info, request, options);
-    const kept = options.previous === true ? ownResponse(response) : response;
-    return toPutResult(parsed(decodePutResponse(kept)), this.#scope);
+    return await this.#kv.put(key, value, options);
   }
 
   /**
@@ -237,15 +180,7 @@ export class Client implements KeyStore, Disposable {
    */
   async delete(range: KeyRange, options: DeleteOptions & CallOptions = {}): Promise<DeleteResult> {
     checkWriteOptions("client.delete", options, deleteOptions);
-    const request = encodeDeleteRangeRequest(
-      this.#writer,
-      this.#scope.keys(deleteRequest(range, options)),
-    );
-    const path = "/etcdserverpb.KV/DeleteRange";
-    const info = { path, name: "delete", keys: range, isWrite: true };
-    const response = await unaryCall(this.#channel, info, request, options);
-    const kept = options.previous === true ? ownResponse(response) : response;
-    return toDeleteResult(parsed(decodeDeleteRangeResponse(kept)), this.#scope);
+    return await this.#kv.delete(range, options);
   }
 
   /**
@@ -263,7 +198,7 @@ export class Client implements KeyStore, Disposable {
     if (options.ttl !== undefined) {
       return writeWithTtl(this.#channel, options, (leased) => this.create(key, value, leased));
     }
-    return this.#putIf(
+    return this.#kv.putIf(
       compare(key).createRevision("=", 0),
       putRequest({ key, value }, options),
       options,
@@ -292,21 +227,7 @@ export class Client implements KeyStore, Disposable {
       "=",
       requiredInteger("options.revision", options?.revision),
     );
-    return this.#putIf(unchanged, putRequest({ key, value }, options), options);
-  }
-
-  async #putIf(
-    condition: Compare,
-    request: PutRequest,
-    options: CallOptions,
-  ): Promise<PutResult | undefined> {
-    const { header, succeeded, results } = await this.txn()
-      .if(condition)
-      .then({ kind: "put", request })
-      .commit(onlyCallOptions(options));
-    const [result] = results;
-    if (!succeeded || result?.kind !== "put") return undefined;
-    return { header, previous: result.previous };
+    return this.#kv.putIf(unchanged, putRequest({ key, value }, options), options);
   }
 
   /**
@@ -317,7 +238,7 @@ export class Client implements KeyStore, Disposable {
   pages(range: KeyRange, options: PageOptions = {}): AsyncGenerator<RangeResult, void> {
     warnUnknownOptions("client.pages", options, pageOptions);
     const store = { getAll: this.#getAll.bind(this) };
-    return this.#iterateAt(options, (resolved) => pagesOf(store, range, resolved));
+    return this.#times.iterate(options, (resolved) => pagesOf(store, range, resolved));
   }
 
   /**
@@ -333,7 +254,7 @@ export class Client implements KeyStore, Disposable {
       store: { getAll: this.#getAll.bind(this) },
     };
     return withItemTimeout(options, (wait) =>
-      this.#iterateAt({ ...options, ...wait }, (resolved) => scanRange(parts, range, resolved)),
+      this.#times.iterate({ ...options, ...wait }, (resolved) => scanRange(parts, range, resolved)),
     );
   }
 
@@ -368,36 +289,7 @@ export class Client implements KeyStore, Disposable {
    */
   async revisionAt(at: PointInTime, options: CallOptions = {}): Promise<TimedRevision> {
     warnUnknownOptions("client.revisionAt", options, callOptions);
-    return await this.#revisionAt(at, options);
-  }
-
-  #revisionAt(at: PointInTime, options: CallOptions): Promise<TimedRevision> {
-    return revisionAt(
-      (path, request) => unaryCall(this.#channel, { path, name: "revisionAt" }, request, options),
-      timeMsOf(at),
-    );
-  }
-
-  /** Resolves the option `at` for an operation that waits for an unavailable cluster. */
-  #resolveTime<Options extends TimeOptions & WaitOptions>(
-    options: Options,
-  ): Promise<Omit<Options, "at">> {
-    return withRevision(options, (at) => {
-      // An age must not move with each attempt.
-      const time = new Date(timeMsOf(at));
-      return retryWithin(options, (wait) => this.#revisionAt(time, wait));
-    });
-  }
-
-  #iterateAt<Options extends TimeOptions & WaitOptions, T>(
-    options: Options,
-    open: (options: Omit<Options, "at">) => AsyncGenerator<T, void>,
-  ): AsyncGenerator<T, void> {
-    if (options.at === undefined) return open(options);
-    const resolve = (): Promise<Omit<Options, "at">> => this.#resolveTime(options);
-    return (async function* () {
-      yield* open(await resolve());
-    })();
+    return await this.#times.revisionAt(at, options);
   }
 
   /**
@@ -412,7 +304,7 @@ export class Client implements KeyStore, Disposable {
   ): Promise<RevertResult> {
     checkWriteOptions("client.revert", options, revertOptions);
     return withTimeout(options, async (wait) => {
-      const resolved = await this.#resolveTime({ ...options, ...wait });
+      const resolved = await this.#times.resolveWithRetries({ ...options, ...wait });
       return revertRange(this, range, resolved as RevertOptions);
     });
   }
@@ -423,12 +315,7 @@ export class Client implements KeyStore, Disposable {
    * await client.txn().if(compare("a").value("=", "1")).then(op.put("a", "2")).commit();
    */
   txn(): Txn {
-    return new Txn(async (request, options) => {
-      const bytes = encodeTxnRequest(this.#writer, this.#scope.txn(request));
-      const info = { path: "/etcdserverpb.KV/Txn", name: "txn", isWrite: true };
-      const response = await unaryCall(this.#channel, info, bytes, options);
-      return toTxnResult(parsed(decodeTxnResponse(ownResponse(response))), this.#scope);
-    });
+    return this.#kv.txn();
   }
 
   /**
@@ -456,14 +343,7 @@ export class Client implements KeyStore, Disposable {
     options: { readonly physical?: boolean } & CallOptions = {},
   ): Promise<Header> {
     checkWriteOptions("client.compact", options, compactOptions);
-    const request: CompactionRequest = {
-      revision: requiredInteger("revision", revision),
-      physical: options.physical ?? false,
-    };
-    const bytes = encodeCompactionRequest(this.#writer, request);
-    const info = { path: "/etcdserverpb.KV/Compact", name: "compact", isWrite: true };
-    const response = await unaryCall(this.#channel, info, bytes, options);
-    return toHeader(parsed(decodeCompactionResponse(response)).header);
+    return await this.#kv.compact(revision, options);
   }
 
   /**
@@ -598,11 +478,7 @@ export class Client implements KeyStore, Disposable {
    */
   async memberList(options: CallOptions = {}): Promise<MemberListResult> {
     warnUnknownOptions("client.memberList", options, callOptions);
-    this.#writer.bool(0x08, true);
-    const request = this.#writer.finish();
-    const info = { path: "/etcdserverpb.Cluster/MemberList", name: "memberList" };
-    const response = await unaryCall(this.#channel, info, request, options);
-    return serializable(parsed(decodeMemberList(response)));
+    return await requestMemberList(this.#channel, options);
   }
 
   /**
@@ -612,10 +488,7 @@ export class Client implements KeyStore, Disposable {
    */
   async status(options: CallOptions = {}): Promise<StatusResult> {
     warnUnknownOptions("client.status", options, callOptions);
-    const info = { path: "/etcdserverpb.Maintenance/Status", name: "status" };
-    return serializable(
-      parsed(decodeStatus(await unaryCall(this.#channel, info, emptyBytes, options))),
-    );
+    return await requestStatus(this.#channel, options);
   }
 
   /**
