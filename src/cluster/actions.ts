@@ -47,11 +47,15 @@ const actions: {
   flap: ({ member, peer, periodMs }, { faults, nameOf, peersOf }) => {
     for (const name of peersOf(member, peer)) faults.flap(nameOf(member), name, periodMs);
   },
-  slowLink: ({ member, peer, latencyMs, jitterMs, bytesPerSecond }, { faults, nameOf, peersOf }) => {
+  slowLink: (
+    { member, peer, latencyMs, jitterMs, bytesPerSecond },
+    { faults, nameOf, peersOf },
+  ) => {
     for (const name of peersOf(member, peer))
       faults.slowLink(nameOf(member), name, { latencyMs, jitterMs, bytesPerSecond });
   },
-  slowDisk: ({ member, latencyMs }, { faults, nameOf }) => faults.slowDisk(nameOf(member), latencyMs),
+  slowDisk: ({ member, latencyMs }, { faults, nameOf }) =>
+    faults.slowDisk(nameOf(member), latencyMs),
   hangDisk: ({ member }, { faults, nameOf }) => faults.hangDisk(nameOf(member)),
   fillDisk: ({ member }, { faults, nameOf }) => faults.fillDisk(nameOf(member)),
   openProxy: ({ proxy, port }, { faults: { proxies } }) => {

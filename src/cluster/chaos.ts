@@ -2,22 +2,34 @@
 import { errorMessage } from "../base/builtins.ts";
 import { Prng } from "../base/prng.ts";
 import { pause } from "../client/connection/retry.ts";
-import type { ClientProxy } from "./clientProxy.ts";
+import type { DashboardAction } from "../server/inspect/actions.ts";
+import { executeAction } from "./actions.ts";
 import type { Cluster } from "./cluster.ts";
-import { pauseMsMax, requireLinks } from "./faultOptions.ts";
+import { pauseMsMax } from "./faultOptions.ts";
 
-const kinds = [
-  "kill",
-  "pause",
-  "slow-disk",
-  "hang-disk",
-  "fill-disk",
-  "partition",
-  "flap",
-  "slow-link",
-] as const;
+const delay = { latencyMs: 100, jitterMs: 50, bytesPerSecond: 0 } as const;
 
-const clientKinds = ["isolate-client", "delay-client", "reset-client", "lose-response"] as const;
+// The faults by their printed names, without their targets. Their order defines the schedule of a seed.
+const memberFaults = {
+  kill: { kind: "kill" },
+  pause: { kind: "pause" },
+  "slow-disk": { kind: "slowDisk", latencyMs: 100 },
+  "hang-disk": { kind: "hangDisk" },
+  "fill-disk": { kind: "fillDisk" },
+  partition: { kind: "isolate" },
+  flap: { kind: "flap", peer: "", periodMs: 1_000 },
+  "slow-link": { kind: "slowLink", peer: "", ...delay },
+} as const;
+const clientFaults = {
+  "isolate-client": { kind: "isolateClient" },
+  "delay-client": { kind: "delayClient", ...delay },
+  "reset-client": { kind: "resetClient" },
+  "lose-response": { kind: "loseResponse" },
+} as const;
+
+const kinds = Object.keys(memberFaults) as readonly (keyof typeof memberFaults)[];
+const clientKinds = Object.keys(clientFaults) as readonly (keyof typeof clientFaults)[];
+const isMemberFault = (kind: string): kind is keyof typeof memberFaults => kind in memberFaults;
 
 interface ChaosStep {
   readonly kind: (typeof kinds | typeof clientKinds)[number];
@@ -73,7 +85,7 @@ export async function runChaos(
     const isMomentary = kind === "reset-client";
     print(`chaos: ${kind} ${target}${isMomentary ? "" : ` for ${durationSec}s`}`);
     try {
-      await inject(cluster, step);
+      await executeAction(cluster, actionOf(cluster, step), pauseMsMax);
       if (isMomentary) continue;
       await pause(1_000 * durationSec, signal);
       if (signal.aborted) return;
@@ -81,7 +93,7 @@ export async function runChaos(
         kind === "lose-response" && cluster.faults.proxies.find(target).isLossPending;
       if (isUnused) print(`chaos: no response was lost, since ${target} wrote nothing`);
       cluster.faults.heal();
-      if (kinds.some((each) => each === kind)) await cluster.member(target).restart();
+      if (isMemberFault(kind)) await cluster.member(target).restart();
       print(`chaos: healed ${target}`);
     } catch (error) {
       // For example, the member was removed, or the proxy has no connection.
@@ -90,26 +102,8 @@ export async function runChaos(
   }
 }
 
-async function inject({ faults, members }: Cluster, { kind, target }: ChaosStep): Promise<void> {
-  const onLinks = (apply: (peer: string) => void): void => {
-    requireLinks(kind, members);
-    for (const { name } of members) if (name !== target) apply(name);
-  };
-  const proxy = (): ClientProxy => faults.proxies.find(target);
-  const delay = { latencyMs: 100, jitterMs: 50 };
-  const actions: Record<ChaosStep["kind"], () => unknown> = {
-    kill: () => faults.kill(target),
-    pause: () => faults.pause(target, pauseMsMax),
-    "slow-disk": () => faults.slowDisk(target, 100),
-    "hang-disk": () => faults.hangDisk(target),
-    "fill-disk": () => faults.fillDisk(target),
-    partition: () => onLinks((peer) => faults.partition(target, peer)),
-    flap: () => onLinks((peer) => faults.flap(target, peer, 1_000)),
-    "slow-link": () => onLinks((peer) => faults.slowLink(target, peer, delay)),
-    "isolate-client": () => proxy().isolate(),
-    "delay-client": () => proxy().delay(delay),
-    "reset-client": () => proxy().reset(),
-    "lose-response": () => proxy().loseResponse(),
-  };
-  await actions[kind]();
+function actionOf(cluster: Cluster, { kind, target }: ChaosStep): DashboardAction {
+  return isMemberFault(kind)
+    ? { ...memberFaults[kind], member: cluster.member(target).id.toString(16) }
+    : { ...clientFaults[kind], proxy: target };
 }

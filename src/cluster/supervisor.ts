@@ -13,7 +13,7 @@ import type {
   ToMember,
 } from "../server/host/control.ts";
 import { progressText } from "../server/host/startProgress.ts";
-import type { DashboardAction } from "../server/inspect/protocol.ts";
+import type { DashboardAction } from "../server/inspect/actions.ts";
 import type { LogFeed } from "../server/logging/outputs.ts";
 import type { ProxyBinding, ProxyCommand } from "../server/proxy/protocol.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";

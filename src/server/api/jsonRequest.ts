@@ -1,7 +1,7 @@
 // Reads the fields of a request in JSON. Each reader throws an EtcdError for a field of another type.
 import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import type { DashboardAction } from "../inspect/protocol.ts";
+import { actionParameters, type DashboardAction, isActionKind } from "../inspect/actions.ts";
 
 const errInvalid = (reason: string): EtcdError =>
   new EtcdError(StatusCode.invalidArgument, `invalid request: ${reason}`);
@@ -60,51 +60,12 @@ export class JsonRequest {
 
   action(): DashboardAction {
     const { kind } = this.#fields;
-    switch (kind) {
-      case "kill":
-      case "restart":
-      case "pause":
-      case "isolate":
-      case "hangDisk":
-      case "fillDisk":
-      case "remove":
-        return { kind, member: this.latin1("member") };
-      case "cut":
-      case "cutOneWay":
-        return { kind, member: this.latin1("member"), peer: this.latin1("peer") };
-      case "slowDisk":
-        return { kind, member: this.latin1("member"), latencyMs: this.natural("latencyMs") };
-      case "flap":
-        return {
-          kind,
-          member: this.latin1("member"),
-          peer: this.latin1("peer"),
-          periodMs: this.natural("periodMs"),
-        };
-      case "slowLink":
-        return { kind, member: this.latin1("member"), peer: this.latin1("peer"), ...this.#delay() };
-      case "openProxy":
-        return { kind, proxy: this.latin1("proxy"), port: this.natural("port") };
-      case "isolateClient":
-      case "resetClient":
-      case "loseResponse":
-        return { kind, proxy: this.latin1("proxy") };
-      case "delayClient":
-        return { kind, proxy: this.latin1("proxy"), ...this.#delay() };
-      case "mend":
-      case "add":
-        return { kind };
-      default:
-        throw errInvalid("kind must name a dashboard action");
-    }
-  }
-
-  #delay(): { latencyMs: number; jitterMs: number; bytesPerSecond: number } {
-    return {
-      latencyMs: this.natural("latencyMs"),
-      jitterMs: this.natural("jitterMs"),
-      bytesPerSecond: this.natural("bytesPerSecond"),
-    };
+    if (!isActionKind(kind)) throw errInvalid("kind must name a dashboard action");
+    const parameters = Object.entries(actionParameters[kind]).map(([name, type]) => [
+      name,
+      type === "text" ? this.latin1(name) : this.natural(name),
+    ]);
+    return { kind, ...Object.fromEntries(parameters) };
   }
 }
 

@@ -6,7 +6,8 @@ import { activityPath, dashboardFiles, dashboardPaths } from "../api/dashboardPa
 import type { UpgradeHandler } from "../gateway/http1.ts";
 import type { Page } from "../gateway/server.ts";
 import { reject } from "../gateway/webSockets.ts";
-import type { ActiveFaults, DashboardAction } from "../inspect/protocol.ts";
+import type { DashboardAction } from "../inspect/actions.ts";
+import type { ActiveFaults } from "../inspect/protocol.ts";
 import type { Site, SiteParts } from "../inspect/site.ts";
 import type { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import type { ActionOutcome, FromMember } from "./control.ts";

@@ -7,19 +7,14 @@ import type { MethodTable, StreamMethod, UnaryCall, UnaryMethod } from "../api/c
 import { dashboardPaths } from "../api/dashboardPaths.ts";
 import { JsonRequest } from "../api/jsonRequest.ts";
 import type { BoundMethods } from "../api/methods.ts";
+import type { DashboardAction } from "./actions.ts";
 import { Activity, type ActivityParts } from "./activity.ts";
 import { Budget } from "./budget.ts";
 import { historyOf, listKeys, searchKeys } from "./keys.ts";
 import { listLeases, listQueues } from "./leases.ts";
 import { LoadMonitor, loadReport } from "./load.ts";
 import { clientGroupings } from "./loadReport.ts";
-import {
-  type ActiveFaults,
-  type CallName,
-  type DashboardAction,
-  inspectPath,
-  type ResponseOf,
-} from "./protocol.ts";
+import { type ActiveFaults, type CallName, inspectPath, type ResponseOf } from "./protocol.ts";
 import { QueryQueue } from "./queryQueue.ts";
 import { listUsers } from "./users.ts";
 import type { QueryContext } from "./view.ts";

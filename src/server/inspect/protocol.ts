@@ -1,7 +1,9 @@
 // The calls that the page has beside etcd's. They travel as JSON within the typed client's batches,
 // and in gRPC messages between `quorlet ui` and a member.
 // Keys are latin1 strings: one character for each byte. Optional fields are missing in older releases.
+
 import type { Interval } from "../../base/rangeTree.ts";
+import type { DashboardAction } from "./actions.ts";
 import type { LoadRequest, MemberLoad } from "./loadReport.ts";
 import type { Flight, Id, Link, RaftView, Routes, StorageView } from "./scene.ts";
 
@@ -159,37 +161,6 @@ export interface Grant {
   readonly mayRead: boolean;
   readonly mayWrite: boolean;
 }
-
-/** What the page asks of the process that runs all members. */
-export type DashboardAction =
-  | { readonly kind: "kill" | "restart" | "pause" | "isolate" | "remove"; readonly member: Id }
-  | { readonly kind: "cut" | "cutOneWay"; readonly member: Id; readonly peer: Id }
-  | { readonly kind: "hangDisk" | "fillDisk"; readonly member: Id }
-  | { readonly kind: "slowDisk"; readonly member: Id; readonly latencyMs: number }
-  // In the next two, an empty `peer` selects all other members.
-  | { readonly kind: "flap"; readonly member: Id; readonly peer: Id; readonly periodMs: number }
-  | {
-      readonly kind: "slowLink";
-      readonly member: Id;
-      readonly peer: Id;
-      readonly latencyMs: number;
-      readonly jitterMs: number;
-      readonly bytesPerSecond: number;
-    }
-  | ProxyAction
-  | { readonly kind: "mend" | "add" };
-
-/** `proxy` is the name of a client proxy. */
-export type ProxyAction =
-  | { readonly kind: "openProxy"; readonly proxy: string; readonly port: number }
-  | { readonly kind: "isolateClient" | "resetClient" | "loseResponse"; readonly proxy: string }
-  | {
-      readonly kind: "delayClient";
-      readonly proxy: string;
-      readonly latencyMs: number;
-      readonly jitterMs: number;
-      readonly bytesPerSecond: number;
-    };
 
 /** The faults in force. */
 export interface ActiveFaults {

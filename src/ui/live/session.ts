@@ -9,11 +9,11 @@ import {
 import { Client } from "../../client/client.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
 import { pause } from "../../client/connection/retry.ts";
+import type { DashboardAction } from "../../server/inspect/actions.ts";
 import {
   type ActiveFaults,
   type ActivitySample,
   type CallName,
-  type DashboardAction,
   type Hello,
   type MemberDirectoryEntry,
   type RequestOf,

@@ -1,0 +1,60 @@
+// The first start of a cluster in this process, from spawning its threads until it accepts writes.
+
+import { StartError } from "../base/startError.ts";
+import { Client } from "../client/client.ts";
+import { retryTransient } from "../client/connection/retry.ts";
+import { checkOpenFiles } from "../server/host/openFiles.ts";
+import { memberDirectory } from "../storage/directory/dataDir.ts";
+import type { ClusterOptions } from "./clusterOptions.ts";
+import { openDataLocation } from "./dataLocation.ts";
+import type { MemberGroup } from "./memberGroup.ts";
+
+export async function startMembers(group: MemberGroup, options: ClusterOptions): Promise<void> {
+  const { supervisors, seed, log } = group;
+  const { dataDir, storeEngine, walDir } = options;
+  checkOpenFiles(supervisors.length);
+  for (const supervisor of supervisors) supervisor.spawn();
+  await group.until(() => supervisors.every(({ state }) => state === "bound"));
+  const location = await openDataLocation(seed, dataDir, {
+    ...(storeEngine && { storeEngine }),
+    ...(walDir && { logDirectoryOf: (id) => memberDirectory(walDir, id) }),
+    log,
+  });
+  await group.bootAll(location);
+  await untilMajorityServes(group);
+  // All logs are known, so the best candidate need not wait for an election timeout.
+  group.newestLogOwner?.post({ kind: "campaign" });
+  await untilLeaderCommits(group);
+  group.markReady();
+}
+
+async function untilMajorityServes(group: MemberGroup): Promise<void> {
+  const { supervisors } = group;
+  const serving = (): number => supervisors.filter(({ state }) => state === "serving").length;
+  await group.until(() => serving() + group.failures.length >= supervisors.length, []);
+  if (2 * serving() > supervisors.length) return;
+  throw new StartError(group.failures[0] ?? "a majority of the members failed to start");
+}
+
+/**
+ * Waits for a linearizable read, which proves that the leader has committed an entry of its term.
+ * It asks for the list of members, since reading a key would count as a user's read, and might be
+ * logged as slow.
+ */
+async function untilLeaderCommits(group: MemberGroup): Promise<void> {
+  await group.until(() => group.supervisors.some(({ role }) => role === "leader"), []);
+  const client = new Client(group.clients.connect("owner"));
+  const reading = new AbortController();
+  const { signal } = reading;
+  let hasResponded = false;
+  const read = retryTransient(() => client.memberList({ signal }), signal).finally(() => {
+    hasResponded = true;
+    group.wake();
+  });
+  try {
+    await Promise.all([read, group.until(() => hasResponded, [])]);
+  } finally {
+    reading.abort();
+    client.close();
+  }
+}

@@ -1,0 +1,366 @@
+// The member threads of a cluster in this process: starts, connects, restarts and stops them.
+
+import { MemberId } from "../base/brand.ts";
+import type { Log } from "../base/ports.ts";
+import { StartError } from "../base/startError.ts";
+import { systemLog } from "../base/system.ts";
+import type { MemberInfo } from "../member/membership/memberInfo.ts";
+import type { ClientListeners } from "../server/host/control.ts";
+import type { ClientProxy } from "./clientProxy.ts";
+import { type ClusterOptions, type MemberNotice, settingsOf } from "./clusterOptions.ts";
+import { clientTlsOf } from "./clusterTls.ts";
+import type { DataLocation } from "./dataLocation.ts";
+import { EmbeddedClients } from "./embeddedClients.ts";
+import { Faults } from "./faults.ts";
+import type { ClusterSeed, MemberSeed } from "./identity.ts";
+import { feedTo } from "./logFeed.ts";
+import { Mesh } from "./mesh.ts";
+import { Supervisor, type SupervisorHooks } from "./supervisor.ts";
+import { Waiters } from "./waiters.ts";
+
+type ActionHandler = NonNullable<SupervisorHooks["onAction"]>;
+
+export class MemberGroup {
+  readonly faults: Faults;
+  readonly #options: ClusterOptions;
+  readonly #onAction: ActionHandler;
+  /** Settings for clients' connections. */
+  readonly #listeners: ClientListeners;
+  readonly log: Log;
+  readonly seed: ClusterSeed;
+  /** Follows the membership; other objects share this array. */
+  readonly supervisors: Supervisor[];
+  /** The members' initial data, by id. */
+  readonly #seeds: Map<MemberId, MemberSeed>;
+  readonly #mesh: Mesh;
+  readonly clients: EmbeddedClients;
+  /** The end of each member's log when it began to serve. */
+  readonly #logEnds = new Map<MemberId, { lastIndex: number; lastTerm: number }>();
+  /** Woken after every change of a member's state. */
+  readonly #waiters: Waiters;
+  #location: DataLocation | undefined;
+  /**
+   * Members that are being removed. The caller of `removeMember` and the report of another member
+   * share one promise.
+   */
+  readonly #removals = new Map<MemberId, Promise<void>>();
+  /** Names of all present and former members. */
+  readonly #names: Set<string>;
+  /** Why members are down although they should run, by id. */
+  readonly #failures = new Map<MemberId, string>();
+  /** Settles when the latest thread of a member serves the client proxies. */
+  readonly #proxiesBound = new WeakMap<Supervisor, Promise<unknown>>();
+  /** Whether members that bind their ports now are restarting. */
+  #started = false;
+  /** Whether the first start has succeeded. */
+  #ready = false;
+  #closing: Promise<void> | undefined;
+
+  constructor(options: ClusterOptions, seed: ClusterSeed, onAction: ActionHandler) {
+    this.#onAction = onAction;
+    this.#options = options;
+    const { cors, host = "127.0.0.1", tls, ui = "off", clientConnectionsMax } = options;
+    this.#listeners = {
+      ui,
+      ...(clientConnectionsMax && { connectionsMax: clientConnectionsMax }),
+      ...(cors && { cors }),
+      ...(tls && { tls: clientTlsOf(tls, host) }),
+    };
+    this.seed = seed;
+    this.#names = new Set(seed.members.map(({ name }) => name));
+    this.log = systemLog({
+      level: options.logLevel ?? "silent",
+      caller: "cluster",
+      format: options.logFormat,
+      write: options.onLog,
+    });
+    this.#waiters = new Waiters({
+      log: this.log,
+      ...(options.onWaiting && { onWaiting: options.onWaiting }),
+    });
+    this.#mesh = new Mesh((member, { peer, port }) =>
+      this.#supervisor(member).post({ kind: "peer", peer, port }),
+    );
+    const present = seed.members.filter(({ removed }) => !removed);
+    this.#seeds = new Map(present.map((member) => [member.id, member]));
+    this.supervisors = present.map((member, i) =>
+      this.#newSupervisor(member, options.clientPorts?.[i] ?? 0),
+    );
+    this.clients = new EmbeddedClients(this.supervisors);
+    const { ca } = this;
+    this.faults = new Faults(this.supervisors, { host, tls: tls && { ...(ca && { ca }) } });
+  }
+
+  /** The certificate that was created for `tls: "self-signed"`. */
+  get ca(): string | undefined {
+    const { tls } = this.#listeners;
+    return tls !== undefined && "auto" in tls ? tls.own?.cert : undefined;
+  }
+
+  /** Why members are down although they should run. */
+  get failures(): readonly string[] {
+    return [...this.#failures.values()];
+  }
+
+  /** The member that had the newest log when it began to serve. */
+  get newestLogOwner(): Supervisor | undefined {
+    const [newest] = [...this.#logEnds].sort(
+      ([, a], [, b]) => b.lastTerm - a.lastTerm || b.lastIndex - a.lastIndex,
+    );
+    return newest && this.#supervisor(newest[0]);
+  }
+
+  /** Gives the members their data and connects them, after all have bound their ports. */
+  async bootAll(location: DataLocation): Promise<void> {
+    this.#location = location;
+    // If the cluster was closed meanwhile, nothing else would release the directory.
+    if (this.#closing !== undefined) await location.release();
+    this.#throwIfRemoved([]);
+    for (const supervisor of this.supervisors) await this.#boot(supervisor);
+    this.#mesh.connect(this.supervisors.map((supervisor) => supervisor.id));
+    this.#started = true;
+  }
+
+  /** Ends the first start. Reports the members that cannot serve, since the others do not wait for them. */
+  markReady(): void {
+    this.#ready = true;
+    for (const supervisor of this.supervisors) {
+      const reason = this.#failures.get(supervisor.id);
+      if (reason !== undefined) this.#notify(supervisor, "failed", reason);
+    }
+  }
+
+  /** Returns a name that no present or former member has. */
+  reserveName(): string {
+    let number = 1;
+    while (this.#names.has(`m${number}`)) number++;
+    this.#names.add(`m${number}`);
+    return `m${number}`;
+  }
+
+  /** Starts the thread of a member that the cluster has added, and waits until it knows the leader. */
+  async add(seed: MemberSeed): Promise<Supervisor> {
+    await this.#location?.addToMarker(seed);
+    const supervisor = this.#newSupervisor(seed, 0);
+    this.#seeds.set(seed.id, seed);
+    this.supervisors.push(supervisor);
+    supervisor.spawn();
+    await this.until(
+      () => supervisor.state === "serving" && supervisor.leader !== 0n,
+      [supervisor],
+    );
+    await this.#proxiesBound.get(supervisor);
+    return supervisor;
+  }
+
+  isRemoved(id: MemberId): boolean {
+    return this.#removals.has(id);
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  /**
+   * Waits without a time limit until a member matches.
+   * @throws {StartError} if the cluster is closed.
+   */
+  untilAny(matches: (supervisor: Supervisor) => boolean): Promise<void> {
+    return this.#waiters.until(() => {
+      this.#throwIfRemoved([]);
+      return this.supervisors.some(matches);
+    });
+  }
+
+  /** Evaluates the conditions of `until` again. */
+  wake(): void {
+    this.#waiters.wake();
+  }
+
+  /** Ends the thread of a member that the cluster has removed, unless it has already ended. */
+  stopRemoved(id: MemberId): Promise<void> {
+    const removal = this.#removals.get(id) ?? this.#stopRemovedOnce(id);
+    this.#removals.set(id, removal);
+    return removal;
+  }
+
+  async #stopRemovedOnce(id: MemberId): Promise<void> {
+    const i = this.supervisors.findIndex((supervisor) => supervisor.id === id);
+    const [supervisor] = i < 0 ? [] : this.supervisors.splice(i, 1);
+    if (supervisor === undefined) return;
+    this.#seeds.delete(id);
+    this.#failures.delete(id);
+    this.#detach(id);
+    await supervisor.stop({ handOver: false });
+    await this.#location?.retire(id);
+    this.#notify(supervisor, "removed", `${supervisor.name} was removed from the cluster`);
+  }
+
+  #initialVoters(): readonly MemberId[] {
+    return this.seed.members.filter(({ joined }) => !joined).map(({ id }) => id);
+  }
+
+  #newSupervisor({ name, id }: MemberSeed, port: number): Supervisor {
+    const { host = "127.0.0.1" } = this.#options;
+    const data = {
+      name,
+      id,
+      clusterId: this.seed.clusterId,
+      listen: { host, port },
+      listeners: this.#listeners,
+      settings: settingsOf(this.#options),
+    };
+    const { onLog } = this.#options;
+    const newLogFeed = onLog && (() => feedTo(onLog));
+    return new Supervisor(data, { id, log: this.log, hooks: this.#hooks(), newLogFeed });
+  }
+
+  async #close(): Promise<void> {
+    this.clients.close();
+    for (const proxy of this.faults.proxies.all) proxy.closeNow();
+    this.faults.heal();
+    await Promise.all(this.supervisors.map((supervisor) => supervisor.stop({ handOver: false })));
+    await this.#location?.release();
+    this.#waiters.wake();
+  }
+
+  /** @returns whether the member's thread was started. */
+  async #boot(supervisor: Supervisor): Promise<boolean> {
+    if (this.#location === undefined) return false;
+    try {
+      return await supervisor.boot(this.#location, () => ({
+        clientUrls: [this.#urlOf(supervisor)],
+        members: this.#memberInfos(),
+        initialVoters: this.#seeds.get(supervisor.id)?.joined === true ? [] : this.#initialVoters(),
+      }));
+    } catch (error) {
+      supervisor.giveUp(error);
+      return false;
+    }
+  }
+
+  /** @throws {StartError} also if the cluster removes the member meanwhile. */
+  async restart(supervisor: Supervisor): Promise<void> {
+    this.#throwIfRemoved([supervisor]);
+    this.#failures.delete(supervisor.id);
+    if (supervisor.state === "down" || supervisor.state === "failed") supervisor.spawn();
+    await this.until(() => supervisor.state === "serving", [supervisor]);
+    await this.#proxiesBound.get(supervisor);
+  }
+
+  #hooks(): SupervisorHooks {
+    return {
+      onBound: (supervisor) => {
+        // At the first start, all members wait until every port is known.
+        if (this.#started) void this.#rejoin(supervisor);
+        this.#waiters.wake();
+      },
+      onServing: (supervisor, end) => {
+        this.#failures.delete(supervisor.id);
+        this.#logEnds.set(supervisor.id, end);
+        this.#notify(supervisor, "serving", "");
+      },
+      onLeader: () => this.#waiters.wake(),
+      onDown: (supervisor, reason) => {
+        // During the first start, report an error at once instead of retrying: a person is waiting.
+        if (!this.#ready) this.#failures.set(supervisor.id, reason);
+        this.#detach(supervisor.id);
+        this.#notify(supervisor, "down", reason);
+      },
+      onFailed: (supervisor, reason) => {
+        this.#failures.set(supervisor.id, reason);
+        this.#detach(supervisor.id);
+        this.#notify(supervisor, "failed", reason);
+      },
+      onRemoved: (supervisor) => this.#stopRemovedLater(supervisor.id),
+      onAction: this.#onAction,
+      onOthersRemoved: (ids) => {
+        for (const id of ids) this.#stopRemovedLater(MemberId(id));
+      },
+    };
+  }
+
+  #stopRemovedLater(id: MemberId): void {
+    this.stopRemoved(id).catch((error: unknown) => {
+      this.log.error("failed to record the removal of a member", { why: String(error) });
+    });
+  }
+
+  async #rejoin(supervisor: Supervisor): Promise<void> {
+    if (!(await this.#boot(supervisor))) return;
+    const bind = (proxy: ClientProxy): Promise<void> =>
+      proxy.bind(supervisor).catch((error: unknown) => {
+        this.log.warn("failed to open a proxy", { member: supervisor.name, why: String(error) });
+      });
+    this.#proxiesBound.set(supervisor, Promise.all(this.faults.proxies.all.map(bind)));
+    this.faults.onBound(supervisor);
+    this.#mesh.reconnect(supervisor.id);
+    this.clients.attach(supervisor);
+  }
+
+  #notify(supervisor: Supervisor, kind: MemberNotice["kind"], reason: string): void {
+    this.#waiters.wake();
+    if (this.#ready && this.#closing === undefined) {
+      this.#options.onMember?.({ name: supervisor.name, kind, reason, why: reason });
+    }
+  }
+
+  /** Disconnects peers and clients from a member, before listeners are notified that it is down. */
+  #detach(id: MemberId): void {
+    this.#mesh.remove(id);
+    this.clients.detach(id);
+  }
+
+  #memberInfos(): readonly MemberInfo[] {
+    return [...this.#seeds.values()].map(({ name, id, peerUrls }) => ({
+      id,
+      name,
+      peerUrls,
+      clientUrls: [this.#urlOf(this.#supervisor(id))],
+      isLearner: false,
+    }));
+  }
+
+  #urlOf({ endpoint }: Supervisor): string {
+    return `${this.#listeners.tls === undefined ? "http" : "https"}://${endpoint}`;
+  }
+
+  #supervisor(id: MemberId): Supervisor {
+    const found = this.supervisors.find((supervisor) => supervisor.id === id);
+    if (found === undefined) throw new RangeError(`unknown member ID ${id.toString(16)}`);
+    return found;
+  }
+
+  /** @throws {StartError} if the cluster was closed or a needed member removed. */
+  #throwIfRemoved(needed: readonly Supervisor[]): void {
+    const removed = needed.find((supervisor) => !this.supervisors.includes(supervisor));
+    if (removed !== undefined) throw new StartError(`${removed.name} was removed from the cluster`);
+    if (this.#closing !== undefined) throw new StartError("the cluster was closed");
+  }
+
+  /**
+   * Waits until `reached` returns true.
+   * @throws {StartError} if one of the `needed` members fails.
+   */
+  until(reached: () => boolean, needed: readonly Supervisor[] = this.supervisors): Promise<void> {
+    const awaited = needed.length === 0 ? this.supervisors : needed;
+    return this.#waiters.untilStarted(
+      () => {
+        if (reached()) return true;
+        const failure = needed.map(({ id }) => this.#failures.get(id)).find((reason) => reason);
+        if (failure !== undefined) throw new StartError(failure);
+        this.#throwIfRemoved(needed);
+        return false;
+      },
+      () => startupStatusOf(awaited),
+    );
+  }
+}
+
+/** What the members that do not serve yet are doing. */
+function startupStatusOf(members: readonly Supervisor[]): string {
+  const late = members.filter(({ state }) => state === "binding" || state === "bound");
+  if (late.length === 0) return "waiting for a leader";
+  return late.map(({ name, startupStatus }) => `${name} ${startupStatus}`).join(", ");
+}
