@@ -92,8 +92,7 @@ export async function runHeadline(
       warmupTime = options.warmupTime ?? 0.4 * duration;
     }
   }
-  if (!usesExisting(options))
-    await measureColdStart(options, coldStart, onResult);
+  if (!usesExisting(options)) await measureColdStart(options, coldStart, onResult);
   const canStart = !usesExisting(options) && !memory && !embedded && peer !== "users";
   if (canStart && "cost".includes(only)) await measureCost({ ...options, duration }, onResult);
 }

@@ -1,6 +1,6 @@
 // apply: encoded commands into the state machine of one member and the store behind it. No network, no
 // log. A turn applies one entry, as a member does, and hands what waits to the store as a member does.
-import { removeDir, tempDir } from "../harness/tempDir.ts";
+
 import { PerformanceObserver } from "node:perf_hooks";
 import { LogIndex, Term } from "../../src/base/brand.ts";
 import { systemClock } from "../../src/base/system.ts";
@@ -10,6 +10,7 @@ import { Applier } from "../../src/state/apply/applier.ts";
 import type { Engine } from "../../src/storage/engine.ts";
 import { defaultMapBytes, LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
+import { removeDir, tempDir } from "../harness/tempDir.ts";
 import { coarseBuckets, latencyMs, newLatencies, recordMs } from "../load/histogram.ts";
 import { timelineMs } from "../load/timeline.ts";
 import { machineFacts } from "../measure/machine.ts";

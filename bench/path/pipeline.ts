@@ -1,8 +1,9 @@
 // pipeline: propose, durable on a majority, applied, completed; over member threads, without a listener. The
 // callers live in the leader's thread.
-import { removeDir, tempDir } from "../harness/tempDir.ts";
+
 import { join } from "node:path";
 import { MessageChannel, Worker } from "node:worker_threads";
+import { removeDir, tempDir } from "../harness/tempDir.ts";
 import { coarseBuckets, latencyMs } from "../load/histogram.ts";
 import { timelineMs } from "../load/timeline.ts";
 import { machineFacts } from "../measure/machine.ts";

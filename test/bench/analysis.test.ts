@@ -60,7 +60,9 @@ test("a rate that the server missed is not met, however generous the latency tar
 test("a capacity search warns about a busy machine also in the steps that failed", () => {
   const step = { rate: 10, targetMs: 1, outcome: "too slow" } as const;
   const warnings = ["the rate of 10 per second was not reached"];
-  const tables = summaryTables([resultOf({ section: "capacity", step, warnings, foreignCores: 1 })]);
+  const tables = summaryTables([
+    resultOf({ section: "capacity", step, warnings, foreignCores: 1 }),
+  ]);
   assert.deepEqual(tables.at(-1)?.rows, [["a: put × 1 at 10/s", "1.00 cores were busy elsewhere"]]);
 });
 

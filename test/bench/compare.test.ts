@@ -15,9 +15,9 @@ import {
 import { figure } from "../../bench/measure/counters.ts";
 import { comparisons, losses, sidesOf } from "../../bench/pairs.ts";
 import { htmlReport } from "../../bench/report/html.ts";
+import { checkWritable } from "../../bench/report/output.ts";
 import { ratioPicture } from "../../bench/report/picture.ts";
 import { detailLines } from "../../bench/report/runText.ts";
-import { checkWritable } from "../../bench/report/output.ts";
 import { summaryTables } from "../../bench/report/summaryTables.ts";
 import { textTable } from "../../bench/report/table.ts";
 import { type BenchResult, warningsOf } from "../../bench/result.ts";
@@ -157,8 +157,14 @@ test("result files are compared row by row, and invalid input is rejected with i
   };
   const one = file("a", `${JSON.stringify(resultOf({ perSec: 30 }))}\n`);
   const two = file("b", `${JSON.stringify(resultOf({ name: "b", perSec: 10 }))}\n`);
-  assert.match(compareFiles(one, two).join("\n"), /put × 1 +10 +30 +0\.33×\nEach ratio is b divided by a\./);
-  assert.throws(() => compareFiles(one, folder), (error: Error) => error.message.includes(folder));
+  assert.match(
+    compareFiles(one, two).join("\n"),
+    /put × 1 +10 +30 +0\.33×\nEach ratio is b divided by a\./,
+  );
+  assert.throws(
+    () => compareFiles(one, folder),
+    (error: Error) => error.message.includes(folder),
+  );
   assert.throws(() => checkWritable("--report", file("d.jsonl", "{}")), /a file of results/);
   assert.throws(() => compareFiles(one, file("c", `\n{"name":"x"}\n`)), /c:2 is not a result/);
 });
