@@ -8,6 +8,7 @@ import { addBackup } from "./backup/command.ts";
 import { type CapacityOptions, runCapacity } from "./capacity.ts";
 import { addCatchUp } from "./catchUp/command.ts";
 import { readResults, sidesOfFiles } from "./compare.ts";
+import { benchCompletions } from "./completion.ts";
 import { addEtcdSyntax, normalizeArguments } from "./etcdSyntax.ts";
 import { addFailover } from "./failover/command.ts";
 import { addInterference } from "./interference/command.ts";
@@ -68,7 +69,9 @@ export async function runBenchCommand(args: readonly string[]): Promise<void> {
   try {
     const program = benchCommand(redactedCommand(args));
     const [first = "--help"] = args;
-    if (first === "--help-all") program.outputHelp();
+    if (first === "__complete") {
+      for (const line of benchCompletions(program, args.slice(1))) console.log(line);
+    } else if (first === "--help-all") program.outputHelp();
     else if (["--help", "-h"].includes(first) && args.length <= 1) printMainCommands(program);
     else {
       const normalized = normalizeArguments(args, program, Object.keys(requestCommands));

@@ -1,4 +1,5 @@
 // Decides whether a command line is for a running cluster. All others run a server.
+import { isServerWord } from "./serverCommands.ts";
 
 /** Names under which the program behaves like etcd's own tools. */
 export const toolNames = ["etcdctl", "etcdutl"] as const;
@@ -11,21 +12,12 @@ export interface ClientLine {
   readonly isLinked?: boolean;
 }
 
-/** First words of commands that run or measure a cluster. */
-const serverWords: ReadonlySet<string> = new Set([
-  "dev",
-  "bench",
-  "serve",
-  "help",
-  "init",
-  "join",
-  "autojoin",
-  "leave",
-  "token",
-  "credentials",
-  "ca",
-  "probe",
+/** The commands of `quorlet` that select one of these tools without a link. */
+export const toolAliases: ReadonlyMap<string, (typeof toolNames)[number]> = new Map([
+  ["ctl", "etcdctl"],
+  ["utl", "etcdutl"],
 ]);
+
 /**
  * Client flags that may precede a command. `--discovery-srv` is not included, since servers have it as
  * well.
@@ -43,17 +35,26 @@ export function clientLine(argv: readonly string[]): ClientLine | undefined {
   const link = programName(argv);
   const named = toolNames.find((name) => name === link);
   if (named !== undefined) return { tool: named, args, isLinked: true };
-  const [first, second] = args;
-  if (first === undefined) return undefined;
-  if (first === "ctl") return { tool: "etcdctl", args: args.slice(1) };
-  if (first === "utl") return { tool: "etcdutl", args: args.slice(1) };
-  const hasSecondWord = second !== undefined && !second.startsWith("-");
-  if (first === "member" && !hasSecondWord) return undefined;
-  if (first === "help" && hasSecondWord && !serverWords.has(second)) {
-    return { tool: "quorlet", args };
+  const [first = "", ...rest] = args;
+  const tool = toolAliases.get(first);
+  if (tool !== undefined) return { tool, args: rest };
+  return isForServer(args, link ?? "") ? undefined : { tool: "quorlet", args };
+}
+
+function isForServer([first, ...rest]: readonly string[], program: string): boolean {
+  if (first === undefined) return true;
+  const [second = "-"] = rest;
+  // Under the name etcd, the help lists the server's flags, because scripts search it for them.
+  const isEtcd = program.startsWith("etcd");
+  if (first === "help") {
+    const subject = rest.find((word) => !word.startsWith("-"));
+    return subject === undefined ? isEtcd : isServerWord(subject);
   }
-  const isForServer = first.startsWith("-") ? !clientFlag.test(first) : serverWords.has(first);
-  return isForServer ? undefined : { tool: "quorlet", args };
+  if (rest.length === 0 && /^--?(h|help)$/.test(first)) return isEtcd;
+  // Only the benchmark's bundle knows its commands.
+  if (first === "__complete") return second === "bench" && rest.length > 1;
+  if (first === "member") return second.startsWith("-");
+  return first.startsWith("-") ? !clientFlag.test(first) : isServerWord(first);
 }
 
 /** Whether the command is put, get or del. False also if telling that needs the table of flags. */

@@ -10,6 +10,7 @@ import {
   type ParsedLine,
   valuesOf,
 } from "./flags/clientSyntax.ts";
+import type { ServerFlagTable } from "./flags/serverFlag.ts";
 import type { Globals } from "./globals.ts";
 import type { Report } from "./output/report.ts";
 
@@ -38,21 +39,55 @@ export interface Call<Table extends FlagTable = FlagTable> {
   print(report: Report): Promise<void>;
 }
 
-export interface CommandRow {
+/** A heading of `quorlet --help`. */
+export type Topic =
+  | "Start"
+  | "Keys"
+  | "Leases"
+  | "Members"
+  | "Access"
+  | "Diagnosis"
+  | "Storage"
+  | "Testing"
+  | "Other";
+
+export interface CommandDescription {
   /** The arguments, without flags. */
   readonly usage: string;
   readonly summary: string;
   /** A complete line, without the name of the tool. */
   readonly example: string;
+  /** Default: that of the command's group, or "Other". */
+  readonly topic?: Topic;
   /** Other names of the command. */
   readonly aliases?: readonly string[];
+}
+
+/** A command with etcdctl's flag syntax. */
+export interface ClientRow extends CommandDescription {
+  readonly syntax?: "client";
   /** Index of the first argument that may contain any bytes. By default, all must be UTF-8. */
   readonly firstBinaryArgument?: number;
   load(): Promise<Command>;
 }
 
+/** A command with the flag syntax of etcd's server. */
+export interface ServerRow extends CommandDescription {
+  readonly syntax: "server";
+  /** A table in serve/flags.ts whose flags it also accepts. Client commands must not load that file. */
+  readonly baseFlags?: "server" | "dev";
+  readonly flags: ServerFlagTable;
+}
+
+/** A command that passes its arguments to a program with its own commands and help. */
+interface DelegatedRow extends CommandDescription {
+  readonly syntax: "delegated";
+}
+
+export type CommandRow = ClientRow | ServerRow | DelegatedRow;
+
 /** By the full name of the command: "lease grant". */
-export type CommandTable = Readonly<Record<string, CommandRow>>;
+export type CommandTable<Row = ClientRow> = Readonly<Record<string, Row>>;
 
 /** A command without the types of its flags. */
 export interface Command {

@@ -1,65 +1,68 @@
 // Suggests words for the end of an incomplete command line.
-import { type ClientLine, clientLine } from "./clientLine.ts";
+import { type ClientLine, clientLine, toolAliases } from "./clientLine.ts";
+import { groups } from "./commandGroups.ts";
+import { commandsOf, treeOf } from "./commandTree.ts";
 import { findCommand, nextWords } from "./findCommand.ts";
-import type { Flag, FlagTable } from "./flags/flag.ts";
-import { globalFlags } from "./globals.ts";
-import { devFlags, serverFlags } from "./serve/flags.ts";
-import { serverCommands } from "./serve/help.ts";
-import { isSetupName, runsMember, setupCommands } from "./setup/commandTable.ts";
-import { commandsOf } from "./toolCommands.ts";
+import { completeFlag, startingWith } from "./flags/completeFlag.ts";
+import type { FlagTable } from "./flags/flag.ts";
+import { splitOperands } from "./flags/serverSyntax.ts";
+import { clientFlagsOf, globalFlags } from "./globals.ts";
+import { flagsOfCommand } from "./serve/commandFlags.ts";
+import { serverFlags } from "./serve/flags.ts";
+import { isServerWord } from "./serverCommands.ts";
+
+type Tool = ClientLine["tool"];
 
 /**
  * @param words the last one is incomplete.
  * @returns lines with a word, optionally followed by a tab and its description.
  */
 export async function completions(
-  tool: ClientLine["tool"],
+  tool: Tool,
   words: readonly string[],
 ): Promise<readonly string[]> {
-  const typed = words.at(-1) ?? "";
   const before = words.slice(0, -1);
-  const table = commandsOf(tool);
-  const found = findCommand(table, before);
-  const own = found.kind === "command" ? (await found.row.load()).flags : {};
-  const flags = Object.entries<Flag>(
-    (tool === "quorlet" && serverFlagsFor(before)) || { ...own, ...globalFlags },
+  const [first = ""] = before;
+  const other = tool === "quorlet" ? toolAliases.get(first) : undefined;
+  if (other !== undefined || first === "help") return completions(other ?? tool, words.slice(1));
+  const { flags, group } =
+    (tool === "quorlet" && serverPosition(before)) || (await clientPosition(tool, before));
+  const ofFlag = completeFlag(flags, words);
+  if (ofFlag !== undefined || group === undefined) return ofFlag ?? [];
+  const tree = treeOf(tool);
+  const next = [...nextWords(tree, group)].map(
+    ([name, [word]]) => `${word}\t${(tree[name] ?? groups[name])?.summary}`,
   );
-  for (const [name, { kind, short, choices = [] }] of flags) {
-    // Without choices, the shell offers files.
-    const isValue = before.at(-1) === `--${name}` || (short && before.at(-1) === `-${short}`);
-    if (isValue && kind !== "bool") return startingWith(typed, choices);
-    if (typed.startsWith(`--${name}=`)) {
-      return startingWith(
-        typed,
-        choices.map((choice) => `--${name}=${choice}`),
-      );
-    }
-  }
-  if (typed.startsWith("-")) {
-    const names = flags.map(
-      ([name, { kind, help }]) => `--${name}${kind === "bool" ? "" : "="}\t${help}`,
-    );
-    return startingWith(typed, names);
-  }
-  if (found.kind === "command" || found.unknown !== undefined) return [];
-  const next = [...nextWords(table, found.group).keys()].map((name) => {
-    const word = name.split(" ").at(-1) ?? "";
-    return table[name] === undefined ? word : `${word}\t${table[name].summary}`;
-  });
-  const servers = Object.entries(serverCommands).map(([word, text]) => `${word}\t${text}`);
-  const isFirst = tool === "quorlet" && found.group === "";
-  return startingWith(typed, [...next, ...(isFirst ? servers : [])].sort());
+  return startingWith(words.at(-1) ?? "", next.sort());
+}
+
+/** What may follow some complete words. */
+interface Position {
+  readonly flags: FlagTable;
+  /** The group whose commands may follow. */
+  readonly group: string | undefined;
+}
+
+async function clientPosition(tool: Tool, words: readonly string[]): Promise<Position> {
+  const found = findCommand(commandsOf(tool), words);
+  if (found.kind === "none")
+    return { flags: globalFlags, group: found.unknown === undefined ? found.group : undefined };
+  const own = clientFlagsOf(tool, (await found.row.load()).flags);
+  return { flags: { ...own, ...globalFlags }, group: undefined };
 }
 
 /** @returns undefined if the words begin a client command. */
-function serverFlagsFor(words: readonly string[]): FlagTable | undefined {
-  const [first] = words;
-  if (first === undefined) return { ...serverFlags, ...globalFlags };
-  if (first === "dev") return devFlags;
-  if (isSetupName(first))
-    return { ...(runsMember(first) && serverFlags), ...setupCommands[first].flags };
-  return /^(-|serve$)/.test(first) && !clientLine(["", "", ...words]) ? serverFlags : undefined;
+function serverPosition(words: readonly string[]): Position | undefined {
+  const [first, ...rest] = words;
+  if (first === undefined) return { flags: { ...serverFlags, ...globalFlags }, group: "" };
+  if (isServerWord(first)) {
+    const [second] = splitOperands(rest, flagsOfCommand(first)).operands;
+    const name = `${first} ${second}`;
+    return {
+      flags: flagsOfCommand(name in treeOf("quorlet") ? name : first),
+      group: second === undefined ? first : undefined,
+    };
+  }
+  const isServer = first.startsWith("-") && clientLine(["", "", ...words]) === undefined;
+  return isServer ? { flags: serverFlags, group: undefined } : undefined;
 }
-
-const startingWith = (typed: string, words: readonly string[]): readonly string[] =>
-  words.filter((word) => word.startsWith(typed));

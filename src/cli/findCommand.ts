@@ -1,7 +1,7 @@
-// Finds the command in a line. Its words may be shortened if they remain unambiguous, and flags may
+// Finds the client command in a line. Its words may be shortened if they remain unambiguous, and flags may
 // precede them.
 
-import type { CommandRow, CommandTable } from "./command.ts";
+import type { ClientRow, CommandDescription, CommandTable } from "./command.ts";
 import type { FlagTable } from "./flags/clientSyntax.ts";
 import { globalFlags } from "./globals.ts";
 
@@ -9,7 +9,7 @@ export interface FoundCommand {
   readonly kind: "command";
   /** For example "lease grant". */
   readonly name: string;
-  readonly row: CommandRow;
+  readonly row: ClientRow;
   /** The arguments without the words of the command. */
   readonly args: readonly string[];
 }
@@ -100,7 +100,7 @@ function match(table: CommandTable, group: string, word: string): string | undef
 
 /** The words that may follow, with their aliases. */
 export function nextWords(
-  table: CommandTable,
+  table: CommandTable<CommandDescription>,
   group: string,
 ): ReadonlyMap<string, readonly string[]> {
   const prefix = group === "" ? "" : `${group} `;

@@ -38,10 +38,14 @@ export const helpFlag = {
   help: { kind: "bool", short: "h", help: "this text" },
 } as const satisfies FlagTable;
 
-/** For the commands of `quorlet` that have no --data-dir of their own. It has no variable. */
-export const dataDirFlag = {
+/** It has no variable. */
+const dataDirFlag = {
   "data-dir": { kind: "text", help: "connect as root with the keys of this host's member" },
 } as const satisfies FlagTable;
+
+/** Adds --data-dir to the commands of `quorlet` that have no such flag of their own. */
+export const clientFlagsOf = (tool: string, own: FlagTable): FlagTable =>
+  tool === "quorlet" && !("data-dir" in own) ? { ...own, ...dataDirFlag } : own;
 
 export type Globals = FlagValues<typeof globalFlags>;
 

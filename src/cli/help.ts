@@ -1,7 +1,8 @@
 // Help texts: the list of commands, the flags of each one, and suggestions for misspelled words.
-import { editDistance } from "../base/editDistance.ts";
-import type { ClientLine } from "./clientLine.ts";
-import type { CommandTable } from "./command.ts";
+import { type ClientLine, toolAliases } from "./clientLine.ts";
+import type { Topic } from "./command.ts";
+import { groupHelp, groups, unknownCommand } from "./commandGroups.ts";
+import { commandsOf, treeOf } from "./commandTree.ts";
 import type { CommandIo } from "./environment.ts";
 import { ExitCode } from "./failure.ts";
 import { type FoundCommand, findCommand, type NoCommand, nextWords } from "./findCommand.ts";
@@ -9,8 +10,6 @@ import { parseLine, UsageError } from "./flags/clientSyntax.ts";
 import { type FlagTable, nearestFlag } from "./flags/flag.ts";
 import { flagSection, twoColumns, wrap } from "./flags/helpLayout.ts";
 import { globalFlags, helpFlag } from "./globals.ts";
-import { quoted } from "./goText.ts";
-import { commandsOf, groups } from "./toolCommands.ts";
 
 type Tool = ClientLine["tool"];
 
@@ -28,6 +27,11 @@ export async function helpFor(
   { group, unknown }: NoCommand,
   { tool, args, io }: Context,
 ): Promise<number> {
+  const isOverview = /^(help( -\S*)*|--?h|--?help)$/.test(args.join(" "));
+  if (tool === "quorlet" && isOverview) {
+    io.write(overview());
+    return ExitCode.success;
+  }
   if (group === "" && unknown === "help") return await helpAbout(args, { tool, args, io });
   // etcdctl prints the list of a group's commands if the second word is unknown.
   if (unknown === undefined || (group !== "" && tool !== "quorlet")) {
@@ -37,16 +41,15 @@ export async function helpFor(
     io.write(listText(group, tool));
     return error?.exitCode ?? ExitCode.success;
   }
-  const typedBefore = group === "" ? tool : `${tool} ${group}`;
-  const near = nearWords(unknown, group, commandsOf(tool));
-  const hint =
-    near.length === 0
-      ? ""
-      : `\n\nDid you mean this?\n${near.map((word) => `\t${word}\n`).join("")}`;
-  const reason = `Error: unknown command ${quoted(unknown)} for ${quoted(typedBefore)}${hint}`;
-  const more = `Run '${typedBefore} --help' for usage.`;
+  const table = treeOf(tool);
+  if (group === "" && nextWords(table, group).has(unknown)) {
+    io.writeError(`Error: the command ${unknown} must come first, and has flags of its own`);
+    io.writeError(`Run '${tool} ${unknown} --help' for usage.`);
+    return ExitCode.error;
+  }
+  const { reason, advice } = unknownCommand(unknown, { tool, table, group });
   // etcdctl prints the error twice.
-  io.writeError(tool === "quorlet" ? `${reason}\n${more}` : `${reason}\n${more}\n${reason}`);
+  io.writeError(`Error: ${reason}\n${advice}${tool === "quorlet" ? "" : `\nError: ${reason}`}`);
   return ExitCode.error;
 }
 
@@ -68,14 +71,6 @@ async function helpAbout(args: readonly string[], { tool, io }: Context): Promis
     io.write(commandHelp(found, { tool, flags }));
   }
   return ExitCode.success;
-}
-
-/** Commands within two edits of the word, or that start with it. */
-function nearWords(typed: string, group: string, table: CommandTable): readonly string[] {
-  const word = typed.toLowerCase();
-  return [...nextWords(table, group).values()]
-    .map(([name = ""]) => name)
-    .filter((name) => name.startsWith(word) || editDistance(word, name, 3) < 3);
 }
 
 /** Prints the error for an invalid command line. */
@@ -114,15 +109,39 @@ export function commandHelp(
   ].join("\n");
 }
 
-/** The list of all commands, or of those in a group. */
-function listText(group: string, tool: Tool): string {
-  const commands = commandsOf(tool);
-  const names = Object.keys(commands)
-    .filter((name) => group === "" || name.startsWith(`${group} `))
-    .sort();
-  return [
-    `${groups[group] ?? "Client commands for a Quorlet or etcd cluster"}:\n`,
-    twoColumns(names.map((name) => [name, commands[name]?.summary ?? ""])),
-    `Run '${`${tool} ${group}`.trim()} COMMAND --help' for flags and an example.\n`,
-  ].join("\n");
+/** The list of all client commands, or of those in a group. */
+const listText = (group: string, tool: Tool): string =>
+  groupHelp({ tool, table: commandsOf(tool), group });
+
+/** The text of `quorlet --help`, which fits on a screen of 80 by 24 characters. */
+export function overview(): string {
+  const tree = treeOf("quorlet");
+  const byTopic: Record<Topic, string[]> = {
+    Start: [],
+    Keys: [],
+    Leases: [],
+    Members: [],
+    Access: [],
+    Diagnosis: [],
+    Storage: [],
+    Testing: [],
+    Other: [],
+  };
+  for (const word of nextWords(tree, "").keys()) {
+    const tool = toolAliases.get(word);
+    const topic = (tree[word] ?? groups[word])?.topic ?? "Other";
+    byTopic[topic].push(tool ? `${word} (as ${tool})` : word);
+  }
+  const { Start: starters, ...others } = byTopic;
+  return `Quorlet is a distributed key-value store compatible with etcd's v3 API.
+
+Usage: quorlet COMMAND [flags]
+
+Start a cluster:
+${twoColumns(starters.map((word) => [word, tree[word]?.summary ?? ""]))}
+Work with a cluster:
+${twoColumns(Object.entries(others).map(([topic, words]) => [topic, words.sort().join(", ")]))}
+Begin with 'quorlet dev'. 'quorlet COMMAND --help' describes a command, and
+'quorlet serve --help' lists the server's flags.
+`;
 }

@@ -15,12 +15,14 @@ export const offlineCommands: CommandTable = {
     usage: "",
     summary: "Defragment the data directory of a stopped member",
     example: "defrag --data-dir /var/lib/quorlet",
+    topic: "Storage",
     load: async () => (await import("./commands/offlineDefrag.ts")).offlineDefrag,
   },
   hashkv: {
     usage: "<file>",
     summary: "Compute etcd's hash of the keys in a snapshot",
     example: "hashkv backup.db --rev 1000",
+    topic: "Storage",
     load: async () => (await import("./commands/hashkv.ts")).hashkv,
   },
   "snapshot restore": {

@@ -5,12 +5,13 @@ import type { ClientLine } from "./clientLine.ts";
 import { Cluster } from "./cluster.ts";
 import { type LocalFlags, settingsOf } from "./clusterSettings.ts";
 import type { Call } from "./command.ts";
+import { commandsOf } from "./commandTree.ts";
 import type { CommandIo } from "./environment.ts";
 import { badFeature, ExitCode, Failure } from "./failure.ts";
 import { resolveCommand } from "./findCommand.ts";
 import { type ParsedLine, parseLine, UsageError } from "./flags/clientSyntax.ts";
 import {
-  dataDirFlag,
+  clientFlagsOf,
   type Globals,
   globalFlags,
   globalsOf,
@@ -19,7 +20,6 @@ import {
 } from "./globals.ts";
 import { type Printer, printerFor, unsupported } from "./output/printer.ts";
 import { type Format, formats } from "./output/report.ts";
-import { commandsOf } from "./toolCommands.ts";
 import { requireUtf8 } from "./words.ts";
 
 /**
@@ -43,8 +43,7 @@ export async function run(
     return helpFor(found, { tool, args, io });
   }
   const { flags: own, run: runCommand } = await found.row.load();
-  const acceptsDataDir = tool === "quorlet" && !("data-dir" in own);
-  const flags = acceptsDataDir ? { ...own, ...dataDirFlag } : own;
+  const flags = clientFlagsOf(tool, own);
   const open: Open[] = [];
   try {
     const line = parseLine(found.args, { ...globalFlags, ...helpFlag, ...flags });
@@ -53,7 +52,7 @@ export async function run(
       io.write(commandHelp(found, { tool, flags }));
     } else {
       validateEncoding(line, found.row.firstBinaryArgument);
-      const dataDir = acceptsDataDir ? line.given.get("data-dir") : undefined;
+      const dataDir = "data-dir" in own ? undefined : line.given.get("data-dir");
       await runCommand(callOf(line, { tool, io, open, isLinked, dataDir }));
     }
     return ExitCode.success;

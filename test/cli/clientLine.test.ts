@@ -8,14 +8,16 @@ const typed = (line: string, started = "/usr/bin/quorlet"): string | undefined =
   return found && [found.tool, ...found.args].join(" ");
 };
 
-test("server, benchmark and help command lines are not treated as client commands", () => {
+test("server, setup and benchmark command lines are not treated as client commands", () => {
   const lines = [
     "",
     "dev --members 1",
     "bench put",
     "serve --name a",
-    "help",
-    "--help",
+    "help dev",
+    "help token create",
+    "token lst",
+    "__complete bench r",
     "--version",
     "--name a --data-dir d",
     "--config-file c.yaml",
@@ -40,6 +42,9 @@ test("a client subcommand or a client-only flag selects the client", () => {
     "--user root:pw auth status",
     "pit a b",
     "check perf",
+    "--help",
+    "tokn list",
+    "__complete ben",
   ]) {
     assert.equal(typed(line), `quorlet ${line}`);
   }

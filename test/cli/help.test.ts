@@ -5,8 +5,11 @@ import { readFileSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { helpText, serverCommands } from "../../src/cli/serve/help.ts";
-import { commandsOf } from "../../src/cli/toolCommands.ts";
+import { treeOf } from "../../src/cli/commandTree.ts";
+import { overview } from "../../src/cli/help.ts";
+import { helpOf } from "../../src/cli/serve/help.ts";
+import { setupCommands } from "../../src/cli/setup/commandTable.ts";
+import { runSetup } from "../../src/cli/setup/run.ts";
 import { projectRoot, serverEntry } from "../support/paths.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
@@ -18,6 +21,8 @@ for (const [line, expected] of [
   ["help lease grant", /^Create a lease/],
   ["help version -- x", /^Print the tool and API versions/],
   ["help dev -- x", /^Usage: quorlet dev/m],
+  ["help token create", /^Usage: quorlet token create/m],
+  ["__complete bench capacity --ste", /^--steps=\t/],
 ] as const) {
   test(`quorlet ${line}`, () => {
     const args = [serverEntry, ...line.split(" ")];
@@ -34,16 +39,40 @@ test("an unknown flag fails even if no command is recognized", async () => {
     assert.equal((await ownCtl({ args: line.split(" ") })).code, 0, line);
 });
 
+test("every setup command has help that fits 80 columns, and a group lists its commands", () => {
+  for (const [name, { summary }] of Object.entries(setupCommands)) {
+    const help = helpOf([...name.split(" "), "--help"]);
+    assert.ok(help.startsWith(summary), name);
+    assert.doesNotMatch(help, /^.{81}/m);
+    assert.ok(helpOf([name.split(" ")[0] ?? "", "--help"]).includes(name), name);
+  }
+});
+
+test("a misspelled command gets a suggestion from the whole tree", async () => {
+  for (const [typed, meant] of Object.entries({ tokn: "token", benhc: "bench", inti: "init" })) {
+    const { code, stderr } = await ownCtl({ tool: "quorlet", args: [typed] });
+    assert.equal(code, 1);
+    assert.ok(stderr.includes(`\t${meant}\n`), stderr);
+  }
+  await assert.rejects(runSetup("token", ["lst"]), { exitCode: 2, message: /this\?\n\tlist\n/ });
+  await assert.rejects(runSetup("ca", []), { exitCode: 2, message: /^ {2}ca rotate/m });
+});
+
+test("setup commands do not make the abbreviation of a client command ambiguous", async () => {
+  const { stdout } = await ownCtl({ tool: "quorlet", args: ["lea", "gr", "--help"] });
+  assert.match(stdout, /^Create a lease/);
+});
+
 test("etcdctl --version prints etcdctl's version first", async () => {
   assert.match((await ownCtl({ args: ["--version"] })).stdout, /^etcdctl version: 3\.5\./);
 });
 
 test("the help fits on one screen, and it and the manual list every command", () => {
-  const help = helpText();
+  const help = overview();
   assert.ok(help.split("\n").length <= 24);
   assert.doesNotMatch(help, /^.{81}/m);
   const listed = help.match(/(?<=^ {2}|^ {2}[A-Z]\w+ +|^ {2}[A-Z].*, )[a-z-]+/gm);
-  const names = Object.keys({ ...commandsOf("quorlet"), ...serverCommands, ctl: "", utl: "" });
+  const names = Object.keys(treeOf("quorlet"));
   const words = new Set(names.map((name) => name.split(" ")[0]));
   assert.deepEqual(new Set(listed), words);
   const page = readFileSync(join(projectRoot, "src/docs/reference/command-line.md"), "utf8");

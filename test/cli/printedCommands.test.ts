@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
+import { commandsOf } from "../../src/cli/commandTree.ts";
 import { findCommand } from "../../src/cli/findCommand.ts";
 import { parseLine } from "../../src/cli/flags/clientSyntax.ts";
 import { globalFlags } from "../../src/cli/globals.ts";
-import { commandsOf } from "../../src/cli/toolCommands.ts";
 import { Cluster } from "../../src/quorlet.ts";
 import { ownCtl } from "./testEnvironment.ts";
 

@@ -34,6 +34,23 @@ export function parseLine(
   return given;
 }
 
+/** Separates the operands of a command from its flags, between which they may stand. */
+export function splitOperands(
+  args: readonly string[],
+  table: ServerFlagTable,
+): { readonly operands: readonly string[]; readonly flags: readonly string[] } {
+  const operands: string[] = [];
+  const flags: string[] = [];
+  let isValue = false;
+  for (const arg of args) {
+    const isFlag: boolean = !isValue && arg.startsWith("-");
+    (isFlag || isValue ? flags : operands).push(arg);
+    const key = resolveFlag(arg.replace(/^--?/, ""), table);
+    isValue = isFlag && key !== undefined && table[key]?.kind !== "bool";
+  }
+  return { operands, flags };
+}
+
 /**
  * Refuses a value that looks like a flag: the real value was forgotten, or a variable in a script
  * is empty.

@@ -39,10 +39,19 @@ export function requestsVersion(args: readonly string[]): boolean {
   return args[0]?.startsWith("-") === true && args.some((arg) => /^--?version$/.test(arg));
 }
 
-/** Whether the line asks for the help of the server or of `dev`. */
+/** Whether the line asks for help. `bench` prints its own. */
 export function requestsHelp(args: readonly string[]): boolean {
-  const [first = ""] = args;
   const own = args.includes("--") ? args.slice(0, args.indexOf("--")) : args;
-  const isAsked = own.some((arg) => /^--?(h|help)$/.test(arg));
-  return first === "help" || (isAsked && /^(-|serve$|member$|dev$)/.test(first));
+  return (
+    !/^(bench|__complete)$/.test(args[0] ?? "") && own.some((arg) => /^--?(h|help)$/.test(arg))
+  );
+}
+
+/**
+ * `quorlet help COMMAND` means `quorlet COMMAND --help`. Flags and `--` are dropped, because they
+ * could turn `--help` into an argument and run the command.
+ */
+export function withHelpAsFlag(args: readonly string[]): readonly string[] {
+  if (args[0] !== "help") return args;
+  return [...args.filter((word) => !word.startsWith("-")).slice(1, 3), "--help"];
 }

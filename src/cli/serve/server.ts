@@ -28,10 +28,17 @@ import { PeerTls } from "../../server/tls/peerTls.ts";
 import { isInUse, nestedName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { programName } from "../clientLine.ts";
-import { isSetupName } from "../setup/commandTable.ts";
+import type { serverCommands } from "../serverCommands.ts";
+import type { SetupName } from "../setup/commandTable.ts";
 import type { SecuredMember } from "../setup/securedMember.ts";
 import { withStoredCertificates } from "./autoTls.ts";
-import { requestsHelp, requestsVersion, type ServerCommand, serverCommand } from "./command.ts";
+import {
+  requestsHelp,
+  requestsVersion,
+  type ServerCommand,
+  serverCommand,
+  withHelpAsFlag,
+} from "./command.ts";
 import { ConfigError } from "./configError.ts";
 import { type DevConfig, devConfig } from "./dev.ts";
 import { firstSteps, helpOf, ownName } from "./help.ts";
@@ -392,12 +399,9 @@ function printVersions(): void {
   console.log((programName(process.argv) === "etcd" ? lines.toReversed() : lines).join("\n"));
 }
 
-/** @param args arguments after the name of the command. */
-export async function runServer(args: readonly string[]): Promise<void> {
-  if (args[0] === "help" && /^[a-z]/.test(args[1] ?? "")) {
-    // After `--` or a flag, `--help` could be read as a value, and the command would run.
-    return runServer([...args.slice(1).filter((word) => !word.startsWith("-")), "--help"]);
-  }
+/** @param line the arguments after the name of the program. */
+export async function runServer(line: readonly string[]): Promise<void> {
+  const args = withHelpAsFlag(line);
   // Continue if the reader of the output has exited.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
   tuneThreads();
@@ -420,18 +424,27 @@ export async function runServer(args: readonly string[]): Promise<void> {
   }
 }
 
+type Handler = (args: readonly string[]) => Promise<void>;
+
+/** `serve` is selected by `serverCommand`, since its name is optional. */
+const handlers: Readonly<Record<string, Handler>> = {
+  dev: (args) => runDev(devConfig(args)),
+  bench: runBench,
+} satisfies Record<Exclude<keyof typeof serverCommands, SetupName | "serve">, Handler>;
+
 async function dispatch(args: readonly string[]): Promise<void> {
-  const [command, ...rest] = args;
+  const [word, ...rest] = args;
   const server = serverCommand(args, process.env);
-  if (server !== undefined) await runServe(server);
-  else if (isSetupName(command)) {
-    const { runSetup } = await import("../setup/run.ts");
-    const member = await runSetup(command, rest);
-    if (member !== undefined) await runServe(member);
-  } else if (command === "dev") await runDev(devConfig(rest));
-  else if (command === "bench") await runBench(rest);
-  else {
+  if (server !== undefined) return runServe(server);
+  if (word === undefined) {
     process.stderr.write(firstSteps(ownName(process.env)));
     process.exitCode = 1;
+    return;
   }
+  if (word === "__complete") return runBench([word, ...rest.slice(1)]);
+  const handler = handlers[word];
+  if (handler !== undefined) return handler(rest);
+  const { runSetup } = await import("../setup/run.ts");
+  const member = await runSetup(word, rest);
+  if (member !== undefined) await runServe(member);
 }

@@ -1,5 +1,7 @@
-// The commands that set up a cluster with its own certificate authorities, and their flags.
-import { flag, list, type ServerFlagTable } from "../flags/serverFlag.ts";
+// The commands that set up a cluster with its own certificate authorities, and their flags. To add
+// one, add a row here and its handler in run.ts.
+import type { CommandTable, ServerRow } from "../command.ts";
+import { flag, list } from "../flags/serverFlag.ts";
 
 const directory = { "data-dir": flag("", "data directory of the member on this host (required)") };
 
@@ -13,16 +15,14 @@ const member = {
   "cert-ttl": flag("2160h", "lifetime of the member's certificates, renewed after half of it"),
 };
 
-interface SetupCommand {
-  readonly summary: string;
-  readonly operands: string;
-  readonly flags: ServerFlagTable;
-}
-
 export const setupCommands = {
   init: {
+    syntax: "server",
+    usage: "",
     summary: "Create a cluster with mutual TLS and run its first member",
-    operands: "",
+    example: "init --data-dir /var/lib/quorlet --advertise host1",
+    topic: "Start",
+    baseFlags: "server",
     flags: {
       ...member,
       "token-ttl": flag(
@@ -32,8 +32,12 @@ export const setupCommands = {
     },
   },
   join: {
+    syntax: "server",
+    usage: "[TOKEN]",
     summary: "Join a cluster that init created and run a member",
-    operands: "TOKEN",
+    example: "join --token-file token --data-dir /var/lib/quorlet --advertise host2",
+    topic: "Start",
+    baseFlags: "server",
     flags: {
       ...member,
       "token-file": flag("", "read TOKEN from this file; QUORLET_JOIN_TOKEN can also hold it"),
@@ -43,8 +47,12 @@ export const setupCommands = {
     },
   },
   autojoin: {
+    syntax: "server",
+    usage: "",
     summary: "Create, join or leave a cluster of numbered containers, and run a member",
-    operands: "",
+    example: "autojoin --hosts m{} --advertise m1 --shared-dir /s --data-dir /data",
+    topic: "Members",
+    baseFlags: "server",
     flags: {
       ...member,
       hosts: flag("", "host name of every member, with {} for its number from 0 (required)"),
@@ -55,41 +63,96 @@ export const setupCommands = {
       "coordination-port": flag(2382, "port for the other members' autojoin", [1, 65_535]),
     },
   },
-  leave: { summary: "Remove this host's member from its cluster", operands: "", flags: directory },
-  token: {
-    summary: "Create, list or revoke join tokens",
-    operands: "create|list|revoke ID",
-    flags: { ...directory, ttl: flag("24h", "lifetime of a new token") },
+  leave: {
+    syntax: "server",
+    usage: "",
+    summary: "Remove this host's member from its cluster",
+    example: "leave --data-dir /var/lib/quorlet",
+    topic: "Members",
+    flags: directory,
+  },
+  "token create": {
+    syntax: "server",
+    usage: "",
+    summary: "Create a join token",
+    example: "token create --ttl 1h --data-dir /var/lib/quorlet",
+    flags: { ...directory, ttl: flag("24h", "lifetime of the token") },
+  },
+  "token list": {
+    syntax: "server",
+    usage: "",
+    summary: "List the join tokens",
+    example: "token list --data-dir /var/lib/quorlet",
+    flags: directory,
+  },
+  "token revoke": {
+    syntax: "server",
+    usage: "ID",
+    summary: "Revoke a join token",
+    example: "token revoke 1f0c9a7e52b4 --data-dir /var/lib/quorlet",
+    flags: directory,
   },
   credentials: {
-    summary: "Write a client certificate, or list or revoke certificates",
-    operands: "NAME|list|revoke NAME|revoke SERIAL",
+    syntax: "server",
+    usage: "NAME",
+    summary: "Write a client certificate for a user",
+    example: "credentials alice --out alice --data-dir /var/lib/quorlet",
+    topic: "Access",
     flags: {
       ...directory,
-      out: flag("", "directory for ca.crt, client.crt and client.key (required with NAME)"),
+      out: flag("", "directory for ca.crt, client.crt and client.key (required)"),
       ttl: flag("8760h", "lifetime of the certificate"),
     },
   },
-  ca: {
-    summary: "Replace the cluster's certificate authorities without downtime",
-    operands: "rotate|status|finish",
+  "credentials list": {
+    syntax: "server",
+    usage: "",
+    summary: "List the client certificates",
+    example: "credentials list --data-dir /var/lib/quorlet",
+    flags: directory,
+  },
+  "credentials revoke": {
+    syntax: "server",
+    usage: "NAME|SERIAL",
+    summary: "Revoke a user's certificates, or one certificate",
+    example: "credentials revoke alice --data-dir /var/lib/quorlet",
+    flags: directory,
+  },
+  "ca rotate": {
+    syntax: "server",
+    usage: "",
+    summary: "Start to replace the certificate authorities",
+    example: "ca rotate --data-dir /var/lib/quorlet",
     flags: {
       ...directory,
       overlap: flag("168h", "how long the old client CA stays valid; ca finish ends this early"),
-      timeout: flag("30s", "how long rotate waits for all members; the rotation continues anyway"),
+      timeout: flag("30s", "how long to wait for all members; the rotation continues anyway"),
     },
   },
+  "ca status": {
+    syntax: "server",
+    usage: "",
+    summary: "Show the certificate authorities and the state of a rotation",
+    example: "ca status --data-dir /var/lib/quorlet",
+    flags: directory,
+  },
+  "ca finish": {
+    syntax: "server",
+    usage: "",
+    summary: "Stop accepting the certificates of the old client CA",
+    example: "ca finish --data-dir /var/lib/quorlet",
+    flags: directory,
+  },
   probe: {
+    syntax: "server",
+    usage: "",
     summary: "Check the health of this host's member, without credentials",
-    operands: "",
+    example: "probe --data-dir /var/lib/quorlet",
+    topic: "Diagnosis",
     flags: { "data-dir": flag("", "data directory of the member on this host") },
   },
-} satisfies Record<string, SetupCommand>;
+} satisfies CommandTable<ServerRow>;
 
 export type SetupName = keyof typeof setupCommands;
 
-export const isSetupName = (word: string | undefined): word is SetupName =>
-  word !== undefined && Object.hasOwn(setupCommands, word);
-
-/** These commands also accept the flags of the server. */
-export const runsMember = (name: SetupName): boolean => ["init", "join", "autojoin"].includes(name);
+export const isSetupName = (name: string): name is SetupName => Object.hasOwn(setupCommands, name);

@@ -6,13 +6,14 @@ import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
 import { EnrollmentError, reasonOf } from "../../server/enrollment/protocol.ts";
 import { hashOf, parseRecords, tokenId, tokenState } from "../../server/enrollment/tokenStore.ts";
-import { flagSection } from "../flags/helpLayout.ts";
+import { groupHelp, unknownCommand } from "../commandGroups.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
+import { usageOf } from "../serve/help.ts";
 import { printInfo, table } from "../serve/print.ts";
 import { finishRotation, printAuthorities, rotateAuthorities } from "./authorities.ts";
 import { autojoinMember } from "./autojoin/autojoin.ts";
-import { runsMember, type SetupName, setupCommands } from "./commandTable.ts";
+import { isSetupName, type SetupName, setupCommands } from "./commandTable.ts";
 import { writeCredentials } from "./credentials.ts";
 import { parseToken, redactTokens } from "./joinToken.ts";
 import { LocalMember } from "./localMember.ts";
@@ -28,22 +29,49 @@ const stopMsMax = 10_000;
 const stopPollMs = 50;
 
 /** @returns the member to run, if the command runs one. */
+type Handler = (line: SetupLine) => Promise<ServerCommand | undefined> | Promise<void>;
+
+const localOf = ({ settings }: SetupLine): LocalMember =>
+  new LocalMember(required(settings, "data-dir"));
+
+/** A handler receives as many operands as the usage in its row allows. */
+const handlers: Readonly<Record<SetupName, Handler>> = {
+  init: (line) =>
+    line.settings.isSet("data-dir") ? initMember(localOf(line), line) : setUpService("init", line),
+  join: (line) =>
+    line.settings.isSet("data-dir") ? joinMember(localOf(line), line) : setUpService("join", line),
+  autojoin: (line) => autojoinMember(localOf(line), line),
+  leave: (line) => leave(localOf(line)),
+  "token create": async (line) =>
+    printInfo(await localOf(line).createToken(lifetimeMs(line.settings, "ttl"))),
+  "token list": (line) => listTokens(localOf(line)),
+  "token revoke": (line) => revokeToken(localOf(line), line.operands[0] ?? ""),
+  credentials: (line) => writeCredentials(localOf(line), line.operands[0] ?? "", line.settings),
+  "credentials list": (line) => listCredentials(localOf(line)),
+  "credentials revoke": (line) => revokeCredentials(localOf(line), line.operands[0] ?? ""),
+  "ca rotate": (line) => rotateAuthorities(localOf(line), line.settings),
+  "ca status": (line) => printAuthorities(localOf(line)),
+  "ca finish": (line) => finishRotation(localOf(line)),
+  probe: ({ settings }) => probe(settings.text("data-dir")),
+};
+
+/**
+ * @param word the first word of the command.
+ * @returns the member to run, if the command runs one.
+ */
 export async function runSetup(
-  name: SetupName,
+  word: string,
   args: readonly string[],
 ): Promise<ServerCommand | undefined> {
-  if (args.some((arg) => /^--?(h|help)$/.test(arg))) {
-    const { summary, flags } = setupCommands[name];
-    const more = runsMember(name)
-      ? "\nOther flags are passed to the server; see quorlet serve --help.\n"
-      : "";
-    process.stdout.write(
-      `${summary}.\n\nUsage: ${usage(name)}\n\n${flagSection("Flags", flags)}${more}`,
-    );
-    return undefined;
-  }
   try {
-    return await dispatch(name, parseSetupLine(name, args, process.env));
+    const line = parseSetupLine(word, args, process.env);
+    const name = nameOf(word, line);
+    const operands = line.operands.slice(name === word ? 0 : 1);
+    const expected = setupCommands[name].usage.split(" ").filter(Boolean);
+    const countMin = expected.filter((operand) => !operand.startsWith("[")).length;
+    if (operands.length < countMin || operands.length > expected.length)
+      throw usageError(`invalid arguments; usage: ${usageOf(name)}`);
+    return (await handlers[name]({ ...line, operands })) ?? undefined;
   } catch (error) {
     if (!isError(error)) throw error;
     // Errors quote invalid values, and a token may have been passed in the wrong place.
@@ -53,40 +81,15 @@ export async function runSetup(
   }
 }
 
-const usage = (name: SetupName): string =>
-  ["quorlet", name, setupCommands[name].operands, "[flags]"].filter(Boolean).join(" ");
-
-async function dispatch(name: SetupName, line: SetupLine): Promise<ServerCommand | undefined> {
-  const { operands, settings } = line;
-  const [first = "", second = ""] = operands;
+function nameOf(word: string, { operands: [second], given }: SetupLine): SetupName {
+  const name = `${word} ${second}`;
   // With --out, "list" and "revoke" are the names of users.
-  const managesCredentials =
-    name === "credentials" && /^(list|revoke)$/.test(first) && !settings.isSet("out");
-  const command =
-    name === "token" || name === "ca" || managesCredentials ? `${name} ${first}` : name;
-  const is = (words: string, count: number): boolean =>
-    command === words && operands.length === count;
-  if (is("probe", 0)) return probe(settings.text("data-dir")).then(() => undefined);
-  if (!settings.isSet("data-dir") && (is("init", 0) || is("join", 0) || is("join", 1))) {
-    await setUpService(name === "init" ? "init" : "join", line);
-    return undefined;
-  }
-  const local = new LocalMember(required(settings, "data-dir"));
-  if (is("init", 0)) return initMember(local, line);
-  if (is("join", 0) || is("join", 1)) return joinMember(local, line);
-  if (is("autojoin", 0)) return autojoinMember(local, line);
-  if (is("leave", 0)) await leave(local);
-  else if (is("credentials", 1)) await writeCredentials(local, first, settings);
-  else if (is("credentials list", 1)) await listCredentials(local);
-  else if (is("credentials revoke", 2)) await revokeCredentials(local, second);
-  else if (is("ca rotate", 1)) await rotateAuthorities(local, settings);
-  else if (is("ca finish", 1)) await finishRotation(local);
-  else if (is("ca status", 1)) await printAuthorities(local);
-  else if (is("token create", 1)) printInfo(await local.createToken(lifetimeMs(settings, "ttl")));
-  else if (is("token list", 1)) await listTokens(local);
-  else if (is("token revoke", 2)) await revokeToken(local, second);
-  else throw usageError(`invalid arguments; usage: ${usage(name)}`);
-  return undefined;
+  if (isSetupName(name) && !given.get("out")) return name;
+  if (isSetupName(word)) return word;
+  const place = { tool: "quorlet", table: setupCommands, group: word };
+  if (second === undefined) throw usageError(`a command is required\n\n${groupHelp(place).trim()}`);
+  const { reason, advice } = unknownCommand(second, place);
+  throw usageError(`${reason}\n${advice}`);
 }
 
 /** Other members have no keys in their directory, so the ETCDCTL_ variables must describe them. */

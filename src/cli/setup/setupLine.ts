@@ -1,10 +1,8 @@
 // Parses the command line of a setup command, whose operands may stand between its flags.
 import { yearMs } from "../../server/tls/issue.ts";
-import { resolveFlag, type ServerFlagTable } from "../flags/serverFlag.ts";
-import { parseLine, usageError } from "../flags/serverSyntax.ts";
-import { serverFlags } from "../serve/flags.ts";
+import { parseLine, splitOperands, usageError } from "../flags/serverSyntax.ts";
+import { flagsOfCommand } from "../serve/commandFlags.ts";
 import { flagOfVariable, readLine, Settings } from "../serve/settings.ts";
-import { runsMember, type SetupName, setupCommands } from "./commandTable.ts";
 
 export interface SetupLine {
   readonly operands: readonly string[];
@@ -14,24 +12,14 @@ export interface SetupLine {
   readonly settings: Settings;
 }
 
+/** @param word the first word of the command. A second one is returned as an operand. */
 export function parseSetupLine(
-  name: SetupName,
+  word: string,
   args: readonly string[],
   environment: NodeJS.ProcessEnv,
 ): SetupLine {
-  const table: ServerFlagTable = {
-    ...(runsMember(name) && serverFlags),
-    ...setupCommands[name].flags,
-  };
-  const operands: string[] = [];
-  const flags: string[] = [];
-  let isValue = false;
-  for (const arg of args) {
-    const isFlag: boolean = !isValue && arg.startsWith("-");
-    (isFlag || isValue ? flags : operands).push(arg);
-    const key = resolveFlag(arg.replace(/^--?/, ""), table);
-    isValue = isFlag && key !== undefined && table[key]?.kind !== "bool";
-  }
+  const table = flagsOfCommand(word);
+  const { operands, flags } = splitOperands(args, table);
   const given = parseLine(flags, table);
   const settings = new Settings(table);
   for (const [source, text = ""] of Object.entries(environment)) {
