@@ -47,6 +47,8 @@ export interface Period {
   readonly gapReason: string;
   readonly snapshots: readonly SnapshotRecord[];
   readonly end: Position;
+  /** The files with the cluster's CAs, oldest first. Earlier ones stay for copies in progress. */
+  readonly bundles?: readonly string[];
 }
 
 export interface Manifest {

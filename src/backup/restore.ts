@@ -15,11 +15,11 @@ import {
 } from "./format.ts";
 import { RestoredFile, unknownLeaseTtlSec } from "./restoredFile.ts";
 import {
-  findRestorePoint,
   lastMomentText,
   type Moment,
   momentBefore,
   type RestoreTarget,
+  resolveTarget,
   timeText,
 } from "./restorePoint.ts";
 import type { Segment } from "./segment.ts";
@@ -48,7 +48,7 @@ export async function restoreBackup(
   target: RestoreTarget,
   options: RestoreOptions,
 ): Promise<Restored> {
-  const { period, snapshots } = findRestorePoint(archive.manifest.periods, target);
+  const { period, snapshots } = resolveTarget(archive.manifest, target);
   for (const { message } of damageOf(archive)) {
     options.onWarning(`${message}; the end of the backup may be missing`);
   }
@@ -93,7 +93,7 @@ function warnAboutLatest(
 
 async function fetchFirstIntact(
   archive: Archive,
-  { period, snapshots }: ReturnType<typeof findRestorePoint>,
+  { period, snapshots }: ReturnType<typeof resolveTarget>,
   options: RestoreOptions,
 ): Promise<{ readonly snapshot: SnapshotRecord; readonly scratch: FileHandle }> {
   const reasons: string[] = [];

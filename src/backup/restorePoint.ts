@@ -1,6 +1,12 @@
 // Finds the period and the snapshots from which a requested moment is restored.
 import { formatPointInTime } from "../base/pointInTime.ts";
-import { BackupError, endTimeOf, type Period, type SnapshotRecord } from "./format.ts";
+import {
+  BackupError,
+  endTimeOf,
+  type Manifest,
+  type Period,
+  type SnapshotRecord,
+} from "./format.ts";
 
 /** Without a time or a revision, the latest state. */
 export interface RestoreTarget {
@@ -72,6 +78,12 @@ export function findRestorePoint(
     ].join("\n"),
   );
 }
+
+/** @throws {BackupError} unless exactly one state matches. */
+export const resolveTarget = (
+  { periods }: Manifest,
+  target: RestoreTarget,
+): ReturnType<typeof findRestorePoint> => findRestorePoint(periods, target);
 
 const numbersOf = (list: readonly RecoverablePeriod[]): string =>
   list.map(({ period }) => period.number).join(", ");
