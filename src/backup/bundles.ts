@@ -6,6 +6,7 @@ import { damagedFile, decodeFile } from "./format.ts";
  * Returns the current bundle, with the ID of its cluster in hexadecimal. Equal contents must give
  * equal bytes.
  * @param stored the newest bundle of that cluster in the backup.
+ * @public
  */
 export type BundleSource = (
   stored: Uint8Array | undefined,

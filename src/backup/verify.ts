@@ -4,6 +4,7 @@ import { SnapshotFile } from "../cluster/restore/snapshotFile.ts";
 import { EtcdRows } from "../state/apply/etcdRows.ts";
 import { BoltFile } from "../storage/bolt/fileReader.ts";
 import { type Archive, damageOf, readSegment } from "./archive.ts";
+import { readBundles } from "./bundles.ts";
 import { BackupError, BackupFileError, type Period } from "./format.ts";
 import {
   momentOf,
@@ -31,6 +32,10 @@ export async function verifyBackup(archive: Archive, options: VerifyOptions): Pr
   const check = new FileCheck(archive, options);
   const periods = recoverablePeriods(archive.manifest.periods);
   for (const { period } of periods) await check.checkPeriod(period);
+  await readBundles(archive, 1).catch((error: Error) => {
+    if (!(error instanceof BackupFileError)) throw error;
+    check.problems.push(error.message);
+  });
   for (const error of damageOf(archive)) check.report(error);
   const { problems, snapshots, segments } = check;
   if (problems.length > 0) {
