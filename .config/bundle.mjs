@@ -250,7 +250,9 @@ async function bundleCommand() {
   const file = await bundleScript("ctl", ".build/src/cli/process.js");
   const contents = `
     import { runScript } from "./cachedScript.mjs";
-    export const runInProcess = (line) => runScript(import.meta.dirname + "/${file}").runInProcess(line);`;
+    import { isLongRunning } from "../.build/src/cli/longRunning.js";
+    const variantOf = (line) => (isLongRunning(line) ? process.getBuiltinModule("node:v8").cachedDataVersionTag() : 0);
+    export const runInProcess = (line) => runScript(import.meta.dirname + "/${file}", variantOf(line)).runInProcess(line);`;
   const loader = replaceModule(/[/\\]cli[/\\]process\.js$/, contents);
   await bundleForNode([".build/src/main.js"], { plugins: [loader], ...compact });
 }

@@ -5,6 +5,7 @@ import { readFileSync, writeSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
 import { MessageChannel } from "node:worker_threads";
 import { escapeLine } from "./controlCharacters.ts";
+import { disableFastApiCalls } from "./fastApiCalls.ts";
 import { lineWriter } from "./lineWriter.ts";
 import type { Clock, Log, LogFields, Random } from "./ports.ts";
 
@@ -103,6 +104,7 @@ const printable = (value: unknown): unknown =>
  * settings. Four times these sizes cost up to 30 MiB more a member, and saved no CPU.
  */
 export function tuneThreads(): void {
+  disableFastApiCalls();
   setFlagsFromString("--initial-old-space-size=64");
   setFlagsFromString("--min-semi-space-size=4");
   // For IdleMemory. Set once, before any thread starts, because flags apply to the whole process.

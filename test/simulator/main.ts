@@ -1,7 +1,9 @@
 // The simulator's command line: runs many seeds, or traces one.
+
 import { execFileSync } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { parseArgs } from "node:util";
+import { disableFastApiCalls } from "../../src/base/fastApiCalls.ts";
 import { runSeed, type SeedResult } from "../../src/simulator/runSeed.ts";
 import { projectRoot } from "../support/paths.ts";
 import { mutantSeedsMax } from "./mutants/search.ts";
@@ -20,6 +22,7 @@ const usage = `Usage: npm run sim -- [OPTIONS]
   --mutants      check that deliberate defects are detected
   --only TEXT    with --mutants: only those whose name contains TEXT`;
 
+disableFastApiCalls();
 process.exitCode = await main();
 
 interface Range {

@@ -1,7 +1,9 @@
 // Loaded before each test file: records its cost, and fails it if it does not exit after its tests.
+
 import { appendFileSync, readFileSync } from "node:fs";
 import { relative } from "node:path";
 import { isMainThread } from "node:worker_threads";
+import { disableFastApiCalls } from "../../src/base/fastApiCalls.ts";
 import { projectRoot } from "./paths.ts";
 
 export interface FileCost {
@@ -22,6 +24,7 @@ const clockTicksPerSec = 100;
 
 // Threads of the file load this as well.
 if (isMainThread && process.env.NODE_TEST_CONTEXT !== undefined) {
+  disableFastApiCalls();
   process.on("exit", noteCost);
   await endWhenIdle();
 }
