@@ -1,6 +1,7 @@
 // Serves the state of a running backup to Prometheus.
-import { once } from "node:events";
+
 import { createServer } from "node:http";
+import { listenOn } from "../protocol/net/listen.ts";
 import { MetricsText, metricsContentType } from "../server/metrics/text.ts";
 import type { BackupStatus } from "./runner.ts";
 
@@ -55,7 +56,7 @@ export async function listenForMetrics(
     response.end(metricsPage(status(), startMs, Date.now()));
   });
   server.maxConnections = connectionsMax;
-  await once(server.listen(Number(port || 80), hostname.replace(/^\[|\]$/g, "")), "listening");
+  await listenOn(server, { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 80) });
   return {
     close: () => server.close().closeAllConnections(),
   };

@@ -1,16 +1,20 @@
-// Formats the address of a connection's other end for logs.
+// The address of a connection's other end, for logs, limits and certificate checks.
+
+interface RemoteEnd {
+  readonly remoteAddress?: string | undefined;
+  readonly remotePort?: number | undefined;
+}
+
+/** Removes the prefix with which a listener for both IPv6 and IPv4 reports an IPv4 address. */
+export const remoteHostOf = ({ remoteAddress }: RemoteEnd): string | undefined =>
+  remoteAddress?.replace(/^::ffff:(?=\d+\.)/, "");
 
 /**
  * @returns `host:port`; empty for a unix socket, a thread's port, or a client that has
  * disconnected.
  */
-export function addressOf(socket: {
-  readonly remoteAddress?: string | undefined;
-  readonly remotePort?: number | undefined;
-}): string {
-  const { remoteAddress = "", remotePort } = socket;
-  // A socket that listens for IPv6 and IPv4 reports IPv4 addresses with this prefix.
-  const host = remoteAddress.replace(/^::ffff:(?=\d+\.)/, "");
-  if (host === "") return "";
-  return host.includes(":") ? `[${host}]:${remotePort}` : `${host}:${remotePort}`;
+export function addressOf(socket: RemoteEnd): string {
+  const host = remoteHostOf(socket);
+  if (!host) return "";
+  return `${host.includes(":") ? `[${host}]` : host}:${socket.remotePort}`;
 }

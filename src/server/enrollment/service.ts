@@ -2,6 +2,7 @@
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
+import { remoteHostOf } from "../../base/addressOf.ts";
 import { MemberId } from "../../base/brand.ts";
 import type { Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
@@ -123,7 +124,7 @@ export class EnrollmentService {
 
   /** @param isPeer whether the caller has a verified peer certificate. */
   async serve(request: IncomingMessage, response: ServerResponse, isPeer: boolean): Promise<void> {
-    const address = request.socket.remoteAddress ?? "unknown";
+    const address = remoteHostOf(request.socket) ?? "unknown";
     const operation = request.url?.slice(enrollmentPath.length) ?? "";
     const respond = (status: number, json: Json): void => {
       response.writeHead(status, { "content-type": "application/json", connection: "close" });

@@ -1,7 +1,9 @@
 // Binds a member's addresses for clients: one or more, some only for gRPC or HTTP, unix sockets,
 // with or without TLS.
+
 import { isIPv4 } from "node:net";
 import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";
+import { ipv6First } from "../../protocol/net/listen.ts";
 import type { AccessRules } from "../gateway/access.ts";
 import type { Listener, ListenerRules } from "../listener/listener.ts";
 import { makeCertificate } from "../tls/selfSigned.ts";
@@ -27,19 +29,20 @@ export async function bindClientListeners(
     return { serves, tls };
   };
   const { secure, serves } = listeners.main ?? { secure: tls !== undefined, serves: "all" };
-  const all = [{ at: listen, secure, serves }, ...more];
+  const main = { at: listen, secure, serves };
+  const all = [main, ...more].sort((a, b) => ipv6First(a.at, b.at));
   const open: (Address & Binding)[] = [];
   const bind = async (at: Address, mode: Binding): Promise<Bound> => {
     // The same address may be given twice, as in http://localhost:2379,http://127.0.0.1:2379.
     if (open.some((other) => isWithin({ ...at, ...mode }, other))) return { ...at, close: nothing };
     const rules = { ...rulesOf(mode.secure, mode.serves), allowsPlain: mode.allowsPlain };
-    let bound: Bound = { port: 0, close: nothing };
+    let bound: Bound & Address = { host: at.host, port: 0, close: nothing };
     if (at.path !== undefined) await listener.listenUnix({ path: at.path }, rules);
     else bound = await listener.listen({ ...at, reusePort: listeners.reusePort === true }, rules);
-    open.push({ ...at, port: bound.port, ...mode });
+    open.push({ ...at, host: bound.host, port: bound.port, ...mode });
     return bound;
   };
-  const bound: Bound[] = [];
+  let { port } = listen;
   for (const one of all) {
     const same = all.filter(
       (other) => other === one || (other.serves === one.serves && isSame(other.at, one.at)),
@@ -49,9 +52,10 @@ export async function bindClientListeners(
       secure: same.some((other) => other.secure),
       allowsPlain: same.some((other) => !other.secure),
     };
-    bound.push(...(await bindEvery(one.at, (at) => bind(at, mode))));
+    const [first] = await bindEvery(one.at, (at) => bind(at, mode));
+    if (one === main) port = first?.port ?? port;
   }
-  return bound[0]?.port ?? listen.port;
+  return port;
 }
 
 /** An address that is listed with and without TLS accepts both. */

@@ -1,7 +1,8 @@
 // A member's port of one client proxy. It relays connections to a listener of its own, so the
 // member's other clients never run any code of the proxy.
-import { once } from "node:events";
+
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
+import { listenOn } from "../../protocol/net/listen.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import { type HttpFrontendOptions, openHttpFrontend } from "../listener/httpFrontend.ts";
 import { Listener } from "../listener/listener.ts";
@@ -68,7 +69,7 @@ export class MemberProxy {
       if (this.#isClosed) throw new Error("it was closed");
       const address = { host: listen.host, port };
       this.#server.on("connection", (client) => this.#accept(client, innerPort));
-      await binding(address, once(this.#server.listen(address), "listening"));
+      await binding(address, listenOn(this.#server, address));
       this.#server.on("error", (error) =>
         this.#host.log.warn("accept failed", { why: `${error}` }),
       );

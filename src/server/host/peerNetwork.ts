@@ -11,6 +11,7 @@ import { isTlsUrl } from "../../member/membership/changeRequest.ts";
 import type { LinkInfo } from "../../member/membership/memberInfo.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { RelayLink } from "../../member/peer/relay.ts";
+import { ipv6First } from "../../protocol/net/listen.ts";
 import type { EnrollmentService } from "../enrollment/service.ts";
 import type { OpenConnections } from "../tls/openConnections.ts";
 import { PeerTls } from "../tls/peerTls.ts";
@@ -132,7 +133,7 @@ export class PeerNetwork {
         hint: "add the host as a subject alternative name (SAN), unless a proxy terminates TLS",
       });
     }
-    for (const { isTls, ...address } of listen) {
+    for (const { isTls, ...address } of listen.toSorted(ipv6First)) {
       const rules = {
         reusePort,
         limit: this.#limit,

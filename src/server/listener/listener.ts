@@ -12,6 +12,7 @@ import { literalFields } from "../../protocol/http2/responseBlocks.ts";
 import { Http2Server } from "../../protocol/http2/server.ts";
 import type { RequestHandler } from "../../protocol/http2/stream.ts";
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
+import { listenOn } from "../../protocol/net/listen.ts";
 import type { MethodTable } from "../api/call.ts";
 import { certificateUsers, hasRemoteCertificate } from "../gateway/clientCertificate.ts";
 import type { Http1Server } from "../gateway/http1.ts";
@@ -168,14 +169,8 @@ export class Listener {
     server.on("connection", (socket) =>
       this.#onConnection(socket, { serves, secure, allowsPlain }),
     );
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      server.listen({ ...address }, () => {
-        server.off("error", reject);
-        server.on("error", (error) => this.#log.warn("accept failed", { why: `${error}` }));
-        resolve();
-      });
-    });
+    await listenOn(server, address);
+    server.on("error", (error) => this.#log.warn("accept failed", { why: `${error}` }));
     this.#servers.push(server);
     return server;
   }

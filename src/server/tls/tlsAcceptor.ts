@@ -4,6 +4,7 @@
 import { X509Certificate } from "node:crypto";
 import type { Socket } from "node:net";
 import type { Server, TLSSocket, TlsOptions } from "node:tls";
+import { remoteHostOf } from "../../base/addressOf.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { incomingHint } from "../transport/setupHints.ts";
@@ -141,4 +142,4 @@ export class TlsAcceptor {
 
 /** After a failed handshake only the TCP socket has the address, and no public API leads to it. */
 const remoteAddressOf = (socket: TLSSocket & { readonly _parent?: Socket | null }): string =>
-  socket.remoteAddress ?? socket._parent?.remoteAddress ?? "unknown";
+  remoteHostOf(socket) ?? remoteHostOf(socket._parent ?? {}) ?? "unknown";

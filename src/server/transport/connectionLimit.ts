@@ -1,6 +1,8 @@
 // Limits the connections of a port that must stay reachable. At the limit, a new connection replaces
 // an old one instead of being rejected, so idle connections cannot lock out peers or health checks.
+
 import type { Socket } from "node:net";
+import { remoteHostOf } from "../../base/addressOf.ts";
 
 interface Entry {
   readonly address: string | undefined;
@@ -23,7 +25,7 @@ export class ConnectionLimit {
   add(socket: Socket): void {
     const isFull = this.#open.size >= this.#connectionsMax;
     const replaced = isFull ? (this.#evictionCandidate() ?? socket) : undefined;
-    this.#open.set(socket, { address: socket.remoteAddress, state: "idle" });
+    this.#open.set(socket, { address: remoteHostOf(socket), state: "idle" });
     socket.once("close", () => this.#open.delete(socket));
     if (replaced === undefined) return;
     this.#open.delete(replaced);

@@ -1,5 +1,6 @@
 // A member's peer address: an HTTP server that only upgrades connections and lists the members for
 // those that are about to join.
+
 import {
   createServer,
   type IncomingMessage,
@@ -11,7 +12,9 @@ import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
+import { remoteHostOf } from "../../base/addressOf.ts";
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
+import { listenOn } from "../../protocol/net/listen.ts";
 import { enrollmentMsMax, enrollmentPath, joinProtocol } from "../enrollment/protocol.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import { ConnectionLimit } from "./connectionLimit.ts";
@@ -98,15 +101,10 @@ export async function listenForPeers(
     if (stream.writable) handshakes.onAccepted(request);
   });
   if (tls === undefined) reportTlsHandshakes(server, link);
-  await new Promise<void>((resolve, reject) => {
-    server.once("error", reject);
-    const address = path === undefined ? { host, port: wantedPort, reusePort } : { path };
-    server.listen(address, () => {
-      // A failed accept, as with EMFILE, must not stop the member. The caller dials again.
-      server.off("error", reject).on("error", () => {});
-      resolve();
-    });
-  });
+  const address = path === undefined ? { host, port: wantedPort, reusePort } : { path };
+  await listenOn(server, address);
+  // A failed accept, as with EMFILE, must not stop the member. The caller dials again.
+  server.on("error", () => {});
   const port = path === undefined ? (server.address() as AddressInfo).port : 0;
   return { port, close: () => closed(server) };
 }
@@ -159,7 +157,7 @@ function removePathPrefix(request: IncomingMessage): void {
 
 function reportTlsHandshakes(server: Server, link: PeerAcceptor): void {
   server.on("clientError", (error: Error & { rawPacket?: Buffer }, socket: Socket) => {
-    const { remoteAddress = "unknown" } = socket;
+    const remoteAddress = remoteHostOf(socket) ?? "unknown";
     if (error.rawPacket?.[0] === tlsHandshakeRecord) {
       const why = "received a TLS handshake on a port without TLS";
       link.onMisconfigured?.({ sender: remoteAddress, reason: why, remoteAddress });
@@ -190,7 +188,7 @@ function respond(link: PeerAcceptor, request: IncomingMessage, response: ServerR
   const isMemberList = request.method === "GET" && request.url === membersPath;
   // Refuse pages in browsers.
   if (!isMemberList || request.headers.origin !== undefined) {
-    const [sender, { remoteAddress }] = [senderIn(request.headers), request.socket];
+    const [sender, remoteAddress] = [senderIn(request.headers), remoteHostOf(request.socket)];
     if (sender !== "") link.onMisconfigured?.({ sender, reason: notAnUpgrade, remoteAddress });
     response.setHeader(rejectionHeader, notAnUpgrade);
     response.writeHead(426, { upgrade: "websocket", connection: "Upgrade, close" }).end();

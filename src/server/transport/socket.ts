@@ -1,9 +1,11 @@
 // PeerLink over WebSockets. Each pair of members has two connections: one for short messages, and
 // one for entries and snapshots, whose megabytes must not delay a heartbeat.
+
 import { type IncomingMessage, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
 import type { MessagePort } from "node:worker_threads";
 import { WebSocketServer } from "ws";
+import { remoteHostOf } from "../../base/addressOf.ts";
 import type { MemberId } from "../../base/brand.ts";
 import type { Log, Random } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
@@ -187,7 +189,7 @@ export class SocketLink implements PeerLink {
     const peer = verdict.kind === "accepted" ? this.#peers.get(verdict.from) : undefined;
     if (verdict.kind === "refused") {
       this.#rejectedHandshakes++;
-      const { remoteAddress = "unknown" } = request.socket;
+      const remoteAddress = remoteHostOf(request.socket) ?? "unknown";
       const sender = senderIn(request.headers) || remoteAddress;
       this.#rejections.note(
         { sender, reason: verdict.reason, remoteAddress },
