@@ -1,6 +1,7 @@
 // The channel of a client with connections to one or more members. `MemberPool` chooses the member
 // for each call. If a member fails or is silent, reads are repeated elsewhere, writes fail with
 // `maybeApplied`, and streams end with UNAVAILABLE. Calls wait while no member can accept them.
+
 import type { MemberId } from "../../base/brand.ts";
 import { copyBytes } from "../../base/bytes.ts";
 import {
@@ -12,6 +13,7 @@ import {
   errTooManyRequests,
 } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
+import { repeatablePaths } from "../../protocol/methods.ts";
 import { CallError, callAborted, clientClosed, deadlineExceeded } from "../callError.ts";
 import { boundOf, timeoutMsOf } from "../numbers.ts";
 import type { Tracer } from "../observe.ts";
@@ -84,22 +86,6 @@ const stalledMsMin = 500;
 
 /** Credit that members give a stream at most. */
 const windowBytesMax = 16 << 20;
-
-/** Idempotent calls, which may be sent again to another member. */
-export const repeatablePaths: ReadonlySet<string> = new Set([
-  "/etcdserverpb.KV/Range",
-  "/etcdserverpb.Lease/LeaseTimeToLive",
-  "/etcdserverpb.Lease/LeaseLeases",
-  "/etcdserverpb.Lease/LeaseKeepAlive",
-  "/etcdserverpb.Cluster/MemberList",
-  "/etcdserverpb.Maintenance/Status",
-  "/etcdserverpb.Maintenance/HashKV",
-  "/quorlet.History/RevisionAt",
-  "/quorlet.History/Times",
-  ...["Authenticate", "AuthStatus", "UserGet", "UserList", "RoleGet", "RoleList"].map(
-    (method) => `/etcdserverpb.Auth/${method}`,
-  ),
-]);
 
 export interface BatchChannelOptions extends ClientOptions {
   readonly clock?: Clock;

@@ -2,6 +2,7 @@
 // read.
 import { utf8Text } from "../../base/bytes.ts";
 import { type EtcdError, statusNames } from "../../base/errors.ts";
+import { isWrite, type MethodProperties, pathsWhere } from "../../protocol/methods.ts";
 import { findMethod, type MessageDescriptor } from "../../protocol/proto/descriptors.ts";
 import { Reader } from "../../protocol/proto/reader.ts";
 import { keyBytesMax, type LogField, type LogFields, logFieldsOf } from "./accessFields.ts";
@@ -44,39 +45,17 @@ interface Line {
 
 type NameOf = (call: CallMetadata) => string;
 
-/** Calls that are not logged, since they change nothing and reveal no keys or values. */
-const unloggedPaths = /^\/grpc\.|\/LeaseKeepAlive$|\.Inspect\/(Hello|Harm)$/;
-/** Calls of the dashboard. All except the actions are read-only. */
-const pageReads = /\.Inspect\/(?!Order$)/;
-const reads: ReadonlySet<string> = new Set([
-  "/etcdserverpb.KV/Range",
-  "/etcdserverpb.Lease/LeaseTimeToLive",
-  "/etcdserverpb.Lease/LeaseLeases",
-  "/etcdserverpb.Cluster/MemberList",
-  "/etcdserverpb.Maintenance/Status",
-  "/etcdserverpb.Maintenance/HashKV",
-  "/etcdserverpb.Maintenance/Hash",
-  "/etcdserverpb.Auth/AuthStatus",
-  "/etcdserverpb.Auth/UserGet",
-  "/etcdserverpb.Auth/UserList",
-  "/etcdserverpb.Auth/RoleGet",
-  "/etcdserverpb.Auth/RoleList",
-  "/v3electionpb.Election/Leader",
-  "/quorlet.History/RevisionAt",
-  "/quorlet.History/Times",
-]);
 export function withAccessLog(methods: MethodTable, log: AccessLog, nameOf: NameOf): MethodTable {
   const unary = new Map(methods.unary);
   const stream = new Map(methods.stream);
-  for (const [path, method] of methods.unary) {
-    const isRead = reads.has(path) || pageReads.test(path);
-    const isLogged = !unloggedPaths.test(path) && (log.hasReads || !isRead);
-    if (isLogged) unary.set(path, loggedUnary(new MethodLogger(path, log, nameOf), method));
-  }
-  for (const [path, method] of methods.stream) {
-    if (log.hasReads && !unloggedPaths.test(path)) {
-      stream.set(path, loggedStream(new MethodLogger(path, log, nameOf), path, method));
-    }
+  const isLogged = (method: MethodProperties): boolean =>
+    method.effect === "read" ? log.hasReads : isWrite(method) && !method.isUnlogged;
+  for (const path of pathsWhere(isLogged)) {
+    const logger = new MethodLogger(path, log, nameOf);
+    const unaryMethod = unary.get(path);
+    const streamMethod = stream.get(path);
+    if (unaryMethod) unary.set(path, loggedUnary(logger, unaryMethod));
+    if (streamMethod) stream.set(path, loggedStream(logger, path, streamMethod));
   }
   return { unary, stream };
 }

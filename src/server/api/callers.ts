@@ -8,6 +8,7 @@ import {
   errPermissionDenied,
 } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
+import { isFiniteMethod, pathsWhere } from "../../protocol/methods.ts";
 import { anonymous, type Caller, internalCaller } from "../../state/auth/access.ts";
 import type {
   CallMetadata,
@@ -19,7 +20,6 @@ import type {
   UnaryMethod,
 } from "./call.ts";
 import type { CallObservers } from "./callObservers.ts";
-import { isFiniteMethod } from "./finiteMethods.ts";
 import type { Tokens } from "./tokens.ts";
 
 /** Most users whose methods are cached. */
@@ -31,13 +31,7 @@ const callersMax = 1_000;
 const bufferedMessagesMax = 1_000;
 const bufferedBytesMax = 1 << 20;
 
-/** Paths that need no user and accept an expired token. */
-const openPaths: ReadonlySet<string> = new Set([
-  "/etcdserverpb.Auth/Authenticate",
-  "/grpc.health.v1.Health/Check",
-  "/grpc.health.v1.Health/List",
-  "/grpc.health.v1.Health/Watch",
-]);
+const publicPaths: ReadonlySet<string> = new Set(pathsWhere(({ access }) => access === "public"));
 
 export class Callers {
   readonly #member: MemberService;
@@ -69,11 +63,11 @@ export class Callers {
   wrap({ unary, stream }: MethodTable): MethodTable {
     const wrapped = { unary: new Map(unary), stream: new Map(stream) };
     for (const [path, method] of unary) {
-      const isOpen = openPaths.has(path);
+      const isOpen = publicPaths.has(path);
       wrapped.unary.set(path, isOpen ? this.#observed(path, method) : this.#unary(path, method));
     }
     for (const [path, method] of stream) {
-      if (openPaths.has(path)) continue;
+      if (publicPaths.has(path)) continue;
       const checked = this.#stream(path, method);
       const observed: StreamMethod = (call) => this.#observers.stream(path, call, checked);
       wrapped.stream.set(path, isFiniteMethod(path) ? observed : checked);

@@ -1,37 +1,16 @@
 // The methods and files of the dashboard. A member routes them without loading its modules.
-import { usagePath } from "../../protocol/usage/report.ts";
-import type { CallName } from "../inspect/protocol.ts";
+import { isWrite, type MethodProperties, pathsWhere } from "../../protocol/methods.ts";
 
 export const activityPath = "/quorlet.Inspect/Activity";
 
-const queries: readonly CallName[] = [
-  "Hello",
-  "List",
-  "Search",
-  "History",
-  "Leases",
-  "Queues",
-  "Watchers",
-  "Load",
-  "Users",
-  "Harm",
-];
+const offered = (matches: (method: MethodProperties) => boolean): readonly string[] =>
+  pathsWhere((method) => method.isForDashboard === true && matches(method));
 
 /** The methods that the page calls, besides Authenticate. */
 export const dashboardPaths = {
-  reads: [
-    "/etcdserverpb.KV/Range",
-    "/etcdserverpb.Lease/LeaseTimeToLive",
-    "/grpc.health.v1.Health/Check",
-    ...queries.map((name) => `/quorlet.Inspect/${name}`),
-  ],
-  writes: [
-    "/etcdserverpb.KV/Put",
-    "/etcdserverpb.KV/Txn",
-    "/etcdserverpb.Lease/LeaseRevoke",
-    "/quorlet.Inspect/Order",
-  ],
-  streams: ["/etcdserverpb.KV/RangeStream", "/etcdserverpb.Watch/Watch", usagePath, activityPath],
+  reads: offered((method) => !method.isStream && !isWrite(method)),
+  writes: offered((method) => !method.isStream && isWrite(method)),
+  streams: offered((method) => method.isStream === true),
 } as const;
 
 /** The files of the page, besides index.html. */

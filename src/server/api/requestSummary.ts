@@ -3,6 +3,7 @@
 import { emptyBytes, latin1Of } from "../../base/bytes.ts";
 import { withPrefix } from "../../base/intervals.ts";
 import type { Interval } from "../../base/rangeTree.ts";
+import { isWrite, type MethodPath, methodProperties } from "../../protocol/methods.ts";
 import type { KeySpan } from "../../protocol/proto/auth.ts";
 import {
   decodeDeleteRangeRequest,
@@ -31,37 +32,43 @@ export type Summarize = (message: Uint8Array) => RequestSummary;
 export const summaryKeyBytesMax = 256;
 
 const keylessRead: RequestSummary = { kind: "read", keys: undefined };
-const keylessWrite: RequestSummary = { kind: "write", keys: undefined };
 
-/** By path. Other methods, such as those for members and users, do not count as load. */
-export const summarizers: ReadonlyMap<string, Summarize> = new Map<string, Summarize>([
-  ["/etcdserverpb.KV/Range", summarizer("read", decodeRangeRequest, keysOfSpan)],
-  ["/etcdserverpb.KV/RangeStream", summarizer("read", decodeRangeRequest, keysOfSpan)],
-  ["/etcdserverpb.KV/Put", summarizer("write", decodePutRequest, keysOfKey)],
-  ["/etcdserverpb.KV/DeleteRange", summarizer("write", decodeDeleteRangeRequest, keysOfSpan)],
-  ["/etcdserverpb.KV/Txn", summarizeTxn],
-  ["/etcdserverpb.KV/Compact", () => keylessWrite],
-  ["/etcdserverpb.Lease/LeaseGrant", () => keylessWrite],
-  ["/etcdserverpb.Lease/LeaseRevoke", () => keylessWrite],
-  ["/etcdserverpb.Lease/LeaseTimeToLive", () => keylessRead],
-  ["/etcdserverpb.Lease/LeaseLeases", () => keylessRead],
-  ["/etcdserverpb.Maintenance/Snapshot", () => keylessRead],
-  ["/v3lockpb.Lock/Lock", summarizer("write", decodeLockRequest, keysOfQueue)],
-  ["/v3lockpb.Lock/Unlock", summarizer("write", decodeUnlockRequest, keysOfKey)],
-  ["/v3electionpb.Election/Campaign", summarizer("write", decodeCampaignRequest, keysOfQueue)],
-  ["/v3electionpb.Election/Leader", summarizer("read", decodeLeaderRequest, keysOfQueue)],
-  ["/v3electionpb.Election/Proclaim", summarizer("write", decodeProclaimRequest, keysOfLeader)],
-  ["/v3electionpb.Election/Resign", summarizer("write", decodeResignRequest, keysOfLeader)],
-]);
+type KeysOf = (message: Uint8Array) => Interval | undefined;
 
-function summarizer<Request>(
-  kind: RequestSummary["kind"],
+/** The requests of other methods are reported without keys. */
+const keyReaders: Readonly<Record<string, KeysOf>> = {
+  "/etcdserverpb.KV/Range": keyReader(decodeRangeRequest, keysOfSpan),
+  "/etcdserverpb.KV/RangeStream": keyReader(decodeRangeRequest, keysOfSpan),
+  "/etcdserverpb.KV/Put": keyReader(decodePutRequest, keysOfKey),
+  "/etcdserverpb.KV/DeleteRange": keyReader(decodeDeleteRangeRequest, keysOfSpan),
+  "/v3lockpb.Lock/Lock": keyReader(decodeLockRequest, keysOfQueue),
+  "/v3lockpb.Lock/Unlock": keyReader(decodeUnlockRequest, keysOfKey),
+  "/v3electionpb.Election/Campaign": keyReader(decodeCampaignRequest, keysOfQueue),
+  "/v3electionpb.Election/Leader": keyReader(decodeLeaderRequest, keysOfQueue),
+  "/v3electionpb.Election/Proclaim": keyReader(decodeProclaimRequest, keysOfLeader),
+  "/v3electionpb.Election/Resign": keyReader(decodeResignRequest, keysOfLeader),
+} satisfies Partial<Record<MethodPath, KeysOf>>;
+
+/** By path, for the methods that count as load. */
+export const summarizers: ReadonlyMap<string, Summarize> = new Map(
+  [...methodProperties]
+    .filter(([, { isLoad }]) => isLoad)
+    .map(([path, method]) => [path, summarizerOf(path, isWrite(method) ? "write" : "read")]),
+);
+
+function summarizerOf(path: string, kind: RequestSummary["kind"]): Summarize {
+  if (path === "/etcdserverpb.KV/Txn") return summarizeTxn;
+  const keysOf = keyReaders[path];
+  return (message) => ({ kind, keys: keysOf?.(message) });
+}
+
+function keyReader<Request>(
   decode: (message: Uint8Array) => Request | Malformed,
   keysOf: (request: Request) => Interval | undefined,
-): Summarize {
+): KeysOf {
   return (message) => {
     const request = decode(message);
-    return { kind, keys: request instanceof Malformed ? undefined : keysOf(request) };
+    return request instanceof Malformed ? undefined : keysOf(request);
   };
 }
 

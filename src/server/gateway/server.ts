@@ -3,8 +3,8 @@
 import { unreachable } from "../../base/assert.ts";
 import { errDeadlineExceeded, errUnknownMethod } from "../../base/errors.ts";
 import type { Timers } from "../../protocol/http2/timers.ts";
+import { isFiniteMethod } from "../../protocol/methods.ts";
 import type { MethodTable } from "../api/call.ts";
-import { isFiniteMethod } from "../api/finiteMethods.ts";
 import { DeadlineWheel, parseTimeoutMs } from "../grpc/deadlines.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
 import {

@@ -2,16 +2,16 @@
 // services.
 
 import { type EtcdError, errMalformed, StatusCode } from "../../base/errors.ts";
+import { methodProperties } from "../../protocol/methods.ts";
 import { descriptorFiles, type FileDescriptor } from "../../protocol/proto/descriptors.ts";
 import { Malformed, Reader } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import type { MethodTable, StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
 
-const method = (version: string): string =>
-  `/grpc.reflection.${version}.ServerReflection/ServerReflectionInfo`;
-
 /** Both versions use the same messages. */
-const reflectionPaths: readonly string[] = [method("v1"), method("v1alpha")];
+const reflectionPaths = [...methodProperties.keys()].filter((path) =>
+  path.startsWith("/grpc.reflection."),
+);
 
 /** The question in a ServerReflectionRequest. */
 type Query =

@@ -6,8 +6,8 @@
 
 import type { Clock } from "../../base/ports.ts";
 import type { Interval } from "../../base/rangeTree.ts";
+import { isFiniteMethod } from "../../protocol/methods.ts";
 import type { ClientId, EndedRequest, LoadObserver } from "../api/callObservers.ts";
-import { isFiniteMethod } from "../api/finiteMethods.ts";
 import { shortened } from "../api/requestSummary.ts";
 import { listedMax } from "./loadReport.ts";
 

@@ -90,7 +90,7 @@ function callsOf(
   }
 
   function runAction(action: DashboardAction | undefined): Promise<ActiveFaults> {
-    reject(action === undefined ? access.existingUser() : access.root());
+    reject(access.existingUser());
     if (requestAction === undefined) throw errNoFaults;
     return requestAction(action);
   }

@@ -3,11 +3,12 @@
 // Keys are latin1 strings: one character for each byte. Optional fields are missing in older releases.
 
 import type { Interval } from "../../base/rangeTree.ts";
+import type { MethodPath } from "../../protocol/methods.ts";
 import type { DashboardAction } from "./actions.ts";
 import type { LoadRequest, MemberLoad } from "./loadReport.ts";
 import type { Flight, Id, Link, RaftView, Routes, StorageView } from "./scene.ts";
 
-export const inspectPath = (name: CallName | "Activity"): string => `/quorlet.Inspect/${name}`;
+export const inspectPath = (name: CallName | "Activity"): MethodPath => `/quorlet.Inspect/${name}`;
 
 /** Interval of the messages in the stream "Activity". */
 export const sampleMs = 200;

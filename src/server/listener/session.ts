@@ -24,13 +24,13 @@ import {
   inFlightFactor,
   ResponseQueue,
 } from "../../protocol/http2/responseQueue.ts";
+import { isFiniteMethod } from "../../protocol/methods.ts";
 import {
   type MethodTable,
   type StreamMethod,
   singlePartBytesMax,
   type UnaryMethod,
 } from "../api/call.ts";
-import { isFiniteMethod } from "../api/finiteMethods.ts";
 import { errNotStream, errNotUnary, errResponseBacklog } from "../grpc/errors.ts";
 import { LargeResponses } from "./largeResponses.ts";
 import { type CallOwner, SessionCall, SessionStream } from "./sessionCalls.ts";

@@ -1,6 +1,7 @@
 // The methods that a client proxy serves. They report applied writes before the response is sent,
 // and list the proxy's URLs as those of the members.
 import { joinBytes } from "../../base/bytes.ts";
+import { pathsWhere } from "../../protocol/methods.ts";
 import {
   decodeMemberListResponse,
   encodeMemberListResponse,
@@ -24,16 +25,7 @@ export interface ProxyHooks {
 const txnPath = "/etcdserverpb.KV/Txn";
 const memberListPath = "/etcdserverpb.Cluster/MemberList";
 /** Lease requests are left out: clients send and repeat them without the application's knowledge. */
-const writePaths = [
-  "/etcdserverpb.KV/Put",
-  "/etcdserverpb.KV/DeleteRange",
-  txnPath,
-  "/v3lockpb.Lock/Lock",
-  "/v3lockpb.Lock/Unlock",
-  "/v3electionpb.Election/Campaign",
-  "/v3electionpb.Election/Proclaim",
-  "/v3electionpb.Election/Resign",
-];
+const writePaths = pathsWhere(({ effect }) => effect === "writeKeys");
 
 export function proxyMethods(methods: MethodTable, hooks: ProxyHooks): MethodTable {
   const unary = new Map(methods.unary);

@@ -15,8 +15,10 @@ import {
   errUnknownService,
   StatusCode,
 } from "../../../src/base/errors.ts";
+import { methodProperties } from "../../../src/protocol/methods.ts";
+import { methodDescriptors } from "../../../src/protocol/proto/descriptors.ts";
 import type { StreamCall } from "../../../src/server/api/call.ts";
-import { bindMethods, knownServices } from "../../../src/server/api/methods.ts";
+import { bindMethods } from "../../../src/server/api/methods.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
 import { FakeCall, FakeMember } from "./fakeMember.ts";
@@ -291,15 +293,17 @@ test("every service method rejects a malformed request with INTERNAL", () => {
   }
 });
 
-test("every bound path belongs to a known service", () => {
-  const { unary, stream } = bindMethods(new FakeMember());
-  for (const path of [...unary.keys(), ...stream.keys()]) {
-    const [, service, method, ...more] = path.split("/");
-    assert.ok(knownServices.has(service ?? ""), path);
-    assert.match(method ?? "", /^[A-Z]\w+$/);
-    assert.deepEqual(more, []);
-  }
-  assert.ok(knownServices.has("etcdserverpb.Lease"), "known, though not served yet");
+test("every method in the protobuf definitions has a row in the table of methods", () => {
+  const missing = [...methodDescriptors().keys()].filter((path) => !methodProperties.has(path));
+  assert.deepEqual(missing, []);
+});
+
+test("a handler without a row in the table of methods cannot be bound", () => {
+  const handlers = { unary: new Map([["/quorlet.Inspect/New", () => {}]]), stream: new Map() };
+  assert.throws(
+    () => bindMethods(new FakeMember()).bindMore(() => handlers),
+    /Inspect\/New is missing from the table of methods/,
+  );
 });
 
 class FakeStream implements StreamCall {

@@ -1,0 +1,91 @@
+// Enforces the properties of `protocol/methods.ts` before a handler runs.
+
+import { assert } from "../../base/assert.ts";
+import { noMember } from "../../base/brand.ts";
+import { type EtcdError, errLearnerRejects, errNoLeader } from "../../base/errors.ts";
+import type { MemberService } from "../../member/service.ts";
+import { type MethodProperties, methodProperties } from "../../protocol/methods.ts";
+import {
+  type MethodTable,
+  noopStreamHandler,
+  type StreamMethod,
+  type UnaryMethod,
+} from "./call.ts";
+import { leaderBoundStream } from "./requireLeader.ts";
+
+type AccessCheck = () => EtcdError | undefined;
+
+/** @param member acts for the caller whose access is checked. */
+export function withMethodRules(member: MemberService, handlers: MethodTable): MethodTable {
+  const unary = new Map<string, UnaryMethod>();
+  const stream = new Map<string, StreamMethod>();
+  for (const [path, handler] of handlers.unary)
+    unary.set(path, checkedUnary(member, propertiesOf(path), handler));
+  for (const [path, handler] of handlers.stream) {
+    const check = accessCheckOf(member, propertiesOf(path));
+    stream.set(path, leaderBoundStream(member, check ? checkedStream(check, handler) : handler));
+  }
+  return { unary, stream };
+}
+
+function propertiesOf(path: string): MethodProperties {
+  const properties = methodProperties.get(path);
+  assert(properties !== undefined, `${path} is missing from the table of methods`);
+  return properties;
+}
+
+function accessCheckOf(
+  member: MemberService,
+  { access }: MethodProperties,
+): AccessCheck | undefined {
+  switch (access) {
+    case "root":
+      return () => member.access.root();
+    case "user":
+      return () => member.access.anyUser();
+    case "public":
+    case "handler":
+      return undefined;
+  }
+}
+
+function checkedUnary(
+  member: MemberService,
+  properties: MethodProperties,
+  handler: UnaryMethod,
+): UnaryMethod {
+  const check = accessCheckOf(member, properties);
+  const servesLearner = properties.servesLearner === true;
+  return (call, message) => {
+    if (call.metadata("hasleader") === "true" && member.status().leader === noMember)
+      return call.fail(errNoLeader);
+    if (!servesLearner && member.rejectsClients) return call.fail(errLearnerRejects);
+    const rejection = check?.();
+    if (rejection === undefined) handler(call, message);
+    else call.fail(rejection);
+  };
+}
+
+function checkedStream(check: AccessCheck, method: StreamMethod): StreamMethod {
+  return (call) => {
+    const rejection = check();
+    if (rejection !== undefined) {
+      call.fail(rejection);
+      return noopStreamHandler;
+    }
+    let handler = method(call);
+    return {
+      // The request can arrive long after the stream was opened.
+      onMessage: (message) => {
+        const error = handler === noopStreamHandler ? undefined : check();
+        if (error === undefined) return handler.onMessage(message);
+        handler.onCancel();
+        handler = noopStreamHandler;
+        call.fail(error);
+      },
+      onHalfClose: () => handler.onHalfClose(),
+      onDrain: () => handler.onDrain(),
+      onCancel: () => handler.onCancel(),
+    };
+  };
+}
