@@ -1,31 +1,16 @@
-// The JSON log has the format of earlier releases, which wrote it with pino.
+// The format of the JSON log, which programs of users parse.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
-import { pino } from "pino";
-import { escapeLine } from "../../src/base/controlCharacters.ts";
 import { formatLine } from "../../src/base/system.ts";
 
-test("a JSON log line equals pino's, also if a field has the name of a standard key", () => {
-  const time = new Date(0);
-  const text = fc.oneof(fc.string({ unit: "binary" }), fc.string({ unit: "binary-ascii" }));
-  const name = fc.constantFrom("level", "ts", "caller", "msg", "err", "member-id", "7");
-  const anyFields = fc.dictionary(name, fc.oneof(text, fc.double(), fc.boolean()));
-  const check = (
-    caller: string,
-    message: string,
-    fields: Record<string, string | number | boolean>,
-  ): void => {
-    let expected = "";
-    const write = (line: string): void => {
-      expected = escapeLine(line);
-    };
-    const timestamp = (): string => `,"ts":"${time.toISOString()}"`;
-    const formatters = { level: (level: string) => ({ level }) };
-    pino({ base: { caller }, timestamp, formatters }, { write }).warn(fields, message);
-    assert.equal(formatLine.json({ time, level: "warn", caller, message, fields }), expected);
-  };
-  fc.assert(fc.property(text, text, anyFields, check), { seed: 1, numRuns: 500 });
+test("a JSON log line escapes its texts, and keeps a field with the name of a standard key", () => {
+  const fields = { level: "x", ts: 1.5, msg: true, ratio: Number.NaN, err: 'a "b"\n\u001b' };
+  assert.equal(
+    formatLine.json({ time: new Date(0), level: "warn", caller: "m\\1", message: "é\t", fields }),
+    String.raw`{"level":"warn","ts":"1970-01-01T00:00:00.000Z","caller":"m\\1",` +
+      String.raw`"level":"x","ts":1.5,"msg":true,"ratio":null,"err":"a \"b\"\n\u001b","msg":"é\t"}` +
+      "\n",
+  );
 });
 
 test("a JSON log line prints IDs in hexadecimal", () => {

@@ -1,16 +1,15 @@
 // Writes the access log to a file or stdout. Lines are collected here and written by libuv's thread
 // pool, so that they never block this thread.
-import { appendFile, stat } from "node:fs";
-import { pino } from "pino";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { LeaseId } from "../../base/brand.ts";
-import { errorMessage } from "../../base/builtins.ts";
+import { errorCode, errorMessage } from "../../base/builtins.ts";
 import { fromLatin1 } from "../../base/bytes.ts";
 import { escapeLine } from "../../base/controlCharacters.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { fieldValuesMax, keyText } from "../api/accessFields.ts";
 import type { AccessLog } from "../api/accessLog.ts";
-import { RotatedFile } from "../logging/logFile.ts";
+import { type AsyncOutput, outputOf, RotatedFile } from "../logging/logFile.ts";
 import { onLogReopen } from "../logging/reopen.ts";
 import type { AccessLogSettings } from "./settings.ts";
 
@@ -19,11 +18,11 @@ import type { AccessLogSettings } from "./settings.ts";
  * counted.
  */
 const waitingCharsMax = 16 << 20;
-const stdoutFd = 1;
-/** Other users must not read the keys. */
-const fileMode = 0o600;
-/** Interval of the check whether the file was moved. Then a new one is created. */
-const checkEveryMs = 5_000;
+/** A pipe is full, or has no reader yet. */
+const pipeErrors: readonly unknown[] = ["EAGAIN", "ENXIO"];
+/** The delay after a failed write doubles between these limits. */
+const retryMsMin = 1;
+const retryMsMax = 200;
 /**
  * Longest wait for unwritten lines when the member stops, since the reader of a pipe may never
  * continue.
@@ -37,49 +36,36 @@ export class AccessFileError extends Error {
 
 export class AccessFile implements AccessLog {
   readonly hasReads: boolean;
-  readonly #destination: ReturnType<typeof pino.destination>;
-  readonly #checkTimer: NodeJS.Timeout | undefined;
-  readonly #unsubscribe: (() => void) | undefined;
-  #isClosed = false;
+  readonly #output: AsyncOutput;
+  readonly #faults: RateLimitedLog;
+  readonly #charsMax: number;
+  readonly #unsubscribe: () => void;
+  /** The lines of the next batch. */
+  #waiting = "";
   #dropped = 0;
-  /** Inode of the open file. */
-  #inode: number | undefined;
+  /** Set while there is something to write. */
+  #writing: Promise<void> | undefined;
+  #isClosed = false;
 
   /** @throws {AccessFileError} if the file cannot be written. */
   constructor(
     { to, hasReads }: AccessLogSettings,
     { log, clock }: { readonly log: Log; readonly clock: Clock },
-    { charsMax = waitingCharsMax, checkMs = checkEveryMs } = {},
+    { charsMax = waitingCharsMax } = {},
   ) {
+    if (to !== "stdout") tryToOpen(to);
     this.hasReads = hasReads;
-    const isFile = to !== "stdout";
-    if (isFile) tryToOpen(to);
-    this.#destination = pino.destination({
-      dest: isFile ? to : stdoutFd,
-      sync: false,
-      maxLength: charsMax,
-      mode: fileMode,
-    });
-    const faults = new RateLimitedLog(log, clock);
-    this.#destination.on("drop", () => {
-      this.#dropped++;
-    });
-    this.#destination.on("drain", () => this.#reportDropped());
-    this.#destination.on("error", (error: Error) =>
-      faults.warn("write", "the access log cannot be written", { why: error.message }),
-    );
-    if (!isFile) return;
-    this.#destination.on("ready", () => {
-      stat(to, (_error, found) => {
-        this.#inode = found?.ino;
-      });
-    });
-    this.#checkTimer = setInterval(() => this.#reopenIfMoved(to), checkMs).unref();
-    this.#unsubscribe = onLogReopen(() => this.#reopenIfMoved(to));
+    this.#output = outputOf(to === "stdout" ? { stream: to } : { path: to });
+    this.#faults = new RateLimitedLog(log, clock);
+    this.#charsMax = charsMax;
+    this.#unsubscribe = onLogReopen(() => this.#output.reopen?.());
   }
 
   write(line: string): void {
-    this.#destination.write(escapeLine(line));
+    if (this.#isClosed) return;
+    if (this.#waiting.length + line.length > this.#charsMax) this.#dropped++;
+    else this.#waiting += escapeLine(line);
+    this.#writing ??= this.#writeBatches();
   }
 
   /** Logs the keys that were deleted because their lease expired. */
@@ -93,42 +79,52 @@ export class AccessFile implements AccessLog {
   }
 
   /** Resolves when all waiting lines are written, or after a timeout. */
-  close(): Promise<void> {
+  async close(): Promise<void> {
+    this.#unsubscribe();
+    let timer: NodeJS.Timeout | undefined;
+    const timeout = new Promise((resolve) => {
+      timer = setTimeout(resolve, closeMsMax);
+    });
+    await Promise.race([this.#writing, timeout]);
     this.#isClosed = true;
-    clearInterval(this.#checkTimer);
-    this.#unsubscribe?.();
-    this.#reportDropped();
-    return new Promise((resolve) => {
-      const late = setTimeout(resolve, closeMsMax);
-      this.#destination.once("close", () => {
-        clearTimeout(late);
-        resolve();
-      });
-      this.#destination.end();
-    });
+    await Promise.race([this.#output.close?.().catch(this.#warn), timeout]);
+    clearTimeout(timer);
   }
 
-  #reportDropped(): void {
-    if (this.#dropped === 0) return;
-    const line = { time: new Date().toISOString(), dropped: this.#dropped };
+  async #writeBatches(): Promise<void> {
+    do await this.#writeFully(this.#takeBatch());
+    while (!this.#isClosed && (this.#waiting !== "" || this.#dropped > 0));
+    this.#writing = undefined;
+  }
+
+  /** The waiting lines, followed by the number of lines that did not fit. */
+  #takeBatch(): Uint8Array {
+    const dropped = this.#dropped;
+    const report = dropped > 0 ? `${JSON.stringify({ time: new Date(), dropped })}\n` : "";
+    const batch = Buffer.from(this.#waiting + report);
+    this.#waiting = "";
     this.#dropped = 0;
-    this.write(`${JSON.stringify(line)}\n`);
+    return batch;
   }
 
-  #reopenIfMoved(path: string): void {
-    const inode = this.#inode;
-    if (inode === undefined) return;
-    // The program that moved the file may have created an empty one in its place.
-    stat(path, (error, found) => {
-      if (error?.code !== "ENOENT" && found?.ino === inode) return;
-      // Keep the old file until the new one is writable; the next check tries again.
-      appendFile(path, "", { mode: fileMode }, (failure) => {
-        if (failure !== null || this.#isClosed || this.#inode !== inode) return;
-        this.#inode = undefined;
-        this.#destination.reopen(path);
-      });
-    });
+  /** Retries after every error, so that no line is cut short. */
+  async #writeFully(batch: Uint8Array): Promise<void> {
+    let rest = batch;
+    let delayMs = retryMsMin;
+    while (rest.length > 0 && !this.#isClosed) {
+      try {
+        rest = rest.subarray(await this.#output.write(rest));
+        delayMs = retryMsMin;
+      } catch (error) {
+        if (!pipeErrors.includes(errorCode(error))) this.#warn(error);
+        await sleep(delayMs, undefined, { ref: false });
+        delayMs = Math.min(2 * delayMs, retryMsMax);
+      }
+    }
   }
+
+  readonly #warn = (error: unknown): void =>
+    this.#faults.warn("write", "the access log cannot be written", { why: errorMessage(error) });
 }
 
 function tryToOpen(path: string): void {

@@ -1,13 +1,14 @@
-// A log file that is rotated at a size limit, as in etcd: etcd.log becomes
-// etcd-2026-01-31T23-59-59.000.log, and optionally .gz. Its methods use libuv's thread pool,
-// except `check` and `writeSync`.
+// Writes the files of the server log and the access log. A file can be rotated at a size limit, as in etcd:
+// etcd.log becomes etcd-2026-01-31T23-59-59.000.log, and optionally .gz. The methods use
+// libuv's thread pool, except `check` and `writeSync`.
 import * as fs from "node:fs";
 import { mkdir, readdir, rename, rm, stat } from "node:fs/promises";
 import path from "node:path";
 import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 import { createGzip } from "node:zlib";
-import type { LogRotation } from "./outputs.ts";
+import type { Output } from "../../base/lineWriter.ts";
+import type { LogRotation, LogTarget } from "./outputs.ts";
 
 const megabyte = 1 << 20;
 const dayMs = 86_400_000;
@@ -24,7 +25,22 @@ const fileMode = 0o600;
 const appending =
   fs.constants.O_WRONLY | fs.constants.O_APPEND | fs.constants.O_CREAT | fs.constants.O_NONBLOCK;
 
-export class RotatedFile {
+export interface AsyncOutput extends Output {
+  write(bytes: Uint8Array): Promise<number>;
+  reopen?(): void;
+  close?(): Promise<void>;
+}
+
+export function outputOf(target: LogTarget): AsyncOutput {
+  if ("path" in target) return new RotatedFile(target.path, target.rotation);
+  const fd = target.stream === "stdout" ? 1 : 2;
+  return {
+    write: async (bytes) => (await promisify(fs.write)(fd, bytes)).bytesWritten,
+    writeSync: (bytes) => fs.writeSync(fd, bytes),
+  };
+}
+
+export class RotatedFile implements AsyncOutput {
   readonly #path: string;
   readonly #rotation: LogRotation | undefined;
   #fd: number | undefined;
@@ -61,7 +77,7 @@ export class RotatedFile {
    */
   write(bytes: Uint8Array): Promise<number> {
     return this.#inOrder(async () => {
-      await this.#closeIfMoved();
+      await this.#switchIfMoved();
       const bytesMax = (this.#rotation?.maxsize ?? Number.POSITIVE_INFINITY) * megabyte;
       let fd = await this.#open();
       if (this.#bytes > 0 && this.#bytes + bytes.length > bytesMax) {
@@ -80,14 +96,16 @@ export class RotatedFile {
     return fs.writeSync(this.#fd, bytes);
   }
 
-  /** Switches to the file that now has this path. After an error, the next write tries again. */
+  /** Switches to the file that now has this path. After an error, a later write tries again. */
   reopen(): void {
     void this.#inOrder(async () => {
-      if (this.#fd === undefined) return;
       this.#checkedMs = 0;
-      await this.#closeIfMoved();
-      await this.#open();
+      await this.#switchIfMoved();
     });
+  }
+
+  close(): Promise<void> {
+    return this.#inOrder(() => this.#close());
   }
 
   #inOrder<Result>(operation: () => Promise<Result>): Promise<Result> {
@@ -96,16 +114,26 @@ export class RotatedFile {
     return result;
   }
 
-  async #closeIfMoved(): Promise<void> {
+  /** Keeps the old file until the new one is writable. */
+  async #switchIfMoved(): Promise<void> {
     const nowMs = Date.now();
     if (this.#fd === undefined || nowMs - this.#checkedMs < checkEveryMs) return;
     this.#checkedMs = nowMs;
     const { ino } = await promisify(fs.fstat)(this.#fd);
-    if ((await inodeOf(this.#path)) !== ino) await this.#close();
+    if ((await inodeOf(this.#path)) === ino) return;
+    const moved = this.#fd;
+    const isOpen = await this.#openPath().then(
+      () => true,
+      () => false,
+    );
+    if (isOpen) await promisify(fs.close)(moved);
   }
 
   async #open(): Promise<number> {
-    if (this.#fd !== undefined) return this.#fd;
+    return this.#fd ?? (await this.#openPath());
+  }
+
+  async #openPath(): Promise<number> {
     if (this.#rotation !== undefined) await mkdir(path.dirname(this.#path), { recursive: true });
     this.#fd = await promisify(fs.open)(this.#path, appending, fileMode);
     this.#bytes = (await promisify(fs.fstat)(this.#fd)).size;

@@ -1,33 +1,15 @@
 // Writes the lines of all threads to the log's files and streams, in order. The writes run in
 // libuv's thread pool, one at a time, so a hung disk or a stopped terminal blocks one pool thread only.
-import { write, writeSync } from "node:fs";
-import { promisify } from "node:util";
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
-import {
-  type Attempt,
-  type Attempts,
-  attemptSync,
-  lineAttempts,
-  type Output,
-} from "../../base/lineWriter.ts";
+import { type Attempt, type Attempts, attemptSync, lineAttempts } from "../../base/lineWriter.ts";
 import { formatLine, type LogFormat } from "../../base/system.ts";
-import { RotatedFile } from "./logFile.ts";
-import {
-  droppedLinesAt,
-  type LogFeed,
-  type LogOutputs,
-  type LogTarget,
-  waitingBytesAt,
-} from "./outputs.ts";
+import { type AsyncOutput, outputOf } from "./logFile.ts";
+import { droppedLinesAt, type LogFeed, type LogOutputs, waitingBytesAt } from "./outputs.ts";
 
 /** Longest wait for a reader that is stuck. After a dropped line, the following ones do not wait. */
 const readerWaitMsMax = 1_000;
 /** Longest time that `stop` and `flush` each delay the end of the process. */
 const flushMsMax = 500;
-
-interface AsyncOutput extends Output {
-  write(bytes: Uint8Array): Promise<number>;
-}
 
 export class LogWriter {
   readonly #gauge = new Int32Array(new SharedArrayBuffer(8));
@@ -63,7 +45,7 @@ export class LogWriter {
   }
 
   reopenFiles(): void {
-    for (const output of this.#outputs) if (output instanceof RotatedFile) output.reopen();
+    for (const output of this.#outputs) output.reopen?.();
   }
 
   /** Waits for the current write and starts no other. Call it before `process.exit`, which would hide that write's result. */
@@ -129,15 +111,6 @@ export class LogWriter {
       (error) => advance(this.#attempts.throw(error)),
     );
   }
-}
-
-function outputOf(target: LogTarget): AsyncOutput {
-  if ("path" in target) return new RotatedFile(target.path, target.rotation);
-  const fd = target.stream === "stdout" ? 1 : 2;
-  return {
-    write: async (bytes) => (await promisify(write)(fd, bytes)).bytesWritten,
-    writeSync: (bytes) => writeSync(fd, bytes),
-  };
 }
 
 /** One target. Before the next line that it accepts, it logs how many were lost. */

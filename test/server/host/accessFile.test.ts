@@ -6,6 +6,7 @@ import {
   constants,
   createReadStream,
   existsSync,
+  mkdirSync,
   openSync,
   readFileSync,
   renameSync,
@@ -16,6 +17,8 @@ import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { systemClock } from "../../../src/base/system.ts";
 import { AccessFile } from "../../../src/server/host/accessFile.ts";
+import { checkEveryMs } from "../../../src/server/logging/logFile.ts";
+import { requestLogReopen } from "../../../src/server/logging/reopen.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 const folder = tempDir();
@@ -68,7 +71,7 @@ for (const isReplaced of [false, true]) {
   const after = isReplaced ? ", also behind an empty one" : "";
   test(`a moved access log file is recreated${after}`, async () => {
     const path = join(folder, `log${isReplaced}`);
-    const file = new AccessFile({ to: path, hasReads: false }, parts, { checkMs: 10 });
+    const file = new AccessFile({ to: path, hasReads: false }, parts);
     let number = 0;
     const writeUntilIn = (): Promise<void> => {
       const isIn = (): boolean => {
@@ -80,12 +83,27 @@ for (const isReplaced of [false, true]) {
     await writeUntilIn();
     renameSync(path, `${path}.1`);
     if (isReplaced) writeFileSync(path, "");
+    requestLogReopen();
     await writeUntilIn();
     await file.close();
     const all = readFileSync(`${path}.1`, "utf8") + readFileSync(path, "utf8");
     assert.equal(all, Array.from({ length: number }, (_, i) => `${i + 1}\n`).join(""));
   });
 }
+
+test("a moved access log file stays in use while the new one cannot be opened", async (t) => {
+  t.mock.timers.enable({ apis: ["Date"] });
+  const path = join(folder, "blocked");
+  const file = new AccessFile({ to: path, hasReads: false }, parts);
+  file.write("1\n");
+  await turnsUntil(() => readFileSync(path, "utf8") === "1\n", "the first line is written");
+  renameSync(path, `${path}.1`);
+  mkdirSync(path);
+  t.mock.timers.tick(checkEveryMs);
+  file.write("2\n");
+  await file.close();
+  assert.equal(readFileSync(`${path}.1`, "utf8"), "1\n2\n");
+});
 
 test("an unwritable access log file is reported at startup", () => {
   const open = () => new AccessFile({ to: folder, hasReads: false }, parts);
