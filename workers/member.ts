@@ -4,16 +4,12 @@ import { parentPort, workerData } from "node:worker_threads";
 import { AssertionFailure } from "../src/base/assert.ts";
 import type { MemberThreadData, ToMember } from "../src/server/host/control.ts";
 import { MemberHost } from "../src/server/host/memberHost.ts";
-import { warmUp } from "../src/server/host/warmUp/warmUp.ts";
 
 if (parentPort === null) throw new AssertionFailure("this file runs as a member thread");
 const main = parentPort;
 const data = workerData as MemberThreadData;
 const host = new MemberHost(data, {
-  post: (message) => {
-    main.postMessage(message);
-    if (message.kind === "started" && data.settings.warmUp) void warmUp(host);
-  },
+  post: (message) => main.postMessage(message),
   exit: (code) => process.exit(code),
 });
 main.on("message", (message: ToMember) => host.onMessage(message));

@@ -47,7 +47,7 @@ export interface ClusterOptions {
    * clocks of all members run at nearly the same rate. Default false.
    */
   readonly leaseReads?: boolean;
-  /** Warms up the JIT compiler after startup, using a few seconds of idle CPU. Default false. */
+  /** @deprecated Ignored. */
   readonly warmUp?: boolean;
   /** The LMDB binding. Stores written by the other binding are converted. Default "auto". */
   readonly storeEngine?: StoreEngine;

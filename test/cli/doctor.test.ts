@@ -14,7 +14,6 @@ import {
   PeerInstances,
 } from "../../src/server/transport/instances.ts";
 import { findEtcd, noEtcdReason } from "../support/etcd.ts";
-import { noWarmUp } from "../support/server.ts";
 import { retryTransient } from "../support/turns.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
@@ -39,7 +38,7 @@ async function loseMembers(cluster: ProcessCluster, version: string): Promise<vo
 }
 
 test("doctor reports the loss of Quorlet members", async () => {
-  await using cluster = await ProcessCluster.start({ flags: [noWarmUp] });
+  await using cluster = await ProcessCluster.start();
   await loseMembers(cluster, "0");
 });
 

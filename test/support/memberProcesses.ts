@@ -8,7 +8,6 @@ import { tempDir } from "../../bench/harness/tempDir.ts";
 import type { StoreEngine } from "../../src/storage/engineNames.ts";
 import { engines } from "../storage/storeFixture.ts";
 import { serverEntry } from "./paths.ts";
-import { noWarmUp } from "./server.ts";
 
 const startTimeoutMs = 60_000;
 
@@ -119,7 +118,6 @@ export class MemberProcesses implements AsyncDisposable {
     return [
       serverEntry,
       "member",
-      noWarmUp,
       "--name",
       name,
       "--data-dir",

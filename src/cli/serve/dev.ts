@@ -50,7 +50,6 @@ export function devConfig(args: readonly string[]): DevConfig {
     ...(settings.isChanged("max-client-connections") && {
       clientConnectionsMax: settings.integer("max-client-connections"),
     }),
-    ...(settings.bool("no-warm-up") && { warmUp: false }),
     // Otherwise an existing data directory keeps the members that it has.
     ...((settings.isSet("members") || settings.isSet("client-ports")) && { members }),
     ...(!inMemory && { dataDir: settings.text("data-dir") }),

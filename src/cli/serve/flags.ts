@@ -201,7 +201,6 @@ const extensions = {
     "how the NOSPACE alarm is cleared: below 90% of the quota, or only by alarm disarm",
   ),
   "store-engine": choice(storeEngines, "LMDB binding; existing data is converted if necessary"),
-  "warm-up": flag(false, "JIT-compile the put and get paths while idle after startup"),
 };
 
 const noV2 = "the v2 API is not implemented";
@@ -210,6 +209,7 @@ const ignored = marked(
   { status: "ignored" },
   {
     "initial-election-tick-advance": flag(true, "members use the normal timeout at startup"),
+    "warm-up": flag(false, "members have no warm-up"),
     "pre-vote": flag(true, "pre-vote is always enabled"),
     "max-snapshots": flag(5, "members keep no snapshot files"),
     "max-wals": flag(5, "log segments are deleted once they are no longer needed"),
@@ -323,8 +323,8 @@ export const devFlags: ServerFlagTable = {
   "watch-progress-notify-interval": requests["watch-progress-notify-interval"],
   "max-client-connections": extensions["max-client-connections"],
   "lease-reads": extensions["lease-reads"],
-  "warm-up": extensions["warm-up"],
-  "no-warm-up": flag(false, "same as --warm-up=false"),
+  "warm-up": flag(false, "has no effect"),
+  "no-warm-up": flag(false, "has no effect"),
 };
 
 export const memberAliasFlags = {

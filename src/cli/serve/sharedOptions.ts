@@ -7,7 +7,7 @@ import type { AutoCompaction } from "../../member/settings.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 
-type AlwaysSet = "requests" | "watchProgressMs" | "leaseReads" | "warmUp" | "storeEngine";
+type AlwaysSet = "requests" | "watchProgressMs" | "leaseReads" | "storeEngine";
 type SharedOptions = Required<Pick<ClusterOptions, AlwaysSet | "logLevel">> &
   Pick<ClusterOptions, "walDir" | "autoCompaction">;
 
@@ -19,7 +19,6 @@ export function sharedOptions(settings: Settings): SharedOptions {
     requests: requestLimits(settings),
     watchProgressMs: watchProgress(settings),
     leaseReads: settings.bool("lease-reads"),
-    warmUp: settings.bool("warm-up"),
     storeEngine: settings.choice("store-engine"),
     logLevel: logLevelOf(settings),
   };

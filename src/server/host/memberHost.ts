@@ -1,9 +1,7 @@
 // Runs one member in a thread: it starts the member, performs the main thread's control messages, and ends
 // the thread after a stop or a failure.
 
-import type { Duplex } from "node:stream";
 import { MemberId, Term } from "../../base/brand.ts";
-import type { Log } from "../../base/ports.ts";
 import { overMessagePort } from "../listener/sessionPort.ts";
 import type { FromMember, MemberThreadData, ToMember } from "./control.ts";
 import { DiskFaults } from "./diskFaults.ts";
@@ -44,27 +42,8 @@ export class MemberHost implements Lifecycle {
     this.#exit = exit;
   }
 
-  get log(): Log {
-    return this.#host.log;
-  }
-
-  get revision(): number {
-    return this.#running?.member.internals.applier.revision ?? 0;
-  }
-
   get isEnding(): boolean {
     return this.#isStopping || this.#isClosed;
-  }
-
-  /** Whether this member has had a request or has a typed client, or is ending. */
-  get isInUse(): boolean {
-    const { pages, embedded } = this.#host;
-    return pages.stats.receivedBytes > 0 || embedded.clientCount > 0 || this.isEnding;
-  }
-
-  /** Serves a client of this thread. */
-  acceptHttp2(stream: Duplex): void {
-    this.#host.listener.acceptHttp2(stream);
   }
 
   /** Binds the ports for clients and peers. Everything else waits for the message "start". */

@@ -15,8 +15,6 @@ export interface ServerSettings extends MemberSettings {
   readonly metrics: "basic" | "extensive";
   readonly logLevel: LogLevel;
   readonly logFormat: LogFormat;
-  /** Whether to optimise the request path while no client uses it yet. */
-  readonly warmUp: boolean;
 }
 
 const defaults: ServerSettings = {
@@ -27,7 +25,6 @@ const defaults: ServerSettings = {
   metrics: "basic",
   logLevel: "silent",
   logFormat: "json",
-  warmUp: false,
 };
 
 /** Applies the overrides to the defaults, in order. */

@@ -37,11 +37,6 @@ export class BatchServer {
     this.#leaderChange = { leader: 0n, term: 0, self: options.self ?? 0n };
   }
 
-  /** Number of connected clients. */
-  get clientCount(): number {
-    return this.#sessions.size;
-  }
-
   /**
    * Adds a client. Its calls wait in the port until `serve`.
    * @param methods other methods than those of `serve`; only after it.

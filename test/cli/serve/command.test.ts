@@ -191,12 +191,13 @@ test("every flag that dev shares with the server produces the same option", () =
     "watch-progress-notify-interval": ["1ms", "watchProgressMs"],
     "max-client-connections": ["5", "clientConnectionsMax"],
     "lease-reads": ["true", "leaseReads"],
-    "warm-up": ["true", "warmUp"],
   };
   assert.deepEqual(
     Object.keys(samples),
-    // The server ignores --proxy, which belongs to the v2 API of etcd.
-    Object.keys(devFlags).filter((name) => name in serverFlags && name !== "proxy"),
+    // The server ignores --proxy, which belongs to the v2 API of etcd. Both ignore --warm-up.
+    Object.keys(devFlags).filter(
+      (name) => name in serverFlags && !["proxy", "warm-up"].includes(name),
+    ),
   );
   const args = Object.entries(samples).map(([name, [value]]) => `--${name}=${value}`);
   const served: Readonly<Record<string, unknown>> = {
@@ -209,7 +210,7 @@ test("every flag that dev shares with the server produces the same option", () =
     assert.deepEqual(devConfig(args)[option], served[option], option);
     assert.notDeepEqual(devConfig(args)[option], devConfig([])[option], option);
   }
-  assert.equal(devConfig(["--no-warm-up"]).warmUp, false);
+  for (const flag of ["--warm-up", "--no-warm-up"]) assert.ok(!("warmUp" in devConfig([flag])));
 });
 
 test("dev rejects invalid and contradictory flags", () => {

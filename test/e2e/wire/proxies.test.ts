@@ -12,7 +12,6 @@ import { fetchMembers } from "../../../src/server/transport/fetchMembers.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { CertificateFolder, hasOpenssl } from "../../support/certificates.ts";
 import { projectRoot, serverEntry } from "../../support/paths.ts";
-import { noWarmUp } from "../../support/server.ts";
 
 const hasProxies = ["nginx", "haproxy"].every((name) => spawnSync(name, ["-v"]).status === 0);
 const skip = !(hasProxies && hasOpenssl()) && "no nginx, haproxy or openssl on the path";
@@ -83,7 +82,7 @@ async function startPair(t: TestContext, section: string, edit = (config: string
       "peer-trusted-ca-file": folder.ca.cert,
       "peer-skip-client-san-verification": isTcp,
     }).map(([flag, value]) => `--${flag}=${value}`);
-    const child = new Child({ command: process.execPath, args: [serverEntry, noWarmUp, ...flags] });
+    const child = new Child({ command: process.execPath, args: [serverEntry, ...flags] });
     children.push(child);
     return { child, endpoint, url, ca: folder.ca.cert };
   };

@@ -5,13 +5,12 @@ import { Child } from "../../../bench/harness/child.ts";
 import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
 import { serverEntry } from "../../support/paths.ts";
-import { noWarmUp } from "../../support/server.ts";
 import { retryTransient } from "../../support/turns.ts";
 
 test("a read replica serves clients as a learner, and leads by priority once promoted", async () => {
   await using cluster = await ProcessCluster.start({
     members: 1,
-    flags: [noWarmUp, "--promote-learners", "--heartbeat-interval=50", "--election-timeout=500"],
+    flags: ["--promote-learners", "--heartbeat-interval=50", "--election-timeout=500"],
     env: (at) => (at === 1 ? { ETCD_READ_REPLICA: "true", ETCD_LEADER_PRIORITY: "1" } : {}),
   });
   const ctl = async (at: number, line: string): Promise<string> => {
