@@ -2,7 +2,6 @@
 import { createHash, randomUUID } from "node:crypto";
 import fs, { type FileHandle } from "node:fs/promises";
 import path from "node:path";
-import { pipeline } from "node:stream/promises";
 import { constants, createGunzip, createGzip } from "node:zlib";
 import { emptyBytes } from "../base/bytes.ts";
 import type { Channel } from "../client/connection/channel.ts";
@@ -15,6 +14,7 @@ import { BoltFile } from "../storage/bolt/fileReader.ts";
 import { readChunks } from "./archive.ts";
 import { type Destination, DestinationError } from "./destination/destination.ts";
 import { damagedFile, type SnapshotRecord } from "./format.ts";
+import { pipeThrough } from "./pipeThrough.ts";
 
 const chunkBytes = 1 << 20;
 const gzipOptions = { level: constants.Z_BEST_SPEED, chunkSize: 256 << 10 };
@@ -128,7 +128,7 @@ export async function uploadSnapshot(
       yield chunk;
     }
   }
-  await pipeline(read, createGzip(gzipOptions), async (chunks: AsyncIterable<Uint8Array>) => {
+  await pipeThrough(read, createGzip(gzipOptions), async (chunks) => {
     if (await destination.create(name, hashed(chunks))) return;
     throw new DestinationError("unavailable", `${name} already exists in ${destination.location}`);
   });
@@ -154,7 +154,7 @@ export async function fetchSnapshot(
   }
   let done = 0;
   try {
-    await pipeline(read, createGunzip(gzipOptions), async (chunks: AsyncIterable<Uint8Array>) => {
+    await pipeThrough(read, createGunzip(gzipOptions), async (chunks) => {
       for await (const chunk of chunks) {
         done += chunk.length;
         if (done > bytes) throw damagedFile(name, "it is larger than its record");
