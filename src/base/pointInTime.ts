@@ -94,3 +94,7 @@ function zoneOffsetMs(zone: string): number {
 function localOffsetMs(timeMs: number): number {
   return -Math.round(new Date(timeMs).getTimezoneOffset()) * minuteMs;
 }
+
+/** Formats a time for logs and error messages, in UTC and to the millisecond. */
+export const formatUtc = (timeMs: number): string =>
+  formatPointInTime(timeMs, { utc: true, exact: true });

@@ -1,7 +1,7 @@
 // The public API of the client. Each method checks its options and calls the module that implements it.
 
 import { emptyBytes } from "../base/bytes.ts";
-import { requestMemberList, requestStatus } from "./clusterCalls.ts";
+import { requestHistoryId, requestMemberList, requestStatus } from "./clusterCalls.ts";
 import type { MemberListResult, StatusResult } from "./clusterResponses.ts";
 import { Election } from "./concurrency/election.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
@@ -489,6 +489,17 @@ export class Client implements KeyStore, Disposable {
   async status(options: CallOptions = {}): Promise<StatusResult> {
     warnUnknownOptions("client.status", options, callOptions);
     return await requestStatus(this.#channel, options);
+  }
+
+  /**
+   * Returns the random ID of the cluster's data, which changes when the cluster is restored or starts
+   * empty. It is undefined for etcd, and until a member of release 0.5.0 has led the cluster.
+   * @example
+   * const historyId = await client.historyId();
+   */
+  async historyId(options: CallOptions = {}): Promise<string | undefined> {
+    warnUnknownOptions("client.historyId", options, callOptions);
+    return await requestHistoryId(this.#channel, options);
   }
 
   /**

@@ -1,5 +1,7 @@
-// The requests for the member list and for a member's status.
+// The requests for the member list, a member's status and the history ID.
 import { emptyBytes } from "../base/bytes.ts";
+import { EtcdError, StatusCode } from "../base/errors.ts";
+import { historyIdPath, historyIdResponse } from "../protocol/proto/historyCodec.ts";
 import {
   decodeMemberList,
   decodeStatus,
@@ -24,4 +26,19 @@ export async function requestMemberList(
 export async function requestStatus(channel: Channel, options: CallOptions): Promise<StatusResult> {
   const info = { path: "/etcdserverpb.Maintenance/Status", name: "status" };
   return serializable(parsed(decodeStatus(await unaryCall(channel, info, emptyBytes, options))));
+}
+
+/** @returns undefined if the cluster has no history ID yet, or the server does not support them. */
+export async function requestHistoryId(
+  channel: Channel,
+  options: CallOptions,
+): Promise<string | undefined> {
+  const info = { path: historyIdPath, name: "historyId" };
+  try {
+    const response = await unaryCall(channel, info, emptyBytes, options);
+    return parsed(historyIdResponse.decode(response)).historyId || undefined;
+  } catch (error) {
+    if (error instanceof EtcdError && error.code === StatusCode.unimplemented) return undefined;
+    throw error;
+  }
 }

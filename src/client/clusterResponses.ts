@@ -33,6 +33,8 @@ export interface StatusResult {
   readonly dbQuotaBytes: number;
   /** Empty if the server is older than etcd 3.6. */
   readonly storageVersion: string;
+  /** Identifies the cluster's data. Undefined if the member has none yet, as with etcd. */
+  readonly historyId: string | undefined;
   readonly errors: readonly string[];
   readonly isLearner: boolean;
 }

@@ -12,6 +12,7 @@ import type { MemberContext, MemberPorts } from "./context.ts";
 import { MemberCounters } from "./counters.ts";
 import { Member } from "./member.ts";
 import { forceAlone } from "./membership/forceAlone.ts";
+import { openingEntry } from "./openingEntry.ts";
 import { Scheduler } from "./scheduler.ts";
 import { RequestTimes } from "./turn/requestTimes.ts";
 import { TurnRequests } from "./turn/turnRequests.ts";
@@ -61,8 +62,8 @@ export function bootMember(
     state.onReplaced(ports.onState);
   }
   reconcileLogAndStore(identity.id, ports.raftLog, state.current);
-  if (identity.forceAlone) forceAlone(identity.id, ports, bootRaft(config, ports, state.current));
-  const raft = bootRaft(config, ports, state.current);
+  if (identity.forceAlone) forceAlone(identity.id, ports, bootRaft(config, ports, state));
+  const raft = bootRaft(config, ports, state);
   // Campaign at once: no other member's vote or leadership could be disturbed.
   if (isAlone(raft, identity.id)) raft.campaign();
   const scheduler = new Scheduler(ports, stepRows);
@@ -82,9 +83,11 @@ export function bootMember(
 
 function bootRaft(
   { identity, settings }: MemberConfig,
-  { raftLog, random, wallClock }: MemberPorts,
-  { applied, members }: Applier,
+  ports: MemberPorts,
+  state: AppliedState,
 ): RaftNode {
+  const { raftLog, random, wallClock } = ports;
+  const { applied, members } = state.current;
   return new RaftNode(
     {
       id: identity.id,
@@ -100,6 +103,7 @@ function bootRaft(
       applied,
       configurations: members.configurations,
       wallClock,
+      openingEntry: (term) => openingEntry({ ports, settings }, state.current, term),
     },
     raftLog,
     random,

@@ -152,6 +152,7 @@ export class RequestService implements MemberService {
       commit,
       applied: state.current.applied,
       revision: state.current.revision,
+      historyId: state.current.historyId,
       dbSizeBytes: allocatedBytes,
       dbSizeInUseBytes: inUseBytes,
       dbQuotaBytes: Number.isFinite(settings.quota.bytes) ? settings.quota.bytes : 0,

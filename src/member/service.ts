@@ -65,6 +65,8 @@ export interface MemberStatus {
   readonly commit: LogIndex;
   readonly applied: LogIndex;
   readonly revision: Revision;
+  /** Identifies the cluster's data; undefined until this member has applied it. */
+  readonly historyId: string | undefined;
   readonly dbSizeBytes: number;
   readonly dbSizeInUseBytes: number;
   /** 0 if there is no quota. */

@@ -145,4 +145,6 @@ export interface Thresholds {
   readonly longDeletes?: LongDeleteBounds;
   /** Most data in one append to a peer. */
   readonly appendBytesMax?: number;
+  /** The revision to which a restored cluster is raised at a Unix time. */
+  readonly clockRevision?: (timeMs: number) => number;
 }

@@ -102,6 +102,7 @@ const table = {
   "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo": { access: "public", effect: "probe", isStream: true, duration: "unbounded" },
   "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo": { access: "public", effect: "probe", isStream: true, duration: "unbounded" },
 
+  "/quorlet.History/Identity": { access: "user", effect: "read", servesLearner: true },
   "/quorlet.History/RevisionAt": { access: "user", effect: "read" },
   "/quorlet.History/Times": { access: "user", effect: "read" },
 

@@ -1,6 +1,6 @@
 // Configuration of a raft node. All limits of this module are defined here.
 import { assert } from "../base/assert.ts";
-import { type LogIndex, type MemberId, noMember } from "../base/brand.ts";
+import { type LogIndex, type MemberId, noMember, type Term } from "../base/brand.ts";
 import type { Clock } from "../base/ports.ts";
 import type { Configuration } from "./types.ts";
 
@@ -35,6 +35,8 @@ export interface RaftConfig {
   readonly configurations?: readonly Configuration[];
   /** Unix time for timestamps (timestamp.ts); no decision depends on it. Default: no timestamps. */
   readonly wallClock?: Clock | undefined;
+  /** The data of an entry that a new leader appends before it serves any proposal or read, if any. */
+  readonly openingEntry?: (term: Term) => Uint8Array | undefined;
 }
 
 export const committedBytesMaxDefault = 1024 * 1024;

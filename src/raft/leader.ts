@@ -21,7 +21,9 @@ export function becomeLeader(core: Core): void {
   core.setLeader(core.id);
   core.electionElapsed = 0;
   core.heartbeatElapsed = 0;
-  const barrierIndex = LogIndex(log.last + 1);
+  const next = LogIndex(log.last + 1);
+  const opening = core.config.openingEntry?.(core.term);
+  const barrierIndex = opening === undefined ? next : LogIndex(next + 1);
   core.leadership = {
     peers: new Map(),
     acked: new Map([[core.id, core.durability.index]]),
@@ -29,7 +31,7 @@ export function becomeLeader(core: Core): void {
     barrierIndex,
     // Entries of earlier leaders may hold a change of membership; the barrier comes after them.
     membershipIndex: barrierIndex,
-    uncommittedBytes: 0,
+    uncommittedBytes: opening?.length ?? 0,
     mayHaveRemovedPeers: false,
     appendsDue: true,
     heartbeatDue: false,
@@ -42,9 +44,10 @@ export function becomeLeader(core: Core): void {
     leaseTick: Number.NEGATIVE_INFINITY,
     timestampMs: Number.NEGATIVE_INFINITY,
   };
-  addPeers(core, core.leadership, { next: barrierIndex });
+  addPeers(core, core.leadership, { next });
   // A majority does not commit entries of earlier terms; an entry of this term commits them too.
   append(core, EntryKind.barrier, emptyBytes);
+  if (opening !== undefined) append(core, EntryKind.normal, opening);
 }
 
 /** Starts to replicate to new members. They count as active until the next check of the quorum. */

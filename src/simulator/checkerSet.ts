@@ -11,6 +11,7 @@ import { Committed, type MembershipParts } from "./checkers/committed.ts";
 import { DurabilityChecker } from "./checkers/durability.ts";
 import { EqualState } from "./checkers/equalState.ts";
 import { History } from "./checkers/history.ts";
+import { HistoryIdChecker } from "./checkers/historyId.ts";
 import { LeaseChecker } from "./checkers/leases.ts";
 import { LockChecker } from "./checkers/locks.ts";
 import { LogMatching } from "./checkers/logMatching.ts";
@@ -50,7 +51,9 @@ export class CheckerSet {
   readonly #committed: Committed;
   readonly #durability: DurabilityChecker;
   readonly #equalState = new EqualState();
+  readonly #historyId = new HistoryIdChecker();
   readonly #onLeader: (id: MemberId) => void;
+  readonly #onMark: (mark: string) => void;
 
   constructor(
     queue: EventQueue,
@@ -58,6 +61,7 @@ export class CheckerSet {
     { driftMax, onLeader, onMark, ...membership }: CheckerSetParts,
   ) {
     this.#onLeader = onLeader;
+    this.#onMark = onMark;
     this.times = new TimeChecker(onMark);
     this.leases = new LeaseChecker(() => queue.nowUs, driftMax);
     this.history = new History((revision, changes) => {
@@ -117,6 +121,11 @@ export class CheckerSet {
         this.history.onChanges(id, revision, changesAt(applier.store, revision));
         this.onLargeDeletion(id);
       },
+      onRaised: (revision) => {
+        this.#onMark("restore.raised");
+        this.history.onRaised(id, revision);
+        this.watches.onCompact(revision);
+      },
     });
   }
 
@@ -155,5 +164,6 @@ export class CheckerSet {
   #compareStates(id: MemberId, applier: Applier): void {
     const { applied, revision } = applier;
     this.#equalState.record(id, { applied, revision, hash: applier.store.stateHash() });
+    this.#historyId.record(id, applier);
   }
 }

@@ -4,6 +4,8 @@ import type { Prng } from "../base/prng.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
 import { everyMember } from "../raft/membership.ts";
 import type { Membership } from "../raft/types.ts";
+import { restoredRow } from "../state/apply/restoredState.ts";
+import { Table } from "../storage/engine.ts";
 import { CheckerSet } from "./checkerSet.ts";
 import { SimDisk } from "./disk.ts";
 import type { Doubles } from "./doubles.ts";
@@ -188,6 +190,8 @@ export class SimCluster {
       },
       membership,
     );
+    if (config.features.restoreBump > 0 && membership.voters.length > 0)
+      disk.preload([{ table: Table.meta, ...restoredRow({ revision: 1, isProvisional: true }) }]);
     const onCrash = (): void => {
       this.workload.onCrash(id);
       this.operator.onCrash(id);

@@ -42,6 +42,7 @@ export const coverageMarks: readonly string[] = [
   "read.compares",
   "replication.deferred",
   "replication.steady",
+  "restore.raised",
   "rollback.detected",
   "time.raised",
   "time.unknown",

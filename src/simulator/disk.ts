@@ -68,6 +68,11 @@ export class SimDisk {
     parts.durable.reload(this.#store.log);
   }
 
+  /** Puts rows into the store before the first start. */
+  preload(puts: readonly (EngineRow & { readonly table: Table })[]): void {
+    this.#backend.engine.adopt(engineWith(puts));
+  }
+
   /** When log and store will have done what they were given so far. */
   get idleUs(): number {
     return Math.max(this.#lastSyncEndsAtUs, this.#storeIdleAtUs);
@@ -254,9 +259,13 @@ function copyOf(engine: Engine): MemoryEngine {
   const puts: (EngineRow & { readonly table: Table })[] = [];
   for (const table of Object.values(Table))
     engine.scan({ table, from: emptyBytes }, (key, value) => puts.push({ table, key, value }) > 0);
-  const copy = new MemoryEngine({ defer: (run) => run() });
-  copy.submit({ puts, deletes: [] }, () => {});
-  return copy;
+  return engineWith(puts);
+}
+
+function engineWith(puts: readonly (EngineRow & { readonly table: Table })[]): MemoryEngine {
+  const engine = new MemoryEngine({ defer: (run) => run() });
+  engine.submit({ puts, deletes: [] }, () => {});
+  return engine;
 }
 
 /** Reports saves, records when they are durable, and injects failures. */

@@ -44,6 +44,8 @@ const choices = {
   readReplica: [4, 6],
   /** The most by which a wall clock is ahead. It is set anew at each start, and every few seconds. */
   clockSkewMs: [900, 5_000],
+  /** The members start from a restore, and their first leader raises the revision by up to so much. */
+  restoreBump: [0, 0, 20],
 } as const;
 
 export type Features = Readonly<Record<keyof typeof choices, number>>;
@@ -86,6 +88,8 @@ export function thresholdsOf(features: Features): Thresholds {
   return {
     backupPages: 2,
     deferMs: features.timers,
+    // The checkers keep a record of every revision, so few are skipped.
+    clockRevision: (timeMs) => 2 + (timeMs % features.restoreBump),
     ...(stepRows > 0 && { stepRows }),
     ...(changedKeys > 0 && { changedKeysMax: changedKeys }),
     ...(chunkKeys > 0 && { keysPerIndexChunk: chunkKeys }),

@@ -111,6 +111,11 @@ export class SimMember implements EventOwner {
     return this.#incarnation !== undefined;
   }
 
+  /** Whether its cluster started from a restore. */
+  get isRestored(): boolean {
+    return this.#world.config.features.restoreBump > 0;
+  }
+
   get isPaused(): boolean {
     return this.#pausedUntilUs > this.#world.queue.nowUs;
   }

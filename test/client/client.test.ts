@@ -266,6 +266,7 @@ test("member list and status responses are decoded", async () => {
     dbQuotaBytes: 200,
     storageVersion: "3.6.0",
     errors: ["bad"],
+    historyId: "00c0ffee00c0ffee",
     isLearner: false,
   };
   const status = new FakeChannel(

@@ -21,9 +21,6 @@ import { parseServerUrl } from "../serve/urls.ts";
 import { withStoredMember } from "../setup/restoreFlags.ts";
 import { systemText } from "./snapshot.ts";
 
-/** More than any cluster writes between a snapshot and its loss. */
-const bumpDefault = 1_000_000_000;
-
 const flags = {
   "data-dir": {
     kind: "text",
@@ -52,7 +49,7 @@ const flags = {
   },
   "bump-revision": {
     kind: "integer",
-    help: `amount to add to the revision, to invalidate client caches (quorlet: ${bumpDefault} if not set)`,
+    help: "amount to add to the revision, to invalidate client caches (quorlet: derived from the time if not set)",
   },
   "mark-compacted": {
     kind: "bool",
@@ -100,6 +97,8 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
     });
     progress.end();
     io.writeError(`restored ${file} to ${dataDir}, at revision ${revision}`);
+    if (bumpRevision === "auto")
+      io.writeError("The first leader will raise the revision above those of earlier restores.");
     if (hasKeys) {
       io.writeError(
         "This is a new cluster with the same CAs. Stop any members of the previous one before you start it; they must join again with empty data directories.",
@@ -112,15 +111,21 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
 });
 
 /** etcd keeps the revision by default. */
-function bumpOf({ tool, flags: given, line }: Pick<Call<typeof flags>, "tool" | "flags" | "line">) {
+function bumpOf({
+  tool,
+  flags: given,
+  line,
+}: Pick<Call<typeof flags>, "tool" | "flags" | "line">): number | "auto" {
   const isOurs = tool === "quorlet";
-  const bump = isOurs && !line.given.has("bump-revision") ? bumpDefault : given["bump-revision"];
-  const isMarked = isOurs && !line.given.has("mark-compacted") ? bump > 0 : given["mark-compacted"];
+  const isAuto = isOurs && !line.given.has("bump-revision");
+  const bump = given["bump-revision"];
+  const isBumped = isAuto || bump > 0;
+  const isMarked = isOurs && !line.given.has("mark-compacted") ? isBumped : given["mark-compacted"];
   if (bump < 0) throw new UsageError(`--bump-revision must not be negative, got ${bump}`);
-  if (bump > 0 !== isMarked) {
+  if (isBumped !== isMarked) {
     throw badArguments("--mark-compacted required if --revision-bump > 0");
   }
-  return bump;
+  return isAuto ? "auto" : bump;
 }
 
 /** @throws {ConfigError} */

@@ -1,5 +1,5 @@
-// Finds the problems that only a comparison of members shows: different settings, and copies.
-import type { MemberState } from "./survey.ts";
+// Finds the problems that only a comparison of members shows: different settings or data, and copies.
+import type { MemberState, Status } from "./survey.ts";
 
 export type Problem = { readonly problem: string; readonly remedy: string };
 
@@ -7,18 +7,37 @@ export type Problem = { readonly problem: string; readonly remedy: string };
 export function* settingProblems(members: readonly MemberState[]): Generator<Problem> {
   const flags = new Set(members.flatMap(({ status }) => Object.keys(status?.settings ?? {})));
   for (const flag of flags) {
-    const namesByValue = new Map<string, string[]>();
-    for (const { name, status } of members) {
-      const value = status?.settings?.[flag];
-      if (value !== undefined) namesByValue.set(value, [...(namesByValue.get(value) ?? []), name]);
-    }
-    if (namesByValue.size < 2) continue;
-    const values = [...namesByValue].map(([value, names]) => `${value} on ${names.join(", ")}`);
+    const values = differences(members, ({ settings }) => settings?.[flag]);
+    if (values === undefined) continue;
     yield {
-      problem: `--${flag} differs between the members: ${values.join("; ")}.`,
+      problem: `--${flag} differs between the members: ${values}.`,
       remedy: "Set the same value on all members, and restart them one at a time.",
     };
   }
+}
+
+export function* historyProblems(members: readonly MemberState[]): Generator<Problem> {
+  const values = differences(members, ({ historyId }) => historyId);
+  if (values === undefined) return;
+  yield {
+    problem: `The members belong to different clusters. Their history IDs are ${values}.`,
+    remedy:
+      "Some were restored, emptied or started with --force-new-cluster without the others. Save a snapshot of each group, stop the group whose data you do not want, and add its members again with empty data directories.",
+  };
+}
+
+/** Lists each value with the members that report it; undefined if they agree. */
+function differences(
+  members: readonly MemberState[],
+  select: (status: Status) => string | undefined,
+): string | undefined {
+  const namesByValue = new Map<string, string[]>();
+  for (const { name, status } of members) {
+    const value = status && select(status);
+    if (value !== undefined) namesByValue.set(value, [...(namesByValue.get(value) ?? []), name]);
+  }
+  if (namesByValue.size < 2) return undefined;
+  return [...namesByValue].map(([value, names]) => `${value} on ${names.join(", ")}`).join("; ");
 }
 
 export function* copyProblems(members: readonly MemberState[]): Generator<Problem> {

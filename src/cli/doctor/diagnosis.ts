@@ -1,6 +1,6 @@
 // Derives a cluster's fault tolerance and its problems from the state of its members.
 import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.ts";
-import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
+import { copyProblems, historyProblems, type Problem, settingProblems } from "./comparison.ts";
 import type { MemberState, Status } from "./survey.ts";
 
 const syncMsMax = 100;
@@ -54,7 +54,7 @@ export function diagnose(
         : "Restart or reconnect the other voters. If a majority is permanently lost, restore a snapshot.",
     });
   }
-  problems.unshift(...copyProblems(members));
+  problems.unshift(...historyProblems(members), ...copyProblems(members));
   problems.push(...settingProblems(members));
   const versions = new Set(members.flatMap(({ status }) => status?.version ?? []));
   if (versions.size > 1) {

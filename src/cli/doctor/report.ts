@@ -23,6 +23,9 @@ export function reportLines({
     ]);
     lines.push("", ...table([["FROM \\ TO", ...peers.map(nameOf)], ...rows]));
   }
+  const historyIds = new Set(members.flatMap(({ status }) => status?.historyId ?? []));
+  if (historyIds.size === 1)
+    lines.push("", `History ID: ${escapeControls([...historyIds].join())}`);
   if (failuresTolerated >= 0) {
     const noun = failuresTolerated === 1 ? "failure" : "failures";
     lines.push("", `The cluster can survive ${failuresTolerated} more voter ${noun}.`);

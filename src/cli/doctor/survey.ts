@@ -1,5 +1,7 @@
 // Collects the state of each member from the Status call, /metrics and /readyz, of Quorlet or etcd.
 import { EtcdError } from "../../base/errors.ts";
+import { decodeStatusResponse } from "../../protocol/proto/maintenanceCodec.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
 import type { StoreSize } from "../../protocol/usage/advice.ts";
 import { callMethod, headerOf } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
@@ -21,6 +23,7 @@ export type Status = {
   /** The ID of its leader; "0" if it has none. */
   readonly leader: string;
   readonly version: string;
+  readonly historyId?: string | undefined;
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly errors: readonly string[];
@@ -84,7 +87,10 @@ export async function survey(cluster: Cluster): Promise<readonly MemberState[]> 
   const read = async (url: string): Promise<void> => {
     const member = cluster.at(url);
     try {
-      const { message: status } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
+      const { message: status, encoded } = await callMethod(
+        member,
+        "/etcdserverpb.Maintenance/Status",
+      );
       const id = headerOf(status).memberId.toString(16);
       const metrics = await member.page("/metrics");
       const readiness = await member.page("/readyz/linearizable_read");
@@ -95,6 +101,7 @@ export async function survey(cluster: Cluster): Promise<readonly MemberState[]> 
       statuses.set(id, {
         ...statusOf(status, metrics, { id, ids }),
         ...compared,
+        historyId: historyIdIn(encoded.bytes),
         writeObstacle,
         url,
       });
@@ -155,6 +162,12 @@ function statusOf(
     clientCertificateDays: daysUntil(page?.certificateExpiryMs),
     peerCertificateDays: daysUntil(msOf(values, "quorlet_peer_certificate_expiry_seconds")),
   };
+}
+
+/** The field is Quorlet's own, so etcd's definition of the message lacks it. */
+function historyIdIn(statusResponse: Uint8Array): string | undefined {
+  const status = decodeStatusResponse(statusResponse);
+  return status instanceof Malformed ? undefined : status.historyId;
 }
 
 /** Members report ages, which are converted to the local clock, so that clock skew does not matter. */

@@ -36,7 +36,7 @@ import type { ClusterSeed, MemberSeed } from "../identity.ts";
 import { SnapshotFile } from "./snapshotFile.ts";
 import { writeRows } from "./writeRows.ts";
 
-export interface RestoreOptions extends Pick<NewCluster, "noSpaceAlarmOwner"> {
+export interface RestoreOptions extends Omit<NewCluster, "members"> {
   readonly file: string;
   /** Missing or empty. */
   readonly dataDir: string;
@@ -47,7 +47,6 @@ export interface RestoreOptions extends Pick<NewCluster, "noSpaceAlarmOwner"> {
   /** The member to which the directory will belong. */
   readonly self: MemberSeed;
   readonly skipHashCheck: boolean;
-  readonly bumpRevision: number;
   /** See DataMarker. */
   readonly begunWith?: string;
   /** Default "auto". */
@@ -59,7 +58,7 @@ export interface RestoreOptions extends Pick<NewCluster, "noSpaceAlarmOwner"> {
 /**
  * A failure leaves the directory as it was.
  *
- * @returns the revision with which the cluster begins.
+ * @returns the revision with which the cluster begins; with the bump "auto", a lower bound.
  * @throws {SnapshotFileError | BoltFileError} if the file cannot be used.
  * @throws {DataDirError | EngineFault} if the directory cannot be used.
  */
@@ -119,6 +118,7 @@ async function fill(restoration: RestoreOptions, bolt: BoltFile): Promise<number
         clientUrls: [],
       })),
       bumpRevision,
+      revisionFloor: restoration.revisionFloor,
       noSpaceAlarmOwner: restoration.noSpaceAlarmOwner,
     };
     const rows = new EtcdRows(bolt, cluster);

@@ -1,5 +1,5 @@
 // etcd's --force-new-cluster: writes entries into the log that remove all other members, without
-// their agreement.
+// their agreement. They may have had later writes, or be forced too, so the history gets a new ID.
 import { assert } from "../../base/assert.ts";
 import { LogIndex, type MemberId, Term } from "../../base/brand.ts";
 import { emptyBytes } from "../../base/bytes.ts";
@@ -7,6 +7,8 @@ import { encodeChange } from "../../raft/membership.ts";
 import type { RaftNode } from "../../raft/node.ts";
 import { changesToStandAlone } from "../../raft/standAlone.ts";
 import { type Entry, EntryKind } from "../../raft/types.ts";
+import { BatchBuilder } from "../../state/apply/command.ts";
+import { renewedHistoryId } from "../../state/apply/historyId.ts";
 import { LogFault } from "../../storage/wal/log.ts";
 import type { MemberPorts } from "../context.ts";
 
@@ -20,7 +22,7 @@ import type { MemberPorts } from "../context.ts";
  */
 export function forceAlone(
   self: MemberId,
-  { raftLog, log }: Pick<MemberPorts, "raftLog" | "log">,
+  { raftLog, log, random }: Pick<MemberPorts, "raftLog" | "log" | "random">,
   raft: RaftNode,
 ): void {
   const { repair } = raftLog.initialState();
@@ -33,14 +35,13 @@ export function forceAlone(
     throw new NotForcedError("the cluster was never initialized");
   const { term: before, commit } = raft.status();
   const term = Term(before + 1);
-  const entries = changes.map(
-    (change, i): Entry => ({
-      term,
-      index: LogIndex(lastIndex + 1 + i),
+  const entries = [
+    { kind: EntryKind.normal, data: new BatchBuilder().finish(renewedHistoryId(term, random)) },
+    ...changes.map((change) => ({
       kind: EntryKind.membership,
       data: encodeChange(change, emptyBytes),
-    }),
-  );
+    })),
+  ].map((entry, i): Entry => ({ ...entry, term, index: LogIndex(lastIndex + 1 + i) }));
   const isSaved = raftLog.save(
     { hardState: { term, vote: self, commit }, entries },
     true,

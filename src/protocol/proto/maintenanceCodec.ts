@@ -54,24 +54,32 @@ const hashKv = response({ hash: integer, compactRevision: integer, hashRevision:
 export type HashKvReply = Parameters<typeof hashKv.encode>[2];
 export const { decode: decodeHashKvResponse, encode: encodeHashKvResponse } = hashKv;
 
-export const { decode: decodeStatusResponse, encode: encodeStatusResponse } = response({
-  version: string,
-  dbSizeBytes: integer,
-  leader: id,
-  raftIndex: integer,
-  raftTerm: integer,
-  raftAppliedIndex: integer,
-  errors: strings,
-  dbSizeInUseBytes: integer,
-  isLearner: bool,
-  storageVersion: string,
-  dbQuotaBytes: integer,
-  downgradeTarget: mapped(
-    message({ enabled: bool, target: string }),
-    ({ enabled, target }) => (enabled ? target : undefined),
-    (target) => ({ enabled: target !== undefined, target: target ?? "" }),
-  ),
-});
+export const { decode: decodeStatusResponse, encode: encodeStatusResponse } = response(
+  {
+    version: string,
+    dbSizeBytes: integer,
+    leader: id,
+    raftIndex: integer,
+    raftTerm: integer,
+    raftAppliedIndex: integer,
+    errors: strings,
+    dbSizeInUseBytes: integer,
+    isLearner: bool,
+    storageVersion: string,
+    dbQuotaBytes: integer,
+    downgradeTarget: mapped(
+      message({ enabled: bool, target: string }),
+      ({ enabled, target }) => (enabled ? target : undefined),
+      (target) => ({ enabled: target !== undefined, target: target ?? "" }),
+    ),
+    historyId: mapped(
+      string,
+      (text) => text || undefined,
+      (text) => text ?? "",
+    ),
+  },
+  { historyId: 1_000 },
+);
 
 const snapshot = response({ remainingBytes: integer, blob: bytes, version: string });
 type SnapshotPart = Parameters<typeof snapshot.encode>[2];

@@ -163,11 +163,21 @@ export interface ResponseType<T, Decoded = T & { header: ValueOf<typeof header> 
   readonly encode: (writer: Writer, head: ReplyHeader | undefined, value: T) => Uint8Array;
 }
 
-/** A response: field 1 is the header, and the descriptor starts at field 2. */
-export function response<T>(descriptor: Descriptor<T>): ResponseType<T> {
-  const names = numbered(descriptor, 2);
+/**
+ * A response: field 1 is the header, and the descriptor starts at field 2.
+ *
+ * @param extensions the numbers of the last fields, if Quorlet has added them to a message of etcd.
+ */
+export function response<T>(
+  descriptor: Descriptor<T>,
+  extensions: Partial<Record<keyof NoInfer<T>, number>> = {},
+): ResponseType<T> {
+  const names = new Map(
+    [...numbered(descriptor, 2)].map(([number, name]) => [extensions[name] ?? number, name]),
+  );
+  const all = new Map([[1, "header"], ...names] as [number, never][]);
   return {
-    decode: message<object>({ header, ...descriptor }).decode as ResponseType<T>["decode"],
+    decode: message<object>({ header, ...descriptor }, all).decode as ResponseType<T>["decode"],
     encode(writer, head, value) {
       writeFields(writer, descriptor, value, names);
       if (head !== undefined) writeHeader(writer, head);

@@ -1,8 +1,9 @@
-// The service quorlet.History, which converts between revisions and times. Both methods are
-// linearizable reads.
+// The service quorlet.History, which identifies the history and converts between revisions and times.
+// Its methods are linearizable reads.
 import { EtcdError, errCompacted, errMalformed, StatusCode } from "../../base/errors.ts";
-import { formatPointInTime } from "../../base/pointInTime.ts";
+import { formatUtc } from "../../base/pointInTime.ts";
 import type { MemberService } from "../../member/service.ts";
+import { historyIdRequest, historyIdResponse } from "../../protocol/proto/historyCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import {
   revisionAtRequest,
@@ -14,15 +15,31 @@ import {
 import type { Writer } from "../../protocol/proto/writer.ts";
 import type { TimeLookup } from "../../state/apply/revisionTimes.ts";
 import type { UnaryCall, UnaryMethod } from "./call.ts";
+import { Headers } from "./header.ts";
 
 export class HistoryService {
   readonly #member: MemberService;
+  readonly #headers: Headers;
   readonly #writer: Writer;
 
   constructor(member: MemberService, writer: Writer) {
     this.#member = member;
+    this.#headers = new Headers(member);
     this.#writer = writer;
   }
+
+  readonly identity: UnaryMethod = (call, message) => {
+    const request = historyIdRequest.decode(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    const respond = (): void => {
+      const { historyId = "", revision } = this.#member.status();
+      call.respond(
+        historyIdResponse.encode(this.#writer, this.#headers.at(revision), { historyId }),
+      );
+    };
+    if (request.serializable) respond();
+    else this.#whenCurrent(call, respond);
+  };
 
   readonly revisionAt: UnaryMethod = (call, message) => {
     const request = revisionAtRequest.decode(message);
@@ -58,13 +75,13 @@ export class HistoryService {
 }
 
 function errorOf(lookup: Exclude<TimeLookup, { kind: "found" }>, nowMs: number): EtcdError {
-  const clock = `the member's clock shows ${utc(nowMs)}`;
+  const clock = `the member's clock shows ${formatUtc(nowMs)}`;
   switch (lookup.kind) {
     case "future":
       return new EtcdError(StatusCode.outOfRange, `the time is in the future: ${clock}`);
     case "wrongClock":
       return unresolved(
-        `revision ${lookup.next.first} is dated ${utc(lookup.next.timeMs)}, but ${clock}. If that date is wrong, new writes get no time. To correct this, write a key and compact at its revision, which discards the history`,
+        `revision ${lookup.next.first} is dated ${formatUtc(lookup.next.timeMs)}, but ${clock}. If that date is wrong, new writes get no time. To correct this, write a key and compact at its revision, which discards the history`,
       );
     case "unknown": {
       const { first, last } = lookup;
@@ -74,7 +91,7 @@ function errorOf(lookup: Exclude<TimeLookup, { kind: "found" }>, nowMs: number):
     case "tooEarly": {
       const { oldest, isCompacted } = lookup;
       if (oldest === undefined) return unresolved("no revision has a recorded time");
-      const earliest = `the earliest available time is ${utc(oldest.timeMs)}`;
+      const earliest = `the earliest available time is ${formatUtc(oldest.timeMs)}`;
       // The first write creates revision 2.
       const unrecorded =
         oldest.first > 2
@@ -88,5 +105,3 @@ function errorOf(lookup: Exclude<TimeLookup, { kind: "found" }>, nowMs: number):
 
 const unresolved = (reason: string): EtcdError =>
   new EtcdError(StatusCode.failedPrecondition, `the revision at that time is unknown: ${reason}`);
-
-const utc = (timeMs: number): string => formatPointInTime(timeMs, { utc: true, exact: true });

@@ -72,6 +72,7 @@ export class MaintenanceService {
       storageVersion,
       dbQuotaBytes: status.dbQuotaBytes,
       downgradeTarget: undefined,
+      historyId: status.historyId,
     };
     call.respond(encodeStatusResponse(this.#writer, this.#headers.current(), response));
   };

@@ -3,6 +3,7 @@
 import { defaultRequestLimits, type RequestLimits } from "../../base/requestLimits.ts";
 import type { MemberService } from "../../member/service.ts";
 import type { MethodPath, StreamPath, UnaryPath } from "../../protocol/methods.ts";
+import { historyIdPath } from "../../protocol/proto/historyCodec.ts";
 import { revisionAtPath, revisionTimesPath } from "../../protocol/proto/timeCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { usagePath } from "../../protocol/usage/report.ts";
@@ -150,6 +151,7 @@ function methodsFor(
     "/v3electionpb.Election/Resign": election.resign,
     "/grpc.health.v1.Health/Check": health.check,
     "/grpc.health.v1.Health/List": health.list,
+    [historyIdPath]: history.identity,
     [revisionAtPath]: history.revisionAt,
     [revisionTimesPath]: history.times,
   };

@@ -1,6 +1,7 @@
 import { isError } from "../../base/builtins.ts";
 import { NotForcedError } from "../../member/membership/forceAlone.ts";
 import { DataDifferError } from "../../member/store/dataChecks.ts";
+import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
 import { LogFault } from "../../storage/wal/log.ts";
@@ -24,7 +25,12 @@ export function isEnvironmentError(error: unknown): boolean {
 
 export function messageOf(error: unknown, data: MemberThreadData): string {
   if (!isError(error)) return String(error);
-  if (isEnvironmentError(error) || error instanceof NotForcedError) return error.message;
+  if (
+    isEnvironmentError(error) ||
+    error instanceof NotForcedError ||
+    error instanceof RestoreMismatchError
+  )
+    return error.message;
   if (error instanceof AuthKeyError || error instanceof AccessFileError) return error.message;
   if (error instanceof LostDataError || error instanceof DataDifferError)
     return `${data.name}: ${error.message}`;

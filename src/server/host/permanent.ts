@@ -3,6 +3,7 @@
 import { errorCode } from "../../base/builtins.ts";
 import { NotForcedError } from "../../member/membership/forceAlone.ts";
 import { DataDifferError } from "../../member/store/dataChecks.ts";
+import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
 import { LogFault } from "../../storage/wal/log.ts";
@@ -18,7 +19,13 @@ import { AuthKeyError } from "./authOptions.ts";
  * impossible.
  */
 export function isPermanent(error: unknown, phase: "start" | "run"): boolean {
-  const operatorErrors = [NotForcedError, AuthKeyError, AccessFileError, DataDifferError];
+  const operatorErrors = [
+    NotForcedError,
+    RestoreMismatchError,
+    AuthKeyError,
+    AccessFileError,
+    DataDifferError,
+  ];
   if (operatorErrors.some((kind) => error instanceof kind)) return true;
   if (error instanceof DataDirError) return phase === "start" || error.failure.kind === "inUse";
   if (!(error instanceof LogFault) && !(error instanceof EngineFault)) return false;

@@ -97,8 +97,10 @@ export class Activity {
     const { member, link } = this.#parts;
     const peers = member.service.members().filter(({ id }) => id !== member.id);
     const { bytes, usedBytes } = member.internals.numbers().quota;
+    const { leader, historyId } = member.service.status();
     return {
-      leader: member.service.status().leader.toString(16),
+      leader: leader.toString(16),
+      historyId,
       leaderForMs: this.#parts.leaderForMs?.(),
       storage: {
         obstacle: member.internals.writeObstacle,

@@ -65,6 +65,7 @@ export interface ActivitySample {
   readonly revision: number;
   /** The members of the cluster. Pages of every release read this name. */
   readonly roster: readonly MemberDirectoryEntry[];
+  readonly historyId?: string | undefined;
   readonly alarms: readonly string[];
   readonly flights: readonly Flight[];
   readonly work: Work;

@@ -20,6 +20,8 @@ const commandNames: Readonly<Record<number, string>> = {
   [CommandKind.called]: "Called",
   [CommandKind.auth]: "Auth",
   [CommandKind.downgrade]: "DowngradeInfoSet",
+  [CommandKind.verifyRestore]: "VerifyRestore",
+  [CommandKind.raiseRevision]: "RaiseRevision",
 } satisfies Record<CommandKind, string>;
 
 /** Two kinds never share a name, which would repeat a series. */

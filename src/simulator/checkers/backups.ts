@@ -26,6 +26,7 @@ export function checkBackup(bytes: Buffer, history: History, revisionMin: number
       } else if (key.toString() === "scheduledCompactRev") compacted = value.readUInt32BE(4);
     }
   }
+  last = Math.max(last, compacted);
   check(last >= revisionMin, name, () => `a backup ends at ${last}, requested at ${revisionMin}`);
   const expect = (revision: number | undefined, key: string): void =>
     check(found.has(`${revision} ${key}`), name, () => `a backup lacks ${key} at ${revision}`);

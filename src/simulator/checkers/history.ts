@@ -69,6 +69,17 @@ export class History {
     else this.#compare(id, revision, changes);
   }
 
+  /** A member skips to a revision after a restore. */
+  onRaised(id: MemberId, revision: number): void {
+    const last = this.#lastRevisions.get(id);
+    check(last === firstRevision, name, () => `m${id} raises revision ${last} to ${revision}`);
+    this.#lastRevisions.set(id, revision);
+    while (this.latest < revision) {
+      this.#changes.push([]);
+      this.#applied.push([]);
+    }
+  }
+
   /** The key's state as of `revision`; undefined when there is none. */
   at(key: string, revision: number): KeyState | undefined {
     const versions = this.#versions.get(key);

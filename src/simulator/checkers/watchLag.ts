@@ -1,5 +1,5 @@
 // A watcher is cancelled as compacted, and a progress request is ignored, only if the client lagged:
-// it started in the past, it stopped reading, or its member needed a snapshot.
+// it started in the past, it stopped reading, or its member needed a snapshot or completed a restore.
 import type { WatchId } from "../../protocol/proto/watch.ts";
 import type { SimMember } from "../simMember.ts";
 import { check } from "../violation.ts";
@@ -14,12 +14,14 @@ export class WatchLag {
   readonly #startRevisions = new Map<WatchId, number>();
   readonly #upToDate = new Set<WatchId>();
   #applier: SimMember["applier"];
+  #historyId: string | undefined;
   #isStalled = false;
   #pendingProgress = 0;
 
   constructor(member: SimMember) {
     this.#member = member;
     this.#applier = member.applier;
+    this.#historyId = member.applier?.historyId;
   }
 
   get isProgressPending(): boolean {
@@ -84,8 +86,12 @@ export class WatchLag {
   }
 
   #noticeSnapshot(): void {
-    if (this.#applier !== this.#member.applier) this.#onLag();
-    this.#applier = this.#member.applier;
+    const { applier } = this.#member;
+    // A raised revision arrives together with the history ID, and precedes the first write.
+    const isRaised = this.#historyId !== applier?.historyId && this.#member.isRestored;
+    if (this.#applier !== applier || isRaised) this.#onLag();
+    this.#applier = applier;
+    this.#historyId = applier?.historyId;
   }
 
   #onLag(): void {

@@ -1,6 +1,6 @@
 // The state machine: committed entries go in, outcomes come out. All state follows from the log
 // alone, so members that applied the same entries have the same state. A snapshot of the whole
-// state (snapshot.ts) may replace it.
+// state may replace it.
 
 import { assert } from "../../base/assert.ts";
 import type { LogIndex, MemberId, Revision, Term } from "../../base/brand.ts";
@@ -54,6 +54,7 @@ import { bodyOfAuthenticated } from "./authenticatedCommand.ts";
 import { type BatchOrigin, batchOrigin, CommandKind, forEachCommand } from "./command.ts";
 import { Downgrade } from "./downgrade.ts";
 import { type Command, firstRejection, type Gate, type Gates, orderedGates } from "./gates.ts";
+import { historyIdAmong, isHistoryId } from "./historyId.ts";
 import { type Checkpoints, decodeCheckpoints, decodeExpiry, type Expiry } from "./leaseCommands.ts";
 import { checkpoint, expire, grant, grantRejection, revoke } from "./leases.ts";
 import { hasLongCompares } from "./longCompares.ts";
@@ -67,6 +68,13 @@ import { PermissionGate } from "./permissionGate.ts";
 import { range } from "./range.ts";
 import { defaultReadBounds, type ReadBounds } from "./readBounds.ts";
 import type { IncrementalRead } from "./readTask.ts";
+import {
+  decodeRestoreCompletion,
+  loadRestoredState,
+  type RestoreCompletion,
+  type RestoredState,
+  RestoreMismatchError,
+} from "./restoredState.ts";
 import { RevisionTimes } from "./revisionTimes.ts";
 import type { ApplyTimes } from "./slowCommand.ts";
 import { txn } from "./txn.ts";
@@ -93,6 +101,9 @@ export class Applier {
   /** Users and roles. */
   readonly auth: AuthState;
   readonly revisionTimes: RevisionTimes;
+  /** The state to which the cluster was restored, if it was. */
+  readonly restored: RestoredState | undefined;
+  #historyId: string | undefined;
   readonly #permission: PermissionGate;
   readonly #downgrade: Downgrade;
   readonly #origins: Origins;
@@ -122,6 +133,7 @@ export class Applier {
       alarms: Alarms;
       auth: AuthState;
       revisionTimes: RevisionTimes;
+      restored: RestoredState | undefined;
       downgrade: Downgrade;
       origins: Origins;
       gates: Gates;
@@ -143,6 +155,8 @@ export class Applier {
     this.#downgrade = parts.downgrade;
     this.#permission = new PermissionGate(auth, lessor);
     this.#origins = origins;
+    this.#historyId = historyIdAmong(origins.all());
+    this.restored = parts.restored;
     this.#ownGates = gates;
     this.#renewGates();
     this.applied = store.savedApplied.index;
@@ -167,6 +181,7 @@ export class Applier {
       alarms,
       auth,
       revisionTimes: new RevisionTimes(engine, store),
+      restored: loadRestoredState(engine),
       downgrade,
       origins,
       gates,
@@ -179,6 +194,11 @@ export class Applier {
   /** The last applied batch of this member. */
   lastBatchOf(member: MemberId): BatchOrigin | undefined {
     return this.#origins.last(member);
+  }
+
+  /** Undefined until the entry with the ID is applied; see historyId.ts. */
+  get historyId(): string | undefined {
+    return this.#historyId;
   }
 
   get revision(): Revision {
@@ -234,7 +254,9 @@ export class Applier {
    */
   apply(entry: Entry, wanted: boolean): readonly Outcome[] | undefined {
     if (!this.#advance(entry) || entry.kind !== EntryKind.normal) return undefined;
-    if (!this.#origins.advance(batchOrigin(entry.data))) return undefined;
+    const origin = batchOrigin(entry.data);
+    if (!this.#origins.advance(origin)) return undefined;
+    if (isHistoryId(origin)) this.#historyId = historyIdAmong(this.#origins.all());
     const outcomes: Outcome[] = [];
     const { data } = entry;
     forEachCommand(data, (kind, from, to) => {
@@ -394,6 +416,9 @@ export class Applier {
         return this.#changeDowngrade(decodeDowngradeRequest(body));
       case CommandKind.auth:
         return this.#changeAuth(body);
+      case CommandKind.verifyRestore:
+      case CommandKind.raiseRevision:
+        return this.#completeRestore(decodeRestoreCompletion(body));
       default:
         return rejected(errMalformed(`unknown command ${kind}`));
     }
@@ -504,6 +529,18 @@ export class Applier {
     if (error !== undefined) return rejected(error);
     this.#renewGates();
     return { kind: "auth", revision: this.revision, index: this.applied };
+  }
+
+  /** @throws {RestoreMismatchError} */
+  #completeRestore(completion: RestoreCompletion | undefined): Outcome | undefined {
+    if (completion === undefined) return rejected(errMalformed("not the completion of a restore"));
+    const { from, to } = completion;
+    if (this.restored !== undefined && this.restored.revision !== from)
+      throw new RestoreMismatchError(this.restored.revision, from);
+    if (this.revision !== from || to <= from) return undefined;
+    this.store.raiseRevision(to);
+    this.revisionTimes.onCompacted();
+    return undefined;
   }
 
   #renewGates(): void {

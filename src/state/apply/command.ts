@@ -8,7 +8,7 @@
 //
 // All releases read version 1. Only batches that contain commands on users, or commands with a
 // caller, have version 2: a member of an older release then stops, instead of ignoring what it does
-// not know.
+// not know. For the same reason, the batch that raises the revision after a restore has version 3.
 //
 // The body of a KV command is the client's protobuf request, unchanged. (origin, incarnation)
 // identifies one start of a member, and its sequence numbers only rise. The applier skips a batch
@@ -32,7 +32,7 @@ export const CommandKind = {
   memberPublish: 9,
   alarm: 10,
   /**
-   * Any other command together with its caller; see authenticatedCommand.ts. This and later kinds need
+   * Any other command together with its caller; see authenticatedCommand.ts. This and the next kind need
    * batches of version 2.
    */
   called: 11,
@@ -43,6 +43,10 @@ export const CommandKind = {
    * it, without losing data.
    */
   downgrade: 13,
+  /** See restoredState.ts. Written in batches of version 1, since it changes nothing. */
+  verifyRestore: 14,
+  /** The same command with a higher revision. It needs a batch of version 3. */
+  raiseRevision: 15,
 } as const;
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 
@@ -55,7 +59,8 @@ export interface BatchOrigin {
 }
 
 const formatVersion = 1;
-const formatVersionMax = 2;
+const formatVersionWithUsers = 2;
+const formatVersionMax = 3;
 const headerBytes = 25;
 const incarnationAt = 9;
 const sequenceAt = 15;
@@ -85,7 +90,7 @@ export class BatchBuilder {
     const end = this.#offset + commandHeaderBytes + body.length;
     if (end > this.#buffer.length) this.#grow(end);
     const buffer = this.#buffer;
-    if (kind === CommandKind.called || kind === CommandKind.auth) this.#version = formatVersionMax;
+    if (kind >= CommandKind.called) this.#version = Math.max(this.#version, versionFor(kind));
     buffer[this.#offset] = kind;
     this.#view.setUint32(this.#offset + 1, body.length, true);
     buffer.set(body, this.#offset + commandHeaderBytes);
@@ -115,6 +120,11 @@ export class BatchBuilder {
     this.#buffer = larger;
     this.#view = new DataView(larger.buffer);
   }
+}
+
+function versionFor(kind: CommandKind): number {
+  if (kind === CommandKind.called || kind === CommandKind.auth) return formatVersionWithUsers;
+  return kind === CommandKind.raiseRevision ? formatVersionMax : formatVersion;
 }
 
 /** Copies a batch and gives it another sequence number of the same origin. */

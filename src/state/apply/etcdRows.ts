@@ -27,6 +27,7 @@ import { alarmRow } from "./alarms.ts";
 import { configurationsKey, encodeConfigurations } from "./configurationRecord.ts";
 import type { MemberAttributes } from "./memberRecord.ts";
 import { memberRow } from "./members.ts";
+import { provisionalRevision, restoredRow } from "./restoredState.ts";
 
 const revisionBytes = 17;
 const tombstoneMark = 0x74;
@@ -34,15 +35,19 @@ const tombstoneMark = 0x74;
 const subMax = 0xffff_ffff;
 /** The engine's limit for a key is 511 bytes, and the rows of users and roles need one of them. */
 const nameBytesMax = 510;
+/** Leaves 7 * 10^12 safe integers for later writes. */
+const restoredRevisionMax = 9e15;
 
 export interface NewCluster {
   /** All members, which are voters. */
   readonly members: readonly MemberAttributes[];
   /**
    * Added to the revision; everything before counts as compacted then. 0: the revision stays, and so
-   * does the history.
+   * does the history. "auto": the first leader chooses the revision (restoredState.ts).
    */
-  readonly bumpRevision: number;
+  readonly bumpRevision: number | "auto";
+  /** With "auto": a revision that the cluster must exceed, whatever its leader's clock shows. */
+  readonly revisionFloor?: number | undefined;
   /** Takes over the alarms NOSPACE, since a member only ends its own. Missing: they keep their ids. */
   readonly noSpaceAlarmOwner?: MemberId | undefined;
 }
@@ -209,7 +214,7 @@ export class EtcdRows {
   }
 
   *#lastRows(): Generator<TableRow, void> {
-    const { members, bumpRevision } = this.#cluster;
+    const { members, bumpRevision, revisionFloor = 0 } = this.#cluster;
     const { index } = this.#applied;
     const voters = members.map(({ id }) => id);
     const hasUsers = this.#authRevision > firstAuthRevision;
@@ -225,10 +230,18 @@ export class EtcdRows {
     };
     let { compacted } = this.#meta;
     this.#revision = Math.max(this.#revision, compacted);
-    if (bumpRevision > 0) {
-      this.#revision += bumpRevision;
-      compacted = this.#revision;
+    const isProvisional = bumpRevision === "auto";
+    if (bumpRevision !== 0) {
+      compacted = this.#revision = isProvisional
+        ? provisionalRevision(Math.max(this.#revision, revisionFloor))
+        : this.#revision + bumpRevision;
     }
+    if (this.#revision > restoredRevisionMax) {
+      throw new BoltFileError(
+        `the restored revision must be at most ${restoredRevisionMax}, but would be ${this.#revision}`,
+      );
+    }
+    yield { table: Table.meta, ...restoredRow({ revision: this.#revision, isProvisional }) };
     yield {
       table: Table.meta,
       key: savedStateKey,

@@ -41,6 +41,10 @@ export class Origins {
     return this.#last.get(member);
   }
 
+  all(): Iterable<BatchOrigin> {
+    return this.#last.values();
+  }
+
   /**
    * Records a batch.
    * @returns false if it is not newer than the last one of its origin.

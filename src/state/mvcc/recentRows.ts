@@ -105,6 +105,13 @@ export class RecentRows {
     this.pendingBytes += length + rowOverheadBytes;
   }
 
+  /** Continues at a higher revision. No row must have been added. */
+  skipTo(nextMain: number): void {
+    assert(this.#firstRevision === this.#nextRevision, "revisions are skipped before any write");
+    this.#firstRevision = this.#nextRevision = nextMain;
+    this.#writtenUpToRevision = this.#batchedUpToRevision = nextMain;
+  }
+
   /** Appends consecutive rows at once. */
   appendRun(main: number, sub: number, run: RowRun): void {
     if (sub === 0) this.#open(main, this.#nextRow);

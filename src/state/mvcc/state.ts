@@ -27,6 +27,8 @@ export interface ChangeSink {
   onChanges(revision: Revision, changes: readonly Change[]): void;
   /** Called for a revision with too many changes to list them. */
   onLongChange(revision: Revision, change: LongChange): void;
+  /** Called when the store has skipped to a revision, and is compacted there. */
+  onRaised?(revision: Revision): void;
 }
 
 /** The deleted keys can be found in the history. */

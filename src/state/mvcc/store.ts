@@ -220,6 +220,15 @@ export class Store {
     return rejection;
   }
 
+  /** Skips to a higher revision and compacts there. It must precede the first write after a restore. */
+  raiseRevision(revision: number): void {
+    const state = this.#state;
+    state.rows.recent.skipTo(revision + 1);
+    state.revision = revision;
+    this.#compaction.start(revision);
+    for (const sink of [...state.sinks]) sink.onRaised?.(this.revision);
+  }
+
   /**
    * Keeps everything that is visible at a revision, even if it is compacted meanwhile.
    *

@@ -332,6 +332,7 @@ export class WatchHub implements WatchStreamHost {
     this.#stopListening = this.#store.listen({
       onChanges: (revision, changes) => this.#onChanges(revision, changes),
       onLongChange: (revision, change) => this.#onLongChange(revision, change),
+      onRaised: () => this.rebind(this.#store),
     });
   }
 

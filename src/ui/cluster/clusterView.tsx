@@ -88,7 +88,7 @@ export function ClusterView({ session }: ViewProps) {
         />
         <Plots scenes={scenes} span={span} atMs={scene.atMs} />
       </Card>
-      <Storage scene={scene} />
+      <Storage scene={scene} historyId={session.historyId.value} />
       <LinkMatrix scene={scene} />
     </div>
   );

@@ -5,7 +5,13 @@ import { obstacleTexts } from "../drawing/story.ts";
 import { Card, Scroller, Table } from "../kit/parts.tsx";
 import { sizeText } from "../text/numbers.ts";
 
-export function Storage({ scene: { members } }: { readonly scene: Scene }) {
+export function Storage({
+  scene: { members },
+  historyId,
+}: {
+  readonly scene: Scene;
+  readonly historyId: string | undefined;
+}) {
   return (
     <Card title="Storage" class="whole storage" aside="disk, and store size against the quota">
       <Scroller label="Table of storage">
@@ -24,6 +30,11 @@ export function Storage({ scene: { members } }: { readonly scene: Scene }) {
           ))}
         </Table>
       </Scroller>
+      {historyId && (
+        <p class="muted">
+          History ID: <code>{historyId}</code>
+        </p>
+      )}
     </Card>
   );
 }

@@ -43,6 +43,7 @@ export class Session {
   readonly hello = signal<Hello | undefined>(undefined);
   readonly isRoot = signal(false);
   readonly alarms = signal("");
+  readonly historyId = signal<string | undefined>(undefined);
   /** Set if this page can no longer reach all members, and one from that address could. */
   readonly reopenAt = signal<string | undefined>(undefined);
   readonly history = new History();
@@ -157,13 +158,14 @@ export class Session {
     this.history.add({ members, cuts: this.#activeFaults.cuts });
   }
 
-  #updateFromSample({ roster: directory, isRoot, alarms }: ActivitySample): void {
+  #updateFromSample({ roster: directory, isRoot, alarms, historyId }: ActivitySample): void {
     // A member has no name before its first start, and is listed last.
     this.#directory = directory.toSorted(
       (a, b) => Number(!a.name) - Number(!b.name) || byName.compare(a.name, b.name),
     );
     this.links.follow(directory, this.#isProxy);
     this.isRoot.value = isRoot;
+    this.historyId.value = historyId;
     this.alarms.value = alarms.join(", ");
     // Members admit only the pages of members.
     if (!this.#isProxy && !directory.some(({ id }) => id === this.links.home.id))

@@ -170,6 +170,7 @@ export class FakeMember implements MemberService {
       commit: LogIndex(41),
       applied: LogIndex(40),
       revision: this.state.revision,
+      historyId: undefined,
       dbSizeBytes: 4096,
       dbSizeInUseBytes: 1024,
       isLearner: this.isLearner,

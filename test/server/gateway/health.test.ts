@@ -70,6 +70,7 @@ function sourceOf(fault: HealthFault, counters: HealthCounters): HealthSource {
     commit: LogIndex(1),
     applied: LogIndex(1),
     revision: Revision(1),
+    historyId: undefined,
     dbSizeBytes: 0,
     dbSizeInUseBytes: 0,
     isLearner: fault.isLearner ?? false,

@@ -2,6 +2,7 @@
 
 import { backgroundMutants } from "./background.ts";
 import { failoverMutants } from "./failover.ts";
+import { historyIdMutants } from "./historyId.ts";
 import { memberMutants } from "./member.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
@@ -22,5 +23,6 @@ export const allMutants: readonly Mutant[] = [
   ...watchMutants,
   ...backgroundMutants,
   ...timeMutants,
+  ...historyIdMutants,
   ...permissionMutants,
 ];

@@ -1,0 +1,35 @@
+// Defects in the history ID and the completion of a restore. Ordinary seeds must find them.
+import type { Mutant } from "./mutant.ts";
+
+const trap = "history ID";
+
+export const historyIdMutants: readonly Mutant[] = [
+  {
+    name: "a later leader replaces the history ID",
+    trap,
+    file: "src/state/apply/historyId.ts",
+    find: `middleRank - Math.min(`,
+    replace: `middleRank + Math.min(`,
+  },
+  {
+    name: "a restart forgets the history ID",
+    trap,
+    file: "src/state/apply/applier.ts",
+    find: `    this.#historyId = historyIdAmong(origins.all());\n`,
+    replace: ``,
+  },
+  {
+    name: "a raised revision leaves a gap in the recent rows",
+    trap,
+    file: "src/state/mvcc/store.ts",
+    find: `    state.rows.recent.skipTo(revision + 1);\n`,
+    replace: ``,
+  },
+  {
+    name: "a second leader raises the revision again",
+    trap,
+    file: "src/state/apply/applier.ts",
+    find: `this.revision !== from || to <= from`,
+    replace: `to <= this.revision`,
+  },
+];
