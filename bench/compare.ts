@@ -1,6 +1,7 @@
 // Reads and compares result files.
 import { readFileSync } from "node:fs";
 import { basename } from "node:path";
+import { namingFile } from "../src/base/fileError.ts";
 import { sidesOf } from "./pairs.ts";
 import type { BenchResult } from "./result.ts";
 import { decodeText } from "./workloads/file.ts";
@@ -28,7 +29,7 @@ export function sidesOfFiles(first: string, second: string): readonly BenchResul
 
 /** @throws with file and line if a line is not a result. */
 export function readResults(file: string): readonly BenchResult[] {
-  const lines = decodeText(readFileSync(file)).split("\n");
+  const lines = decodeText(namingFile("read", file, () => readFileSync(file))).split("\n");
   if (lines.every((line) => line.trim() === "")) throw new Error(`${file} contains no result`);
   return lines.flatMap((line, i) => {
     if (line.trim() === "") return [];

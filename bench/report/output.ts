@@ -9,7 +9,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { errorMessage } from "../../src/base/builtins.ts";
+import { fileErrorReason } from "../../src/base/fileError.ts";
 import { interrupted, onInterruptedExit } from "../interrupt.ts";
 import { type MachineFacts, machineFacts } from "../measure/machine.ts";
 import type { OutputOptions } from "../options.ts";
@@ -21,6 +21,7 @@ import { standaloneSvg } from "./picture.ts";
 import { briefLines, detailLines } from "./runText.ts";
 import { setupTables, summaryTables } from "./summaryTables.ts";
 import { machineLine, markdownTable, type Table, textTable } from "./table.ts";
+import { writeOutput } from "./writeOutput.ts";
 
 interface Invocation {
   /** Of the command, and of the files that --out writes. */
@@ -64,7 +65,7 @@ export class Output {
     const { json, report, out } = this.#options;
     const { name, commandLine } = this.#invocation;
     if (!json && printed.length > 0) console.log(printed.flatMap(textTable).join("\n"));
-    if (report !== undefined) writeFileSync(report, html);
+    if (report !== undefined) writeOutput(report, html);
     if (out === undefined) return;
     const heading = `    ${commandLine.replaceAll("\n", " ")}\n\n${machineLine(this.machine)}\n`;
     const files = {
@@ -74,7 +75,7 @@ export class Output {
       ...(chart && { svg: standaloneSvg(chart) }),
     };
     for (const [type, text] of Object.entries(files))
-      writeFileSync(join(out, `${name}.${type}`), text);
+      writeOutput(join(out, `${name}.${type}`), text);
     console.error(`\nWrote ${join(out, name)}.{${Object.keys(files)}}`);
   }
 }
@@ -93,7 +94,7 @@ export function checkWritable(flag: string, file: string): void {
       rmSync(file);
     }
   } catch (cause) {
-    throw new Error(`${flag}: cannot write "${file}": ${errorMessage(cause)}`, { cause });
+    throw new Error(`${flag}: cannot write "${file}": ${fileErrorReason(cause)}`, { cause });
   }
 }
 

@@ -3,6 +3,7 @@ import { readFileSync, statSync } from "node:fs";
 import { basename } from "node:path";
 import { type Document, isMap, isNode, LineCounter, parseDocument, visit } from "yaml";
 import { parseDuration } from "../../src/base/duration.ts";
+import { namingFile } from "../../src/base/fileError.ts";
 import { builtInWorkloads } from "./builtIn.ts";
 import {
   distributions,
@@ -43,7 +44,7 @@ function readText(file: string): string {
     throw new Error(
       `${file}: a workload must be at most ${fileBytesMax} bytes; received ${stats.size}`,
     );
-  return decodeText(readFileSync(file));
+  return decodeText(namingFile("read", file, () => readFileSync(file)));
 }
 
 /** Windows PowerShell writes UTF-16 with a byte order mark. */

@@ -2,6 +2,7 @@
 import { createSecureContext } from "node:tls";
 import { errorCode, errorMessage } from "../base/builtins.ts";
 import { utf8Text } from "../base/bytes.ts";
+import { fileErrorReason } from "../base/fileError.ts";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
 import { badArguments, Failure } from "./failure.ts";
 
@@ -29,7 +30,7 @@ export async function tlsOf(flags: TlsFlags): Promise<TlsOptions | undefined> {
       return utf8Text(await readFile(path));
     } catch (error) {
       const isMissing = errorCode(error) === "ENOENT";
-      const reason = isMissing ? "no such file or directory" : `${error}`;
+      const reason = isMissing ? "no such file or directory" : fileErrorReason(error);
       throw new Failure(`open ${path}: ${reason}`, 128, { cause: error });
     }
   };

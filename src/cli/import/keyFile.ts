@@ -1,7 +1,7 @@
 // Validates a whole file of keys, and then writes them.
 
-import { errorMessage } from "../../base/builtins.ts";
 import { escapeControls } from "../../base/controlCharacters.ts";
+import { fileErrorReason } from "../../base/fileError.ts";
 import type { Client } from "../../client/client.ts";
 import { quoteKey } from "../../client/requests.ts";
 import {
@@ -33,7 +33,7 @@ interface ReadOptions {
 }
 
 const sizeOf = ({ key, value }: FilePair): number => key.length + value.length;
-const messageOf = (error: unknown): string => escapeControls(errorMessage(error));
+const messageOf = (error: unknown): string => escapeControls(fileErrorReason(error));
 
 /** @throws {Failure} if any part of the file is invalid. */
 export async function readKeyFile(

@@ -1,6 +1,6 @@
 // Reads the keys of a snapshot file for a command.
 import { statSync } from "node:fs";
-import { errorMessage } from "../../base/builtins.ts";
+import { fileErrorReason } from "../../base/fileError.ts";
 import { SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
 import { headOf, isSnapshot, SnapshotKeys } from "../../cluster/restore/snapshotKeys.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
@@ -14,7 +14,7 @@ export async function withSnapshot<T>(
   use: (snapshot: SnapshotKeys) => Promise<T>,
 ): Promise<T> {
   const fail = (cause: unknown): never => {
-    const message = `cannot read the snapshot ${path}: ${errorMessage(cause)}`;
+    const message = `cannot read the snapshot ${path}: ${fileErrorReason(cause)}`;
     throw new Failure(message, ExitCode.invalidInput, { cause });
   };
   const snapshot = await open(path).catch(fail);

@@ -1,6 +1,6 @@
 // etcd's configuration file: YAML whose keys are the names of the flags, some of them in groups.
 import type { YAMLError } from "yaml";
-import { errorMessage } from "../../base/builtins.ts";
+import { fileErrorReason } from "../../base/fileError.ts";
 import { decodeText } from "../../base/text.ts";
 import { loadYaml } from "../../server/libraries.ts";
 import { nearestFlag } from "../flags/flag.ts";
@@ -139,7 +139,7 @@ function parseYaml(
       const [reason] = error.message.split(/ at line \d/);
       throw new ConfigError(`${path}: line ${lineOf(error)}: ${reason}`);
     }
-    throw new ConfigError(`${path}: ${errorMessage(error)}`);
+    throw new ConfigError(`${path}: ${fileErrorReason(error)}`);
   }
 }
 

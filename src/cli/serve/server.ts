@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { errorMessage } from "../../base/builtins.ts";
 import { EtcdError } from "../../base/errors.ts";
 import { etcdVersion } from "../../base/etcdVersion.ts";
+import { FileError } from "../../base/fileError.ts";
 import { silentLog } from "../../base/ports.ts";
 import { StartError } from "../../base/startError.ts";
 import { keepFreedMemory, systemClock, tuneThreads } from "../../base/system.ts";
@@ -414,7 +415,8 @@ export async function runServer(line: readonly string[]): Promise<void> {
     if (
       error instanceof StartError ||
       error instanceof ConfigError ||
-      error instanceof DataDirError
+      error instanceof DataDirError ||
+      error instanceof FileError
     ) {
       printError(error.message);
       // Only the server imitates the exit codes of etcd.

@@ -1,0 +1,42 @@
+// Errors of the file system that name their file. Node's own do so only for operations on a path:
+// a failed read or write says no more than "ENOSPC: no space left on device, write".
+import { errorCode, errorMessage, isError } from "./builtins.ts";
+
+/** The system's description, such as "no space left on device (ENOSPC)", or else the message. */
+export function fileErrorReason(error: unknown): string {
+  const [, code, text] = /^(E[A-Z0-9]+): ([^,]+), \w+/.exec(errorMessage(error)) ?? [];
+  if (code === undefined) return errorMessage(error);
+  return `${code === "EISDIR" ? "it is a directory" : text} (${code})`;
+}
+
+/** For example "cannot write /data/ca.pem: no space left on device (ENOSPC)". */
+export class FileError extends Error {
+  override readonly name = "FileError";
+  /** That of the cause, such as "ENOSPC". */
+  readonly code: unknown;
+
+  /** @param action a verb, such as "read". */
+  constructor(action: string, path: string, cause: unknown) {
+    super(`cannot ${action} ${path}: ${fileErrorReason(cause)}`, { cause });
+    this.code = errorCode(cause);
+  }
+}
+
+export const isSystemError = (error: unknown): error is Error =>
+  isError(error) && "syscall" in error;
+
+/** @throws {FileError} instead of a system error of `use`, which may be asynchronous. */
+export function namingFile<T>(action: string, path: string, use: () => T): T {
+  const fail = (error: unknown): never => {
+    throw isSystemError(error) ? new FileError(action, path, error) : error;
+  };
+  try {
+    const result = use();
+    return isPromise(result) ? (result.catch(fail) as T) : result;
+  } catch (error) {
+    return fail(error);
+  }
+}
+
+const isPromise = (value: unknown): value is Promise<unknown> =>
+  typeof Object(value).catch === "function";
