@@ -10,8 +10,6 @@ export const loadJwt = (): typeof import("fast-jwt") => loadPackage("fast-jwt");
 
 export const loadYaml = (): typeof import("yaml") => loadPackage("yaml");
 
-export const loadDotenv = (): typeof import("dotenv") => loadPackage("dotenv");
-
 export const loadProperties = (): typeof import("dot-properties") => loadPackage("dot-properties");
 
 let x509: X509Library | undefined;
