@@ -1,5 +1,4 @@
 // The commands of `quorlet bench`.
-import { writeFileSync } from "node:fs";
 import { Argument, Command, Option } from "commander";
 import { parseDuration } from "../src/base/duration.ts";
 import { keepFreedMemory, tuneThreads } from "../src/base/system.ts";
@@ -34,11 +33,13 @@ import {
 import { applyInThread } from "./path/applyPool.ts";
 import { runPipeline } from "./path/pipeline.ts";
 import { fitDefaults } from "./plannedWrites.ts";
+import { warnOfRepeatedFlags } from "./repeatedFlags.ts";
 import { htmlReport } from "./report/html.ts";
 import { checkWritable, reportResults } from "./report/output.ts";
 import { ratioPicture } from "./report/picture.ts";
 import { summaryTables } from "./report/summaryTables.ts";
 import { textTable } from "./report/table.ts";
+import { writeOutput } from "./report/writeOutput.ts";
 import type { OnResult } from "./result.ts";
 import { addScale } from "./scale/scale.ts";
 import { Session } from "./session.ts";
@@ -75,6 +76,7 @@ export async function runBenchCommand(args: readonly string[]): Promise<void> {
     else if (["--help", "-h"].includes(first) && args.length <= 1) printMainCommands(program);
     else {
       const normalized = normalizeArguments(args, program, Object.keys(requestCommands));
+      warnOfRepeatedFlags(program);
       await program.parseAsync(normalized, { from: "user" });
     }
   } catch (error) {
@@ -287,7 +289,7 @@ function addCompare(program: Command): void {
       const results = sidesOfFiles(first, second);
       if (report !== undefined) checkWritable("--report", report);
       console.log(summaryTables(results).flatMap(textTable).join("\n"));
-      if (report !== undefined) writeFileSync(report, htmlReport(results));
+      if (report !== undefined) writeOutput(report, htmlReport(results));
     });
 }
 
@@ -315,8 +317,8 @@ function addResultCommands(program: Command, commandLine: string): void {
         const results = files.flatMap(readResults);
         if (report !== undefined) checkWritable("--report", report);
         if (picture !== undefined) checkWritable("--picture", picture);
-        if (report !== undefined) writeFileSync(report, htmlReport(results));
-        if (picture !== undefined) writeFileSync(picture, ratioPicture(results));
+        if (report !== undefined) writeOutput(report, htmlReport(results));
+        if (picture !== undefined) writeOutput(picture, ratioPicture(results));
       },
     );
 }

@@ -1,6 +1,7 @@
 // Runs a command line: finds the command, parses its flags, runs it and returns the exit code.
 
 import { EtcdError } from "../base/errors.ts";
+import { FileError, isSystemError } from "../base/fileError.ts";
 import type { ClientLine } from "./clientLine.ts";
 import { Cluster } from "./cluster.ts";
 import { type LocalFlags, settingsOf } from "./clusterSettings.ts";
@@ -51,6 +52,7 @@ export async function run(
       const { commandHelp } = await import("./help.ts");
       io.write(commandHelp(found, { tool, flags }));
     } else {
+      for (const warning of line.warnings) io.writeError(warning);
       validateEncoding(line, found.row.firstBinaryArgument);
       const dataDir = "data-dir" in own ? undefined : line.given.get("data-dir");
       await runCommand(callOf(line, { tool, io, open, isLinked, dataDir }));
@@ -62,6 +64,8 @@ export async function run(
       printUsageError(error, { found, tool, flags, io });
     } else if (error instanceof Failure || error instanceof EtcdError) {
       if (error.message !== "") io.writeError(`Error: ${error.message}`);
+    } else if (error instanceof FileError || isSystemError(error)) {
+      io.writeError(`Error: ${error.message}`);
     } else throw error;
     return error instanceof Failure ? error.exitCode : ExitCode.error;
   } finally {

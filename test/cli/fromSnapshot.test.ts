@@ -107,7 +107,7 @@ test("dev --seed creates the keys of a snapshot, except those with a lease", asy
   const lines: string[] = [];
   const seeded = await startDevCluster(
     { members: 1, signal: new AbortController().signal },
-    { seedFile: saved, rttMs: 0, proxies: [], chaosSeed: undefined, command: [] },
+    { seedFiles: [saved], rttMs: 0, proxies: [], chaosSeed: undefined, command: [] },
     (line) => lines.push(line),
   );
   t.after(() => seeded.close());

@@ -72,6 +72,17 @@ test("a .env file may have comments, export, quotes and values of several lines"
   });
 });
 
+test("an unquoted value that a shell would read differently is kept, with a warning", async () => {
+  assert.deepEqual(await read(`A=1 B=2\nC=O'Brien\nD='x'\nE=C:\\data\\\n`, "env"), {
+    A: "1 B=2",
+    C: "O'Brien",
+    D: "x",
+    E: "C:\\data\\",
+    warning:
+      "assignments after the first one in a line are part of its value, as in A; backslashes such as the one in E are kept",
+  });
+});
+
 test("a properties file follows Java's rules", async () => {
   const text = "! note\na.b = 1 # 2\nc: x\\\n   y\nd\\ e \\u00e9\\\\users\nf\n";
   assert.deepEqual(await read(text, "properties"), {
@@ -128,6 +139,10 @@ test("an invalid or ambiguous file is rejected with the reason", async () => {
     ["env", 'A="{\\"b\\":1}"', /ambiguous backslash/],
     ["env", 'A="open\nB="x"', /line 1: .*closing quote/],
     ["env", "A='open", /closing quote/],
+    ["env", "A=-x \\\n  -Dmode=fast", /line 1: the value of A ends with a backslash/],
+    ["env", "A=-x \\ \r\n-Dmode=fast", /ends with a backslash/],
+    ["env", 'A=-Dx="one\nmode=fast"', /opens a quote/],
+    ["env", `A=${"YWJj".repeat(19)}\nZGVmZw==\n`, /wrapped base64/],
     ["env", "#".repeat((32 << 20) + 1), /at most 32 MiB/],
     ["properties", "a=1\nb=C:\\users", /line 2: .*four hexadecimal digits/],
     ["properties", "[section]\na=1", /expected a property/],
@@ -169,11 +184,16 @@ test("a flat map needs no --format, even if it resembles another format", async 
   }
 });
 
-test("dev --seed and import accept --format", async (t) => {
-  const { scenario } = devConfig(["--seed", saved("A=1"), "--format", "env"]);
+test("dev --seed reads several files, and it and import accept --format", async (t) => {
+  const { scenario } = devConfig([
+    ...["--seed", saved("A=0\nC=4", "base,1"), "--seed", saved("A=1")],
+    "--format=env",
+  ]);
   const options = { members: 1, signal: new AbortController().signal };
   const cluster = await startDevCluster(options, scenario, () => {});
   t.after(() => cluster.close());
+  const textOf = async (key: string) => (await cluster.client().get(key))?.text();
+  assert.deepEqual([await textOf("A"), await textOf("C")], ["1", "4"]);
   const run = (format: string) => {
     const args = [
       "import",

@@ -39,8 +39,12 @@ export const txn = command(flags, async ({ flags, words, io, ...call }) => {
     }
   };
   const compare = await part("compares", compareOf);
-  const success = await part("success requests (get, put, del)", operationOf);
-  const failure = await part("failure requests (get, put, del)", operationOf);
+  const success = await part("success requests (get, put, del)", (line) =>
+    operationOf(line, io.writeError),
+  );
+  const failure = await part("failure requests (get, put, del)", (line) =>
+    operationOf(line, io.writeError),
+  );
   const message = encodeTxnRequest(new Writer(), { compare, success, failure });
   const bytes = await cluster.call("/etcdserverpb.KV/Txn", message);
   await call.print({
@@ -124,11 +128,12 @@ function operandOf(
  * Parses an operation: `put key "a value"`
  * @throws {Failure}
  */
-async function operationOf(line: string): Promise<RequestOp> {
+async function operationOf(line: string, warn: (text: string) => void): Promise<RequestOp> {
   const [name = "", ...args] = wordsOf(line);
   if (args.length === 0) throw invalid(`invalid txn compare request: ${line}`);
   const read = <Table extends FlagTable>(table: Table) => {
-    const { given, words } = parseLine(args, table);
+    const { given, words, warnings } = parseLine(args, table);
+    for (const warning of warnings) warn(warning);
     return { values: valuesOf(table, given), words };
   };
   try {

@@ -18,6 +18,7 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { bytesOf } from "../byteStrings.ts";
 import type { Cluster } from "../cluster.ts";
 import { type Call, command } from "../command.ts";
+import type { CommandIo } from "../environment.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import {
   type FlagTable,
@@ -277,7 +278,7 @@ async function runInteractive(
     } else if (args.length === 0 && named.length === 0) {
       io.writeError(`Invalid command ${line} (command type or key is not provided)`);
     } else {
-      const wanted = typedWatch(args, named);
+      const wanted = typedWatch(args, named, io);
       const watch = new Watch(cluster, wanted, call);
       watches.push(watch);
       watch.run().catch(fail);
@@ -286,9 +287,10 @@ async function runInteractive(
 }
 
 /** @throws {Failure} */
-function typedWatch(args: readonly string[], named: readonly string[]): WatchSpec {
+function typedWatch(args: readonly string[], named: readonly string[], io: CommandIo): WatchSpec {
   try {
     const line = parseLine(args, watchFlags);
+    for (const warning of line.warnings) io.writeError(warning);
     return parseWatch(line, { flags: valuesOf(watchFlags, line.given), named });
   } catch (error) {
     if (error instanceof UsageError) throw badArguments(error.message);

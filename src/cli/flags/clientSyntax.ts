@@ -4,6 +4,7 @@ import { ExitCode, Failure } from "../failure.ts";
 import { NotANumber, parseInt64, quoted } from "../goText.ts";
 import { parseCsvRecord } from "./csvRecord.ts";
 import type { Flag, FlagTable } from "./flag.ts";
+import { repeatedFlagWarning } from "./repeated.ts";
 
 export type { FlagTable };
 
@@ -30,42 +31,48 @@ export interface ParsedLine {
   readonly words: readonly string[];
   /** The arguments after `--`, which `words` also contains. */
   readonly afterDashes: readonly string[] | undefined;
+  /** Lines for standard error, about values that a repeated flag has replaced. */
+  readonly warnings: ReadonlySet<string>;
 }
 
 /** @throws {UsageError} with etcdctl's messages. */
 export function parseLine(args: readonly string[], table: FlagTable): ParsedLine {
   const given = new Map<string, string>();
+  const warnings = new Set<string>();
+  const reading = { given, warnings, table };
   const words: string[] = [];
   const left = [...args];
   for (let arg = left.shift(); arg !== undefined; arg = left.shift()) {
-    if (arg === "--") return { given, words: [...words, ...left], afterDashes: left };
-    if (arg.startsWith("--")) readLong(arg, left, { given, table });
-    else if (arg.startsWith("-") && arg !== "-") readShorts(arg, left, { given, table });
+    if (arg === "--") return { given, warnings, words: [...words, ...left], afterDashes: left };
+    if (arg.startsWith("--")) readLong(arg, left, reading);
+    else if (arg.startsWith("-") && arg !== "-") readShorts(arg, left, reading);
     else words.push(arg);
   }
-  return { given, words, afterDashes: undefined };
+  return { given, warnings, words, afterDashes: undefined };
 }
 
 interface Reading {
   readonly given: Map<string, string>;
+  readonly warnings: Set<string>;
   readonly table: FlagTable;
 }
 
-function readLong(arg: string, left: string[], { given, table }: Reading): void {
+function readLong(arg: string, left: string[], reading: Reading): void {
   const [, name = "", value] = /^--([^=]*)(?:=(.*))?$/s.exec(arg) ?? [];
   if (name === "" || name.startsWith("-")) throw usage(`bad flag syntax: ${arg}`);
-  const flag = flagOf(table, name);
+  const flag = flagOf(reading.table, name);
   if (flag === undefined) throw usage(`unknown flag: --${name}`);
   const text = value ?? (flag.kind === "bool" ? "true" : left.shift());
   if (text === undefined) throw usage(`flag needs an argument: --${name}`);
-  setFlag(given, { name, flag, text });
+  setFlag(reading, { name, flag, text });
 }
 
 /**
  * Accepts `-i`, `-w json`, `-wjson`, `-w=json`, or several letters of which the last may have a
  * value.
  */
-function readShorts(arg: string, left: string[], { given, table }: Reading): void {
+function readShorts(arg: string, left: string[], reading: Reading): void {
+  const { table } = reading;
   for (let letters = arg.slice(1); letters !== ""; ) {
     const letter = letters.charAt(0);
     const [name, flag] = Object.entries(table).find(([, { short }]) => short === letter) ?? [];
@@ -74,14 +81,14 @@ function readShorts(arg: string, left: string[], { given, table }: Reading): voi
     }
     const rest = letters.slice(1);
     if (rest.startsWith("=")) {
-      setFlag(given, { name, flag, text: rest.slice(1) });
+      setFlag(reading, { name, flag, text: rest.slice(1) });
       return;
     }
-    if (flag.kind === "bool") setFlag(given, { name, flag, text: "true" });
+    if (flag.kind === "bool") setFlag(reading, { name, flag, text: "true" });
     else {
       const text = rest === "" ? left.shift() : rest;
       if (text === undefined) throw usage(`flag needs an argument: '${letter}' in -${letters}`);
-      setFlag(given, { name, flag, text });
+      setFlag(reading, { name, flag, text });
       return;
     }
     letters = rest;
@@ -94,14 +101,16 @@ interface FlagArgument {
   readonly text: string;
 }
 
-function setFlag(given: Map<string, string>, { name, flag, text }: FlagArgument): void {
+function setFlag({ given, warnings }: Reading, { name, flag, text }: FlagArgument): void {
   const reason = valueErrorOf(flag, text);
   if (reason !== undefined) {
     const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;
     throw usage(`invalid argument ${quoted(text)} for "${shown}" flag: ${reason}`);
   }
-  const before = flag.kind === "list" ? given.get(name) : undefined;
-  given.set(name, before === undefined ? text : joinLists(before, text));
+  const before = given.get(name);
+  const isAdded = before !== undefined && flag.kind === "list";
+  if (!isAdded && (before ?? text) !== text) warnings.add(`Warning: ${repeatedFlagWarning(name)}`);
+  given.set(name, isAdded ? joinLists(before, text) : text);
 }
 
 function listOf(text: string): readonly string[] {

@@ -10,6 +10,11 @@ export interface ServerFlag extends Flag {
   readonly status?: "ignored" | "unsupported";
   /** The prefix `experimental-`, which the flag has in etcd 3.5, is also accepted. */
   readonly experimental?: true;
+  /**
+   * All values of a repeated flag are used, and are joined with commas. etcd's own flags must not
+   * have this property: there, the last value replaces the others, also in lists of allowed names.
+   */
+  readonly repeatable?: true;
   /** Converts the value to a server setting. Other flags are read by code in cli/serve. */
   readonly sets?: (value: never) => Overrides<ServerSettings>;
 }
@@ -40,6 +45,12 @@ export const list = (fallback: string, help: string): ServerFlag => ({
   kind: "list",
   help,
   fallback,
+});
+
+/** A list whose items may also be given with one flag each. */
+export const repeatableList = (help: string): ServerFlag => ({
+  ...list("", help),
+  repeatable: true,
 });
 
 /** The first choice is the default. */

@@ -1,20 +1,38 @@
 // Parses a command line by the rules of Go's package flag.
 import { ConfigError } from "../serve/configError.ts";
 import { nearestFlag } from "./flag.ts";
+import { repeatedFlagWarning } from "./repeated.ts";
 import { resolveFlag, type ServerFlagTable } from "./serverFlag.ts";
 import { parseBool } from "./values.ts";
 
 /**
  * Accepts `--name=value` and `--name value` with one or two dashes. A bool needs no value.
  *
- * @returns the values by flag name.
+ * @returns the values by flag name. An empty value does not replace another one.
  * @throws {ConfigError} with etcd's messages and exit codes.
  */
 export function parseLine(
   args: readonly string[],
   flags: ServerFlagTable,
+  warn: (message: string) => void,
 ): ReadonlyMap<string, string> {
   const given = new Map<string, string>();
+  for (const [name, all] of valuesByFlag(args, flags)) {
+    const values = all.filter((text) => text !== "");
+    const isRepeatable = flags[name]?.repeatable === true;
+    if (!isRepeatable && new Set(values).size > 1) warn(repeatedFlagWarning(name));
+    if (values.length > 0 && all.at(-1) === "") warn(`the last --${name} is empty and ignored`);
+    given.set(name, isRepeatable ? values.join() : (values.at(-1) ?? ""));
+  }
+  return given;
+}
+
+/** @throws {ConfigError} */
+export function valuesByFlag(
+  args: readonly string[],
+  flags: ServerFlagTable,
+): ReadonlyMap<string, readonly string[]> {
+  const given = new Map<string, readonly string[]>();
   for (let i = 0; i < args.length; i++) {
     const arg = args[i] ?? "";
     // Two dashes end the flags. No arguments may follow them.
@@ -28,8 +46,7 @@ export function parseLine(
       i++;
       text = argumentOf(name, args[i], flags);
     }
-    // If a flag is repeated, its last value that is not empty is used.
-    if (text !== "" || !given.has(key)) given.set(key, text);
+    given.set(key, [...(given.get(key) ?? []), text]);
   }
   return given;
 }

@@ -4,7 +4,7 @@ import { parseDuration } from "../../base/duration.ts";
 import { isLoopback } from "../../base/loopback.ts";
 import type { ProxyOptions } from "../../cluster/clientProxies.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
-import { parseLine } from "../flags/serverSyntax.ts";
+import { parseLine, valuesByFlag } from "../flags/serverSyntax.ts";
 import type { FormatName } from "../import/formatNames.ts";
 import { ConfigError } from "./configError.ts";
 import { devFlags } from "./flags.ts";
@@ -15,7 +15,8 @@ import { corsOf, sharedOptions } from "./sharedOptions.ts";
 export interface DevScenario {
   /** The words after `--`. */
   readonly command: readonly string[];
-  readonly seedFile: string | undefined;
+  /** A key of a later file takes precedence. */
+  readonly seedFiles: readonly string[];
   readonly seedFormat?: FormatName;
   readonly rttMs: number;
   readonly proxies: readonly ProxyOptions[];
@@ -31,11 +32,14 @@ export interface DevConfig extends ClusterOptions {
 export function devConfig(args: readonly string[]): DevConfig {
   const end = args.includes("--") ? args.indexOf("--") : args.length;
   const command = args.slice(end + 1);
-  const line = parseLine(args.slice(0, end), devFlags);
+  const own = args.slice(0, end);
+  // A path may contain a comma, so these values are not read as a list.
+  const seedFiles = valuesByFlag(own, devFlags).get("seed")?.filter(Boolean) ?? [];
+  const settings = new Settings(devFlags);
+  const line = parseLine(own, devFlags, (warning) => settings.warnings.push(warning));
   // An unset variable in a script must not select the data in the default directory.
   const empty = ["data-dir", "seed", "proxy", "chaos"].find((name) => line.get(name) === "");
   if (empty) throw new ConfigError(`--${empty} must not be empty`);
-  const settings = new Settings(devFlags);
   readLine(settings, line);
   const isTemporary = command.length > 0;
   const hasStorageFlag = ["memory", "data-dir", "wal-dir"].some((name) => settings.isSet(name));
@@ -55,7 +59,7 @@ export function devConfig(args: readonly string[]): DevConfig {
     ...(!inMemory && { dataDir: settings.text("data-dir") }),
     host,
     clientPorts: clientPorts(settings, members, isTemporary ? [] : defaultPorts),
-    scenario: scenarioOf(settings, command),
+    scenario: scenarioOf(settings, command, seedFiles),
     ui: settings.isSet("ui") ? settings.choice("ui") : defaultUi,
     logFormat: "text",
     warnings: settings.warnings,
@@ -65,7 +69,11 @@ export function devConfig(args: readonly string[]): DevConfig {
 /** Half of the election timeout. */
 const rttMsMax = 500;
 
-function scenarioOf(settings: Settings, command: readonly string[]): DevScenario {
+function scenarioOf(
+  settings: Settings,
+  command: readonly string[],
+  seedFiles: readonly string[],
+): DevScenario {
   const rttMs = parseDuration(settings.text("rtt")) ?? -1;
   if (rttMs < 0 || rttMs > rttMsMax)
     throw settings.invalid("rtt", `a duration from 0ms to ${rttMsMax}ms`);
@@ -74,7 +82,7 @@ function scenarioOf(settings: Settings, command: readonly string[]): DevScenario
   return {
     command,
     rttMs,
-    seedFile: settings.text("seed") || undefined,
+    seedFiles,
     ...(settings.isSet("format") && { seedFormat: settings.choice("format") }),
     proxies: settings.list("proxy").map((text) => proxyOf(settings, text)),
     chaosSeed: settings.isSet("chaos") ? settings.integer("chaos") : undefined,

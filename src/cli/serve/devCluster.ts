@@ -15,14 +15,10 @@ export async function startDevCluster(
   scenario: DevScenario,
   print: Print,
 ): Promise<Cluster> {
-  const { seedFile, seedFormat, chaosSeed } = scenario;
-  const cluster = await (seedFile === undefined
+  const { seedFiles, chaosSeed } = scenario;
+  const cluster = await (seedFiles.length === 0
     ? Cluster.start(options)
-    : (await import("./devSeed.ts")).startSeeded(
-        options,
-        { path: seedFile, format: seedFormat },
-        print,
-      ));
+    : (await import("./devSeed.ts")).startSeeded(options, scenario, print));
   try {
     // The dashboard can add members, whose links are then delayed.
     if (scenario.rttMs > 0 && options.ui !== "write") requireLinks("--rtt", cluster.members);

@@ -1,4 +1,4 @@
-// Starts the cluster of `quorlet dev --seed` with the keys of a key file or a snapshot.
+// Starts the cluster of `quorlet dev --seed` with the keys of key files and snapshots.
 import { StartError } from "../../base/startError.ts";
 import { Client } from "../../client/client.ts";
 import { Cluster } from "../../cluster/cluster.ts";
@@ -9,25 +9,43 @@ import { importKeyFile, type KeyFile, keyFileOf, readKeyFile } from "../import/k
 import { withSnapshot } from "../import/snapshot.ts";
 import type { DevScenario } from "./dev.ts";
 
+interface Seed {
+  readonly path: string;
+  readonly file: KeyFile;
+}
+
+/** All files are validated before the cluster starts. No existing key is overwritten. */
 export async function startSeeded(
   options: ClusterOptions,
-  { path, format }: { readonly path: string; readonly format: DevScenario["seedFormat"] },
+  { seedFiles, seedFormat: format }: DevScenario,
   print: (line: string) => void,
 ): Promise<Cluster> {
   let cluster: Cluster | undefined;
-  async function startWith(file: KeyFile): Promise<Cluster> {
-    for (const warning of file.warnings) print(`Warning: ${path}: ${warning}`);
+  async function startWith(seeds: readonly Seed[]): Promise<Cluster> {
     cluster = await Cluster.start(options);
-    const { written, kept } = await cluster.asOwner((channel) =>
-      importKeyFile(new Client(channel), file, { overwrites: false }),
-    );
-    print(`Seeded from ${path}: ${written} written, ${kept} skipped.`);
+    // The first file to write a key determines its value.
+    for (const { path, file } of seeds.toReversed()) {
+      const { written, kept } = await cluster.asOwner((channel) =>
+        importKeyFile(new Client(channel), file, { overwrites: false }),
+      );
+      print(`Seeded from ${path}: ${written} written, ${kept} skipped.`);
+    }
     return cluster;
   }
-  try {
+  /** Recursive, because each snapshot must stay open until its keys are written. */
+  async function openNext(seeds: readonly Seed[]): Promise<Cluster> {
+    const path = seedFiles[seeds.length];
+    if (path === undefined) return await startWith(seeds);
+    const add = (file: KeyFile): Promise<Cluster> => {
+      for (const warning of file.warnings) print(`Warning: ${path}: ${warning}`);
+      return openNext([...seeds, { path, file }]);
+    };
     return await (format === undefined && isSnapshot(path)
-      ? withSnapshot(path, print, (snapshot) => startWith(keyFileOf(snapshot.current())))
-      : startWith(await readKeyFile(path, { format })));
+      ? withSnapshot(path, print, (snapshot) => add(keyFileOf(snapshot.current())))
+      : add(await readKeyFile(path, { format })));
+  }
+  try {
+    return await openNext([]);
   } catch (cause) {
     await cluster?.close();
     throw cause instanceof Failure ? new StartError(cause.message, { cause }) : cause;

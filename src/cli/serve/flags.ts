@@ -2,7 +2,15 @@
 import { defaultRequestLimits } from "../../base/requestLimits.ts";
 import { uiModes } from "../../base/uiMode.ts";
 import { storeEngines } from "../../storage/engineNames.ts";
-import { choice, flag, list, marked, type ServerFlagTable, setting } from "../flags/serverFlag.ts";
+import {
+  choice,
+  flag,
+  list,
+  marked,
+  repeatableList,
+  type ServerFlagTable,
+  setting,
+} from "../flags/serverFlag.ts";
 import { type FormatName, formatNames } from "../import/formatNames.ts";
 
 const experimental = { experimental: true } as const;
@@ -298,14 +306,19 @@ export const devFlags: ServerFlagTable = {
     ),
     fallback: "",
   },
-  seed: flag("", "keys to create at startup: a snapshot, or a file for quorlet import"),
+  seed: {
+    ...flag(
+      "",
+      "keys to create at startup: a snapshot, or a file for quorlet import; if repeated, later files take precedence",
+    ),
+    repeatable: true,
+  },
   format: {
-    ...choice(formatNames, "format of the --seed file, as in quorlet import"),
+    ...choice(formatNames, "format of the --seed files, as in quorlet import"),
     fallback: "",
   },
   rtt: flag("0ms", "simulate three regions with this round-trip time between them"),
-  proxy: flag(
-    "",
+  proxy: repeatableList(
     "open proxies for faults between a client and the cluster; each is NAME or NAME:FIRST_PORT",
   ),
   chaos: flag("", "inject a reproducible schedule of faults, selected by this integer"),

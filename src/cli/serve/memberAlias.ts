@@ -1,6 +1,7 @@
 // `quorlet member`, the older name of the server, with a few options and defaults of its own.
 import { parseLine, usageError } from "../flags/serverSyntax.ts";
 import { memberAliasFlags, serverFlags } from "./flags.ts";
+import { printWarning } from "./print.ts";
 
 /**
  * Converts the arguments to flags of the server.
@@ -9,7 +10,7 @@ import { memberAliasFlags, serverFlags } from "./flags.ts";
  * @throws {ConfigError} if they are invalid.
  */
 export function serverArguments(args: readonly string[]): readonly string[] {
-  const given = parseLine(args, { ...serverFlags, ...memberAliasFlags });
+  const given = parseLine(args, { ...serverFlags, ...memberAliasFlags }, printWarning);
   for (const needed of ["name", "data-dir", "initial-cluster"]) {
     if (!given.get(needed)) throw usageError(`quorlet member needs --${needed}`);
   }

@@ -158,7 +158,7 @@ const anyInteger = [-(2 ** 63), 2 ** 64] as const;
 /** @throws {ConfigError} for an unknown flag or an unreadable file. */
 export function gatherSettings({ args, environment, readFile }: SettingSources): Settings {
   const settings = new Settings(serverFlags);
-  const line = parseLine(args, serverFlags);
+  const line = parseLine(args, serverFlags, (warning) => settings.warnings.push(warning));
   const variables = variablesOf(environment);
   const path = line.get("config-file") || environment.ETCD_CONFIG_FILE || "";
   if (path !== "") {

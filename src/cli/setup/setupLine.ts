@@ -2,6 +2,7 @@
 import { yearMs } from "../../server/tls/issue.ts";
 import { parseLine, splitOperands, usageError } from "../flags/serverSyntax.ts";
 import { flagsOfCommand } from "../serve/commandFlags.ts";
+import { printWarning } from "../serve/print.ts";
 import { flagOfVariable, readLine, Settings } from "../serve/settings.ts";
 
 export interface SetupLine {
@@ -20,7 +21,7 @@ export function parseSetupLine(
 ): SetupLine {
   const table = flagsOfCommand(word);
   const { operands, flags } = splitOperands(args, table);
-  const given = parseLine(flags, table);
+  const given = parseLine(flags, table, printWarning);
   const settings = new Settings(table);
   for (const [source, text = ""] of Object.entries(environment)) {
     const flag = flagOfVariable(source);

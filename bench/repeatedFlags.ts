@@ -1,0 +1,15 @@
+// Commander keeps only the last value of a repeated flag, without notice.
+import type { Command } from "commander";
+import { repeatedFlagWarning } from "../src/cli/flags/repeated.ts";
+
+export function warnOfRepeatedFlags(command: Command): void {
+  for (const option of command.options) {
+    const values = new Set<unknown>();
+    command.on(`option:${option.name()}`, (value: unknown) => {
+      if (values.size === 1 && !values.has(value))
+        console.error(`Warning: ${repeatedFlagWarning(option.name())}`);
+      values.add(value);
+    });
+  }
+  command.commands.forEach(warnOfRepeatedFlags);
+}
