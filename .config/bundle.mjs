@@ -7,6 +7,7 @@
 //   .build/bundle/testing.js              the test kit
 //   .build/bundle/browser.js              the client for browsers
 //   .build/bundle/member.cjs, load.js, …  worker threads
+//   .build/bundle/s3Bucket.cjs            the AWS SDK, for backups in S3
 //   .build/bundle/ui                      the dashboard, compressed
 //   .build/bundle/member-*.cjs, ctl-*.cjs scripts that run from cached bytecode
 //   .build/bundle/quorlet.cjs, …          the entry points for loaders that cannot require an ES module, such as Jest's
@@ -64,6 +65,14 @@ const externalBench = {
   name: "external-bench",
   setup({ onResolve }) {
     onResolve({ filter: /\.\.\/bench\/cli\.js$/ }, () => ({ path: "./bench.js", external: true }));
+  },
+};
+
+/** Keeps the AWS SDK out of the bundles that may load it. See `bundleS3`. */
+const externalS3 = {
+  name: "external-s3",
+  setup({ onResolve }) {
+    onResolve({ filter: /^\.\/s3Bucket\.js$/ }, () => ({ path: "./s3Bucket.cjs", external: true }));
   },
 };
 
@@ -141,6 +150,7 @@ if (!isCurrent()) {
     ".build/bench/path/pipelineThread.js",
   ]);
   await bundleTraceExporter();
+  await bundleS3();
   await bundleCommonJs();
   await bundleMember();
   await bundleCommand();
@@ -178,7 +188,7 @@ async function bundleForNode(entryPoints, { plugins = [], ...options } = {}) {
     target: "node20",
     // The last two are optional accelerators of ws.
     external: [...installed.filter((name) => name !== "ws"), "bufferutil", "utf-8-validate"],
-    plugins: [flattenPaths, externalBench, importsToRequire, ...plugins],
+    plugins: [flattenPaths, externalBench, externalS3, importsToRequire, ...plugins],
     // Bundled CommonJS packages need `require`. If an application bundles this again as CommonJS, it has no URL.
     banner: {
       js: 'import { createRequire as requireOf } from "node:module"; const bundleUrl = import.meta.url ?? process.execPath; const require = requireOf(bundleUrl);',
@@ -221,6 +231,24 @@ async function bundleCommonJs() {
 /** OpenTelemetry and grpc-js would add 40 MB to an installation. Only the exporter's thread loads this file. */
 async function bundleTraceExporter() {
   await bundleForNode([".build/workers/traceExporter.js"], { splitting: false, minifyWhitespace: true, lineLimit: 120 });
+}
+
+/** The AWS SDK would add 20 MB to an installation. Only commands with an S3 location load this file. */
+async function bundleS3() {
+  await bundle({
+    entryPoints: [".build/src/backup/destination/s3Bucket.js"],
+    outExtension: { ".js": ".cjs" },
+    format: "cjs",
+    platform: "node",
+    target: "node20",
+    // Unused commands can be removed only from the SDK's ES modules.
+    mainFields: ["module", "main"],
+    conditions: ["module"],
+    // An option of the proxy agents that is not used.
+    external: ["kerberos"],
+    supported: { "dynamic-import": false },
+    ...compact,
+  });
 }
 
 /**
@@ -268,7 +296,7 @@ async function bundleScript(name, entry) {
     target: "node20",
     supported: { "dynamic-import": false },
     external: installed,
-    plugins: [importsToRequire, msgpackrWithoutAddon],
+    plugins: [externalS3, importsToRequire, msgpackrWithoutAddon],
     ...compact,
     // Loading Node's `performance` would add two milliseconds to every command.
     define: { "import.meta.url": "importMeta.url", ...(name !== "member" && { "performance.now": "processUptimeMs" }) },

@@ -11,10 +11,12 @@ export function packagesIn({ outputs }) {
 }
 
 export function licensesOf(directories) {
-  const texts = read(directories).map(({ directory, name, version }) => {
+  const texts = read(directories).map(({ directory, name, version, license, author }) => {
     const file = readdirSync(directory).find((entry) => /^licen[cs]e/i.test(entry));
-    if (file === undefined) throw new Error(`${directory} has no license`);
-    return `${name} ${version}\n\n${readFileSync(join(directory, file), "utf8").trim()}\n`;
+    if (file === undefined && !(license && author)) throw new Error(`${directory} has no license`);
+    // Some packages of the AWS SDK and of the proxy agents omit the text that their siblings include.
+    const text = file ? readFileSync(join(directory, file), "utf8") : `By ${author.name ?? author}. Licensed under ${license}.`;
+    return `${name} ${version}\n\n${text.trim()}\n`;
   });
   return texts.join(`\n${"-".repeat(80)}\n\n`);
 }

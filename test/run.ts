@@ -132,6 +132,8 @@ function setEnvironment({ costs, scale, seed, rewrite }: Options): void {
   if (rewrite) process.env.QUORLET_REWRITE = "1";
   // Tests use only their own certificates, and loading these doubles Node's startup time.
   delete process.env.NODE_EXTRA_CA_CERTS;
+  // Without credentials, the AWS SDK would ask the metadata service of the machine.
+  process.env.AWS_EC2_METADATA_DISABLED = "true";
 }
 
 async function runFiles(files: readonly string[], { jobs, scale }: Options): Promise<Outcome> {

@@ -1,12 +1,12 @@
 // A real S3 server on loopback: SeaweedFS, from the program $QUORLET_WEED or `weed` on the path.
-import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { S3mini } from "s3mini";
 import { freePorts } from "../../bench/harness/ports.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
+import { S3Bucket } from "../../src/backup/destination/s3Bucket.ts";
+import { s3SettingsOf } from "../../src/backup/destination/s3Settings.ts";
 import type { Issued } from "./certificates.ts";
 import { retryTransient } from "./turns.ts";
 
@@ -53,22 +53,19 @@ export async function startSeaweed(tls?: Issued): Promise<Seaweed> {
     await exited;
   };
   const url = `http://127.0.0.1:${ports[0]}`;
-  const endpoint = `${url}/backups`;
-  const s3 = new S3mini({ accessKeyId, secretAccessKey, endpoint, region: "us-east-1" });
+  const environment = {
+    AWS_ENDPOINT_URL: url,
+    AWS_ACCESS_KEY_ID: accessKeyId,
+    AWS_SECRET_ACCESS_KEY: secretAccessKey,
+    AWS_EC2_METADATA_DISABLED: "true",
+  };
+  const bucket = await S3Bucket.create(s3SettingsOf("s3://backups", environment), { write: true });
   await retryTransient(async () => {
-    assert.ok((await s3.bucketExists()) || (await s3.createBucket()));
-    await s3.putObject("ready", "x");
+    // SeaweedFS creates the bucket at an administrator's first write.
+    await bucket.put("ready", Buffer.from("x"));
   }, "SeaweedFS stores an object").catch(async (error: unknown) => {
     await stop();
     throw error;
   });
-  return {
-    environment: {
-      AWS_ENDPOINT_URL: url,
-      AWS_ACCESS_KEY_ID: accessKeyId,
-      AWS_SECRET_ACCESS_KEY: secretAccessKey,
-    },
-    httpsUrl: `https://127.0.0.1:${httpsPort}`,
-    stop,
-  };
+  return { environment, httpsUrl: `https://127.0.0.1:${httpsPort}`, stop };
 }

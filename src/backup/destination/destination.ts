@@ -16,8 +16,8 @@ export interface Destination {
    * Stores an object unless the name exists. The object appears complete or not at all, and is
    * durable on return. A chunk must not be modified after it was yielded.
    *
-   * @returns false if the name exists. A request that was repeated after a lost response can also
-   * return false, so the existing object may be the caller's own.
+   * @returns false if the name exists. An earlier call that failed may have stored the object
+   * nevertheless, so it may be the caller's own.
    */
   create(name: string, content: Chunks): Promise<boolean>;
   /** Ending the iteration early releases the file or connection. */

@@ -72,6 +72,7 @@ export function encrypted(inner: Destination, { file, encrypter, decrypter }: Ke
       yield* content;
     } catch (cause) {
       if (cause instanceof DestinationError || cause instanceof Mismatch) throw cause;
+      if (Object(cause).name === "AbortError") throw cause;
       if (errorMessage(cause).includes("no identity matched")) {
         throw new Mismatch(`${subject} was not encrypted with a key in ${file}`);
       }

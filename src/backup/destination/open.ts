@@ -2,15 +2,18 @@
 import { type Destination, DestinationError } from "./destination.ts";
 import { DirectoryDestination } from "./directory.ts";
 import { plain } from "./plain.ts";
+import { checkRights } from "./rights.ts";
 import { type Environment, s3SettingsOf } from "./s3Settings.ts";
 
 export interface DestinationOptions {
-  /** Whether objects will be stored. A missing directory is then created. */
+  /** Whether objects will be stored. A missing directory is then created, and the rights are checked. */
   readonly write?: boolean;
   /** A file from `age-keygen`, with which all objects are encrypted. */
   readonly keyFile?: string | undefined;
-  /** The variables that configure S3. Default: none. */
+  /** The variables that configure S3. Without keys in them, the SDK reads those of the process. */
   readonly environment?: Environment;
+  /** Its signal ends the waiting for an S3 server. Writers ignore it, to store their last changes. */
+  readonly interrupted?: () => AbortSignal;
 }
 
 /** @throws {DestinationError} */
@@ -24,13 +27,20 @@ export async function openDestination(
   return encrypted(await openStorage(location, options), keys);
 }
 
-async function openStorage(
+async function openStorage(location: string, options: DestinationOptions): Promise<Destination> {
+  const storage = await openByScheme(location, options);
+  if (options.write) await checkRights(storage);
+  return storage;
+}
+
+async function openByScheme(
   location: string,
-  { write = false, environment = {} }: DestinationOptions,
+  { write = false, environment = {}, interrupted }: DestinationOptions,
 ): Promise<Destination> {
   if (/^s3:/i.test(location)) {
     const settings = s3SettingsOf(location, environment);
-    return await (await import("./s3.ts")).S3Destination.open(settings, write);
+    const signal = write ? undefined : interrupted?.();
+    return await (await import("./s3.ts")).S3Destination.open(settings, { write, signal });
   }
   if (location === "" || /^[a-z][a-z0-9+.-]+:\//i.test(location)) {
     const message = `a backup location must be a directory or s3://BUCKET/PATH, but is ${JSON.stringify(location)}`;

@@ -1,7 +1,6 @@
 // A destination in a bucket of an S3-compatible service.
-import { S3mini, type UploadPart } from "s3mini";
+import { createHash } from "node:crypto";
 import { assert } from "../../base/assert.ts";
-import { errorMessage } from "../../base/builtins.ts";
 import {
   byName,
   type Chunks,
@@ -10,119 +9,157 @@ import {
   isObjectName,
   type StoredObject,
 } from "./destination.ts";
+import type { S3Bucket, S3Options, Upload, WriteOutcome } from "./s3Bucket.ts";
+import type { S3RequestError } from "./s3Errors.ts";
 import type { S3Settings } from "./s3Settings.ts";
-import { type S3Limits, S3RequestError, S3Transport } from "./s3Transport.ts";
 
 /** One part is in memory at a time. S3 allows 10,000, so an object can have 156 GiB. */
 const partBytes = 16 << 20;
 const partsMax = 10_000;
-const defaultLimits: S3Limits = { idleTimeoutMs: 30_000, retryDelaysMs: [200, 1_000] };
 /** An empty object that tests conditional writes. It is not a valid name, so listings omit it. */
 const probeName = ".write-test";
 
 export class S3Destination implements Destination {
   readonly location: string;
-  readonly #settings: S3Settings;
-  readonly #transport: S3Transport;
-  readonly #s3: S3mini;
+  readonly #folder: string;
+  readonly #bucket: S3Bucket;
 
-  private constructor(settings: S3Settings, limits: S3Limits) {
-    this.location = settings.location;
-    this.#settings = settings;
-    this.#transport = new S3Transport(settings, limits);
-    this.#s3 = new S3mini({
-      endpoint: settings.bucketUrl,
-      // The transport signs the requests.
-      accessKeyId: "",
-      secretAccessKey: "",
-      fetch: (url, { method = "GET", body } = {}) =>
-        this.#transport.fetch(new URL(String(url)), method, body as string | Uint8Array),
-    });
+  private constructor({ location, folder }: S3Settings, bucket: S3Bucket) {
+    this.location = location;
+    this.#folder = folder;
+    this.#bucket = bucket;
   }
 
-  static async open(
-    settings: S3Settings,
-    willWrite: boolean,
-    limits: S3Limits = defaultLimits,
-  ): Promise<S3Destination> {
-    const destination = new S3Destination(settings, limits);
+  static async open(settings: S3Settings, options: S3Options): Promise<S3Destination> {
+    const { S3Bucket } = await import("./s3Bucket.ts");
+    const bucket = await S3Bucket.create(settings, options).catch((error: unknown) => {
+      throw errorOf(`open ${settings.location}`, error);
+    });
+    const destination = new S3Destination(settings, bucket);
     // Some servers would create a misspelled bucket at the first write.
-    await destination.#attempt("open", destination.#s3.listObjects("/", settings.folder, 1));
-    if (willWrite) await destination.#checkConditionalWrites();
+    await destination.#attempt("open", bucket.list(settings.folder, 1).next());
+    if (options.write) {
+      await destination.#checkConditionalWrites();
+      await destination.#checkUploadsInParts();
+    }
     return destination;
   }
 
   async create(name: string, content: Chunks): Promise<boolean> {
     const key = this.#keyOf(name);
-    const action = `write ${name} to`;
-    const parts: UploadPart[] = [];
-    let uploadId: string | undefined;
+    const step = <T>(work: Promise<T>): Promise<T> => this.#attempt(`write ${name} to`, work);
+    const hash = createHash("sha256");
+    let upload: Upload | undefined;
+    let parts = 0;
+    let outcome: WriteOutcome | undefined;
     try {
       for await (const part of partsOf(content)) {
-        if (uploadId === undefined && part.length < partBytes) {
-          return await this.#attempt(action, ifAbsent(this.#s3.putObject(key, part)));
+        hash.update(part);
+        if (upload === undefined && part.length < partBytes) {
+          outcome = await step(this.#bucket.put(key, part));
+        } else if (part.length > 0) {
+          if (++parts > partsMax) {
+            const message = `${name} exceeds the limit of ${partsMax} parts of ${partBytes >> 20} MiB`;
+            throw new DestinationError("configuration", message);
+          }
+          upload ??= await step(this.#bucket.startUpload(key));
+          await step(upload.add(part));
         }
-        if (part.length === 0) break;
-        if (parts.length === partsMax) {
-          const message = `${name} exceeds the limit of ${partsMax} parts of ${partBytes >> 20} MiB`;
-          throw new DestinationError("configuration", message);
-        }
-        uploadId ??= await this.#attempt(action, this.#s3.getMultipartUploadId(key));
-        const upload = this.#s3.uploadPart(key, uploadId, part, parts.length + 1);
-        parts.push(await this.#attempt(action, upload));
       }
-      assert(uploadId !== undefined, "content of several parts has an upload");
-      const completion = this.#s3.completeMultipartUpload(key, uploadId, parts);
-      const isCreated = await this.#attempt(action, ifAbsent(completion));
-      if (isCreated) uploadId = undefined;
-      return isCreated;
+      if (upload) outcome = await step(upload.complete());
     } finally {
-      // If this fails too, the parts stay until the bucket's lifecycle rule removes them.
-      if (uploadId) await this.#s3.abortMultipartUpload(key, uploadId).catch(() => {});
+      if (outcome !== "created") await upload?.abort();
     }
+    if (outcome !== "uncertain") return outcome === "created";
+    return (await this.#storedHash(name)) === hash.digest("hex");
   }
 
   async *read(name: string): AsyncGenerator<Uint8Array, void> {
-    const path = this.#keyOf(name).split("/").map(encodeURIComponent).join("/");
-    try {
-      yield* this.#transport.download(new URL(`${this.#settings.bucketUrl}/${path}`));
-    } catch (error) {
-      if (!hasCode(error, "NoSuchKey")) throw this.#errorOf(`read ${name} from`, error);
-      throw new DestinationError("missing", `${name} is missing from ${this.location}`);
+    for (let mayRepeat = true; ; mayRepeat = false) {
+      try {
+        for await (const chunk of this.#bucket.get(this.#keyOf(name))) {
+          mayRepeat = false;
+          yield chunk;
+        }
+        return;
+      } catch (error) {
+        // If the right to list is limited to a path, some services deny reads of missing objects.
+        const isDenied = hasCode(error, "AccessDenied");
+        const isMissing = isDenied
+          ? !(await this.list(name)).some((object) => object.name === name)
+          : hasCode(error, "NoSuchKey");
+        if (isMissing) {
+          throw new DestinationError("missing", `${name} is missing from ${this.location}`);
+        }
+        // A running backup may have stored the object between the read and the listing.
+        if (!(isDenied && mayRepeat)) throw this.#errorOf(`read ${name} from`, error);
+      }
     }
   }
 
   async list(prefix = ""): Promise<StoredObject[]> {
-    const { folder } = this.#settings;
-    const listing = this.#s3.listObjects("/", folder + prefix, undefined, { delimiter: "/" });
-    return ((await this.#attempt("list", listing)) ?? [])
-      .map(({ Key, Size }) => ({ name: Key.slice(Key.lastIndexOf("/") + 1), bytes: Size }))
-      .filter(({ name }) => isObjectName(name))
-      .sort(byName);
+    const objects: StoredObject[] = [];
+    try {
+      for await (const page of this.#bucket.list(this.#folder + prefix)) {
+        for (const { key, bytes } of page) {
+          const name = key.slice(key.lastIndexOf("/") + 1);
+          if (isObjectName(name)) objects.push({ name, bytes });
+        }
+      }
+    } catch (error) {
+      throw this.#errorOf("list", error);
+    }
+    return objects.sort(byName);
   }
 
   async remove(name: string): Promise<void> {
-    await this.#s3.deleteObject(this.#keyOf(name)).catch((error: unknown) => {
+    await this.#bucket.delete(this.#keyOf(name)).catch((error: unknown) => {
       if (!hasCode(error, "NoSuchKey")) throw this.#errorOf(`remove ${name} from`, error);
     });
   }
 
+  /** Shows whether an attempt without a response has stored the object, or another writer. */
+  async #storedHash(name: string): Promise<string> {
+    const hash = createHash("sha256");
+    try {
+      for await (const chunk of this.read(name)) hash.update(chunk);
+    } catch (cause) {
+      if ((cause as DestinationError).kind !== "missing") throw cause;
+      const message = `cannot write ${name} to ${this.location}: it is missing after its upload`;
+      throw new DestinationError("unavailable", message, { cause });
+    }
+    return hash.digest("hex");
+  }
+
   /** A server that ignores the condition would let two writers replace each other's objects. */
   async #checkConditionalWrites(): Promise<void> {
-    const put = (): Promise<boolean> =>
-      ifAbsent(this.#s3.putObject(this.#settings.folder + probeName, "")).catch((error) => {
-        if (hasCode(error, "NotImplemented")) return true;
+    const put = (): Promise<WriteOutcome> =>
+      this.#bucket.put(this.#folder + probeName, Buffer.alloc(0)).catch((error: unknown) => {
+        if (hasCode(error, "NotImplemented")) return "created";
         throw this.#errorOf("write to", error);
       });
-    if ((await put()) && (await put())) {
+    if ((await put()) === "created" && (await put()) === "created") {
       const message = `the server of ${this.location} must support conditional writes (If-None-Match)`;
       throw new DestinationError("configuration", message);
     }
   }
 
+  /** Parts can need more rights than small objects, which would show only when the cluster has grown. */
+  async #checkUploadsInParts(): Promise<void> {
+    let upload: Upload | undefined;
+    try {
+      upload = await this.#bucket.startUpload(this.#folder + probeName);
+      await upload.add(Buffer.alloc(1));
+    } catch (error) {
+      if (hasCode(error, "AccessDenied")) throw this.#errorOf("write large files to", error);
+    } finally {
+      await upload?.abort();
+    }
+  }
+
   #keyOf(name: string): string {
     assert(isObjectName(name), "an object name has only letters, digits, dots and dashes");
-    return this.#settings.folder + name;
+    return this.#folder + name;
   }
 
   #attempt<T>(action: string, work: Promise<T>): Promise<T> {
@@ -131,22 +168,21 @@ export class S3Destination implements Destination {
     });
   }
 
-  #errorOf(action: string, cause: unknown): DestinationError {
-    const kind = cause instanceof S3RequestError ? cause.kind : "unavailable";
-    const message = `cannot ${action} ${this.location}: ${errorMessage(cause)}`;
-    return new DestinationError(kind, message, { cause });
+  #errorOf(action: string, cause: unknown): unknown {
+    return errorOf(`${action} ${this.location}`, cause);
   }
 }
 
-const hasCode = (error: unknown, code: string): boolean =>
-  error instanceof S3RequestError && error.errorCode === code;
+function errorOf(action: string, cause: unknown): unknown {
+  if (!isRequestError(cause)) return cause;
+  return new DestinationError(cause.kind, `cannot ${action}: ${cause.message}`, { cause });
+}
 
-/** @returns false if the request failed because the object exists. */
-const ifAbsent = (request: Promise<unknown>): Promise<boolean> =>
-  request.then(
-    () => true,
-    (error: unknown) => (hasCode(error, "PreconditionFailed") ? false : Promise.reject(error)),
-  );
+const isRequestError = (error: unknown): error is S3RequestError =>
+  Object(error).name === "S3RequestError";
+
+const hasCode = (error: unknown, code: string): boolean =>
+  isRequestError(error) && error.code === code;
 
 /** Yields full parts, and then one that is shorter and may be empty. Some services reject unequal parts. */
 async function* partsOf(content: Chunks): AsyncGenerator<Buffer, void> {

@@ -1,24 +1,43 @@
-// The settings of an S3 destination, from its URL and the environment variables of the AWS tools.
+// The settings of an S3 destination, from its URL and environment variables.
 import { readFileSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
 import { DestinationError } from "./destination.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
+export interface ProxySettings {
+  readonly http: string | undefined;
+  readonly https: string | undefined;
+  /** The value of NO_PROXY. */
+  readonly exceptions: string;
+}
+
+export interface S3Keys {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string;
+}
+
+const addressingStyles = ["path", "virtual"] as const;
+const encryptions = ["AES256", "aws:kms", "aws:kms:dsse"] as const;
+
 export interface S3Settings {
   readonly location: string;
-  /** The URL of the bucket, without a slash at its end. */
-  readonly bucketUrl: string;
+  readonly bucket: string;
   /** Empty, or a path that ends with a slash. */
   readonly folder: string;
-  readonly region: string;
-  readonly credentials: {
-    readonly accessKeyId: string;
-    readonly secretAccessKey: string;
-    readonly sessionToken?: string;
-  };
+  /** Without keys, the SDK finds the credentials, and a profile may name the region and endpoint. */
+  readonly keys: S3Keys | undefined;
+  readonly region: string | undefined;
+  readonly endpoint: string | undefined;
+  readonly addressingStyle: (typeof addressingStyles)[number] | undefined;
+  readonly encryption: (typeof encryptions)[number] | undefined;
+  readonly kmsKeyId: string | undefined;
   readonly ca: string | undefined;
+  readonly proxy: ProxySettings;
 }
+
+type Read = (name: string) => string | undefined;
 
 const invalid = (message: string): DestinationError =>
   new DestinationError("configuration", message);
@@ -33,35 +52,54 @@ export function s3SettingsOf(location: string, environment: Environment): S3Sett
     );
   }
   // A value from a file or a Kubernetes Secret often ends with a line break.
-  const read = (name: string): string | undefined => environment[name]?.trim() || undefined;
-  const accessKeyId = read("AWS_ACCESS_KEY_ID");
-  const secretAccessKey = read("AWS_SECRET_ACCESS_KEY");
-  const sessionToken = read("AWS_SESSION_TOKEN");
-  if (accessKeyId === undefined || secretAccessKey === undefined) {
-    throw invalid(
-      `${location} requires AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY; profiles and instance roles are not supported`,
-    );
-  }
-  const region = read("AWS_REGION") ?? read("AWS_DEFAULT_REGION") ?? "us-east-1";
-  if (!/^[\w-]+$/.test(region)) {
+  const read: Read = (name) => environment[name]?.trim() || undefined;
+  const region = read("AWS_REGION") ?? read("AWS_DEFAULT_REGION");
+  if (region !== undefined && !/^[\w-]+$/.test(region)) {
     throw invalid(`AWS_REGION must be a name such as eu-west-1, but is ${JSON.stringify(region)}`);
+  }
+  const encryption = choiceOf(read, "QUORLET_S3_SSE", encryptions);
+  const kmsKeyId = read("QUORLET_S3_SSE_KMS_KEY_ID");
+  if (kmsKeyId !== undefined && !encryption?.startsWith("aws:kms")) {
+    throw invalid("QUORLET_S3_SSE_KMS_KEY_ID requires QUORLET_S3_SSE=aws:kms or aws:kms:dsse");
   }
   const endpoint = read("AWS_ENDPOINT_URL_S3") ?? read("AWS_ENDPOINT_URL");
   const caFile = read("AWS_CA_BUNDLE");
   return {
     location,
-    bucketUrl: endpoint === undefined ? awsUrl(bucket, region) : `${baseOf(endpoint)}/${bucket}`,
+    bucket,
     folder: segments.map((segment) => `${segment}/`).join(""),
+    keys: keysOf(read),
     region,
-    credentials: { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) },
+    endpoint: endpoint && baseOf(endpoint),
+    addressingStyle: choiceOf(read, "QUORLET_S3_ADDRESSING_STYLE", addressingStyles),
+    encryption,
+    kmsKeyId,
     ca: caFile && readCertificates(caFile),
+    proxy: {
+      http: read("http_proxy") ?? read("HTTP_PROXY"),
+      https: read("https_proxy") ?? read("HTTPS_PROXY"),
+      exceptions: read("no_proxy") ?? read("NO_PROXY") ?? "",
+    },
   };
 }
 
-function awsUrl(bucket: string, region: string): string {
-  const host = `s3.${region}.amazonaws.com${region.startsWith("cn-") ? ".cn" : ""}`;
-  // The certificate's wildcard matches only one label.
-  return /^[a-z0-9-]+$/.test(bucket) ? `https://${bucket}.${host}` : `https://${host}/${bucket}`;
+function keysOf(read: Read): S3Keys | undefined {
+  const accessKeyId = read("AWS_ACCESS_KEY_ID");
+  const secretAccessKey = read("AWS_SECRET_ACCESS_KEY");
+  const sessionToken = read("AWS_SESSION_TOKEN");
+  if (accessKeyId === undefined && secretAccessKey === undefined) return undefined;
+  // The SDK would silently continue with another identity.
+  if (accessKeyId === undefined || secretAccessKey === undefined) {
+    throw invalid("AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY must be set together");
+  }
+  return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
+}
+
+function choiceOf<T extends string>(read: Read, name: string, all: readonly T[]): T | undefined {
+  const value = read(name);
+  const choice = all.find((one) => one === value);
+  if (value === choice) return choice;
+  throw invalid(`${name} must be one of ${all.join(", ")}, but is ${JSON.stringify(value)}`);
 }
 
 function baseOf(endpoint: string): string {

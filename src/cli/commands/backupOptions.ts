@@ -33,6 +33,7 @@ export async function openLocation(
     write: flag === "to",
     keyFile,
     environment: io.environment,
+    interrupted: () => io.interrupted(),
   });
 }
 

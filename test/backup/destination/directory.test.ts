@@ -19,7 +19,6 @@ test("a new directory and its files are private to their owner", async () => {
 test("a write removes abandoned partial files and keeps those of another writer", async () => {
   const destination = await openDestination(tempDir(), { write: true });
   const partials = path.join(destination.location, ".partial");
-  fs.mkdirSync(partials);
   fs.mkdirSync(path.join(destination.location, "folder"));
   for (const name of ["old", "recent"]) fs.writeFileSync(path.join(partials, name), "x");
   fs.utimesSync(path.join(partials, "old"), 0, 0);

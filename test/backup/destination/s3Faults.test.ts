@@ -1,113 +1,224 @@
 // The settings of an S3 destination, and its behaviour with a scripted server that fails.
 import assert from "node:assert/strict";
-import { once } from "node:events";
+import { createHash } from "node:crypto";
+import { EventEmitter, once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
-import type { AddressInfo } from "node:net";
-import { after, test } from "node:test";
-import { S3Destination } from "../../../src/backup/destination/s3.ts";
+import { test } from "node:test";
 import { s3SettingsOf } from "../../../src/backup/destination/s3Settings.ts";
 import { namesIn, readAll } from "./contract.ts";
+import {
+  disconnect,
+  failure,
+  keys,
+  listed,
+  listen,
+  listing,
+  reply,
+  ScriptedS3,
+  uploadStarted,
+} from "./scriptedS3.ts";
 
-const keys = { AWS_ACCESS_KEY_ID: "id", AWS_SECRET_ACCESS_KEY: "secret\n" };
-const script: RequestListener[] = [];
-const server = createServer((request, response) => {
-  request.resume().on("end", () => (script.shift() ?? reply(418))(request, response));
-});
-await once(server.listen(0, "127.0.0.1"), "listening");
-after(() => server.close().closeAllConnections());
-const AWS_ENDPOINT_URL = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+const s3 = await ScriptedS3.start();
+const fullPart = Buffer.alloc(16 << 20);
+const partStored = reply(200, "", { etag: "e" });
+const exists = failure(412, "PreconditionFailed");
+const denied = failure(403, "AccessDenied");
+const busy = failure(503, "SlowDown");
+const silent: RequestListener = () => {};
 
-const reply =
-  (status: number, body = "", headers = {}): RequestListener =>
-  (_, response) =>
-    response.writeHead(status, headers).end(body);
-const failure = (status: number, code: string) =>
-  reply(status, `<Error><Code>${code}</Code></Error>`);
-const listing = (content = "") => reply(200, `<ListBucketResult>${content}</ListBucketResult>`);
+/** Sends the start of an object of five bytes. */
+const cutAfter =
+  (text: string): RequestListener =>
+  (_, response) => {
+    response.writeHead(200, { etag: '"e"', "content-length": 5 }).write(text);
+    response.socket?.end();
+  };
 
-function open(responses: RequestListener[], { write = false, idleTimeoutMs = 60_000 } = {}) {
-  script.splice(0, script.length, ...responses);
-  const environment = { ...keys, AWS_ENDPOINT_URL, AWS_SESSION_TOKEN: "token" };
-  const limits = { idleTimeoutMs, retryDelaysMs: [0] };
-  return S3Destination.open(s3SettingsOf("s3://b", environment), write, limits);
-}
-
-test("settings come from the URL and the AWS variables", () => {
+test("settings come from the URL and the variables", () => {
   const of = (location: string, variables = {}) =>
     s3SettingsOf(location, { ...keys, ...variables });
-  const { bucketUrl, folder, credentials } = of("s3://b//x/y/", { AWS_REGION: "eu-west-1" });
+  const settings = of("s3://b//x/y/", { AWS_DEFAULT_REGION: "eu-west-1" });
   assert.deepEqual(
-    [bucketUrl, folder, credentials.secretAccessKey],
-    ["https://b.s3.eu-west-1.amazonaws.com", "x/y/", "secret"],
+    [settings.bucket, settings.folder, settings.region, settings.keys?.secretAccessKey],
+    ["b", "x/y/", "eu-west-1", "secret"],
   );
-  assert.equal(of("s3://a.b").bucketUrl, "https://s3.us-east-1.amazonaws.com/a.b");
   for (const location of ["s3://", "s3:/b", "s3://id:secret@b", "s3://b/../c"]) {
     assert.throws(() => of(location), /must have the form/);
   }
-  assert.throws(() => of("s3://b", { AWS_ACCESS_KEY_ID: "" }), /requires AWS_ACCESS_KEY_ID/);
-  assert.throws(() => of("s3://b", { AWS_ENDPOINT_URL: "host:9000" }), /must be a URL/);
-  assert.throws(() => of("s3://b", { AWS_CA_BUNDLE: "/dev/null" }), /contains none/);
-});
-
-test("a transient error is retried with a signed session token, and a lasting one is reported", async () => {
-  let authorization = "";
-  await open([
-    failure(503, "SlowDown"),
-    (request, response) => {
-      authorization = request.headers.authorization ?? "";
-      listing()(request, response);
-    },
-  ]);
-  assert.match(authorization, /SignedHeaders=.*x-amz-security-token/);
-  await assert.rejects(open([reply(502), reply(502)]), { kind: "unavailable", message: /502/ });
-  const silent = open([() => {}, () => {}], { idleTimeoutMs: 20 });
-  await assert.rejects(silent, { kind: "unavailable", message: /no response for/ });
-});
-
-test("a web page, another region and a server without conditional writes are rejected", async () => {
-  await assert.rejects(open([reply(200, "<html></html>")]), /is not an S3 server/);
-  const moved = reply(301, "", { "x-amz-bucket-region": "eu-west-1" });
-  await assert.rejects(open([moved]), /set AWS_REGION to eu-west-1/);
-  for (const put of [reply(200), failure(501, "NotImplemented")]) {
-    await assert.rejects(open([listing(), put, put], { write: true }), /conditional writes/);
+  for (const [name, value, message] of [
+    ["AWS_ACCESS_KEY_ID", "", /must be set together/],
+    ["AWS_ENDPOINT_URL", "host:9000", /must be a URL/],
+    ["AWS_CA_BUNDLE", "/dev/null", /contains none/],
+    ["QUORLET_S3_ADDRESSING_STYLE", "host", /must be one of path, virtual, but is "host"/],
+    ["QUORLET_S3_SSE", "true", /must be one of AES256/],
+    ["QUORLET_S3_SSE_KMS_KEY_ID", "k", /requires QUORLET_S3_SSE=aws:kms/],
+  ] as const) {
+    assert.throws(() => of("s3://b", { [name]: value }), message);
   }
 });
 
-test("a listing continues over several pages", async () => {
-  const object = (name: string) => `<Contents><Key>${name}</Key><Size>1</Size></Contents>`;
-  const more = "<IsTruncated>true</IsTruncated><NextContinuationToken>t</NextContinuationToken>";
-  const destination = await open([listing(), listing(object("a") + more), listing(object("b"))]);
-  assert.deepEqual(await namesIn(destination), ["a", "b"]);
+test("an endpoint may have a path and any region, and the session token is signed", async () => {
+  const variables = {
+    AWS_ENDPOINT_URL: `${s3.url}/base/`,
+    AWS_REGION: "my_zone",
+    AWS_SESSION_TOKEN: "token",
+  };
+  await s3.open([listing()], { variables });
+  const [request] = s3.requests;
+  assert.match(`${request?.url}`, /^\/base\/backups\/?\?/);
+  assert.match(`${request?.headers.authorization}`, /\/my_zone\/s3\/.*x-amz-security-token/);
 });
 
-test("a download resumes after a broken connection", async () => {
-  const destination = await open([
-    listing(),
-    (_, response) => {
-      response.writeHead(200, { etag: '"e"', "content-length": 5 }).write("he");
-      response.socket?.end();
-    },
-    ({ headers }, response) => response.writeHead(206).end(`${headers.range}`),
-  ]);
-  assert.equal(String(await readAll(destination, "a")), "hebytes=2-");
+test("uploads are plain bodies with Content-MD5, and request the configured encryption", async () => {
+  const completed = reply(200, "<CompleteMultipartUploadResult/>");
+  const variables = { QUORLET_S3_SSE: "aws:kms", QUORLET_S3_SSE_KMS_KEY_ID: "k" };
+  const script = [listing(), reply(200), uploadStarted, partStored, completed];
+  const destination = await s3.open(script, { variables });
+  assert.ok(await destination.create("small", [Buffer.from("x")]));
+  assert.ok(await destination.create("large", [fullPart]));
+  const writes = s3.requests.slice(1);
+  for (const { method, headers, body } of writes) {
+    assert.doesNotMatch(`${Object.keys(headers)}`, /checksum|trailer|-encoding|expect/);
+    if (method !== "PUT") continue;
+    assert.equal(headers["content-md5"], createHash("md5").update(body).digest("base64"));
+  }
+  const sent = (name: string) => writes.map(({ headers }) => headers[name] ?? "-").join(" ");
+  assert.equal(sent("x-amz-server-side-encryption"), "aws:kms aws:kms - -");
+  assert.equal(sent("x-amz-server-side-encryption-aws-kms-key-id"), "k k - -");
+  assert.equal(sent("if-none-match"), "* - - *");
+});
+
+test("a reader retries for longer than a writer, and a lasting error is reported", async () => {
+  await s3.open([busy, disconnect, reply(502, "<html><hr></html>"), listing()]);
+  const lasting = { kind: "unavailable", message: /responded with 502 \(Bad Gateway\)$/ };
+  await assert.rejects(s3.open([busy, busy, busy, reply(502, "no XML")]), lasting);
+  await assert.rejects(s3.open([busy, busy, reply(502)], { write: true }), lasting);
+  await assert.rejects(s3.open([silent, silent, silent], { idleTimeoutMs: 20 }), {
+    kind: "unavailable",
+    message: /no response for/,
+  });
+});
+
+test("a wrong clock is corrected with the server's time", async () => {
+  const date = "Mon, 01 Jan 2001 12:00:00 GMT";
+  const skewed = reply(403, "<Error><Code>RequestTimeTooSkewed</Code></Error>", { date });
+  await s3.open([skewed, listing()]);
+  assert.match(`${s3.requests[1]?.headers["x-amz-date"]}`, /^20010101T/);
+});
+
+test("an interruption ends the wait for a server", async () => {
+  const interrupt = new AbortController();
+  const opening = s3.open([() => interrupt.abort()], { signal: interrupt.signal });
+  await assert.rejects(opening, { name: "AbortError" });
+});
+
+test("a web page, another region and a server without conditional writes are rejected", async () => {
+  await assert.rejects(s3.open([reply(200, "<html></html>")]), /is not an S3 server/);
+  const moved = reply(301, "", { "x-amz-bucket-region": "eu-west-1" });
+  await assert.rejects(s3.open([moved]), /set AWS_REGION to eu-west-1/);
+  for (const put of [reply(200), failure(501, "NotImplemented")]) {
+    await assert.rejects(s3.open([listing(), put, put], { write: true }), /conditional writes/);
+  }
+});
+
+test("a response that is too large is rejected", async () => {
+  const large = reply(200, " ".repeat((16 << 20) + 1));
+  await assert.rejects(s3.open([large, large, large]), /larger than 16 MiB/);
+});
+
+test("a writer that may not upload parts is rejected at its start", async () => {
+  const opening = s3.open([listing(), exists, uploadStarted, denied, reply(204)], { write: true });
+  await assert.rejects(opening, { kind: "configuration", message: /large files.*kms:Decrypt/ });
+  assert.equal(s3.requests.at(-1)?.method, "DELETE");
+});
+
+test("a listing continues over several pages, and is never silently incomplete", async () => {
+  const truncated = "<IsTruncated>true</IsTruncated>";
+  const more = `${truncated}<NextContinuationToken>t</NextContinuationToken>`;
+  const pages = [listing(listed("a") + more), listing(listed("b")), listing(truncated)];
+  const destination = await s3.open([listing(), ...pages]);
+  assert.deepEqual(await namesIn(destination), ["a", "b"]);
+  await assert.rejects(destination.list(), /incomplete listing/);
+});
+
+test("a download resumes after broken connections, as long as it makes progress", async () => {
+  const rest: RequestListener = ({ headers }, response) =>
+    response.writeHead(206).end(`${headers.range} ${headers["if-match"]}`);
+  // The later responses of cutAfter ignore the range.
+  const faults = [cutAfter(""), busy, cutAfter("h"), disconnect, cutAfter("h"), cutAfter("he")];
+  const destination = await s3.open([listing(), ...faults, rest, ...Array(4).fill(cutAfter(""))]);
+  assert.equal(String(await readAll(destination, "a")), 'hebytes=2- "e"');
+  await assert.rejects(readAll(destination, "a"), { kind: "unavailable", message: /aborted/ });
+});
+
+test("a stalled download is resumed", async () => {
+  const stalled: RequestListener = (_, response) =>
+    response.writeHead(200, { "content-length": 5 }).write("he");
+  const script = [listing(), stalled, reply(206, "llo")];
+  const destination = await s3.open(script, { idleTimeoutMs: 1_000 });
+  assert.equal(String(await readAll(destination, "a")), "hello");
+});
+
+test("a denied read means a missing object only if the listing omits it", async () => {
+  const found = listing(listed("a"));
+  const script = [denied, listing(listed("ab")), denied, found, reply(200, "new")];
+  const destination = await s3.open([listing(), ...script, denied, found, denied, found]);
+  await assert.rejects(readAll(destination, "a"), { kind: "missing" });
+  assert.equal(String(await readAll(destination, "a")), "new");
+  await assert.rejects(readAll(destination, "a"), { kind: "configuration", message: /GetObject/ });
+});
+
+test("a write whose response was lost is distinguished from that of another writer", async () => {
+  for (const stored of ["own", "other"]) {
+    const destination = await s3.open([listing(), disconnect, exists, reply(200, stored)]);
+    assert.equal(await destination.create("a", [Buffer.from("own")]), stored === "own");
+  }
+  const completion = [disconnect, failure(404, "NoSuchUpload"), reply(204)];
+  const stored: RequestListener = (_, response) => response.end(fullPart);
+  const destination = await s3.open([listing(), uploadStarted, partStored, ...completion, stored]);
+  assert.ok(await destination.create("a", [fullPart]));
 });
 
 test("an upload whose completion fails after status 200 is reported and aborted", async () => {
-  let lastMethod = "";
-  const destination = await open([
+  const failures = Array(4).fill(failure(200, "InternalError"));
+  const destination = await s3.open([
     listing(),
-    reply(
-      200,
-      "<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>",
-    ),
-    reply(200, "", { etag: "e" }),
-    failure(200, "InternalError"),
-    failure(200, "InternalError"),
-    (request, response) => {
-      lastMethod = request.method ?? "";
-      reply(204)(request, response);
-    },
+    uploadStarted,
+    partStored,
+    ...failures,
+    reply(204),
   ]);
-  await assert.rejects(destination.create("a", [Buffer.alloc(16 << 20)]), /InternalError/);
-  assert.equal(lastMethod, "DELETE");
+  await assert.rejects(destination.create("a", [fullPart]), /InternalError/);
+  assert.equal(s3.requests.at(-1)?.method, "DELETE");
+});
+
+test("a slow upload continues while it makes progress, and a stalled one is repeated", async (t) => {
+  const uploads = new EventEmitter();
+  const server = createServer((request, response) =>
+    request.method === "GET"
+      ? listing()(request, response)
+      : uploads.emit("put", request, response),
+  );
+  const variables = { AWS_ENDPOINT_URL: `http://127.0.0.1:${await listen(server)}` };
+  const destination = await s3.open([], { variables, idleTimeoutMs: 30_000 });
+  const setRealTimeout = setTimeout;
+  const clock = { nowMs: 0, due: new Map<NodeJS.Timeout, [number, () => void]>() };
+  t.mock.method(globalThis, "setTimeout", (run: () => void, ms: number) => {
+    const timer = setRealTimeout(() => {}, 0);
+    if (ms >= 30_000) clock.due.set(timer, [clock.nowMs + ms, run]);
+    return timer;
+  });
+  t.mock.method(globalThis, "clearTimeout", (timer: NodeJS.Timeout) => clock.due.delete(timer));
+  const advance = (ms: number): void => {
+    clock.nowMs += ms;
+    for (const [dueMs, run] of clock.due.values()) if (dueMs <= clock.nowMs) run();
+  };
+  const creation = destination.create("a", [fullPart.subarray(1)]);
+  await once(uploads, "put");
+  advance(121_000);
+  const [request, response] = await once(uploads, "put");
+  // At 110 kB/s, the upload takes longer than the longest timeout.
+  for await (const chunk of request) advance(chunk.length / 110);
+  response.end();
+  assert.ok(await creation);
 });

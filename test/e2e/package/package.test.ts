@@ -17,6 +17,7 @@ import { promisify } from "node:util";
 import { generateIdentity } from "age-encryption";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../src/quorlet.ts";
+import { keys, ScriptedS3 } from "../../backup/destination/scriptedS3.ts";
 import { projectRoot } from "../../support/paths.ts";
 import { installPacked } from "./packed.ts";
 
@@ -118,7 +119,8 @@ test("the SBOM lists the bundled packages, and dependencies are not bundled", ()
         read(path).match(/(?<=^\/\/ .*node_modules\/)(@[^/]+\/)?[^/]+(?!.*node_modules)/gm) ?? [],
     );
   assert.ok(inCode.includes("ws"));
-  for (const name of [...inCode, "preact"]) assert.ok(listed.includes(name), name);
+  for (const name of [...inCode, "preact", "@aws-sdk/client-s3"])
+    assert.ok(listed.includes(name), name);
   const { dependencies } = JSON.parse(read("package.json"));
   // Browsers need msgpackr, and applications that are bundled again need ws.
   assert.deepEqual(
@@ -155,6 +157,15 @@ test("an encrypted backup does not require() an ES module, which Yarn Plug'n'Pla
   const args = [main, "backup", "list", "--from", tempDir(), "--key-file", keyFile];
   await assert.rejects(run(process.execPath, ["--no-experimental-require-module", ...args]), {
     stderr: /^Error: .* contains no backup/,
+  });
+});
+
+test("the AWS SDK is bundled, and prints no warning", async () => {
+  const s3 = await ScriptedS3.start();
+  const env = { ...keys, AWS_ENDPOINT_URL: s3.url, AWS_EC2_METADATA_DISABLED: "true" };
+  const main = join(project, "node_modules/quorlet/.build/bundle/main.js");
+  await assert.rejects(run(process.execPath, [main, "backup", "list", "--from=s3://b"], { env }), {
+    stderr: /^Error: cannot open s3:\/\/b: .* responded with 418 .*\n$/,
   });
 });
 

@@ -1,0 +1,105 @@
+// Explains a failed S3 request, and decides whether repeating it can help.
+import { STATUS_CODES } from "node:http";
+import { errorMessage } from "../../base/builtins.ts";
+import { escapeControls } from "../../base/controlCharacters.ts";
+import type { DestinationFault } from "./destination.ts";
+
+const transientCode =
+  /^(RequestTimeout|InternalError|SlowDown|ConditionalRequestConflict|OperationAborted|NoSuchUpload|BadDigest|XAmzContentSHA256Mismatch|IncompleteBody|\w*QuotaExceeded)$/;
+const certificateCode = /CERT|UNABLE_TO_VERIFY|UNABLE_TO_GET_ISSUER/;
+const detailLengthMax = 600;
+/** For a status without an error document. */
+const codesOfStatus: Readonly<Record<number, string>> = {
+  412: "PreconditionFailed",
+  501: "NotImplemented",
+};
+const hints: Readonly<Record<string, string>> = {
+  InvalidAccessKeyId: "check AWS_ACCESS_KEY_ID",
+  SignatureDoesNotMatch: "check AWS_SECRET_ACCESS_KEY",
+  ExpiredToken: "renew AWS_SESSION_TOKEN",
+  NoSuchBucket: "create the bucket first",
+  RequestTimeTooSkewed: "check this machine's clock",
+  AuthorizationHeaderMalformed: "check AWS_REGION",
+  SecondLevelDomainForbidden: "set QUORLET_S3_ADDRESSING_STYLE to virtual",
+  PathStyleDomainForbidden: "set QUORLET_S3_ADDRESSING_STYLE to virtual",
+  407: "check the user and password in the proxy's URL",
+};
+
+export class S3RequestError extends Error {
+  override readonly name = "S3RequestError";
+  readonly kind: DestinationFault;
+  /** S3's error code, an HTTP status, or the system's error code. */
+  readonly code: string;
+
+  constructor(kind: DestinationFault, code: string, message: string, cause?: unknown) {
+    super(escapeControls(message), { cause });
+    this.kind = kind;
+    this.code = code;
+  }
+}
+
+/** The properties that the SDK adds to an error. */
+interface SdkError {
+  readonly Code?: string;
+  readonly $response?: { readonly headers: Readonly<Record<string, string>> };
+  readonly $metadata?: {
+    readonly httpStatusCode?: number;
+    readonly clockSkewCorrected?: boolean;
+    readonly credentialsInvalidated?: boolean;
+  };
+}
+
+export interface RequestContext {
+  /** The server, for messages. */
+  readonly server: string;
+  readonly region: string;
+  /** What a policy must allow for this request, such as s3:GetObject. */
+  readonly permission: string;
+}
+
+export function requestErrorOf(cause: unknown, context: RequestContext): S3RequestError {
+  if (cause instanceof S3RequestError) return cause;
+  const { Code, $response, $metadata = {} }: SdkError = Object(cause);
+  const { httpStatusCode: status, clockSkewCorrected, credentialsInvalidated } = $metadata;
+  if (status === undefined) return networkErrorOf(cause, context.server);
+  const code = Code ?? codesOfStatus[status] ?? `${status}`;
+  const region = $response?.headers["x-amz-bucket-region"] ?? context.region;
+  const usualHint = code === "AccessDenied" ? `this needs ${context.permission}` : hints[code];
+  const hint = region === context.region ? usualHint : `set AWS_REGION to ${region}`;
+  const isTransient =
+    (status >= 500 && status !== 501) ||
+    [200, 408, 429].includes(status) ||
+    transientCode.test(code) ||
+    clockSkewCorrected ||
+    credentialsInvalidated;
+  const text = errorMessage(cause).slice(0, detailLengthMax).replace(/\.$/, "");
+  const detail = Code === undefined || text === "UnknownError" ? STATUS_CODES[status] : text;
+  return new S3RequestError(
+    isTransient && code !== "PreconditionFailed" ? "unavailable" : "configuration",
+    code,
+    `${context.server} responded with ${code} (${detail})${hint ? `; ${hint}` : ""}`,
+    cause,
+  );
+}
+
+export function networkErrorOf(cause: unknown, server: string): S3RequestError {
+  if (cause instanceof S3RequestError) return cause;
+  const code = String(Object(cause).code ?? "");
+  // The error for a name with several addresses has no message.
+  const message = `the request to ${server} failed: ${errorMessage(cause).trim() || code}`;
+  if (!certificateCode.test(code)) return new S3RequestError("unavailable", code, message, cause);
+  const hint = "for a private CA, set AWS_CA_BUNDLE";
+  return new S3RequestError("configuration", code, `${message}; ${hint}`, cause);
+}
+
+/** @param hasWorked whether the same source has provided credentials before. */
+export function credentialsErrorOf(cause: unknown, hasWorked: boolean): S3RequestError {
+  const { Code, $metadata, kind }: SdkError & Partial<S3RequestError> = Object(cause);
+  const text = errorMessage(cause);
+  const isTransient =
+    hasWorked || kind === "unavailable" || ($metadata?.httpStatusCode ?? 0) >= 500;
+  const message = text.includes("from any providers")
+    ? "found no AWS credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, select a profile with AWS_PROFILE, or give this pod or machine a role"
+    : `cannot get AWS credentials: ${Code ? `${Code} (${text})` : text}`;
+  return new S3RequestError(isTransient ? "unavailable" : "configuration", "", message, cause);
+}
