@@ -4,9 +4,8 @@ name: quorlet-tls
 
 x-member: &member
   image: quorlet
-  build:
-    context: ..
-    dockerfile: .deploy/Dockerfile
+  # m0 builds the image for all members.
+  pull_policy: never
   user: "10001:10001"
   restart: unless-stopped
   # Allows time to leave the cluster, or to transfer the leadership.
@@ -16,6 +15,9 @@ x-member: &member
 services:
   m0:
     <<: *member
+    build:
+      context: ..
+      dockerfile: .deploy/Dockerfile
     command: [--advertise=m0, "--size=${QUORLET_SIZE:-3}"]
     ports: ["127.0.0.1:2379:2379"]
     volumes: ["m0:/var/lib/quorlet", "shared:/var/lib/quorlet-shared"]

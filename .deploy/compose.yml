@@ -4,9 +4,8 @@ name: quorlet
 
 x-member: &member
   image: quorlet
-  build:
-    context: ..
-    dockerfile: .deploy/Dockerfile
+  # m1 builds the image for all members.
+  pull_policy: never
   user: "10001:10001"
   restart: unless-stopped
   # Allows time for leadership transfer during shutdown.
@@ -21,6 +20,9 @@ x-environment: &environment
 services:
   m1:
     <<: *member
+    build:
+      context: ..
+      dockerfile: .deploy/Dockerfile
     environment:
       <<: *environment
       ETCD_NAME: m1

@@ -1,9 +1,17 @@
 // The committed files that are generated from other source files.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { projectRoot } from "../support/paths.ts";
 import { describeProtos } from "./descriptors.ts";
 import { flagReference } from "./flagReference.ts";
+
+/** A chart can read only its own files. */
+const chartAlerts = (): string =>
+  `# Generated from .deploy/alerts.yml by \`npm run generate\`. Do not edit.\n${readFileSync(join(projectRoot, ".deploy/alerts.yml"), "utf8")}`;
 
 /** The function that returns each file's text, by path. */
 export const generatedFiles: Readonly<Record<string, () => string>> = {
   "src/protocol/proto/generatedDescriptors.ts": describeProtos,
   "src/docs/reference/flags.md": flagReference,
+  ".deploy/helm/quorlet/files/alerts.yml": chartAlerts,
 };

@@ -4,6 +4,7 @@ replicas: 3
 image:
   # There is no published image: build .deploy/Dockerfile and push it to your registry.
   repository: quorlet
+  # Put a tag of digits in quotes, because YAML reads 1.0 and 0123 as other numbers.
   tag: latest
   pullPolicy: IfNotPresent
 imagePullSecrets: []
@@ -24,12 +25,28 @@ clusterDomain: cluster.local
 
 # More flags for the server, such as --auto-compaction-retention=1h.
 extraArgs: []
+# More variables, in the form of a container's env.
+extraEnv: []
 
 resources:
   requests:
     cpu: 250m
     memory: 512Mi
 
+# All pods run as user and group 10001, and meet the restricted Pod Security Standard. A field that
+# you set here replaces the chart's field of that name, and null removes it.
+podSecurityContext: {}
+securityContext: {}
+# true leaves runAsUser, runAsGroup and fsGroup to the platform. auto does so on OpenShift.
+platformAssignsIds: auto
+
+serviceAccount:
+  # For a cloud role with which the members read a backup during a recovery.
+  annotations: {}
+
+# Labels for all objects and pods, except the volume claims.
+commonLabels: {}
+podLabels: {}
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []
@@ -52,8 +69,45 @@ backup:
   filesSecret: ""
   # More flags, such as --key-file=/etc/quorlet/backup/key.txt.
   extraArgs: []
+  extraEnv: []
+  # Stores the CAs too, so that clients keep their credentials after a recovery. It needs --key-file,
+  # and gives the pod the members' Secret.
+  includeCas: false
+  serviceAccount:
+    # For a cloud role, such as eks.amazonaws.com/role-arn.
+    annotations: {}
   resources:
     requests:
       cpu: 50m
       memory: 256Mi
+  podLabels: {}
   podAnnotations: {}
+
+# Creates the cluster from a backup, once, if no member has data. Clear "from" afterwards.
+recovery:
+  # s3://BUCKET/PATH, or a directory under /backup together with claim.
+  from: ""
+  # The state to restore, if not the latest: an RFC 3339 time or a revision.
+  toTime: ""
+  toRevision: ""
+  # The flags --period and --newest-period of `quorlet autojoin`.
+  period: ""
+  newestPeriod: ""
+  # A PersistentVolumeClaim to mount at /backup in every member's pod. If only one node can mount
+  # it, recover with one replica, and scale up when you clear "from".
+  claim: ""
+  # A Secret with environment variables, such as AWS_ACCESS_KEY_ID.
+  envSecret: ""
+  # A Secret with the backup's encryption key as key.txt, mounted at /etc/quorlet-recovery.
+  keySecret: ""
+
+# These two need the Prometheus Operator. Set the labels by which your Prometheus selects them.
+serviceMonitor:
+  enabled: false
+  # Empty for the default of Prometheus.
+  interval: ""
+  labels: {}
+# The alert rules, for the jobs of the ServiceMonitor.
+prometheusRule:
+  enabled: false
+  labels: {}

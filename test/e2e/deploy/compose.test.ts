@@ -16,6 +16,18 @@ interface Service {
 
 const readyMsMax = 60_000;
 
+test("each Compose file builds its image once", () => {
+  for (const name of ["compose.yml", "compose.tls.yml"]) {
+    const { services } = parse(readFileSync(join(projectRoot, ".deploy", name), "utf8"), {
+      merge: true,
+    });
+    const all = Object.values<Record<string, unknown>>(services);
+    assert.equal(all.filter(({ build }) => build !== undefined).length, 1, name);
+    for (const { image, pull_policy } of all)
+      assert.deepEqual([image, pull_policy], ["quorlet", "never"]);
+  }
+});
+
 test("the members of the compose file find each other and serve", async () => {
   const text = readFileSync(join(projectRoot, ".deploy/compose.yml"), "utf8");
   const { services }: { readonly services: Readonly<Record<string, Service>> } = parse(text, {

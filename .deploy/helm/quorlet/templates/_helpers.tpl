@@ -20,10 +20,10 @@ app.kubernetes.io/name: quorlet-backup
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
+{{/* The chart's own labels take precedence, because selectors depend on them. */}}
 {{- define "quorlet.labels" -}}
-{{ include "quorlet.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- $own := dict "app.kubernetes.io/version" .Chart.AppVersion "app.kubernetes.io/managed-by" .Release.Service -}}
+{{ merge (include "quorlet.selector" . | fromYaml) $own (.Values.commonLabels | default dict) | toYaml }}
 {{- end }}
 
 {{- define "quorlet.metadata" -}}
@@ -31,4 +31,54 @@ name: {{ include "quorlet.name" . }}
 namespace: {{ .Release.Namespace | quote }}
 labels:
   {{- include "quorlet.labels" . | nindent 2 }}
+{{- end }}
+
+{{- define "quorlet.backupMetadata" -}}
+name: {{ include "quorlet.name" . }}-backup
+namespace: {{ .Release.Namespace | quote }}
+labels:
+  {{- include "quorlet.labels" . | nindent 2 }}
+{{- end }}
+
+{{/* Helm reads numbers from files, and from the previous release, as floating-point numbers. */}}
+{{- define "quorlet.text" -}}
+{{- if not (kindIs "float64" .) -}}
+{{ . }}
+{{- else if and (eq . (floor .)) (lt . 9007199254740992.0) -}}
+{{ int64 . }}
+{{- else -}}
+{{ fail (printf "a value that was read as the number %v must be in quotes, or set with --set-string" .) }}
+{{- end -}}
+{{- end }}
+
+{{- define "quorlet.image" -}}
+{{ printf "%s:%s" .Values.image.repository (include "quorlet.text" .Values.image.tag) | quote }}
+{{- end }}
+
+{{/* Takes a list of two maps. A field of the second replaces that of the first, and null removes it. */}}
+{{- define "quorlet.override" -}}
+{{- $fields := first . -}}
+{{- range $key, $value := last . -}}
+{{- $_ := set $fields $key $value -}}
+{{- if kindIs "invalid" $value }}{{ $_ = unset $fields $key }}{{ end -}}
+{{- end -}}
+{{ toYaml $fields }}
+{{- end }}
+
+{{/*
+The defaults of the security contexts are here and not in values.yaml, which `helm upgrade --reuse-values` ignores.
+Without OnRootMismatch, each mount would make the private keys and backups readable by the group.
+*/}}
+{{- define "quorlet.podSecurityContext" -}}
+{{- $fields := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") -}}
+{{- $isOpenShift := .Capabilities.APIVersions.Has "security.openshift.io/v1" -}}
+{{- if not (ternary .Values.platformAssignsIds $isOpenShift (kindIs "bool" .Values.platformAssignsIds)) -}}
+{{- $fields = merge $fields (dict "runAsUser" 10001 "runAsGroup" 10001 "fsGroup" 10001) -}}
+{{- end -}}
+{{ include "quorlet.override" (list $fields .Values.podSecurityContext) }}
+{{- end }}
+
+{{- define "quorlet.securityContext" -}}
+{{- $fields := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
+{{ include "quorlet.override" (list $fields .Values.securityContext) }}
 {{- end }}

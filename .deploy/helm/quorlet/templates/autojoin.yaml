@@ -1,5 +1,6 @@
 {{- $name := include "quorlet.name" . -}}
-# The members add the key "created", which prevents an empty cluster in place of a lost one.
+# The members add the key "created", which prevents an empty cluster in place of a lost one, and
+# "recovered", which prevents a second recovery with the same settings.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -9,6 +10,9 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   {{- include "quorlet.metadata" . | nindent 2 }}
+  {{- with (.Values.serviceAccount).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

@@ -6,14 +6,19 @@
 {{- if not (or (hasPrefix "s3://" $to) (and $backup.existingClaim (regexMatch "^/backup(/|$)" $to))) -}}
 {{- fail (printf "backup.to must be s3://BUCKET/PATH, or a directory under /backup together with backup.existingClaim, but is %q" $to) -}}
 {{- end -}}
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  {{- include "quorlet.backupMetadata" . | nindent 2 }}
+  {{- with ($backup.serviceAccount).annotations }}
+  annotations: {{ toJson . }}
+  {{- end }}
+---
 # Not a sidecar, because a failing backup would make its member's pod unready.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
-  name: {{ $name }}-backup
-  namespace: {{ .Release.Namespace | quote }}
-  labels:
-    {{- include "quorlet.labels" . | nindent 4 }}
+  {{- include "quorlet.backupMetadata" . | nindent 2 }}
 spec:
   replicas: 1
   # A claim can usually be mounted on only one node.
@@ -24,19 +29,14 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "quorlet.backupSelector" . | nindent 8 }}
+        {{- merge (include "quorlet.backupSelector" . | fromYaml) (.Values.commonLabels | default dict) ($backup.podLabels | default dict) | toYaml | nindent 8 }}
       annotations: {{ toJson ($backup.podAnnotations | default dict) }}
     spec:
+      serviceAccountName: {{ $name }}-backup
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        # Otherwise each mount would make the backups readable by the group.
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
+        {{- include "quorlet.podSecurityContext" . | nindent 8 }}
       {{- range $key := list "imagePullSecrets" "nodeSelector" "tolerations" "priorityClassName" }}
       {{- with index $.Values $key }}
       {{ $key }}: {{ toJson . }}
@@ -44,8 +44,10 @@ spec:
       {{- end }}
       containers:
         - name: backup
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
+          image: {{ include "quorlet.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
+          # Only user 10001 can enter the image's working directory.
+          workingDir: /tmp
           command: [quorlet, backup, run]
           args:
             - {{ printf "--to=%s" $to | quote }}
@@ -54,9 +56,17 @@ spec:
             - --cert=/etc/quorlet/credentials/client.crt
             - --key=/etc/quorlet/credentials/client.key
             - --listen-metrics-urls=http://0.0.0.0:2381
+            {{- if $backup.includeCas }}
+            - --include-cas
+            - --cas-from={{ $name }}-members.{{ include "quorlet.domain" . }}:2382
+            - --secret-file=/etc/quorlet/autojoin/secret
+            {{- end }}
             {{- range $backup.extraArgs }}
             - {{ quote . }}
             {{- end }}
+          {{- with $backup.extraEnv }}
+          env: {{ toJson . }}
+          {{- end }}
           {{- with $backup.envSecret }}
           envFrom:
             - secretRef: { name: {{ quote . }} }
@@ -65,12 +75,13 @@ spec:
             - { name: metrics, containerPort: 2381 }
           resources: {{ toJson ($backup.resources | default dict) }}
           securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
+            {{- include "quorlet.securityContext" . | nindent 12 }}
           volumeMounts:
             - { name: credentials, mountPath: /etc/quorlet/credentials, readOnly: true }
             - { name: tmp, mountPath: /tmp }
+            {{- if $backup.includeCas }}
+            - { name: autojoin, mountPath: /etc/quorlet/autojoin, readOnly: true }
+            {{- end }}
             {{- if $backup.filesSecret }}
             - { name: files, mountPath: /etc/quorlet/backup, readOnly: true }
             {{- end }}
@@ -84,6 +95,11 @@ spec:
         # Holds a snapshot while it is stored.
         - name: tmp
           emptyDir: {}
+        {{- if $backup.includeCas }}
+        - name: autojoin
+          secret:
+            secretName: {{ .Values.existingSecret | default $name | quote }}
+        {{- end }}
         {{- with $backup.filesSecret }}
         - name: files
           secret:

@@ -1,5 +1,12 @@
 {{- $name := include "quorlet.name" . -}}
 {{- $domain := include "quorlet.domain" . -}}
+{{- /* Values from `helm upgrade --reuse-values` may lack the whole section. */ -}}
+{{- $recovery := .Values.recovery | default dict -}}
+{{- if not $recovery.from -}}
+{{- $recovery = dict -}}
+{{- else if not (or (hasPrefix "s3://" $recovery.from) (and $recovery.claim (regexMatch "^/backup(/|$)" $recovery.from))) -}}
+{{- fail (printf "recovery.from must be s3://BUCKET/PATH, or a directory under /backup together with recovery.claim, but is %q" $recovery.from) -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -17,7 +24,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- include "quorlet.labels" . | nindent 8 }}
+        {{- merge (include "quorlet.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
       serviceAccountName: {{ $name }}
@@ -26,13 +33,7 @@ spec:
       # Allows time to leave the cluster, or to transfer the leadership.
       terminationGracePeriodSeconds: 60
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        # Otherwise each mount would make the private keys readable by the group.
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
+        {{- include "quorlet.podSecurityContext" . | nindent 8 }}
       affinity:
         podAntiAffinity:
           {{- if eq .Values.antiAffinity "required" }}
@@ -57,7 +58,7 @@ spec:
       {{- end }}
       containers:
         - name: quorlet
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag }}"
+          image: {{ include "quorlet.image" . }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [quorlet, autojoin]
           args:
@@ -68,6 +69,14 @@ spec:
             - --secret-file=/etc/quorlet/secret
             - --tls-san={{ $name }},{{ $name }}.{{ .Release.Namespace }},{{ $name }}.{{ .Release.Namespace }}.svc,{{ $name }}.{{ $domain }}
             - --listen-metrics-urls=http://0.0.0.0:2381
+            {{- range $key, $flag := dict "from" "from-backup" "toTime" "to-time" "toRevision" "to-revision" "period" "period" "newestPeriod" "newest-period" }}
+            {{- with index $recovery $key }}
+            - {{ printf "--%s=%s" $flag (include "quorlet.text" .) | quote }}
+            {{- end }}
+            {{- end }}
+            {{- if $recovery.keySecret }}
+            - --key-file=/etc/quorlet-recovery/key.txt
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
@@ -78,6 +87,13 @@ spec:
             # A subdirectory, because the root of a volume belongs to another user.
             - name: ETCD_DATA_DIR
               value: /var/lib/quorlet/data
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
+          {{- with $recovery.envSecret }}
+          envFrom:
+            - secretRef: { name: {{ quote . }} }
+          {{- end }}
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
@@ -100,19 +116,32 @@ spec:
             timeoutSeconds: 3
           resources: {{ toJson .Values.resources }}
           securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
+            {{- include "quorlet.securityContext" . | nindent 12 }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/quorlet }
             - { name: secret, mountPath: /etc/quorlet, readOnly: true }
             - { name: tmp, mountPath: /tmp }
+            {{- if $recovery.keySecret }}
+            - { name: recovery-key, mountPath: /etc/quorlet-recovery, readOnly: true }
+            {{- end }}
+            {{- if $recovery.claim }}
+            - { name: backup, mountPath: /backup, readOnly: true }
+            {{- end }}
       volumes:
         - name: secret
           secret:
-            secretName: {{ .Values.existingSecret | default $name }}
+            secretName: {{ .Values.existingSecret | default $name | quote }}
         - name: tmp
           emptyDir: { medium: Memory, sizeLimit: 16Mi }
+        {{- with $recovery.keySecret }}
+        - name: recovery-key
+          secret:
+            secretName: {{ quote . }}
+        {{- end }}
+        {{- with $recovery.claim }}
+        - name: backup
+          persistentVolumeClaim: { claimName: {{ quote . }}, readOnly: true }
+        {{- end }}
   volumeClaimTemplates:
     - apiVersion: v1
       kind: PersistentVolumeClaim
@@ -125,4 +154,4 @@ spec:
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.storage.size }}
+            storage: {{ include "quorlet.text" .Values.storage.size }}

@@ -1,0 +1,30 @@
+# Creates the cluster of compose.tls.yml from a backup, once, if no member has data:
+#   QUORLET_FROM_BACKUP=s3://BUCKET/PATH docker compose --file .deploy/compose.tls.yml --file .deploy/compose.recover.yml up
+# For a backup in a directory, set QUORLET_BACKUP_DIR to it and QUORLET_FROM_BACKUP to /backup.
+# That directory and QUORLET_BACKUP_KEY_FILE must be absolute paths that user 10001 can read.
+services:
+  m0:
+    environment:
+      - QUORLET_FROM_BACKUP=${QUORLET_FROM_BACKUP:?set it to s3://BUCKET/PATH or /backup}
+      - QUORLET_BACKUP_KEY_FILE=${QUORLET_BACKUP_KEY_FILE:+/etc/quorlet/key.txt}
+      - QUORLET_TO_TIME
+      - QUORLET_TO_REVISION
+      - QUORLET_PERIOD
+      - QUORLET_NEWEST_PERIOD
+      - QUORLET_S3_ADDRESSING_STYLE
+      - AWS_ACCESS_KEY_ID
+      - AWS_SECRET_ACCESS_KEY
+      - AWS_SESSION_TOKEN
+      - AWS_REGION
+      - AWS_DEFAULT_REGION
+      - AWS_ENDPOINT_URL
+      - AWS_ENDPOINT_URL_S3
+    volumes:
+      - type: bind
+        source: ${QUORLET_BACKUP_DIR:-/dev/null}
+        target: /backup
+        read_only: true
+      - type: bind
+        source: ${QUORLET_BACKUP_KEY_FILE:-/dev/null}
+        target: /etc/quorlet/key.txt
+        read_only: true

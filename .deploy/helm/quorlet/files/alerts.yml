@@ -1,0 +1,124 @@
+# Generated from .deploy/alerts.yml by `npm run generate`. Do not edit.
+# Alert rules for Prometheus: list this file under `rule_files`. The job that scrapes the members must have
+# "quorlet" or "etcd" in its name; only QuorletMemberDown depends on it.
+groups:
+  - name: quorlet
+    rules:
+      - alert: QuorletMemberDown
+        expr: up{job=~".*(quorlet|etcd).*"} == 0
+        for: 3m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is unreachable"
+          description: "The cluster stays available while a majority of members is up. Restart or replace the member."
+
+      - alert: QuorletNoLeader
+        expr: etcd_server_has_leader == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has no leader"
+          description: "Writes and linearizable reads fail on this member. Check for quorum loss or a network partition."
+
+      - alert: QuorletManyLeaderChanges
+        expr: increase(etcd_server_leader_changes_seen_total[15m]) > 3
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} saw {{ $value | humanize }} leader changes in 15 minutes"
+          description: "Each election delays writes. Check for slow disks, CPU saturation and packet loss."
+
+      - alert: QuorletPeerDisconnected
+        expr: etcd_network_active_peers == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is not connected to member {{ $labels.Remote }}"
+          description: "If both members are up, check the network between their peer ports and their certificates."
+
+      # A write is acknowledged after a majority has synced its log.
+      - alert: QuorletSlowLogSync
+        expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "99th percentile WAL fsync latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}"
+          description: "Every write waits for an fsync. Move the WAL to a faster or dedicated disk with --wal-dir."
+
+      # The store commits after writes are acknowledged, so its threshold is higher.
+      - alert: QuorletSlowStore
+        expr: histogram_quantile(0.99, rate(etcd_disk_backend_commit_duration_seconds_bucket[5m])) > 2
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "99th percentile store commit latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}"
+          description: "The disk cannot sustain the write throughput, so writes will be delayed."
+
+      # One failover can fail many proposals at once; the ten-minute delay filters out such bursts.
+      - alert: QuorletFailedProposals
+        expr: rate(etcd_server_proposals_failed_total[5m]) > 0.1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value | humanize }} proposals per second are failing on {{ $labels.instance }}"
+          description: "Proposals time out, or there is no leader. Check the leader, the network and the disks."
+
+      - alert: QuorletQuotaReachedSoon
+        expr: quorlet_quota_reached_seconds < 3600
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} will reach its quota in {{ $value | humanizeDuration }}"
+          description: "Writes are rejected at the quota. Delete keys and compact the history, or raise --quota-backend-bytes."
+
+      - alert: QuorletQuotaNearlyUsed
+        expr: quorlet_quota_used_bytes / etcd_server_quota_backend_bytes > 0.9
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota"
+          description: "Writes are rejected at the quota. Delete keys and compact the history, or raise --quota-backend-bytes."
+
+      # Every member reports the alarms of the whole cluster.
+      - alert: QuorletAlarm
+        expr: max by (job, server_id, alarm_type) (etcd_debugging_server_alarms) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "Member {{ $labels.server_id }} raised the alarm {{ $labels.alarm_type }}"
+          description: "NOSPACE rejects writes that need space, and by default clears once space is freed. CORRUPT rejects all writes."
+
+      # The remaining rules need a scrape of `quorlet backup run --listen-metrics-urls`.
+      - alert: QuorletBackupStale
+        expr: quorlet_backup_age_seconds > 120
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The backup on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
+          description: "Newer writes cannot be recovered. Its log shows whether the cluster or the destination fails."
+
+      - alert: QuorletBackupStopped
+        expr: max by (job) (last_over_time(quorlet_backup_active[7d])) unless on (job) quorlet_backup_active
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No backup process of the job {{ $labels.job }} is running"
+          description: "New writes are not backed up. Check the service's log and start it again."
+
+      - alert: QuorletBackupGap
+        expr: increase(quorlet_backup_gaps_total[1h]) > 0 or (quorlet_backup_gaps_total > 0 unless quorlet_backup_gaps_total offset 1h)
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backup on {{ $labels.instance }} has a new gap"
+          description: "The history was compacted before it was backed up, or the cluster was restored. quorlet backup list shows the gap."

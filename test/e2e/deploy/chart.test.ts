@@ -1,0 +1,166 @@
+// What the Helm chart renders from its values. `npm run test:containers` runs the result.
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { parse, parseAllDocuments } from "yaml";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { projectRoot } from "../../support/paths.ts";
+
+type Parsed = ReturnType<typeof parse>;
+
+const lacks = (command: string): boolean => spawnSync(command, ["--help"]).error !== undefined;
+const needsHelm = { skip: lacks("helm") && "needs helm" };
+const chart = join(projectRoot, ".deploy/helm/quorlet");
+const backup = { enabled: true, to: "s3://bucket/main" };
+
+/** @param values an object, or YAML text. */
+function render(values: object | string, flags: readonly string[] = [chart]): readonly Parsed[] {
+  const { status, stdout, stderr } = spawnSync("helm", ["template", "quorlet", ...flags, "-f-"], {
+    input: typeof values === "string" ? values : JSON.stringify(values),
+    encoding: "utf8",
+  });
+  if (status !== 0) throw new Error(stderr);
+  return parseAllDocuments(stdout).map((document) => document.toJS());
+}
+
+const ofKind = (objects: readonly Parsed[], kind: string): readonly Parsed[] =>
+  objects.filter((object) => object.kind === kind);
+
+/** The members' pod, then the backup's. */
+const podsOf = (objects: readonly Parsed[]): readonly Parsed[] =>
+  ["StatefulSet", "Deployment"]
+    .flatMap((kind) => ofKind(objects, kind))
+    .map(({ spec }) => spec.template);
+
+test("numbers keep their digits, or are rejected", needsHelm, () => {
+  const recovery = { from: backup.to, toRevision: 220_000_000_000_001 };
+  const objects = render({ image: { tag: 20261226 }, storage: { size: 8e9 }, backup, recovery });
+  const containers = podsOf(objects).map(({ spec }) => spec.containers[0]);
+  assert.deepEqual(
+    containers.map(({ image }) => image),
+    ["quorlet:20261226", "quorlet:20261226"],
+  );
+  assert.ok(containers[0].args.includes("--to-revision=220000000000001"));
+  const [claim] = ofKind(objects, "StatefulSet")[0].spec.volumeClaimTemplates;
+  assert.equal(claim.spec.resources.requests.storage, 8e9);
+  for (const tag of ["1.10", "12345678901234567890", "1234e56"]) {
+    assert.throws(() => render(`image: { tag: ${tag} }`), /must be in quotes/, tag);
+  }
+});
+
+test("a misspelt value is rejected at every level", needsHelm, () => {
+  const defaults = parse(readFileSync(join(chart, "values.yaml"), "utf8"));
+  const freeForm = /labels$|annotations$|^nodeSelector$|^requests$/i;
+  const typos: string[] = [];
+  const addTypos = (values: Parsed): void => {
+    for (const [key, value] of Object.entries(values)) {
+      if (value?.constructor === Object && !freeForm.test(key)) addTypos(value);
+    }
+    const typo = `typo${typos.length}x`;
+    typos.push(typo);
+    values[typo] = 1;
+  };
+  addTypos(defaults);
+  assert.throws(
+    () => render(defaults),
+    ({ message }: Error) => typos.every((typo) => message.includes(typo)),
+  );
+});
+
+test("the values of 0.4.1 render the same pods without the new defaults", needsHelm, () => {
+  // `helm upgrade --reuse-values` replaces the chart's defaults with the old ones.
+  const old = join(tempDir(), "quorlet");
+  cpSync(chart, old, { recursive: true });
+  cpSync(join(projectRoot, "test/e2e/deploy/values-0.4.1.yaml"), join(old, "values.yaml"));
+  const pods = podsOf(render({ backup }, [old]));
+  assert.deepEqual(pods, podsOf(render({ backup })));
+  for (const { spec } of pods) assert.equal(spec.securityContext.runAsUser, 10_001);
+});
+
+test("OpenShift assigns the IDs, and values override security contexts", needsHelm, () => {
+  const onOpenShift = [chart, "--api-versions", "security.openshift.io/v1"];
+  const ids = (objects: readonly Parsed[]): readonly unknown[] =>
+    podsOf(objects).map(({ spec: { securityContext: context } }) => {
+      assert.equal(context.runAsNonRoot, true);
+      return [context.runAsUser, context.runAsGroup, context.fsGroup].join();
+    });
+  assert.deepEqual(ids(render({ backup }, onOpenShift)), [",,", ",,"]);
+  assert.deepEqual(ids(render({ platformAssignsIds: true })), [",,"]);
+  const values = {
+    platformAssignsIds: false,
+    podSecurityContext: { runAsUser: 1000, fsGroup: 0 },
+    securityContext: { readOnlyRootFilesystem: false },
+  };
+  const objects = render({ ...values, backup }, onOpenShift);
+  assert.deepEqual(ids(objects), ["1000,10001,0", "1000,10001,0"]);
+  for (const { spec } of podsOf(objects)) {
+    assert.deepEqual(spec.containers[0].securityContext, {
+      allowPrivilegeEscalation: false,
+      capabilities: { drop: ["ALL"] },
+      readOnlyRootFilesystem: false,
+    });
+  }
+});
+
+test("labels, variables and annotations are added, and selectors still match", needsHelm, () => {
+  const extraEnv = [{ name: "TZ", value: "a: b" }];
+  const annotations = { "eks.amazonaws.com/role-arn": "role" };
+  const podLabels = { tier: "1", "app.kubernetes.io/name": "other" };
+  const objects = render({
+    commonLabels: { team: "true", "app.kubernetes.io/instance": "other" },
+    podLabels,
+    extraEnv,
+    backup: { ...backup, podLabels, extraEnv, serviceAccount: { annotations } },
+    serviceMonitor: { enabled: true },
+    prometheusRule: { enabled: true },
+  });
+  for (const { metadata } of objects) assert.equal(metadata.labels.team, "true");
+  for (const { spec } of objects.filter((object) => object.spec?.template)) {
+    const { labels } = spec.template.metadata;
+    assert.deepEqual(labels, { ...labels, ...spec.selector.matchLabels, team: "true", tier: "1" });
+    assert.deepEqual(spec.template.spec.containers[0].env.at(-1), extraEnv[0]);
+  }
+  const annotated = ofKind(objects, "ServiceAccount").filter((one) => one.metadata.annotations);
+  assert.deepEqual(
+    annotated.map(({ metadata }) => [metadata.name, metadata.annotations]),
+    [[podsOf(objects)[1].spec.serviceAccountName, annotations]],
+  );
+});
+
+test("the PrometheusRule alerts for the monitored Services only", {
+  skip: needsHelm.skip || (lacks("promtool") && "needs promtool"),
+}, () => {
+  const enabled = { enabled: true };
+  const objects = render({ backup, serviceMonitor: enabled, prometheusRule: enabled });
+  const [{ port }] = ofKind(objects, "ServiceMonitor")[0].spec.endpoints;
+  const jobs = ofKind(objects, "Service")
+    .filter(({ spec }) => spec.ports.some(({ name }: Parsed) => name === port))
+    .map(({ metadata }) => metadata.name);
+  assert.deepEqual(jobs.toSorted(), ["quorlet-backup", "quorlet-members"]);
+  const targets = [
+    ...jobs.map((job) => `{job="${job}",namespace="default"}`),
+    '{job="quorlet-members",namespace="staging"}',
+    '{job="kube-etcd",namespace="default"}',
+  ];
+  const scenario = {
+    interval: "1m",
+    input_series: targets.flatMap((labels) =>
+      ["up", "etcd_server_has_leader"].map((name) => ({ series: name + labels, values: "0x10" })),
+    ),
+    promql_expr_test: [
+      {
+        expr: 'count by (job, namespace) (ALERTS{alertstate="firing"})',
+        eval_time: "10m",
+        exp_samples: targets.slice(0, jobs.length).map((labels) => ({ labels, value: 2 })),
+      },
+    ],
+  };
+  const directory = tempDir();
+  const [rules, tests] = [join(directory, "rules.json"), join(directory, "tests.json")];
+  writeFileSync(rules, JSON.stringify(ofKind(objects, "PrometheusRule")[0].spec));
+  writeFileSync(tests, JSON.stringify({ rule_files: [rules], tests: [scenario] }));
+  const result = spawnSync("promtool", ["test", "rules", tests], { encoding: "utf8" });
+  assert.equal(result.status, 0, result.stdout + result.stderr);
+});
