@@ -3,23 +3,36 @@ name: check
 on: [push, pull_request]
 jobs:
   check:
+    # .ci/run divides the tests between two versions of Node. These jobs swap them, so every test runs on both.
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { node: 20, second: 26 }
+          - { node: 26, second: 20 }
+          - { node: 22, second: 24 }
+          - { node: 24, second: 22 }
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
-      image: node:20-bookworm
+      image: node:${{ matrix.node }}-bookworm
       options: --privileged
     steps:
       - uses: actions/checkout@v4
         with:
           # The upgrade test builds the previous release from the history.
           fetch-depth: 0
+      - uses: azure/setup-helm@v4
       - run: bash .ci/run
+        env:
+          QUORLET_CI_SECOND_NODE: ${{ matrix.second }}
   smoke:
     strategy:
       fail-fast: false
       matrix:
         include:
           - { os: macos-latest, script: "test:smoke" }
+          - { os: ubuntu-24.04-arm, script: "test:smoke" }
           - { os: windows-latest, script: "test:smoke" }
           - { os: ubuntu-latest, script: "test:bun" }
           - { os: ubuntu-latest, script: "test:deno" }
@@ -29,7 +42,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
       - run: npm ci --ignore-scripts
       - run: npm run ${{ matrix.script }}
       - run: node .build/bundle/main.js dev -- npm --version
