@@ -40,10 +40,16 @@ const serialPattern = /^40[0-9a-f]{30}$/;
 
 export class TrustController {
   readonly #parts: ControllerParts;
+  /** The ID of a rotation whose overlap began before this member started. */
+  readonly #overlapAtStart: string | undefined;
   #advancing: Promise<void> | undefined;
+  /** The end of a rotation's overlap on the monotonic clock, from when this member first saw it. */
+  #overlap: { readonly id: string; readonly deadlineMs: number } | undefined;
 
   constructor(parts: ControllerParts) {
     this.#parts = parts;
+    const { rotation } = parts.store.state;
+    this.#overlapAtStart = rotation?.phase === Phase.overlap ? rotation.id : undefined;
   }
 
   /** Needs no quorum, because issuing a certificate does not. */
@@ -170,7 +176,19 @@ export class TrustController {
       const overlap = phase === Phase.overlap && { overlapEndsMs: Date.now() + rotation.overlapMs };
       await store.merge({ rotation: { ...rotation, phase, ...overlap } });
     }
-    if (Date.now() >= (store.state.rotation?.overlapEndsMs ?? Infinity)) await this.finish();
+    if (this.#hasOverlapEnded()) await this.finish();
+  }
+
+  /** The end locks clients out and cannot be undone, so a step of the clock must not cause it. */
+  #hasOverlapEnded(): boolean {
+    const { rotation } = this.#parts.store.state;
+    if (rotation?.phase !== Phase.overlap) return false;
+    const remainingMs = (rotation.overlapEndsMs ?? Infinity) - Date.now();
+    if (this.#overlap?.id !== rotation.id) {
+      const waitMs = rotation.id === this.#overlapAtStart ? remainingMs : rotation.overlapMs;
+      this.#overlap = { id: rotation.id, deadlineMs: performance.now() + waitMs };
+    }
+    return remainingMs <= 0 && performance.now() >= this.#overlap.deadlineMs;
   }
 
   /** @returns the members that have merged this member's state and responded with theirs. */

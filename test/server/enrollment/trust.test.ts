@@ -145,3 +145,16 @@ test("the number of revocations is limited, and a rotation removes them", async 
   await controller.advance();
   assert.deepEqual(store.state.certificates, []);
 });
+
+test("a clock that is ahead does not end the overlap of a rotation", async (t) => {
+  const [{ store, controller } = assert.fail()] = await clusterOf(1);
+  await controller.rotate(60_000);
+  await controller.advance();
+  const [wallMs, monotonicMs] = [Date.now(), performance.now()];
+  t.mock.method(Date, "now", () => wallMs + 120_000);
+  await controller.advance();
+  assert.equal(store.state.rotation?.phase, Phase.overlap);
+  t.mock.method(performance, "now", () => monotonicMs + 120_000);
+  await controller.advance();
+  assert.equal(store.state.rotation?.phase, Phase.complete);
+});
