@@ -1,7 +1,12 @@
 // The commands auth enable, disable and status.
-import { EtcdError, errRootRoleNotExist } from "../../base/errors.ts";
+import { X509Certificate } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import { escapeControls } from "../../base/controlCharacters.ts";
+import { EtcdError, errRootRoleNotExist, errUserNotFound } from "../../base/errors.ts";
+import { shellWord } from "../../base/shellWord.ts";
+import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
 import { callMethod } from "../callMethod.ts";
-import { command } from "../command.ts";
+import { type Call, command } from "../command.ts";
 import { badArguments } from "../failure.ts";
 
 /**
@@ -10,6 +15,7 @@ import { badArguments } from "../failure.ts";
 export const enable = command({}, async ({ words, io, ...call }) => {
   if (words.length > 0) throw badArguments("auth enable command does not accept any arguments");
   const cluster = await call.cluster();
+  const warning = call.tool === "quorlet" ? await lockoutWarning(call) : undefined;
   try {
     await callMethod(cluster, "/etcdserverpb.Auth/AuthEnable");
   } catch (error) {
@@ -19,7 +25,33 @@ export const enable = command({}, async ({ words, io, ...call }) => {
     await callMethod(cluster, "/etcdserverpb.Auth/AuthEnable");
   }
   io.write("Authentication Enabled\n");
+  if (warning !== undefined) io.writeError(warning);
 });
+
+/** Other clients may log in with passwords, so a certificate without a user is not an error. */
+async function lockoutWarning(call: Omit<Call, "words" | "io">): Promise<string | undefined> {
+  const { cert, user } = call.globals();
+  if (cert === "" || user !== "" || call.line.given.has("data-dir")) return undefined;
+  const name = await readFile(cert)
+    .then((bytes) => commonNameIn(new X509Certificate(bytes)))
+    .catch(() => undefined);
+  if (name === undefined) return undefined;
+  const isMissing = await callMethod(await call.cluster(), "/etcdserverpb.Auth/UserGet", {
+    name,
+  }).then(
+    () => false,
+    (error) => error instanceof EtcdError && error.message === errUserNotFound.message,
+  );
+  if (!isMissing) return undefined;
+  const word = shellWord(escapeControls(name));
+  return [
+    `Warning: your certificate is for the user ${word}, who does not exist,`,
+    "so it no longer grants access. To give it full access again:",
+    `  quorlet user add ${word} --no-password --user root`,
+    `  quorlet user grant-role ${word} root --user root`,
+    "On a host of quorlet init or join, --data-dir DIR can replace --user root.",
+  ].join("\n");
+}
 
 export const disable = command({}, async ({ words, io, ...call }) => {
   if (words.length > 0) throw badArguments("auth disable command does not accept any arguments");
