@@ -12,6 +12,9 @@ import { readJson, writeFileDurably } from "../storage/jsonFile.ts";
 /** Stored beside the data, so that a copy of the data without the keys is recognized too. */
 const markerOf = (dataDir: string): string => path.join(stateDirectory(dataDir), "requires-tls");
 
+/** Whether a member has started on this data with its keys. A restore does not write the marker. */
+export const isMarkedSecured = (dataDir: string): boolean => existsSync(markerOf(dataDir));
+
 export async function markSecured(dataDir: string): Promise<void> {
   const file = markerOf(dataDir);
   if (existsSync(file)) return;

@@ -1,8 +1,14 @@
 // Small JSON files that are replaced atomically, even in a power cut.
+import { readFileSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
 import { errorCode } from "../base/builtins.ts";
+import { namingFile } from "../base/fileError.ts";
 import { syncDirectoryAsync, syncHandle } from "./syncDirectory.ts";
+
+/** @throws {FileError} */
+export const readTextFile = (file: string): string =>
+  namingFile("read", file, () => readFileSync(file, "utf8"));
 
 /** @returns undefined if the file is missing; {} if it contains no JSON object. */
 export async function readJson(
@@ -31,7 +37,10 @@ export async function writeJsonFile(
 }
 
 /** Writes a temporary file that only its owner can read, and renames it; durable on return. */
-export async function writeFileDurably(file: string, text: string): Promise<void> {
+export const writeFileDurably = (file: string, text: string): Promise<void> =>
+  namingFile("write", file, () => replaceFile(file, text));
+
+async function replaceFile(file: string, text: string): Promise<void> {
   const temporary = `${file}.tmp`;
   const create = (): Promise<fs.FileHandle> => fs.open(temporary, "wx", 0o600);
   const handle = await create().catch(async (error: NodeJS.ErrnoException) => {

@@ -1,7 +1,8 @@
 // The commands that set up a cluster with its own certificate authorities, and their flags. To add
 // one, add a row here and its handler in run.ts.
 import type { CommandTable, ServerRow } from "../command.ts";
-import { flag, list } from "../flags/serverFlag.ts";
+import { flag, repeatableList } from "../flags/serverFlag.ts";
+import { autojoinRecoveryFlags, recoveryFlags } from "./recoveryFlags.ts";
 
 const directory = { "data-dir": flag("", "data directory of the member on this host (required)") };
 
@@ -11,7 +12,7 @@ const member = {
   name: flag("", "name of the member; by default, the value of --advertise"),
   "client-port": flag(2379, "port for clients", [1, 65_535]),
   "peer-port": flag(2380, "port for other members", [1, 65_535]),
-  "tls-san": list("", "additional host names and IP addresses for the member's certificates"),
+  "tls-san": repeatableList("additional host names and IP addresses for the member's certificates"),
   "cert-ttl": flag("2160h", "lifetime of the member's certificates, renewed after half of it"),
 };
 
@@ -29,6 +30,7 @@ export const setupCommands = {
         "24h",
         "lifetime of the join token that the first start prints; 0 for none",
       ),
+      ...recoveryFlags,
     },
   },
   join: {
@@ -42,7 +44,9 @@ export const setupCommands = {
       ...member,
       "token-file": flag("", "read TOKEN from this file; QUORLET_JOIN_TOKEN can also hold it"),
       replace: flag("", "name or ID of a lost member to remove"),
-      server: list("", "HOST:PORT of members' peer ports, instead of the addresses in the token"),
+      server: repeatableList(
+        "HOST:PORT of members' peer ports, instead of the addresses in the token",
+      ),
       "join-timeout": flag("1m", "how long to retry while the cluster is unavailable"),
     },
   },
@@ -61,6 +65,8 @@ export const setupCommands = {
       "shared-dir": flag("", "without Kubernetes: a directory that all members mount"),
       size: flag(3, "number of members; required for member 0 with --shared-dir", [1, 64]),
       "coordination-port": flag(2382, "port for the other members' autojoin", [1, 65_535]),
+      "move-from": flag("", "previous HOST or HOST:PORT of this member, with {} for its number"),
+      ...autojoinRecoveryFlags,
     },
   },
   leave: {

@@ -1,7 +1,7 @@
 // `quorlet credentials`: issues a client certificate.
 
 import { X509Certificate } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import path from "node:path";
 import { shellWord } from "../../base/shellWord.ts";
 import { StartError } from "../../base/startError.ts";
@@ -9,7 +9,7 @@ import { fingerprintOf } from "../../server/enrollment/pkiDirectory.ts";
 import { isRotating } from "../../server/enrollment/trustState.ts";
 import { completeBlocks } from "../../server/tls/certificateFiles.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
-import { writeFileDurably } from "../../storage/jsonFile.ts";
+import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { printWarning } from "../serve/print.ts";
@@ -34,7 +34,7 @@ export async function writeCredentials(
   // Until all members have switched, a client may meet a certificate from either CA.
   const mayChange = isRotating(pki.readTrust().rotation);
   const authorities = mayChange
-    ? readFileSync(pki.file("client-ca.crt"), "utf8")
+    ? readTextFile(pki.file("client-ca.crt"))
     : pki.read("client-ca").cert;
   const files = {
     CACERT: path.join(out, "ca.crt"),
@@ -43,7 +43,7 @@ export async function writeCredentials(
   };
   const isRenewal =
     existsSync(files.CACERT) &&
-    isOwnAuthority(local, readFileSync(files.CACERT, "utf8")) &&
+    isOwnAuthority(local, readTextFile(files.CACERT)) &&
     (!existsSync(files.CERT) || userOf(files.CERT) === name);
   if (!isRenewal && Object.values(files).some(existsSync)) {
     throw new StartError(
@@ -74,5 +74,7 @@ function isOwnAuthority({ pki }: LocalMember, pem: string): boolean {
   return last !== undefined && pki.hasHadAuthority(fingerprintOf(last.text));
 }
 
-const userOf = (file: string): string | undefined =>
-  commonNameIn(new X509Certificate(readFileSync(file)));
+function userOf(file: string): string | undefined {
+  const [block] = completeBlocks(readTextFile(file)).filter(({ label }) => label === "CERTIFICATE");
+  return block && commonNameIn(new X509Certificate(block.text));
+}

@@ -11,12 +11,14 @@ import {
   fieldsOf,
   type Json,
   joinProtocol,
+  listOf,
   reasonOf,
   Status,
   textField,
 } from "../../server/enrollment/protocol.ts";
 import { authorityNames, isTrustState } from "../../server/enrollment/trustState.ts";
 import { joinHint } from "../../server/transport/setupHints.ts";
+import { printWarning } from "../serve/print.ts";
 import type { JoinToken } from "./joinToken.ts";
 import type { LocalMember } from "./localMember.ts";
 import { isFinal, send, type Target } from "./request.ts";
@@ -109,6 +111,7 @@ async function joinThrough(
   const seed = parseMembers(response);
   const self = seed?.members.find(({ id }) => id === BigInt(`0x${joinId}`));
   if (self === undefined) throw new Error("the member list is incomplete");
+  await keepOtherAuthorities(local, response);
   // Tokens that another cluster left in this directory must not become valid in this one.
   await local.pki.deleteSecrets();
   if (isTrustState(response.trust)) await local.pki.saveTrust(response.trust);
@@ -120,6 +123,21 @@ async function joinThrough(
     });
   }
   return { clusterId: response.clusterId, members: response.members };
+}
+
+/** The directory of a member that has lost its data may hold the last copy of its cluster's CAs. */
+async function keepOtherAuthorities(
+  local: LocalMember,
+  { authorities, trust }: Json,
+): Promise<void> {
+  const { pki } = local;
+  if (!pki.hasAuthorities) return;
+  const own = fingerprintOf(pki.read("peer-ca").cert);
+  const current = fingerprintOf(textField(fieldsOf(fieldsOf(authorities)["peer-ca"]), "cert"));
+  const former = listOf(fieldsOf(fieldsOf(trust).rotation).formerFingerprints);
+  if ([current, ...former].includes(own)) return;
+  const copy = await pki.copyAuthorities(`replaced-${own.slice(0, 12)}`);
+  printWarning(`the keys of another cluster were moved to ${copy}; delete them if it is obsolete`);
 }
 
 const newId = (): string => randomBytes(8).toString("hex");

@@ -1,10 +1,11 @@
 // `--data-dir` on a client command: connects to the member on this host with the directory's keys.
-import { readFileSync } from "node:fs";
+
 import { StartError } from "../../base/startError.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
 import { localCommandHost } from "../../server/enrollment/pkiDirectory.ts";
 import { yearMs } from "../../server/tls/issue.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import { readTextFile } from "../../storage/jsonFile.ts";
 import { Failure } from "../failure.ts";
 import { partsOf } from "../flags/values.ts";
 import { isHttpsUrl } from "./joinToken.ts";
@@ -30,7 +31,7 @@ export async function localAccess(dataDir: string): Promise<LocalAccess> {
     const pair = local.pki.issueClientCertificate("root", yearMs, hosts);
     return {
       endpoints: [...viaLoopback, ...clientUrls.filter(isHttpsUrl), ...clientUrls].slice(0, 1),
-      tls: { ...pair, ca: readFileSync(local.pki.file("client-ca.crt"), "utf8") },
+      tls: { ...pair, ca: readTextFile(local.pki.file("client-ca.crt")) },
     };
   } catch (cause) {
     if (!(cause instanceof StartError || cause instanceof DataDirError)) throw cause;

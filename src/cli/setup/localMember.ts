@@ -1,6 +1,7 @@
 // The member in a data directory on this host: its setup record, and requests to it.
 
-import { readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import path from "node:path";
 import { silentLog } from "../../base/ports.ts";
 import { shellWord } from "../../base/shellWord.ts";
@@ -20,7 +21,7 @@ import { type DataDirState, inspectDataDir, pkiName } from "../../storage/direct
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import type { DataDirLock } from "../../storage/directory/dataDirLock.ts";
 import { lockWithRetry } from "../../storage/directory/dataDirWait.ts";
-import { readJson, writeJsonFile } from "../../storage/jsonFile.ts";
+import { readJson, readTextFile, writeJsonFile } from "../../storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import { formatToken, isHttpsUrl, newSecret } from "./joinToken.ts";
 import { send, type Target } from "./request.ts";
@@ -54,10 +55,17 @@ export interface SetupRecord {
   /** Set from a change of `peerUrls` until the membership has them. */
   readonly isMoving?: true | undefined;
   readonly removed?: boolean;
+  /** Set from the first write of `--from-backup` until the configuration is stored. */
+  readonly isRecovering?: true | undefined;
+  /** The last one that `autojoin` saw. The data does not reveal it while the member is stopped. */
+  readonly historyId?: string | undefined;
 }
 
 /** The key directories that this process has locked. */
 const locked = new Map<string, DataDirLock>();
+
+/** The server and `autojoin` update the record from one process, so updates wait for each other. */
+let lastUpdate = Promise.resolve();
 
 interface LockWait {
   readonly signal: AbortSignal;
@@ -83,9 +91,34 @@ export class LocalMember {
     throw new StartError(`${file} is damaged or has a newer format`);
   }
 
-  async update(change: SetupRecord): Promise<void> {
-    const record = { format: 1, ...(await this.record()), ...change };
-    await writeJsonFile(this.pki.file("member.json"), record);
+  get hasRecord(): boolean {
+    return existsSync(this.pki.file("member.json"));
+  }
+
+  update(change: SetupRecord): Promise<void> {
+    const write = async (): Promise<void> => {
+      const record = { format: 1, ...(await this.record()), ...change };
+      await writeJsonFile(this.pki.file("member.json"), record);
+    };
+    lastUpdate = lastUpdate.then(write, write);
+    return lastUpdate;
+  }
+
+  /** The snapshot file that `--from-backup` builds. Its name does not count as data. */
+  get downloadFile(): string {
+    return path.join(this.dataDir, ".from-backup.db");
+  }
+
+  /** @returns the ID of the last `--from-backup` that began to write to this directory. */
+  async recoveryId(): Promise<string | undefined> {
+    return (await readJson(this.pki.file("recovery.json")))?.id?.toString();
+  }
+
+  /** Forgets the member that the directory had before, but keeps its keys. */
+  async beginRecovery(id: string): Promise<void> {
+    await writeJsonFile(this.pki.file("member.json"), { format: 1, isRecovering: true });
+    await writeJsonFile(this.pki.file("recovery.json"), { format: 1, id });
+    await rm(this.pki.file("tokens.json"), { force: true });
   }
 
   /** Locks the keys until the process exits. Without `wait`, fails at once if they are in use. */
@@ -124,7 +157,13 @@ export class LocalMember {
 
   lostData(): StartError {
     return new StartError(
-      `${this.dataDir} has the keys of a cluster but not its data: if other members are running, use join --replace; otherwise run quorlet snapshot restore FILE --data-dir ${shellWord(this.dataDir)}, or remove ${this.pki.path} to create a new cluster`,
+      `${this.dataDir} has the keys of a cluster but not its data: if other members are running, use join --replace; otherwise use init --from-backup, run quorlet snapshot restore FILE --data-dir ${shellWord(this.dataDir)}, or remove ${this.pki.path} to create a new cluster`,
+    );
+  }
+
+  unfinishedRecovery(): StartError {
+    return new StartError(
+      `${this.dataDir} holds an unfinished restore from a backup: repeat the command with --from-backup, or empty the directory to discard it`,
     );
   }
 
@@ -148,12 +187,16 @@ export class LocalMember {
 
   /** Settings for a request to `url` with this member's peer certificate. */
   target(url: string): Target {
-    return { url, ...this.pki.read("peer"), ca: readFileSync(this.pki.file("peer-ca.crt")) };
+    return { url, ...this.pki.read("peer"), ca: readTextFile(this.pki.file("peer-ca.crt")) };
   }
 
   async request(operation: Operation, body: Json = {}): Promise<Json> {
     const url = await this.localUrl();
-    return send(this.target(url), operation, body).catch((cause) => {
+    // After a replacement or a recovery, another member may have this address and the same CAs.
+    const found = await inspectDataDir(this.dataDir).catch(() => undefined);
+    const forMember = found?.kind === "ours" ? found.marker.members[0]?.id.toString(16) : undefined;
+    const forCluster = found?.kind === "ours" ? found.marker.clusterId.toString(16) : undefined;
+    return send(this.target(url), operation, { ...body, forMember, forCluster }).catch((cause) => {
       if (cause instanceof EnrollmentError) throw cause;
       const message = `the member in ${this.dataDir} must be running, but ${url} does not respond`;
       throw new StartError(`${message}: ${reasonOf(cause)}`, { cause });

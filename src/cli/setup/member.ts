@@ -2,6 +2,9 @@
 
 import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { namingFile } from "../../base/fileError.ts";
 import { shellWord } from "../../base/shellWord.ts";
 import { StartError } from "../../base/startError.ts";
 import { seedMembers } from "../../cluster/identity.ts";
@@ -9,7 +12,13 @@ import { isSecured } from "../../cluster/securedDirectory.ts";
 import { exitOnSignal } from "../../cluster/shutdownSignals.ts";
 import { type Json, reasonOf } from "../../server/enrollment/protocol.ts";
 import { parseAddress } from "../../server/host/address.ts";
-import { isInUse } from "../../storage/directory/dataDir.ts";
+import {
+  isIgnored,
+  isInUse,
+  namesIn,
+  nestedName,
+  restoringName,
+} from "../../storage/directory/dataDir.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { ownName } from "../serve/help.ts";
@@ -21,18 +30,28 @@ import { isHttpsUrl, type JoinToken, parseToken, redactTokens } from "./joinToke
 import type { LocalMember, MemberConfig } from "./localMember.ts";
 import { memberFlags } from "./memberFlags.ts";
 import { checkStoppedAt } from "./ownEntry.ts";
+import { initRecovery, type RecoveryRequest } from "./recoveryRequest.ts";
 import { urlsOf } from "./securedMember.ts";
 import { lifetimeMs, type SetupLine } from "./setupLine.ts";
+import { sharedFlags } from "./sharedFlags.ts";
 import { applyStoredSettings } from "./storedSettings.ts";
 
-export async function initMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {
+export async function initMember(
+  local: LocalMember,
+  line: SetupLine,
+  recovery: RecoveryRequest | undefined = initRecovery(line),
+): Promise<ServerCommand> {
   const tokenMs = lifetimeMs(line.settings, "token-ttl", 0);
+  if (recovery) await prepareRecovery(local, line, recovery);
   const { name, peerUrls, finish } = await begin(local, line);
-  const { joinId, localUrl, hasServed } = await local.record();
+  const { joinId, localUrl, hasServed, isRecovering } = await local.record();
   const found = await local.inspect();
   const isNew = found.kind === "empty" || localUrl === undefined;
   if (isNew) {
-    if (hasServed === true) throw local.lostData();
+    // `init` writes the record before the CAs, so CAs without it were copied here.
+    const isCopied = found.kind === "empty" && local.pki.hasAuthorities && !local.hasRecord;
+    if (hasServed === true || isCopied) throw local.lostData();
+    if (isRecovering && found.kind === "empty") throw local.unfinishedRecovery();
     if (joinId !== undefined && local.pki.hasAuthorities) {
       throw new StartError(`${local.dataDir} holds an unfinished join: repeat the join command`);
     }
@@ -52,6 +71,56 @@ export async function initMember(local: LocalMember, line: SetupLine): Promise<S
   const isLogged = process.env.JOURNAL_STREAM !== undefined && !process.stdout.isTTY;
   const firstStart = found.kind === "empty" ? newCluster(name, peerUrls) : undefined;
   return finish(firstStart, isNew && !isLogged ? tokenMs : 0);
+}
+
+/** Restores the backup, unless the same command has already done so. */
+async function prepareRecovery(
+  local: LocalMember,
+  line: SetupLine,
+  request: RecoveryRequest,
+): Promise<void> {
+  const { server } = validateFlags(local, line);
+  await checkRecovery(local, request);
+  if (isInUse(local.dataDir)) {
+    printInfo(`${local.dataDir} was restored by an earlier start, and keeps its data.`);
+    return rm(local.downloadFile, { force: true });
+  }
+  // Rejects the inner directory of another member.
+  await isSecured(local.dataDir);
+  await local.lock();
+  await local.checkNotRemoved();
+  if ((await local.record()).isRecovering) {
+    await rm(join(local.dataDir, restoringName), { recursive: true, force: true });
+  }
+  // Another command may have finished before this one had the lock.
+  if ((await local.inspect()).kind === "ours") return checkRecovery(local, request);
+  const { restoreFromBackup } = await import("./recovery.ts");
+  const peerUrls = server.advertisePeerUrls.map(({ text }) => text);
+  const restoreSignals = exitOnSignal();
+  await restoreFromBackup(local, request, { ...server, peerUrls }).finally(restoreSignals);
+}
+
+/** Writes nothing, and works while the member is running. */
+export async function checkRecovery(local: LocalMember, request: RecoveryRequest): Promise<void> {
+  const isRepeated = (await local.recoveryId()) === request.id;
+  if (isInUse(local.dataDir)) {
+    if (isRepeated) return;
+    throw new StartError(
+      `${local.dataDir} already has data, which --from-backup never replaces: use an empty data directory, or omit --from-backup to start the existing member`,
+    );
+  }
+  const other = (await namesIn(local.dataDir)).find((one) => !isIgnored(one) && one !== nestedName);
+  if (other !== undefined) {
+    throw new StartError(
+      `--from-backup requires an empty data directory, but ${local.dataDir} contains ${other}`,
+    );
+  }
+  // `autojoin` has its own record, which also survives the loss of the keys.
+  if (isRepeated && !request.unattended && (await local.record()).hasServed) {
+    throw new StartError(
+      `this command has restored ${local.dataDir} before, and that data is missing: if other members are running, use join --replace; to restore the backup again, remove ${local.pki.file("recovery.json")}`,
+    );
+  }
 }
 
 /** The random token gives each new cluster its own ID. */
@@ -121,7 +190,7 @@ function tokenOf({ operands: [operand], settings }: SetupLine): JoinToken {
 
 /** Windows PowerShell redirects output as UTF-16. */
 function readText(file: string): string {
-  const bytes = readFileSync(file);
+  const bytes = namingFile("read", file, () => readFileSync(file));
   return bytes.toString(bytes[0] === 0xff ? "utf16le" : "utf8");
 }
 
@@ -177,7 +246,8 @@ async function begin(local: LocalMember, line: SetupLine): Promise<Preparation> 
       if (dropped.length > 0) {
         printWarning(`removing stored flags that this command omits: --${dropped.join(", --")}`);
       }
-      await local.update({ ...urlsOf(server), config, firstStart, ...(isMoving && { isMoving }) });
+      const progress = { firstStart, isRecovering: undefined, ...(isMoving && { isMoving }) };
+      await local.update({ ...urlsOf(server), config, ...progress });
       return { ...command, printNextSteps: () => printNextSteps(local, line, tokenMs) };
     },
   };
@@ -192,7 +262,8 @@ async function printNextSteps(local: LocalMember, line: SetupLine, tokenMs: numb
       printInfo("To add a member, run this on another host. Keep the token secret.");
       // Without --data-dir, the other hosts also run their members as a service.
       const place = line.settings.isSet("data-dir") ? ` ${directory}` : "";
-      printInfo(`  ${quorlet} join ${token}${place} --advertise HOST`);
+      const shared = sharedFlags((await local.record()).config?.flags ?? {});
+      printInfo([`  ${quorlet} join ${token}${place}`, ...shared, "--advertise HOST"].join(" "));
     } else printInfo(`To add a member, create a token:\n  ${quorlet} token create ${directory}`);
   } catch (error) {
     printError(`cannot create a join token: ${reasonOf(error)}`);

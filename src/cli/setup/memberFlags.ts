@@ -23,7 +23,10 @@ interface MemberFlags {
 }
 
 export function memberFlags({ given, settings }: SetupLine): MemberFlags {
-  const set = Object.keys(serverFlags).filter((flag) => settings.isSet(flag));
+  // The --key-file of `init` and `autojoin` is the key of a backup.
+  const isBackupKey = (flag: string): boolean =>
+    flag === "key-file" && Boolean(given.get(flag)) && settings.flag(flag) !== serverFlags[flag];
+  const set = Object.keys(serverFlags).filter((flag) => settings.isSet(flag) && !isBackupKey(flag));
   const conflict = set.find((flag) => conflicting.test(flag));
   if (conflict !== undefined) {
     throw usageError(

@@ -10,7 +10,7 @@ import { groupHelp, unknownCommand } from "../commandGroups.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { usageOf } from "../serve/help.ts";
-import { printInfo, table } from "../serve/print.ts";
+import { printInfo, printWarning, table } from "../serve/print.ts";
 import { finishRotation, printAuthorities, rotateAuthorities } from "./authorities.ts";
 import { autojoinMember } from "./autojoin/autojoin.ts";
 import { isSetupName, type SetupName, setupCommands } from "./commandTable.ts";
@@ -22,6 +22,7 @@ import { isFinal } from "./request.ts";
 import { listCredentials, revokeCredentials } from "./revocation.ts";
 import { rotationAdvice } from "./rotationAdvice.ts";
 import { lifetimeMs, parseSetupLine, required, type SetupLine } from "./setupLine.ts";
+import { sharedFlags } from "./sharedFlags.ts";
 import { setUpService } from "./systemService.ts";
 
 /** Time for a member to stop after its removal. */
@@ -42,8 +43,7 @@ const handlers: Readonly<Record<SetupName, Handler>> = {
     line.settings.isSet("data-dir") ? joinMember(localOf(line), line) : setUpService("join", line),
   autojoin: (line) => autojoinMember(localOf(line), line),
   leave: (line) => leave(localOf(line)),
-  "token create": async (line) =>
-    printInfo(await localOf(line).createToken(lifetimeMs(line.settings, "ttl"))),
+  "token create": (line) => createToken(localOf(line), lifetimeMs(line.settings, "ttl")),
   "token list": (line) => listTokens(localOf(line)),
   "token revoke": (line) => revokeToken(localOf(line), line.operands[0] ?? ""),
   credentials: (line) => writeCredentials(localOf(line), line.operands[0] ?? "", line.settings),
@@ -101,6 +101,14 @@ async function probe(dataDir: string): Promise<void> {
     const { runInProcess } = await import("../process.ts");
     await runInProcess({ tool: "quorlet", args: ["endpoint", "health"] });
   }
+}
+
+/** Standard output has only the token, for scripts. */
+async function createToken(local: LocalMember, ttlMs: number): Promise<void> {
+  printInfo(await local.createToken(ttlMs));
+  const shared = sharedFlags((await local.record()).config?.flags ?? {});
+  if (shared.length > 0)
+    printWarning(`also pass this member's settings to join: ${shared.join(" ")}`);
 }
 
 async function listTokens(local: LocalMember): Promise<void> {

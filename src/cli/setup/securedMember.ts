@@ -41,6 +41,7 @@ export class SecuredMember {
     const local = new LocalMember(dataDir);
     await local.checkNotRemoved();
     const record = await local.record();
+    if (record.isRecovering) throw local.unfinishedRecovery();
     const found = await local.inspect();
     const planned = found.kind === "empty" ? plannedIn(record) : undefined;
     if (found.kind === "empty" && planned === undefined) {

@@ -1,6 +1,6 @@
 // `init` and `join` without --data-dir: prepares the directory of the systemd unit, and starts it.
 import { execFile } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { chmod, mkdir } from "node:fs/promises";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,12 +10,13 @@ import { isSecured } from "../../cluster/securedDirectory.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import { inheritOwner } from "../../storage/fileOwner.ts";
-import { writeFileDurably } from "../../storage/jsonFile.ts";
+import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { printInfo, printReady } from "../serve/print.ts";
 import { LocalMember } from "./localMember.ts";
-import { initMember, joinMember, validateFlags } from "./member.ts";
+import { checkRecovery, initMember, joinMember, validateFlags } from "./member.ts";
+import { initRecovery } from "./recoveryRequest.ts";
 import type { SetupLine } from "./setupLine.ts";
 
 const unit = "quorlet.service";
@@ -36,10 +37,15 @@ const pollMs = 250;
 export async function setUpService(name: "init" | "join", line: SetupLine): Promise<void> {
   const local = new LocalMember(dataDir);
   await checkService(local, line);
+  const recovery = name === "init" ? initRecovery(line) : undefined;
+  if (recovery) await checkRecovery(local, recovery);
+  const recoveryNote = recovery ? `# Restored with --from-backup (${recovery.id}).\n` : "";
   // Provisioning tools repeat their commands, also after a disk is lost.
-  if (name === "init" && existsSync(dropIn) && !isInUse(dataDir) && !local.pki.hasAuthorities) {
+  const isRepeated = existsSync(dropIn) && readTextFile(dropIn).includes(recoveryNote);
+  const isLost = !isInUse(dataDir) && !local.pki.hasAuthorities;
+  if (name === "init" && isRepeated && isLost) {
     throw new StartError(
-      `this host had a member, but ${dataDir} has no data: mount its disk, use join --replace, or remove ${dropIn} to create a new cluster`,
+      `this host had a member, but ${dataDir} has no data: mount its disk, use join --replace, or remove ${dropIn} to ${recovery ? "restore the backup again" : "create a new cluster"}`,
     );
   }
   const prepare = name === "init" ? initMember : joinMember;
@@ -56,7 +62,7 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
     throw error;
   }
   await mkdir(path.dirname(dropIn), { recursive: true });
-  await writeFileDurably(dropIn, dropInText);
+  await writeFileDurably(dropIn, dropInText + recoveryNote);
   await chmod(dropIn, 0o644);
   await systemctl("daemon-reload");
   await systemctl("enable", unit);
@@ -81,7 +87,7 @@ async function checkService(local: LocalMember, line: SetupLine): Promise<void> 
   if (unstored !== undefined) {
     throw usageError(`--${unstored} is not stored: pass it in DAEMON_ARGS in ${environmentFile}`);
   }
-  const variables = existsSync(environmentFile) ? readFileSync(environmentFile, "utf8") : "";
+  const variables = existsSync(environmentFile) ? readTextFile(environmentFile) : "";
   const conflict = conflictingSetting.exec(variables)?.[1];
   if (conflict !== undefined) {
     throw new StartError(

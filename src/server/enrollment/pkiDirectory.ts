@@ -5,7 +5,8 @@ import { existsSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import path from "node:path";
 import { StartError } from "../../base/startError.ts";
-import { writeFileDurably, writeJsonFile } from "../../storage/jsonFile.ts";
+import { readTextFile, writeFileDurably, writeJsonFile } from "../../storage/jsonFile.ts";
+import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import type { CertificatePair } from "../tls/certificateFiles.ts";
 import { type CertificateRequest, issueCertificate, yearMs } from "../tls/issue.ts";
 import { reasonOf } from "./protocol.ts";
@@ -51,7 +52,10 @@ export class PkiDirectory {
 
   /** A `.pem` file holds a certificate and its key, so that one rename replaces both. */
   file(
-    name: `${PairName}.pem` | `${AuthorityName}.crt` | `${"member" | "tokens" | "trust"}.json`,
+    name:
+      | `${PairName}.pem`
+      | `${AuthorityName}.crt`
+      | `${"member" | "recovery" | "tokens" | "trust"}.json`,
   ): string {
     return path.join(this.path, name);
   }
@@ -139,6 +143,17 @@ export class PkiDirectory {
       const chain = isCrossed ? rotation?.crossCertificate : "";
       await writeFileDurably(this.file(`${name}.pem`), cert + chain + key);
     }
+  }
+
+  /** Copies the CAs and the trust state to a subdirectory, and returns its path. */
+  async copyAuthorities(name: string): Promise<string> {
+    const directory = path.join(this.path, name);
+    await makeDirectoryDurably(directory);
+    for (const file of ["peer-ca.pem", "client-ca.pem", "trust.json"] as const) {
+      if (!existsSync(this.file(file))) continue;
+      await writeFileDurably(path.join(directory, file), readTextFile(this.file(file)));
+    }
+    return directory;
   }
 
   async deleteSecrets(): Promise<void> {

@@ -199,7 +199,20 @@ export class EnrollmentService {
     throw new EnrollmentError(Status.denied, message);
   }
 
+  /** @throws {EnrollmentError} if the caller's data directory is not this member's. */
+  #checkAddressee({ forMember, forCluster }: Json): void {
+    const [member, cluster] = [this.#member.id, this.#member.service.clusterId].map((id) =>
+      id.toString(16),
+    );
+    if ((forMember ?? member) === member && (forCluster ?? cluster) === cluster) return;
+    throw new EnrollmentError(
+      Status.conflict,
+      `the data directory belongs to member ${forMember} of cluster ${forCluster}, but member ${member} of cluster ${cluster} runs at its address: pass that member's --data-dir`,
+    );
+  }
+
   async #administer(operation: string, body: Json): Promise<Json> {
+    this.#checkAddressee(body);
     switch (operation) {
       case "members":
         return { ...this.#members(), isVoter: this.#joinController.isVoter };
@@ -308,7 +321,8 @@ export class EnrollmentService {
         return { id: id.toString(16), name, peerUrls, clientUrls, isLearner };
       });
     const clusterId = this.#member.service.clusterId.toString(16);
-    return { clusterId, memberId: this.#member.id.toString(16), members };
+    const { historyId } = this.#member.service.status();
+    return { clusterId, historyId, memberId: this.#member.id.toString(16), members };
   }
 
   async #becomeVoter(electionMs: number): Promise<void> {

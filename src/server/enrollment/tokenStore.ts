@@ -1,9 +1,9 @@
 // One member's copy of the join token records. Copies merge in any order: a record never changes,
 // except that it can become revoked.
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { StartError } from "../../base/startError.ts";
-import { writeJsonFile } from "../../storage/jsonFile.ts";
+import { readTextFile, writeJsonFile } from "../../storage/jsonFile.ts";
 import { fieldsOf, parseFields } from "./protocol.ts";
 
 export interface TokenRecord {
@@ -49,7 +49,7 @@ export class TokenStore {
   constructor(file: string) {
     this.#file = file;
     if (!existsSync(file)) return;
-    const { format, tokens } = parseFields(readFileSync(file, "utf8"));
+    const { format, tokens } = parseFields(readTextFile(file));
     const records = format === 1 ? parseRecords(tokens) : undefined;
     if (records === undefined) {
       throw new StartError(`${file} is damaged or has a newer format: copy it from another member`);

@@ -1,7 +1,9 @@
 // What a cluster of `init` trusts: its latest CA rotation, and the issued and revoked client
 // certificates. Copies merge in any order with the same result (docs/internals/enrollment.md).
-import { existsSync, readFileSync } from "node:fs";
+
+import { existsSync } from "node:fs";
 import { StartError } from "../../base/startError.ts";
+import { readTextFile } from "../../storage/jsonFile.ts";
 import type { CertificatePair } from "../tls/certificateFiles.ts";
 import { fieldsOf, parseFields } from "./protocol.ts";
 
@@ -175,7 +177,7 @@ export function isTrustState(value: unknown): value is TrustState {
 /** @throws {StartError} for a damaged file, because ignoring it would undo revocations. */
 export function readTrust(file: string): TrustState {
   if (!existsSync(file)) return emptyTrust;
-  const { format, ...state } = parseFields(readFileSync(file, "utf8"));
+  const { format, ...state } = parseFields(readTextFile(file));
   if (format === 1 && isTrustState(state)) return state;
   throw new StartError(`${file} is damaged or has a newer format: copy it from another member`);
 }

@@ -7,7 +7,9 @@ import type { MetricsText } from "./text.ts";
  * The settings that make a cluster's behavior depend on which member is the leader or receives a
  * request, by flag. Logging, placement and file paths may differ between members.
  */
-function sharedSettings(settings: ServerSettings): Record<string, string | number | boolean> {
+export function sharedSettings(
+  settings: ServerSettings,
+): Record<string, string | number | boolean> {
   const { timing, requests, quota, autoCompaction: history, changePolicy, auth } = settings;
   const retention =
     history?.mode === "periodic" ? `${history.periodMs / 1_000}s` : history?.revisions;

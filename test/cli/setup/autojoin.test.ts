@@ -67,7 +67,7 @@ test("containers form one cluster, replace a lost volume and follow the size", a
 });
 
 test("a surplus member that is running does not delay the removal of one that is down", async () => {
-  const line = "--hosts m{} --advertise m0 --shared-dir d --size 1".split(" ");
+  const line = ["--hosts=m{}", "--advertise=m0", "--size=1", `--shared-dir=${tempDir()}`];
   const group = new Group(parseSetupLine("autojoin", line, {}).settings);
   group.platform.size = async () => 1;
   const members = [0, 1, 2].map((n) => ({ id: `${n}`, peerUrls: [`https://m${n}:2380`] }));

@@ -5,17 +5,22 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { StartError } from "../../../base/startError.ts";
 import { exitOnSignal } from "../../../cluster/shutdownSignals.ts";
-import { type Json, reasonOf, textField } from "../../../server/enrollment/protocol.ts";
+import { type Json, reasonOf } from "../../../server/enrollment/protocol.ts";
 import { inspectDataDir, isInUse, nestedName } from "../../../storage/directory/dataDir.ts";
 import { usageError } from "../../flags/serverSyntax.ts";
 import type { ServerCommand } from "../../serve/command.ts";
 import { printInfo, printWarning } from "../../serve/print.ts";
+import { exportBundle } from "../authorityBundle.ts";
 import { setupCommands } from "../commandTable.ts";
 import type { LocalMember } from "../localMember.ts";
-import { initMember, joinMember } from "../member.ts";
+import { initMember, joinMember, validateFlags } from "../member.ts";
 import { memberFlags } from "../memberFlags.ts";
+import { recoveryVariables } from "../recoveryFlags.ts";
+import { autojoinRecovery } from "../recoveryRequest.ts";
 import { parseSetupLine, type SetupLine } from "../setupLine.ts";
+import { differ, idsIn, recordCluster } from "./clusterRecord.ts";
 import { Group } from "./group.ts";
+import { type Container, nextStep, stateOf, volumeKind } from "./nextStep.ts";
 import { SharedDirectory } from "./platform.ts";
 import { currentMembers, Resizer } from "./resizer.ts";
 
@@ -23,10 +28,6 @@ const retryMs = 1_000;
 const tokenTtlMs = 300_000;
 /** Leaves more than the default of --join-timeout. */
 const tokenReuseMs = 180_000;
-
-type Step =
-  | { readonly kind: "create" }
-  | { readonly kind: "join"; readonly token: string; readonly listed: Json };
 
 export async function autojoinMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {
   const { settings } = line;
@@ -40,19 +41,22 @@ export async function autojoinMember(local: LocalMember, line: SetupLine): Promi
     await group.platform.publish(settings.integer("size"));
   }
   if (settings.isSet("secret-file")) group.coordination.readKey();
-  const resizer = new Resizer(local, group);
+  const recovery = group.ordinal === 0 ? autojoinRecovery(line, process.env) : undefined;
+  await checkNotMoved(local, line, group);
+  const resizer = new Resizer(local, group, recovery?.id);
   const currentToken = tokenSource(local);
   let isPrepared = false;
   await group.coordination.listen(group.host, async (question) => {
-    if (question === "state") return { isEmpty: !isInUse(local.dataDir) };
+    if (question === "state") return stateOf(local);
     if (!isPrepared) throw new Error("its member is not running");
     if (question === "members") return currentMembers(local);
+    if (question === "authorities") return exportBundle(local);
     if (question !== "token") throw new Error("unknown request");
     const listed = await currentMembers(local);
-    await resizer.markCreated();
+    await resizer.checkCluster(listed);
     return { ...listed, token: await currentToken() };
   });
-  const { args, environment } = await prepare(local, line, group);
+  const { args, environment } = await prepare({ local, group, recovery }, line);
   isPrepared = true;
   void resizer.run();
   return { args, environment, beforeStop: () => resizer.beforeStop() };
@@ -70,35 +74,51 @@ function tokenSource(local: LocalMember): () => Promise<string> {
   };
 }
 
-async function prepare(local: LocalMember, line: SetupLine, group: Group): Promise<ServerCommand> {
-  const lineOf = (name: "init" | "join", more: readonly string[]): SetupLine => {
+async function prepare(container: Container, line: SetupLine): Promise<ServerCommand> {
+  const { local, group, recovery } = container;
+  const { platform } = group;
+  const lineOf = (name: "init" | "join", more: readonly string[] = []): SetupLine => {
     const isOwn = (flag: string): boolean =>
-      flag in setupCommands.autojoin.flags && !(flag in setupCommands[name].flags);
+      flag in recoveryVariables ||
+      (flag in setupCommands.autojoin.flags && !(flag in setupCommands[name].flags));
     const flags = [...line.given].filter(([flag]) => !isOwn(flag));
     const args = flags.map(([flag, text]) => `--${flag}=${text}`);
     return parseSetupLine(name, [...args, ...more], process.env);
   };
-  const { removed, localUrl } = await local.record();
-  // A restart depends on neither the platform nor the other members.
-  if (!removed && localUrl !== undefined && isInUse(local.dataDir)) {
-    return joinMember(local, lineOf("join", []));
+  const step = await retry(() => nextStep(container));
+  if (step.kind === "restart") {
+    if (recovery) printInfo("This member has data, so --from-backup is not used.");
+    return joinMember(local, lineOf("join"));
   }
-  const restoreSignals = exitOnSignal();
-  const step = await waitForStep(local, group).finally(restoreSignals);
-  if (step.kind === "create") {
-    printInfo("No other member has data: creating the cluster.");
-    return initMember(local, lineOf("init", []));
+  if (step.kind === "join") {
+    if ((await local.record()).removed) await discardRemoved(local, step.listed);
+    if (local.hasRecord) await local.update({ historyId: undefined });
+    const lost = group.membersIn(step.listed).find(({ ordinal }) => ordinal === group.ordinal);
+    printInfo(lost ? `Replacing the lost member ${lost.id}.` : "Joining the cluster.");
+    const replace = lost ? [`--replace=${lost.id}`] : [];
+    return joinMember(local, lineOf("join", [step.token, ...replace]));
   }
-  if (removed) await discardRemoved(local, step.listed);
-  const lost = group.membersIn(step.listed).find(({ ordinal }) => ordinal === group.ordinal);
-  printInfo(lost ? `Replacing the lost member ${lost.id}.` : "Joining the cluster.");
-  return joinMember(local, lineOf("join", [step.token, ...(lost ? [`--replace=${lost.id}`] : [])]));
+  printInfo("No other member has data: creating the cluster.");
+  const request = isInUse(local.dataDir) ? undefined : recovery;
+  const command = await initMember(local, lineOf("init"), request);
+  await local.update({ historyId: undefined });
+  const { clusterId = (await local.record()).firstStart?.clusterId } = await stateOf(local);
+  // The records precede the first write, after which the volume can be lost at any moment.
+  await retry(async () => {
+    await recordCluster(platform, { clusterId: `${clusterId}` });
+    if (recovery) await platform.write("recovered", recovery.id);
+  });
+  return command;
 }
 
-async function waitForStep(local: LocalMember, group: Group): Promise<Step> {
+/** Prints each new reason to wait. */
+async function retry<T>(attempt: () => Promise<T>): Promise<T> {
+  const restoreSignals = exitOnSignal();
   for (let previous = ""; ; await sleep(retryMs)) {
     try {
-      return await nextStep(local, group);
+      const result = await attempt();
+      restoreSignals();
+      return result;
     } catch (error) {
       const reason = reasonOf(error);
       if (reason !== previous) printWarning(`waiting: ${reason}`);
@@ -107,38 +127,26 @@ async function waitForStep(local: LocalMember, group: Group): Promise<Step> {
   }
 }
 
-/** @throws the reason to wait. */
-async function nextStep(local: LocalMember, group: Group): Promise<Step> {
-  const { ordinal, platform, coordination } = group;
-  const size = await platform.size();
-  if (ordinal >= size) throw new Error(`member ${ordinal} is not part of a cluster of ${size}`);
-  const hosts = group.others(size);
-  const states = await Promise.allSettled(hosts.map((host) => coordination.ask(host, "state")));
-  const reasons = states.flatMap((one) => (one.status === "rejected" ? reasonOf(one.reason) : []));
-  const withData = hosts.filter((_, at) => {
-    const state = states[at];
-    return state?.status === "fulfilled" && state.value.isEmpty !== true;
-  });
-  for (const host of withData) {
-    try {
-      const listed = await coordination.ask(host, "token");
-      return { kind: "join", token: textField(listed, "token"), listed };
-    } catch (error) {
-      reasons.push(reasonOf(error));
-    }
+/**
+ * A volume under another address may be a copy, whose original is only restarting. The two cannot be
+ * distinguished, so the operator must name the old address.
+ */
+async function checkNotMoved(local: LocalMember, line: SetupLine, group: Group): Promise<void> {
+  const { peerUrls: stored, isMoving } = await local.record();
+  if (stored === undefined || (await volumeKind(local)) !== "member") return;
+  const wanted = validateFlags(local, line).server.advertisePeerUrls.map(({ text }) => text);
+  const from = line.settings.text("move-from").replace("{}", `${group.ordinal}`).toLowerCase();
+  const [old = ""] = stored.map((url) => url.replace("https://", ""));
+  if (stored.join() === wanted.join()) {
+    // An earlier release may have begun a move that nobody requested.
+    if (!isMoving || from !== "") return;
+    throw new StartError(
+      `the member in ${local.dataDir} has not finished its move to ${old}. If the volume is a copy, delete it. Otherwise, pass --move-from with the old address`,
+    );
   }
-  if (withData.length > 0) {
-    throw new Error(`other members have data, but none can add this one: ${reasons.join("; ")}`);
-  }
-  if (ordinal > 0) throw new Error(["no member with data responds", ...reasons].join("; "));
-  // A member that does not respond may have data.
-  if (reasons.length > 0) {
-    throw new Error(`all members must respond before a cluster is created: ${reasons.join("; ")}`);
-  }
-  const isRestored = isInUse(local.dataDir) && !(await local.record()).removed;
-  if (isRestored || !(await platform.wasCreated())) return { kind: "create" };
-  throw new Error(
-    `a cluster existed here, but none of the ${size} members has its data: start the members that have it, restore a snapshot, or ${platform.resetHint} to create an empty cluster`,
+  if ([old, old.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1")].includes(from)) return;
+  throw new StartError(
+    `${local.dataDir} belongs to the member at ${stored.join()}, but this container is ${wanted.join()}. If the volume is a copy, delete it; --from-backup creates an independent cluster with the same keys and values. To move the member of the original cluster here, pass --move-from ${old}`,
   );
 }
 
@@ -146,13 +154,14 @@ async function nextStep(local: LocalMember, group: Group): Promise<Step> {
  * Deletes what a removed member left, now that its cluster has shown a quorum. The record of the
  * removal is deleted last, so an interrupted call is repeated.
  */
-async function discardRemoved(local: LocalMember, { clusterId }: Json): Promise<void> {
+async function discardRemoved(local: LocalMember, listed: Json): Promise<void> {
   const { dataDir } = local;
   await local.lock();
   const found = await inspectDataDir(dataDir);
   const discarded = path.join(local.pki.path, "discarded");
   if (found.kind === "ours") {
-    if (found.marker.clusterId.toString(16) !== clusterId) {
+    const { historyId } = await local.record();
+    if (differ({ clusterId: found.marker.clusterId.toString(16), historyId }, idsIn(listed))) {
       throw new StartError(
         `${dataDir} holds the data of a different cluster: delete this volume to join the running one`,
       );

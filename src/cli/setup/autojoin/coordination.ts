@@ -2,24 +2,25 @@
 // tokens. TLS with a pre-shared key authenticates both sides, so it works before any CA exists and
 // after the CAs are replaced. A request is one line, and the response is JSON.
 import { createHash } from "node:crypto";
-import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { createServer, type TLSSocket } from "node:tls";
 import { StartError } from "../../../base/startError.ts";
 import { dial } from "../../../protocol/net/dial.ts";
+import { listenOn } from "../../../protocol/net/listen.ts";
 import { type Json, readBody, reasonOf } from "../../../server/enrollment/protocol.ts";
+import { readTextFile } from "../../../storage/jsonFile.ts";
 import { listenHost } from "../hostName.ts";
 import { httpsUrl } from "../memberFlags.ts";
 
-/** `state` is the response of this container alone; the others need a quorum. */
-export type Question = "state" | "members" | "token";
+/** `members` and `token` need a quorum. */
+export type Question = "state" | "members" | "token" | "authorities";
 
 const secretLengthMin = 32;
 const connectionsMax = 128;
 const connectMsMax = 3_000;
 const responseMsMax = 20_000;
 const requestLengthMax = 64;
-const responseLengthMax = 1 << 20;
+/** Enough for the longest list of client certificates. */
+const responseLengthMax = 16 << 20;
 /** TLS 1.3 would let a server present a certificate instead of proving that it has the key. */
 const protocol = { ciphers: "ECDHE-PSK-CHACHA20-POLY1305", maxVersion: "TLSv1.2" } as const;
 
@@ -34,7 +35,7 @@ export class Coordination {
 
   /** Read for each connection, so that the secret can be replaced without a restart. */
   readKey(): Buffer {
-    const secret = readFileSync(this.#secretFile, "utf8").trim();
+    const secret = readTextFile(this.#secretFile).trim();
     if (secret.length >= secretLengthMin) return createHash("sha256").update(secret).digest();
     throw new StartError(
       `${this.#secretFile} must hold at least ${secretLengthMin} random characters; it has ${secret.length}`,
@@ -67,7 +68,8 @@ export class Coordination {
     );
     server.maxConnections = connectionsMax;
     server.on("tlsClientError", (_, socket) => socket.destroy());
-    await once(server.listen(this.#port, listenHost(host)).unref(), "listening");
+    await listenOn(server, { host: listenHost(host), port: this.#port });
+    server.unref();
   }
 
   async ask(host: string, question: Question): Promise<Json> {

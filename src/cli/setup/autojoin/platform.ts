@@ -1,23 +1,28 @@
 // What `autojoin` reads from and records in the system that runs the containers.
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { readFile } from "node:fs/promises";
+import { readFile, rename, rm } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";
 import path from "node:path";
 import { fieldsOf, type Json, readBody } from "../../../server/enrollment/protocol.ts";
-import { writeFileDurably } from "../../../storage/jsonFile.ts";
+import { readTextFile, writeFileDurably } from "../../../storage/jsonFile.ts";
+import { syncDirectoryAsync } from "../../../storage/syncDirectory.ts";
 
 export const sizeMax = 64;
+
+/** `created` names the cluster that has served here, and `recovered` the used recovery flags. */
+type RecordName = "created" | "recovered";
 
 export interface Platform {
   /** The number of members that the operator wants. */
   size(): Promise<number>;
-  /** Whether a cluster has served before. This record outlives the members' volumes. */
-  wasCreated(): Promise<boolean>;
-  markCreated(): Promise<void>;
-  /** Tells the operator how to delete that record. */
-  readonly resetHint: string;
+  /** Records outlive the members' volumes. */
+  read(name: RecordName): Promise<string | undefined>;
+  /** @param text undefined deletes the record. */
+  write(name: RecordName, text: string | undefined): Promise<void>;
+  /** Tells the operator how to delete a record. */
+  deleteHint(name: RecordName): string;
 }
 
 function checkSize(value: unknown, source: string): number {
@@ -28,15 +33,13 @@ function checkSize(value: unknown, source: string): number {
 /** A directory that all members mount, such as a Compose volume. */
 export class SharedDirectory implements Platform {
   readonly secretFile: string;
-  readonly resetHint: string;
+  readonly #directory: string;
   readonly #sizeFile: string;
-  readonly #createdFile: string;
 
   constructor(directory: string) {
     this.secretFile = path.join(directory, "secret");
+    this.#directory = directory;
     this.#sizeFile = path.join(directory, "size");
-    this.#createdFile = path.join(directory, "created");
-    this.resetHint = `delete ${this.#createdFile}`;
   }
 
   /** Only member 0 calls this. */
@@ -48,15 +51,28 @@ export class SharedDirectory implements Platform {
   }
 
   async size(): Promise<number> {
-    return checkSize((await readFile(this.#sizeFile, "utf8")).trim(), this.#sizeFile);
+    return checkSize(readTextFile(this.#sizeFile).trim(), this.#sizeFile);
   }
 
-  async wasCreated(): Promise<boolean> {
-    return existsSync(this.#createdFile);
+  async read(name: RecordName): Promise<string | undefined> {
+    const file = path.join(this.#directory, name);
+    return existsSync(file) ? readTextFile(file).trim() : undefined;
   }
 
-  async markCreated(): Promise<void> {
-    if (!existsSync(this.#createdFile)) await writeFileDurably(this.#createdFile, "");
+  async write(name: RecordName, text: string | undefined): Promise<void> {
+    const file = path.join(this.#directory, name);
+    if (text === undefined) await rm(file, { force: true });
+    else {
+      // Several containers may write at once, so each needs its own temporary file.
+      const own = `${file}.${randomBytes(4).toString("hex")}`;
+      await writeFileDurably(own, `${text}\n`);
+      await rename(own, file);
+    }
+    await syncDirectoryAsync(this.#directory);
+  }
+
+  deleteHint(name: RecordName): string {
+    return `delete ${path.join(this.#directory, name)}`;
   }
 }
 
@@ -66,12 +82,10 @@ const responseLengthMax = 1 << 21;
 
 /** A StatefulSet in this pod's namespace, and the ConfigMap of the same name. */
 export class StatefulSet implements Platform {
-  readonly resetHint: string;
   readonly #name: string;
 
   constructor(name: string) {
     this.#name = name;
-    this.resetHint = `delete the key "created" of the ConfigMap ${name}`;
   }
 
   async size(): Promise<number> {
@@ -80,13 +94,17 @@ export class StatefulSet implements Platform {
     return checkSize(fieldsOf(spec).replicas ?? 0, "the replica count");
   }
 
-  async wasCreated(): Promise<boolean> {
+  async read(name: RecordName): Promise<string | undefined> {
     const { data } = await callApi("api/v1", `configmaps/${this.#name}`);
-    return fieldsOf(data).created !== undefined;
+    return fieldsOf(data)[name]?.toString();
   }
 
-  async markCreated(): Promise<void> {
-    await callApi("api/v1", `configmaps/${this.#name}`, { data: { created: "true" } });
+  async write(name: RecordName, text: string | undefined): Promise<void> {
+    await callApi("api/v1", `configmaps/${this.#name}`, { data: { [name]: text ?? null } });
+  }
+
+  deleteHint(name: RecordName): string {
+    return `delete the key "${name}" of the ConfigMap ${this.#name}`;
   }
 }
 

@@ -1,11 +1,20 @@
-// Runs beside a member of `autojoin`, and removes the members that the wanted size excludes.
+// Runs beside a member of `autojoin`, and removes the members that the wanted size excludes. It
+// stops a member that does not belong to the recorded cluster.
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Json, reasonOf } from "../../../server/enrollment/protocol.ts";
 import { inspectDataDir } from "../../../storage/directory/dataDir.ts";
 import { printWarning } from "../../serve/print.ts";
 import type { LocalMember } from "../localMember.ts";
+import {
+  differ,
+  idsIn,
+  OtherClusterError,
+  recordCluster,
+  recordedCluster,
+} from "./clusterRecord.ts";
 import type { Group } from "./group.ts";
 
+const firstCheckMs = 500;
 const checkIntervalMs = 5_000;
 /** The grace periods of the chart and the Compose file are longer. */
 const leaveMsMax = 30_000;
@@ -21,18 +30,24 @@ export async function currentMembers(local: LocalMember): Promise<Json> {
 export class Resizer {
   readonly #local: LocalMember;
   readonly #group: Group;
-  #isMarked = false;
+  readonly #recoveryId: string | undefined;
+  /** Read once with a quorum. It does not change while the member runs. */
+  #historyId: string | undefined;
+  #isRecoveryRecorded = false;
+  #isOtherCluster = false;
   #lastWarning = "";
 
-  constructor(local: LocalMember, group: Group) {
+  /** @param recoveryId of the recovery flags that this container has, if any. */
+  constructor(local: LocalMember, group: Group, recoveryId?: string) {
+    this.#recoveryId = recoveryId;
     this.#local = local;
     this.#group = group;
   }
 
   /** Runs until the process exits. */
   async run(): Promise<void> {
-    for (;;) {
-      await sleep(checkIntervalMs, undefined, { ref: false });
+    for (let delayMs = firstCheckMs; ; delayMs = Math.min(2 * delayMs, checkIntervalMs)) {
+      await sleep(delayMs, undefined, { ref: false });
       await this.check().then(
         () => {
           this.#lastWarning = "";
@@ -42,13 +57,41 @@ export class Resizer {
     }
   }
 
-  async markCreated(): Promise<void> {
-    if (!this.#isMarked) await this.#group.platform.markCreated();
-    this.#isMarked = true;
+  /**
+   * Completes the platform's records.
+   * @param listed a member list of this member.
+   * @throws {OtherClusterError} after it has begun to stop the member.
+   */
+  async checkCluster(listed: Json): Promise<void> {
+    const [local, { platform, ordinal }] = [this.#local, this.#group];
+    // Without a quorum, a member that is catching up may report an earlier history.
+    this.#historyId ??= await currentMembers(local).then(
+      ({ historyId }) => historyId?.toString(),
+      () => undefined,
+    );
+    const { historyId: earlier } = await local.record();
+    const own = { clusterId: `${listed.clusterId}`, historyId: this.#historyId ?? earlier };
+    const recorded = await recordedCluster(platform);
+    // --force-new-cluster gives a member of the recorded cluster a new history.
+    const before = { ...own, historyId: earlier ?? own.historyId };
+    if (recorded && differ(recorded, own) && differ(recorded, before)) {
+      this.#isOtherCluster = true;
+      process.kill(process.pid, "SIGTERM");
+      throw new OtherClusterError(platform, own, recorded);
+    }
+    if (recorded === undefined || (this.#historyId && this.#historyId !== recorded.historyId)) {
+      await recordCluster(platform, own);
+    }
+    if (own.historyId !== earlier) await local.update({ historyId: own.historyId });
+    // Recovery flags that a working cluster has seen must not apply to a later loss.
+    if (ordinal > 0 || this.#historyId === undefined || this.#isRecoveryRecorded) return;
+    await platform.write("recovered", this.#recoveryId);
+    this.#isRecoveryRecorded = true;
   }
 
   /** Leaves the cluster if the container is stopped by a scale-down, and not for a restart. */
   async beforeStop(): Promise<void> {
+    if (this.#isOtherCluster) return;
     const deadlineMs = performance.now() + leaveMsMax;
     try {
       while (!(await this.#local.record()).removed) {
@@ -68,7 +111,7 @@ export class Resizer {
     // The size is read last, so that it is never older than a member that a scale-up added.
     const listed = await local.request("members").catch(() => undefined);
     if (listed === undefined) return;
-    if ((await local.record()).hasServed) await this.markCreated();
+    await this.checkCluster(listed);
     const size = await group.platform.size();
     if (isExcluded(group.ordinal, size)) return void (await local.request("leave"));
     await local.request("health").catch(() => this.#stopIfRemoved(size));
@@ -88,7 +131,10 @@ export class Resizer {
     const found = await inspectDataDir(this.#local.dataDir);
     const asked = group.others(size).map((host) => group.coordination.ask(host, "members"));
     const listed = await Promise.any(asked).catch(() => undefined);
-    if (found.kind !== "ours" || listed?.clusterId !== found.marker.clusterId.toString(16)) return;
+    if (found.kind !== "ours" || listed === undefined) return;
+    const { historyId } = await this.#local.record();
+    if (differ({ clusterId: found.marker.clusterId.toString(16), historyId }, idsIn(listed)))
+      return;
     const ownIds = found.marker.members.map(({ id }) => id.toString(16));
     if (group.membersIn(listed).some(({ id }) => ownIds.includes(id))) return;
     printWarning("this member was removed from the cluster; it joins again at the next start");
@@ -97,7 +143,8 @@ export class Resizer {
   }
 
   #warn(error: unknown): void {
-    const warning = `cannot adjust the membership yet: ${reasonOf(error)}`;
+    const effect = this.#isOtherCluster ? "stopping" : "cannot adjust the membership yet";
+    const warning = `${effect}: ${reasonOf(error)}`;
     if (warning !== this.#lastWarning) printWarning(warning);
     this.#lastWarning = warning;
   }

@@ -1,0 +1,145 @@
+// Decides from a container's volume, the other containers and the platform's records whether it
+// restarts its member, joins, or creates the cluster (docs/guide/containers.md).
+import { isMarkedSecured } from "../../../cluster/securedDirectory.ts";
+import { type Json, reasonOf, textField } from "../../../server/enrollment/protocol.ts";
+import { isInUse } from "../../../storage/directory/dataDir.ts";
+import type { DataMarker } from "../../../storage/directory/markerFile.ts";
+import type { LocalMember } from "../localMember.ts";
+import type { RecoveryRequest } from "../recoveryRequest.ts";
+import { differ, OtherClusterError, recordedCluster } from "./clusterRecord.ts";
+import type { Group } from "./group.ts";
+
+export interface Container {
+  readonly local: LocalMember;
+  readonly group: Group;
+  /** Only member 0 has one. */
+  readonly recovery: RecoveryRequest | undefined;
+}
+
+type Step =
+  | { readonly kind: "restart" | "create" }
+  | { readonly kind: "join"; readonly token: string; readonly listed: Json };
+
+/** `restored` data has not been served yet. The data of a removed member counts as `none`. */
+export async function volumeKind(local: LocalMember): Promise<"none" | "restored" | "member"> {
+  const { removed, localUrl, config, firstStart } = await local.record();
+  if (removed || !isInUse(local.dataDir)) return "none";
+  if (localUrl === undefined) return "restored";
+  // Releases that stored no configuration did not mark the data either.
+  const hasStarted = isMarkedSecured(local.dataDir) || config === undefined;
+  return hasStarted || firstStart !== undefined ? "member" : "restored";
+}
+
+async function markerOf(local: LocalMember): Promise<DataMarker | undefined> {
+  const found = isInUse(local.dataDir) ? await local.inspect() : undefined;
+  return found?.kind === "ours" ? found.marker : undefined;
+}
+
+/** The response to the question `state`. Earlier releases send no cluster ID. */
+export async function stateOf(local: LocalMember): Promise<Json> {
+  const marker = await markerOf(local);
+  return { isEmpty: marker === undefined, clusterId: marker?.clusterId.toString(16) };
+}
+
+/** @throws the reason to wait. */
+export async function nextStep(container: Container): Promise<Step> {
+  const { local, group } = container;
+  const kind = await volumeKind(local);
+  if (kind === "member") return restart(container);
+  const size = await group.platform.size();
+  if (group.ordinal >= size) {
+    throw new Error(`member ${group.ordinal} is not part of a cluster of ${size}`);
+  }
+  const { withData, reasons } = await askOthers(group, size);
+  if (kind === "restored") await checkNoOtherCluster(local, withData);
+  else if (withData.size > 0) return join(group, [...withData.keys()], reasons);
+  else if (group.ordinal > 0) {
+    throw new Error(["no member with data responds", ...reasons].join("; "));
+  }
+  // A member that does not respond may have data.
+  if (reasons.length > 0) {
+    throw new Error(`all members must respond before a cluster is created: ${reasons.join("; ")}`);
+  }
+  if (kind === "none") await checkMayCreate(container, size);
+  return { kind: "create" };
+}
+
+/** A restart needs neither the other members nor the platform. `Resizer` repeats the comparison. */
+async function restart({ local, group: { platform } }: Container): Promise<Step> {
+  const recorded = await recordedCluster(platform).catch(() => undefined);
+  const { clusterId } = await stateOf(local);
+  const own = { clusterId: `${clusterId}`, historyId: (await local.record()).historyId };
+  if (recorded && differ(own, recorded)) throw new OtherClusterError(platform, own, recorded);
+  return { kind: "restart" };
+}
+
+interface Others {
+  /** The cluster ID of each host that has data. */
+  readonly withData: ReadonlyMap<string, unknown>;
+  /** One for each host that does not respond. */
+  readonly reasons: readonly string[];
+}
+
+async function askOthers(group: Group, size: number): Promise<Others> {
+  const hosts = group.others(size);
+  const states = await Promise.allSettled(
+    hosts.map((host) => group.coordination.ask(host, "state")),
+  );
+  const withData = hosts.flatMap((host, at) => {
+    const state = states[at];
+    const hasData = state?.status === "fulfilled" && state.value.isEmpty !== true;
+    return hasData ? [[host, state.value.clusterId] as const] : [];
+  });
+  const reasons = states.flatMap((one) => (one.status === "rejected" ? reasonOf(one.reason) : []));
+  return { withData: new Map(withData), reasons };
+}
+
+async function join(
+  group: Group,
+  hosts: readonly string[],
+  known: readonly string[],
+): Promise<Step> {
+  const reasons = [...known];
+  for (const host of hosts) {
+    try {
+      const listed = await group.coordination.ask(host, "token");
+      return { kind: "join", token: textField(listed, "token"), listed };
+    } catch (error) {
+      reasons.push(reasonOf(error));
+    }
+  }
+  throw new Error(`other members have data, but none can add this one: ${reasons.join("; ")}`);
+}
+
+async function checkNoOtherCluster(
+  local: LocalMember,
+  withData: Others["withData"],
+): Promise<void> {
+  const { clusterId, peers = [] } = (await markerOf(local)) ?? {};
+  // Two restores with the same flags have the same cluster ID, so it excuses only the members of a
+  // snapshot that was restored for several of them.
+  const others = [...withData].filter(
+    ([, id]) => peers.length < 2 || id !== clusterId?.toString(16),
+  );
+  if (others.length === 0) return;
+  throw new Error(
+    `this volume holds a restored snapshot, which starts a new cluster, but ${others.map(([host]) => host).join(", ")} still have data: delete their volumes to use the snapshot, or this one to join their cluster`,
+  );
+}
+
+async function checkMayCreate({ local, group, recovery }: Container, size: number): Promise<void> {
+  const { platform } = group;
+  if (recovery !== undefined) {
+    if ((await platform.read("recovered")) !== recovery.id) return;
+    throw new Error(
+      `none of the ${size} members has data, but this --from-backup has been used, or was already set while the cluster served: start the members that have the data, or check the recovery flags and ${platform.deleteHint("recovered")} to restore again`,
+    );
+  }
+  if ((await platform.read("created")) === undefined) return;
+  // The cluster is recorded before its first start, which may have been interrupted.
+  const { firstStart, joinId, hasServed } = await local.record();
+  if (firstStart !== undefined && joinId === undefined && !hasServed) return;
+  throw new Error(
+    `a cluster existed here, but none of the ${size} members has its data: start the members that have it, pass --from-backup, or ${platform.deleteHint("created")} to create an empty cluster`,
+  );
+}

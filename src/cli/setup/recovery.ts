@@ -1,0 +1,140 @@
+// `--from-backup`: fills a data directory from a continuous backup, as the only member of a new
+// cluster (docs/internals/enrollment.md).
+
+import { randomUUID } from "node:crypto";
+import { existsSync } from "node:fs";
+import { open, rm } from "node:fs/promises";
+import { type Archive, openArchive } from "../../backup/archive.ts";
+import { readBundles } from "../../backup/bundles.ts";
+import { DestinationError } from "../../backup/destination/destination.ts";
+import { openDestination } from "../../backup/destination/open.ts";
+import { BackupError } from "../../backup/format.ts";
+import { recoveredClusterId } from "../../backup/lineage.ts";
+import { type Restored, restoreBackup } from "../../backup/restore.ts";
+import { momentText, recoverablePeriods } from "../../backup/restorePoint.ts";
+import { assert } from "../../base/assert.ts";
+import { isSystemError } from "../../base/fileError.ts";
+import { StartError } from "../../base/startError.ts";
+import { seedMembers } from "../../cluster/identity.ts";
+import { restoreSnapshot } from "../../cluster/restore/restore.ts";
+import { SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
+import { reasonOf } from "../../server/enrollment/protocol.ts";
+import { BoltFileError } from "../../storage/bolt/fileReader.ts";
+import { EngineFault } from "../../storage/engineFault.ts";
+import type { StoreEngine } from "../../storage/engineNames.ts";
+import { sizeText } from "../goText.ts";
+import { printInfo, printWarning } from "../serve/print.ts";
+import { prepareInstallation } from "./authorityBundle.ts";
+import type { LocalMember } from "./localMember.ts";
+import type { RecoveryRequest } from "./recoveryRequest.ts";
+
+const progressIntervalMs = 10_000;
+
+interface RecoveredMember {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly walDir?: string | undefined;
+  readonly storeEngine: StoreEngine;
+}
+
+/**
+ * The caller has locked the keys, and the directory has no data. Until the backup has been read
+ * completely, a failure changes nothing. After that, repeating the call completes it.
+ */
+export async function restoreFromBackup(
+  local: LocalMember,
+  request: RecoveryRequest,
+  member: RecoveredMember,
+): Promise<void> {
+  try {
+    await restore(local, request, member);
+  } catch (cause) {
+    const types = [BackupError, DestinationError, SnapshotFileError, BoltFileError, EngineFault];
+    if (!isSystemError(cause) && !types.some((type) => cause instanceof type)) throw cause;
+    const message = `cannot restore ${request.location} to ${local.dataDir}: ${reasonOf(cause)}`;
+    throw new StartError(message, { cause });
+  } finally {
+    await rm(local.downloadFile, { force: true });
+  }
+}
+
+async function restore(
+  local: LocalMember,
+  request: RecoveryRequest,
+  { name, peerUrls, walDir, storeEngine }: RecoveredMember,
+): Promise<void> {
+  const { location, keyFile } = request;
+  if (walDir !== undefined && existsSync(walDir)) {
+    throw new StartError(`--wal-dir must not exist before a restore, but ${walDir} does`);
+  }
+  const destination = await openDestination(location, { keyFile, environment: process.env });
+  const archive = await openArchive(destination);
+  printInfo(`Restoring from ${location}.`);
+  const restored = await download(local, archive, request);
+  checkLaterPeriods(archive, restored.period, request);
+  const install = prepareInstallation(local.pki, await readBundles(archive, restored.period));
+
+  const hadKeys = local.pki.hasAuthorities;
+  await local.beginRecovery(request.id);
+  await install?.();
+  // The new cluster ID keeps out the members of the lost cluster, which may trust the same CAs. It
+  // also lets the backup continue in the same destination.
+  const { members } = seedMembers([{ name, peerUrls }], randomUUID());
+  const seed = { members, clusterId: recoveredClusterId(archive.manifest) };
+  const [self] = seed.members;
+  assert(self !== undefined, "the seed has one member");
+  await restoreSnapshot({
+    file: local.downloadFile,
+    dataDir: local.dataDir,
+    walDir,
+    storeEngine,
+    seed,
+    self,
+    skipHashCheck: false,
+    bumpRevision: "auto",
+    revisionFloor: Math.max(...archive.manifest.periods.map(({ end }) => end.revision)),
+  });
+  printInfo(`Restored ${momentText(restored)}.`);
+  if (install) printInfo("The CAs and revocations are restored: clients keep their credentials.");
+  else if (hadKeys) printInfo(`The CAs in ${local.pki.path} are kept.`);
+  else printWarning("the backup does not include the CAs, so clients need new credentials");
+  printInfo("This is a new cluster. Stop any members of the previous one.\n");
+}
+
+/** A recovered cluster adds a period to the backup, which makes the flags of its recovery stale. */
+function checkLaterPeriods(archive: Archive, selected: number, request: RecoveryRequest): void {
+  const newest = recoverablePeriods(archive.manifest.periods).at(-1);
+  if (newest === undefined || newest.period.number === selected) return;
+  const { number } = newest.period;
+  const text = `period ${selected} is selected, but the backup continues to ${momentText(newest.last)} in period ${number}`;
+  if (request.unattended && request.unattended.newestPeriod !== number) {
+    throw new StartError(
+      `${text}: select that period, or pass --newest-period ${number} to restore the older data`,
+    );
+  }
+  printWarning(text);
+}
+
+async function download(
+  local: LocalMember,
+  archive: Archive,
+  { target }: RecoveryRequest,
+): Promise<Restored> {
+  let printedMs = performance.now();
+  await rm(local.downloadFile, { force: true });
+  const file = await open(local.downloadFile, "wx+", 0o600);
+  try {
+    return await restoreBackup(archive, target, {
+      file,
+      scratchDirectory: local.dataDir,
+      onWarning: printWarning,
+      onTransfer: (step, bytes) => {
+        if (performance.now() - printedMs < progressIntervalMs) return;
+        printedMs = performance.now();
+        printInfo(`${step}: ${sizeText(bytes)}`);
+      },
+    });
+  } finally {
+    await file.close();
+  }
+}

@@ -1,0 +1,98 @@
+// Reads from the flags of `init` or `autojoin` which backup to restore, and which moment of it.
+import { createHash } from "node:crypto";
+import { resolve } from "node:path";
+import type { RestoreTarget } from "../../backup/restorePoint.ts";
+import { isRangeError } from "../../base/builtins.ts";
+import { parsePointInTime } from "../../base/pointInTime.ts";
+import { usageError } from "../flags/serverSyntax.ts";
+import { Settings } from "../serve/settings.ts";
+import { autojoinRecoveryFlags, recoveryFlags, recoveryVariables } from "./recoveryFlags.ts";
+import type { SetupLine } from "./setupLine.ts";
+
+export interface RecoveryRequest {
+  /** Equal for equal flags. It is recorded, so that a repeated command does not restore twice. */
+  readonly id: string;
+  readonly location: string;
+  readonly keyFile: string | undefined;
+  readonly target: RestoreTarget;
+  /** Set for `autojoin`, whose flags may be left over from an earlier recovery. */
+  readonly unattended?: { readonly newestPeriod: number | undefined };
+}
+
+export function initRecovery(line: SetupLine): RecoveryRequest | undefined {
+  const settings = recoverySettings(line, {});
+  if (settings.isSet("from-backup")) return requestOf(settings);
+  // An unset variable in a script must not result in an empty cluster.
+  if (line.given.has("from-backup")) throw usageError("--from-backup must not be empty");
+  const other = Object.keys(recoveryFlags).find((flag) => settings.isSet(flag));
+  if (other === "key-file") {
+    throw usageError("--key-file cannot be used with init, except as the key of --from-backup");
+  }
+  if (other !== undefined) throw usageError(`--${other} requires --from-backup`);
+  return undefined;
+}
+
+/** Templates pass every setting, so an empty --from-backup turns all of them off. */
+export function autojoinRecovery(
+  line: SetupLine,
+  environment: NodeJS.ProcessEnv,
+): RecoveryRequest | undefined {
+  const settings = recoverySettings(line, environment);
+  if (!settings.isSet("from-backup")) return undefined;
+  if (
+    settings.isSet("to-time") &&
+    !/^\s*\d{4}-.*:.*(Z|UTC|[+-][\d:]+)\s*$/i.test(settings.text("to-time"))
+  ) {
+    throw settings.invalid("to-time", "a date and time with a zone, such as 2026-12-26T09:41:00Z");
+  }
+  return {
+    ...requestOf(settings),
+    unattended: { newestPeriod: number(settings, "newest-period") },
+  };
+}
+
+/** Separate from the server's settings, where ETCD_KEY_FILE means the key of a certificate. */
+function recoverySettings({ given }: SetupLine, environment: NodeJS.ProcessEnv): Settings {
+  const settings = new Settings(autojoinRecoveryFlags);
+  for (const [flag, variable] of Object.entries(recoveryVariables)) {
+    settings.set(flag, { text: environment[variable] ?? "", source: variable });
+    settings.set(flag, { text: given.get(flag) ?? "", source: `--${flag}` });
+  }
+  return settings;
+}
+
+const number = (settings: Settings, flag: string): number | undefined =>
+  settings.isSet(flag) ? settings.integer(flag) : undefined;
+
+function requestOf(settings: Settings): RecoveryRequest {
+  if (settings.isSet("to-time") && settings.isSet("to-revision")) {
+    const [time, revision] = ["to-time", "to-revision"].map((flag) => settings.sourceOf(flag));
+    throw usageError(`${time} and ${revision} cannot be used together`);
+  }
+  const location = settings.text("from-backup");
+  const selection = [
+    URL.canParse(location) ? location.replace(/\/+$/, "") : resolve(location),
+    ...["to-time", "to-revision", "period", "newest-period"].map((flag) => settings.text(flag)),
+  ];
+  return {
+    id: createHash("sha256").update(JSON.stringify(selection)).digest("hex").slice(0, 16),
+    location,
+    keyFile: settings.text("key-file") || undefined,
+    target: {
+      timeMs: timeOf(settings),
+      revision: number(settings, "to-revision"),
+      period: number(settings, "period"),
+    },
+  };
+}
+
+function timeOf(settings: Settings): number | undefined {
+  if (!settings.isSet("to-time")) return undefined;
+  try {
+    return parsePointInTime(settings.text("to-time"), Date.now());
+  } catch (error) {
+    throw isRangeError(error)
+      ? usageError(`${settings.sourceOf("to-time")}: ${error.message}`)
+      : error;
+  }
+}
