@@ -173,7 +173,7 @@ test("invalid command lines are rejected before anything is written", async () =
     ["init", `${self} --election-timeout 1`, /election-timeout/],
     ["join", self, /a token is required/],
     ["join", `${self} ${token.slice(0, -1)}`, /malformed or incomplete/],
-    ["join", `${self} --token-file ${token}`, /'\[token\]'/],
+    ["join", `${self} --token-file ${token}`, /cannot read \[token\]:/],
     ["token", "revoke", /usage: quorlet token/],
     ["token", "list", /must be a directory of quorlet init or join/],
     ["credentials", `bob --out ${out} --data-dir ${host.dataDir}`, /another user or cluster/],
