@@ -3,7 +3,7 @@ import { unreachable } from "../base/assert.ts";
 import type { EngineBatch } from "./engine.ts";
 
 /** LMDB's limit; callers split or hash longer keys. */
-const engineKeyBytesMax = 511;
+export const engineKeyBytesMax = 511;
 
 /** @throws {AssertionFailure} for a key that is empty or too long. */
 export function checkBatch(batch: EngineBatch): void {

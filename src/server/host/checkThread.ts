@@ -8,6 +8,7 @@ import { decodeSavedState, freshState, savedStateKey } from "../../state/mvcc/sa
 import { Table } from "../../storage/engine.ts";
 import { checkLmdbFile } from "../../storage/lmdb/lmdbCheck.ts";
 import { LmdbTrees } from "../../storage/lmdb/lmdbTree.ts";
+import { PageReader } from "../../storage/lmdb/pageReader.ts";
 import { useNativeCrc } from "../../storage/wal/nativeCrc.ts";
 import type { StartProgress } from "./startProgress.ts";
 import { StartReports } from "./startReports.ts";
@@ -47,7 +48,7 @@ export function runCheck({ file, unread }: CheckRequest, post: (event: CheckEven
 function planOf(file: string): CheckEvent {
   const fd = fs.openSync(file, "r");
   try {
-    const trees = new LmdbTrees(fd);
+    const trees = new LmdbTrees(new PageReader(fd));
     let saved = freshState;
     trees.rows(Table.meta).next((key, value) => {
       if (equalBytes(key, savedStateKey)) saved = decodeSavedState(value);

@@ -13,6 +13,8 @@ export interface LmdbAddon {
   readonly dataVersion: DataVersion;
   /** Whether the map grows automatically, also during a batch, without ending readers. */
   readonly growsAutomatically: boolean;
+  /** Whether `write` can append some rows of a transaction. Otherwise it appends all or none. */
+  readonly appendsPerRow: boolean;
   /** @throws LMDB's error. */
   open(options: { readonly directory: string; readonly mapBytes: number }): LmdbEnv;
 }
@@ -45,7 +47,8 @@ export interface LmdbEnv {
 }
 
 export interface LmdbWriter {
-  put(table: number, key: Uint8Array, value: Uint8Array): void;
+  /** @param appends uses MDB_APPEND. The key must follow all others of its table. */
+  put(table: number, key: Uint8Array, value: Uint8Array, appends?: boolean): void;
   /** The row may be missing. */
   delete(table: number, key: Uint8Array): void;
 }

@@ -18,12 +18,12 @@ import {
   noRoot,
   PageFlag,
   type PageLayout,
-  PageReader,
   readDatabase,
   readMeta,
   readNumber,
   tableNameOf,
 } from "./lmdbPages.ts";
+import { PageReader } from "./pageReader.ts";
 
 const metaPages = 2;
 /** Pages between two reports of progress; even a very slow disk reads them within seconds. */
@@ -105,6 +105,11 @@ class Check {
   #freePagesPastEnd = 0;
   readonly #onProgress: OnProgress | undefined;
   #pagesRead = 0;
+  #nextReport = 0;
+  /** Pages of the file, less the free ones that were found so far. */
+  #usedPages: number;
+  /** The pages of the last row that has its own. */
+  #overflow = Buffer.alloc(0);
   /** Page buffers by level of the tree, leaves first. */
   readonly #levels: NodePage[] = [];
   readonly #checksums: PageChecksums;
@@ -119,6 +124,7 @@ class Check {
     this.#pageBytes = this.#meta.pageBytes;
     this.#checksums = new PageChecksums(this.#pageBytes);
     this.#filePages = Math.floor(fs.fstatSync(fd).size / this.#pageBytes);
+    this.#usedPages = this.#filePages;
     this.#referencedPages = new Uint8Array((this.#filePages >>> 3) + 1);
     this.#freePages = new Uint8Array(this.#referencedPages.length);
   }
@@ -215,7 +221,8 @@ class Check {
     this.#levels[level] ??= new NodePage(this.#layout, this.#pageBytes);
     const page = this.#levels[level];
     const isLeaf = level === 1;
-    const damage = page.load(number, this.#take(number, 1), isLeaf);
+    this.#take(number, 1, page.bytes);
+    const damage = page.load(number, isLeaf);
     if (damage !== undefined) this.#fail(number, damage);
     // The first key of a branch is ignored: that child holds everything below the second key.
     this.#checkOrder(page, isLeaf ? 0 : 1, at);
@@ -338,31 +345,36 @@ class Check {
       if (!isNamed || !isOfState) this.#fail(page.number, "wrong reference to an overflow page");
     }
     this.#counts.overflowPages += count;
-    const data = Buffer.allocUnsafe(count * this.#pageBytes);
-    for (let i = 0; i < count; i++) this.#bytesOf(first + i).copy(data, i * this.#pageBytes);
-    return data.subarray(headBytes, headBytes + length);
+    return head.subarray(headBytes, headBytes + length);
   }
 
-  /** Reads the first of `count` pages, and marks them all as used. */
-  #take(first: number, count: number): Buffer {
+  /**
+   * Reads `count` pages, and marks them as used.
+   * @returns `target`, or else a buffer that is valid until the next call.
+   */
+  #take(first: number, count: number, target?: Buffer): Buffer {
     if (first < metaPages || first + count - 1 > this.#meta.lastPage) {
       this.#fail(0, `no page ${first}`);
     }
     if (first + count > this.#filePages)
       this.#fail(first, "the page lies beyond the end of the file");
     for (let i = 0; i < count; i++) this.#markSeen(first + i, first);
-    const bytes = this.#bytesOf(first);
+    if (this.#pagesRead >= this.#nextReport) {
+      this.#onProgress?.(this.#pagesRead, this.#usedPages);
+      this.#nextReport = this.#pagesRead + reportedPages;
+    }
+    this.#pagesRead += count;
+    const length = count * this.#pageBytes;
+    if (target === undefined && this.#overflow.length < length)
+      this.#overflow = Buffer.allocUnsafeSlow(length);
+    const bytes = target ?? this.#overflow;
+    if (this.#reader.readInto(bytes, first * this.#pageBytes, length) < length)
+      this.#fail(first, "the page lies beyond the end of the file");
     if (readNumber(bytes, 0) !== first) this.#fail(first, "page number mismatch");
     // LMDB would take the page for a new one of its next transaction, and overwrite it in place.
     const isLater = this.#layout.version === 2 && readNumber(bytes, 8) > this.#meta.transaction;
     if (isLater) this.#fail(first, "the page is newer than the file's state");
     return bytes;
-  }
-
-  #bytesOf(page: number): Buffer {
-    if (this.#pagesRead % reportedPages === 0) this.#onProgress?.(this.#pagesRead, this.#filePages);
-    this.#pagesRead++;
-    return this.#reader.read(page * this.#pageBytes, this.#pageBytes);
   }
 
   #markSeen(page: number, from: number): void {
@@ -383,6 +395,7 @@ class Check {
     if (((free | (this.#referencedPages[at] ?? 0)) & bit) !== 0)
       this.#fail(from, `page ${page} is used twice`);
     this.#freePages[at] = free | bit;
+    this.#usedPages--;
   }
 
   #fail(page: number, reason: string): never {

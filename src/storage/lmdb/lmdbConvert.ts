@@ -18,6 +18,7 @@ import { checkOwner, checkOwnerRow, type StoreOwner } from "./lmdbOwner.ts";
 import { RowFramer } from "./lmdbRows.ts";
 import { openTables } from "./lmdbTables.ts";
 import { LmdbTrees } from "./lmdbTree.ts";
+import { PageReader } from "./pageReader.ts";
 
 /** Points at which tests kill the process, in this order. */
 export type ConvertStep = "copying" | "copied" | "synced" | "replaced" | "cleared";
@@ -47,7 +48,7 @@ export function convertStore(addon: LmdbAddon, options: ConvertOptions): void {
   try {
     const fd = fs.openSync(path.join(directory, dataName), "r");
     try {
-      writeConverted(new LmdbTrees(fd), addon, options);
+      writeConverted(new LmdbTrees(new PageReader(fd)), addon, options);
     } finally {
       // Windows cannot replace an open file.
       fs.closeSync(fd);
@@ -131,7 +132,8 @@ function copyRows(trees: LmdbTrees, env: LmdbEnv, onStep: (bytes: number) => voi
         isMore = rows.next((key, value) => {
           const length = rowHeadBytes + key.length + value.length;
           framer.start(length);
-          put(table, key, framer.frame({ key, value }));
+          // The check has verified that the keys ascend.
+          put(table, key, framer.frame({ key, value }), true);
           bytes += length;
           return ++count < stepRowsMax && bytes < stepBytesMax;
         });

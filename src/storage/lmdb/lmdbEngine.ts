@@ -20,8 +20,10 @@ import { checkBatch } from "../engineBatch.ts";
 import { EngineFault } from "../engineFault.ts";
 import type { StoreEngine } from "../engineNames.ts";
 import { chooseAddon } from "./engineChoice.ts";
-import type { LmdbAddon, LmdbCursor, LmdbEnv, LmdbReader, LmdbWriter } from "./lmdbAddon.ts";
+import type { LmdbAddon, LmdbCursor, LmdbEnv, LmdbReader } from "./lmdbAddon.ts";
+import { planBatch } from "./lmdbAppend.ts";
 import { faultOf, freeBytes, fullBelowBytes } from "./lmdbFault.ts";
+import { LmdbFile } from "./lmdbFile.ts";
 import { LmdbLookup } from "./lmdbLookup.ts";
 import { checkOwner, type StoreOwner } from "./lmdbOwner.ts";
 import { dataVersionOf } from "./lmdbPages.ts";
@@ -29,6 +31,7 @@ import { LmdbPin } from "./lmdbPin.ts";
 import { framedBytes, RowFramer, unframeRow, unframeValue } from "./lmdbRows.ts";
 import { scanLmdbFile } from "./lmdbScan.ts";
 import { openTables } from "./lmdbTables.ts";
+import type { LastLeaf } from "./lmdbTree.ts";
 
 export interface LmdbOptions {
   /** Package that binds LMDB; it must be able to read an existing file. Missing: as with `auto`. */
@@ -79,6 +82,7 @@ export class LmdbEngine implements Engine {
   #waiting: (() => void)[] = [];
   /** Opened by a large read, and closed after the next batch. */
   #lookup: LmdbLookup | undefined;
+  readonly #pages: LmdbFile;
   readonly #pins = new Set<LmdbPin>();
   /** Tables whose rows are unchanged since they were checked. */
   readonly #checked: Set<Table>;
@@ -87,6 +91,7 @@ export class LmdbEngine implements Engine {
   constructor(options: LmdbOptions) {
     this.#options = options;
     this.#directory = options.directory;
+    this.#pages = new LmdbFile(this.#file);
     this.#gate = options.gate ?? new ThreadGate();
     this.#checked = new Set(options.isChecked === true ? Object.values(Table) : []);
     makeDirectory(options.directory);
@@ -194,6 +199,7 @@ export class LmdbEngine implements Engine {
     if (this.#closed) return;
     this.#closed = true;
     this.#closeLookup();
+    this.#pages.close();
     this.#closePins();
     this.#endReader();
     this.#env.close();
@@ -226,10 +232,13 @@ export class LmdbEngine implements Engine {
     });
   }
 
-  #fill(batch: EngineBatch, rows: LmdbWriter): void {
-    this.#framer.start(framedBytes(batch));
-    for (const row of batch.puts) rows.put(row.table, row.key, this.#framer.frame(row));
-    for (const { table, key } of batch.deletes) rows.delete(table, key);
+  /** A damaged page is left for LMDB and the checksums to report. */
+  #lastLeaf(): LastLeaf | undefined {
+    try {
+      return this.#pages.trees()?.lastLeaf(Table.key);
+    } catch {
+      return undefined;
+    }
   }
 
   /** Calls `begin`, which starts a batch. An error is reported like that of a failed batch. */
@@ -242,13 +251,20 @@ export class LmdbEngine implements Engine {
   }
 
   #write(batch: EngineBatch, done: Done): void {
+    this.#framer.start(framedBytes(batch));
+    const fill = planBatch(batch, {
+      reader: this.#reader,
+      appendsPerRow: this.#addon.appendsPerRow,
+      lastLeaf: () => this.#lastLeaf(),
+      framer: this.#framer,
+    });
     this.#gate.enter();
     try {
       const onWritten = (error: Error | null): void => {
         this.#gate.leave();
         this.#onWritten(error, batch, done);
       };
-      this.#env.write((rows) => this.#fill(batch, rows), onWritten);
+      this.#env.write(fill, onWritten);
     } catch (error) {
       this.#gate.leave();
       throw error;
@@ -272,6 +288,7 @@ export class LmdbEngine implements Engine {
   /** @throws {AssertionFailure} if `error` is one. */
   #end(error: unknown, done: Done): void {
     this.#closeLookup();
+    this.#pages.invalidate();
     this.#busy = false;
     try {
       if (error instanceof AssertionFailure) throw error;

@@ -41,6 +41,9 @@ interface Database {
    * Only within `batch` or `transactionSync`; the value must stay unchanged until that has ended.
    */
   put(key: Uint8Array, value: Uint8Array): unknown;
+  /** The package skips an appended row that is not last, and reports `false` for it. */
+  put(key: Uint8Array, value: Uint8Array, options: typeof append): Promise<boolean>;
+  putSync(key: Uint8Array, value: Uint8Array, options?: typeof append): boolean;
   remove(key: Uint8Array): unknown;
 }
 
@@ -82,6 +85,7 @@ export function lmdbJsAddon(): LmdbAddon {
     name: "lmdb",
     dataVersion: 2,
     growsAutomatically: true,
+    appendsPerRow: true,
     open: (options) => new LmdbJsEnv(lmdb, options),
   };
 }
@@ -89,6 +93,9 @@ export function lmdbJsAddon(): LmdbAddon {
 /** Tables in a file, including the owner's. */
 const tablesMax = 16;
 const binary: DatabaseOptions = { encoding: "binary", keyEncoding: "binary" };
+const append = { append: true } as const;
+const notLast = (): Error => new Error("MDB_KEYEXIST: an appended row is not last");
+const ignore = (): void => {};
 
 interface Table {
   readonly database: Database;
@@ -131,14 +138,14 @@ class LmdbJsEnv implements LmdbEnv {
     if (this.#failure !== undefined) throw this.#failure;
     const written = this.#root.batch(() =>
       fill({
-        put: (table, key, value) => void this.#table(table).put(key, value),
+        put: this.#put,
         delete: (table, key) => void this.#table(table).remove(key),
       }),
     );
     // Leave the promise first: an error thrown by `done` must reach the thread like any other
     // mistake.
     written.then(
-      () => setImmediate(done, null),
+      () => setImmediate(() => done(this.#failure ?? null)),
       async (error: unknown) => {
         this.#failure = await causeOf(error);
         setImmediate(done, this.#failure);
@@ -148,7 +155,9 @@ class LmdbJsEnv implements LmdbEnv {
 
   writeNow(fill: (put: LmdbWriter["put"]) => void): void {
     this.#root.transactionSync(() =>
-      fill((table, key, value) => void this.#table(table).put(key, value)),
+      fill((table, key, value, appends) => {
+        if (!this.#table(table).putSync(key, value, appends ? append : undefined)) throw notLast();
+      }),
     );
   }
 
@@ -170,6 +179,16 @@ class LmdbJsEnv implements LmdbEnv {
     // already closed.
     void this.#root.close();
   }
+
+  readonly #put: LmdbWriter["put"] = (table, key, value, appends) => {
+    // The promise of the batch reports any error.
+    if (appends) this.#table(table).put(key, value, append).then(this.#onAppended, ignore);
+    else this.#table(table).put(key, value);
+  };
+
+  readonly #onAppended = (isWritten: boolean): void => {
+    if (!isWritten) this.#failure ??= notLast();
+  };
 
   #table(table: number): Database {
     return this.#tables[table]?.database ?? unreachable(`table ${table}`);

@@ -8,6 +8,7 @@ import type { Table } from "../engine.ts";
 import { rowHeadBytes } from "../tables.ts";
 import { depthMax, nodeHeadBytes } from "./lmdbPages.ts";
 import { LmdbTrees, readU16, type TreeLayout } from "./lmdbTree.ts";
+import { PageReader } from "./pageReader.ts";
 
 /** Cached pages on each level of the tree, in the slot that their number selects. */
 const leafSlots = 16;
@@ -45,7 +46,7 @@ export class LmdbLookup {
     let fd: number | undefined;
     try {
       fd = fs.openSync(file, "r");
-      return new LmdbLookup(fd, new LmdbTrees(fd).layout(table));
+      return new LmdbLookup(fd, new LmdbTrees(new PageReader(fd)).layout(table));
     } catch {
       if (fd !== undefined) fs.closeSync(fd);
       return undefined;

@@ -36,10 +36,12 @@ export class NodePage {
     this.#offsets = new Int32Array(pageBytes / 2);
   }
 
-  /** @returns what is wrong with the page's layout; its nodes may be read only if nothing is. */
-  load(number: number, bytes: Uint8Array, isLeaf: boolean): string | undefined {
+  /**
+   * Call it after a page was read into `bytes`.
+   * @returns what is wrong with the page's layout; its nodes may be read only if nothing is.
+   */
+  load(number: number, isLeaf: boolean): string | undefined {
     this.number = number;
-    this.bytes.set(bytes);
     const { headBytes, flagsOffset, nodeOffsetBase, overflowReferenceBytes } = this.#layout;
     const pageBytes = this.bytes.length;
     if (this.#u16(flagsOffset) !== (isLeaf ? PageFlag.leaf : PageFlag.branch))

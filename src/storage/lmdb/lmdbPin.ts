@@ -6,6 +6,7 @@ import { type PinnedRows, type Table, type TableRow, tableCount } from "../engin
 import type { LmdbCursor, LmdbReader } from "./lmdbAddon.ts";
 import { unframeRow, unframeValue } from "./lmdbRows.ts";
 import { LmdbTrees, type TreeRows } from "./lmdbTree.ts";
+import { PageReader } from "./pageReader.ts";
 
 export interface LmdbPinParts {
   readonly reader: LmdbReader;
@@ -89,7 +90,7 @@ function opened(file: string): { readonly fd: number; readonly trees: LmdbTrees 
   let fd: number | undefined;
   try {
     fd = fs.openSync(file, "r");
-    return { fd, trees: new LmdbTrees(fd) };
+    return { fd, trees: new LmdbTrees(new PageReader(fd)) };
   } catch {
     if (fd !== undefined) fs.closeSync(fd);
     return undefined;

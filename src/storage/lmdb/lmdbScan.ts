@@ -4,6 +4,7 @@
 import fs from "node:fs";
 import type { Table } from "../engine.ts";
 import { LmdbTrees, type VisitRow } from "./lmdbTree.ts";
+import { PageReader } from "./pageReader.ts";
 
 /**
  * Visits the rows of `table` in key order.
@@ -19,7 +20,7 @@ export function scanLmdbFile(
 ): void {
   const fd = fs.openSync(file, "r");
   try {
-    new LmdbTrees(fd).rows(from.table, from).next(visit);
+    new LmdbTrees(new PageReader(fd)).rows(from.table, from).next(visit);
   } finally {
     fs.closeSync(fd);
   }

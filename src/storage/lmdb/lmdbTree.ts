@@ -3,7 +3,7 @@
 //
 // Only valid while the table's pages stay unchanged: without writers, or under a read transaction.
 import fs from "node:fs";
-import { copyBytes, emptyBytes } from "../../base/bytes.ts";
+import { compareBytes, copyBytes, emptyBytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
 import { Table } from "../engine.ts";
 import { EngineFault } from "../engineFault.ts";
@@ -18,33 +18,36 @@ import {
   noRoot,
   PageFlag,
   type PageLayout,
-  PageReader,
   readDatabase,
   readMeta,
   readNumber,
   tableNameOf,
 } from "./lmdbPages.ts";
+import type { PageReader } from "./pageReader.ts";
 
 /** @returns false to stop; the bytes are valid only during the call. */
 export type VisitRow = (key: Uint8Array, value: Uint8Array) => boolean;
 
-/** Data of this length or more have their own pages, which are read at once. */
-const longBytesMin = 32 * 1024;
+/** The last page of a table, to which appended rows are added. */
+export interface LastLeaf extends Pick<PageLayout, "overflowReferenceBytes"> {
+  readonly lastKey: Uint8Array;
+  readonly freeBytes: number;
+  /** Free bytes of an empty page. */
+  readonly capacityBytes: number;
+}
 
 export type TreeLayout = Pick<TreeParts, "layout" | "pageBytes" | "fileBytes"> &
   Pick<Database, "root" | "depth">;
 
 /** The newest state of an open file. */
 export class LmdbTrees {
-  readonly #fd: number;
   readonly #reader: PageReader;
   readonly #fileBytes: number;
   readonly #meta: Meta | undefined;
 
-  constructor(fd: number) {
-    this.#fd = fd;
-    this.#reader = new PageReader(fd);
-    this.#fileBytes = fs.fstatSync(fd).size;
+  constructor(reader: PageReader) {
+    this.#reader = reader;
+    this.#fileBytes = fs.fstatSync(reader.fd).size;
     const first = readMeta(this.#reader.read(0, 4096));
     const second = first && readMeta(this.#reader.read(first.pageBytes, first.pageBytes));
     this.#meta = first && second && second.transaction > first.transaction ? second : first;
@@ -57,6 +60,16 @@ export class LmdbTrees {
    */
   rows(table: Table, { isChecked } = { isChecked: false }): TreeRows {
     return this.#rowsOf(tableNames[table], table, isChecked);
+  }
+
+  /** The rows of a table at or above a key. @throws as `rows`. */
+  rowsFrom(table: Table, from: Uint8Array): TreeRows {
+    return new TreeRows(this.#treeOf(table), from);
+  }
+
+  /** @returns undefined for an empty table. @throws {EngineFault} damaged. */
+  lastLeaf(table: Table): LastLeaf | undefined {
+    return new TreeNodes(this.#treeOf(table)).lastLeaf();
   }
 
   /** Where a table's tree starts. @throws {EngineFault} damaged. */
@@ -90,6 +103,10 @@ export class LmdbTrees {
     return new TreeRows({ ...this.#parts(table, isChecked), record: this.#recordOf(name, table) });
   }
 
+  #treeOf(table: Table): TreeParts {
+    return { ...this.#parts(table, false), record: this.#recordOf(tableNames[table], table) };
+  }
+
   #recordOf(name: string, table: Table): Database {
     let record: Database | undefined;
     this.#eachTable(table, (found, itsRecord) => {
@@ -116,7 +133,6 @@ export class LmdbTrees {
     const { layout, pageBytes } = this.#meta ?? fail(table);
     return {
       reader: this.#reader,
-      fd: this.#fd,
       fileBytes: this.#fileBytes,
       layout,
       pageBytes,
@@ -137,7 +153,6 @@ const emptyTree = {
 };
 
 interface TreeParts {
-  readonly fd: number;
   /** No reachable page lies beyond this. */
   readonly fileBytes: number;
   readonly reader: PageReader;
@@ -184,9 +199,7 @@ class TreeNodes {
         continue;
       }
       if (this.#level < depth) {
-        this.#next[i] = next + 2;
-        const at = this.#nodeAt(page, next);
-        this.#enter(page.readUInt32LE(at) + readU16(page, at + 4) * 2 ** 32);
+        this.#enterChild(next);
         continue;
       }
       while (next < end) {
@@ -200,6 +213,44 @@ class TreeNodes {
     return false;
   }
 
+  /** Moves from the root to the first node at or above `key`. */
+  seek(key: Uint8Array): void {
+    const { layout, record } = this.#parts;
+    while (this.#level > 0) {
+      const i = this.#level - 1;
+      const page = this.#pages[i] ?? this.fail();
+      const isLeaf = this.#level === record.depth;
+      // The first key of a branch is ignored: that child holds everything below the second key.
+      let next = layout.headBytes + (isLeaf ? 0 : 2);
+      for (let end = this.#ends[i] ?? 0; next < end; ) {
+        const middle = next + (((end - next) >>> 2) << 1);
+        const order = compareBytes(this.#keyAt(page, middle), key);
+        if (order < 0 || (order === 0 && !isLeaf)) next = middle + 2;
+        else end = middle;
+      }
+      if (isLeaf) {
+        this.#next[i] = next;
+        return;
+      }
+      this.#enterChild(next - 2);
+    }
+  }
+
+  /** Moves from the root to the last leaf. */
+  lastLeaf(): LastLeaf | undefined {
+    const { layout, pageBytes, record } = this.#parts;
+    if (this.#level === 0) return undefined;
+    const lastOffset = (): number => (this.#ends[this.#level - 1] ?? 0) - 2;
+    while (this.#level < record.depth) this.#enterChild(lastOffset());
+    const page = this.#pages[this.#level - 1] ?? this.fail();
+    return {
+      lastKey: this.#keyAt(page, lastOffset()),
+      freeBytes: readU16(page, layout.flagsOffset + 4) - readU16(page, layout.flagsOffset + 2),
+      capacityBytes: pageBytes - layout.headBytes,
+      overflowReferenceBytes: layout.overflowReferenceBytes,
+    };
+  }
+
   /** @param key the row's key, or the damaged bytes in its place; empty for branches. */
   fail(key: Uint8Array = emptyBytes): never {
     return fail(this.#parts.table, key);
@@ -211,15 +262,27 @@ class TreeNodes {
     return at + nodeHeadBytes > pageBytes ? this.fail() : at;
   }
 
+  #keyAt(page: Buffer, next: number): Buffer {
+    const at = this.#nodeAt(page, next);
+    return page.subarray(at + nodeHeadBytes, at + nodeHeadBytes + readU16(page, at + 6));
+  }
+
+  /** @param next position of the child's offset in the present branch. */
+  #enterChild(next: number): void {
+    const page = this.#pages[this.#level - 1] ?? this.fail();
+    this.#next[this.#level - 1] = next + 2;
+    const at = this.#nodeAt(page, next);
+    this.#enter(page.readUInt32LE(at) + readU16(page, at + 4) * 2 ** 32);
+  }
+
   #enter(number: number): void {
     const { reader, layout, pageBytes, fileBytes, record } = this.#parts;
     if ((number + 1) * pageBytes > fileBytes) this.fail();
     const i = this.#level++;
     const page = this.#pages[i] ?? Buffer.alloc(pageBytes);
     this.#pages[i] = page;
-    const read = reader.read(number * pageBytes, pageBytes);
-    page.set(read);
-    if (read.length < pageBytes || readNumber(page, 0) !== number) this.fail();
+    const read = reader.readInto(page, number * pageBytes, pageBytes);
+    if (read < pageBytes || readNumber(page, 0) !== number) this.fail();
     const flags = readU16(page, layout.flagsOffset);
     if (flags !== (this.#level === record.depth ? PageFlag.leaf : PageFlag.branch)) this.fail();
     const end = readU16(page, layout.flagsOffset + 2) + layout.nodeOffsetBase;
@@ -234,14 +297,17 @@ export class TreeRows {
   readonly #nodes: TreeNodes;
   /** Buffer for the data of the present row, if they have pages of their own. */
   #data = Buffer.alloc(0);
+  readonly #isFromFirst: boolean;
   #count = 0;
   /** The bytes of the last row and their memory, since asking for that calls the runtime. */
   #lastRowData: Buffer = this.#data;
   #memory: ArrayBufferLike = this.#data.buffer;
 
-  constructor(parts: TreeParts) {
+  constructor(parts: TreeParts, from?: Uint8Array) {
     this.#parts = parts;
     this.#nodes = new TreeNodes(parts);
+    this.#isFromFirst = from === undefined;
+    if (from !== undefined) this.#nodes.seek(from);
   }
 
   /** Number of all rows, as the table's record states it. */
@@ -266,30 +332,18 @@ export class TreeRows {
         ? this.#row(page, { from: dataOffset, to: dataOffset + length }, visit)
         : this.#row(this.#overflow(page, dataOffset, length), { from: 0, to: length }, visit);
     });
-    if (!more && this.#count !== this.#parts.record.rows) this.#nodes.fail();
+    if (!more && this.#isFromFirst && this.#count !== this.#parts.record.rows) this.#nodes.fail();
     return more;
   }
 
   #overflow(page: Buffer, dataOffset: number, length: number): Buffer {
-    const { fd, fileBytes, layout, pageBytes, reader } = this.#parts;
+    const { fileBytes, layout, pageBytes, reader } = this.#parts;
     if (dataOffset + layout.overflowReferenceBytes > pageBytes) this.#nodes.fail();
     const first = readNumber(page, dataOffset) * pageBytes + layout.headBytes;
     if (first + length > fileBytes) this.#nodes.fail();
     if (this.#data.length < length) this.#data = Buffer.allocUnsafeSlow(length);
-    const data = this.#data;
-    for (let done = 0; done < length; ) {
-      const offset = first + done;
-      let got: number;
-      if (length >= longBytesMin) got = fs.readSync(fd, data, done, length - done, offset);
-      // The first page's data start after its header, and each read stays within one block.
-      else
-        got = reader
-          .read(offset, pageBytes - (offset % pageBytes))
-          .copy(data, done, 0, length - done);
-      if (got === 0) this.#nodes.fail();
-      done += got;
-    }
-    return data;
+    if (reader.readInto(this.#data, first, length) < length) this.#nodes.fail();
+    return this.#data;
   }
 
   #row(bytes: Buffer, { from, to }: { from: number; to: number }, visit: VisitRow): boolean {

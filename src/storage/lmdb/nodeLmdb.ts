@@ -24,10 +24,15 @@ interface DbiStat {
   readonly entryCount: number;
 }
 
+interface PutOptions {
+  readonly keyIsBuffer: true;
+  readonly append?: true;
+}
+
 interface Txn {
   /** A copy; null when absent. */
   getBinary(dbi: Dbi, key: Uint8Array): Buffer | null;
-  putBinary(dbi: Dbi, key: Buffer, value: Buffer, options: { keyIsBuffer: true }): void;
+  putBinary(dbi: Dbi, key: Buffer, value: Buffer, options: PutOptions): void;
   commit(): void;
   abort(): void;
   reset(): void;
@@ -54,7 +59,7 @@ interface Env {
    */
   batchWrite(
     operations: readonly BatchOperation[],
-    options: { keyIsBuffer: true },
+    options: PutOptions,
     callback: (error: Error | null) => void,
   ): void;
   close(): void;
@@ -96,6 +101,7 @@ export function nodeLmdbAddon(): LmdbAddon {
     name: "node-lmdb",
     dataVersion: 1,
     growsAutomatically: false,
+    appendsPerRow: false,
     open: (options) => new NodeLmdbEnv(lmdb, options),
   };
 }
@@ -119,6 +125,7 @@ export function countReaders(directory: string): number {
 /** Tables in a file, including the owner's. */
 const tablesMax = 16;
 const binaryKeys = { keyIsBuffer: true } as const;
+const appending = { ...binaryKeys, append: true } as const;
 
 class NodeLmdbEnv implements LmdbEnv {
   readonly #lmdb: NodeLmdb;
@@ -151,18 +158,23 @@ class NodeLmdbEnv implements LmdbEnv {
 
   write(fill: (rows: LmdbWriter) => void, done: (error: Error | null) => void): void {
     const operations: BatchOperation[] = [];
+    let appendsAll = true;
     fill({
-      put: (table, key, value) => operations.push([this.#table(table), key, value, undefined]),
+      put: (table, key, value, appends = false) => {
+        appendsAll &&= appends;
+        operations.push([this.#table(table), key, value, undefined]);
+      },
       delete: (table, key) => operations.push([this.#table(table), key, null, undefined]),
     });
-    this.#env.batchWrite(operations, binaryKeys, done);
+    this.#env.batchWrite(operations, appendsAll ? appending : binaryKeys, done);
   }
 
   writeNow(fill: (put: LmdbWriter["put"]) => void): void {
     const txn = this.#env.beginTxn();
     try {
-      fill((table, key, value) => {
-        txn.putBinary(this.#table(table), asBuffer(key), asBuffer(value), binaryKeys);
+      fill((table, key, value, appends) => {
+        const options = appends ? appending : binaryKeys;
+        txn.putBinary(this.#table(table), asBuffer(key), asBuffer(value), options);
       });
     } catch (error) {
       txn.abort();

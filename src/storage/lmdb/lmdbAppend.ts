@@ -1,0 +1,115 @@
+// Writes a batch so that rows at the end of a table fill their pages.
+//
+// When a new last row does not fit, LMDB moves the row before it to the new page as well, so every
+// page stays one row short. MDB_APPEND prevents that, but fails for a row that is not last.
+//
+// node-lmdb takes the flag only for a whole transaction, and a member's batches also overwrite its
+// saved state. There, an empty row is put last in each full page. LMDB moves this spacer instead, and
+// the same transaction deletes it:
+//
+//   | A B C spacer | + D   →   | A B C |  | spacer D |   →   | A B C |  | D E F |
+import { emptyBytes, precedes } from "../../base/bytes.ts";
+import { type EngineBatch, Table, type TableRow } from "../engine.ts";
+import { engineKeyBytesMax } from "../engineBatch.ts";
+import { rowHeadBytes } from "../tables.ts";
+import type { LmdbReader, LmdbWriter } from "./lmdbAddon.ts";
+import { nodeHeadBytes } from "./lmdbPages.ts";
+import type { RowFramer } from "./lmdbRows.ts";
+import type { LastLeaf } from "./lmdbTree.ts";
+
+/** Each node has an offset of this size in its page. */
+const offsetBytes = 2;
+
+export interface BatchTarget {
+  /** Shows the newest state. */
+  readonly reader: LmdbReader;
+  readonly appendsPerRow: boolean;
+  /** The last leaf of the key table, if it can be read. A wrong result only wastes space. */
+  readonly lastLeaf: () => LastLeaf | undefined;
+  readonly framer: RowFramer;
+}
+
+/**
+ * Reads what it needs from the present state, which must not change before the batch is written.
+ * @returns the function that fills the transaction.
+ */
+export function planBatch(batch: EngineBatch, target: BatchTarget): (rows: LmdbWriter) => void {
+  const { puts, deletes } = batch;
+  const { reader, framer } = target;
+  const atEnd = tablesAtEnd(puts, reader);
+  const mayAppend = target.appendsPerRow || !atEnd.includes(false);
+  const leaf = !mayAppend && atEnd[Table.key] ? target.lastLeaf() : undefined;
+  // A spacer must never replace a stored row.
+  const isUsable =
+    leaf !== undefined &&
+    leaf.lastKey.length < engineKeyBytesMax &&
+    !hasRowFrom(reader, Table.key, successorOf(leaf.lastKey));
+  const spacers = isUsable ? placeSpacers(puts, leaf) : new Map<TableRow, Uint8Array>();
+  return (rows) => {
+    for (const row of puts) {
+      const spacer = spacers.get(row);
+      if (spacer !== undefined) rows.put(Table.key, spacer, emptyBytes, false);
+      rows.put(row.table, row.key, framer.frame(row), mayAppend && atEnd[row.table] === true);
+    }
+    for (const spacer of spacers.values()) rows.delete(Table.key, spacer);
+    for (const { table, key } of deletes) rows.delete(table, key);
+  };
+}
+
+/** By table: whether its new rows ascend and follow all stored rows; undefined if it has none. */
+function tablesAtEnd(puts: EngineBatch["puts"], reader: LmdbReader): (boolean | undefined)[] {
+  const atEnd: (boolean | undefined)[] = [];
+  const lastKeys: (Uint8Array | undefined)[] = [];
+  for (const { table, key } of puts) {
+    const last = lastKeys[table];
+    if (last === undefined) atEnd[table] = !hasRowFrom(reader, table, key);
+    else if (atEnd[table] && !precedes(last, key)) atEnd[table] = false;
+    lastKeys[table] = key;
+  }
+  return atEnd;
+}
+
+function hasRowFrom(reader: LmdbReader, table: Table, key: Uint8Array): boolean {
+  const cursor = reader.cursor(table, key);
+  try {
+    return cursor.next() !== undefined;
+  } finally {
+    cursor.close();
+  }
+}
+
+/** The rows of the key table that will start a page, each with the key of the spacer before it. */
+function placeSpacers(puts: EngineBatch["puts"], leaf: LastLeaf): Map<TableRow, Uint8Array> {
+  const spacers = new Map<TableRow, Uint8Array>();
+  let { lastKey, freeBytes } = leaf;
+  for (const row of puts) {
+    if (row.table !== Table.key) continue;
+    const { key, value } = row;
+    const bytes = leafBytes(leaf, key.length, rowHeadBytes + key.length + value.length);
+    const spacerBytes = leafBytes(leaf, lastKey.length + 1, 0);
+    if (bytes + spacerBytes > freeBytes) {
+      const spacer = successorOf(lastKey);
+      if (spacer.length <= engineKeyBytesMax && precedes(spacer, key)) spacers.set(row, spacer);
+      freeBytes = leaf.capacityBytes - spacerBytes;
+    }
+    freeBytes -= bytes;
+    lastKey = key;
+  }
+  return spacers;
+}
+
+/** The space that a row takes in a leaf. Data that would take over half of it get their own pages. */
+function leafBytes(leaf: LastLeaf, keyBytes: number, dataBytes: number): number {
+  const headBytes = offsetBytes + nodeHeadBytes + keyBytes;
+  const isInline = 2 * (headBytes + dataBytes) <= leaf.capacityBytes;
+  return (headBytes + (isInline ? dataBytes : leaf.overflowReferenceBytes) + 1) & ~1;
+}
+
+/** The lowest key above `key`. */
+function successorOf(key: Uint8Array): Uint8Array {
+  // From Node's pool: the addon would have to move a small array out of the heap.
+  const successor = Buffer.allocUnsafe(key.length + 1);
+  successor.set(key);
+  successor[key.length] = 0;
+  return successor;
+}
