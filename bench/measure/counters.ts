@@ -1,4 +1,5 @@
 import { maxOf } from "../../src/base/extremes.ts";
+import { metricValues } from "../../src/cli/metricValues.ts";
 import type { Access } from "../load/grpcConnection.ts";
 import { httpRequest } from "../load/httpRequest.ts";
 
@@ -21,34 +22,22 @@ export async function countersOf(
   access: Access,
 ): Promise<Counters | undefined> {
   const pages = await Promise.all(endpoints.map((endpoint) => metricsPage(endpoint, access)));
-  const known = pages.filter((page) => page !== undefined);
+  const known = pages.filter((page) => page !== undefined).map((page) => metricValues(page));
   if (known.length === 0) return undefined;
-  const sum = (name: string) => sumOf(known.map((page) => figure(page, name)));
+  const sum = (name: string) => sumOf(known.map((page) => page.get(name)));
   const loopDelayMs = (quantile: string) => {
     const sample = `quorlet_event_loop_delay_seconds{quantile="${quantile}"}`;
-    const delays = known.map((page) => figure(page, sample)).filter((sec) => sec !== undefined);
+    const delays = known.map((page) => page.get(sample)).filter((sec) => sec !== undefined);
     return delays.length === 0 ? undefined : maxOf(delays) * 1000;
   };
   return {
     syncs: sum("etcd_disk_wal_fsync_duration_seconds_count"),
     // Each member counts all entries.
-    entries: figure(known[0] ?? "", "etcd_server_proposals_committed_total"),
+    entries: known[0]?.get("etcd_server_proposals_committed_total"),
     gcSec: sum("go_gc_duration_seconds_sum"),
     loopDelayP99Ms: loopDelayMs("0.99"),
     loopDelayMaxMs: loopDelayMs("1"),
   };
-}
-
-/** All lines of a metric, whatever their labels; or, with its labels in the name, one. */
-export function figure(page: string, name: string): number | undefined {
-  let found: number | undefined;
-  for (const line of page.split("\n")) {
-    if (!line.startsWith(name)) continue;
-    const after = line[name.length];
-    if (after !== " " && after !== "{") continue;
-    found = (found ?? 0) + Number(line.slice(line.lastIndexOf(" ") + 1));
-  }
-  return found;
 }
 
 function sumOf(figures: readonly (number | undefined)[]): number | undefined {

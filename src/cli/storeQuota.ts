@@ -2,6 +2,7 @@
 // raises the alarm NOSPACE, which blocks the writes of all clients.
 import { minOf } from "../base/extremes.ts";
 import type { Message } from "./message.ts";
+import { metricValues } from "./metricValues.ts";
 
 export interface QuotaSource {
   status(): Promise<Message>;
@@ -127,8 +128,5 @@ const statusField = (member: QuotaSource, name: string): Promise<number | undefi
     () => undefined,
   );
 
-async function metric(member: QuotaSource, name: string): Promise<number | undefined> {
-  const page = (await member.metrics()) ?? "";
-  const value = Number(new RegExp(`^${name} (\\S+)$`, "m").exec(page)?.[1]);
-  return Number.isNaN(value) ? undefined : value;
-}
+const metric = async (member: QuotaSource, name: string): Promise<number | undefined> =>
+  metricValues(await member.metrics()).get(name);

@@ -12,7 +12,6 @@ import {
   recordMs,
   sumOf,
 } from "../../bench/load/histogram.ts";
-import { figure } from "../../bench/measure/counters.ts";
 import { comparisons, losses, sidesOf } from "../../bench/pairs.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { checkWritable } from "../../bench/report/output.ts";
@@ -21,6 +20,7 @@ import { detailLines } from "../../bench/report/runText.ts";
 import { summaryTables } from "../../bench/report/summaryTables.ts";
 import { textTable } from "../../bench/report/table.ts";
 import { type BenchResult, warningsOf } from "../../bench/result.ts";
+import { metricValues } from "../../src/cli/metricValues.ts";
 import { perfLines } from "../../src/cli/perfVerdict.ts";
 import { projectRoot } from "../support/paths.ts";
 import { resultOf } from "./support.ts";
@@ -190,9 +190,9 @@ test("check perf applies the same pass criteria as etcdctl", () => {
 
 test("a metric is summed over its labels, excluding metrics that only share its prefix", () => {
   const page = 'a_count{x="1"} 2\na_count{x="2"} 3\na_count_total 9\nb 1.5e3\n';
-  assert.equal(figure(page, "a_count"), 5);
-  assert.equal(figure(page, "b"), 1500);
-  assert.equal(figure(page, "c"), undefined);
+  assert.equal(metricValues(page).get("a_count"), 5);
+  assert.equal(metricValues(page).get("b"), 1500);
+  assert.equal(metricValues(page).get("c"), undefined);
 });
 
 test("the HTML report contains every row, is self-contained and escapes text", () => {

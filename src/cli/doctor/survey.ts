@@ -7,8 +7,9 @@ import { callMethod, headerOf } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
 import { Failure } from "../failure.ts";
 import type { Message } from "../message.ts";
+import { type MetricValues, metricValues } from "../metricValues.ts";
 import type { Page } from "../page.ts";
-import { releaseOf, samplesOf } from "../top/samples.ts";
+import { releaseOf } from "../top/samples.ts";
 
 const linkStates = ["direct", "relayed", "down"] as const;
 const writeObstacles = ["disk stalled", "disk full", "commit stalled"] as const;
@@ -67,8 +68,6 @@ export type MemberState = {
   /** Why there is no status. */
   readonly error?: string;
 };
-
-type Metrics = ReadonlyMap<string, number>;
 
 /** Works without a quorum. @throws {EtcdError | Failure} if no endpoint lists the members. */
 export async function survey(cluster: Cluster): Promise<readonly MemberState[]> {
@@ -141,7 +140,7 @@ function statusOf(
   page: Page | undefined,
   { id, ids }: { readonly id: string; readonly ids: readonly string[] },
 ): Status {
-  const { values } = samplesOf(page?.text ?? "", 0);
+  const values = metricValues(page?.text);
   const { revision } = headerOf(message);
   const compacted = values.get("etcd_debugging_mvcc_compact_revision") ?? 0;
   const usedBytes = values.get("quorlet_quota_used_bytes") ?? message.number("dbSize");
@@ -192,7 +191,7 @@ function comparedValuesOf({
   };
 }
 
-function linkOf(values: Metrics, id: string, peer: string): Link {
+function linkOf(values: MetricValues, id: string, peer: string): Link {
   const state = linkStates.find((one) =>
     values.get(`quorlet_peer_link_state{peer="${peer}",state="${one}"}`),
   );
@@ -215,10 +214,10 @@ function clockOffsetOf(
 
 const finite = (value: number): number | undefined => (Number.isFinite(value) ? value : undefined);
 
-const msOf = (values: Metrics, series: string): number | undefined =>
+const msOf = (values: MetricValues, series: string): number | undefined =>
   finite(1_000 * (values.get(series) ?? Number.NaN));
 
-const meanMs = (values: Metrics, name: string, labels = ""): number | undefined =>
+const meanMs = (values: MetricValues, name: string, labels = ""): number | undefined =>
   finite((msOf(values, `${name}_sum${labels}`) ?? 0) / (values.get(`${name}_count${labels}`) ?? 0));
 
 const daysUntil = (timeMs = Number.NaN): number | undefined =>

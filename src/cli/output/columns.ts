@@ -1,4 +1,16 @@
 // Fits text into the columns of a terminal.
+import { maxOf } from "../../base/extremes.ts";
+
+/**
+ * Aligns the cells of a table, with two spaces between them.
+ * @param numberColumns so many columns from the left are aligned to the right.
+ */
+export function alignedLines(rows: readonly (readonly string[])[], numberColumns = 0): string[] {
+  const widths = (rows[0] ?? []).map((_, at) => maxOf(rows.map((row) => row[at]?.length ?? 0)));
+  const padded = (cell: string, at: number): string =>
+    at < numberColumns ? cell.padStart(widths[at] ?? 0) : cell.padEnd(widths[at] ?? 0);
+  return rows.map((row) => row.map(padded).join("  ").trimEnd());
+}
 
 /** An upper bound: every character from the first wide one in Unicode on counts as two columns. */
 const columnsOf = (character: string): number => (character >= "\u1100" ? 2 : 1);

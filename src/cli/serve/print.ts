@@ -1,19 +1,9 @@
 // Prints the messages of the server commands.
 import { escapeControls, escapeLine } from "../../base/controlCharacters.ts";
+import { alignedLines } from "../output/columns.ts";
 
-export function table(rows: readonly (readonly string[])[]): string {
-  const widths = (rows[0] ?? []).map((_, column) =>
-    Math.max(...rows.map((row) => row[column]?.length ?? 0)),
-  );
-  return rows
-    .map((row) =>
-      row
-        .map((cell, column) => cell.padEnd(widths[column] ?? 0))
-        .join("  ")
-        .trimEnd(),
-    )
-    .join("\n");
-}
+export const table = (rows: readonly (readonly string[])[]): string =>
+  alignedLines(rows).join("\n");
 
 /** Member names and error texts may come from other hosts. */
 const printable = (text: string): string => text.split("\n").map(escapeControls).join("\n");

@@ -1,12 +1,11 @@
 // The lower part of the screen of `top`: clients, prefixes, slow requests and lagging watchers.
 
 import { fromLatin1 } from "../../base/bytes.ts";
-import { maxOf } from "../../base/extremes.ts";
 import { withPrefix } from "../../base/intervals.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import type { ClusterLoad, Load } from "../../server/inspect/loadReport.ts";
 import { quoted, sizeText } from "../goText.ts";
-import { truncated } from "../output/columns.ts";
+import { alignedLines, truncated } from "../output/columns.ts";
 
 /** Most rows of a table, if the terminal has room for them. */
 const rowsMax = 10;
@@ -48,7 +47,10 @@ export function loadLines(load: ClusterLoad, { width, height }: Size): readonly 
   if (tables.length === 0) return ["", "No requests, watchers or leases."];
   const counts = rowCounts(tables, height);
   return tables
-    .flatMap((table, i) => ["", ...tableLines(table, counts[i] ?? 1)])
+    .flatMap(({ head, rows, numberColumns }, i) => [
+      "",
+      ...alignedLines([head, ...rows.slice(0, counts[i])], numberColumns),
+    ])
     .map((line) => truncated(line, width));
 }
 
@@ -124,17 +126,4 @@ function rowCounts(tables: readonly Table[], height: number): readonly number[] 
     }
   }
   return counts;
-}
-
-function tableLines({ head, numberColumns, rows }: Table, rowCount: number): readonly string[] {
-  const lines = [head, ...rows.slice(0, rowCount)];
-  const widths = head.map((_, i) => maxOf(lines.map((cells) => cells[i]?.length ?? 0)));
-  return lines.map((cells) =>
-    cells
-      .map((cell, i) => {
-        if (i < numberColumns) return cell.padStart(widths[i] ?? 0);
-        return i === cells.length - 1 ? cell : cell.padEnd(widths[i] ?? 0);
-      })
-      .join("  "),
-  );
 }

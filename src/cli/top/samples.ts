@@ -1,20 +1,15 @@
 // The numbers on a member's page of metrics, and how they changed between two looks.
+import { type MetricValues, metricValues } from "../metricValues.ts";
 
 export interface Samples {
   readonly atMs: number;
-  /** By series as the page writes it; by the bare name, the sum of all its series. */
-  readonly values: ReadonlyMap<string, number>;
+  readonly values: MetricValues;
 }
 
-export function samplesOf(page: string, atMs: number): Samples {
-  const values = new Map<string, number>();
-  for (const [, name = "", labels, text] of page.matchAll(/^(\w+)(\{.*\})? (\S+)$/gm)) {
-    const value = text === "+Inf" ? Number.POSITIVE_INFINITY : Number(text);
-    values.set(name, (values.get(name) ?? 0) + value);
-    if (labels !== undefined) values.set(name + labels, value);
-  }
-  return { atMs, values };
-}
+export const samplesOf = (page: string, atMs: number): Samples => ({
+  atMs,
+  values: metricValues(page),
+});
 
 /** Quorlet's release, since the Status call reports the version of etcd's API; undefined for etcd. */
 export const releaseOf = (page: string): string | undefined =>

@@ -3,6 +3,7 @@
 import { maxOf } from "../../base/extremes.ts";
 import type { ClusterLoad } from "../../server/inspect/loadReport.ts";
 import { durationText, hexId, quoted, sizeText } from "../goText.ts";
+import { alignedLines } from "../output/columns.ts";
 import { loadLines, loadOrders, type Size, sortedLoad } from "./loadScreen.ts";
 import type { MemberStatus } from "./member.ts";
 import type { Trend } from "./samples.ts";
@@ -157,17 +158,8 @@ function fittedTable(
 function tableLines(shown: readonly Column[], rows: readonly ReachableRow[]): readonly string[] {
   const indexMax = maxOf([0, ...rows.map(({ status }) => status.index)]);
   const head = ["ENDPOINT", ...shown.map(({ title }) => title)];
-  const lines = [
-    head,
-    ...rows.map((row) => [row.endpoint, ...shown.map(({ text }) => text(row, indexMax))]),
-  ];
-  const widths = head.map((_, i) => maxOf(lines.map((cells) => cells[i]?.length ?? 0)));
-  return lines.map((cells) =>
-    cells
-      .map((cell, i) => cell.padEnd(widths[i] ?? 0))
-      .join("  ")
-      .trimEnd(),
-  );
+  const cells = rows.map((row) => [row.endpoint, ...shown.map(({ text }) => text(row, indexMax))]);
+  return alignedLines([head, ...cells]);
 }
 
 /** Control characters of keys are escaped. */

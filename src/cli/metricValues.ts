@@ -1,0 +1,14 @@
+// Reads a page of metrics in the text format of Prometheus.
+
+/** By series as the page writes it; by the bare name, the sum of all its series. */
+export type MetricValues = ReadonlyMap<string, number>;
+
+export function metricValues(page = ""): MetricValues {
+  const values = new Map<string, number>();
+  for (const [, name = "", labels, text] of page.matchAll(/^(\w+)(\{.*\})? (\S+)$/gm)) {
+    const value = text === "+Inf" ? Number.POSITIVE_INFINITY : Number(text);
+    values.set(name, (values.get(name) ?? 0) + value);
+    if (labels !== undefined) values.set(name + labels, value);
+  }
+  return values;
+}
