@@ -1,8 +1,10 @@
 // A cluster that holds the user's data. The benchmark stays within its scope and then removes it.
+
 import { setTimeout as delay } from "node:timers/promises";
 import { unreachable } from "../../src/base/assert.ts";
 import { LeaseId } from "../../src/base/brand.ts";
 import { errorMessage } from "../../src/base/builtins.ts";
+import { shellWord } from "../../src/base/shellWord.ts";
 import { StoreQuota, sizeText } from "../../src/cli/storeQuota.ts";
 import { exitTasks, interrupted } from "../interrupt.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
@@ -80,7 +82,7 @@ export async function existingTarget(
       }
     }
     throw new Error(
-      `Cleanup of ${name} failed: ${failure}\nRemove the keys with: quorlet del --prefix ${scope.prefix}`,
+      `Cleanup of ${name} failed: ${failure}\nRemove the keys with: quorlet del --prefix ${shellWord(scope.prefix)} --endpoints ${shellWord(endpoints.join())}`,
     );
   };
   let cleanup: Promise<void> | undefined;

@@ -42,6 +42,8 @@ export interface ClusterSettings {
   readonly responseBytesMax?: number;
   /** Whether timeout errors name the endpoints and the last failure, unlike etcdctl's. */
   readonly hasDetailedErrors: boolean;
+  /** After a timeout, receives the last connection error of each endpoint. */
+  readonly failures?: Map<string, string>;
 }
 
 /** The timeouts that the user has set. Long-running commands apply these, but not the defaults. */
@@ -238,6 +240,8 @@ export class Cluster {
   }
 
   #timeoutError(timeoutMs: number, lastError?: EtcdError): EtcdError {
+    for (const [endpoint, reason] of this.#sockets?.errors ?? [])
+      this.#settings.failures?.set(endpoint, reason);
     if (!this.#settings.hasDetailedErrors) return deadlineExceeded();
     const detail = lastError?.message ?? this.connectionErrors;
     const summary = `no response from ${this.endpoints.join(", ")} within ${durationText(timeoutMs)}`;

@@ -13,6 +13,7 @@ import {
 import type { ServerFlagTable } from "./flags/serverFlag.ts";
 import type { Globals } from "./globals.ts";
 import type { Report } from "./output/report.ts";
+import type { CommandText } from "./printedCommand.ts";
 
 export interface Call<Table extends FlagTable = FlagTable> {
   readonly tool: ClientLine["tool"];
@@ -35,6 +36,8 @@ export interface Call<Table extends FlagTable = FlagTable> {
    * @param globals flags of another cluster. Default: those of this command.
    */
   client(globals?: Globals): Promise<Client>;
+  /** Formats another command for the same cluster, for the user to run. */
+  readonly commandText: CommandText;
   /** Prints the report in the selected format. */
   print(report: Report): Promise<void>;
 }

@@ -63,12 +63,12 @@ export const commands: CommandTable = {
     load: async () => (await check()).perf,
   },
   compaction: {
-    usage: "<revision>",
-    summary: "Discard the history before a revision",
+    usage: "[revision]",
+    summary: "Discard the history before a revision or time",
     example: "compaction 120000",
     topic: "Storage",
     aliases: ["compact"],
-    load: async () => (await maintenance()).compaction,
+    load: async () => (await import("./commands/compaction.ts")).compaction,
   },
   defrag: {
     usage: "",

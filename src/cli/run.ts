@@ -10,7 +10,7 @@ import { commandsOf } from "./commandTree.ts";
 import type { CommandIo } from "./environment.ts";
 import { badFeature, ExitCode, Failure } from "./failure.ts";
 import { resolveCommand } from "./findCommand.ts";
-import { type ParsedLine, parseLine, UsageError } from "./flags/clientSyntax.ts";
+import { type ParsedLine, parseLine, UsageError, warnOfRepeated } from "./flags/clientSyntax.ts";
 import {
   clientFlagsOf,
   type Globals,
@@ -21,6 +21,7 @@ import {
 } from "./globals.ts";
 import { type Printer, printerFor, unsupported } from "./output/printer.ts";
 import { type Format, formats } from "./output/report.ts";
+import { commandTextOf } from "./printedCommand.ts";
 import { requireUtf8 } from "./words.ts";
 
 /**
@@ -46,16 +47,19 @@ export async function run(
   const { flags: own, run: runCommand } = await found.row.load();
   const flags = clientFlagsOf(tool, own);
   const open: Open[] = [];
+  const failures = new Map<string, string>();
   try {
     const line = parseLine(found.args, { ...globalFlags, ...helpFlag, ...flags });
     if (line.given.get("help") === "true") {
       const { commandHelp } = await import("./help.ts");
       io.write(commandHelp(found, { tool, flags }));
     } else {
-      for (const warning of line.warnings) io.writeError(warning);
+      warnOfRepeated(line, io.writeError);
       validateEncoding(line, found.row.firstBinaryArgument);
-      const dataDir = "data-dir" in own ? undefined : line.given.get("data-dir");
-      await runCommand(callOf(line, { tool, io, open, isLinked, dataDir }));
+      const given = tool === "quorlet" ? line.given.get("data-dir") : undefined;
+      // As a command's own flag, an empty --data-dir is the same as none.
+      const dataDir = "data-dir" in own ? given || undefined : given;
+      await runCommand(callOf(line, { tool, io, open, isLinked, dataDir, failures }));
     }
     return ExitCode.success;
   } catch (error) {
@@ -67,6 +71,10 @@ export async function run(
     } else if (error instanceof FileError || isSystemError(error)) {
       io.writeError(`Error: ${error.message}`);
     } else throw error;
+    if (failures.size > 0) {
+      const hint = (await import("./dataDirHint.ts")).dataDirHint(failures, io.environment);
+      if (hint !== undefined) io.writeError(hint);
+    }
     return error instanceof Failure ? error.exitCode : ExitCode.error;
   } finally {
     if (!exitsProcess) for (const one of open.toReversed()) one.close();
@@ -101,10 +109,12 @@ interface Context {
   readonly io: CommandIo;
   /** Clusters that are closed at the end. */
   readonly open: Open[];
+  /** Receives the connection errors that --data-dir might avoid, by endpoint. */
+  readonly failures: Map<string, string>;
 }
 
 function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
-  const { tool, io, open, isLinked, dataDir } = context;
+  const { tool, io, open, isLinked, dataDir, failures } = context;
   let typed: Globals | undefined;
   let cluster: Promise<Cluster> | undefined;
   let printer: Promise<Printer> | undefined;
@@ -125,7 +135,9 @@ function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
   const openCluster = async (globals: Globals, local?: LocalFlags): Promise<Cluster> => {
     format();
     const timeouts = { commandMs: explicit("command-timeout"), dialMs: explicit("dial-timeout") };
-    const opened = new Cluster(await settingsOf(globals, { tool, io, local }), timeouts);
+    const chosen = await settingsOf(globals, { tool, io, local });
+    const mayLackKeys = tool === "quorlet" && globals === typed && !local && globals.cert === "";
+    const opened = new Cluster({ ...chosen, ...(mayLackKeys && { failures }) }, timeouts);
     open.push(opened);
     return opened;
   };
@@ -150,6 +162,7 @@ function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
       open.push(client);
       return client;
     },
+    commandText: (...words) => commandTextOf(commandsOf("quorlet"), line, io.environment)(...words),
     print: async (report) => {
       printer ??= printerFor(format(), { isAscii: isLinked });
       const output = (await printer)(report);

@@ -1,24 +1,36 @@
 // Flags that select a revision by its time.
 import { errorMessage } from "../base/builtins.ts";
-import { formatPointInTime } from "../base/pointInTime.ts";
-import { revisionAt, timeMsOf } from "../client/times.ts";
+import { formatPointInTime, parsePointInTime } from "../base/pointInTime.ts";
+import { revisionAt } from "../client/times.ts";
 import type { Call } from "./command.ts";
 import { badArguments } from "./failure.ts";
 
 export const timeForms = "RFC 3339, a local time such as 09:41, or an age such as 1h";
 
-/** @returns the revision, and a line that tells the user how the time was understood. */
-export async function resolveTimeFlag(
-  call: Pick<Call, "cluster">,
-  flag: string,
-  text: string,
-): Promise<{ readonly revision: number; readonly summary: string }> {
-  let timeMs: number;
+export function parseTimeFlag(flag: string, text: string, nowMs = Date.now()): number {
   try {
-    timeMs = timeMsOf(text);
+    return parsePointInTime(text, nowMs);
   } catch (error) {
     throw badArguments(`--${flag}: ${errorMessage(error)}`);
   }
+}
+
+interface ResolvedTime {
+  readonly revision: number;
+  /** A line that tells the user how the time was understood. */
+  readonly summary: string;
+}
+
+export const resolveTimeFlag = async (
+  call: Pick<Call, "cluster">,
+  flag: string,
+  text: string,
+): Promise<ResolvedTime> => await resolveTime(call, parseTimeFlag(flag, text));
+
+export async function resolveTime(
+  call: Pick<Call, "cluster">,
+  timeMs: number,
+): Promise<ResolvedTime> {
   const cluster = await call.cluster();
   const { revision, time } = await revisionAt(cluster.call.bind(cluster), timeMs);
   const [asked, written] = [timeMs, time.getTime()].map((ms) => formatPointInTime(ms));

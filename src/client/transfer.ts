@@ -58,11 +58,10 @@ export function exportLine(pair: KeyValue): ExportLine {
 export async function* importPairs(
   client: Client,
   pairs: Iterable<FilePair>,
-  { overwrites, dryRun }: { readonly overwrites: boolean; readonly dryRun?: boolean },
+  { overwrites }: { readonly overwrites: boolean },
 ): AsyncGenerator<ImportCounts> {
   const counts = { written: 0, kept: 0 };
   async function isWritten(key: Uint8Array, value: Uint8Array): Promise<boolean> {
-    if (dryRun) return overwrites || (await client.get(key, { keysOnly: true })) === undefined;
     return (await (overwrites ? client.put(key, value) : client.create(key, value))) !== undefined;
   }
   async function write({ key, value }: FilePair): Promise<void> {
@@ -86,7 +85,8 @@ export async function* importPairs(
   }
 }
 
-function* groupsOf(pairs: Iterable<FilePair>): Generator<readonly FilePair[]> {
+/** The keys that are requested at once. */
+export function* groupsOf(pairs: Iterable<FilePair>): Generator<readonly FilePair[]> {
   const group: FilePair[] = [];
   let bytes = 0;
   for (const pair of pairs) {

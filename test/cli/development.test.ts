@@ -48,7 +48,7 @@ test("development commands work against a running cluster", async (t) => {
     ];
     for (const text of invalid)
       assert.match(await quorlet("import -", text), /^Error: cannot import/);
-    assert.match(await quorlet("import - --dry-run", record), /^1 written.*dry run/);
+    assert.match(await quorlet("import - --dry-run", record), /^1 written.*dry run/m);
     assert.equal(await quorlet("export"), "");
   });
 
@@ -65,7 +65,7 @@ test("development commands work against a running cluster", async (t) => {
     writeFileSync(file, "a: café\n", "latin1");
     assert.match(await quorlet(`import ${file}`), /not valid UTF-8; save the file as UTF-8/);
     const valid = '{"a": "C:\\\\Program Files\\u00e9\\/", "b": "http://host/*"}';
-    assert.match(await quorlet("import - --dry-run", valid), /^2 written/);
+    assert.match(await quorlet("import - --dry-run", valid), /^2 written/m);
   });
 
   await t.test("values keep their spelling in every encoding", async () => {

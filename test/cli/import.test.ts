@@ -82,7 +82,10 @@ test("a JSON map of 6 MB is read with a heap of 64 MB", () => {
   const large = Array.from({ length: 6_000 }, (_, i) => [i, "x".repeat(1_000)]);
   writeFileSync(file, JSON.stringify(Object.fromEntries(large)));
   const args = [serverEntry, "import", file, "--dry-run", "--overwrite", ...where];
-  assert.match(`${execFileSync(process.execPath, ["--max-old-space-size=64", ...args])}`, /^6000 /);
+  assert.match(
+    `${execFileSync(process.execPath, ["--max-old-space-size=64", ...args])}`,
+    /^6000 /m,
+  );
 });
 
 test("a file that contains an error response is rejected, and a map with similar keys is accepted", async () => {
@@ -129,4 +132,29 @@ test("keys with a lease cause a warning, and --skip-leased leaves them out", asy
     assert.equal((await quorlet("import - --skip-leased", text)).stdout, "1 written, 0 skipped\n");
     assert.equal(await client.get("app/lock"), undefined);
   }
+});
+
+test("--prefix is added to each key, and --dry-run lists the changes", async () => {
+  await client.put("site/a", "old", { ttl: 600 });
+  await client.put("site/b", "2");
+  const file = 'a: "1"\nb: "2"\nc: "\\e[2J"';
+  const list = async (flags: string) =>
+    (await quorlet(`import - --prefix site/ --dry-run${flags}`, file)).stdout.split("\n");
+  assert.deepEqual(await list(""), [
+    'skip "site/a", which exists',
+    'skip "site/b", which exists',
+    'create "site/c" "\\x1b[2J"',
+    "1 written, 2 skipped (dry run: nothing was written)",
+    "",
+  ]);
+  assert.deepEqual((await list(" --overwrite")).slice(0, 2), [
+    'replace "site/a" "old" with "1", and detach it from its lease',
+    'replace "site/b" "2" with the same value',
+  ]);
+  assert.equal(await client.get("site/c"), undefined);
+  assert.equal((await quorlet("import - --prefix site/", file)).stdout, "1 written, 2 skipped\n");
+  assert.equal((await client.get("site/c"))?.text(), "\x1b[2J");
+  assert.match((await quorlet("import - --prefix= --overwrite", file)).stderr, /must not be empty/);
+  const twice = await quorlet("import - --prefix site/ --dry-run", "site/a: 1");
+  assert.match(twice.stderr, /already start with it: 1/);
 });

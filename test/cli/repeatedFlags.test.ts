@@ -17,9 +17,9 @@ test("a client command uses the last value, and warns without printing either", 
   const { code, stderr } = await ownCtl({ args });
   assert.deepEqual([code, stderr], [0, `Warning: ${warningOf("password")}\n`]);
   const line = parseLine(["-w", "json", "--write-out=table"], globalFlags);
-  assert.deepEqual([line.given.get("write-out"), line.warnings.size], ["table", 1]);
+  assert.deepEqual([line.given.get("write-out"), line.repeated.size], ["table", 1]);
   const harmless = "--hex --hex -wjson -w json --endpoints a:1 --endpoints b:1";
-  assert.equal(parseLine(harmless.split(" "), globalFlags).warnings.size, 0);
+  assert.equal(parseLine(harmless.split(" "), globalFlags).repeated.size, 0);
 });
 
 test("the server replaces a list as etcd does, and warns", () => {

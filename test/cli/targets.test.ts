@@ -49,7 +49,7 @@ test("make-mirror does not send the source's token to the destination", async (t
   await ownCtl({
     args: ["make-mirror", destination.url, "--endpoints", source.url, "--auth-jwt-token=secret"],
   });
-  assert.deepEqual([source.calls, destination.calls], [["Range secret"], ["Txn"]]);
+  assert.deepEqual([source.calls, destination.calls], [["Range secret"], ["LeaseGrant", "Txn"]]);
 });
 
 test("after GOAWAY, the pending call completes and the next one uses a new connection", async (t) => {

@@ -1,4 +1,6 @@
 // Runs a command in the test's own process and captures its output.
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { bytesOf } from "../../src/cli/byteStrings.ts";
 import type { CommandIo } from "../../src/cli/environment.ts";
 import { execute } from "../../src/cli/execute.ts";
@@ -67,4 +69,16 @@ export async function ownCtl({
     },
   );
   return { code, stdout: Buffer.concat(stdout).toString("utf8"), stderr };
+}
+
+/** Runs a command that was printed for the user, with the words that a shell reads. @returns its output. */
+export async function runPrinted(line: string | undefined): Promise<string> {
+  assert.ok(line, "no command was printed");
+  const words = execFileSync("sh", ["-c", `printf '%s\\0' ${line}`], { encoding: "utf8" });
+  const [program, ...args] = words.split("\0").slice(0, -1);
+  assert.equal(program, "quorlet");
+  const environment = { ETCDCTL_COMMAND_TIMEOUT: "60s" };
+  const { code, stdout, stderr } = await ownCtl({ tool: "quorlet", args, environment });
+  assert.equal(code, 0, `${line}: ${stderr}`);
+  return stdout;
 }

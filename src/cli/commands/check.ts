@@ -1,6 +1,6 @@
 // The commands check perf and check datascale, which measure throughput and memory use.
 
-import { shellWord } from "../../base/shellWord.ts";
+import { randomUUID } from "node:crypto";
 import type { Client } from "../../client/client.ts";
 import { rangeOf } from "../../client/requests.ts";
 import { bytesOf } from "../byteStrings.ts";
@@ -11,6 +11,7 @@ import type { CommandIo } from "../environment.ts";
 import { badFeature, ExitCode, Failure } from "../failure.ts";
 import type { FlagTable, FlagValues } from "../flags/clientSyntax.ts";
 import { quoted } from "../goText.ts";
+import { metricValues } from "../metricValues.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 import {
   errorLines,
@@ -56,22 +57,23 @@ const scales: Readonly<Record<LoadName, { readonly total: number; readonly clien
   xl: { total: 3_000_000, clients: 1_000 },
 };
 
+/** Counts as part of the key, so that the sizes are those of etcdctl. */
+const runIdBytes = 12;
 const perfBytes = { key: 256, value: 1_024 };
 const scaleBytes = { key: 512, value: 512 };
 
 export const perf = command(perfFlags, async ({ flags, io, ...call }) => {
   const { rate, clients } = perfLoads[loadOf(flags.load)];
-  const { cluster, client } = await open(call, flags.prefix);
+  const opened = await open(call, flags.prefix);
   const total = rate * Math.max(1, flags.seconds);
-  const measured = await runLoad({ cluster, client }, io, {
+  const measured = await runLoad(opened, io, {
     rate,
     clients,
     total,
-    prefix: flags.prefix,
-    keyBytes: perfBytes.key,
+    keyBytes: perfBytes.key - runIdBytes,
     value: new Uint8Array(perfBytes.value),
   });
-  await cleanUp({ cluster, client, flags });
+  await cleanUp(opened, flags);
   if (io.interrupted().aborted) throw new Failure("interrupted", ExitCode.interrupted);
   const lines = perfLines(measured, rate);
   io.write(`${lines.join("\n")}\n`);
@@ -80,20 +82,19 @@ export const perf = command(perfFlags, async ({ flags, io, ...call }) => {
 
 export const datascale = command(scaleFlags, async ({ flags, io, ...call }) => {
   const { total, clients } = scales[loadOf(flags.load)];
-  const { cluster, client } = await open(call, flags.prefix);
-  const before = await memoryOf(cluster, "before");
+  const opened = await open(call, flags.prefix);
+  const before = await memoryOf(opened.cluster, "before");
   const size = scaleBytes.key + scaleBytes.value;
   io.write(
     `Start data scale check for work load [${total} key-value pairs, ${size} bytes per key-value, ${clients} concurrent clients].\n`,
   );
-  const { errors } = await runLoad({ cluster, client }, io, {
+  const { errors } = await runLoad(opened, io, {
     clients,
     total,
-    prefix: flags.prefix,
-    keyBytes: scaleBytes.key,
+    keyBytes: scaleBytes.key - runIdBytes,
     value: new Uint8Array(scaleBytes.value),
   });
-  const after = await memoryOf(cluster, "after").finally(() => cleanUp({ cluster, client, flags }));
+  const after = await memoryOf(opened.cluster, "after").finally(() => cleanUp(opened, flags));
   if (io.interrupted().aborted) throw new Failure("interrupted", ExitCode.interrupted);
   const failures = errorLines(errors);
   const used = ((after - before) / 2 ** 20).toFixed(2);
@@ -112,11 +113,13 @@ function loadOf(text: string): LoadName {
 interface Opened {
   readonly cluster: Cluster;
   readonly client: Client;
+  /** The start of this run's keys. Other clients may begin to use --prefix during the run. */
+  readonly prefix: string;
 }
 
-/** @throws {Failure} if the prefix has keys, since the check would delete them. */
+/** @throws {Failure} if the prefix has keys, as in etcdctl. */
 async function open(
-  call: Pick<Call, "cluster" | "client" | "tool">,
+  call: Pick<Call, "cluster" | "client" | "commandText">,
   prefix: string,
 ): Promise<Opened> {
   const cluster = await call.cluster();
@@ -126,20 +129,26 @@ async function open(
     range_end: rangeEnd,
     count_only: true,
   });
-  if (message.number("count") === 0) return { cluster, client: await call.client() };
+  if (message.number("count") === 0)
+    return {
+      cluster,
+      client: await call.client(),
+      prefix: `${prefix}${randomUUID().slice(-runIdBytes)}`,
+    };
+  const del = call.commandText("del", "--prefix", prefix);
   throw new Failure(
-    `prefix ${quoted(prefix)} has keys. Delete with ${call.tool} del --prefix ${shellWord(prefix)} first`,
+    `prefix ${quoted(prefix)} has keys. Delete with ${del} first`,
     ExitCode.invalidInput,
   );
 }
 
 /** @throws {Failure} before the first write if the load does not fit the cluster's quota. */
 async function runLoad(
-  { cluster, client }: Opened,
+  { cluster, client, prefix }: Opened,
   io: CommandIo,
-  load: Omit<PutLoad, "signal" | "allowance" | "onPut">,
+  load: Omit<PutLoad, "prefix" | "signal" | "allowance" | "onPut">,
 ): Promise<Measured> {
-  const { total, prefix, keyBytes, value } = load;
+  const { total, keyBytes, value } = load;
   const members = cluster.endpoints.map((endpoint) => cluster.at(endpoint));
   const sources = members.map((member) => ({
     status: async () => (await callMethod(member, "/etcdserverpb.Maintenance/Status")).message,
@@ -157,7 +166,7 @@ async function runLoad(
       );
     io.writeError(`The check writes about ${sizeText(bytes)}; ${available}.`);
     const onPut = (done: number): void => progress.show(`${done} of ${total} puts`);
-    return await putAll(client, { ...load, signal: io.interrupted(), allowance, onPut });
+    return await putAll(client, { ...load, prefix, signal: io.interrupted(), allowance, onPut });
   } finally {
     progress.end();
     quota[Symbol.dispose]();
@@ -165,12 +174,11 @@ async function runLoad(
   }
 }
 
-async function cleanUp({
-  cluster,
-  client,
-  flags,
-}: Opened & { readonly flags: FlagValues<typeof scaleFlags> }): Promise<void> {
-  const { header } = await client.delete({ prefix: bytesOf(flags.prefix) });
+async function cleanUp(
+  { cluster, client, prefix }: Opened,
+  flags: FlagValues<typeof scaleFlags>,
+): Promise<void> {
+  const { header } = await client.delete({ prefix: bytesOf(prefix) });
   if (flags["auto-compact"]) {
     const revision = BigInt(header.revision);
     await callMethod(cluster, "/etcdserverpb.KV/Compact", { revision, physical: true });
@@ -185,7 +193,7 @@ async function cleanUp({
 /** Memory in bytes of the process that serves the first endpoint. */
 async function memoryOf(cluster: Cluster, when: string): Promise<number> {
   const page = (await cluster.page("/metrics"))?.text;
-  const bytes = Number(/^process_resident_memory_bytes (\S+)$/m.exec(page ?? "")?.[1] ?? 0);
+  const bytes = metricValues(page).get("process_resident_memory_bytes") ?? 0;
   if (bytes > 0) return bytes;
   throw new Failure(`could not read process_resident_memory_bytes ${when} the put operations`);
 }

@@ -141,10 +141,17 @@ export const del = command(delFlags, async ({ flags, words, io, ...call }) => {
   if (words.length === 2 && !flags.range && call.tool === "etcdctl") io.writeError(rangeWarning);
   const message = encodeDeleteRangeRequest(new Writer(), request);
   const bytes = await cluster.call("/etcdserverpb.KV/DeleteRange", message);
+  const response = parsed(decodeDeleteRangeResponse(bytes));
   await call.print({
-    ...deletedReport(parsed(decodeDeleteRangeResponse(bytes)), call.globals()),
+    ...deletedReport(response, call.globals()),
     encoded: { type: "etcdserverpb.DeleteRangeResponse", bytes },
   });
+  // The user may have meant two keys, or the key may be an unset variable.
+  const maybeUnintended = !flags.range && (Boolean(words[1]) || words[0] === "");
+  if (maybeUnintended && call.tool === "quorlet" && response.deleted > 0) {
+    const { undoAdvice } = await import("../undoAdvice.ts");
+    io.writeError(undoAdvice(call, response.header.revision));
+  }
 });
 
 const rangeWarning =

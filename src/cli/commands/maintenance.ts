@@ -1,4 +1,4 @@
-// The commands alarm list and disarm, defrag, compaction, and move-leader.
+// The commands alarm list and disarm, defrag and move-leader.
 
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { callMethod, headerOf } from "../callMethod.ts";
@@ -7,7 +7,7 @@ import { type Command, command } from "../command.ts";
 import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { hexId, NotANumber, parseHexId, parseInt64 } from "../goText.ts";
+import { hexId, NotANumber, parseHexId } from "../goText.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
 
 const alarmTypes = ["NONE", "NOSPACE", "CORRUPT"];
@@ -50,11 +50,15 @@ function alarmCommand(name: string, action: number): Command {
 
 const defragFlags = {
   ...clusterFlag,
-  "data-dir": { kind: "text", help: "defragment this data directory of a stopped member" },
+  "data-dir": {
+    kind: "text",
+    help: "data directory of a stopped member to defragment; with --cluster, connect with the keys of this host's member",
+  },
 } as const satisfies FlagTable;
 
 export const defrag = command(defragFlags, async ({ tool, flags, io, ...call }) => {
-  if (flags["data-dir"] !== "") {
+  const isOnline = tool === "quorlet" && flags.cluster && (await hasKeys(flags["data-dir"]));
+  if (flags["data-dir"] !== "" && !isOnline) {
     if (tool === "etcdctl") io.writeError("Deprecated: Use `etcdutl defrag` instead.\n");
     const { defragDirectory } = await import("./offlineDefrag.ts");
     return defragDirectory(flags["data-dir"], io);
@@ -79,6 +83,13 @@ export const defrag = command(defragFlags, async ({ tool, flags, io, ...call }) 
   if (failures > 0) throw new Failure("", ExitCode.error);
 });
 
+async function hasKeys(dataDir: string): Promise<boolean> {
+  if (dataDir === "") return false;
+  const { isSecured } = await import("../../cluster/securedDirectory.ts");
+  // The attempt to connect reports why the keys are unreadable.
+  return await isSecured(dataDir).catch(() => true);
+}
+
 /** An advertised URL such as localhost:2379 may lead to a different cluster from this machine. */
 async function requireSameCluster(cluster: Cluster, member: Cluster): Promise<void> {
   const idOf = async (target: Cluster): Promise<string> =>
@@ -93,21 +104,9 @@ async function requireSameCluster(cluster: Cluster, member: Cluster): Promise<vo
   );
 }
 
-const compactionFlags = {
-  physical: { kind: "bool", help: "wait until the old revisions are removed from storage" },
-} as const satisfies FlagTable;
-
-export const compaction = command(compactionFlags, async ({ flags, words, io, ...call }) => {
-  const text = onlyArgument(words, "compaction command needs 1 argument");
-  const revision = numbered(() => parseInt64(text, 10), ExitCode.error);
-  const { physical } = flags;
-  await callMethod(await call.cluster(), "/etcdserverpb.KV/Compact", { revision, physical });
-  io.write(`compacted revision ${revision}\n`);
-});
-
 export const moveLeader = command({}, async ({ words, ...call }) => {
   const text = onlyArgument(words, "move-leader command needs 1 argument");
-  const targetID = numbered(() => parseHexId(text), ExitCode.badArguments);
+  const targetID = memberIdOf(text);
   const cluster = await call.cluster();
   for (const endpoint of cluster.endpoints) {
     const member = cluster.at(endpoint);
@@ -130,11 +129,10 @@ export const moveLeader = command({}, async ({ words, ...call }) => {
   throw badArguments(`no leader endpoint given at [${cluster.endpoints.join(" ")}]`);
 });
 
-function numbered(parse: () => bigint, exitCode: number): bigint {
+function memberIdOf(text: string): bigint {
   try {
-    return parse();
+    return parseHexId(text);
   } catch (error) {
-    if (error instanceof NotANumber) throw new Failure(error.message, exitCode, { cause: error });
-    throw error;
+    throw error instanceof NotANumber ? badArguments(error.message) : error;
   }
 }

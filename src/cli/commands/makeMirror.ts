@@ -1,6 +1,9 @@
 // The command make-mirror: copies the keys of one cluster to another, and then all changes.
 
+import { randomBytes } from "node:crypto";
 import { joinBytes } from "../../base/bytes.ts";
+import { EtcdError } from "../../base/errors.ts";
+import type { Client } from "../../client/client.ts";
 import { op } from "../../client/txn.ts";
 import type { WatchEvent } from "../../client/watchEvent.ts";
 import { bytesOf } from "../byteStrings.ts";
@@ -63,6 +66,11 @@ export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...cal
   const source = await call.client();
   const from = bytesOf(flags.prefix);
   const to = flags["no-dest-prefix"] ? "" : flags["dest-prefix"] || flags.prefix;
+  if (to.startsWith(flags.prefix) && (await isSameCluster(source, destination))) {
+    throw badArguments(
+      `${endpoint} is the source cluster, so each copied key would be copied again without end; use another destination, or a --dest-prefix outside --prefix`,
+    );
+  }
   const moved = (key: Uint8Array): Uint8Array =>
     joinBytes([bytesOf(to), key.subarray(from.length)]);
   const range = flags.prefix === "" ? ({ all: true } as const) : { prefix: from };
@@ -102,3 +110,20 @@ export const makeMirror = command(mirrorFlags, async ({ flags, words, io, ...cal
     progress.end();
   }
 });
+
+/**
+ * Clusters with the same flags have the same ID, and copies also have the same history. Only a new
+ * lease, whose ID is random, exists in just one of them. It changes no key and no revision.
+ */
+async function isSameCluster(source: Client, destination: Client): Promise<boolean> {
+  const id = randomBytes(8).readBigUInt64BE() >> 1n;
+  try {
+    const lease = await destination.lease({ ttl: 60, id });
+    const { ttl } = await source.timeToLive(id).finally(() => lease.revoke());
+    return ttl >= 0;
+  } catch (error) {
+    // A mirror needs no leases, and reports its own errors.
+    if (error instanceof EtcdError) return false;
+    throw error;
+  }
+}

@@ -9,6 +9,7 @@ import { badArguments, ExitCode, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
 import { hexId, quoted } from "../goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
+import { shownValue } from "../output/shownValue.ts";
 import { resolveTimeFlag, timeForms } from "../timeFlag.ts";
 
 const revertFlags = {
@@ -21,9 +22,6 @@ const revertFlags = {
   "to-revision": { kind: "integer", help: "revision to restore; it must not be compacted" },
   "to-time": { kind: "text", help: `time to restore: ${timeForms}` },
 } as const satisfies FlagTable;
-
-/** Longer values are cut in the output. */
-const shownBytesMax = 60;
 
 const skippedAdvice = `Keys with leases were skipped, because they can belong to locks or elections.
 To revert them too, stop the programs that use them and add --include-leased.
@@ -92,18 +90,10 @@ function lineFor(change: RevertChange): string {
     const { lostLease, pair } = change;
     const without =
       lostLease === undefined ? "" : ` without lease ${hexId(lostLease)}, which is gone`;
-    return `put ${key} ${shown(pair.value)}${without}`;
+    return `put ${key} ${shownValue(pair.value)}${without}`;
   }
   const { pair } = change;
-  return `keep ${key} ${pair === undefined ? "deleted" : shown(pair.value)}, written meanwhile`;
-}
-
-function shown(value: Uint8Array): string {
-  if (value.length <= shownBytesMax) return quoted(value);
-  let end = shownBytesMax;
-  // Cut between two characters of UTF-8.
-  while (end > shownBytesMax - 4 && ((value[end] ?? 0) & 0xc0) === 0x80) end--;
-  return `${quoted(value.subarray(0, end))}… (${value.length} bytes)`;
+  return `keep ${key} ${pair === undefined ? "deleted" : shownValue(pair.value)}, written meanwhile`;
 }
 
 function sumOf(

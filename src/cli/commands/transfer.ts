@@ -82,7 +82,8 @@ const importFlags = {
     choices: formatNames,
     help: "format of a file that is not an export, a dump or a flat map",
   },
-  "dry-run": { kind: "bool", help: "validate the file and count the keys without writing them" },
+  "dry-run": { kind: "bool", help: "validate the file and list the changes without applying them" },
+  prefix: { kind: "text", help: "add this prefix to the start of each key" },
   overwrite: { kind: "bool", help: "replace existing keys instead of skipping them" },
   ...skipLeasedFlag,
   force: { kind: "bool", help: "accept an incomplete dump, or a map that looks like an error" },
@@ -96,10 +97,18 @@ export const importKeys = command(importFlags, async ({ flags, words, io, ...cal
     throw badArguments(
       `--format must be one of ${formatNames.join(", ")}; received ${JSON.stringify(flags.format)}`,
     );
-  const file = await readKeyFile(path === "-" ? io.input : path, { force, skipLeased, format });
+  const { given, repeated } = call.line;
+  // An unset variable in a script must not make the keys replace those outside the prefix.
+  if (given.get("prefix") === "") throw badArguments("--prefix must not be empty");
+  if (repeated.has("prefix")) throw badArguments("--prefix must be given only once");
+  const options = { force, skipLeased, format, prefix: bytesOf(flags.prefix) };
+  const file = await readKeyFile(path === "-" ? io.input : path, options);
   for (const warning of file.warnings) io.writeError(`Warning: ${warning}`);
   await (await call.cluster()).connect(call.globals()["command-timeout"]);
-  const { written, kept } = await importKeyFile(await call.client(), file, { overwrites, dryRun });
+  const { written, kept } = await importKeyFile(await call.client(), file, {
+    overwrites,
+    dryRunIo: dryRun ? io : undefined,
+  });
   io.write(
     `${written} written, ${kept} skipped${dryRun ? " (dry run: nothing was written)" : ""}\n`,
   );

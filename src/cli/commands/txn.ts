@@ -14,7 +14,13 @@ import {
 import { Writer } from "../../protocol/proto/writer.ts";
 import { command } from "../command.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
-import { type FlagTable, parseLine, UsageError, valuesOf } from "../flags/clientSyntax.ts";
+import {
+  type FlagTable,
+  parseLine,
+  UsageError,
+  valuesOf,
+  warnOfRepeated,
+} from "../flags/clientSyntax.ts";
 import { NotANumber, parseInt64, quoted, unquoted } from "../goText.ts";
 import { txnReport } from "../output/keyValues.ts";
 import { trimSpace, wordsOf } from "../words.ts";
@@ -132,9 +138,9 @@ async function operationOf(line: string, warn: (text: string) => void): Promise<
   const [name = "", ...args] = wordsOf(line);
   if (args.length === 0) throw invalid(`invalid txn compare request: ${line}`);
   const read = <Table extends FlagTable>(table: Table) => {
-    const { given, words, warnings } = parseLine(args, table);
-    for (const warning of warnings) warn(warning);
-    return { values: valuesOf(table, given), words };
+    const operation = parseLine(args, table);
+    warnOfRepeated(operation, warn);
+    return { values: valuesOf(table, operation.given), words: operation.words };
   };
   try {
     if (name === "get") {

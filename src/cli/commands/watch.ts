@@ -26,6 +26,7 @@ import {
   parseLine,
   UsageError,
   valuesOf,
+  warnOfRepeated,
 } from "../flags/clientSyntax.ts";
 import { quoted } from "../goText.ts";
 import { Message } from "../message.ts";
@@ -290,7 +291,7 @@ async function runInteractive(
 function typedWatch(args: readonly string[], named: readonly string[], io: CommandIo): WatchSpec {
   try {
     const line = parseLine(args, watchFlags);
-    for (const warning of line.warnings) io.writeError(warning);
+    warnOfRepeated(line, io.writeError);
     return parseWatch(line, { flags: valuesOf(watchFlags, line.given), named });
   } catch (error) {
     if (error instanceof UsageError) throw badArguments(error.message);

@@ -1,5 +1,6 @@
 // Derives a cluster's fault tolerance and its problems from the state of its members.
 import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.ts";
+import type { CommandText } from "../printedCommand.ts";
 import { copyProblems, historyProblems, type Problem, settingProblems } from "./comparison.ts";
 import type { MemberState, Status } from "./survey.ts";
 
@@ -10,10 +11,10 @@ const lagEntriesMax = 5_000;
 const skewMsMax = 1_000;
 const certificateDaysMin = 14;
 const quotaPercentMax = 100 * nearlyFullShare;
+/** From this size on, a compaction or defragmentation can exceed the default timeout. */
+const largeStoreBytes = 50 << 20;
 
 type Members = readonly MemberState[];
-/** Formats a subcommand so that it can be run as printed. */
-type CommandText = (words: string) => string;
 
 export type Diagnosis = {
   readonly members: Members;
@@ -23,15 +24,14 @@ export type Diagnosis = {
 };
 
 /**
- * @param flags the connection flags that a suggested command needs.
  * @param space what fills the fullest store, if that is known.
  */
 export function diagnose(
   members: Members,
-  flags: readonly string[] = [],
+  unquoted: CommandText = (...words) => `quorlet ${words.join(" ")}`,
   space?: SpaceAdvice,
 ): Diagnosis {
-  const commandText: CommandText = (words) => `"${["quorlet", words, ...flags].join(" ")}"`;
+  const commandText: CommandText = (...words) => `"${unquoted(...words)}"`;
   const voters = members.filter(({ isLearner }) => !isLearner);
   const working = voters.filter((voter) => isWorking(voter, members));
   const failuresTolerated = toleranceOf(working, Math.floor(voters.length / 2) + 1);
@@ -182,12 +182,14 @@ function* memberProblems(
 }
 
 function freeSpaceRemedy(
-  { compactableRevision }: Status,
+  { compactableRevision, store }: Status,
   commandText: CommandText,
   space: SpaceAdvice | undefined,
 ): string {
-  const [defrag, du] = [commandText("defrag --cluster"), commandText("du --depth 2")];
-  const compaction = commandText(`compaction ${compactableRevision} --physical`);
+  const timeout = (store?.usedBytes ?? 0) > largeStoreBytes ? ["--command-timeout=30m"] : [];
+  const defrag = commandText("defrag", "--cluster", ...timeout);
+  const du = commandText("du", "--depth", "2");
+  const compaction = commandText("compaction", `${compactableRevision}`, "--physical", ...timeout);
   const discard = `discard the history of all keys with ${compaction} and ${defrag}`;
   if (space?.step === "defragment") return `${space.text} Run ${defrag}.`;
   if (space?.step === "compact" && compactableRevision !== undefined)

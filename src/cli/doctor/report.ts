@@ -1,6 +1,7 @@
 // Formats a diagnosis for a terminal of 80 columns.
 import { escapeControls } from "../../base/controlCharacters.ts";
 import { wrap } from "../flags/helpLayout.ts";
+import { alignedLines } from "../output/columns.ts";
 import { type Diagnosis, lagOf, skewMsOf } from "./diagnosis.ts";
 import type { Link, MemberState } from "./survey.ts";
 
@@ -8,20 +9,19 @@ const nameWidthMax = 16;
 /** A wider matrix continues in another block. */
 const matrixColumnsMax = 3;
 
-export function reportLines({
-  members,
-  failuresTolerated,
-  problems,
-}: Diagnosis): readonly string[] {
+export function reportLines(
+  { members, failuresTolerated, problems }: Diagnosis,
+  notes: readonly string[] = [],
+): readonly string[] {
   const head = ["MEMBER", "ROLE", "VERSION", "DISK", "LAG", "SKEW", "CERT", "QUOTA"];
-  const lines = table([head, ...members.map((member) => memberRow(member, members))]);
+  const lines = alignedLines([head, ...members.map((member) => memberRow(member, members))]);
   for (let at = 0; members.length > 1 && at < members.length; at += matrixColumnsMax) {
     const peers = members.slice(at, at + matrixColumnsMax);
     const rows = members.map((from) => [
       nameOf(from),
       ...peers.map(({ id }) => linkText(from.status?.links[id])),
     ]);
-    lines.push("", ...table([["FROM \\ TO", ...peers.map(nameOf)], ...rows]));
+    lines.push("", ...alignedLines([["FROM \\ TO", ...peers.map(nameOf)], ...rows]));
   }
   const historyIds = new Set(members.flatMap(({ status }) => status?.historyId ?? []));
   if (historyIds.size === 1)
@@ -37,12 +37,13 @@ export function reportLines({
       `Problem: ${wrap(escapeControls(problem), 9)}`,
       `Remedy:  ${wrapRemedy(remedy)}`,
     );
+  if (notes.length > 0) lines.push("", `Note:    ${wrap(notes.join(" "), 9)}`);
   return lines;
 }
 
 /** A command stays on one line, so that it can be copied. */
 function wrapRemedy(remedy: string): string {
-  const joined = escapeControls(remedy).replace(/"quorlet [^"]*"/g, (text) =>
+  const joined = escapeControls(remedy).replace(/"(npx )?quorlet [^"]*"/g, (text) =>
     text.replaceAll(" ", "\0"),
   );
   return wrap(joined, 9).replaceAll("\0", " ");
@@ -84,14 +85,3 @@ function duration(ms = Number.NaN): string {
 
 const whole = (value: number, unit: string): string =>
   Number.isFinite(value) ? `${Math.round(value)}${unit}` : "-";
-
-function table(rows: readonly (readonly string[])[]): string[] {
-  const width = (column: number): number =>
-    Math.max(...rows.map((row) => row[column]?.length ?? 0));
-  return rows.map((row) =>
-    row
-      .map((cell, at) => cell.padEnd(width(at)))
-      .join("  ")
-      .trimEnd(),
-  );
-}

@@ -31,29 +31,33 @@ export interface ParsedLine {
   readonly words: readonly string[];
   /** The arguments after `--`, which `words` also contains. */
   readonly afterDashes: readonly string[] | undefined;
-  /** Lines for standard error, about values that a repeated flag has replaced. */
-  readonly warnings: ReadonlySet<string>;
+  /** The flags whose earlier value a later one has replaced. */
+  readonly repeated: ReadonlySet<string>;
 }
 
 /** @throws {UsageError} with etcdctl's messages. */
 export function parseLine(args: readonly string[], table: FlagTable): ParsedLine {
   const given = new Map<string, string>();
-  const warnings = new Set<string>();
-  const reading = { given, warnings, table };
+  const repeated = new Set<string>();
+  const reading = { given, repeated, table };
   const words: string[] = [];
   const left = [...args];
   for (let arg = left.shift(); arg !== undefined; arg = left.shift()) {
-    if (arg === "--") return { given, warnings, words: [...words, ...left], afterDashes: left };
+    if (arg === "--") return { given, repeated, words: [...words, ...left], afterDashes: left };
     if (arg.startsWith("--")) readLong(arg, left, reading);
     else if (arg.startsWith("-") && arg !== "-") readShorts(arg, left, reading);
     else words.push(arg);
   }
-  return { given, warnings, words, afterDashes: undefined };
+  return { given, repeated, words, afterDashes: undefined };
+}
+
+export function warnOfRepeated({ repeated }: ParsedLine, warn: (line: string) => void): void {
+  for (const name of repeated) warn(`Warning: ${repeatedFlagWarning(name)}`);
 }
 
 interface Reading {
   readonly given: Map<string, string>;
-  readonly warnings: Set<string>;
+  readonly repeated: Set<string>;
   readonly table: FlagTable;
 }
 
@@ -101,7 +105,7 @@ interface FlagArgument {
   readonly text: string;
 }
 
-function setFlag({ given, warnings }: Reading, { name, flag, text }: FlagArgument): void {
+function setFlag({ given, repeated }: Reading, { name, flag, text }: FlagArgument): void {
   const reason = valueErrorOf(flag, text);
   if (reason !== undefined) {
     const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;
@@ -109,7 +113,7 @@ function setFlag({ given, warnings }: Reading, { name, flag, text }: FlagArgumen
   }
   const before = given.get(name);
   const isAdded = before !== undefined && flag.kind === "list";
-  if (!isAdded && (before ?? text) !== text) warnings.add(`Warning: ${repeatedFlagWarning(name)}`);
+  if (!isAdded && (before ?? text) !== text) repeated.add(name);
   given.set(name, isAdded ? joinLists(before, text) : text);
 }
 

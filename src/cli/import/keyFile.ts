@@ -1,5 +1,6 @@
 // Validates a whole file of keys, and then writes them.
 
+import { emptyBytes, equalBytes, joinBytes } from "../../base/bytes.ts";
 import { escapeControls } from "../../base/controlCharacters.ts";
 import { fileErrorReason } from "../../base/fileError.ts";
 import type { Client } from "../../client/client.ts";
@@ -13,10 +14,12 @@ import {
 } from "../../client/transfer.ts";
 import { compare, op } from "../../client/txn.ts";
 import type { KeyValue } from "../../protocol/proto/kv.ts";
+import type { CommandIo } from "../environment.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import type { FormatName } from "./formatNames.ts";
 import { parseFile } from "./formats.ts";
 import { KeyHashes } from "./keyHashes.ts";
+import { previewPairs } from "./preview.ts";
 import { openText } from "./textFile.ts";
 
 export interface KeyFile {
@@ -30,6 +33,8 @@ interface ReadOptions {
   readonly force?: boolean;
   readonly skipLeased?: boolean;
   readonly format?: FormatName | undefined;
+  /** Added to the start of each key. */
+  readonly prefix?: Uint8Array;
 }
 
 const sizeOf = ({ key, value }: FilePair): number => key.length + value.length;
@@ -38,7 +43,7 @@ const messageOf = (error: unknown): string => escapeControls(fileErrorReason(err
 /** @throws {Failure} if any part of the file is invalid. */
 export async function readKeyFile(
   source: string | AsyncIterable<Uint8Array>,
-  { force, skipLeased, format }: ReadOptions = {},
+  { force, skipLeased, format, prefix = emptyBytes }: ReadOptions = {},
 ): Promise<KeyFile> {
   const path = typeof source === "string" ? source : undefined;
   try {
@@ -48,8 +53,10 @@ export async function readKeyFile(
     const hashes = new KeyHashes();
     let largest: FilePair | undefined;
     let leased = 0;
+    let prefixed = 0;
     for (const pair of pairs) {
       hashes.add(pair.key);
+      if (prefix.length > 0 && equalBytes(pair.key.subarray(0, prefix.length), prefix)) prefixed++;
       if (pair.isLeased) leased++;
       if (pair.isLeased && skipLeased) continue;
       if (largest === undefined || sizeOf(pair) > sizeOf(largest)) largest = pair;
@@ -64,13 +71,26 @@ export async function readKeyFile(
           ? `keys with a lease are left out: ${leased}`
           : `${leasedWarning(leased)} To leave them out, export or import with --skip-leased.`,
       );
-    return { pairs: skipLeased ? withoutLeased(pairs) : pairs, largest, warnings };
+    if (prefixed > 0)
+      warnings.push(`--prefix is added to each key; keys that already start with it: ${prefixed}`);
+    const file = { pairs: skipLeased ? withoutLeased(pairs) : pairs, largest, warnings };
+    return prefix.length === 0 ? file : withPrefix(file, prefix);
   } catch (cause) {
     const name = path ?? "standard input";
     throw new Failure(`cannot import ${name}: ${messageOf(cause)}`, ExitCode.invalidInput, {
       cause,
     });
   }
+}
+
+function withPrefix({ pairs, largest, warnings }: KeyFile, prefix: Uint8Array): KeyFile {
+  const moved = (pair: FilePair): FilePair => ({ ...pair, key: joinBytes([prefix, pair.key]) });
+  const all = {
+    *[Symbol.iterator]() {
+      for (const pair of pairs) yield moved(pair);
+    },
+  };
+  return { pairs: all, largest: largest && moved(largest), warnings };
 }
 
 /** Leaves out keys with a lease, whose owners are clients of another cluster. */
@@ -90,23 +110,30 @@ export function keyFileOf(keyValues: Iterable<KeyValue>): KeyFile {
   return { pairs: withoutLeased(all), largest, warnings };
 }
 
+interface ImportOptions {
+  readonly overwrites: boolean;
+  /** If set, the changes are printed there instead of being written. */
+  readonly dryRunIo?: CommandIo | undefined;
+}
+
 /** @throws {Failure} with the number of keys that were written before the error. */
 export async function importKeyFile(
   client: Client,
   { pairs, largest }: KeyFile,
-  options: { readonly overwrites: boolean; readonly dryRun?: boolean },
+  { overwrites, dryRunIo: io }: ImportOptions,
 ): Promise<ImportCounts> {
   if (largest !== undefined) await checkAccepted(client, largest);
   let counts = { written: 0, kept: 0 };
   try {
-    for await (const next of importPairs(client, pairs, options)) counts = next;
+    const progress = io
+      ? previewPairs(client, pairs, { overwrites, io })
+      : importPairs(client, pairs, { overwrites });
+    for await (const next of progress) counts = next;
     return counts;
   } catch (cause) {
-    throw new Failure(
-      `${messageOf(cause)} (${options.dryRun ? 0 : counts.written} written)`,
-      ExitCode.error,
-      { cause },
-    );
+    throw new Failure(`${messageOf(cause)} (${io ? 0 : counts.written} written)`, ExitCode.error, {
+      cause,
+    });
   }
 }
 

@@ -51,10 +51,6 @@ ${sections.join("\n")}`;
 export const devHelpText = (): string =>
   `${serverCommands.dev.summary}.\n\nUsage: quorlet dev [flags] [-- COMMAND]\n\nWith a command, the cluster runs in memory on free ports until the command\nexits. The command finds it through ETCDCTL_ENDPOINTS.\n\n${flagSection("Flags", devFlags)}`;
 
-/** The command that the user must type: npm does not add it to the shell's path. */
-export const ownName = (environment: NodeJS.ProcessEnv): string =>
-  environment.npm_command === undefined ? "quorlet" : "npx quorlet";
-
 /** Printed if there are no arguments. */
 export const firstSteps = (
   quorlet: string,

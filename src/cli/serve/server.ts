@@ -29,6 +29,7 @@ import { PeerTls } from "../../server/tls/peerTls.ts";
 import { isInUse, nestedName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { programName } from "../clientLine.ts";
+import { ownName } from "../printedCommand.ts";
 import type { serverCommands } from "../serverCommands.ts";
 import type { SetupName } from "../setup/commandTable.ts";
 import type { SecuredMember } from "../setup/securedMember.ts";
@@ -42,7 +43,7 @@ import {
 } from "./command.ts";
 import { ConfigError } from "./configError.ts";
 import { type DevConfig, devConfig } from "./dev.ts";
-import { firstSteps, helpOf, ownName } from "./help.ts";
+import { firstSteps, helpOf } from "./help.ts";
 import { printAsJson, printError, printInfo, printReady, printWarning, table } from "./print.ts";
 import { dataDirOf, type ServeConfig, serveConfig } from "./serve.ts";
 import { gatherSettings, type Settings } from "./settings.ts";

@@ -8,7 +8,7 @@ import type { Address } from "../../server/host/address.ts";
 import { backdateMs } from "../../server/tls/issue.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
 import type { DataMarker } from "../../storage/directory/markerFile.ts";
-import { ownName } from "../serve/help.ts";
+import { ownName } from "../printedCommand.ts";
 import { parseServerUrl } from "../serve/urls.ts";
 import { setupCommands } from "./commandTable.ts";
 import { listenHost, localNames } from "./hostName.ts";

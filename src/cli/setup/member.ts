@@ -20,8 +20,8 @@ import {
   restoringName,
 } from "../../storage/directory/dataDir.ts";
 import { usageError } from "../flags/serverSyntax.ts";
+import { ownName } from "../printedCommand.ts";
 import type { ServerCommand } from "../serve/command.ts";
-import { ownName } from "../serve/help.ts";
 import { printError, printInfo, printWarning } from "../serve/print.ts";
 import { type ServeConfig, serveConfig } from "../serve/serve.ts";
 import { gatherSettings } from "../serve/settings.ts";

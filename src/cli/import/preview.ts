@@ -1,0 +1,39 @@
+// Lists what an import would change.
+import { equalBytes } from "../../base/bytes.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
+import type { Client } from "../../client/client.ts";
+import { type FilePair, groupsOf, type ImportCounts } from "../../client/transfer.ts";
+import type { CommandIo } from "../environment.ts";
+import { quoted } from "../goText.ts";
+import { shownValue } from "../output/shownValue.ts";
+
+/** Prints one line for each key, in the order of the file. Yields the counts so far. */
+export async function* previewPairs(
+  client: Client,
+  pairs: Iterable<FilePair>,
+  { overwrites, io }: { readonly overwrites: boolean; readonly io: CommandIo },
+): AsyncGenerator<ImportCounts> {
+  const counts = { written: 0, kept: 0 };
+  async function lineOf({ key, value }: FilePair): Promise<string> {
+    const [name, shown] = [quoted(key), shownValue(value)];
+    const current = await client.get(key, { keysOnly: !overwrites }).catch((error) => {
+      // A user who may only write can still overwrite.
+      const isDenied = error instanceof EtcdError && error.code === StatusCode.permissionDenied;
+      if (isDenied && overwrites) return "unknown" as const;
+      throw error;
+    });
+    counts[current === undefined || overwrites ? "written" : "kept"]++;
+    if (current === "unknown") return `put ${name} ${shown}`;
+    if (current === undefined) return `create ${name} ${shown}`;
+    if (!overwrites) return `skip ${name}, which exists`;
+    const replacement = equalBytes(current.value, value) ? "the same value" : shown;
+    const lease = current.lease === 0n ? "" : ", and detach it from its lease";
+    return `replace ${name} ${shownValue(current.value)} with ${replacement}${lease}`;
+  }
+  for (const group of groupsOf(pairs)) {
+    const lines = await Promise.all(group.map(lineOf));
+    io.write(lines.map((line) => `${line}\n`).join(""));
+    await io.drained?.();
+    yield counts;
+  }
+}
