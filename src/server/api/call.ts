@@ -115,3 +115,14 @@ export const noopStreamHandler: StreamHandler = {
   onDrain() {},
   onCancel() {},
 };
+
+/** @returns the token of a call. */
+export function tokenOf(call: CallMetadata): string | undefined {
+  const token = call.metadata("token") ?? call.metadata("authorization");
+  return token?.startsWith(bearer) ? token.slice(bearer.length) : token;
+}
+
+const bearer = "Bearer ";
+
+export const hasCredentials = (call: CallMetadata): boolean =>
+  call.isOwner === true || tokenOf(call) !== undefined || call.commonName?.() !== undefined;

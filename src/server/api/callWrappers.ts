@@ -9,7 +9,7 @@ import {
   writeParts,
 } from "./call.ts";
 
-class CallWrapper<Call extends UnaryCall | StreamCall> implements CallMetadata {
+export class CallWrapper<Call extends UnaryCall | StreamCall> implements CallMetadata {
   protected readonly call: Call;
 
   constructor(call: Call) {

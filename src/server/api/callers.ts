@@ -10,26 +10,24 @@ import {
 import type { MemberService } from "../../member/service.ts";
 import { isFiniteMethod, pathsWhere } from "../../protocol/methods.ts";
 import { anonymous, type Caller, internalCaller } from "../../state/auth/access.ts";
-import type {
-  CallMetadata,
-  MethodTable,
-  StreamCall,
-  StreamHandler,
-  StreamMethod,
-  UnaryCall,
-  UnaryMethod,
+import { BufferedStream } from "./bufferedStream.ts";
+import {
+  type CallMetadata,
+  hasCredentials,
+  type MethodTable,
+  type StreamCall,
+  type StreamHandler,
+  type StreamMethod,
+  tokenOf,
+  type UnaryCall,
+  type UnaryMethod,
 } from "./call.ts";
 import type { CallObservers } from "./callObservers.ts";
+import { ConfirmingCall, ConfirmingStream } from "./denials.ts";
 import type { Tokens } from "./tokens.ts";
 
 /** Most users whose methods are cached. */
 const callersMax = 1_000;
-/**
- * Most messages of a stream that are kept while its token is checked. A client usually sends one or
- * two before it expects a response.
- */
-const bufferedMessagesMax = 1_000;
-const bufferedBytesMax = 1 << 20;
 
 const publicPaths: ReadonlySet<string> = new Set(pathsWhere(({ access }) => access === "public"));
 
@@ -81,27 +79,42 @@ export class Callers {
 
   #unary(path: string, open: UnaryMethod): UnaryMethod {
     const observers = this.#observers;
-    return (received, message) => {
-      const call = observers.isActive ? observers.unary(path, received, message) : received;
+    const forCaller: UnaryMethod = (call, message) => {
       if (this.#needsNoUser(call)) return open(call, message);
       const table = this.#tableOf(call);
       if (table !== "later") return (table?.unary.get(path) ?? open)(call, message);
       const kept = Buffer.from(message);
       this.#whenCurrent(call, () => (this.#tableNow(call)?.unary.get(path) ?? open)(call, kept));
     };
+    return (received, message) => {
+      const call = observers.isActive ? observers.unary(path, received, message) : received;
+      if (this.#involvesNoAuth(call)) open(call, message);
+      else new ConfirmingCall(this.#member, call, forCaller, message).start();
+    };
   }
 
   #stream(path: string, open: StreamMethod): StreamMethod {
-    return (call) => {
-      if (this.#needsNoUser(call)) return open(call);
+    const forCaller: StreamMethod = (call) => {
+      // Other streams act for their user even now, since they continue when authentication is enabled.
+      if (!call.isOwner && tokenOf(call) !== undefined && this.#needsNoUser(call))
+        return open(call);
       const start = (table: MethodTable | undefined): StreamHandler =>
         this.#validateMessages(call, (table?.stream.get(path) ?? open)(call));
       const table = this.#tableOf(call);
       if (table !== "later") return start(table);
-      const early = new BufferedStream(call);
+      const early = new BufferedStream(call, errInvalidAuthToken);
       this.#whenCurrent(call, () => early.start(() => start(this.#tableNow(call))));
       return early;
     };
+    return (call) =>
+      this.#involvesNoAuth(call)
+        ? open(call)
+        : new ConfirmingStream(this.#member, call, forCaller).start();
+  }
+
+  /** Whether authentication is disabled here, and the caller has no identity in case it is not. */
+  #involvesNoAuth(call: CallMetadata): boolean {
+    return !this.#member.auth.isEnabled && !hasCredentials(call);
   }
 
   /** Validates a stream's credentials again for each message, which also refreshes a simple token. */
@@ -230,65 +243,4 @@ export function userOf(call: CallMetadata, member: MemberService, tokens: Tokens
   if (token === undefined) return call.commonName?.() ?? "";
   const caller = tokens.callerOf(token);
   return caller === undefined || caller === "later" ? "" : caller.user;
-}
-
-/** @returns the token of a call. */
-function tokenOf(call: CallMetadata): string | undefined {
-  const token = call.metadata("token") ?? call.metadata("authorization");
-  return token?.startsWith(bearer) ? token.slice(bearer.length) : token;
-}
-
-const bearer = "Bearer ";
-
-/** Keeps the messages of a client until its user is known. */
-class BufferedStream implements StreamHandler {
-  readonly #call: StreamCall;
-  readonly #messages: Uint8Array[] = [];
-  #bytes = 0;
-  #isHalfClosed = false;
-  #isEnded = false;
-  #handler: StreamHandler | undefined;
-
-  constructor(call: StreamCall) {
-    this.#call = call;
-  }
-
-  start(method: StreamMethod): void {
-    if (this.#isEnded) return;
-    const handler = method(this.#call);
-    this.#handler = handler;
-    for (const message of this.#messages.splice(0)) handler.onMessage(message);
-    if (this.#isHalfClosed) handler.onHalfClose();
-  }
-
-  onMessage(message: Uint8Array): void {
-    if (this.#isEnded) return;
-    if (this.#handler !== undefined) {
-      this.#handler.onMessage(message);
-      return;
-    }
-    this.#bytes += message.length;
-    if (this.#messages.length < bufferedMessagesMax && this.#bytes <= bufferedBytesMax) {
-      this.#messages.push(Buffer.from(message));
-    } else this.#reject(errInvalidAuthToken);
-  }
-
-  onHalfClose(): void {
-    this.#isHalfClosed = true;
-    this.#handler?.onHalfClose();
-  }
-
-  onDrain(): void {
-    this.#handler?.onDrain();
-  }
-
-  onCancel(): void {
-    this.#isEnded = true;
-    this.#handler?.onCancel();
-  }
-
-  #reject(error: EtcdError): void {
-    this.#isEnded = true;
-    this.#call.fail(error);
-  }
 }

@@ -34,6 +34,7 @@ import type { Access } from "../../state/auth/access.ts";
 import type { WatchFlags } from "../../state/watch/flags.ts";
 import type { EventMessage } from "../../state/watch/message.ts";
 import type { CreateRejection, WatchSink } from "../../state/watch/stream.ts";
+import { bufferedBytesMax, bufferedMessagesMax } from "./bufferedStream.ts";
 import {
   noopStreamHandler,
   type StreamCall,
@@ -43,6 +44,7 @@ import {
   writeParts,
 } from "./call.ts";
 import { type CallObservers, type ClientId, clientOf } from "./callObservers.ts";
+import { needsConfirmation } from "./denials.ts";
 import type { Headers } from "./header.ts";
 
 /** Watch id for messages about the whole stream. */
@@ -91,6 +93,9 @@ class WatchCall implements StreamHandler, WatchSink {
   readonly #access: Access;
   readonly #times: ReadTimes;
   readonly #stream: WatchCalls;
+  readonly #member: MemberService;
+  /** The requests from a denied one on, while a quorum round confirms the denial; see denials.ts. */
+  #held: { readonly messages: Uint8Array[]; bytes: number } | undefined;
   #isEnded = false;
 
   constructor(
@@ -103,12 +108,25 @@ class WatchCall implements StreamHandler, WatchSink {
     this.#observers = observers;
     this.#responses = responses;
     this.#call = call;
+    this.#member = member;
     this.#times = member.times;
     this.#access = member.access;
     this.#stream = member.watches.open(this);
   }
 
   onMessage(message: Uint8Array): void {
+    const held = this.#held;
+    if (held === undefined) {
+      this.#serve(message, false);
+      return;
+    }
+    held.bytes += message.length;
+    const count = held.messages.push(Buffer.from(message));
+    if (count >= bufferedMessagesMax || held.bytes > bufferedBytesMax) this.#release();
+  }
+
+  /** @param isFinal whether a denial is sent without a quorum round. */
+  #serve(message: Uint8Array, isFinal: boolean): void {
     if (this.#isEnded) return;
     const request = decodeWatchRequest(message);
     if (request instanceof Malformed) {
@@ -117,7 +135,7 @@ class WatchCall implements StreamHandler, WatchSink {
     }
     switch (request.kind) {
       case "create":
-        this.#create(request.create);
+        this.#create(request.create, isFinal ? undefined : message);
         break;
       case "cancel":
         if (this.#stream.cancel(request.watchId)) {
@@ -135,6 +153,7 @@ class WatchCall implements StreamHandler, WatchSink {
 
   /** As in etcd, only new watches are rejected; running ones outlive the token's expiry. */
   onUnauthenticated(message: Uint8Array, error: EtcdError): boolean {
+    this.#release();
     const request = decodeWatchRequest(message);
     if (request instanceof Malformed || request.kind !== "create") this.onMessage(message);
     else if (!this.#isEnded) this.#reject(statusText(error));
@@ -190,7 +209,27 @@ class WatchCall implements StreamHandler, WatchSink {
     this.#call.fail(errStopped);
   }
 
-  #create(create: WatchCreateRequest): void {
+  #hold(message: Uint8Array): void {
+    const held = { messages: [Buffer.from(message)], bytes: message.length };
+    this.#held = held;
+    this.#member.readIndex({
+      onReady: () => {
+        if (this.#held === held) this.#release();
+      },
+      onRejected: (error) => {
+        if (this.#held === held && !this.#isEnded) this.#end(error);
+      },
+    });
+  }
+
+  #release(): void {
+    const messages = this.#held?.messages ?? [];
+    this.#held = undefined;
+    for (const message of messages) this.#serve(message, true);
+  }
+
+  /** @param message the encoded request, if it may be held. */
+  #create(create: WatchCreateRequest, message: Uint8Array | undefined): void {
     if (create.startRevision < 0) {
       this.#reject(errCompacted.message);
       return;
@@ -198,7 +237,8 @@ class WatchCall implements StreamHandler, WatchSink {
     const key = create.key.length === 0 ? firstKey : create.key;
     const denied = this.#access.read({ key, rangeEnd: create.rangeEnd });
     if (denied !== undefined) {
-      this.#reject(statusText(denied));
+      if (message && needsConfirmation(this.#member, this.#call, denied)) this.#hold(message);
+      else this.#reject(statusText(denied));
       return;
     }
     const id = this.#stream.create({
