@@ -1,5 +1,6 @@
 // What the dashboard and tracing learn of a member while they are active.
 import type { Message } from "../raft/message.ts";
+import type { Outcome } from "../state/apply/outcome.ts";
 
 /** Called within the member's turn, a few times for each batch and never for each command. */
 export interface MemberObserver {
@@ -10,6 +11,8 @@ export interface MemberObserver {
   onApply?(): void;
   /** Its callers are answered. */
   onOutcome(sequence: number): void;
+  /** A batch of this member's callers was applied, with these results. */
+  onApplied?(outcomes: readonly Outcome[]): void;
 }
 
 export function combinedObserver(observers: readonly MemberObserver[]): MemberObserver | undefined {
@@ -23,6 +26,9 @@ export function combinedObserver(observers: readonly MemberObserver[]): MemberOb
     },
     onApply: () => {
       for (const observer of observers) observer.onApply?.();
+    },
+    onApplied: (outcomes) => {
+      for (const observer of observers) observer.onApplied?.(outcomes);
     },
     onOutcome: (sequence) => {
       for (const observer of observers) observer.onOutcome(sequence);

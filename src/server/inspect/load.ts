@@ -175,7 +175,7 @@ function addRequests(view: LoadView, { sampler }: LoadSources): void {
     const prefix = view.prefixName(keys);
     view.clients.add(clientName, "bytesPerSec", bytes * perSec);
     view.prefixes.add(prefix, "bytesPerSec", bytes * perSec);
-    if (kind === "events") return;
+    if (kind === "events" || kind === "rejected") return;
     const measure = kind === "read" ? "readsPerSec" : "writesPerSec";
     view.clients.add(clientName, measure, perSec);
     view.prefixes.add(prefix, measure, perSec);

@@ -4,11 +4,12 @@
 // kept if that exceeds the threshold, and then stands for threshold / cost requests, at least one.
 // Under a light load every request is kept, and a large request is kept under any load of small ones.
 
+import { errCanceled } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
 import type { ClientId, EndedRequest, LoadObserver } from "../api/callObservers.ts";
-import { shortened } from "../api/requestSummary.ts";
+import { type RequestSummary, shortened } from "../api/requestSummary.ts";
 import { listedMax } from "./loadReport.ts";
 
 export const samplesPerSliceMax = 1_024;
@@ -21,7 +22,8 @@ const bytesPerCost = 1_024;
 
 export interface Sample {
   readonly client: ClientId;
-  readonly kind: "read" | "write" | "events";
+  /** Events and rejected writes count only by their bytes. */
+  readonly kind: "read" | "write" | "rejected" | "events";
   readonly keys: Interval | undefined;
   readonly bytes: number;
 }
@@ -71,8 +73,11 @@ export class LoadSampler implements LoadObserver {
     const isSlow = endMs - startMs > (this.#current.slowest[listedMax - 1]?.durationMs ?? -1);
     if (!isSampled && !isSlow) return;
     const summary = request.summary();
-    if (summary === undefined || isHealthProbe(summary.keys)) return;
-    const { kind, keys } = summary;
+    if (summary === undefined || isProbe(summary)) return;
+    const { keys } = summary;
+    // The write of a canceled request is still applied.
+    const isRejected = request.error !== undefined && request.error !== errCanceled;
+    const kind = summary.kind === "write" && isRejected ? "rejected" : summary.kind;
     const client = request.client();
     if (isSampled) this.#keep({ client, kind, keys, bytes, priority });
     // Waiting for a lock is not slowness.
@@ -173,6 +178,8 @@ const isRepetition = (a: SlowSample, b: SlowSample): boolean =>
   a.keys?.from === b.keys?.from &&
   a.keys?.to === b.keys?.to;
 
-/** `top` itself and `endpoint health` read this key. */
-const isHealthProbe = (keys: Interval | undefined): boolean =>
-  keys?.from === "health" && keys.to === "health\0";
+/** `top` and `endpoint health` read the key "health". A backup reads "\0" to learn the current revision. */
+const probeKeys = ["health", "\0"];
+
+const isProbe = ({ kind, keys }: RequestSummary): boolean =>
+  kind === "read" && probeKeys.some((key) => keys?.from === key && keys.to === `${key}\0`);

@@ -4,6 +4,7 @@ import type { Clock } from "../../base/ports.ts";
 import type { Member } from "../../member/member.ts";
 import type { MemberObserver } from "../../member/observer.ts";
 import type { Message } from "../../raft/message.ts";
+import type { Outcome } from "../../state/apply/outcome.ts";
 import type { Work } from "./protocol.ts";
 import { type Flight, type RaftView, tailEntriesMax } from "./scene.ts";
 
@@ -11,6 +12,7 @@ export class Probe implements MemberObserver {
   readonly #self: MemberId;
   readonly #clock: Clock;
   readonly #sent = new Map<MemberId, Map<Message["kind"], number>>();
+  #writes = 0;
   #batchCommands = { total: 0, count: 0 };
   #latencyMs = { total: 0, count: 0 };
   /** One batch is timed at a time. */
@@ -32,6 +34,10 @@ export class Probe implements MemberObserver {
     this.#batchCommands.total += commands;
     this.#batchCommands.count++;
     this.#timedBatch ??= { sequence, sinceMs: this.#clock.nowMs() };
+  }
+
+  onApplied(outcomes: readonly Outcome[]): void {
+    for (const { kind } of outcomes) if (kind !== "rejected") this.#writes++;
   }
 
   onOutcome(sequence: number): void {
@@ -56,7 +62,12 @@ export class Probe implements MemberObserver {
 
   /** The batches since the last call. */
   takeBatches(): Omit<Work, "syncMs"> {
-    const taken = { batchCommands: this.#batchCommands, latencyMs: this.#latencyMs };
+    const taken = {
+      writes: this.#writes,
+      batchCommands: this.#batchCommands,
+      latencyMs: this.#latencyMs,
+    };
+    this.#writes = 0;
     this.#batchCommands = { total: 0, count: 0 };
     this.#latencyMs = { total: 0, count: 0 };
     return taken;

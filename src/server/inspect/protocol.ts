@@ -88,6 +88,8 @@ export interface Sum {
 }
 
 export interface Work {
+  /** Commands that were applied and not rejected. */
+  readonly writes?: number;
   readonly batchCommands: Sum;
   /** From closing a batch to answering its callers. */
   readonly latencyMs: Sum;

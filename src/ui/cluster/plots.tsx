@@ -22,16 +22,22 @@ const measures: readonly Measure[] = [
   {
     title: "Writes",
     unit: "per second",
-    of: (second) => (1000 * sum(second, "batchCommands", "total")) / second.spanMs,
+    of: ({ works, spanMs }) =>
+      (1000 * works.reduce((all, work) => all + writesOf(work), 0)) / spanMs,
   },
   { title: "Batch size", unit: "writes", of: (second) => mean(second, "batchCommands") },
   { title: "Write latency", unit: "ms", of: (second) => mean(second, "latencyMs") },
   { title: "Log sync", unit: "ms", of: (second) => mean(second, "syncMs") },
 ];
 
-const sum = ({ works }: Second, name: keyof Work, part: "total" | "count"): number =>
+/** Older members report only how many commands they proposed. */
+const writesOf = (work: Work): number => work.writes ?? work.batchCommands.total;
+
+type SumName = Exclude<keyof Work, "writes">;
+
+const sum = ({ works }: Second, name: SumName, part: "total" | "count"): number =>
   works.reduce((all, work) => all + work[name][part], 0);
-const mean = (second: Second, name: keyof Work): number =>
+const mean = (second: Second, name: SumName): number =>
   sum(second, name, "total") / sum(second, name, "count");
 const secondOf = (atMs: number): number => Math.floor(atMs / 1000);
 

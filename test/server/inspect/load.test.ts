@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId } from "../../../src/base/brand.ts";
+import { errNoSpace } from "../../../src/base/errors.ts";
 import { withPrefix } from "../../../src/base/intervals.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { encode, type Fields } from "../../../src/cli/message.ts";
@@ -87,6 +88,16 @@ test("rates cover three seconds and slow requests thirty, without waits for lock
   );
   clock.ms = 1e9;
   assert.deepEqual(report().slowest, []);
+});
+
+test("the probes of top and of a backup are left out, and a rejected write counts only by its bytes", () => {
+  const { clock, read, report } = setUp();
+  for (const key of ["health", "\0"]) read("probe:1", key);
+  const summary = () => ({ kind: "write", keys: undefined }) as const;
+  for (const error of [undefined, errNoSpace, errNoSpace]) read("a:1", "", { summary, error });
+  clock.ms = 1_000;
+  const rows = report().clients.map((row) => [row.client, row.writesPerSec, row.bytesPerSec]);
+  assert.deepEqual(rows, [["a:1", 1, 300]]);
 });
 
 test("connections with one request each count as one client of their host", () => {

@@ -1,0 +1,23 @@
+// What the dashboard's plots count.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { encode } from "../../../src/cli/message.ts";
+import { bindMethods } from "../../../src/server/api/methods.ts";
+import { Probe } from "../../../src/server/inspect/probe.ts";
+import { LocalCluster } from "../../support/localCluster.ts";
+import { FakeCall } from "../api/fakeMember.ts";
+
+test("a put that the state machine rejects is not counted as a write", () => {
+  const cluster = new LocalCluster(1);
+  cluster.tick(50);
+  const { id, service, internals } = cluster.leader();
+  const probe = new Probe(id, service.times);
+  internals.observe(probe);
+  const put = bindMethods(service).unary.get("/etcdserverpb.KV/Put");
+  const unknownLease = 7;
+  for (const lease of [0, unknownLease, unknownLease])
+    put?.(new FakeCall(), encode("etcdserverpb.PutRequest", { key: "k", lease }));
+  cluster.settle();
+  const { writes, batchCommands } = probe.takeBatches();
+  assert.deepEqual([writes, batchCommands.total], [1, 3]);
+});
