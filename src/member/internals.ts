@@ -10,6 +10,7 @@ import type { MemberDirectory } from "./membership/memberDirectory.ts";
 import { type MemberNumbers, numbersOf } from "./numbers.ts";
 import { combinedObserver, type MemberObserver } from "./observer.ts";
 import type { MemberService } from "./service.ts";
+import type { Ticks } from "./ticks.ts";
 import type { WriteSeries } from "./turn/writeSeries.ts";
 
 export class MemberInternals {
@@ -18,11 +19,13 @@ export class MemberInternals {
   /** The members of the cluster, and whether to accept a connecting peer. */
   readonly directory: MemberDirectory;
   readonly leases: Leases;
+  readonly ticks: Pick<Ticks, "tickSkipped">;
   readonly #components: Components;
   readonly #service: MemberService;
   readonly #observers = new Set<MemberObserver>();
 
-  constructor(components: Components, service: MemberService) {
+  constructor(components: Components, service: MemberService, ticks: Ticks) {
+    this.ticks = ticks;
     this.#service = service;
     this.#components = components;
     this.hub = components.watches.hub;

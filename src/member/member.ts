@@ -52,7 +52,7 @@ export class Member {
     this.#ticks = new Ticks(components);
     this.#longReads = context.scheduler.job(() => components.reads.serveLong());
     this.service = new RequestService(components);
-    this.internals = new MemberInternals(components, this.service);
+    this.internals = new MemberInternals(components, this.service, this.#ticks);
   }
 
   handle(event: MemberEvent): void {
@@ -198,8 +198,10 @@ export class Member {
     if (isAwaited) pending.observer?.onApply?.();
     const outcomes = state.current.apply(entry, isAwaited);
     if (!isAwaited) return;
-    if (outcomes !== undefined) completeAll(pending.take(entry.data) ?? [], outcomes);
-    else {
+    if (outcomes !== undefined) {
+      pending.observer?.onApplied?.(outcomes);
+      completeAll(pending.take(entry.data) ?? [], outcomes);
+    } else {
       // The batch was skipped because a later one overtook it. Propose it under a new number.
       pending.renew(entry.data);
       ports.requestTurn();

@@ -4,11 +4,16 @@
 import type { Components } from "./components.ts";
 import { fullTickIntervalMsMax } from "./events.ts";
 
-/** Advances one component. @returns whether it also needs the next tick. */
-type Tick = () => boolean;
+interface Tick {
+  readonly name: string;
+  /** Advances one component. @returns whether it also needs the next tick. */
+  readonly run: () => boolean;
+  /** The component looks for its work, which may therefore wait for the next full tick. */
+  readonly polls?: true;
+}
 
 /** @returns those that also need the next tick. */
-const advance = (ticks: readonly Tick[]): readonly Tick[] => ticks.filter((tick) => tick());
+const advance = (ticks: readonly Tick[]): readonly Tick[] => ticks.filter((tick) => tick.run());
 
 export class Ticks {
   readonly #components: Components;
@@ -30,21 +35,21 @@ export class Ticks {
     this.#components = components;
     this.#fullIntervalTicks = Math.min(electionTicks, Math.floor(fullTickIntervalMsMax / tickMs));
     this.#writeTicks = [
-      () => rounds.tick(),
-      () => this.#checkRelay(),
-      () => pending.tick(),
-      () => this.#checkDiskSpace(),
-      () => admission.tick(),
+      { name: "rounds", run: () => rounds.tick() },
+      { name: "relay", run: () => this.#checkRelay(), polls: true },
+      { name: "pending", run: () => pending.tick() },
+      { name: "disk space", run: () => this.#checkDiskSpace(), polls: true },
+      { name: "admission", run: () => admission.tick() },
     ];
     this.#otherTicks = [
-      () => this.#tickReads(),
-      () => localClients.tick(),
-      () => leases.tick(),
-      () => watches.hub.tick(),
-      () => store.tick(),
-      () => maintenance.tick(),
-      () => membership.tick(),
-      () => scheduler.hasTasks,
+      { name: "reads", run: () => this.#tickReads() },
+      { name: "local clients", run: () => localClients.tick() },
+      { name: "leases", run: () => leases.tick() },
+      { name: "watches", run: () => watches.hub.tick() },
+      { name: "store", run: () => store.tick() },
+      { name: "maintenance", run: () => maintenance.tick(), polls: true },
+      { name: "membership", run: () => membership.tick() },
+      { name: "scheduler", run: () => scheduler.hasTasks },
     ];
   }
 
@@ -69,6 +74,20 @@ export class Ticks {
     if (turns.isFullTurnDue || hasRaftWork) turns.raftOnly.requestTurn();
     // A full turn starts the store's next batch itself.
     if (!turns.isFullTurnDue && store.writer.mayHaveChanges && !pump.isHeld) store.write();
+  }
+
+  /**
+   * Advances the components that the next tick would skip. The simulator calls it while no turn is due.
+   * @returns the names of those that have a timeout running, which is a defect.
+   */
+  tickSkipped(): readonly string[] {
+    const { turns } = this.#components;
+    if (turns.isFullTickDue) return [];
+    const hasWrites = this.#areWritesActive || this.#hasUnfinishedWrite;
+    const skipped = [...this.#otherTicks, ...(hasWrites ? [] : this.#writeTicks)].filter(
+      (tick) => !tick.polls && !this.#activeOthers.includes(tick),
+    );
+    return advance(skipped).map(({ name }) => name);
   }
 
   /** Writes do not call `ports.requestTurn`, so they are found by their state. */

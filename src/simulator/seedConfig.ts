@@ -43,6 +43,8 @@ export interface SeedConfig {
   readonly leaseReads: number;
   /** Until then members campaign without pre-vote; then each is restarted with pre-vote on. */
   readonly preVoteFromUs: number;
+  /** 1: the components that a tick skips get it too, and must have no timeout running. */
+  readonly checksSkippedTicks: number;
 }
 
 export interface NetworkConfig {
@@ -91,7 +93,7 @@ export interface FaultConfig {
   readonly downUsMax: number;
   readonly pauseUsMax: number;
   readonly partitionUsMax: number;
-  /** An election that splits the network at once, with the new leader on one side. */
+  /** One election in so many is followed at once by a partition that separates the new leader from others. */
   readonly partitionAtElection: number;
   /** Shares of each kind. */
   readonly weights: Readonly<Record<FaultKind, number>>;
@@ -289,6 +291,7 @@ function drawAll(random: Prng): SeedConfig {
       promote: pick(0, 0, 1),
     },
     features: drawFeatures(random),
+    checksSkippedTicks: pick(0, 0, 1),
   };
 }
 

@@ -29,7 +29,7 @@ import type { SeedConfig } from "./seedConfig.ts";
 import { backendWith } from "./simBackend.ts";
 import { SimClock } from "./simClock.ts";
 import { CrashSignal } from "./sites.ts";
-import { Violation } from "./violation.ts";
+import { check, Violation } from "./violation.ts";
 import type { World } from "./world.ts";
 
 /** Often enough for a run of seconds. */
@@ -94,6 +94,7 @@ export class SimMember implements EventOwner {
     this.#tickLater();
     this.#ticks++;
     if (this.#ticks % clockStepTicks === 0) this.#setWallClock();
+    if (this.#world.config.checksSkippedTicks > 0) this.#checkSkippedTicks();
     this.#relay?.tick();
     this.handle({ kind: "tick" });
   };
@@ -455,6 +456,18 @@ export class SimMember implements EventOwner {
     sites.count("snapshot.taken");
     if (trace.on) trace.line(`m${this.id} installs a snapshot at ${applier.applied}`);
     this.#parts.checkers.onState(this.id, applier);
+  }
+
+  /** A component that starts a timeout must request a turn, and return true from `tick` until it ends. */
+  #checkSkippedTicks(): void {
+    if (this.#incarnation === undefined || this.#incarnation.turnDue) return;
+    const names = this.#incarnation.member.internals.ticks.tickSkipped();
+    this.#world.sites.count("ticks.checked");
+    check(
+      names.length === 0,
+      "ticks",
+      () => `m${this.id} skips the running timeout of ${names.join(", ")}`,
+    );
   }
 
   #tickLater(): void {

@@ -48,6 +48,7 @@ const otherSites = [
   "store.fail",
   "store.crash within a long deletion",
   "snapshot.taken",
+  "ticks.checked",
   "transfer.done",
   "watch.connect",
   "watch.past",

@@ -3,10 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errTimeout } from "../../src/base/errors.ts";
 import { defaultTiming, requestTicksMax } from "../../src/member/events.ts";
-import { Leases } from "../../src/member/leases/leases.ts";
 import type { Member } from "../../src/member/member.ts";
-import { StoreWriter } from "../../src/member/store/storeWriter.ts";
-import { Rounds } from "../../src/member/turn/rounds.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { kindOf, put } from "./support.ts";
 
@@ -19,25 +16,30 @@ function idleCluster(ticks: number): { cluster: LocalCluster; follower: Member }
   return { cluster, follower: cluster.member(id) };
 }
 
-test("an idle member visits its components once per election timeout", (t) => {
-  const { cluster } = idleCluster(0);
-  const leases = t.mock.method(Leases.prototype, "tick").mock;
-  const writer = t.mock.method(StoreWriter.prototype, "turn").mock;
-  cluster.tick(5 * electionTicks);
-  assert.deepEqual([leases.callCount(), writer.callCount()], [3 * 5, 3 * 5]);
+test("the ticks of an idle follower cause one turn per election timeout", () => {
+  const { cluster, follower } = idleCluster(0);
+  const leader = cluster.leader();
+  let turns = 0;
+  for (let tick = 0; tick < 5 * electionTicks; tick++) {
+    leader.handle({ kind: "tick" });
+    cluster.settle();
+    follower.handle({ kind: "tick" });
+    turns += cluster.settleCounting().turns;
+  }
+  assert.equal(turns, 5);
 });
 
-test("a write times out at the same tick, whenever it arrives between two full ticks", (t) => {
+test("a write times out at the same tick, whenever it arrives between two full ticks", () => {
   for (let phase = 0; phase < electionTicks; phase++) {
     const { cluster, follower } = idleCluster(phase);
     // The leader still sends heartbeats, so nothing else makes the follower visit its components.
-    const lost = t.mock.method(Rounds.prototype, "add", () => {});
+    cluster.isLost = ({ from, bytes }) =>
+      from === follower.id && Buffer.from(bytes).includes("value");
     const result = put(follower, "key", "value");
     cluster.tick(requestTicksMax(defaultTiming) - 1);
     assert.equal(kindOf(result), "waiting");
     cluster.tick(1);
     assert.match(kindOf(result), new RegExp(`^${errTimeout.message}`));
-    lost.mock.restore();
   }
 });
 

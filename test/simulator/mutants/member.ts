@@ -74,6 +74,21 @@ export const memberMutants: readonly Mutant[] = [
     replace: `if (origin.incarnation !== this.#incarnation) return undefined;`,
   },
   {
+    name: "a lease grant does not make the next tick visit the leases",
+    trap: "own",
+    file: "src/member/member.ts",
+    find: `      turns.isFullTickDue = true;\n`,
+    replace: ``,
+    focus: { checksSkippedTicks: 1, load: { clients: 1, leaseClients: 1, watchClients: 0 } },
+  },
+  {
+    name: "a request for a turn does not make the next tick visit the components",
+    trap: "own",
+    file: "src/member/turn/turnRequests.ts",
+    find: `this.isFullTurnDue = this.isFullTickDue = true;`,
+    replace: `this.isFullTurnDue = true;`,
+  },
+  {
     name: "late batches are never rejected",
     trap: "own",
     file: "src/member/turn/pending.ts",
