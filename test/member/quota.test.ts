@@ -1,13 +1,22 @@
 // The storage quota: rejected writes, the NOSPACE alarm and early warnings.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MemberId, noMember } from "../../src/base/brand.ts";
+import { MemberId, noLease, noMember } from "../../src/base/brand.ts";
 import { type EtcdError, errNoSpace, errTimeout } from "../../src/base/errors.ts";
 import { type Log, silentLog } from "../../src/base/ports.ts";
 import type { QuotaSettings } from "../../src/member/settings.ts";
 import { Quota, rejectedMax } from "../../src/member/store/quota.ts";
+import { encodeTxnRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import type { RequestOp } from "../../src/protocol/proto/kv.ts";
+import {
+  AlarmAction,
+  AlarmKind,
+  encodeAlarmRequest,
+} from "../../src/protocol/proto/maintenanceCodec.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import { CommandKind } from "../../src/state/apply/command.ts";
 import { LocalCluster } from "../support/localCluster.ts";
-import { compact, kindOf, put, remove } from "./support.ts";
+import { compact, kindOf, propose, put, remove } from "./support.ts";
 
 const self = MemberId(1n);
 const full = errNoSpace.message;
@@ -192,4 +201,32 @@ test("a cluster rejects writes while one member is full, and accepts them after 
   assert.equal(kindOf(compacted), "compact");
   assert.deepEqual(member.service.alarms(), []);
   assert.equal(write(), "put");
+});
+
+/** A transaction with a put in the failure branch of a transaction within a transaction. */
+function nestedPut(valueBytes: number): Uint8Array {
+  const options = { lease: noLease, prevKv: false, ignoreValue: false, ignoreLease: false };
+  const request = { key: Buffer.from("k"), value: Buffer.alloc(valueBytes), ...options };
+  const within = (op: RequestOp) => ({ compare: [], success: [], failure: [op] });
+  const inner = within({ kind: "txn", request: within({ kind: "put", request }) });
+  return encodeTxnRequest(new Writer(), within({ kind: "txn", request: inner }));
+}
+
+test("a put in a nested transaction is rejected at the quota and during an alarm, before it enters the log", () => {
+  const cluster = new LocalCluster(3, 1, { quota: { bytes: 60_000, isManual: true } });
+  cluster.tick(30);
+  const member = cluster.leader();
+  const write = (valueBytes: number): string => {
+    const result = propose(member, CommandKind.txn, nestedPut(valueBytes));
+    cluster.tick(1);
+    return kindOf(result);
+  };
+  assert.equal(write(10), "txn");
+  assert.equal(write(70_000), full);
+  const alarm = { action: AlarmAction.activate, memberId: 9n, alarm: AlarmKind.noSpace };
+  propose(member, CommandKind.alarm, encodeAlarmRequest(new Writer(), alarm));
+  cluster.tick(1);
+  const { applied } = member.service.status();
+  assert.equal(write(10), full);
+  assert.equal(member.service.status().applied, applied);
 });

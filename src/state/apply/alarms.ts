@@ -59,6 +59,10 @@ export class Alarms {
     return this.#gates;
   }
 
+  get isOutOfSpace(): boolean {
+    return this.#gates.quota !== undefined;
+  }
+
   /** Whether all writes are forbidden, including the expiry of leases. */
   get isCorrupt(): boolean {
     return this.#gates.corrupt !== undefined;
@@ -109,27 +113,50 @@ const withoutSpace: Gate = {
   rejection: (command) => (takesSpace(command) ? errNoSpace : undefined),
 };
 
+/**
+ * Earlier releases apply puts in nested transactions during an alarm, so every member must. Such
+ * transactions are rejected before they enter the log instead.
+ */
 function takesSpace(command: Command): boolean {
-  if (command.kind === "txn") return putsInBranches(command.request);
+  if (command.kind === "txn") return hasPuts(command.request, { isDeep: false });
   return command.kind === "put" || command.kind === "leaseGrant";
 }
 
-/** The same check for a command that is about to enter the log. */
+/** Whether a command that is about to enter the log may need more space. */
 export function wouldTakeSpace(kind: CommandKind, body: Uint8Array): boolean {
-  if (kind === CommandKind.called) {
-    const called = readAuthenticated(body, 0);
-    return wouldTakeSpace(called.kind, body.subarray(called.from));
-  }
-  if (kind !== CommandKind.txn) return kind === CommandKind.put || kind === CommandKind.leaseGrant;
-  const request = decodeTxnRequest(body);
-  return !(request instanceof Malformed) && putsInBranches(request);
+  const command = withoutCaller(kind, body);
+  const request = txnOf(command);
+  if (request !== undefined) return hasPuts(request, { isDeep: true });
+  return command.kind === CommandKind.put || command.kind === CommandKind.leaseGrant;
 }
 
-/**
- * Checks both branches, whichever is taken. As in etcd 3.5.30, puts in nested txns do not count.
- */
-function putsInBranches({ success, failure }: TxnRequest): boolean {
-  const isPut = (op: RequestOp): boolean => op.kind === "put";
+/** Whether a command needs space, although an alarm would not stop it once it is in the log. */
+export function hasOnlyNestedPuts(kind: CommandKind, body: Uint8Array): boolean {
+  const request = txnOf(withoutCaller(kind, body));
+  if (request === undefined) return false;
+  return hasPuts(request, { isDeep: true }) && !hasPuts(request, { isDeep: false });
+}
+
+interface EncodedCommand {
+  readonly kind: CommandKind;
+  readonly body: Uint8Array;
+}
+
+function withoutCaller(kind: CommandKind, body: Uint8Array): EncodedCommand {
+  if (kind !== CommandKind.called) return { kind, body };
+  const called = readAuthenticated(body, 0);
+  return { kind: called.kind, body: body.subarray(called.from) };
+}
+
+function txnOf({ kind, body }: EncodedCommand): TxnRequest | undefined {
+  const request = kind === CommandKind.txn ? decodeTxnRequest(body) : undefined;
+  return request instanceof Malformed ? undefined : request;
+}
+
+/** Checks both branches, whichever is taken. */
+function hasPuts({ success, failure }: TxnRequest, depth: { readonly isDeep: boolean }): boolean {
+  const isPut = (op: RequestOp): boolean =>
+    op.kind === "put" || (depth.isDeep && op.kind === "txn" && hasPuts(op.request, depth));
   return success.some(isPut) || failure.some(isPut);
 }
 
