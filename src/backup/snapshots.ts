@@ -9,8 +9,7 @@ import { messagesOf } from "../client/messages.ts";
 import { parsed } from "../client/results.ts";
 import { SnapshotFile } from "../cluster/restore/snapshotFile.ts";
 import { decodeSnapshotResponse } from "../protocol/proto/maintenanceCodec.ts";
-import { etcdMetaOf } from "../state/apply/etcdRows.ts";
-import { BoltFile } from "../storage/bolt/fileReader.ts";
+import { EtcdDatabase } from "../state/apply/etcdDatabase.ts";
 import { readChunks } from "./archive.ts";
 import { type Destination, DestinationError } from "./destination/destination.ts";
 import { damagedFile, type SnapshotRecord } from "./format.ts";
@@ -82,23 +81,8 @@ export async function downloadSnapshot(
   await write();
   const snapshot = new SnapshotFile(file.fd);
   await snapshot.check((done, total) => onTransfer("checking the snapshot", done, total));
-  return { ...revisionsOf(new BoltFile(snapshot)), timeMs, bytes };
-}
-
-function revisionsOf(bolt: BoltFile): { revision: number; authRevision: number } {
-  let revision = Math.max(1, etcdMetaOf(bolt).compacted);
-  let authRevision = 1;
-  for (const { name, rows } of bolt.buckets({ descending: true })) {
-    if (`${name}` === "key") {
-      const [last] = rows;
-      revision = Math.max(revision, Number(last?.key.readBigUInt64BE() ?? 0));
-    }
-    if (`${name}` !== "auth") continue;
-    for (const { key, value } of rows) {
-      if (`${key}` === "authRevision") authRevision = Number(value.readBigUInt64BE());
-    }
-  }
-  return { revision, authRevision };
+  const { revision, meta } = new EtcdDatabase(snapshot);
+  return { revision, authRevision: meta.authRevision, timeMs, bytes };
 }
 
 /** @returns the SHA-256 of the stored file. */

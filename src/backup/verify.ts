@@ -1,8 +1,8 @@
 // Checks every file of a backup, and restores its latest state into a temporary file.
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { SnapshotFile } from "../cluster/restore/snapshotFile.ts";
+import { EtcdDatabase } from "../state/apply/etcdDatabase.ts";
 import { EtcdRows } from "../state/apply/etcdRows.ts";
-import { BoltFile } from "../storage/bolt/fileReader.ts";
 import { type Archive, damageOf, readSegment } from "./archive.ts";
 import { readBundles } from "./bundles.ts";
 import { BackupError, BackupFileError, type Period } from "./format.ts";
@@ -113,7 +113,7 @@ async function trialRestore(archive: Archive, options: VerifyOptions): Promise<R
     const restored = await restoreBackup(archive, {}, { ...options, file });
     const snapshot = new SnapshotFile(file.fd);
     await snapshot.check((bytes, total) => options.onTransfer("checking the result", bytes, total));
-    const rows = new EtcdRows(new BoltFile(snapshot), { members: [], bumpRevision: 0 });
+    const rows = new EtcdRows(new EtcdDatabase(snapshot), { members: [], bumpRevision: 0 });
     let count = 0;
     let bytes = 0;
     for (const { value } of rows.rows()) {

@@ -1,7 +1,7 @@
 // Mirrors, snapshots, and the modules that a put loads.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { truncateSync } from "node:fs";
+import { readdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { Child } from "../../bench/harness/child.ts";
@@ -105,4 +105,29 @@ test("put loads no large Node.js modules and supports every output format", asyn
   assert.doesNotMatch(loaded, /NativeModule (http2?|tls|crypto|zlib|child_process)\b/);
   assert.match(put("-w", "json", "--user=a:b", "--dial-timeout=60s"), /^\{"header"/);
   assert.match(put("-w", "fields"), /^"ClusterID"/);
+});
+
+test("snapshot save keeps a file that the new snapshot does not supersede", async () => {
+  await using one = await Server.start({ members: 1 });
+  await using other = await Server.start({ members: 1 });
+  const folder = tempDir();
+  const run = (server: Server, ...args: string[]) =>
+    ownCtl({ args: [...args, "--endpoints", server.endpoints.join()] });
+  const save = async (server: Server): Promise<string> => {
+    const { code, stderr } = await run(server, "snapshot", "save", join(folder, "s.db"));
+    assert.equal(code, 0, stderr);
+    return stderr;
+  };
+  writeFileSync(join(folder, "s.db"), "notes");
+  assert.match(await save(one), /was not a readable snapshot/);
+  assert.equal(readFileSync(join(folder, "s.db.previous"), "utf8"), "notes");
+  for (const value of ["1", "2"]) {
+    await run(one, "put", "k", value);
+    assert.equal(await save(one), "");
+  }
+  assert.match(await save(other), /revision went back from 3 to 1.*s\.db\.previous\.2/);
+  await run(other, "put", "k", "other");
+  assert.equal(await save(other), "");
+  assert.match(await save(one), /another history at revision 2/);
+  assert.equal(readdirSync(folder).length, 4);
 });

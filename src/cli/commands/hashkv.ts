@@ -1,25 +1,25 @@
 // The command hashkv: etcd's hash of the keys in a file, to compare it with other files and with the
 // responses of an etcd. It leaves out what a compaction removes, whether that has happened yet or not.
 import { crc32c } from "../../base/crc.ts";
-import { compactionOf, mainOf } from "../../cluster/restore/snapshotKeys.ts";
 import { rowKeyText } from "../../protocol/proto/row.ts";
-import type { BoltFile } from "../../storage/bolt/fileReader.ts";
+import type { EtcdChange, EtcdDatabase } from "../../state/apply/etcdDatabase.ts";
 import { command } from "../command.ts";
 import { badArguments, Failure } from "../failure.ts";
 import { fieldLine } from "../output/fieldLines.ts";
-import { withBolt } from "./snapshot.ts";
+import { withDatabase } from "./snapshot.ts";
 
 const flags = {
   rev: { kind: "integer", help: "hash the history up to this revision (0: the latest)" },
 } as const;
-const revisionBytes = 17;
 
 export const hashkv = command(flags, async ({ words, flags: { rev }, print }) => {
   const [path] = words;
   if (path === undefined || words.length > 1) {
     throw badArguments("hashkv requires exactly one argument");
   }
-  const { hash, revision, compacted } = await withBolt(path, (bolt) => hashOf(bolt, rev));
+  const { hash, revision, compacted } = await withDatabase(path, (database) =>
+    hashOf(database, rev),
+  );
   await print({
     simple: () => [`${hash}, ${revision}, ${compacted}`],
     table: () => ({
@@ -48,28 +48,27 @@ interface KeysHash {
  *
  * @throws {Failure} for a compacted or future revision.
  */
-function hashOf(bolt: BoltFile, wanted: number): KeysHash {
-  const { compacted, isSwept } = compactionOf(bolt);
+function hashOf(database: EtcdDatabase, wanted: number): KeysHash {
+  const { compacted, sweptRevision } = database.meta;
   if (wanted > 0 && wanted < compacted) {
     throw new Failure("mvcc: required revision has been compacted");
   }
   const upTo = wanted > 0 ? wanted : Number.POSITIVE_INFINITY;
-  const present = compacted > 0 ? valuesAt(bolt, upTo) : new Set<string>();
-  const swept = isSwept ? undefined : valuesAt(bolt, compacted);
-  const counts = (key: Buffer): boolean => {
-    const main = mainOf(key);
+  const present = compacted > 0 ? valuesAt(database, upTo) : new Set<string>();
+  const swept = sweptRevision === compacted ? undefined : valuesAt(database, compacted);
+  const counts = ({ key, revision: main, isDeletion }: EtcdChange): boolean => {
     if (main > compacted) return true;
-    if (main === compacted && isTombstone(key)) return false;
+    if (main === compacted && isDeletion) return false;
     const revision = key.toString("latin1");
     if (swept?.has(revision) === false) return false;
     return present.size === 0 || present.has(revision);
   };
   const name = Buffer.from("key");
   let hash = crc32c(name);
-  let last = Math.max(1, compacted);
-  for (const { key, value } of keysOf(bolt)) {
-    last = Math.max(last, mainOf(key));
-    if (mainOf(key) > upTo || !counts(key)) continue;
+  const last = database.revision;
+  for (const change of database.changes()) {
+    const { key, value, revision } = change;
+    if (revision > upTo || !counts(change)) continue;
     hash = crc32c(value, 0, value.length, crc32c(key, 0, key.length, hash));
   }
   if (wanted > last) throw new Failure("mvcc: required revision is a future revision");
@@ -77,21 +76,13 @@ function hashOf(bolt: BoltFile, wanted: number): KeysHash {
 }
 
 /** The rows with the value that each key had at a revision. */
-function valuesAt(bolt: BoltFile, revision: number): ReadonlySet<string> {
+function valuesAt(database: EtcdDatabase, upTo: number): ReadonlySet<string> {
   const last = new Map<string, string>();
-  for (const { key, value } of keysOf(bolt)) {
-    if (mainOf(key) > revision) break;
+  for (const { key, value, revision, isDeletion } of database.changes()) {
+    if (revision > upTo) break;
     if (value.length === 0) continue;
-    if (isTombstone(key)) last.delete(rowKeyText(value));
+    if (isDeletion) last.delete(rowKeyText(value));
     else last.set(rowKeyText(value), key.toString("latin1"));
   }
   return new Set(last.values());
 }
-
-function* keysOf(bolt: BoltFile): Generator<{ readonly key: Buffer; readonly value: Buffer }> {
-  for (const { name, rows } of bolt.buckets()) {
-    if (name.toString("latin1") === "key") yield* rows;
-  }
-}
-
-const isTombstone = (key: Buffer): boolean => key.length > revisionBytes;

@@ -1,13 +1,15 @@
 // The commands snapshot save and status, which write and read files with a member's state.
 
 import { createHash } from "node:crypto";
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { type FileHandle, open, rename, rm, stat, unlink } from "node:fs/promises";
 import { isError } from "../../base/builtins.ts";
 import { emptyBytes, equalBytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
 import { EtcdError } from "../../base/errors.ts";
+import { keepIfNotSuperseded } from "../../cluster/restore/previousSnapshot.ts";
 import { SnapshotFile, SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
-import { BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
+import { EtcdDatabase } from "../../state/apply/etcdDatabase.ts";
+import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { syncHandle, syncParent } from "../../storage/syncDirectory.ts";
 import { callMethod } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
@@ -55,22 +57,35 @@ function currentMember(members: readonly Cluster[]): Promise<Cluster> {
 
 async function saveFrom(cluster: Cluster, path: string, io: CommandIo): Promise<void> {
   const part = `${path}.part`;
-  const file = await open(part, "w", 0o600).catch((error: unknown) => {
+  const existing = await stat(path).catch(() => undefined);
+  if (existing && !existing.isFile() && !existing.isDirectory())
+    throw interrupted(`${path} must be a regular file, but is a device, pipe or socket`);
+  // A concurrent save to the same path must not write into this file.
+  await unlink(part).catch(() => {});
+  const file = await open(part, "wx", 0o600).catch((error: unknown) => {
     throw interrupted(`could not open ${part} (${systemText(error)})`);
   });
+  const { ino } = await file.stat({ bigint: true });
+  const isOwnPart = async (): Promise<boolean> =>
+    (await stat(part, { bigint: true }).catch(() => undefined))?.ino === ino;
   try {
     const parts = cluster.download("/etcdserverpb.Maintenance/Snapshot", emptyBytes);
     const progress = new ProgressLine(io, "snapshot");
     await receive(parts, file, progress).finally(() => progress.end());
     await syncHandle(file);
+    if (!(await isOwnPart())) throw interrupted(`another process is saving a snapshot to ${path}`);
     await file.close();
+    const kept = existing?.isFile() && (await keepIfNotSuperseded(path, part));
+    if (kept)
+      io.writeError(`Warning: ${kept.reason}, so the previous file was kept as ${kept.path}`);
     await rename(part, path).catch((error: unknown) => {
       throw interrupted(`could not rename ${part} to ${path} (${systemText(error)})`);
     });
     await syncParent(path);
   } catch (error) {
+    const isOwn = await isOwnPart();
     await file.close();
-    await rm(part, { force: true });
+    if (isOwn) await rm(part, { force: true });
     if (error instanceof EtcdError) throw interrupted(error.message);
     throw isError(error) && "syscall" in error ? interrupted(systemText(error)) : error;
   }
@@ -143,24 +158,26 @@ interface FileStatus {
 
 /** @throws {Failure} */
 function statusOf(path: string): Promise<FileStatus> {
-  return withBolt(path, (bolt) => {
+  return withDatabase(path, (database) => {
     let hash = 0;
-    let revision = 0;
     let rows = 0;
     const add = (bytes: Uint8Array): void => {
       hash = crc32c(bytes, 0, bytes.length, hash);
     };
-    for (const bucket of bolt.buckets()) {
+    for (const bucket of database.file.buckets()) {
       add(bucket.name);
-      const isKeys = bucket.name.toString("latin1") === "key";
       for (const { key, value } of bucket.rows) {
         add(key);
         add(value);
-        if (isKeys) revision = Number(key.readBigUInt64BE(0));
         rows++;
       }
     }
-    return { hash, revision, rows, bytes: bolt.bytes };
+    return {
+      hash,
+      revision: database.lastChange()?.revision ?? 0,
+      rows,
+      bytes: database.file.bytes,
+    };
   });
 }
 
@@ -168,7 +185,10 @@ function statusOf(path: string): Promise<FileStatus> {
  * Reads a file with a member's state.
  * @throws {Failure} if it cannot be read.
  */
-export async function withBolt<T>(path: string, read: (bolt: BoltFile) => T): Promise<T> {
+export async function withDatabase<T>(
+  path: string,
+  read: (database: EtcdDatabase) => T,
+): Promise<T> {
   let file: SnapshotFile;
   try {
     file = new SnapshotFile(path);
@@ -176,9 +196,9 @@ export async function withBolt<T>(path: string, read: (bolt: BoltFile) => T): Pr
     throw new Failure(systemText(error).replace(/^open/, "stat"), undefined, { cause: error });
   }
   try {
-    const bolt = new BoltFile(file);
+    const database = new EtcdDatabase(file);
     await file.checkIntegrity();
-    return read(bolt);
+    return read(database);
   } catch (error) {
     if (!(error instanceof BoltFileError || error instanceof SnapshotFileError)) throw error;
     throw new Failure(`${path}: ${error.message}`, undefined, { cause: error });

@@ -5,8 +5,9 @@ import path from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isError } from "../../base/builtins.ts";
 import { StartError } from "../../base/startError.ts";
-import { EtcdRows, etcdMetaOf } from "../../state/apply/etcdRows.ts";
-import { BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
+import { EtcdDatabase } from "../../state/apply/etcdDatabase.ts";
+import { EtcdRows } from "../../state/apply/etcdRows.ts";
+import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { inspectDataDir, restoringName } from "../../storage/directory/dataDir.ts";
 import { lockDirectory, lockForReading, lockName } from "../../storage/directory/dataDirLock.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
@@ -68,9 +69,9 @@ async function beginWithDirectory(file: string, wanted: EtcdImport): Promise<num
   const opened = new SnapshotFile(file);
   const folder = path.join(dataDir, replayingName);
   try {
-    const database = new BoltFile(opened);
+    const database = new EtcdDatabase(opened);
     await opened.checkIntegrity(onProgress);
-    const { lastEntry, compacted, sweptRevision: swept } = etcdMetaOf(database);
+    const { lastEntry, compacted, sweptRevision: swept } = database.meta;
     const logFolder = path.join(source, "member", "wal");
     const log = existsSync(logFolder) ? new EtcdLog(logFolder, lastEntry) : undefined;
     const count = log?.count ?? 0;
@@ -141,7 +142,7 @@ interface SourceState {
 async function stateOf(path: string, onProgress: EtcdImport["onProgress"]): Promise<SourceState> {
   const file = new SnapshotFile(path);
   try {
-    const database = new BoltFile(file);
+    const database = new EtcdDatabase(file);
     await file.checkIntegrity(onProgress);
     const rows = new EtcdRows(database, { members: [], bumpRevision: 0 });
     let count = 0;

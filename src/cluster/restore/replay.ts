@@ -10,11 +10,11 @@ import { EntryKind } from "../../raft/types.ts";
 import { Applier } from "../../state/apply/applier.ts";
 import { AuthenticatedCommandWriter } from "../../state/apply/authenticatedCommand.ts";
 import { BatchBuilder, CommandKind } from "../../state/apply/command.ts";
+import type { EtcdDatabase } from "../../state/apply/etcdDatabase.ts";
 import { EtcdFile } from "../../state/apply/etcdFile.ts";
 import { EtcdRows } from "../../state/apply/etcdRows.ts";
 import { closeUnread } from "../../state/apply/outcome.ts";
 import { DbFileWriter, headPages } from "../../storage/bolt/dbFile.ts";
-import type { BoltFile } from "../../storage/bolt/fileReader.ts";
 import type { Engine } from "../../storage/engine.ts";
 import type { StoreEngine } from "../../storage/engineNames.ts";
 import { chooseAddon } from "../../storage/lmdb/engineChoice.ts";
@@ -30,7 +30,7 @@ const owner = { clusterId: 1n, memberId: MemberId(1n) };
 const denials = new Set([errPermissionDenied, errUserEmpty, errAuthOldRevision]);
 
 export interface EtcdReplay {
-  readonly database: BoltFile;
+  readonly database: EtcdDatabase;
   /** Of the entries that it lacks. */
   readonly requests: Iterable<Uint8Array>;
   /** For all that is written; the caller removes it. */
@@ -52,7 +52,7 @@ export async function replayEtcd(replay: EtcdReplay): Promise<string> {
   const engine = new LmdbEngine({ engine: name, directory, mapBytes: defaultMapBytes, owner });
   try {
     const rows = new EtcdRows(database, { members: [], bumpRevision: 0 });
-    await writeRows(engine, rows.rows(), { fileBytes: database.bytes, onProgress });
+    await writeRows(engine, rows.rows(), { fileBytes: database.file.bytes, onProgress });
     const deniedCount = await applyAll(engine, requests);
     if (deniedCount > 0) {
       onStatus?.(

@@ -11,8 +11,8 @@ import { assert } from "../../base/assert.ts";
 import { noMember } from "../../base/brand.ts";
 import { type OnProgress, silentLog } from "../../base/ports.ts";
 import type { MemberFolders } from "../../server/host/control.ts";
+import { EtcdDatabase } from "../../state/apply/etcdDatabase.ts";
 import { EtcdRows, firstApplied, type NewCluster } from "../../state/apply/etcdRows.ts";
-import { BoltFile } from "../../storage/bolt/fileReader.ts";
 import { inspectDataDir, nestedName, restoringName } from "../../storage/directory/dataDir.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { lockDirectory, lockName } from "../../storage/directory/dataDirLock.ts";
@@ -65,19 +65,21 @@ export interface RestoreOptions extends Omit<NewCluster, "members"> {
 export async function restoreSnapshot(restoration: RestoreOptions): Promise<number> {
   const { dataDir, walDir, skipHashCheck, onProgress = () => {} } = restoration;
   const file = new SnapshotFile(restoration.file);
-  const made = [dataDir, ...(walDir === undefined ? [] : [walDir])].filter(
-    (directory) => !existsSync(directory),
-  );
   try {
     if (!skipHashCheck) await file.check(onProgress);
-    const bolt = new BoltFile(file);
+    const database = new EtcdDatabase(file);
+    const made = [dataDir, ...(walDir === undefined ? [] : [walDir])].filter(
+      (directory) => !existsSync(directory),
+    );
     await makeDirectoryDurably(dataDir);
     const lock = await lockDirectory(dataDir);
     try {
-      return await fill(restoration, bolt);
+      return await fill(restoration, database);
     } catch (error) {
       await remove(path.join(dataDir, restoringName));
-      for (const directory of made) await remove(directory);
+      // Another process may have filled the directory before this one got the lock.
+      const isTaken = error instanceof DataDirError && error.failure.kind === "foreign";
+      if (!isTaken) for (const directory of made) await remove(directory);
       throw error;
     } finally {
       await lock.release();
@@ -90,7 +92,7 @@ export async function restoreSnapshot(restoration: RestoreOptions): Promise<numb
 const remove = (directory: string): Promise<void> =>
   fs.rm(directory, { recursive: true, force: true });
 
-async function fill(restoration: RestoreOptions, bolt: BoltFile): Promise<number> {
+async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promise<number> {
   const { dataDir, walDir, seed, self, storeEngine, bumpRevision, begunWith } = restoration;
   const staging = path.join(dataDir, restoringName);
   await remove(staging);
@@ -121,9 +123,14 @@ async function fill(restoration: RestoreOptions, bolt: BoltFile): Promise<number
       revisionFloor: restoration.revisionFloor,
       noSpaceAlarmOwner: restoration.noSpaceAlarmOwner,
     };
-    const rows = new EtcdRows(bolt, cluster);
+    const rows = new EtcdRows(database, cluster);
     const owner = { clusterId, memberId: self.id };
-    await writeStore(rows.rows(), { folders, owner, fileBytes: bolt.bytes, ...restoration });
+    await writeStore(rows.rows(), {
+      folders,
+      owner,
+      fileBytes: database.file.bytes,
+      ...restoration,
+    });
     await writeLog(cluster, { folders, owner });
     await started();
     revision = rows.revision;

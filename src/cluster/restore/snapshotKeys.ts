@@ -4,14 +4,13 @@ import { emptyBytes } from "../../base/bytes.ts";
 import { decodeKeyValue } from "../../protocol/proto/keyValue.ts";
 import type { KeyValue } from "../../protocol/proto/kv.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
-import { type BoltEntry, BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
+import { type EtcdChange, EtcdDatabase } from "../../state/apply/etcdDatabase.ts";
+import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { startsLikeBoltFile } from "../../storage/bolt/page.ts";
 import { lockForReading } from "../../storage/directory/dataDirLock.ts";
 import { RowPlaces } from "./rowPlaces.ts";
 import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
 
-/** The key of a row is its revision. A deletion has one more byte. */
-const revisionBytes = 17;
 const headBytes = 512;
 
 export interface SnapshotChange {
@@ -45,7 +44,7 @@ export function headOf(path: string): Uint8Array {
 /** Iterations throw a `BoltFileError` if the file is damaged. Only one may run at a time. */
 export class SnapshotKeys {
   readonly #file: SnapshotFile;
-  readonly #bolt: BoltFile;
+  readonly #database: EtcdDatabase;
   readonly #release: () => Promise<void>;
   /** The file offset of each page in memory, from which the offset of a row follows. */
   readonly #offsets = new WeakMap<ArrayBufferLike, number>();
@@ -59,7 +58,7 @@ export class SnapshotKeys {
       this.#offsets.set(buffer, at);
       return Buffer.from(buffer);
     };
-    this.#bolt = new BoltFile({ length: file.length, read });
+    this.#database = new EtcdDatabase({ length: file.length, read });
   }
 
   /**
@@ -92,16 +91,16 @@ export class SnapshotKeys {
 
   /** The last compaction, whose rows may still be in the file; -1 if there is none. */
   compactedRevision(): number {
-    return compactionOf(this.#bolt).compacted;
+    return this.#database.meta.compacted;
   }
 
   /** Yields every put and deletion that the file holds, oldest first, in constant memory. */
   *changes(): Generator<SnapshotChange, void> {
-    for (const { key, value } of this.#rows()) {
+    for (const { value, isDeletion, revision } of this.#rows()) {
       yield {
         keyValue: decode(value),
-        isDeletion: key.length > revisionBytes,
-        revision: mainOf(key),
+        isDeletion,
+        revision,
         bytes: value.length,
       };
     }
@@ -115,11 +114,11 @@ export class SnapshotKeys {
    */
   current(prefix: Uint8Array = emptyBytes): Iterable<KeyValue> {
     const places = new RowPlaces();
-    for (const { key: revision, value: row } of this.#rows()) {
+    for (const { value: row, isDeletion } of this.#rows()) {
       const { key } = decode(row);
       if (!prefix.every((byte, index) => key[index] === byte)) continue;
       const at = (this.#offsets.get(row.buffer) ?? 0) + row.byteOffset;
-      places.add(key, revision.length > revisionBytes ? undefined : { at, bytes: row.length });
+      places.add(key, isDeletion ? undefined : { at, bytes: row.length });
     }
     const [file, latest] = [this.#file, places.latest()];
     return {
@@ -134,36 +133,9 @@ export class SnapshotKeys {
     await this.#release();
   }
 
-  *#rows(): Generator<BoltEntry, void> {
-    for (const { name, rows } of this.#bolt.buckets()) {
-      if (name.toString("latin1") !== "key") continue;
-      // A row without content only raises the revision.
-      for (const row of rows) if (row.value.length > 0) yield row;
-      return;
-    }
-    throw new BoltFileError("it is a bbolt database, but not one of etcd: it has no key bucket");
+  *#rows(): Generator<EtcdChange, void> {
+    for (const change of this.#database.changes()) if (change.value.length > 0) yield change;
   }
-}
-
-export function compactionOf(bolt: BoltFile): {
-  readonly compacted: number;
-  readonly isSwept: boolean;
-} {
-  let [scheduled, finished] = [-1, -1];
-  for (const { name, rows } of bolt.buckets()) {
-    if (name.toString("latin1") !== "meta") continue;
-    for (const { key, value } of rows) {
-      if (key.toString("latin1") === "scheduledCompactRev") scheduled = mainOf(value);
-      if (key.toString("latin1") === "finishedCompactRev") finished = mainOf(value);
-    }
-  }
-  return { compacted: Math.max(scheduled, finished), isSwept: finished >= scheduled };
-}
-
-export function mainOf(revision: Buffer): number {
-  if (revision.length < revisionBytes)
-    throw new BoltFileError(`a revision must have ${revisionBytes} bytes, got ${revision.length}`);
-  return Number(revision.readBigUInt64BE(0));
 }
 
 function decode(row: Uint8Array): KeyValue {

@@ -2,20 +2,13 @@
 // begin. The counterpart of etcdFile.ts, which names the buckets.
 
 import { LogIndex, type MemberId, noLease, Term } from "../../base/brand.ts";
-import {
-  asBuffer,
-  compareBytes,
-  copyBytes,
-  emptyBytes,
-  utf8Bytes,
-  utf8Text,
-} from "../../base/bytes.ts";
+import { compareBytes, copyBytes, emptyBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
 import { decodeRole, decodeUser } from "../../protocol/proto/authCodec.ts";
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed, Reader } from "../../protocol/proto/reader.ts";
 import { rowFieldBytesMax, writeTombstone } from "../../protocol/proto/row.ts";
-import { type BoltEntry, type BoltFile, BoltFileError } from "../../storage/bolt/fileReader.ts";
+import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { type EngineRow, Table, type TableRow } from "../../storage/engine.ts";
 import { roleKey, switchKey, switchRow, userKey } from "../auth/authRows.ts";
 import { firstAuthRevision } from "../auth/authState.ts";
@@ -25,12 +18,11 @@ import { RowFlag, StoredHead } from "../mvcc/row.ts";
 import { type Applied, encodeSavedState, savedStateKey } from "../mvcc/savedState.ts";
 import { alarmRow } from "./alarms.ts";
 import { configurationsKey, encodeConfigurations } from "./configurationRecord.ts";
+import { damaged, type EtcdChange, type EtcdDatabase, type EtcdMeta } from "./etcdDatabase.ts";
 import type { MemberAttributes } from "./memberRecord.ts";
 import { memberRow } from "./members.ts";
 import { provisionalRevision, restoredRow } from "./restoredState.ts";
 
-const revisionBytes = 17;
-const tombstoneMark = 0x74;
 /** Changes of one transaction that the store can number. */
 const subMax = 0xffff_ffff;
 /** The engine's limit for a key is 511 bytes, and the rows of users and roles need one of them. */
@@ -58,32 +50,8 @@ export const firstApplied = ({ members }: NewCluster): Applied => ({
   term: Term(1),
 });
 
-export interface EtcdMeta {
-  /** Index of the last entry of the source's own log that the file contains. */
-  readonly lastEntry: number;
-  /** -1 if it was never compacted. */
-  readonly compacted: number;
-  /** The last compaction whose rows are gone; -1 if there is none. */
-  readonly sweptRevision: number;
-}
-
-/** @throws {BoltFileError} */
-export function etcdMetaOf(file: BoltFile): EtcdMeta {
-  let [lastEntry, scheduled, swept] = [0, -1, -1];
-  for (const { name, rows } of file.buckets()) {
-    if (name.toString("latin1") !== "meta") continue;
-    for (const { key, value } of rows) {
-      const text = key.toString("latin1");
-      if (text === "consistent_index") lastEntry = integerOf(value, 0);
-      else if (text === "scheduledCompactRev") scheduled = integerOf(value, 0);
-      else if (text === "finishedCompactRev") swept = integerOf(value, 0);
-    }
-  }
-  return { lastEntry, compacted: Math.max(scheduled, swept), sweptRevision: swept };
-}
-
 export class EtcdRows {
-  readonly #file: BoltFile;
+  readonly #database: EtcdDatabase;
   readonly #cluster: NewCluster;
   readonly #applied: Applied;
   readonly #meta: EtcdMeta;
@@ -93,12 +61,10 @@ export class EtcdRows {
   #digest = 0;
   /** Of the leases and alarms. */
   #leaseAndAlarmDigest = 0;
-  #isAuthEnabled = false;
-  #authRevision = firstAuthRevision;
 
-  constructor(file: BoltFile, cluster: NewCluster) {
-    this.#file = file;
-    this.#meta = etcdMetaOf(file);
+  constructor(database: EtcdDatabase, cluster: NewCluster) {
+    this.#database = database;
+    this.#meta = database.meta;
     this.#cluster = cluster;
     this.#applied = firstApplied(cluster);
   }
@@ -113,7 +79,7 @@ export class EtcdRows {
    * differs among the members of one etcd, such as salts. Final after the last row.
    */
   get fingerprint(): string {
-    const facts = [this.#meta.compacted, this.#isAuthEnabled, this.#authRevision];
+    const facts = [this.#meta.compacted, this.#meta.isAuthEnabled, this.#meta.authRevision];
     const bytes = utf8Bytes(`${facts} ${this.#leaseAndAlarmDigest}`);
     return `${this.#revision}-${crc32c(bytes, 0, bytes.length, this.#digest).toString(16)}`;
   }
@@ -125,49 +91,35 @@ export class EtcdRows {
    * @throws {BoltFileError} for a damaged file.
    */
   *rows(): Generator<TableRow, void> {
-    for (const { name, rows } of this.#file.buckets()) {
-      const bucket = name.toString("latin1");
-      for (const entry of rows) {
-        const row = this.#rowOf(bucket, entry);
-        if (row !== undefined) yield row;
-      }
+    const database = this.#database;
+    for (const change of database.changes()) {
+      const row = this.#keyRow(change);
+      if (row !== undefined) yield row;
     }
+    for (const { key } of database.rows("alarm")) {
+      this.#leaseAndAlarmDigest = crc32c(key, 0, key.length, this.#leaseAndAlarmDigest);
+      yield { table: Table.alarm, ...alarmOf(key, this.#cluster) };
+    }
+    for (const { key, value } of database.rows("lease")) {
+      this.#leaseAndAlarmDigest = crc32c(key, 0, key.length, this.#leaseAndAlarmDigest);
+      yield { table: Table.lease, ...this.#leaseRow(value) };
+    }
+    for (const { key, value } of database.rows("authRoles")) {
+      checkNamed(key, decodeRole(value));
+      yield { table: Table.auth, key: roleKey(utf8Text(key)), value: copyBytes(value) };
+    }
+    for (const { key, value } of database.rows("authUsers")) {
+      checkNamed(key, decodeUser(Buffer.from(value)));
+      yield { table: Table.auth, key: userKey(utf8Text(key)), value: copyBytes(value) };
+    }
+    // The members in the file belong to the cluster that it comes from.
     yield* this.#lastRows();
   }
 
-  #rowOf(bucket: string, entry: BoltEntry): TableRow | undefined {
-    const { key, value } = entry;
-    if (bucket === "lease" || bucket === "alarm") {
-      this.#leaseAndAlarmDigest = crc32c(key, 0, key.length, this.#leaseAndAlarmDigest);
-    }
-    switch (bucket) {
-      case "key":
-        return this.#keyRow(entry);
-      case "lease":
-        return { table: Table.lease, ...this.#leaseRow(value) };
-      case "alarm":
-        return { table: Table.alarm, ...alarmOf(key, this.#cluster) };
-      case "authUsers":
-        checkNamed(key, decodeUser(Buffer.from(value)));
-        return { table: Table.auth, key: userKey(utf8Text(key)), value: copyBytes(value) };
-      case "authRoles":
-        checkNamed(key, decodeRole(value));
-        return { table: Table.auth, key: roleKey(utf8Text(key)), value: copyBytes(value) };
-      case "auth":
-        this.#noteAuth(key.toString("latin1"), value);
-        return undefined;
-      default:
-        // Members belong to the cluster that the file comes from.
-        return undefined;
-    }
-  }
-
-  #keyRow({ key, value }: BoltEntry): TableRow | undefined {
-    const isTombstone = key.length === revisionBytes + 1 && key[revisionBytes] === tombstoneMark;
-    if (key.length !== revisionBytes && !isTombstone) throw damaged("invalid revision length");
+  #keyRow(change: EtcdChange): TableRow | undefined {
+    const { key, value, revision: main, subRevision: sub, isDeletion: isTombstone } = change;
     if (compareBytes(this.#lastKey, key) >= 0) throw damaged("revisions are out of order");
     this.#lastKey = key;
-    const [main, sub] = [integerOf(key, 0), integerOf(key, 9)];
     if (sub > subMax) throw damaged(`revision ${main} with change ${sub}`);
     this.#revision = Math.max(this.#revision, main);
     // A row without content only raises the revision.
@@ -208,19 +160,14 @@ export class EtcdRows {
     return { key: leaseRowKey(id), value: leaseRow({ id, ttlSec, remainingSec, changedIndex }) };
   }
 
-  #noteAuth(key: string, value: Buffer): void {
-    if (key === "authEnabled") this.#isAuthEnabled = value[0] === 1;
-    else if (key === "authRevision") this.#authRevision = integerOf(value, 0);
-  }
-
   *#lastRows(): Generator<TableRow, void> {
     const { members, bumpRevision, revisionFloor = 0 } = this.#cluster;
     const { index } = this.#applied;
     const voters = members.map(({ id }) => id);
-    const hasUsers = this.#authRevision > firstAuthRevision;
+    const hasUsers = this.#meta.authRevision > firstAuthRevision;
     for (const member of members) yield { table: Table.members, ...memberRow(member) };
     if (hasUsers) {
-      const value = switchRow(this.#isAuthEnabled, this.#authRevision);
+      const value = switchRow(this.#meta.isAuthEnabled, this.#meta.authRevision);
       yield { table: Table.auth, key: switchKey, value };
     }
     yield {
@@ -287,12 +234,3 @@ function checkNamed(key: Uint8Array, found: { readonly name: string } | Malforme
     throw damaged("invalid user or role record");
   }
 }
-
-/** A u64, big endian. */
-function integerOf(bytes: Uint8Array, at: number): number {
-  const value = bytes.length < at + 8 ? -1 : Number(asBuffer(bytes).readBigUInt64BE(at));
-  if (!Number.isSafeInteger(value) || value < 0) throw damaged("invalid integer");
-  return value;
-}
-
-const damaged = (what: string): BoltFileError => new BoltFileError(`the file is damaged: ${what}`);

@@ -11,7 +11,7 @@ const rowKey = Buffer.from("restored");
 const commandBytes = 16;
 
 /** More than any cluster writes between a snapshot and its loss. */
-const fixedBump = 1_000_000_000;
+export const fixedBump = 1_000_000_000;
 /** No cluster reaches this revision by writing, so a higher one was derived from a clock. */
 const clockRevisionMin = 1e13;
 

@@ -4,8 +4,8 @@
 import { rowKeyField } from "../../protocol/proto/row.ts";
 import { isTombstone, rowOfStored } from "./row.ts";
 
-const revisionBytes = 17;
-const tombstoneMark = 0x74;
+export const revisionBytes = 17;
+export const tombstoneMark = 0x74;
 const underscore = 0x5f;
 
 export class EtcdKeyWriter {

@@ -127,6 +127,7 @@ test("a restore keeps users and whether authentication is enabled", async () => 
   revision[7] = 5;
   const { dataDir } = await restore({
     file: etcdFileOf({
+      key: [],
       auth: [
         ["authEnabled", Buffer.of(1)],
         ["authRevision", revision],
@@ -190,6 +191,8 @@ test("a failed restore reports etcd's error message and leaves no files", async 
   writeWithSum(good, bytes);
   const wrong = place();
   writeFileSync(wrong, Buffer.concat([bytes, Buffer.alloc(32, 1)]));
+  const foreign = place();
+  writeWithSum(foreign, etcdFileOf({ other: [["a", "b"]] }));
   const bare = place();
   writeFileSync(bare, bytes);
   const dataDir = place();
@@ -202,13 +205,15 @@ test("a failed restore reports etcd's error message and leaves no files", async 
     [`${good} --name x`, 1, `couldn't find local name "x" in the initial cluster configuration`],
     [`${good} --initial-cluster default=http://127.0.0.1:1`, 1, /^--initial-cluster has default=/],
     ["/no/such", 1, "open /no/such: no such file or directory"],
+    [foreign, 1, /not one of etcd: it has no key bucket/],
     [bare, 1, "snapshot missing hash but --skip-hash-check=false"],
     [wrong, 1, /^expected sha256 \[1 1 1 .*\], got \[\d+ \d+ /],
   ];
   for (const [line, code, message] of cases) {
     const more = code === 128 && line === good ? ["--bump-revision=3"] : [];
     const words = line.split(" ").filter((word) => word !== "");
-    const args = ["snapshot", "restore", "--data-dir", dataDir, ...words, ...more];
+    const target = words.includes("--data-dir") ? [] : ["--data-dir", dataDir];
+    const args = ["snapshot", "restore", ...target, ...words, ...more];
     const got = await ownCtl({ args });
     const output = got.stderr.replace(/^Deprecated.*\n\n/, "").trimEnd();
     assert.equal(got.code, code, `${line}: ${output}`);
