@@ -220,7 +220,7 @@ export class SoloMember {
       // The member can only begin a cluster if it knows all initial members.
       initialVoters: self.joined !== true && isWhole(seed) ? seed.members.map(({ id }) => id) : [],
       // Only at the first start, so that members added later stay.
-      forceAlone: this.#options.forceAlone === true && !this.#served,
+      ...(!this.#served && { forceAlone: this.#options.forceAlone === true }),
     }));
   }
 

@@ -1,4 +1,4 @@
-// Automatic maintenance: history compaction, quota enforcement and corruption checks.
+// Automatic maintenance: history compaction, quota enforcement, and checks of the data and the clocks.
 
 import { MemberId } from "../base/brand.ts";
 import type { EtcdError } from "../base/errors.ts";
@@ -9,6 +9,7 @@ import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.
 import { CommandKind } from "../state/apply/command.ts";
 import { internalCaller } from "../state/auth/access.ts";
 import type { Admission } from "./admission.ts";
+import { ClockMonitor } from "./clockMonitor.ts";
 import type { MemberContext } from "./context.ts";
 import { fullTickIntervalMsMax } from "./events.ts";
 import type { MembershipManager } from "./membership/membershipManager.ts";
@@ -32,6 +33,7 @@ export class AutoMaintenance {
   readonly compactor: AutoCompactor | undefined;
   readonly quota: Quota;
   readonly checks: DataChecks;
+  readonly clocks: ClockMonitor;
 
   constructor(context: MemberContext, parts: AutoMaintenanceParts) {
     const { autoCompaction } = context.settings;
@@ -40,6 +42,7 @@ export class AutoMaintenance {
     this.compactor = autoCompaction && this.#newAutoCompactor(autoCompaction);
     this.quota = this.#newQuota();
     this.checks = this.#newDataChecks();
+    this.clocks = new ClockMonitor(context);
     parts.store.onWritten(() => this.quota.onWritten());
   }
 
@@ -47,6 +50,7 @@ export class AutoMaintenance {
   tick(): boolean {
     this.compactor?.tick();
     this.quota.tick();
+    this.clocks.tick();
     return this.checks.tick() || this.compactor?.isDueWithin(fullTickIntervalMsMax) === true;
   }
 

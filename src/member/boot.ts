@@ -62,7 +62,7 @@ export function bootMember(
     state.onReplaced(ports.onState);
   }
   reconcileLogAndStore(identity.id, ports.raftLog, state.current);
-  if (identity.forceAlone) forceAlone(identity.id, ports, bootRaft(config, ports, state));
+  if (identity.forceAlone) forceAlone(identity, ports, bootRaft(config, ports, state));
   const raft = bootRaft(config, ports, state);
   // Campaign at once: no other member's vote or leadership could be disturbed.
   if (isAlone(raft, identity.id)) raft.campaign();

@@ -49,12 +49,16 @@ export interface MemberIdentity {
   readonly attributes?: PublishedAttributes;
   /** Continue without the other members, which are lost permanently (etcd's --force-new-cluster). */
   readonly forceAlone?: boolean;
+  /** Whether the previous start had that option too. */
+  readonly wasForced?: boolean;
 }
 
 export interface MemberPorts {
   readonly clock: Clock;
   /** Unix time, which can also move backwards. Without it, no times of revisions are recorded. */
   readonly wallClock?: Clock;
+  /** Reveals steps of the wall clock. Default: `clock`, which is unsuitable if tests can advance it. */
+  readonly steadyClock?: Clock;
   readonly random: Random;
   readonly log: Log;
   readonly link: PeerLink;

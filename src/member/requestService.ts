@@ -1,11 +1,11 @@
 // Serves the requests of one caller. Each method is documented in `MemberService`.
 
 import type { MemberId, Term } from "../base/brand.ts";
-import { errDefragmentFailed, errStopped } from "../base/errors.ts";
-import { type AlarmRecord, wouldTakeSpace } from "../state/apply/alarms.ts";
+import { errDefragmentFailed, errNoSpace, errStopped } from "../base/errors.ts";
+import { type AlarmRecord, hasOnlyNestedPuts, wouldTakeSpace } from "../state/apply/alarms.ts";
 import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
 import { CommandKind } from "../state/apply/command.ts";
-import { lookUpTime, type TimeLookup } from "../state/apply/revisionTimes.ts";
+import type { TimeLookup } from "../state/apply/revisionTimes.ts";
 import { Access, anonymous, type Caller } from "../state/auth/access.ts";
 import type { AuthState } from "../state/auth/authState.ts";
 import type { Components } from "./components.ts";
@@ -166,7 +166,7 @@ export class RequestService implements MemberService {
   }
 
   lookUpTime(timeMs: number, nowMs: number): TimeLookup {
-    return lookUpTime(this.#components.state.current, timeMs, nowMs);
+    return this.#components.maintenance.clocks.lookUpTime(timeMs, nowMs);
   }
 
   alarms(): readonly AlarmRecord[] {
@@ -184,10 +184,12 @@ export class RequestService implements MemberService {
   }
 
   #proposeWithinQuota(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
-    const { admission, maintenance } = this.#components;
+    const { admission, maintenance, state } = this.#components;
     const isOverQuota = !maintenance.quota.hasSpace(body.length) && wouldTakeSpace(kind, body);
     if (isOverQuota && admission.proposalError === undefined)
       maintenance.quota.reject((error) => completion.onRejected(error));
+    else if (state.current.alarms.isOutOfSpace && hasOnlyNestedPuts(kind, body))
+      completion.onRejected(admission.proposalError ?? errNoSpace);
     else admission.propose(kind, body, completion);
   }
 

@@ -44,6 +44,8 @@ const choices = {
   readReplica: [4, 6],
   /** The most by which a wall clock is ahead. It is set anew at each start, and every few seconds. */
   clockSkewMs: [900, 5_000],
+  /** One such setting in so many puts the clock a year ahead. */
+  clockYearAhead: [3, 10],
   /** The members start from a restore, and their first leader raises the revision by up to so much. */
   restoreBump: [0, 0, 20],
 } as const;

@@ -37,6 +37,7 @@ const watchProgressMs = 700;
 
 /** The Unix time at which every run starts. */
 const wallClockStartMs = 1_800_000_000_000;
+const yearMs = 365 * 86_400_000;
 /** Ticks between two adjustments of a skewed wall clock. */
 const clockStepTicks = 50;
 
@@ -202,14 +203,15 @@ export class SimMember implements EventOwner {
 
   #setWallClock(): void {
     const { config, random } = this.#world;
-    const { clockSkewMs } = config.features;
-    if (clockSkewMs > 0) this.#clockSkewMs = random.integer(clockSkewMs);
+    const { clockSkewMs, clockYearAhead } = config.features;
+    this.#clockSkewMs = clockSkewMs > 0 ? random.integer(clockSkewMs) : 0;
+    if (clockYearAhead > 0 && random.integer(clockYearAhead) === 0) this.#clockSkewMs += yearMs;
   }
 
   #readWallClock(): number {
     const wallMs = wallClockStartMs + Math.floor(this.clock.nowMs()) + this.#clockSkewMs;
     const status = this.#incarnation?.member.internals.raftStatus;
-    if (status !== undefined) this.#parts.checkers.times.onAppend(status, wallMs);
+    if (status?.role === "leader") this.#parts.checkers.times.onAppend(status, wallMs);
     return wallMs;
   }
 

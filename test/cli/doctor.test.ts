@@ -137,6 +137,24 @@ test("a setting that differs is reported with the value of each member that has 
   );
 });
 
+test("the history ID is shown, and members with another one are reported", () => {
+  const withIds = (...ids: readonly (string | undefined)[]) =>
+    diagnose(
+      membersWith({}).map((member, at) => ({
+        ...member,
+        status: { ...(member.status as Status), historyId: ids[at] },
+      })),
+    );
+  assert.match(
+    reportLines(withIds("a1", "a1", undefined)).join("\n"),
+    /History ID: a1\n.*No problems/s,
+  );
+  assert.match(
+    withIds("a1", "b2", "a1").problems[0]?.problem ?? "",
+    /different clusters.*a1 on m1, m3; b2 on m2/,
+  );
+});
+
 test("a second instance of a member is reported, but not its instance before a restart", () => {
   const problemsAt = (earliestMs: number): string => {
     const [, ...others] = membersWith({}).map((member) => ({

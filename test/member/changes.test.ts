@@ -439,3 +439,14 @@ suite("leadership transfer", () => {
     assert.equal(written.text, "done", "the leader leads on");
   });
 });
+
+test("updating the peer URLs of a learner does not promote it", () => {
+  const cluster = started(3, 8);
+  change(cluster.leader(), addLearner(4));
+  cluster.settle();
+  const request = { kind: "update", id: memberId(4), peerUrls: ["http://moved:2380"] } as const;
+  const result = change(cluster.leader(), request);
+  cluster.settle();
+  assert.equal(result.text, "done");
+  assert.equal(listOf(cluster.leader().service.members()), "m1 m2 m3 (4)*");
+});

@@ -93,3 +93,31 @@ test("a new cluster cannot be forced from a member that was never initialized", 
     (error) => error instanceof NotForcedError && /never initialized/.test(error.message),
   );
 });
+
+test("an option that was left set does not remove the members that were added since", () => {
+  const cluster = started(3, 6);
+  const id = memberId(1);
+  force(cluster, id);
+  const restart = (): void => {
+    cluster.crash(id);
+    cluster.start(id, { forceAlone: true, wasForced: true });
+    cluster.tick(30);
+  };
+  restart();
+  change(cluster.member(id), addVoter(7));
+  cluster.settle();
+  assert.throws(restart, /the previous start had this flag too/);
+});
+
+test("forcing a new cluster gives it a new history ID, unless it has one member already", () => {
+  const cluster = started(3, 7);
+  const historyId = (id: number): unknown =>
+    cluster.member(memberId(id)).service.status().historyId;
+  const ids = [historyId(1)];
+  for (const id of [1, 2, 1]) {
+    force(cluster, memberId(id));
+    ids.push(historyId(id));
+  }
+  assert.equal(new Set(ids).size, 3);
+  assert.equal(ids[3], ids[1]);
+});

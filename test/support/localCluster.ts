@@ -20,6 +20,8 @@ export interface LocalOptions extends Overrides<MemberSettings> {
   readonly log?: Log;
   /** Members can request a turn after a delay, which `pass` then makes due. */
   readonly hasTimers?: boolean;
+  /** What a member's wall clock shows when its monotonic clock is at 0. Default: it has none. */
+  readonly wallStartMs?: (id: MemberId) => number;
   /** Makes the store of each member; a plain one when left out. */
   readonly engineOf?: (options: MemoryEngineOptions) => MemoryEngine;
 }
@@ -101,7 +103,11 @@ export class LocalCluster {
   /** Starts a member. The given settings apply to this incarnation only. */
   start(
     id: MemberId,
-    { forceAlone = false, ...more }: Overrides<MemberSettings> & { forceAlone?: boolean } = {},
+    {
+      forceAlone = false,
+      wasForced = false,
+      ...more
+    }: Overrides<MemberSettings> & { forceAlone?: boolean; wasForced?: boolean } = {},
   ): Member {
     const disk = this.#disks.get(id);
     if (disk === undefined) throw new Error(`no member ${id}`);
@@ -127,12 +133,15 @@ export class LocalCluster {
       members: this.#first,
       attributes: { logId: Number(id), name: `m${id}`, clientUrls: [`http://m${id}:2379`] },
       forceAlone,
+      wasForced,
     };
     const settings = memberSettings({ ...this.#options, ...more });
+    const { wallStartMs } = this.#options;
     const member = bootMember(
       { identity, settings },
       {
         clock: { nowMs: () => this.#nowMs },
+        ...(wallStartMs && { wallClock: { nowMs: () => wallStartMs(id) + this.#nowMs } }),
         random: this.#random,
         log: this.#options.log ?? silentLog,
         link,

@@ -1,7 +1,7 @@
 // etcd's --force-new-cluster: writes entries into the log that remove all other members, without
 // their agreement. They may have had later writes, or be forced too, so the history gets a new ID.
 import { assert } from "../../base/assert.ts";
-import { LogIndex, type MemberId, Term } from "../../base/brand.ts";
+import { LogIndex, Term } from "../../base/brand.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { encodeChange } from "../../raft/membership.ts";
 import type { RaftNode } from "../../raft/node.ts";
@@ -10,7 +10,7 @@ import { type Entry, EntryKind } from "../../raft/types.ts";
 import { BatchBuilder } from "../../state/apply/command.ts";
 import { renewedHistoryId } from "../../state/apply/historyId.ts";
 import { LogFault } from "../../storage/wal/log.ts";
-import type { MemberPorts } from "../context.ts";
+import type { MemberIdentity, MemberPorts } from "../context.ts";
 
 /**
  * Changes the log durably, so that a new raft on it has no peers. All entries in the log stay and
@@ -18,10 +18,11 @@ import type { MemberPorts } from "../context.ts";
  *
  * @param raft a raft on the log as it is now. It cannot be used afterwards.
  * @throws {LogFault} if the log has lost entries, since no other member could repair it.
- * @throws {NotForcedError} if this member does not belong to the cluster in the log.
+ * @throws {NotForcedError} if this member does not belong to the cluster in the log, or the option
+ * was left set while the cluster grew again.
  */
 export function forceAlone(
-  self: MemberId,
+  { id: self, wasForced }: Pick<MemberIdentity, "id" | "wasForced">,
   { raftLog, log, random }: Pick<MemberPorts, "raftLog" | "log" | "random">,
   raft: RaftNode,
 ): void {
@@ -31,6 +32,11 @@ export function forceAlone(
   const changes = changesToStandAlone(raft.latestMembership, self);
   if (typeof changes === "string") throw new NotForcedError(changes);
   if (changes.length === 0) return;
+  if (wasForced) {
+    throw new NotForcedError(
+      "the previous start had this flag too, and members were added since. Remove the flag. To remove those members as well, start once without it",
+    );
+  }
   if (raft.latestMembershipIndex === 0)
     throw new NotForcedError("the cluster was never initialized");
   const { term: before, commit } = raft.status();

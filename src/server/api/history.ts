@@ -81,7 +81,17 @@ function errorOf(lookup: Exclude<TimeLookup, { kind: "found" }>, nowMs: number):
       return new EtcdError(StatusCode.outOfRange, `the time is in the future: ${clock}`);
     case "wrongClock":
       return unresolved(
-        `revision ${lookup.next.first} is dated ${formatUtc(lookup.next.timeMs)}, but ${clock}. If that date is wrong, new writes get no time. To correct this, write a key and compact at its revision, which discards the history`,
+        `revision ${lookup.next.first} is dated ${formatUtc(lookup.next.timeMs)}, but ${clock}. Correct the wrong clock; times after the next write are then available`,
+      );
+    case "conflict": {
+      const { earlier, later } = lookup;
+      return unresolved(
+        `a leader's clock was wrong: revision ${earlier.last} is dated ${formatUtc(earlier.timeMs)}, but revision ${later.first} ${formatUtc(later.timeMs)}. Give a revision instead`,
+      );
+    }
+    case "skipped":
+      return unresolved(
+        `the member's clock jumped from ${formatUtc(lookup.fromMs)} to ${formatUtc(lookup.toMs)}. Give a revision instead`,
       );
     case "unknown": {
       const { first, last } = lookup;

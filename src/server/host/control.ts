@@ -138,7 +138,7 @@ export type ToMember =
        * from the log.
        */
       readonly initialVoters: readonly bigint[];
-      /** Continue without all other members, whatever their state. */
+      /** Continue without all other members, whatever their state. Missing when only the thread restarts. */
       readonly forceAlone?: boolean;
     }
   /** A channel to a peer; replaces an earlier one. */

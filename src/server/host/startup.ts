@@ -10,6 +10,7 @@ import type { Member } from "../../member/member.ts";
 import type { LinkInfo } from "../../member/membership/memberInfo.ts";
 import type { MemberSettings } from "../../member/settings.ts";
 import type { IndexBuilder } from "../../state/mvcc/indexBuilder.ts";
+import { recordForced, wasForced } from "../../storage/directory/forcedFile.ts";
 import { IncarnationGuard } from "../../storage/directory/incarnationGuard.ts";
 import { LogIdsFile } from "../../storage/directory/logIdsFile.ts";
 import type { StoreBackend } from "../../storage/storeBackend.ts";
@@ -185,23 +186,26 @@ function openMember(start: Start, opened: OpenData): Member {
   const membershipLog = new MembershipLog(log, data.id);
   openMesh(start, () => member);
   const link = pages.watchLink(peers.link);
+  const directory = folders && path.dirname(folders.store);
   const identity = {
     clusterId: data.clusterId,
     id: MemberId(data.id),
     incarnation,
     members,
     forceAlone: message.forceAlone === true,
+    wasForced: directory !== undefined && wasForced(directory),
     attributes: { logId, name: data.name, clientUrls },
   };
   const ports: MemberPorts = {
     clock: host.clock,
-    wallClock: { nowMs: Date.now },
+    wallClock: { nowMs: () => Date.now() },
+    steadyClock: { nowMs: () => performance.now() },
     random: systemRandom,
     log,
     link,
     raftLog,
     backend,
-    ...(folders && { peerLogIds: new LogIdsFile(path.dirname(folders.store)) }),
+    ...(directory && { peerLogIds: new LogIdsFile(directory) }),
     requestTurn: loop.requestTurn,
     requestTurnIn: loop.requestTurnIn,
     onRowsRead: reports.of("rows"),
@@ -225,6 +229,7 @@ function openMember(start: Start, opened: OpenData): Member {
     onRemoved: lifecycle.onRemoved,
   };
   const member: Member = bootMember({ identity, settings: settingsOf(start) }, ports, builder);
+  if (directory && message.forceAlone !== undefined) recordForced(directory, message.forceAlone);
   link.onFrame = (from, bytes) => member.handle({ kind: "frame", from, bytes });
   peers.onEvent = (event) => member.handle(event);
   if (data.mesh?.enrollment !== undefined && host.trust !== undefined) {

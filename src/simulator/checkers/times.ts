@@ -1,13 +1,16 @@
 // The time of a revision matches the leader's wall clock when it appended the write. It is the same on
-// all members, also after restarts and snapshots, and never earlier than that of a previous revision.
+// all members, also after restarts and snapshots, and a lookup never contradicts it.
 import type { MemberId } from "../../base/brand.ts";
 import type { RaftStatus } from "../../raft/ready.ts";
 import { timestampIntervalMs } from "../../raft/timestamp.ts";
 import type { Applier } from "../../state/apply/applier.ts";
-import { clockSkewMsMax, lookUpTime } from "../../state/apply/revisionTimes.ts";
-import { check } from "../violation.ts";
+import { lookUpTime, seriesMax } from "../../state/apply/revisionTimes.ts";
+import { clockSkewMsMax } from "../../state/apply/spanSeries.ts";
+import { check, Violation } from "../violation.ts";
 
 const name = "times";
+/** More than the duration of a run and the ordinary skew. */
+const farAheadMs = 3_600_000;
 
 export class TimeChecker {
   readonly #onMark: (mark: string) => void;
@@ -63,18 +66,46 @@ export class TimeChecker {
     }
     known.reported = { timeMs };
     if (timeMs === undefined) {
-      const isClockBehind = this.#revisions.some((other) => other && other.wallMs > wallMs);
-      check(isClockBehind, name, () => `${claim()}, although no clock was ahead`);
-      this.#onMark("time.unknown");
+      const laterCount = this.#revisions.filter((other) => other.wallMs > wallMs).length;
+      check(laterCount >= seriesMax, name, () => `${claim()}, although a series is free`);
       return;
     }
     const isExact = timeMs > wallMs - timestampIntervalMs && timeMs <= wallMs + clockSkewMsMax;
     check(isExact, name, claim);
     if (timeMs > wallMs) this.#onMark("time.raised");
     const previousMs = applier.revisionTimes.timeOf(revision - 1) ?? 0;
-    check(timeMs >= previousMs, name, () => `${claim()}, before its predecessor at ${previousMs}`);
+    if (timeMs === previousMs) return;
     const earlier = lookUpTime(applier, wallMs - timestampIntervalMs, wallMs);
     const isExcluded = earlier.kind !== "found" || earlier.revision < revision;
     check(isExcluded, name, () => `${claim()}, and includes it a second earlier`);
+    this.#checkLookup(applier, timeMs, wallMs);
+    if (previousMs > wallMs + farAheadMs) this.#checkRecovery(applier, revision, timeMs);
+  }
+
+  /** A lookup finds a revision only if no plausible time contradicts it. */
+  #checkLookup(applier: Applier, timeMs: number, wallMs: number): void {
+    const nowMs = wallMs + farAheadMs;
+    const lookup = lookUpTime(applier, timeMs, nowMs);
+    if (lookup.kind === "conflict") this.#onMark("time.conflict");
+    if (lookup.kind !== "found") return;
+    const { revision: last, compactedRevision } = applier.store;
+    for (let revision = Math.max(2, compactedRevision); revision <= last; revision++) {
+      const datedMs = applier.revisionTimes.timeOf(revision);
+      if (datedMs === undefined || datedMs > nowMs) continue;
+      if (datedMs <= timeMs === revision <= lookup.revision) continue;
+      throw new Violation(
+        name,
+        `${timeMs} selects ${lookup.revision}, but ${revision} has ${datedMs}`,
+      );
+    }
+  }
+
+  /** Times from a clock that was far ahead do not disturb those after its correction. */
+  #checkRecovery(applier: Applier, revision: number, timeMs: number): void {
+    const lookup = lookUpTime(applier, timeMs, timeMs);
+    const isFound = lookup.kind === "found" && lookup.revision >= revision;
+    if (isFound) this.#onMark("time.recovered");
+    const isSkewed = lookup.kind === "conflict" && lookup.earlier.timeMs < timeMs + farAheadMs;
+    check(isFound || isSkewed, name, () => `revision ${revision} is ${lookup.kind} at its time`);
   }
 }

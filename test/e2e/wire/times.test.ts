@@ -40,6 +40,13 @@ test("keys are read and reverted at a time", async (t) => {
   const end = new Date();
   const summary = new RegExp(`^\\d{4}-\\S+: revision ${revision}, written \\d{4}-\\S+\\n$`);
 
+  await t.test("the typed client, its status and doctor show one history ID", async () => {
+    const historyId = await client.historyId();
+    assert.match(historyId ?? "", /^[0-9a-f]{16}$/);
+    assert.equal((await client.status()).historyId, historyId);
+    assert.ok((await quorlet("doctor")).stdout.includes(`History ID: ${historyId}`));
+  });
+
   await t.test("the typed client reads at a time", async () => {
     assert.equal((await client.revisionAt(at)).revision, revision);
     assert.equal((await client.revisionAt("0s")).revision, header.revision);

@@ -2,7 +2,7 @@
 import type { Mutant } from "./mutant.ts";
 
 const trap = "revision times";
-const file = "src/state/apply/revisionTimes.ts";
+const file = "src/state/apply/spanSeries.ts";
 
 export const timeMutants: readonly Mutant[] = [
   {
@@ -13,11 +13,18 @@ export const timeMutants: readonly Mutant[] = [
     replace: `leadership.timestampMs < 0`,
   },
   {
-    name: "times run backwards after a failover",
+    name: "a lookup ignores times that run backwards",
     trap,
-    file,
-    find: `Math.max(timeMs, newestMs)`,
-    replace: `timeMs`,
+    file: "src/state/apply/revisionTimes.ts",
+    find: `  if (conflict !== undefined) return conflict;\n`,
+    replace: ``,
+  },
+  {
+    name: "a clock that was far ahead blocks later lookups",
+    trap,
+    file: "src/state/apply/revisionTimes.ts",
+    find: `sorted("after").filter((span) => !isFuture(span))`,
+    replace: `sorted("after")`,
   },
   {
     name: "writes of a leader with a slow clock get the previous time",

@@ -6,7 +6,8 @@ import { emptyBytes } from "../../../src/base/bytes.ts";
 import { encodeTimestamp } from "../../../src/raft/timestamp.ts";
 import { EntryKind } from "../../../src/raft/types.ts";
 import { Applier } from "../../../src/state/apply/applier.ts";
-import { deletedRowsMax, lookUpTime, packedSpans } from "../../../src/state/apply/revisionTimes.ts";
+import { lookUpTime, seriesMax } from "../../../src/state/apply/revisionTimes.ts";
+import { deletedRowsMax, packedSpans } from "../../../src/state/apply/spanSeries.ts";
 import { Table } from "../../../src/storage/engine.ts";
 import { command, Machine } from "./support.ts";
 
@@ -67,21 +68,49 @@ test("writes under a leader without timestamps have no time, and are not guessed
   );
 });
 
-test("a clock that is behind never makes times run backwards", () => {
+test("the times around a clock that was set back are rejected, and the others still work", () => {
   const machine = new TimedMachine();
-  for (const timeMs of [10_000, 9_500, 5_000, 11_000]) machine.write(timeMs);
-  assert.deepEqual(machine.times, [10_000, 10_000, undefined, 11_000]);
+  const written = [2_000, 4_000, 10_000, 9_500, 6_000, 8_000, 12_000, 14_000];
+  for (const timeMs of written) machine.write(timeMs);
+  machine.reopen();
+  assert.deepEqual(machine.times, written.with(3, 10_000));
+  assert.deepEqual(
+    [3_000, 5_000, 7_000, 9_000, 11_000, 13_000].map((timeMs) => machine.at(timeMs)),
+    [2, "conflict", "conflict", "conflict", "conflict", 8],
+  );
 });
 
-test("a time from a clock far ahead is reported, and a compaction removes it", () => {
+test("after a clock was far ahead, times work again from the next write on", () => {
   const machine = new TimedMachine();
-  for (const timeMs of [10_000, 9_000_000, 20_000]) machine.write(timeMs);
+  for (const timeMs of [5_000, 10_000, 9_000_000]) machine.write(timeMs);
   assert.equal(machine.at(30_000), "wrongClock");
-  machine.do(command.compact(3));
-  assert.equal(machine.at(30_000), "wrongClock");
-  machine.do(command.compact(4));
+  machine.write(20_000);
+  machine.reopen();
+  machine.do(command.put("k"));
   machine.write(40_000);
-  assert.equal(machine.at(50_000), 5);
+  assert.deepEqual(
+    [7_000, 15_000, 30_000, 50_000, 9_000_000].map((timeMs) => machine.at(timeMs)),
+    [2, "wrongClock", 6, 7, "future"],
+  );
+});
+
+test("a write under a clock that shows 1970 makes only its own period unknown", () => {
+  const machine = new TimedMachine();
+  const startMs = 1_800_000_000_000;
+  for (const timeMs of [startMs, startMs + 10_000, 5_000, startMs + 20_000]) machine.write(timeMs);
+  assert.deepEqual(
+    [5_000, 15_000, 25_000].map((ms) => machine.at(startMs + ms, startMs + 30_000)),
+    [2, "unknown 4-4", 5],
+  );
+});
+
+test("a clock that keeps going back gets no times beyond the limit, until a compaction", () => {
+  const machine = new TimedMachine();
+  for (let step = 0; step <= seriesMax; step++) machine.write(90_000 - 2_000 * step);
+  assert.equal(machine.times.indexOf(undefined), seriesMax);
+  machine.do(command.compact(machine.applier.revision));
+  machine.write(10_000);
+  assert.equal(machine.at(20_000), machine.applier.revision);
 });
 
 test("a restart keeps the times, and the timestamp of the following entries", () => {

@@ -1,0 +1,105 @@
+// The first leader's entry: the history ID, and the revision of a restored cluster.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { silentLog } from "../../src/base/ports.ts";
+import {
+  provisionalRevision,
+  RestoreMismatchError,
+  restoredRow,
+} from "../../src/state/apply/restoredState.ts";
+import { encodeSavedState, freshState, savedStateKey } from "../../src/state/mvcc/savedState.ts";
+import { Table } from "../../src/storage/engine.ts";
+import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
+import { LocalCluster } from "../support/localCluster.ts";
+import { started } from "./changeSupport.ts";
+import { assertEqualStates, kindOf, put, watchAll } from "./support.ts";
+
+const nowMs = Date.UTC(2027, 0);
+
+const statuses = (cluster: LocalCluster) =>
+  cluster.ids.map((id) => cluster.member(id).service.status());
+
+/** Three members whose clocks differ by a minute, each restored from a file with the given revision. */
+function restored(
+  fileRevisions: readonly number[],
+  timeMs: number,
+  warnings: string[] = [],
+): LocalCluster {
+  const revisions = fileRevisions.map(provisionalRevision);
+  return new LocalCluster(3, 1, {
+    wallStartMs: (id) => timeMs + 60_000 * Number(id),
+    log: { ...silentLog, warn: (message) => void warnings.push(message) },
+    engineOf: (options) => {
+      const revision = (revisions.length > 1 ? revisions.shift() : revisions[0]) ?? 0;
+      const value = encodeSavedState({ ...freshState, revision, compacted: revision });
+      const rows = [{ key: savedStateKey, value }, restoredRow({ revision, isProvisional: true })];
+      const source = new MemoryEngine({ defer: (run) => run() });
+      source.submit(
+        { puts: rows.map((row) => ({ table: Table.meta, ...row })), deletes: [] },
+        () => {},
+      );
+      const engine = new MemoryEngine(options);
+      engine.adopt(source);
+      return engine;
+    },
+  });
+}
+
+/** Elects a leader and writes once. @returns the revision, on which all members agree. */
+function revisionOf(cluster: LocalCluster): number {
+  cluster.tick(30);
+  const result = put(cluster.leader(), "k", "v");
+  cluster.tick(2);
+  assert.equal(kindOf(result), "put");
+  assertEqualStates(cluster);
+  return cluster.leader().service.status().revision;
+}
+
+test("all members share a history ID that survives restarts, and another cluster has another", () => {
+  const cluster = started(3, 1);
+  const { historyId } = cluster.leader().service.status();
+  assert.match(historyId ?? "", /^[0-9a-f]{16}$/);
+  for (const id of cluster.ids) cluster.crash(id);
+  for (const id of cluster.ids) cluster.start(id);
+  cluster.tick(30);
+  for (const status of statuses(cluster)) assert.equal(status.historyId, historyId);
+  assert.notEqual(started(3, 2).leader().service.status().historyId, historyId);
+});
+
+test("each restore continues above all earlier ones, from whichever file", () => {
+  const first = revisionOf(restored([5], nowMs));
+  const revisions = [5, first, first, 5].map((fileRevision, i) =>
+    revisionOf(restored([fileRevision], nowMs + 1_000 * (i + 1))),
+  );
+  assert.deepEqual(
+    [first, ...revisions],
+    [...new Set([first, ...revisions])].sort((a, b) => a - b),
+  );
+  assert.ok(revisions.every(Number.isSafeInteger));
+});
+
+test("a watcher that resumes before the first election is cancelled as compacted", () => {
+  const cluster = restored([5], nowMs);
+  const earlier = revisionOf(restored([5], nowMs - 1_000));
+  const seen = cluster.ids.map((id) => watchAll(cluster.member(id), earlier + 1));
+  const revision = revisionOf(cluster);
+  for (const each of seen) assert.deepEqual(each, { revisions: [], compacted: revision - 1 });
+});
+
+test("with a wrong clock, a restore warns and continues above its file, with room for later ones", () => {
+  const next = revisionOf(restored([5], nowMs));
+  for (const timeMs of [0, Date.UTC(2200, 0)]) {
+    const warnings: string[] = [];
+    const revision = revisionOf(restored([5], timeMs, warnings));
+    assert.ok(revision > 1e9 && revision < next);
+    assert.ok(revisionOf(restored([next], timeMs)) > next + 1e9);
+    assert.match(warnings.join(), /revisions may repeat/);
+  }
+  const ahead = revisionOf(restored([5], Date.UTC(2090, 0)));
+  const [once = 0, twice = 0] = [0, 1_000].map((ms) => revisionOf(restored([ahead], nowMs + ms)));
+  assert.ok(ahead < once && once < twice);
+});
+
+test("a member that was restored from another file than the leader stops", () => {
+  assert.throws(() => restored([5, 6, 7], nowMs).tick(30), RestoreMismatchError);
+});
