@@ -51,6 +51,12 @@ export async function writeCredentials(
     );
   }
   const pair = pki.issueClientCertificate(name, validMs);
+  const validFromMs = Date.parse(new X509Certificate(pair.cert).validFrom);
+  if (validFromMs > Date.now()) {
+    throw new StartError(
+      `${name} was revoked on a host whose clock was ahead of this one, so a new certificate would not be valid before ${new Date(validFromMs).toISOString()}: correct this clock if it is wrong; otherwise use another name, or rotate the CAs`,
+    );
+  }
   await makeDirectoryDurably(out);
   await writeFileDurably(files.CACERT, authorities);
   await writeFileDurably(files.KEY, pair.key);

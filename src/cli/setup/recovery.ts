@@ -13,7 +13,7 @@ import { recoveredClusterId } from "../../backup/lineage.ts";
 import { type Restored, restoreBackup } from "../../backup/restore.ts";
 import { momentText, recoverablePeriods } from "../../backup/restorePoint.ts";
 import { assert } from "../../base/assert.ts";
-import { isSystemError } from "../../base/fileError.ts";
+import { fileErrorReason, isSystemError } from "../../base/fileError.ts";
 import { StartError } from "../../base/startError.ts";
 import { seedMembers } from "../../cluster/identity.ts";
 import { restoreSnapshot } from "../../cluster/restore/restore.ts";
@@ -51,7 +51,8 @@ export async function restoreFromBackup(
   } catch (cause) {
     const types = [BackupError, DestinationError, SnapshotFileError, BoltFileError, EngineFault];
     if (!isSystemError(cause) && !types.some((type) => cause instanceof type)) throw cause;
-    const message = `cannot restore ${request.location} to ${local.dataDir}: ${reasonOf(cause)}`;
+    const reason = isSystemError(cause) && !("path" in cause) ? fileErrorReason(cause) : reasonOf(cause);
+    const message = `cannot restore ${request.location} to ${local.dataDir}: ${reason}`;
     throw new StartError(message, { cause });
   } finally {
     await rm(local.downloadFile, { force: true });

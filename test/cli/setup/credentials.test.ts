@@ -2,6 +2,8 @@
 
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
+import { mkdirSync } from "node:fs";
+import { runSetup } from "../../../src/cli/setup/run.ts";
 import { after, test } from "node:test";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { credentials } from "@grpc/grpc-js";
@@ -99,6 +101,17 @@ test("revoking root disconnects a command that uses the data directory, which is
   await local.request("credentials-revoke", { target: "root" });
   await closed;
   assert.ok(await open((await localAccess(host.dataDir)).tls));
+});
+
+test("no certificate is written that a revocation with a wrong clock would make invalid", async () => {
+  const copy = new LocalMember(tempDir());
+  mkdirSync(copy.pki.path);
+  await copy.pki.createAuthorities();
+  await copy.update({ localUrl: `https://127.0.0.1:${peerPort}` });
+  const names = [{ name: "alice", untilMs: Date.now() + 30 * 86_400_000, generation: 1 }];
+  await copy.pki.saveTrust({ certificates: [], names });
+  const args = ["alice", `--data-dir=${copy.dataDir}`, `--out=${tempDir()}`];
+  await assert.rejects(runSetup("credentials", args), /would not be valid before/);
 });
 
 test("the certificate of a deleted user is rejected by every method and on open streams", async () => {
