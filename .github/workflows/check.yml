@@ -3,19 +3,14 @@ name: check
 on: [push, pull_request]
 jobs:
   check:
-    # .ci/run divides the tests between two versions of Node. These jobs swap them, so every test runs on both.
     strategy:
       fail-fast: false
       matrix:
-        include:
-          - { node: 20, second: 26 }
-          - { node: 26, second: 20 }
-          - { node: 22, second: 24 }
-          - { node: 24, second: 22 }
+        second-node: [22, 24, 26]
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 90
     container:
-      image: node:${{ matrix.node }}-bookworm
+      image: node:20-bookworm
       options: --privileged
     steps:
       - uses: actions/checkout@v4
@@ -25,7 +20,8 @@ jobs:
       - uses: azure/setup-helm@v4
       - run: bash .ci/run
         env:
-          QUORLET_CI_SECOND_NODE: ${{ matrix.second }}
+          QUORLET_CI_SECOND_NODE: ${{ matrix.second-node }}
+          QUORLET_CI_FULL: 1
   smoke:
     strategy:
       fail-fast: false
