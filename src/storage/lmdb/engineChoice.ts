@@ -27,7 +27,7 @@ export function chooseAddon(wanted: StoreEngine, found: DataVersion | undefined)
       return loadAddon(name);
     } catch (error) {
       const reason = errorMessage(error);
-      reasons.push(`${name}: ${reason.split("\n", 1)[0]}`);
+      reasons.push(`${name}: ${reason.split(/\r?\n/, 1)[0]}`);
     }
   }
   throw new EngineFault({ kind: "noEngine", reason: reasons.join("; ") });
