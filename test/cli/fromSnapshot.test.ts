@@ -73,7 +73,7 @@ test("a damaged, truncated, missing or foreign file exports nothing", async () =
     assert.deepEqual([code, stdout], [3, ""]);
     assert.match(stderr, message);
   };
-  await check(file, /bad\.db: ENOENT/);
+  await check(file, /bad\.db: no such file or directory \(ENOENT\)/);
   await check("", /ENOENT/);
   for (const path of [folder, "-"]) await check(path, /must be a regular file/);
   for (const [content, message] of [

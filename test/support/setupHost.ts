@@ -24,9 +24,10 @@ export class SetupHost {
     return child;
   }
 
-  /** The final --data-dir overrides one in `args`. */
+  /** Replaces a --data-dir in `args`. */
   quorlet(args: readonly string[], env: Environment = {}): Child {
-    return this.spawn([process.execPath, serverEntry, ...args, "--data-dir", this.dataDir], env);
+    const rest = args.filter((word, at) => word !== "--data-dir" && args[at - 1] !== "--data-dir");
+    return this.spawn([process.execPath, serverEntry, ...rest, "--data-dir", this.dataDir], env);
   }
 
   async kill(): Promise<void> {
