@@ -8,11 +8,16 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { Child, type Environment } from "../../../../bench/harness/child.ts";
 import { tempDir } from "../../../../bench/harness/tempDir.ts";
+import { addressText } from "../../../../src/server/host/address.ts";
 import { serverEntry } from "../../../support/paths.ts";
 
 export const hostCount = 5;
-export const bridgeAddress = "10.77.0.1";
-export const addressOf = (ordinal: number): string => `10.77.0.${10 + ordinal}`;
+/** The hosts then have no IPv4 address except that of their loopback interface. */
+export const isIpv6 = process.argv.includes("--ipv6");
+const [subnet, prefixLength] = isIpv6 ? ["fd77::", "/64 nodad"] : ["10.77.0.", "/24"];
+export const bridgeAddress = `${subnet}1`;
+export const addressOf = (ordinal: number): string => `${subnet}${10 + ordinal}`;
+export const withPort = (host: string, port: number): string => addressText({ host, port });
 export const root = tempDir();
 const user = 10_001;
 const waitMsMax = 120_000;
@@ -34,11 +39,11 @@ export function createNetwork(): void {
     (_, n) => `ip netns add h${n}
       ip link add v${n} type veth peer name eth0 netns h${n}
       ip link set v${n} master br0 up
-      ip -n h${n} address add ${addressOf(n)}/24 dev eth0
+      ip -n h${n} address add ${addressOf(n)}${prefixLength} dev eth0
       ip -n h${n} link set eth0 up; ip -n h${n} link set lo up`,
   );
   const script = `mount -t tmpfs tmpfs /run; mount --bind ${root}/hosts /etc/hosts
-    ip link set lo up; ip link add br0 up type bridge; ip address add ${bridgeAddress}/24 dev br0`;
+    ip link set lo up; ip link add br0 up type bridge; ip address add ${bridgeAddress}${prefixLength} dev br0`;
   execFileSync("sh", ["-ec", [script, ...each].join("\n")]);
 }
 

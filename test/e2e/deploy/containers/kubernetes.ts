@@ -1,6 +1,7 @@
 // A real kube-apiserver and kube-controller-manager, and a stand-in for the kubelet.
+import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
@@ -8,10 +9,21 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Child } from "../../../../bench/harness/child.ts";
 import { issueCertificate } from "../../../../src/server/tls/issue.ts";
 import { serverEntry } from "../../../support/paths.ts";
-import { addressOf, bridgeAddress, root, run, spawnOn, until, volume } from "./hosts.ts";
+import {
+  addressOf,
+  bridgeAddress,
+  isIpv6,
+  root,
+  run,
+  spawnOn,
+  until,
+  volume,
+  withPort,
+} from "./hosts.ts";
 
 const validMs = 86_400_000;
 const pair = issueCertificate({ hosts: [bridgeAddress], isCa: true, validMs });
+const apiUrl = `https://${withPort(bridgeAddress, 6443)}`;
 const adminToken = "administrator";
 
 export function callJson<T>(url: string, options: object, body?: object): Promise<T> {
@@ -33,7 +45,7 @@ function api<T>(resource: string, patch?: object): Promise<T> {
     authorization: `Bearer ${adminToken}`,
     "content-type": "application/merge-patch+json",
   };
-  const url = `https://${bridgeAddress}:6443/api/v1/namespaces/default/${resource}`;
+  const url = `${apiUrl}/api/v1/namespaces/default/${resource}`;
   return callJson(url, { ca: pair.cert, headers, method: patch ? "PATCH" : "GET" }, patch);
 }
 
@@ -49,7 +61,7 @@ export async function startControlPlane(): Promise<readonly Child[]> {
   const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
   const key = file("account.key", `${privateKey.export({ type: "pkcs1", format: "pem" })}`);
   const cert = file("api.crt", pair.cert);
-  const cluster = { server: `https://${bridgeAddress}:6443`, "certificate-authority": cert };
+  const cluster = { server: apiUrl, "certificate-authority": cert };
   const config = {
     clusters: [{ name: "test", cluster }],
     users: [{ name: "test", user: { token: adminToken } }],
@@ -63,7 +75,7 @@ export async function startControlPlane(): Promise<readonly Child[]> {
     `--etcd-servers=http://127.0.0.1:2379 --advertise-address=${bridgeAddress}
     --tls-cert-file=${cert} --tls-private-key-file=${file("api.key", pair.key)}
     --token-auth-file=${file("tokens", `${adminToken},admin,1,system:masters`)}
-    --authorization-mode=RBAC --service-cluster-ip-range=10.78.0.0/24
+    --authorization-mode=RBAC --service-cluster-ip-range=${isIpv6 ? "fd78::/112" : "10.78.0.0/24"}
     --service-account-issuer=https://test --service-account-key-file=${key}
     --service-account-signing-key-file=${key}`,
   );
@@ -83,6 +95,7 @@ export async function startControlPlane(): Promise<readonly Child[]> {
 interface Metadata {
   readonly name: string;
   readonly uid: string;
+  readonly deletionTimestamp?: string;
 }
 
 interface Pod {
@@ -91,10 +104,64 @@ interface Pod {
     readonly containers: readonly {
       readonly command: readonly string[];
       readonly args: readonly string[];
-      readonly env: readonly { readonly name: string; readonly value?: string }[];
+      readonly env?: readonly { readonly name: string; readonly value?: string }[];
+      readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
       readonly readinessProbe: { readonly httpGet: { readonly path: string } };
     }[];
+    readonly volumes: readonly {
+      readonly name: string;
+      readonly secret?: { readonly secretName: string };
+      readonly persistentVolumeClaim?: { readonly claimName: string };
+    }[];
   };
+}
+
+/** @returns the directory with the current files of a Secret. */
+async function mountSecret(name: string): Promise<string> {
+  const { data } = await api<{ data: Record<string, string> }>(`secrets/${name}`);
+  const directory = volume(`secret-${name}`);
+  for (const [key, value] of Object.entries(data)) {
+    writeFileSync(join(directory, `.${key}`), Buffer.from(value, "base64"));
+    renameSync(join(directory, `.${key}`), join(directory, key));
+  }
+  return directory;
+}
+
+async function mountClaim(name: string): Promise<string> {
+  const { metadata } = await api<{ metadata: Metadata }>(`persistentvolumeclaims/${name}`);
+  if (metadata.deletionTimestamp !== undefined) throw new Error(`${name} is being deleted`);
+  return volume(metadata.uid);
+}
+
+/** Runs a pod's container. Paths of its volumes are replaced in its arguments and variables. */
+export async function startPod(
+  ordinal: number,
+  { metadata, spec }: Pod,
+): Promise<Pick<Container, "child" | "dataDir">> {
+  const [container] = spec.containers;
+  assert.ok(container !== undefined);
+  const directories = new Map<string, string>();
+  for (const { name, mountPath } of container.volumeMounts) {
+    const { secret, persistentVolumeClaim: claim } =
+      spec.volumes.find((one) => one.name === name) ?? {};
+    if (secret) directories.set(mountPath, await mountSecret(secret.secretName));
+    if (claim) directories.set(mountPath, await mountClaim(claim.claimName));
+  }
+  const mountPaths = new RegExp(`(?<=^|=)(${[...directories.keys()].join("|")})(?=/|$)`);
+  const expand = (text: string): string =>
+    text
+      .replace("$(POD_NAME)", metadata.name)
+      .replace(mountPaths, (path) => directories.get(path) ?? path);
+  const { command, args, env: variables = [] } = container;
+  const env = Object.fromEntries(
+    variables.map(({ name, value = metadata.name }) => [name, expand(value)]),
+  );
+  const child = spawnOn(ordinal, [...command.slice(1), ...args].map(expand), {
+    ...env,
+    KUBERNETES_SERVICE_HOST: bridgeAddress,
+    KUBERNETES_SERVICE_PORT: "6443",
+  });
+  return { child, dataDir: env.ETCD_DATA_DIR ?? "" };
 }
 
 export interface Container {
@@ -116,8 +183,7 @@ export class Kubelet {
     writeFileSync(`${account}/ca.crt`, pair.cert);
     writeFileSync(`${account}/namespace`, "default");
     writeFileSync(`${account}/token`, await run("kubectl create token quorlet"));
-    const { data } = await api<{ data: { secret: string } }>("secrets/quorlet");
-    writeFileSync(join(volume("secret"), "secret"), Buffer.from(data.secret, "base64"));
+    await mountSecret("quorlet");
   }
 
   async keepRunning(ordinal: number): Promise<void> {
@@ -137,7 +203,7 @@ export class Kubelet {
     if (current && !current.child.running) this.containers.delete(ordinal);
     if (pod === undefined || spec === undefined || this.down.has(ordinal)) return;
     if (current?.child.running) {
-      const url = `http://${addressOf(ordinal)}:2381${spec.readinessProbe.httpGet.path}`;
+      const url = `http://${withPort(addressOf(ordinal), 2381)}${spec.readinessProbe.httpGet.path}`;
       const isReady = (await fetch(url).catch(() => undefined))?.ok === true;
       if (isReady === current.isReady) return;
       const status = isReady ? "True" : "False";
@@ -146,19 +212,7 @@ export class Kubelet {
       current.isReady = isReady;
       return;
     }
-    const claim = await api<{ metadata: Metadata }>(`persistentvolumeclaims/data-${name}`);
-    const expand = (text: string): string =>
-      text
-        .replace("$(POD_NAME)", name)
-        .replace("/var/lib/quorlet", volume(claim.metadata.uid))
-        .replace("/etc/quorlet", volume("secret"));
-    const env = Object.fromEntries(spec.env.map((one) => [one.name, expand(one.value ?? name)]));
-    const child = spawnOn(ordinal, [...spec.command.slice(1), ...spec.args].map(expand), {
-      ...env,
-      KUBERNETES_SERVICE_HOST: bridgeAddress,
-      KUBERNETES_SERVICE_PORT: "6443",
-    });
-    const dataDir = env.ETCD_DATA_DIR ?? "";
-    this.containers.set(ordinal, { podId: pod.metadata.uid, dataDir, child, isReady: false });
+    const started = await startPod(ordinal, pod);
+    this.containers.set(ordinal, { ...started, podId: pod.metadata.uid, isReady: false });
   }
 }

@@ -1,9 +1,10 @@
-// npm run test:containers, as root: runs the commands that the Helm chart and compose.tls.yml render.
-// It needs helm, kubectl, kube-apiserver, kube-controller-manager, docker-compose and ip.
+// npm run test:containers -- [chart|compose] [--ipv6], as root: runs the commands that the Helm chart and
+// the Compose files render. It needs helm, kubectl, kube-apiserver, kube-controller-manager, docker-compose and ip.
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { generateIdentity } from "age-encryption";
 import type { Child } from "../../../../bench/harness/child.ts";
 import { currentMembers } from "../../../../src/cli/setup/autojoin/resizer.ts";
 import { LocalMember } from "../../../../src/cli/setup/localMember.ts";
@@ -19,9 +20,17 @@ import {
   spawnOn,
   until,
   volume,
+  withPort,
 } from "./hosts.ts";
-import { callJson, Kubelet, startControlPlane } from "./kubernetes.ts";
+import { callJson, Kubelet, startControlPlane, startPod } from "./kubernetes.ts";
 
+interface Credentials {
+  readonly directory: string;
+  /** Runs a client command with them on host 0. */
+  spawn(line: string): Child;
+}
+
+const chart = ".deploy/helm/quorlet";
 const ordinals = Array.from({ length: hostCount }, (_, ordinal) => ordinal);
 const kubelet = new Kubelet();
 const services = new Map<number, Child>();
@@ -40,7 +49,7 @@ async function startWriter(dataDir: string, servername: string): Promise<() => P
   );
   const post = <T>(method: string, body: object): Promise<T> =>
     callJson(
-      `https://${addressOf(0)}:2379/v3/kv/${method}`,
+      `https://${withPort(addressOf(0), 2379)}/v3/kv/${method}`,
       { method: "POST", ca, cert, key, servername, agent: false },
       body,
     );
@@ -69,7 +78,7 @@ async function startWriter(dataDir: string, servername: string): Promise<() => P
 /** Member 0, whose loopback address is in another network namespace. */
 function memberIn(dataDir: string): LocalMember {
   const local = new LocalMember(dataDir);
-  local.localUrl = async () => `https://${addressOf(0)}:2380`;
+  local.localUrl = async () => `https://${withPort(addressOf(0), 2380)}`;
   return local;
 }
 
@@ -78,51 +87,83 @@ async function hasVoters(dataDir: string, count: number): Promise<boolean> {
   return members.length === count && members.every((member) => !member.isLearner);
 }
 
-async function asClient(dataDir: string, line: string): Promise<string> {
-  const printed = await exec(0, dataDir, `credentials app --out ${volume(`${Date.now()}`)}`);
+async function issueCredentials(dataDir: string, user: string): Promise<Credentials> {
+  const directory = volume(randomUUID());
+  const printed = await exec(0, dataDir, `credentials ${user} --out ${directory}`);
   const env = { ...exportedVariables(printed), ETCDCTL_ENDPOINTS: "https://localhost:2379" };
-  return succeeds(spawnOn(0, line.split(" "), env));
+  return { directory, spawn: (line) => spawnOn(0, line.split(" "), env) };
 }
 
-/** Follows the manual, except that the claim of pod 0 is emptied instead of replaced. */
-async function restoreBackup(dataDir: string): Promise<void> {
-  const backup = `${volume("backup")}/backup.db`;
-  await asClient(dataDir, "put saved before-the-backup");
-  await asClient(dataDir, `snapshot save ${backup}`);
-  await run("kubectl scale statefulset quorlet --replicas 0");
-  await until("all pods stop", async () => kubelet.containers.size === 0);
-  await run("kubectl delete pvc data-quorlet-1 data-quorlet-2");
-  rmSync(dataDir, { recursive: true });
-  const url = "https://quorlet-0.quorlet-members.default.svc.cluster.local:2380";
-  const flags = `--name quorlet-0 --initial-cluster quorlet-0=${url} --initial-advertise-peer-urls ${url}`;
-  await exec(0, dataDir, `snapshot restore ${backup} --data-dir ${dataDir} ${flags}`);
-  await run("kubectl scale statefulset quorlet --replicas 3");
-}
-
-/** Runs the command of the backup's pod on host 4, once the API server has accepted the pod. */
-async function checkBackup(dataDir: string): Promise<void> {
-  const values = "backup.enabled=true,backup.to=/backup/main,backup.existingClaim=backups";
-  await run(`helm upgrade quorlet .deploy/helm/quorlet --reuse-values --set ${values}`);
-  const { template } = JSON.parse(await run("kubectl get deployment quorlet-backup -o json")).spec;
-  const [podFile, metadata] = [`${volume("pod")}/pod.json`, { ...template.metadata, name: "b" }];
-  writeFileSync(podFile, JSON.stringify({ ...template, apiVersion: "v1", kind: "Pod", metadata }));
-  await run("kubectl create serviceaccount default");
-  await run(`kubectl create --dry-run=server --filename ${podFile}`);
-  await exec(0, dataDir, `credentials root --out ${volume("credentials")}`);
-  addName(0, "quorlet.default.svc");
-  const [{ command, args }] = template.spec.containers;
-  const words = [...command.slice(1), ...args].map((word: string) =>
-    word
-      .replace("/backup", volume("claim"))
-      .replace("/etc/quorlet/credentials", volume("credentials")),
+/** Writes the key "saved", and stops the backup once it has stored that write. */
+async function saveKey(client: Credentials, backup: Child, metricsHost: number): Promise<void> {
+  const storedRevision = async (): Promise<number> => {
+    assert.ok(backup.running, backup.output);
+    const page = await fetch(`http://${withPort(addressOf(metricsHost), 2381)}/metrics`);
+    return Number(/^quorlet_backup_revision (.+)/m.exec(await page.text())?.[1]);
+  };
+  await until(
+    "the backup stores a snapshot and reports it",
+    async () => (await storedRevision()) > 0,
   );
-  const backup = spawnOn(4, words, {});
-  await until("the backup's pod stores a snapshot and reports it", async () => {
-    const page = await (await fetch(`http://${addressOf(4)}:2381/metrics`)).text();
-    return /^quorlet_backup_revision [1-9]/m.test(page);
-  });
+  const { header } = JSON.parse(await succeeds(client.spawn("put saved before-the-loss -w json")));
+  await until("it stores a later write", async () => (await storedRevision()) >= header.revision);
   await backup.stop();
-  await exec(4, dataDir, `backup verify --from ${volume("claim")}/main`);
+}
+
+async function checkRecovered(client: Credentials): Promise<void> {
+  assert.match(await succeeds(client.spawn("get saved")), /before-the-loss/);
+  console.log("ok a client reads the restored key with its old certificate");
+}
+
+async function createKeyFile(): Promise<string> {
+  const file = `${volume(randomUUID())}/key.txt`;
+  writeFileSync(file, `${await generateIdentity()}\n`);
+  return file;
+}
+
+const upgrade = (values: string): Promise<string> =>
+  run(`helm upgrade quorlet ${chart} --reuse-values --force-conflicts --set ${values}`);
+
+/** Installs the chart of release 0.4.1, with a tag that Helm stores as a number. */
+async function installReleasedChart(): Promise<void> {
+  const directory = volume("released");
+  await run(`git archive --output ${directory}/chart.tar 6301f553 ${chart}`);
+  await run(`tar --extract --directory ${directory} --file ${directory}/chart.tar`);
+  await run(`helm install quorlet ${directory}/${chart} --set image.tag=20261226`);
+}
+
+/** Enables an encrypted backup to a claim, with the CAs. */
+async function enableBackup(dataDir: string): Promise<void> {
+  const { directory } = await issueCredentials(dataDir, "root");
+  await run(`kubectl create secret generic quorlet-backup --from-file ${directory}`);
+  await run(`kubectl create secret generic backup-key --from-file ${await createKeyFile()}`);
+  const spec = { accessModes: ["ReadWriteMany"], resources: { requests: { storage: "1Gi" } } };
+  await create({ kind: "PersistentVolumeClaim", metadata: { name: "backups" }, spec });
+  const values = [
+    "enabled=true",
+    "to=/backup/main",
+    "existingClaim=backups",
+    "includeCas=true",
+    "filesSecret=backup-key",
+    "extraArgs={--key-file=/etc/quorlet/backup/key.txt}",
+  ];
+  await upgrade(values.map((value) => `backup.${value}`).join());
+  addName(0, "quorlet.default.svc");
+  addName(0, "quorlet-members.default.svc.cluster.local");
+}
+
+/** Runs the backup's pod on host 4, once the API server has accepted it. */
+async function startBackupPod(): Promise<Child> {
+  const { template } = JSON.parse(await run("kubectl get deployment quorlet-backup -o json")).spec;
+  const pod = { ...template, kind: "Pod", metadata: { ...template.metadata, name: "backup" } };
+  await create(pod, "--dry-run=server");
+  return (await startPod(4, pod)).child;
+}
+
+async function create(object: object, ...flags: readonly string[]): Promise<void> {
+  const file = `${volume("objects")}/object.json`;
+  writeFileSync(file, JSON.stringify({ apiVersion: "v1", ...object }));
+  await run(`kubectl create --filename ${file}`, ...flags);
 }
 
 async function checkChart(): Promise<void> {
@@ -134,25 +175,35 @@ async function checkChart(): Promise<void> {
       const ready = [...containers.values()].filter((one) => one.isReady && one.child.running);
       return containers.size === count && ready.length === count && hasVoters(first(), count);
     });
-  const helm = (more = ""): Promise<string> =>
-    run(`helm upgrade --install quorlet .deploy/helm/quorlet ${more}`.trim());
+  const replacesPods = async (title: string, values: string): Promise<void> => {
+    const before = [...containers.values()].map(({ podId }) => podId);
+    await upgrade(values);
+    await until(title, async () =>
+      [0, 1, 2].every((n) => !before.includes(containers.get(n)?.podId ?? `${before[0]}`)),
+    );
+  };
   const scale = (count: number): Promise<string> =>
     run(`kubectl scale statefulset quorlet --replicas ${count}`);
   const loseVolume = async (): Promise<void> => {
     down.add(0);
     await until("pod 0 is down", async () => !containers.has(0));
-    await run("kubectl delete pvc/data-quorlet-0 pod/quorlet-0");
+    // kubectl can mistake the new claim for the old one, and wait for ever.
+    await run("kubectl delete --wait=false pvc/data-quorlet-0 pod/quorlet-0");
     down.delete(0);
   };
   for (const n of ordinals) addName(n, `quorlet-${n}.quorlet-members.default.svc.cluster.local`);
-  await helm();
+  await installReleasedChart();
   await kubelet.mountSecrets();
   for (const ordinal of ordinals) void kubelet.keepRunning(ordinal);
-  await settles("the chart forms a cluster of 3", 3);
-  await checkBackup(first());
+  await settles("the released chart forms a cluster of 3", 3);
+  await replacesPods("an upgrade from it replaces every pod", "podLabels.team=storage");
+  await settles("the cluster continues", 3);
+  const podJson = await run("kubectl get pod quorlet-0 -o json");
+  for (const text of ['"quorlet:20261226"', '"runAsUser": 10001'])
+    assert.ok(podJson.includes(text));
   const secret = await run("kubectl get secret quorlet -o jsonpath={.data}");
   const checkWrites = await startWriter(first(), "quorlet.default.svc");
-  await helm("--set replicas=5");
+  await upgrade("replicas=5");
   await settles("helm scales up to 5", 5);
   assert.equal(await run("kubectl get secret quorlet -o jsonpath={.data}"), secret);
   down.add(4);
@@ -176,10 +227,9 @@ async function checkChart(): Promise<void> {
   await settles("kubectl scales down to 1", 1);
   await scale(5);
   await settles("the volumes of removed members join again", 5);
-  const before = [...containers.values()].map(({ podId }) => podId);
-  await helm("--force-conflicts --set replicas=3 --set extraArgs={--log-level=warn}");
-  await until("a rolling update replaces every pod", async () =>
-    [0, 1, 2].every((n) => !before.includes(containers.get(n)?.podId ?? `${before[0]}`)),
+  await replacesPods(
+    "a rolling update replaces every pod",
+    "replicas=3,extraArgs={--log-level=warn}",
   );
   await settles("the same upgrade scales down to 3", 3);
   await scale(0);
@@ -196,9 +246,20 @@ async function checkChart(): Promise<void> {
   await reachesPhase("the overlap ends", Phase.complete);
   await loseVolume();
   await settles("it does so again after the old CAs are retired", 3);
-  await restoreBackup(first());
-  await settles("a restored backup becomes a cluster of 3", 3);
-  assert.match(await asClient(first(), "get saved"), /before-the-backup/);
+  await enableBackup(first());
+  const client = await issueCredentials(first(), "app");
+  await saveKey(client, await startBackupPod(), 4);
+  await upgrade("replicas=0");
+  await until("all pods stop", async () => containers.size === 0);
+  await run("kubectl delete pvc --selector app.kubernetes.io/instance=quorlet");
+  await upgrade(
+    "replicas=3,recovery.from=/backup/main,recovery.claim=backups,recovery.keySecret=backup-key",
+  );
+  await settles("after the loss of all volumes, the backup becomes a cluster of 3", 3);
+  await checkRecovered(client);
+  await replacesPods("clearing recovery.from replaces every pod", "recovery.from=");
+  await settles("the recovered cluster continues", 3);
+  await saveKey(client, await startBackupPod(), 4);
   await run("helm uninstall quorlet");
   await until("helm uninstall stops all pods", async () => containers.size === 0);
   await Promise.all(controlPlane.map((child) => child.kill9()));
@@ -206,18 +267,22 @@ async function checkChart(): Promise<void> {
 
 async function checkCompose(): Promise<void> {
   await run("docker-compose --file .deploy/compose.yml config --quiet");
-  const up = async (size: number, started: readonly number[]): Promise<void> => {
+  const up = async (size: number, started: readonly number[], more = ""): Promise<void> => {
     process.env.QUORLET_SIZE = `${size}`;
-    const line =
-      "docker-compose --file .deploy/compose.tls.yml --profile five config --format json";
+    const line = `docker-compose --file .deploy/compose.tls.yml ${more}--profile five config --format json`;
     const config = JSON.parse(await run(line));
     for (const n of started) {
-      const { entrypoint, command } = config.services[`m${n}`];
+      const { entrypoint, command, environment = {}, volumes } = config.services[`m${n}`];
+      const env: Record<string, string> = { ETCD_DATA_DIR: volume(`m${n}`) };
+      for (const [name, value] of Object.entries<string | null>(environment)) {
+        const mount = volumes.find(({ target }: { target: string }) => target === value);
+        if (value !== null) env[name] = mount?.source ?? value;
+      }
       const args = [...entrypoint.slice(1), ...command].map((arg: string) =>
         arg.replace("/var/lib/quorlet-shared", volume("shared")),
       );
       await services.get(n)?.stop();
-      services.set(n, spawnOn(n, args, { ETCD_DATA_DIR: volume(`m${n}`) }));
+      services.set(n, spawnOn(n, args, env));
     }
   };
   const settles = (title: string, count: number): Promise<void> =>
@@ -236,11 +301,26 @@ async function checkCompose(): Promise<void> {
   await settles("m0 replaces its member after losing its volume", 3);
   await exec(0, volume("m0"), "probe");
   await checkWrites();
+  const [destination, keyFile] = [volume("compose-backup"), await createKeyFile()];
+  const client = await issueCredentials(volume("m0"), "app");
+  const flags = `--data-dir ${volume("m0")} --key-file ${keyFile} --include-cas --listen-metrics-urls http://0.0.0.0:2381`;
+  await saveKey(client, spawnOn(0, `backup run --to ${destination} ${flags}`.split(" "), {}), 0);
+  await Promise.all([...services.values()].map((service) => service.kill9()));
+  for (const name of ["shared", ...ordinals.map((n) => `m${n}`)])
+    rmSync(volume(name), { recursive: true });
+  Object.assign(process.env, {
+    QUORLET_FROM_BACKUP: "/backup",
+    QUORLET_BACKUP_DIR: destination,
+    QUORLET_BACKUP_KEY_FILE: keyFile,
+  });
+  await up(3, [0, 1, 2], "--file .deploy/compose.recover.yml ");
+  await settles("after the loss of all volumes, the backup becomes a cluster of 3", 3);
+  await checkRecovered(client);
 }
 
 createNetwork();
 try {
-  const [only] = process.argv.slice(2);
+  const only = process.argv.slice(2).find((word) => !word.startsWith("-"));
   if (only !== "compose") await checkChart();
   if (only !== "chart") await checkCompose();
 } catch (error) {
