@@ -71,7 +71,10 @@ export function rowLosingEngine(): Doubles {
 export const originLosingEngine: Doubles = {
   engine: (engine) =>
     engineWith(engine, (batch, done) => {
-      const puts = batch.puts.filter(({ key }) => !Buffer.from(key).includes("origin"));
+      // The history ID stays: its loss would be detected first.
+      const puts = batch.puts.filter(
+        ({ key, value }) => !Buffer.from(key).includes("origin") || value[0] === 0xff,
+      );
       engine.submit({ ...batch, puts }, done);
     }),
 };

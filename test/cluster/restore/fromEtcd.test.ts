@@ -65,7 +65,7 @@ test("an imported NOSPACE alarm is cleared if there is free space", {
   const folder = tempDir();
   const source = join(folder, "full.db");
   const alarm = [7, 8].map((member): Row => [Uint8Array.of(0x08, member, 0x10, 1), ""]);
-  writeWithSum(source, etcdFileOf({ alarm }));
+  writeWithSum(source, etcdFileOf({ key: [], alarm }));
   await using moved = await moveFrom([source]);
   using client = new UserSession(moved.endpoints[0] ?? "");
   while ((await client.call("Maintenance/Alarm")).alarms !== undefined) t.signal.throwIfAborted();
