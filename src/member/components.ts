@@ -100,6 +100,8 @@ function createPending(context: MemberContext): Pending {
     incarnation: identity.incarnation,
     waitTicksMax: requestTicksMax(timing),
     resendTicksMin: 2 * timing.electionTicks,
+    queueTicksMax: requestTicksMax(timing) - 2 * timing.electionTicks,
+    window: settings.thresholds.writeWindow,
     times,
     propose: (batches) => raft.propose(batches) === "accepted",
     onBatch: (commands) => counters.batchCommands.observe(commands),
@@ -108,11 +110,12 @@ function createPending(context: MemberContext): Pending {
   });
 }
 
-function createReads({ identity, settings: { timing }, raft }: MemberContext): Reads {
+function createReads({ identity, settings: { timing }, raft, times }: MemberContext): Reads {
   return new Reads({
     incarnation: identity.incarnation,
     waitTicksMax: requestTicksMax(timing),
     retryTicks: Math.ceil(readRetryMs / timing.tickMs),
+    nowMs: () => times.nowMs(),
     requestReadIndex: (requestId) => raft.readIndex(requestId),
   });
 }

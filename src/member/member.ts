@@ -50,7 +50,9 @@ export class Member {
     this.id = context.identity.id;
     this.#components = components;
     this.#ticks = new Ticks(components);
-    this.#longReads = context.scheduler.job(() => components.reads.serveLong());
+    this.#longReads = context.scheduler.job(() =>
+      components.reads.serveLong(context.scheduler.hasTime),
+    );
     this.service = new RequestService(components);
     this.internals = new MemberInternals(components, this.service, this.#ticks);
   }

@@ -18,11 +18,12 @@ import type { AuthState } from "../state/auth/authState.ts";
 import type { LeaseRequests } from "./leases/leaseRequests.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
+import type { Requester } from "./requester.ts";
 import type { BackupRequests } from "./snapshots/backupRequests.ts";
 import type { Watches } from "./watches.ts";
 
 /** Receives the result of one command. Exactly one of the two methods is called, once. */
-export interface ProposalCompletion {
+export interface ProposalCompletion extends Requester {
   onOutcome(outcome: Outcome): void;
   /** The command may still be applied later unless the error says otherwise. */
   onRejected(error: EtcdError): void;
@@ -31,10 +32,12 @@ export interface ProposalCompletion {
 export type Propose = (kind: CommandKind, body: Uint8Array, completion: ProposalCompletion) => void;
 
 /** Called when the local state is current enough for a linearizable read. */
-export interface ReadCompletion {
+export interface ReadCompletion extends Requester {
   onReady(): void;
   /** Set after `onReady` if it must be called again in a later turn to continue reading. */
   readonly hasMore?: boolean;
+  /** With `hasMore`: about how many keys the whole read visits, if that is known. It must not change. */
+  readonly keysToVisit?: number | undefined;
   /** A scan holds little memory, so it runs beside the other long reads instead of delaying them. */
   readonly isScan?: boolean;
   /** Wait for a leader up to the usual timeout, even if none can be elected at the moment. */

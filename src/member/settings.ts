@@ -7,6 +7,7 @@ import { checkpointPeriodSec } from "../state/lease/checkpoint.ts";
 import type { LongDeleteBounds } from "../state/mvcc/state.ts";
 import type { WatchHubOptions } from "../state/watch/hub.ts";
 import { defaultTiming, type MemberTiming, type SlowMs } from "./events.ts";
+import type { WindowBounds } from "./turn/writeWindow.ts";
 
 export interface MemberSettings {
   readonly timing: MemberTiming;
@@ -135,6 +136,7 @@ export interface Thresholds {
   readonly keysPerIndexChunk?: number;
   /** Unwritten bytes from which writes are throttled. */
   readonly congestedBytes?: number;
+  readonly writeWindow?: WindowBounds;
   /** Time for which a leader defers messages. */
   readonly deferMs?: number;
   readonly watch?: Pick<WatchHubOptions, "roundRowsMax" | "bytesAtOnceMax" | "fragmentBytesMax">;

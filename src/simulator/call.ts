@@ -66,19 +66,21 @@ export class Call {
     this.#beginTick = this.at.ticks;
     this.#applier = this.at.applier;
     this.#revisionMin = this.#parts.checkers.serializable.lastRevisionOf(this.at.id);
-    const { action } = this.op;
+    const { action, client } = this.op;
+    const call = { cancelled: false, address: `client ${client}` };
     const more = this.#hasRangeGuard
       ? [{ kind: "txn", request: guardedRead(this.op, listRequest()) } as const]
       : [];
     const write = this.#parts.requests.write(action, more);
     if (write !== undefined) {
       const completion: ProposalCompletion = {
+        call,
         onOutcome: (outcome) => this.#onOutcome(service, outcome),
         onRejected: (error) => this.#onRejected(error),
       };
       if (this.#hasRangeGuard) {
         this.#parts.sites.count("read.compares");
-        const [call, message] = [{ cancelled: false }, Buffer.from(write.body)];
+        const message = Buffer.from(write.body);
         service.readIndex(new CheckedTxn({ member: service, call, message, completion }));
       } else service.propose(write.kind, write.body, completion);
       return;
@@ -89,6 +91,9 @@ export class Call {
       onResult: (result) => this.#onRead(result),
       onRejected: (error) => this.#onRejected(error),
     });
+    read.call = call;
+    // A third of the long reads use the queue of moderate ones.
+    if (this.op.id % 6 < 2) read.keysToVisit = 1;
     const isStale = "serializable" in action && action.serializable;
     if (!isStale) service.readIndex(read);
     else {

@@ -30,6 +30,7 @@ export const coverageMarks: readonly string[] = [
   "compaction.physical",
   "compaction.automatic",
   "corruptionCheck.hashed",
+  "fairness.verified",
   "faultPair",
   "index.split",
   "permission.granted",

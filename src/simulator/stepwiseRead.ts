@@ -3,6 +3,7 @@ import { unreachable } from "../base/assert.ts";
 import { Revision } from "../base/brand.ts";
 import { EtcdError } from "../base/errors.ts";
 import type { Task } from "../base/task.ts";
+import type { ClientCall } from "../member/requester.ts";
 import type { MemberService, ReadCompletion } from "../member/service.ts";
 import { Reader } from "../protocol/proto/reader.ts";
 import {
@@ -31,6 +32,8 @@ export class StepwiseRead<T> implements ReadCompletion {
   readonly #sink: ReadSink<T>;
   hasMore = false;
   isScan = false;
+  call?: ClientCall;
+  keysToVisit?: number;
 
   constructor(task: Task<T>, coverage: Coverage, sink: ReadSink<T>) {
     this.#task = task;

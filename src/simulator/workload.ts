@@ -4,6 +4,7 @@ import type { EtcdError } from "../base/errors.ts";
 import { ActionGenerator } from "./actionGenerator.ts";
 import { Call, type CallParts } from "./call.ts";
 import type { CheckerSet } from "./checkerSet.ts";
+import { GreedyClient } from "./greedyClient.ts";
 import { type Action, describeAction, type Operation, type OperationState } from "./operation.ts";
 import { Requests } from "./requests.ts";
 import type { SimMember } from "./simMember.ts";
@@ -33,6 +34,7 @@ export class Workload {
   readonly #callParts: CallParts;
   /** Pending calls and their callbacks. */
   readonly #open = new Map<Call, (state: OperationState) => void>();
+  readonly #greedy: GreedyClient;
   #running = true;
 
   constructor(world: World, checkers: CheckerSet, members: readonly SimMember[]) {
@@ -40,6 +42,9 @@ export class Workload {
     this.#checkers = checkers;
     this.#members = members;
     this.#actions = new ActionGenerator(world.random, world.config, checkers.history);
+    this.#greedy = new GreedyClient(world, members, (client, member, onEnd) =>
+      this.#issue({ client, action: this.#actions.put(), member, onEnd }),
+    );
     this.#callParts = {
       checkers,
       requests: new Requests(world.config.features.clearPrevKv > 0),
@@ -59,6 +64,7 @@ export class Workload {
   }
 
   begin(): void {
+    if (this.#world.config.features.smallWriteWindow === 2) this.#greedy.begin();
     for (let id = 1; id <= this.#world.config.load.clients; id++) {
       this.#think({ id, at: this.#world.random.integer(this.#members.length) });
     }
@@ -67,6 +73,7 @@ export class Workload {
   /** No new requests; pending ones continue. */
   end(): void {
     this.#running = false;
+    this.#greedy.end();
   }
 
   /** The member's pending calls get no response. */
@@ -147,7 +154,7 @@ export class Workload {
     const call = new Call(op, member, this.#callParts);
     this.#open.set(call, (state) => onEnd(state, op));
     member.later(0, () => member.withService((service) => call.begin(service)));
-    if (client !== prober && random.oneIn(config.load.giveUp)) {
+    if (client > prober && random.oneIn(config.load.giveUp)) {
       queue.after(random.integer(1_000_000), () => this.#settle(call, "unknown"));
     }
   }

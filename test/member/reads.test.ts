@@ -28,7 +28,13 @@ function setUp(incarnation = 0): { reads: Reads; asked: number[] } {
   const requested: number[] = [];
   const requestReadIndex = (id: number): void => void requested.push(id);
   return {
-    reads: new Reads({ incarnation, waitTicksMax: 70, retryTicks: 5, requestReadIndex }),
+    reads: new Reads({
+      incarnation,
+      waitTicksMax: 70,
+      retryTicks: 5,
+      nowMs: () => 0,
+      requestReadIndex,
+    }),
     asked: requested,
   };
 }

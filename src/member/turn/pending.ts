@@ -1,6 +1,6 @@
 // Proposals that wait for their outcome, in one batch per turn. A batch keeps its bytes until it is
 // applied, so that it can be proposed again after a change of leader. The applier ignores repeated
-// batches.
+// batches. While the write window is full, the commands of clients wait in a fair queue.
 
 import type { MemberId } from "../../base/brand.ts";
 import {
@@ -9,6 +9,7 @@ import {
   errTimeoutLeaderFail,
   errTooManyRequests,
 } from "../../base/errors.ts";
+import type { ClientBacklog } from "../../base/fairQueue.ts";
 import {
   BatchBuilder,
   batchOrigin,
@@ -17,8 +18,11 @@ import {
 } from "../../state/apply/command.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
 import type { MemberObserver } from "../observer.ts";
+import { type ClientKey, clientKeyOf } from "../requester.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
 import { overlapsAfterMs } from "./overlap.ts";
+import { costOf, WriteQueue } from "./writeQueue.ts";
+import { defaultWindowBounds, type WindowBounds, WriteWindow } from "./writeWindow.ts";
 
 /** Largest batch in one raft entry, unless a single command is larger. */
 export const batchBytesMax = 1 << 20;
@@ -36,8 +40,8 @@ export const batchesOverlappingMax = 16;
  */
 export const proposalBytesMax = 8 << 20;
 /**
- * Commands are rejected while more bytes than this are unanswered. The last accepted command may
- * exceed the limit.
+ * Commands that need no window are rejected while more bytes than this are in batches. The last
+ * accepted command may exceed the limit.
  */
 export const pendingBytesMax = 128 << 20;
 const pendingCommandsMax = 200_000;
@@ -50,7 +54,11 @@ interface Batch {
   readonly completions: readonly ProposalCompletion[];
   /** Size of the commands' bodies, for the limit. */
   readonly bodyBytes: number;
+  /** What the commands have taken from the write window. */
+  readonly windowCost: number;
+  /** When its oldest command arrived, which was earlier if that waited in the queue. */
   readonly createdTick: number;
+  readonly openedTick: number;
   readonly createdMs: number;
   sentTick: number;
   resendTicks: number;
@@ -78,6 +86,9 @@ export class Pending {
   readonly #waitTicksMax: number;
   readonly #resendTicksMin: number;
   readonly #builder = new BatchBuilder();
+  readonly #window: WriteWindow;
+  readonly #queue: WriteQueue;
+  #openWindowCost = 0;
   #openBatchCompletions: ProposalCompletion[] = [];
   /** Complete batches of this turn that are not proposed yet. */
   #sealedBatches: Batch[] = [];
@@ -89,6 +100,7 @@ export class Pending {
   /** Tick of the first command in the open batch. */
   #batchOpenedAtTick = 0;
   #batchOpenedAtMs = 0;
+  #oldestArrivalTick = 0;
   /** Commands that are waiting for their outcome. */
   commands = 0;
   #tick = 0;
@@ -109,7 +121,13 @@ export class Pending {
     incarnation: number;
     waitTicksMax: number;
     resendTicksMin: number;
+    /** The part of `waitTicksMax` for which a command may wait in the queue. Default: all. */
+    queueTicksMax?: number;
+    window?: WindowBounds | undefined;
   }) {
+    const { queueTicksMax = options.waitTicksMax, window = defaultWindowBounds } = options;
+    this.#window = new WriteWindow(window);
+    this.#queue = new WriteQueue(queueTicksMax, window.costMin);
     this.#propose = options.propose;
     this.#onBatch = options.onBatch;
     this.#onOutcome = options.onOutcome;
@@ -125,21 +143,51 @@ export class Pending {
     return this.#failedCount;
   }
 
+  /** The commands of each client that wait for the write window. */
+  backlogs(): readonly ClientBacklog<ClientKey>[] {
+    return this.#queue.backlogs();
+  }
+
   /**
-   * Adds a command to the batch of this turn. Rejects it within the call if a limit is exceeded.
+   * Adds a command to the batch of this turn, or to the queue. Rejects it within the call if a limit
+   * is exceeded.
    */
   add(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
-    if (this.#bodyBytes >= pendingBytesMax || this.commands >= pendingCommandsMax) {
+    const cost = costOf(body);
+    if (this.#bodyBytes >= pendingBytesMax || this.commands >= pendingCommandsMax)
       completion.onRejected(errTooManyRequests);
-      return;
+    else if (completion.call === undefined) this.#addToBatch(kind, body, completion, 0);
+    else if (this.#window.isOpen && this.#queue.length === 0)
+      this.#addToBatch(kind, body, completion, cost);
+    else if (this.#queue.mayBypass(clientKeyOf(completion), cost))
+      this.#addToBatch(kind, body, completion, 0);
+    else this.#queue.add({ kind, body, completion, arrivalTick: this.#tick });
+  }
+
+  /** Fills the window. The queue is therefore empty whenever no batch is in progress. */
+  #admitQueued(): void {
+    while (this.#queue.length > 0 && this.#window.isOpen) {
+      const command = this.#queue.shift();
+      if (command === undefined) return;
+      const { kind, body, completion, arrivalTick } = command;
+      this.#addToBatch(kind, body, completion, costOf(body));
+      this.#oldestArrivalTick = Math.min(this.#oldestArrivalTick, arrivalTick);
     }
+  }
+
+  #addToBatch(
+    kind: CommandKind,
+    body: Uint8Array,
+    completion: ProposalCompletion,
+    windowCost: number,
+  ): void {
     if (
       this.#openBatchCompletions.length > 0 &&
       this.#builder.byteLength + body.length > batchBytesMax
     )
       this.#seal();
     if (this.#openBatchCompletions.length === 0) {
-      this.#batchOpenedAtTick = this.#tick;
+      this.#batchOpenedAtTick = this.#oldestArrivalTick = this.#tick;
       this.#batchOpenedAtMs = this.#times?.nowMs() ?? 0;
     }
     this.#builder.add(kind, body);
@@ -147,6 +195,8 @@ export class Pending {
     this.commands++;
     this.#bodyBytes += body.length;
     this.#openBodyBytes += body.length;
+    this.#openWindowCost += windowCost;
+    this.#window.take(windowCost);
   }
 
   /** Whether some commands are not proposed yet. */
@@ -165,7 +215,7 @@ export class Pending {
   isOverdue(ticks: number, bytesPerTick = forwardBytesPerTick): boolean {
     const [oldest] = this.#waiting.values();
     if (oldest === undefined) return false;
-    const sinceTick = Math.max(oldest.createdTick, this.#electionTick);
+    const sinceTick = Math.max(oldest.openedTick, this.#electionTick);
     return this.#tick - sinceTick >= ticks + oldest.bodyBytes / bytesPerTick;
   }
 
@@ -208,6 +258,8 @@ export class Pending {
     if (batch === undefined) return undefined;
     this.#waiting.delete(batch.sequence);
     this.#uncount(batch, { isApplied: true });
+    this.#queue.onBatchApplied();
+    this.#admitQueued();
     this.#onOutcome?.(batch.completions.length, this.#tick - batch.createdTick);
     this.observer?.onOutcome(batch.sequence);
     return batch.completions;
@@ -249,6 +301,7 @@ export class Pending {
       this.#uncount(batch, { isApplied: false });
       rejectAll(batch.completions, errTimeoutLeaderFail);
     }
+    this.#admitQueued();
   }
 
   /** Proposes all batches again to a new leader, since they may have been lost with the old one. */
@@ -278,8 +331,10 @@ export class Pending {
       }
     }
     // The timeout also applies to commands that wait for a free batch.
-    if (this.#openBatchCompletions.length > 0 && this.#isLate(this.#batchOpenedAtTick))
+    if (this.#openBatchCompletions.length > 0 && this.#isLate(this.#oldestArrivalTick))
       this.#rejectLate(this.#closeOpen());
+    this.#queue.expire(this.#tick);
+    this.#admitQueued();
     if (resend) {
       const lost = [...this.#waiting.values()].filter(({ isInLeaderLog }) => !isInLeaderLog);
       for (const batch of lost) batch.resendTicks *= 2;
@@ -296,7 +351,9 @@ export class Pending {
     this.#sealedBatches = [];
     this.#bodyBytes = 0;
     this.commands = 0;
+    for (const batch of batches) this.#window.release(batch.windowCost);
     for (const batch of batches) rejectAll(batch.completions, error);
+    this.#queue.rejectAll(error);
   }
 
   #hasSpace(sinceMs: number): boolean {
@@ -323,14 +380,16 @@ export class Pending {
       data: this.#builder.finish(origin),
       completions: this.#openBatchCompletions,
       bodyBytes: this.#openBodyBytes,
-      createdTick: this.#batchOpenedAtTick,
+      windowCost: this.#openWindowCost,
+      createdTick: this.#oldestArrivalTick,
+      openedTick: this.#batchOpenedAtTick,
       createdMs: this.#batchOpenedAtMs,
       sentTick: this.#tick,
       resendTicks: this.#resendTicksMin + Math.floor(this.#bodyBytes / forwardBytesPerTick),
       isInLeaderLog: false,
     };
     this.#openBatchCompletions = [];
-    this.#openBodyBytes = 0;
+    this.#openBodyBytes = this.#openWindowCost = 0;
     return batch;
   }
 
@@ -351,7 +410,11 @@ export class Pending {
   }
 
   #uncount(batch: Batch, { isApplied }: { readonly isApplied: boolean }): void {
-    this.#times?.requests.onBatch(batch.data, this.#times.nowMs() - batch.createdMs, isApplied);
+    const latencyMs = (this.#times?.nowMs() ?? 0) - batch.createdMs;
+    const cost = batch.windowCost;
+    this.#times?.requests.onBatch(batch.data, latencyMs, isApplied);
+    this.#window.release(cost);
+    if (isApplied) this.#window.adapt({ cost, latencyMs, isLimiting: this.#queue.length > 0 });
     this.commands -= batch.completions.length;
     this.#bodyBytes -= batch.bodyBytes;
   }

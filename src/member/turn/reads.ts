@@ -2,14 +2,20 @@
 // served once the index from that round is applied on this member.
 import type { LogIndex } from "../../base/brand.ts";
 import { EtcdError, errLeaderChanged, errTimeout, errTooManyRequests } from "../../base/errors.ts";
+import type { ClientBacklog } from "../../base/fairQueue.ts";
 import type { Task } from "../../base/task.ts";
 import type { ReadState } from "../../raft/ready.ts";
+import type { ClientKey } from "../requester.ts";
 import type { ReadCompletion } from "../service.ts";
+import { isModerate, LongReads } from "./longReads.ts";
+import { ReadyReads } from "./readyReads.ts";
 
 /** Most unanswered reads; further ones are rejected. */
 const readsMax = 200_000;
 /** Most scans in progress; further ones are rejected. */
 export const scansMax = 16;
+/** Steps of moderate reads per turn. With only one, the long turns of a flood would prolong them. */
+const moderateStepsMax = 4;
 
 /**
  * Ids per start of a member. They repeat after `incarnationsMax` starts. A leader may still have a round
@@ -44,14 +50,9 @@ export class Reads {
   readonly #rounds = new Map<number, Round>();
   /** Confirmed reads that wait for the applied index, in order of confirmation. */
   #confirmed: Confirmed[] = [];
-  /** Reads that may be served now; those before `#nextReadyIndex` have been served. */
-  #readyReads: ReadCompletion[] = [];
-  #nextReadyIndex = 0;
-  /**
-   * Reads that have started and have more to do. Only the first continues in each turn, so that at
-   * most one holds partial results.
-   */
-  #longReads: ReadCompletion[] = [];
+  readonly #ready: ReadyReads;
+  readonly #moderateReads = new LongReads();
+  readonly #largeReads = new LongReads();
   /** Scans in progress. One of them continues in each turn, in rotation. */
   #scans: ReadCompletion[] = [];
   #lastRequestId: number;
@@ -67,8 +68,10 @@ export class Reads {
     incarnation: number;
     waitTicksMax: number;
     retryTicks: number;
+    nowMs: () => number;
     requestReadIndex: RequestReadIndex;
   }) {
+    this.#ready = new ReadyReads(options.nowMs);
     this.#requestReadIndex = options.requestReadIndex;
     this.#lastRequestId = (options.incarnation % incarnationsMax) * idsPerIncarnation;
     this.#waitTicksMax = options.waitTicksMax;
@@ -82,12 +85,19 @@ export class Reads {
 
   /** Whether `serveDue` has something to do. */
   get hasDue(): boolean {
-    return this.#readyReads.length > 0;
+    return !this.#ready.isEmpty;
   }
 
   /** Whether `serveLong` has something to do. */
   get hasLong(): boolean {
-    return this.#longReads.length > 0 || this.#scans.length > 0;
+    return !this.#moderateReads.isEmpty || !this.#largeReads.isEmpty || this.#scans.length > 0;
+  }
+
+  /** The reads of each client that wait behind others. A client is listed once per queue. */
+  backlogs(): readonly ClientBacklog<ClientKey>[] {
+    return [this.#ready, this.#moderateReads, this.#largeReads].flatMap((queue) =>
+      queue.backlogs(),
+    );
   }
 
   add(completion: ReadCompletion): void {
@@ -145,22 +155,26 @@ export class Reads {
   }
 
   /**
-   * Serves reads, oldest first: at least one, and more while `hasTime` returns true. A read can
+   * Serves reads: at least one, and more while `hasTime` returns true. A read can
    * take microseconds or, with many large pairs, many milliseconds, so peers and timers must not
    * wait for all of them.
    *
    * @returns whether some are left for the next turn. Reads may be served later than necessary.
    */
   serveDue(hasTime: () => boolean): boolean {
-    this.#serveShort(hasTime);
+    this.#ready.serve(this.#start, hasTime);
     return this.hasDue;
   }
 
   /** Continues the reads that take several steps, one after the other. */
-  *serveLong(): Task {
+  *serveLong(hasTime: () => boolean = () => false): Task {
     while (this.hasLong) {
-      this.#stepFirst(this.#longReads);
-      if (this.#stepFirst(this.#scans)) this.#scans.push(...this.#scans.splice(0, 1));
+      let steps = 0;
+      do this.#moderateReads.step(this.#step);
+      while (!this.#moderateReads.isEmpty && ++steps < moderateStepsMax && hasTime());
+      this.#largeReads.step(this.#step);
+      const scan = this.#scans.shift();
+      if (scan !== undefined && this.#step(scan)) this.#scans.push(scan);
       if (this.hasLong) yield;
     }
   }
@@ -212,49 +226,35 @@ export class Reads {
       this.#queuedReads,
       ...[...this.#rounds.values()].map((round) => round.completions),
       ...this.#confirmed.map((read) => read.completions),
-      this.#readyReads.slice(this.#nextReadyIndex),
-      this.#longReads,
+      this.#ready.removeAll(),
+      this.#moderateReads.removeAll(),
+      this.#largeReads.removeAll(),
       this.#scans,
     ];
     this.#queuedReads = [];
     this.#rounds.clear();
     this.#confirmed = [];
-    this.#readyReads = [];
-    this.#nextReadyIndex = 0;
-    this.#longReads = [];
     this.#scans = [];
     for (const completions of waiting) this.#reject(completions, error);
   }
 
-  #serveShort(hasTime: () => boolean): void {
-    if (this.#readyReads.length === 0) return;
-    do {
-      const read = this.#readyReads[this.#nextReadyIndex++];
-      if (read !== undefined) serve(read);
-      if (read?.hasMore === true) this.#continue(read);
-      else this.count--;
-    } while (this.#nextReadyIndex < this.#readyReads.length && hasTime());
-    if (this.#nextReadyIndex < this.#readyReads.length) return;
-    this.#readyReads = [];
-    this.#nextReadyIndex = 0;
-  }
+  readonly #start = (read: ReadCompletion): void => {
+    if (this.#step(read)) this.#continue(read);
+  };
 
   #continue(read: ReadCompletion): void {
-    if (read.isScan !== true) this.#longReads.push(read);
+    if (read.isScan !== true) (isModerate(read) ? this.#moderateReads : this.#largeReads).add(read);
     else if (this.#scans.length < scansMax) this.#scans.push(read);
     else this.#reject([read], errTooManyRequests);
   }
 
-  /** @returns whether the first read of the queue has more to do. Otherwise it is removed. */
-  #stepFirst(queue: ReadCompletion[]): boolean {
-    const [read] = queue;
-    if (read === undefined) return false;
+  /** @returns whether the read has more to do. */
+  readonly #step = (read: ReadCompletion): boolean => {
     serve(read);
     if (read.hasMore === true) return true;
-    queue.shift();
     this.count--;
     return false;
-  }
+  };
 
   #isLate({ createdTick }: { readonly createdTick: number }): boolean {
     return this.#tick - createdTick >= this.#waitTicksMax;
@@ -278,9 +278,8 @@ export class Reads {
     this.#requestReadIndex(this.#lastRequestId);
   }
 
-  // Push one by one, since a round may contain more reads than a call can have arguments.
   #makeDue(completions: readonly ReadCompletion[]): void {
-    for (const completion of completions) this.#readyReads.push(completion);
+    this.#ready.add(completions);
   }
 
   #reject(completions: readonly ReadCompletion[], error: EtcdError): void {

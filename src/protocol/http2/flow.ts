@@ -1,6 +1,6 @@
 // Receive windows: that of the connection, which is replenished in batches, and extra window lent to
 // long messages.
-import { Fifo } from "./fifo.ts";
+import { Fifo } from "../../base/fifo.ts";
 import { initialWindowBytes } from "./frames.ts";
 import type { Http2Stream } from "./stream.ts";
 
@@ -63,6 +63,12 @@ export class WindowLender {
     this.#serve();
   }
 
+  /** Counts the bytes as lent until `release`, without enlarging the window. */
+  withhold(stream: Http2Stream, bytes: number): void {
+    this.#lentBytes += bytes;
+    stream.lentBytes += bytes;
+  }
+
   /** The message is complete, or its stream was closed. */
   release(stream: Http2Stream): void {
     this.#lentBytes -= stream.lentBytes;
@@ -85,8 +91,7 @@ export class WindowLender {
   }
 
   #lend(stream: Http2Stream, bytes: number): void {
-    this.#lentBytes += bytes;
-    stream.lentBytes += bytes;
+    this.withhold(stream, bytes);
     stream.receiveWindow += bytes;
     this.#announce(stream, bytes);
   }

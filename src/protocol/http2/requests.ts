@@ -237,6 +237,10 @@ export class Requests implements StreamHost {
     stream.heldBytes = 0;
   }
 
+  withhold(stream: Http2Stream, bytes: number): void {
+    this.#lender.withhold(stream, bytes);
+  }
+
   hold(stream: Http2Stream, bytes: number): boolean {
     if (!this.#parts.held.take(bytes)) return false;
     stream.heldBytes += bytes;

@@ -28,8 +28,9 @@ export class ResponseCapacity {
 
   /** Like `UnaryCall.mustWait`. */
   mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean {
-    const waits = this.#waiters.join(stream, isLong, read);
-    return waits || this.#parent?.mustWait(stream, isLong, read) === true;
+    if (this.#waiters.join(stream, isLong, read)) return true;
+    if (this.#parent === undefined) return false;
+    return this.#parent.#waiters.join(stream, isLong, read, this.bytes === 0);
   }
 
   /** Call it when a stream closes: its read no longer waits. */

@@ -6,6 +6,8 @@
 export const inFlightFactor = 2;
 /** No long response is started above this share of the limit. */
 const largeResponseShare = 1 / 4;
+/** The same for a client without unread responses, which one other client should not delay. */
+const firstResponseShare = 1 / 2;
 
 /** A read that waits for capacity. */
 export interface CapacityWaiter {
@@ -22,6 +24,7 @@ interface Waiting<Key> {
 export class ResponseQueue<Key> {
   readonly #bytes: () => number;
   readonly #short: Waiting<Key>;
+  readonly #firstLong: Waiting<Key>;
   readonly #long: Waiting<Key>;
   #isWaking = false;
 
@@ -32,16 +35,21 @@ export class ResponseQueue<Key> {
   constructor(bytes: () => number, bytesMax: number) {
     this.#bytes = bytes;
     this.#short = { bytesMax, reads: new Map() };
+    this.#firstLong = { bytesMax: bytesMax * firstResponseShare, reads: new Map() };
     this.#long = { bytesMax: bytesMax * largeResponseShare, reads: new Map() };
   }
 
   get length(): number {
-    return this.#short.reads.size + this.#long.reads.size;
+    return this.#short.reads.size + this.#firstLong.reads.size + this.#long.reads.size;
   }
 
-  /** @returns true if the call's read must wait. */
-  join(call: Key, isLong: boolean, read: CapacityWaiter): boolean {
-    const { bytesMax, reads } = isLong ? this.#long : this.#short;
+  /**
+   * @param isFirst whether the queue is shared, and the call's client has no unread responses.
+   * @returns true if the call's read must wait.
+   */
+  join(call: Key, isLong: boolean, read: CapacityWaiter, isFirst = false): boolean {
+    const long = isFirst ? this.#firstLong : this.#long;
+    const { bytesMax, reads } = isLong ? long : this.#short;
     if (this.#bytes() < bytesMax) return false;
     reads.set(call, read);
     return true;
@@ -50,6 +58,7 @@ export class ResponseQueue<Key> {
   /** Does nothing for a call that is not waiting. */
   leave(call: Key): void {
     this.#short.reads.delete(call);
+    this.#firstLong.reads.delete(call);
     this.#long.reads.delete(call);
   }
 
@@ -61,6 +70,7 @@ export class ResponseQueue<Key> {
     queueMicrotask(() => {
       this.#isWaking = false;
       this.#wake(this.#short);
+      this.#wake(this.#firstLong);
       this.#wake(this.#long);
     });
   }

@@ -1,8 +1,8 @@
 // The sending half of a connection: frames responses as far as the peer's windows and the socket
 // allow. The rest is queued by stream, and the streams take turns.
 import { totalBytes } from "../../base/bytes.ts";
+import { Fifo } from "../../base/fifo.ts";
 import { ByteQueue } from "./byteQueue.ts";
-import { Fifo } from "./fifo.ts";
 import {
   ConnectionFault,
   ErrorCode,

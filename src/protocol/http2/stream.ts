@@ -59,6 +59,7 @@ export interface StreamHost {
   expect(stream: Http2Stream, unfinished: PartialMessage): void;
   hold(stream: Http2Stream, bytes: number): boolean;
   settle(stream: Http2Stream): void;
+  withhold(stream: Http2Stream, bytes: number): void;
   mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean;
 }
 
@@ -207,6 +208,11 @@ export class Http2Stream {
    */
   hold(bytes: number): boolean {
     return this.closed || this.#host.hold(this, bytes);
+  }
+
+  /** Counts a complete request as lent window until the stream closes, which delays further long ones. */
+  withholdWindow(bytes: number): void {
+    if (!this.closed && bytes > initialWindowBytes) this.#host.withhold(this, bytes);
   }
 
   /** The message is complete: releases the memory and window that it used. */

@@ -15,6 +15,8 @@ export interface CallMetadata {
   readonly isOwner?: boolean;
   /** The client's address as `host:port`. Missing for calls within the process. */
   readonly address?: string;
+  /** The same object for all calls of one connection. */
+  readonly connection?: object | undefined;
 }
 
 /** Size above which a response is sent in parts if the listener would otherwise split it. */
@@ -34,6 +36,8 @@ export interface UnaryCall extends CallMetadata {
    * unless the call has ended.
    */
   mustWait(isLong: boolean, read: { onCapacity(): void }): boolean;
+  /** Keeps the request's bytes from the client's flow-control window until the call ends. */
+  withholdWindow?(bytes: number): void;
   /**
    * Calls back when `cancelled` becomes true, unless the call is already answered or cancelled.
    * Only one listener is supported.

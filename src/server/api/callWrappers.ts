@@ -32,6 +32,10 @@ export class CallWrapper<Call extends UnaryCall | StreamCall> implements CallMet
     return this.call.address ?? "";
   }
 
+  get connection(): object | undefined {
+    return this.call.connection;
+  }
+
   get cancelled(): boolean {
     return this.call.cancelled;
   }
@@ -47,6 +51,10 @@ export abstract class UnaryWrapper extends CallWrapper<UnaryCall> implements Una
 
   mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
     return this.call.mustWait(isLong, read);
+  }
+
+  withholdWindow(bytes: number): void {
+    this.call.withholdWindow?.(bytes);
   }
 
   onCancel(listener: () => void): void {

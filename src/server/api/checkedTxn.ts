@@ -3,18 +3,18 @@
 
 import { unreachable } from "../../base/assert.ts";
 import { type EtcdError, errCanceled } from "../../base/errors.ts";
+import type { ClientCall } from "../../member/requester.ts";
 import type { MemberService, ProposalCompletion, ReadCompletion } from "../../member/service.ts";
 import { withCompareResults } from "../../protocol/proto/compareResults.ts";
 import { decodeTxnRequest } from "../../protocol/proto/decodeRequests.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import { LongCompares } from "../../state/apply/longCompares.ts";
-import type { UnaryCall } from "./call.ts";
 import { rejectionOf } from "./read.ts";
 
 interface CheckedTxnParts {
   readonly member: MemberService;
-  readonly call: Pick<UnaryCall, "cancelled">;
+  readonly call: ClientCall;
   /** The valid request; it must own its bytes. */
   readonly message: Uint8Array;
   readonly completion: ProposalCompletion;
@@ -28,6 +28,14 @@ export class CheckedTxn implements ReadCompletion {
 
   constructor(parts: CheckedTxnParts) {
     this.#parts = parts;
+  }
+
+  get call(): ClientCall {
+    return this.#parts.call;
+  }
+
+  get user(): string {
+    return this.#parts.member.access.userName;
   }
 
   onReady(): void {

@@ -100,6 +100,7 @@ export class ElectionService {
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     if (request.leader === undefined) return call.fail(errNoLeaderKey);
     this.#queue.commands.dequeue(generationOf(request.leader), {
+      call,
       onDone: ({ revision }) => this.#responseHeader(call, revision),
       onRejected: (error) => call.fail(toClientError(error)),
     });
@@ -121,6 +122,7 @@ export class ElectionService {
       generationOf(leader),
       { value, lease },
       {
+        call,
         onDone: ({ succeeded, revision }) => {
           if (succeeded) this.#responseHeader(call, revision);
           else call.fail(errElectionNotLeader);

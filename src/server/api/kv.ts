@@ -119,13 +119,17 @@ export class KvService {
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const rejection = checkSize(message, this.#limits.requestBytesMax);
     if (rejection !== undefined) return call.fail(rejection);
-    const completion = request.physical
+    // The completion names no call, so that the compaction does not wait behind clients' writes.
+    const completion: ProposalCompletion = request.physical
       ? new PhysicalCompaction(
           (done) => this.#member.compactionSettled(request.revision, done),
           this.#responses,
           call,
         )
-      : new Proposal(this.#responses, call);
+      : {
+          onOutcome: (outcome) => this.#responses.outcome(call, outcome),
+          onRejected: (error) => call.fail(error),
+        };
     this.#member.propose(CommandKind.compact, message, completion);
   };
 
@@ -153,19 +157,23 @@ export class KvService {
 
 class Proposal implements ProposalCompletion {
   readonly #responses: ResponseEncoder;
-  readonly #call: UnaryCall;
+  readonly call: UnaryCall;
 
   constructor(responses: ResponseEncoder, call: UnaryCall) {
     this.#responses = responses;
-    this.#call = call;
+    this.call = call;
+  }
+
+  get user(): string {
+    return this.#responses.user;
   }
 
   onOutcome(outcome: Outcome): void {
-    this.#responses.outcome(this.#call, outcome);
+    this.#responses.outcome(this.call, outcome);
   }
 
   onRejected(error: EtcdError): void {
-    this.#call.fail(error);
+    this.call.fail(error);
   }
 }
 
@@ -210,6 +218,10 @@ class ResponseEncoder {
     this.#writer = writer;
   }
 
+  get user(): string {
+    return this.#member.access.userName;
+  }
+
   outcome(call: UnaryCall, outcome: Outcome): void {
     const hasRows = outcome.kind === "deleteRange" || outcome.kind === "txn";
     if (hasRows && unreadOf(outcome) !== undefined) this.#respondInSteps(call, outcome);
@@ -228,7 +240,7 @@ class ResponseEncoder {
       if (bytes > call.responseBytesMax) throw errResponseTooLarge(bytes, call.responseBytesMax);
       call.respondInParts(parts);
     };
-    this.#member.readOn(new UnreadOutcome(call, outcome, onRows));
+    this.#member.readOn(new UnreadOutcome(call, outcome, onRows, this.user));
   }
 
   #respondAtOnce(call: UnaryCall, outcome: Outcome): void {

@@ -36,7 +36,7 @@ export class RangeRead extends Read {
       const parts = encodeRangeParts(writer, headers.at(result.revision), result);
       return { parts, counts: () => countText(result.rowCount) };
     };
-    return { step, end: () => started.end() };
+    return { step, end: () => started.end(), keysToVisit: started.keysToVisit };
   }
 
   protected override count(isDone: boolean, tookMs: number, readMs: number | undefined): void {
@@ -84,7 +84,7 @@ export class TxnRead extends Read {
       const parts = encodeTxnParts(writer, headers.at(result.revision), result);
       return { parts, counts: () => countsText(result.results.map(({ rowCount }) => rowCount)) };
     };
-    return { step, end: () => started.end() };
+    return { step, end: () => started.end(), keysToVisit: started.keysToVisit };
   }
 
   protected override text(): Pick<RequestDetails, "prefix" | "request"> {

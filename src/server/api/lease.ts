@@ -126,6 +126,8 @@ export class LeaseService {
 
   #propose(call: UnaryCall, kind: CommandKind, body: Uint8Array): void {
     this.#member.propose(kind, body, {
+      call,
+      user: this.#member.access.userName,
       onOutcome: (outcome) => {
         if (outcome.kind === "leaseGrant") {
           const client = clientOf(call, this.#member.access);

@@ -46,6 +46,7 @@ export class LockService {
     const request = decodeUnlockRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     this.#queue.commands.remove(request.key, {
+      call,
       onDone: ({ revision }) =>
         call.respond(encodeHeaderOnly(this.#writer, this.#headers.at(revision))),
       onRejected: (error) => call.fail(toClientError(error)),

@@ -5,6 +5,7 @@ import type { LeaseId } from "../../base/brand.ts";
 import { emptyBytes } from "../../base/bytes.ts";
 import { type EtcdError, errStopped, errUnknownFrom, StatusCode } from "../../base/errors.ts";
 import { defaultRequestLimits, type RequestLimits } from "../../base/requestLimits.ts";
+import type { ClientCall } from "../../member/requester.ts";
 import type { MemberService, ProposalCompletion } from "../../member/service.ts";
 import { encodeDeleteRangeRequest, encodeTxnRequest } from "../../protocol/proto/encodeRequests.ts";
 import {
@@ -29,6 +30,8 @@ const sessionTtlSec = 60;
 
 /** Exactly one of the two methods is called, once. Errors are those of the member; see `toClientError`. */
 export interface CommandCompletion<Kind extends Outcome["kind"]> {
+  /** Keeps the command behind the earlier writes of the call's client. */
+  readonly call?: ClientCall;
   onDone(outcome: OutcomeOf<Kind>): void;
   onRejected(error: EtcdError): void;
 }
@@ -123,7 +126,7 @@ export class QueueCommands {
   #propose(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
     const rejection = checkSize(body, this.#requestBytesMax);
     if (rejection !== undefined) completion.onRejected(rejection);
-    else this.#member.propose(kind, body, completion);
+    else this.#member.propose(kind, body, { ...completion, user: this.#member.access.userName });
   }
 }
 
@@ -135,6 +138,7 @@ function expectOutcome<Kind extends Outcome["kind"]>(
   completion: CommandCompletion<Kind>,
 ): ProposalCompletion {
   return {
+    ...(completion.call && { call: completion.call }),
     onOutcome: (outcome) => {
       if (outcome.kind === "rejected") completion.onRejected(outcome.error);
       else if (isOutcome(kind, outcome)) completion.onDone(outcome);

@@ -22,7 +22,7 @@ import { checkRange } from "./validate.ts";
 
 export class RangeStream implements StreamHandler, ReadCompletion {
   readonly #readContext: ReadContext;
-  readonly #call: StreamCall;
+  readonly call: StreamCall;
   /** undefined until the request has arrived. */
   #next: (() => RangePart) | undefined;
   #isOver = false;
@@ -31,7 +31,11 @@ export class RangeStream implements StreamHandler, ReadCompletion {
 
   constructor(readContext: ReadContext, call: StreamCall) {
     this.#readContext = readContext;
-    this.#call = call;
+    this.call = call;
+  }
+
+  get user(): string {
+    return this.#readContext.member.access.userName;
   }
 
   onMessage(message: Uint8Array): void {
@@ -78,7 +82,7 @@ export class RangeStream implements StreamHandler, ReadCompletion {
   onRejected(error: EtcdError): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    this.#call.fail(error);
+    this.call.fail(error);
   }
 
   #sendPart({ rows, end }: RangePart): void {
@@ -86,10 +90,10 @@ export class RangeStream implements StreamHandler, ReadCompletion {
     const last = end && { ...end, header: headers.at(end.revision) };
     // Do not send a message for a step that has only counted.
     const isEmpty = rows.length === 0 && last === undefined;
-    const hasSpace = isEmpty || this.#call.write(encodeRangeStreamResponse(writer, rows, last));
+    const hasSpace = isEmpty || this.call.write(encodeRangeStreamResponse(writer, rows, last));
     if (last !== undefined) {
       this.#isOver = true;
-      this.#call.end();
+      this.call.end();
     } else if (hasSpace) this.hasMore = true;
     else this.#isWaiting = true;
   }

@@ -16,7 +16,7 @@ export interface ReadContext {
 /** A read. Subclasses find the response and describe the request for the log. */
 export abstract class Read implements ReadCompletion {
   protected readonly readContext: ReadContext;
-  protected readonly call: UnaryCall;
+  readonly call: UnaryCall;
   readonly #sinceMs: number;
   /** When the waiting was over. */
   #startedMs: number | undefined;
@@ -32,6 +32,14 @@ export abstract class Read implements ReadCompletion {
     this.readContext = readContext;
     this.call = call;
     this.#sinceMs = readContext.member.times.nowMs();
+  }
+
+  get user(): string {
+    return this.readContext.member.access.userName;
+  }
+
+  get keysToVisit(): number | undefined {
+    return this.#longRead?.keysToVisit;
   }
 
   /** @throws {EtcdError} */
@@ -124,6 +132,7 @@ export type ReadReply = { readonly counts: () => string } & (
 );
 
 export interface LongRead {
+  readonly keysToVisit?: number | undefined;
   /** @throws {EtcdError} */
   step(): ReadReply | undefined;
   /** Releases the memory of the read. Also called if it is cancelled. */

@@ -16,15 +16,17 @@ const bytesPerStep = 524_288;
 export type RowsCallback = (rows: RowParts) => void;
 
 export class UnreadOutcome implements ReadCompletion {
-  readonly #call: UnaryCall;
+  readonly call: UnaryCall;
+  readonly user: string;
   readonly #outcome: Outcome;
   readonly #onRows: RowsCallback;
   readonly #parts = new Map<OpOutcome, Uint8Array[]>();
   #bytes = 0;
   hasMore = false;
 
-  constructor(call: UnaryCall, outcome: Outcome, onRows: RowsCallback) {
-    this.#call = call;
+  constructor(call: UnaryCall, outcome: Outcome, onRows: RowsCallback, user = "") {
+    this.user = user;
+    this.call = call;
     this.#outcome = outcome;
     this.#onRows = onRows;
   }
@@ -32,7 +34,7 @@ export class UnreadOutcome implements ReadCompletion {
   onReady(): void {
     try {
       // Do not read if the caller has cancelled.
-      if (this.#call.cancelled) throw errCanceled;
+      if (this.call.cancelled) throw errCanceled;
       this.hasMore = this.#read();
       if (!this.hasMore) this.#onRows(this.#parts);
     } catch (error) {
@@ -43,7 +45,7 @@ export class UnreadOutcome implements ReadCompletion {
   onRejected(error: EtcdError): void {
     this.hasMore = false;
     closeUnread(this.#outcome);
-    this.#call.fail(error);
+    this.call.fail(error);
   }
 
   /** @returns whether there is more to read. */
@@ -51,7 +53,7 @@ export class UnreadOutcome implements ReadCompletion {
     const op = unreadOf(this.#outcome);
     if (op?.unread === undefined) return false;
     const { unread } = op;
-    const { responseBytesMax } = this.#call;
+    const { responseBytesMax } = this.call;
     this.#bytes += unread.read(rowsPerStep, bytesPerStep);
     if (this.#bytes > responseBytesMax) throw errResponseTooLarge(this.#bytes, responseBytesMax);
     const rows = unread.rows.splice(0);

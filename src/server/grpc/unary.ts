@@ -81,6 +81,14 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     return this.#call.caller.address;
   }
 
+  get connection(): object {
+    return this.#call.caller;
+  }
+
+  withholdWindow(bytes: number): void {
+    this.#stream.withholdWindow(bytes);
+  }
+
   respond(message: Uint8Array): void {
     if (!this.#claimResponse()) return;
     const prefix = messagePrefix(this.#call.context, message.length);
@@ -113,11 +121,11 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     this.#onPart(bytes, from, to, ended);
   }
 
-  onMessage(message: Buffer): boolean {
+  onMessage(message: Buffer, isOwned: boolean): boolean {
     if (this.#waiting !== undefined) {
       this.fail(errManyRequestMessages);
     } else if (this.#stream.hold(message.length)) {
-      this.#waiting = Buffer.from(message);
+      this.#waiting = isOwned ? message : Buffer.from(message);
     } else {
       this.fail(errRequestBacklog);
     }

@@ -52,6 +52,10 @@ export class SessionCall implements UnaryCall {
     return this.#owner.address;
   }
 
+  get connection(): object {
+    return this.#owner;
+  }
+
   get responseBytesMax(): number {
     return this.#owner.responseBytesMax;
   }

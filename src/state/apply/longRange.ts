@@ -74,24 +74,30 @@ export function beginRange(
   const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), step: bounds.step };
   if (request.rangeEnd.length === 0)
     return range(store, request, new ResponseBytes(parts.bytesMax));
-  if (keysToScan(store, request) >= bounds.singleStepKeysMax)
-    return startLongRange(store, request, parts);
+  const keys = keysToScan(store, request);
+  if (keys >= bounds.singleStepKeysMax) return startLongRange(store, request, parts, keys);
   const responseBytes = bytesOfAttempt(parts.bytesMax, bounds);
   try {
     return range(store, request, responseBytes);
   } catch (error) {
     if (!responseBytes.isOver || parts.bytesMax <= bounds.singleStepBytesMax) throw error;
-    return startLongRange(store, request, parts);
+    return startLongRange(store, request, parts, keys);
   }
 }
 
-function startLongRange(store: Store, request: RangeRequest, parts: LongReadLimits): LongRange {
+function startLongRange(
+  store: Store,
+  request: RangeRequest,
+  parts: LongReadLimits,
+  keys: number,
+): LongRange {
   const rejection = store.read.rejectionAt(request.revision);
   if (rejection !== undefined) throw rejection;
   store.read.noteRange();
   return new ReadTask(
     (current) => longRange(current, request, parts),
     (access) => access.read(request),
+    keys,
   );
 }
 

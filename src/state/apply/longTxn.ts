@@ -18,10 +18,11 @@ import { readTxn, revisionRejection } from "./txn.ts";
 
 export type LongTxn = ReadTask<LongTxnOutcome>;
 
-const taskOf = (request: TxnRequest, limits: LongReadLimits): LongTxn =>
+const taskOf = (request: TxnRequest, limits: LongReadLimits, keys: number): LongTxn =>
   new ReadTask(
     (store) => longTxn(store, request, limits),
     (access) => access.rejection ?? access.txn(request),
+    keys,
   );
 
 function* longTxn(
@@ -63,16 +64,17 @@ export function beginTxn(
   { bytesMax, bounds = defaultReadBounds }: { bytesMax: number; bounds?: ReadBounds },
 ): TxnOutcome | LongTxn {
   const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), step: bounds.step };
+  const keys = txnKeysToScan(store, request);
   const isLong =
-    txnKeysToScan(store, request) >= bounds.singleStepKeysMax ||
+    keys >= bounds.singleStepKeysMax ||
     (mayHaveLongCompares(request) && hasLongCompares(store, request, bounds));
-  if (isLong) return taskOf(request, parts);
+  if (isLong) return taskOf(request, parts, keys);
   const responseBytes = bytesOfAttempt(parts.bytesMax, bounds);
   try {
     return readTxn(store, request, responseBytes);
   } catch (error) {
     if (!responseBytes.isOver || parts.bytesMax <= bounds.singleStepBytesMax) throw error;
-    return taskOf(request, parts);
+    return taskOf(request, parts, keys);
   }
 }
 

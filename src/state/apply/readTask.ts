@@ -16,11 +16,18 @@ export interface IncrementalRead<T> {
 /** Runs a task on the current store, and restarts it after a snapshot. */
 export class ReadTask<T> implements IncrementalRead<T | undefined> {
   readonly authorize: (access: Access) => EtcdError | undefined;
+  /** About how many keys the read visits; undefined if that is unknown. */
+  readonly keysToVisit: number | undefined;
   readonly #create: (store: Store) => Task<T>;
   #store: Store | undefined;
   #task: Task<T | undefined> | undefined;
 
-  constructor(create: (store: Store) => Task<T>, authorize: ReadTask<T>["authorize"]) {
+  constructor(
+    create: (store: Store) => Task<T>,
+    authorize: ReadTask<T>["authorize"],
+    keysToVisit?: number,
+  ) {
+    this.keysToVisit = keysToVisit;
     this.#create = create;
     this.authorize = authorize;
   }

@@ -353,6 +353,21 @@ test("reads are delayed until clients have received the earlier responses", asyn
   peer.destroy();
 });
 
+test("the unread responses of one client delay its own long reads before those of others", async (t) => {
+  const { port, seen } = await openListener(t, { http2: { queuedBytesServerMax: 8 * mib } });
+  const [stalled, other] = await Promise.all(
+    [1, 2].map(() => RawPeer.start(port, [initialWindow(0)])),
+  );
+  assert.ok(stalled && other);
+  stalled.call(1, "/test.T/Read", `${3 * mib}`);
+  stalled.call(3, "/test.T/Read", "5");
+  await stalled.heads(1);
+  other.call(1, "/test.T/Read", "5");
+  await other.heads(1);
+  assert.equal(seen.events.length, 2);
+  for (const peer of [stalled, other]) peer.destroy();
+});
+
 test("the timeout of a stalled client is shorter while other clients wait for capacity", async (t) => {
   const timers = new ManualTimers();
   const http2 = { queuedBytesServerMax: 8 * mib };
@@ -368,7 +383,7 @@ test("the timeout of a stalled client is shorter while other clients wait for ca
     await other.response(id);
   };
   await small.heads(1);
-  stalled.call(1, "/test.T/Read", `${3 * mib}`);
+  stalled.call(1, "/test.T/Read", `${5 * mib}`);
   await stalled.heads(1);
   for (let id = 1; id < 21; id += 2) {
     timers.advance(50_000);

@@ -5,6 +5,17 @@ export class Fifo<T> {
   #head = 0;
   length = 0;
 
+  get first(): T | undefined {
+    return this.#items[this.#head];
+  }
+
+  /** Removes the newest item. */
+  pop(): T | undefined {
+    if (this.length === 0) return undefined;
+    this.length--;
+    return this.#items.pop();
+  }
+
   push(item: T): void {
     this.#items.push(item);
     this.length++;

@@ -1,0 +1,53 @@
+// A queue of reads that take several steps. They run one after the other, so that at most one holds
+// partial results, and clients take turns by the number of keys that their reads visit.
+import { type ClientBacklog, FairQueue } from "../../base/fairQueue.ts";
+import { type ClientKey, clientKeyOf } from "../requester.ts";
+import type { ReadCompletion } from "../service.ts";
+
+/** Reads of up to this many keys have a queue of their own, so they never wait for larger ones. */
+export const moderateKeysMax = 16_384;
+/** The cost of a read whose size is unknown, and the most that any read costs. */
+const keysCostMax = 64 * moderateKeysMax;
+const quantumKeys = 4_096;
+
+const costOf = ({ keysToVisit = keysCostMax }: ReadCompletion): number =>
+  Math.max(1, Math.min(keysToVisit, keysCostMax));
+
+export const isModerate = (read: ReadCompletion): boolean => costOf(read) <= moderateKeysMax;
+
+export class LongReads {
+  readonly #waiting = new FairQueue<ClientKey, ReadCompletion>(quantumKeys, costOf);
+  #running: ReadCompletion | undefined;
+
+  get isEmpty(): boolean {
+    return this.#running === undefined && this.#waiting.length === 0;
+  }
+
+  backlogs(): readonly ClientBacklog<ClientKey>[] {
+    return this.#waiting.backlogs();
+  }
+
+  add(read: ReadCompletion): void {
+    this.#waiting.push(clientKeyOf(read), read);
+  }
+
+  /**
+   * Runs one step, after dropping the reads that their clients have abandoned.
+   * @param step returns whether the read has more to do.
+   */
+  step(step: (read: ReadCompletion) => boolean): void {
+    for (;;) {
+      const read = this.#running ?? this.#waiting.shift();
+      if (read === undefined) return;
+      const isAbandoned = read.call?.cancelled === true;
+      this.#running = step(read) ? read : undefined;
+      if (!isAbandoned || this.#running !== undefined) return;
+    }
+  }
+
+  removeAll(): readonly ReadCompletion[] {
+    const running = this.#running === undefined ? [] : [this.#running];
+    this.#running = undefined;
+    return running.concat(this.#waiting.removeWhile(() => true));
+  }
+}

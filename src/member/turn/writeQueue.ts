@@ -1,0 +1,124 @@
+// The clients' commands that wait for the write window. Clients share the window equally by cost, and
+// under overload the commands of the heaviest client are rejected first.
+
+import { type EtcdError, errCanceled, errTooManyRequests } from "../../base/errors.ts";
+import { type ClientBacklog, FairQueue } from "../../base/fairQueue.ts";
+import type { CommandKind } from "../../state/apply/command.ts";
+import { type ClientKey, clientKeyOf } from "../requester.ts";
+import type { ProposalCompletion } from "../service.ts";
+
+/** A command takes about as much time as this many bytes of a value. */
+const commandCost = 1_024;
+/** The cost of a command: its bytes, and a fixed amount. */
+export const costOf = (body: Uint8Array): number => body.length + commandCost;
+
+/** The last accepted command may exceed this limit. */
+export const queuedBytesMax = 128 << 20;
+const queuedCommandsMax = 200_000;
+/** Between two applied batches, a client may pass the queue with this cost, and all clients with 16 times as much. */
+const bypassCostMax = 16 * commandCost;
+const bypassClientsMax = 16;
+
+export interface QueuedCommand {
+  readonly kind: CommandKind;
+  readonly body: Uint8Array;
+  readonly completion: ProposalCompletion;
+  readonly arrivalTick: number;
+}
+
+export class WriteQueue {
+  readonly #queue: FairQueue<ClientKey, QueuedCommand>;
+  readonly #waitTicksMax: number;
+  readonly #bypassCostMax: number;
+  readonly #bypassed = new Map<ClientKey, number>();
+  #bypassedCost = 0;
+  #bytes = 0;
+
+  /** @param windowCostMin a smaller window also lowers the cost that may pass the queue. */
+  constructor(waitTicksMax: number, windowCostMin: number) {
+    this.#waitTicksMax = waitTicksMax;
+    this.#bypassCostMax = Math.min(bypassCostMax, windowCostMin);
+    this.#queue = new FairQueue(this.#bypassCostMax, ({ body }) => costOf(body));
+  }
+
+  get length(): number {
+    return this.#queue.length;
+  }
+
+  backlogs(): readonly ClientBacklog<ClientKey>[] {
+    return this.#queue.backlogs();
+  }
+
+  /** Whether the client has sent so little that its command need not wait for the window. */
+  mayBypass(client: ClientKey, cost: number): boolean {
+    const total = (this.#bypassed.get(client) ?? 0) + cost;
+    if (total > this.#bypassCostMax || this.#queue.costOf(client) > 0) return false;
+    if (this.#bypassedCost + cost > bypassClientsMax * this.#bypassCostMax) return false;
+    this.#bypassed.set(client, total);
+    this.#bypassedCost += cost;
+    return true;
+  }
+
+  onBatchApplied(): void {
+    if (this.#bypassedCost === 0) return;
+    this.#bypassed.clear();
+    this.#bypassedCost = 0;
+  }
+
+  /** Copies the body. Rejects this command or another one within the call if a limit is exceeded. */
+  add(command: QueuedCommand): void {
+    const { body, completion, arrivalTick } = command;
+    const client = clientKeyOf(completion);
+    const waitedTicks = arrivalTick - (this.#queue.oldestOf(client)?.arrivalTick ?? arrivalTick);
+    // Behind so long a queue, the command would probably expire.
+    if (2 * waitedTicks > this.#waitTicksMax || !this.#makeSpace(client, costOf(body))) {
+      completion.onRejected(errTooManyRequests);
+      return;
+    }
+    this.#queue.push(client, { ...command, body: Buffer.from(body) });
+    this.#bytes += body.length;
+    completion.call?.withholdWindow?.(body.length);
+  }
+
+  /** @returns the next command whose client still waits for it. */
+  shift(): QueuedCommand | undefined {
+    for (let command = this.#queue.shift(); command; command = this.#queue.shift()) {
+      if (command.completion.call?.cancelled === true) this.#reject(command, errCanceled);
+      else {
+        this.#bytes -= command.body.length;
+        return command;
+      }
+    }
+    return undefined;
+  }
+
+  /** Rejects the commands that have waited too long. They were never proposed, so clients can retry. */
+  expire(tick: number): void {
+    if (this.#queue.length === 0) return;
+    const late = this.#queue.removeWhile(
+      ({ arrivalTick }) => tick - arrivalTick >= this.#waitTicksMax,
+    );
+    for (const command of late) this.#reject(command, errTooManyRequests);
+  }
+
+  rejectAll(error: EtcdError): void {
+    for (const command of this.#queue.removeWhile(() => true)) this.#reject(command, error);
+  }
+
+  /** @returns false if the queue is full and no other client is heavier than this one. */
+  #makeSpace(client: ClientKey, cost: number): boolean {
+    while (this.#bytes >= queuedBytesMax || this.#queue.length >= queuedCommandsMax) {
+      const { heaviest } = this.#queue;
+      if (heaviest === undefined || heaviest.cost <= this.#queue.costOf(client) + cost)
+        return false;
+      const newest = this.#queue.removeNewest(heaviest.client);
+      if (newest !== undefined) this.#reject(newest, errTooManyRequests);
+    }
+    return true;
+  }
+
+  #reject({ body, completion }: QueuedCommand, error: EtcdError): void {
+    this.#bytes -= body.length;
+    completion.onRejected(error);
+  }
+}
