@@ -3,6 +3,7 @@
 import { gunzipSync } from "node:zlib";
 import { isRangeError } from "../../base/builtins.ts";
 import { EtcdError, errMessageTooLarge } from "../../base/errors.ts";
+import { initialWindowBytes } from "../../protocol/http2/frames.ts";
 import type { Http2Stream } from "../../protocol/http2/stream.ts";
 import {
   errCompressedFlag,
@@ -17,10 +18,10 @@ const firstBodyBytes = 16_384;
 
 export interface MessageSink {
   /**
-   * `message` is valid only during the call.
+   * @param isOwned whether the sink may keep `message`. Otherwise it is valid only during the call.
    * @returns false to stop reading messages.
    */
-  onMessage(message: Buffer): boolean;
+  onMessage(message: Buffer, isOwned: boolean): boolean;
 }
 
 /** Checks a message by its prefix, before any of its bytes are stored. */
@@ -93,7 +94,7 @@ export class MessageReader {
         this.#prefixBytesRead = 0;
         const message = this.#plain(bytes.subarray(at, next));
         if (message instanceof EtcdError) return message;
-        if (!parts.sink.onMessage(message)) return undefined;
+        if (!parts.sink.onMessage(message, false)) return undefined;
         at = next;
         continue;
       }
@@ -107,7 +108,7 @@ export class MessageReader {
       parts.stream.settle();
       const message = this.#plain(body);
       if (message instanceof EtcdError) return message;
-      if (!parts.sink.onMessage(message)) return undefined;
+      if (!parts.sink.onMessage(message, true)) return undefined;
     }
     return undefined;
   }
@@ -139,10 +140,12 @@ export class MessageReader {
   }
 
   // The buffer grows with the received bytes, by doubling, and not with the announced length: a
-  // false length costs the sender nothing.
+  // false length costs the sender nothing. Beyond the initial window, the connection has lent window
+  // for the whole message, and those loans are limited.
   #reserve(bytes: number, stream: Http2Stream): boolean {
     if (bytes <= this.#body.length) return true;
-    const size = Math.min(this.#length, Math.max(bytes, 2 * this.#body.length, firstBodyBytes));
+    const doubled = Math.min(this.#length, Math.max(bytes, 2 * this.#body.length, firstBodyBytes));
+    const size = bytes > initialWindowBytes ? this.#length : doubled;
     if (!stream.hold(size - this.#body.length)) return false;
     const body = Buffer.allocUnsafeSlow(size);
     this.#body.copy(body, 0, 0, this.#bodyBytesRead);
