@@ -14,6 +14,7 @@ import {
   reasonTooManyWatchers,
   statusNames,
 } from "../../base/errors.ts";
+import { type ClientKey, clientKeyOf } from "../../member/requester.ts";
 import type { MemberService, ReadTimes } from "../../member/service.ts";
 import type { WatchCalls } from "../../member/watches.ts";
 import { withinSendLimit } from "../../protocol/proto/rangeParts.ts";
@@ -87,6 +88,7 @@ export class WatchService {
 
 class WatchCall implements StreamHandler, WatchSink {
   readonly client: ClientId;
+  readonly clientKey: ClientKey;
   readonly #observers: CallObservers;
   readonly #responses: WatchResponses;
   readonly #call: StreamCall;
@@ -105,6 +107,7 @@ class WatchCall implements StreamHandler, WatchSink {
     observers: CallObservers,
   ) {
     this.client = clientOf(call, member.access);
+    this.clientKey = clientKeyOf({ call, user: member.access.userName });
     this.#observers = observers;
     this.#responses = responses;
     this.#call = call;

@@ -6,6 +6,7 @@ import { compareBytes, copyOf, spanOf } from "../../base/bytes.ts";
 import { errCompacted, errFutureRevision } from "../../base/errors.ts";
 import { rowValue, withoutValue } from "../../protocol/proto/row.ts";
 import type { UsageRequest } from "../../protocol/usage/report.ts";
+import { type ChangesQuery, type FoundChanges, keyChanges } from "./keyChanges.ts";
 import type { KeyVersion } from "./keyHistory.ts";
 import { noKey } from "./keyTable.ts";
 import { keysPutAfter } from "./putKeys.ts";
@@ -159,6 +160,10 @@ export class ReadView {
   ): void {
     const { index } = this.#state;
     index.visit(range, (slot) => visit(() => index.text(slot), index.current(slot)));
+  }
+
+  keyChanges(query: ChangesQuery): FoundChanges {
+    return keyChanges(this.#state, query);
   }
 
   /** See putKeys.ts. */

@@ -1,12 +1,15 @@
-// Watchers that are behind read the history together. A round reads one limited piece, from the
-// revision that the longest-waiting watcher needs, and serves all watchers whose position is in the
-// piece. A revision with very many changes is a piece of its own, which takes several rounds.
+// Serves the watchers that are behind. Each first tries the key index. The others read the history
+// together: a round reads one limited piece, from the revision that one watcher needs, and serves all
+// watchers whose position is in the piece. A revision with very many changes is a piece of its own,
+// which takes several rounds. Clients take turns, however many watchers each has.
+import { FairQueue } from "../../base/fairQueue.ts";
 import type { RangeTree } from "../../base/rangeTree.ts";
 import { rowKeyText } from "../../protocol/proto/row.ts";
 import { isTombstone, rowOfStored } from "../mvcc/row.ts";
 import type { Store } from "../mvcc/store.ts";
 import { type EventCoding, KeyEvent } from "./event.ts";
 import { Want } from "./flags.ts";
+import { type IndexedEvents, type IndexedLimits, indexedEvents } from "./indexedCatchUp.ts";
 import { Backlog, type EventMessage, messageRevisionsMax } from "./message.ts";
 import { Pace, type WatchedRange, type Watcher } from "./watcher.ts";
 
@@ -21,6 +24,9 @@ export const bytesAtOnceMax = 4 << 20;
 const roundMatchesMax = 65_536;
 /** Most bytes that a round sends to streams; the remaining watchers wait for the next one. */
 const roundSentBytesMax = 16 << 20;
+
+/** A watcher takes about as long to look up as this many rows to visit. */
+const lookupRows = 16;
 
 export interface CatchUpHost {
   readonly roundRowsMax: number;
@@ -91,34 +97,92 @@ export class CatchUp {
   readonly #host: CatchUpHost;
   /** The longest-waiting watcher is first. */
   readonly #queue = new Set<Watcher>();
+  /** Watchers that have not tried the index yet. The queue may also contain some that have left. */
+  readonly #arrivals = new Set<Watcher>();
+  readonly #arrivalOrder = new FairQueue<unknown, Watcher>(16 * lookupRows, () => lookupRows);
+  readonly #indexedLimits: IndexedLimits;
+  /** For each client, the number of the last piece that began at one of its watchers. */
+  readonly #lastPieces = new Map<unknown, number>();
+  #pieceCount = 0;
   /** The piece that is partly read. */
   #chunk: HistoryChunk | undefined;
 
   constructor(host: CatchUpHost) {
     this.#host = host;
+    this.#indexedLimits = {
+      keysMax: Math.ceil(host.roundRowsMax / 8),
+      changesMax: 32 * this.#longRowsMax,
+      eventsMax: this.#longRowsMax,
+      bytesMax: roundBytesMax,
+    };
   }
 
   get hasWork(): boolean {
-    return this.#queue.size > 0 || this.#chunk !== undefined;
+    return this.#arrivalOrder.length > 0 || this.#queue.size > 0 || this.#chunk !== undefined;
   }
 
   add(watcher: Watcher): void {
-    this.#queue.add(watcher);
-    this.#chunk?.lateWatchers.add(watcher);
+    this.#arrivals.add(watcher);
+    this.#arrivalOrder.push(watcher.stream.clientKey, watcher);
   }
 
   delete(watcher: Watcher): void {
+    this.#arrivals.delete(watcher);
     this.#queue.delete(watcher);
   }
 
   /**
-   * Serves one piece of history.
+   * Serves some watchers from the index, and one piece of history.
    * @returns true if another round has work to do now.
    */
   round(store: Store): boolean {
+    if (this.#arrivalOrder.length > 0) this.#serveArrivals(store);
+    return this.#servePiece(store) || this.#arrivalOrder.length > 0;
+  }
+
+  #serveArrivals(store: Store): void {
+    const { coding } = this.#host;
+    let [rows, bytes] = [0, 0];
+    while (rows < roundRowsMax && bytes < roundBytesMax) {
+      const watcher = this.#arrivalOrder.shift();
+      if (watcher === undefined) break;
+      rows += lookupRows;
+      if (!this.#arrivals.delete(watcher)) continue;
+      // Without the history, the watcher is cancelled, unless a hold protects it.
+      if (watcher.next < store.compactedRevision) {
+        this.#enqueue(watcher);
+        continue;
+      }
+      const found = indexedEvents(store, watcher, { coding, limits: this.#indexedLimits });
+      const visited = found.visited + lookupRows * found.backlog.events.length;
+      this.#arrivalOrder.charge(visited);
+      rows += visited;
+      bytes += found.bytes;
+      this.#sendIndexed(watcher, found, store.revision);
+    }
+    this.#host.onDistributed();
+  }
+
+  #sendIndexed(watcher: Watcher, { backlog, last }: IndexedEvents, revision: number): void {
+    this.#host.send(watcher, backlog.messages(watcher, this.#host.coding, revision));
+    if (watcher.pace === Pace.parked) return;
+    watcher.next = Math.max(watcher.next, last + 1);
+    if (watcher.next > revision) this.#host.onCaughtUp(watcher);
+    else if (backlog.events.length > 0) this.add(watcher);
+    else this.#enqueue(watcher);
+  }
+
+  #enqueue(watcher: Watcher): void {
+    this.#queue.add(watcher);
+    this.#chunk?.lateWatchers.add(watcher);
+  }
+
+  /** @returns true if there is more to do now. */
+  #servePiece(store: Store): boolean {
     if (this.#chunk !== undefined && this.#chunk.store !== store) this.#drop(this.#chunk);
     if (this.#queue.size === 0) {
       if (this.#chunk !== undefined) this.#drop(this.#chunk);
+      this.#lastPieces.clear();
       return false;
     }
     const chunk = this.#chunk ?? this.#begin(store);
@@ -136,8 +200,22 @@ export class CatchUp {
 
   #begin(store: Store): HistoryChunk | undefined {
     this.#cancelBelow(store.compactedRevision);
-    const [longest] = this.#queue;
-    return longest && new HistoryChunk(store, longest.next);
+    const watcher = this.#nextInTurn();
+    if (watcher === undefined) return undefined;
+    if (this.#lastPieces.size > 2 * this.#queue.size + 16) this.#lastPieces.clear();
+    this.#lastPieces.set(watcher.stream.clientKey, ++this.#pieceCount);
+    return new HistoryChunk(store, watcher.next);
+  }
+
+  /** The longest-waiting watcher of the client that has waited longest. */
+  #nextInTurn(): Watcher | undefined {
+    let next: Watcher | undefined;
+    let oldestPiece = Number.POSITIVE_INFINITY;
+    for (const watcher of this.#queue) {
+      const piece = this.#lastPieces.get(watcher.stream.clientKey) ?? 0;
+      if (piece < oldestPiece) [next, oldestPiece] = [watcher, piece];
+    }
+    return next;
   }
 
   #drop(chunk: HistoryChunk): void {

@@ -13,6 +13,8 @@ import type { Watcher, WatcherId } from "./watcher.ts";
 export interface WatchSink {
   /** For the dashboard and the load report. Missing for the member's own watchers. */
   readonly client?: { readonly user: string; readonly address: string };
+  /** Streams with the same key take turns with others as one client. */
+  readonly clientKey?: unknown;
   onEvents(id: WatcherId, message: EventMessage): boolean;
   /** The watcher was cancelled, because it needs revisions below `compactRevision`. */
   onCompacted(id: WatcherId, compactRevision: number): boolean;
@@ -56,6 +58,8 @@ export interface WatchStreamHost {
 export class WatchStream {
   readonly sink: WatchSink;
   readonly guard: WatchGuard;
+  /** The same for the streams of one user, or otherwise of one connection. */
+  readonly clientKey: unknown;
   readonly #host: WatchStreamHost;
   readonly watchers = new Map<WatcherId, Watcher>();
   /** Watchers that want progress messages. */
@@ -85,6 +89,7 @@ export class WatchStream {
     this.#host = host;
     this.sink = sink;
     this.guard = guard;
+    this.clientKey = sink.clientKey ?? this;
   }
 
   /** Creates a watcher. Its first event comes at the end of this turn at the earliest. */

@@ -5,6 +5,34 @@ const trap = "background work";
 
 export const backgroundMutants: readonly Mutant[] = [
   {
+    name: "all clients share one place in the write queue",
+    trap,
+    file: "src/member/requester.ts",
+    find: `if (call === undefined) return ownRequests;`,
+    replace: `if (call !== null) return ownRequests;`,
+  },
+  {
+    name: "an applied batch does not free the write window",
+    trap,
+    file: "src/member/turn/pending.ts",
+    find: `    this.#window.release(cost);\n`,
+    replace: ``,
+  },
+  {
+    name: "a watcher that catches up from the index skips its first revision",
+    trap,
+    file: "src/state/mvcc/keyChanges.ts",
+    find: `if (main < from) return false;`,
+    replace: `if (main <= from) return false;`,
+  },
+  {
+    name: "a watcher that catches up from the index loses the revision at which it pauses",
+    trap,
+    file: "src/state/watch/indexedCatchUp.ts",
+    find: `      last = change.main - 1;`,
+    replace: `      last = change.main;`,
+  },
+  {
     name: "a compaction cancels deferred watchers",
     trap,
     file: "src/state/watch/hub.ts",

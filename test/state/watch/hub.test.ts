@@ -149,11 +149,42 @@ test("a compaction during catch-up cancels the watcher instead of skipping event
   const { sink, stream } = harness.open();
   stream.create(spec("a", { start: 2 }));
   harness.hub.turn();
-  assert.equal(sink.events(0).length, 1000);
+  const received = sink.events(0).length;
+  assert.ok(received > 0 && received <= 1000, `${received}`);
   harness.compact(2000);
   harness.settle();
-  assert.equal(sink.events(0).length, 1000, "nothing from above the gap");
+  assert.equal(sink.events(0).length, received, "nothing from above the gap");
   assert.equal(sink.record(0).compacted, 2000);
+});
+
+test("a late watcher of a few keys reads only their rows, however long the history is", (t) => {
+  const harness = new WatchHarness();
+  const first = harness.put("a/1");
+  for (let i = 0; i < 3000; i++) harness.put(`other/${i}`);
+  const deleted = harness.delete("a/1");
+  const last = harness.put("a/2");
+  const { sink, stream } = harness.open();
+  const history = t.mock.method(harness.store, "history");
+  for (const keys of ["a/1", "a..b", "unchanged"]) stream.create(spec(keys, { start: first }));
+  assert.equal(harness.hub.turn(), false);
+  assert.equal(harness.hub.behindCount, 0);
+  const got = [0, 1, 2].map((id) => texts(sink.events(id)));
+  assert.deepEqual(got, [
+    `${first}+a/1 ${deleted}-a/1`,
+    `${first}+a/1 ${deleted}-a/1 ${last}+a/2`,
+    "",
+  ]);
+  assert.equal(history.mock.callCount(), 5);
+});
+
+test("a client with many late watchers takes turns with a client that has one", () => {
+  const harness = new WatchHarness();
+  for (let i = 0; i < 20_000; i++) harness.put(`k${i}`);
+  const [greedy, other] = [harness.open(), harness.open()];
+  for (let i = 0; i < 8; i++) greedy.stream.create(spec("..", { start: 2 + 2_000 * i }));
+  other.stream.create(spec("..", { start: 18_500 }));
+  for (let turn = 0; turn < 4; turn++) harness.hub.turn();
+  assert.equal(other.sink.events(0).length, 1_502);
 });
 
 test("a delete at exactly the compacted revision is still seen (#19179)", () => {
