@@ -32,7 +32,7 @@ test("hashkv matches etcd's hashes before and after compactions", async () => {
   const folder = tempDir();
   const file = join(folder, "a.db");
   const cases: readonly (readonly [Record<string, readonly Row[]>, string])[] = [
-    [{}, "1084519789, 1, -1"],
+    [{ key: [] }, "1084519789, 1, -1"],
     [{ key: [first] }, "2587454935, 2, -1"],
     [{ key: [second, other], meta: compacted(3) }, "1514356665, 4, 3"],
     [{ key: [second, other, deleted], meta: compacted(3) }, "1010904130, 5, 3"],
