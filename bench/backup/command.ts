@@ -101,6 +101,7 @@ async function measureCost(program: Program, { clients, ms, rounds }: Options): 
     const directory = tempDir();
     await using backup = new BackupProcess([
       "run",
+      "--idle-interval=5s",
       `--to=${directory}`,
       `--endpoints=${cluster.endpoints}`,
     ]);
@@ -157,6 +158,7 @@ async function measureScale(program: Program, keys: number): Promise<void> {
     {
       await using backup = new BackupProcess([
         "run",
+        "--idle-interval=5s",
         `--to=${directory}`,
         `--endpoints=${cluster.endpoint}`,
       ]);

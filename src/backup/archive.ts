@@ -11,12 +11,14 @@ import {
   type Period,
   parseName,
   segmentName,
+  segmentPrefix,
 } from "./format.ts";
+import { findReleases, withInferredHolds, withoutHolds } from "./holds.ts";
 import { decodeSegment, type Segment } from "./segment.ts";
 
 export interface Archive {
   readonly destination: Destination;
-  /** Includes segments that were stored after the manifest. */
+  /** Includes the segments and releases that were stored after the manifest. */
   readonly manifest: Manifest;
   /** The highest number in use, even if that manifest is damaged. */
   readonly manifestNumber: number;
@@ -84,22 +86,20 @@ export async function readSegment(
  * @throws {BackupError | DestinationError}
  */
 export async function findArchive(destination: Destination): Promise<Archive | undefined> {
-  for (let listing = 1; ; listing++) {
+  listings: for (let listing = 1; ; listing++) {
     const numbers = await manifestNumbers(destination);
     const damage: BackupFileError[] = [];
     for (const number of numbers) {
       try {
         const manifest = await readManifest(destination, number);
         const manifestNumber = numbers[0] ?? number;
-        return await withLaterSegments({
-          destination,
-          manifest,
-          manifestNumber,
-          damagedManifests: damage,
-        });
+        const archive = { destination, manifest, manifestNumber, damagedManifests: damage };
+        return await withHolds(await withLaterSegments(archive));
       } catch (error) {
         if (!(error instanceof BackupFileError)) throw error;
         if (!isMissing(error)) damage.push(error);
+        // A checkpoint would be much older than the manifests that have replaced this one.
+        else if (listing < listingsMax) continue listings;
       }
     }
     if (damage.length > 0) {
@@ -122,13 +122,21 @@ export async function openArchive(destination: Destination): Promise<Archive> {
   return archive;
 }
 
-/** A crash can leave a segment that no manifest mentions yet. */
+/** A crash can leave a segment that no manifest mentions yet, and a slow copy can have many. */
 async function withLaterSegments(archive: Archive): Promise<Archive> {
+  const { destination } = archive;
   let { manifest } = archive;
-  for (let last = manifest.periods.at(-1); last !== undefined; last = manifest.periods.at(-1)) {
+  let last = manifest.periods.at(-1);
+  if (last === undefined) return archive;
+  const nextName = ({ number, end }: Period): string => segmentName(number, end.segment + 1);
+  // Some services respond to the read of a missing object with "access denied".
+  if ((await destination.list(nextName(last))).length === 0) return archive;
+  const stored = await destination.list(segmentPrefix(last.number));
+  for (const names = new Set(stored.map(({ name }) => name)); names.has(nextName(last)); ) {
     try {
       const { end } = await readSegment(archive, last.number, last.end.segment + 1);
-      manifest = withLastPeriod(manifest, { ...last, end });
+      last = { ...last, end };
+      manifest = withLastPeriod(manifest, last);
     } catch (error) {
       if (!(error instanceof BackupFileError)) throw error;
       if (isMissing(error)) break;
@@ -136,6 +144,22 @@ async function withLaterSegments(archive: Archive): Promise<Archive> {
     }
   }
   return { ...archive, manifest };
+}
+
+async function withHolds(archive: Archive): Promise<Archive> {
+  const manifest = { ...archive.manifest, periods: withInferredHolds(archive.manifest.periods) };
+  const periods = withoutHolds(manifest.periods, await findReleases(archive.destination, manifest));
+  return { ...archive, manifest: { ...manifest, periods } };
+}
+
+/** @returns the current version of the backup, if retention has removed files of this one. */
+export async function reopenAfterRetention(archive: Archive): Promise<Archive | undefined> {
+  const current = await openArchive(archive.destination);
+  const namesIn = ({ manifest }: Archive): string[] =>
+    manifest.periods.flatMap(({ snapshots }) => snapshots.map(({ name }) => name));
+  const kept = new Set(namesIn(current));
+  const isSameBackup = current.manifest.backupId === archive.manifest.backupId;
+  return isSameBackup && namesIn(archive).some((name) => !kept.has(name)) ? current : undefined;
 }
 
 export const withLastPeriod = (manifest: Manifest, period: Period): Manifest => ({

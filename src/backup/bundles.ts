@@ -1,12 +1,22 @@
 // Stores and reads the CAs and revocations of a cluster. Their encoding is the caller's concern.
+import { randomUUID } from "node:crypto";
 import { type Archive, readObject } from "./archive.ts";
-import { damagedFile, decodeFile } from "./format.ts";
+import {
+  BackupFileError,
+  bundleName,
+  damagedFile,
+  decodeFile,
+  encodeFile,
+  type Period,
+} from "./format.ts";
+
+/** See `Period.bundles`. */
+const bundlesKept = 3;
 
 /**
  * Returns the current bundle, with the ID of its cluster in hexadecimal. Equal contents must give
  * equal bytes.
  * @param stored the newest bundle of that cluster in the backup.
- * @public
  */
 export type BundleSource = (
   stored: Uint8Array | undefined,
@@ -32,4 +42,54 @@ export async function readBundles(archive: Location, period: number): Promise<Ui
     if (number >= period && name !== undefined) bundles.push(await readBundle(archive, name));
   }
   return bundles;
+}
+
+/** Keeps the bundle of the period that is being recorded up to date. */
+export class BundleWriter {
+  readonly #source: BundleSource;
+  /** The newest bundle of the period, once it has been read or written. */
+  #stored: { readonly name: string; readonly bytes: Uint8Array } | undefined;
+  /** The snapshot that was the newest when this process last stored a bundle. */
+  #snapshotName: string | undefined;
+
+  constructor(source: BundleSource) {
+    this.#source = source;
+  }
+
+  /**
+   * Stores the bundle if it has changed. It is also stored again after each snapshot, so that it
+   * does not depend on a key that was replaced.
+   * @returns the new `bundles` of the period, which the caller must record.
+   */
+  async update(archive: Location, period: Period): Promise<readonly string[] | undefined> {
+    const stored = await this.#readStored(archive, period);
+    const { clusterId, bytes } = await this.#source(stored);
+    if (clusterId !== period.clusterId) {
+      throw new Error(`the CAs belong to cluster ${clusterId}, not to ${period.clusterId}`);
+    }
+    const snapshotName = period.snapshots.at(-1)?.name;
+    const isRecorded = this.#stored !== undefined && this.#stored.name === period.bundles?.at(-1);
+    const isSame = isRecorded && stored !== undefined && Buffer.compare(stored, bytes) === 0;
+    if (isSame && snapshotName === this.#snapshotName) return undefined;
+    const name = bundleName(period.number, randomUUID());
+    const header = { backupId: archive.manifest.backupId, name };
+    await archive.destination.create(name, encodeFile(header, [Buffer.from(bytes)]));
+    this.#stored = { name, bytes };
+    this.#snapshotName = snapshotName;
+    return [...(period.bundles ?? []), name].slice(-bundlesKept);
+  }
+
+  async #readStored(archive: Location, { clusterId }: Period): Promise<Uint8Array | undefined> {
+    const own = archive.manifest.periods.filter((period) => period.clusterId === clusterId);
+    const name = own.flatMap(({ bundles = [] }) => bundles).at(-1);
+    if (name === undefined) return undefined;
+    if (name === this.#stored?.name) return this.#stored.bytes;
+    try {
+      return await readBundle(archive, name);
+    } catch (error) {
+      // The next bundle replaces it.
+      if (error instanceof BackupFileError) return undefined;
+      throw error;
+    }
+  }
 }

@@ -1,17 +1,18 @@
 // Follows all changes of a cluster into a buffer, and notices when the history has a gap.
 //
 // The typed client's watch is not used, because it reconnects invisibly. A restored cluster can have
-// the same ID and reuse revisions, so every new stream first repeats the last revisions, which must
-// equal the recorded ones.
+// the same ID and reuse revisions, and a copy of a cluster even has the same history ID. Every new
+// stream therefore first repeats the last revisions, which must equal the recorded ones.
 import { EtcdError, errMalformed, StatusCode } from "../base/errors.ts";
+import { callAborted } from "../client/callError.ts";
 import { Backoff, errStreamEnded, pause } from "../client/connection/retry.ts";
 import { messagesOf } from "../client/messages.ts";
 import { Reader } from "../protocol/proto/reader.ts";
 import { encodeWatchRequest } from "../protocol/proto/watchCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import { type ChangeBuffer, digestCount } from "./changeBuffer.ts";
+import { ChangeBuffer, digestCount } from "./changeBuffer.ts";
 import { changeOf, extendDigest } from "./events.ts";
-import type { RevisionDigest } from "./format.ts";
+import type { Period, RevisionDigest } from "./format.ts";
 import type { Head, Source } from "./source.ts";
 
 const watchWindowBytes = 4 << 20;
@@ -30,6 +31,76 @@ const compactedReplayTimeoutMs = 10_000;
 /** The recorded history cannot be continued. The message is the reason. */
 export class HistoryGap extends Error {
   override readonly name = "HistoryGap";
+  /** False only if the cluster is known to have the same history. */
+  readonly mayBeReset: boolean;
+
+  constructor(reason: string, { mayBeReset = true } = {}) {
+    super(reason);
+    this.mayBeReset = mayBeReset;
+  }
+}
+
+type RecordedHistory = Pick<Period, "clusterId" | "historyId"> & {
+  readonly end: { readonly revision: number };
+};
+
+/** Finds the gaps that one read can show. An unknown history ID matches every other. */
+export function gapInHead(recorded: RecordedHistory, head: Head): HistoryGap | undefined {
+  const { clusterId, historyId, end } = recorded;
+  if (head.clusterId !== clusterId) {
+    return new HistoryGap(`cluster ${head.clusterId} replaced cluster ${clusterId}`);
+  }
+  if (historyId && head.historyId && head.historyId !== historyId) {
+    return new HistoryGap(
+      `the cluster was emptied or restored: its history ID changed from ${historyId} to ${head.historyId}`,
+    );
+  }
+  if (head.revision >= end.revision) return undefined;
+  return new HistoryGap(
+    `the cluster was restored: its revision fell from ${end.revision} to ${head.revision}`,
+  );
+}
+
+/**
+ * Compares the cluster with the end of a period, without recording anything.
+ * @throws {EtcdError}
+ */
+export async function findGap(
+  source: Source,
+  period: Period,
+  signal: AbortSignal,
+): Promise<HistoryGap | undefined> {
+  const done = new AbortController();
+  const stop = (): void => done.abort();
+  let isVerified = false;
+  const follower = new Follower({
+    source,
+    buffer: new ChangeBuffer({ leaseTtl: async () => 0 }, period.end),
+    period: () => period,
+    whenFull: async () => stop(),
+    onVerified: () => {
+      isVerified = true;
+      stop();
+    },
+    onError: (error) => {
+      throw error;
+    },
+  });
+  signal.addEventListener("abort", stop);
+  if (signal.aborted) stop();
+  const loops = [follower.watchChanges(done.signal), follower.watchHead(done.signal)];
+  try {
+    await Promise.race(loops);
+  } catch (error) {
+    if (error instanceof HistoryGap) return error;
+    throw error;
+  } finally {
+    stop();
+    signal.removeEventListener("abort", stop);
+    await Promise.allSettled(loops);
+  }
+  if (!isVerified) throw callAborted(signal);
+  return undefined;
 }
 
 const differentHistory = (revision: number): HistoryGap =>
@@ -38,9 +109,10 @@ const differentHistory = (revision: number): HistoryGap =>
 export interface FollowerOptions {
   readonly source: Source;
   readonly buffer: ChangeBuffer;
-  readonly clusterId: string;
-  /** Whether the period has a snapshot, on which later revisions build. */
-  readonly hasSnapshot: () => boolean;
+  /** The period that the buffer continues. */
+  readonly period: () => Period;
+  /** Called when a new stream is known to continue it. */
+  readonly onVerified?: () => void;
   /** Called when the buffer is full. The stream is paused until the result resolves. */
   readonly whenFull: () => Promise<void>;
   /** Reports a failed request, which is repeated unless this throws. */
@@ -64,10 +136,15 @@ export class Follower {
   /** If no event has arrived at this time, the cluster lacks the last recorded revision. */
   #replayDueMs = Infinity;
   #stream: AbortController | undefined;
+  /** As the cluster reported it directly before the stream was opened. */
+  #streamHistoryId: string | undefined;
+  /** That of the period. If it has none, it gets that of a cluster which continues it. */
+  historyId: string | undefined;
 
   constructor(options: FollowerOptions) {
     this.#options = options;
     this.#buffer = options.buffer;
+    this.historyId = options.period().historyId;
   }
 
   /** @throws {HistoryGap} */
@@ -80,7 +157,7 @@ export class Follower {
       this.#stream = stream;
       let isOversized = false;
       try {
-        await this.#readHead(signal);
+        this.#streamHistoryId = (await this.#readHead(signal)).historyId;
         await this.#watch(stream.signal);
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
@@ -132,16 +209,13 @@ export class Follower {
   }
 
   async #readHead(signal: AbortSignal): Promise<Head> {
-    const received = this.#buffer.revision;
+    const end = { revision: this.#buffer.revision };
     const head = await this.#options.source.head(signal);
-    if (head.clusterId !== this.#options.clusterId) {
-      throw new HistoryGap(`the cluster ID changed to ${head.clusterId}`);
-    }
-    if (head.revision < received) {
-      throw new HistoryGap(
-        `the cluster was restored: its revision fell from ${received} to ${head.revision}`,
-      );
-    }
+    const { historyId } = this;
+    const gap = gapInHead({ clusterId: this.#options.period().clusterId, historyId, end }, head);
+    if (gap !== undefined) throw gap;
+    // The cluster was upgraded or replaced. A new stream shows which.
+    if (this.#isVerified && head.historyId && !historyId) this.#stream?.abort();
     if (this.#heads.length >= headsMax) this.#heads.pop();
     if (this.#heads.length === 0) this.#lastMessageMs = performance.now();
     this.#heads.push(head);
@@ -158,7 +232,9 @@ export class Follower {
 
   #markVerified(): void {
     this.#isVerified = true;
+    this.historyId ??= this.#streamHistoryId;
     this.#confirm();
+    this.#options.onVerified?.();
   }
 
   /** Returns if the stream was aborted, or must be opened again at a later revision. */
@@ -168,7 +244,7 @@ export class Follower {
     const lastRecorded = buffer.revision;
     const mustRepeatLast = recorded.at(-1)?.[0] === lastRecorded;
     // A bumped revision has no events. If it gains some, the cluster was restored once more.
-    const mustLackLast = !mustRepeatLast && this.#options.hasSnapshot();
+    const mustLackLast = !mustRepeatLast && this.#options.period().snapshots.length > 0;
     const startRevision = Math.max(this.#compactRevision, lastRecorded - digestCount + 1);
     /** The revision whose events are arriving; 0 between revisions. */
     let current = 0;
@@ -205,7 +281,7 @@ export class Follower {
 
     try {
       for await (const message of this.#open(startRevision, signal)) {
-        const nowMs = Date.now();
+        const nowMs = this.#options.source.nowMs();
         const response = decodeResponse(message);
         if (response.compactRevision > 0) return this.#onCompacted(response.compactRevision);
         if (response.isCanceled) {
@@ -254,9 +330,10 @@ export class Follower {
     const { revision } = this.#buffer;
     // The last recorded revision must still exist, to be compared.
     if (compactRevision > revision) {
-      throw new HistoryGap(
-        `the history after revision ${revision} was compacted, or the cluster was restored`,
-      );
+      const mayBeReset = !this.historyId || this.historyId !== this.#streamHistoryId;
+      const doubt = mayBeReset ? ", or the cluster was restored" : "";
+      const reason = `the history after revision ${revision} was compacted${doubt}`;
+      throw new HistoryGap(reason, { mayBeReset });
     }
     this.#compactRevision = compactRevision;
   }

@@ -1,7 +1,8 @@
 // The names and records of a continuous backup. src/docs/internals/backup-format.md describes them.
 import { createHash } from "node:crypto";
 
-const formatVersion = 1;
+/** Version 2 has the same layout. It marks manifests that a reader of version 1 would misuse. */
+const formatVersions = [1, 2];
 
 /** A revision with the CRC-32C of its puts and that of its deleted keys; 0 if it has none. */
 export type RevisionDigest = readonly [revision: number, puts: number, deletes: number];
@@ -43,12 +44,44 @@ export interface Period {
   readonly number: number;
   /** In hexadecimal. */
   readonly clusterId: string;
+  /** Absent for etcd, and for releases of Quorlet that have none. */
+  readonly historyId?: string | undefined;
   /** Why the previous period could not be continued; "" for the first one. */
   readonly gapReason: string;
   readonly snapshots: readonly SnapshotRecord[];
   readonly end: Position;
   /** The files with the cluster's CAs, oldest first. Earlier ones stay for copies in progress. */
   readonly bundles?: readonly string[];
+  /** Set when the period ends. Unless it is 0, retention keeps this revision and the later ones. */
+  readonly heldRevision?: number;
+  /** The writer of another cluster from which this period's writer took the destination back. */
+  readonly reclaimedFrom?: string;
+}
+
+export const isHeld = ({ heldRevision = 0 }: Period): boolean => heldRevision > 0;
+
+/** A part of the timeline in which the wall clock did not step. */
+export interface ClockSpan {
+  readonly startMs: number;
+  /** The wall clock minus the recorded time. */
+  readonly offsetMs: number;
+  /** The length of an interval before `startMs` that only the wall clock attests. */
+  readonly unmeasuredMs: number;
+}
+
+/** The process that wrote a manifest. */
+export interface WriterRecord {
+  readonly id: string;
+  readonly host: string;
+  readonly pid: number;
+  /** See `Clocks`. */
+  readonly scope: string;
+  /** When it wrote the manifest, as a recorded time and by its monotonic clock. */
+  readonly timeMs: number;
+  readonly uptimeMs: number;
+  /** It writes the next manifest within this time, if its cluster responds. */
+  readonly idleIntervalMs: number;
+  readonly isStopped: boolean;
 }
 
 export interface Manifest {
@@ -56,8 +89,24 @@ export interface Manifest {
   readonly backupId: string;
   /** Identifies the process that wrote this manifest. */
   readonly writerId: string;
+  /** Use `writerOf`. */
+  readonly writer?: WriterRecord;
+  /** Use `spansOf`. */
+  readonly clock?: readonly ClockSpan[];
+  /**
+   * The last manifests that recorded more than a new segment. They are kept, so that a slow copy of
+   * the destination has a manifest from which the segments lead to its end.
+   */
+  readonly checkpoints?: readonly number[];
   readonly periods: readonly Period[];
 }
+
+/** Earlier releases write no record, and carry over that of their predecessor. */
+export const writerOf = ({ writer, writerId }: Manifest): WriterRecord | undefined =>
+  writer?.id === writerId ? writer : undefined;
+
+export const spansOf = (manifest: Manifest | undefined): readonly ClockSpan[] =>
+  manifest?.clock ?? [{ startMs: 0, offsetMs: 0, unmeasuredMs: 0 }];
 
 /** A backup cannot be used as requested. Repeating the request does not help. */
 export class BackupError extends Error {
@@ -76,15 +125,20 @@ const padded = (value: number, digits: number): string => `${value}`.padStart(di
 
 export const manifestPrefix = "manifest-";
 export const manifestName = (number: number): string => `${manifestPrefix}${padded(number, 12)}`;
+export const segmentPrefix = (period: number): string => `segment-${padded(period, 6)}-`;
 export const segmentName = (period: number, number: number): string =>
-  `segment-${padded(period, 6)}-${padded(number, 12)}`;
+  `${segmentPrefix(period)}${padded(number, 12)}`;
 export const snapshotName = (period: number, revision: number, timeMs: number): string =>
   `snapshot-${padded(period, 6)}-${padded(revision, 12)}-${timeMs}.db.gz`;
+export const bundleName = (period: number, id: string): string => `cas-${padded(period, 6)}-${id}`;
+export const releasePrefix = "release-";
+export const releaseName = (period: number, backupId: string): string =>
+  `${releasePrefix}${padded(period, 6)}-${backupId}`;
 
 export type ParsedName =
   | { readonly kind: "manifest"; readonly number: number }
   | { readonly kind: "segment"; readonly period: number; readonly number: number }
-  | { readonly kind: "snapshot"; readonly period: number };
+  | { readonly kind: "snapshot" | "cas" | "release"; readonly period: number };
 
 /** @returns undefined for a file that does not belong to a backup. */
 export function parseName(name: string): ParsedName | undefined {
@@ -92,23 +146,31 @@ export function parseName(name: string): ParsedName | undefined {
   if (manifest) return { kind: "manifest", number: Number(manifest[1]) };
   const segment = /^segment-(\d{6,})-(\d{12})$/.exec(name);
   if (segment) return { kind: "segment", period: Number(segment[1]), number: Number(segment[2]) };
+  const [, kind, period] = /^(cas|release)-(\d{6,})-[0-9a-f-]{36}$/.exec(name) ?? [];
+  if (kind === "cas" || kind === "release") return { kind, period: Number(period) };
   const snapshot = /^snapshot-(\d{6,})-\d{12,}-\d+\.db\.gz$/.exec(name);
   return snapshot ? { kind: "snapshot", period: Number(snapshot[1]) } : undefined;
 }
 
-/** The last recoverable time of a period. */
+/** The period has every write before this time. It can have later ones, if it was catching up. */
 export const endTimeOf = ({ end, snapshots }: Period): number =>
-  Math.max(end.confirmedMs, end.receivedMs, snapshots.at(-1)?.timeMs ?? 0);
+  Math.max(end.confirmedMs, snapshots.at(-1)?.timeMs ?? 0);
 
 const checksumBytes = 64;
 const newline = 0x0a;
 
 /** Builds a manifest or segment: a line of JSON, the body, and the SHA-256 of both. */
 export function encodeFile(header: object, body: readonly Buffer[] = []): Buffer[] {
-  const line = Buffer.from(`${JSON.stringify({ format: formatVersion, ...header })}\n`);
+  const line = Buffer.from(`${JSON.stringify({ format: 1, ...header })}\n`);
   const hash = createHash("sha256").update(line);
   for (const chunk of body) hash.update(chunk);
   return [line, ...body, Buffer.from(hash.digest("hex"))];
+}
+
+/** A writer of version 1 would remove held states, and would continue with another clock. */
+export function encodeManifest(manifest: Manifest): Buffer[] {
+  const isVersion2 = manifest.periods.some(isHeld) || spansOf(manifest).at(-1)?.offsetMs !== 0;
+  return encodeFile({ format: isVersion2 ? 2 : 1, ...manifest });
 }
 
 /** @throws {BackupError} */
@@ -120,9 +182,9 @@ export function decodeFile<Header>(name: string, bytes: Buffer): { header: Heade
   }
   const lineEnd = content.indexOf(newline);
   const { format, ...header } = JSON.parse(content.toString("utf8", 0, lineEnd));
-  if (format !== formatVersion) {
+  if (!formatVersions.includes(format)) {
     throw new BackupError(
-      `${name} has format version ${format}, but this release of Quorlet reads only version ${formatVersion}`,
+      `${name} has format version ${format}, but this release of Quorlet reads only versions ${formatVersions.join(" and ")}`,
     );
   }
   return { header, body: content.subarray(lineEnd + 1) };

@@ -11,16 +11,14 @@ export interface MetricsListener {
   close(): void;
 }
 
-/** @param startMs stands in for the last recoverable time until there is one. */
-export function metricsPage(status: BackupStatus, startMs: number, nowMs: number): string {
+export function metricsPage(status: BackupStatus): string {
   const page = new MetricsText();
   const gauge = (name: string, help: string, value: number): void =>
     page.gauge(`quorlet_backup_${name}`, help, value);
-  const recoverableMs = Math.max(status.confirmedMs, status.snapshotTimeMs) || startMs;
   gauge(
     "age_seconds",
     "Time since the last moment up to which every write is backed up. It stays low in an idle cluster.",
-    Math.max(0, nowMs - recoverableMs) / 1000,
+    Math.round(status.ageMs) / 1000,
   );
   gauge("revision", "The newest recoverable revision, or 0.", status.revision);
   gauge(
@@ -39,6 +37,16 @@ export function metricsPage(status: BackupStatus, startMs: number, nowMs: number
     status.oldestTimeMs / 1000,
   );
   gauge("active", "1 if this process writes the backup.", Number(status.state === "active"));
+  gauge(
+    "held_periods",
+    "Periods whose last state before a reset is kept until an operator releases it.",
+    status.heldPeriods,
+  );
+  page.counter(
+    "quorlet_backup_clock_steps_total",
+    "Steps of the wall clock that this process recorded.",
+    status.clockSteps,
+  );
   page.counter("quorlet_backup_gaps_total", "Gaps that this process recorded.", status.gaps);
   page.counter("quorlet_backup_failures_total", "Steps that failed.", status.failures);
   return page.take();
@@ -49,11 +57,10 @@ export async function listenForMetrics(
   { hostname, port }: URL,
   status: () => BackupStatus,
 ): Promise<MetricsListener> {
-  const startMs = Date.now();
   const server = createServer(({ url = "" }, response) => {
     if (url.split("?")[0] !== "/metrics") return void response.writeHead(404).end();
     response.setHeader("content-type", metricsContentType);
-    response.end(metricsPage(status(), startMs, Date.now()));
+    response.end(metricsPage(status()));
   });
   server.maxConnections = connectionsMax;
   await listenOn(server, { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port || 80) });

@@ -3,10 +3,12 @@ import { once, setMaxListeners } from "node:events";
 import { EtcdError } from "../base/errors.ts";
 import { Backoff, pause } from "../client/connection/retry.ts";
 import { filesOf } from "./archive.ts";
-import type { ArchiveWriter } from "./archiveWriter.ts";
+import type { ArchiveWriter, PeriodsChange } from "./archiveWriter.ts";
+import { type BundleSource, BundleWriter } from "./bundles.ts";
 import { ChangeBuffer, type SegmentContent } from "./changeBuffer.ts";
 import { Follower, HistoryGap } from "./follower.ts";
 import { type Period, type Position, type SnapshotRecord, snapshotName } from "./format.ts";
+import { findReleases, withoutHolds } from "./holds.ts";
 import { type Retention, retainedPeriods, unneededFiles } from "./retention.ts";
 import {
   downloadSnapshot,
@@ -16,6 +18,7 @@ import {
   uploadSnapshot,
 } from "./snapshots.ts";
 import type { Source } from "./source.ts";
+import type { Timeline } from "./timeline.ts";
 
 /** How long a flush waits for the watch to reach the cluster's revision. */
 const catchUpTimeoutMs = 1_000;
@@ -28,10 +31,14 @@ const eventBytesPerSnapshotMin = 256 << 20;
 const snapshotPauseFactor = 4;
 /** Interval at which the destination is checked for missing files. */
 const inventoryIntervalMs = 3_600_000;
+/** The longest time for which a replaced snapshot stays only for the sake of slow readers. */
+const graceMsMax = 3_600_000;
 const stopListenersMax = 32;
 
 export interface BackupSettings extends Retention {
   readonly flushIntervalMs: number;
+  /** How often a manifest is stored while nothing is written. */
+  readonly idleIntervalMs: number;
   readonly snapshotIntervalMs: number;
   /** Holds one snapshot while it is being stored. */
   readonly scratchDirectory: string;
@@ -41,14 +48,22 @@ export interface RecordingOptions {
   readonly source: Source;
   readonly writer: ArchiveWriter;
   readonly settings: BackupSettings;
+  readonly timeline: Timeline;
+  readonly bundleSource: BundleSource | undefined;
   readonly onTransfer: OnTransfer;
-  readonly onStored: () => void;
+  /** Called after each flush. The period has every write before this time. */
+  readonly onFlushed: (confirmedMs: number) => void;
   readonly onSnapshot: (snapshot: SnapshotRecord, reason: string) => void;
   /** Reports a failed step, which is repeated unless this throws. */
   readonly onError: (error: unknown) => void;
 }
 
-type PeriodsChange = (periods: readonly Period[]) => readonly Period[];
+const changingLast =
+  (change: (period: Period) => Partial<Period>): PeriodsChange =>
+  (periods) =>
+    periods.map((one, at) => (at < periods.length - 1 ? one : { ...one, ...change(one) }));
+
+const unchanged: PeriodsChange = (periods) => periods;
 
 export class Recording {
   readonly #options: RecordingOptions;
@@ -64,6 +79,8 @@ export class Recording {
   /** The ends of the segments that were stored since the running snapshot began. */
   #endsDuringSnapshot: Position[] | undefined;
   #hasMissingFiles = false;
+  /** Until then, a flush without new writes stores nothing. */
+  #manifestDueMs = 0;
 
   constructor(options: RecordingOptions) {
     const { source, writer, onError } = options;
@@ -75,8 +92,7 @@ export class Recording {
     this.#follower = new Follower({
       source,
       buffer: this.#buffer,
-      clusterId: writer.period.clusterId,
-      hasSnapshot: () => writer.period.snapshots.length > 0,
+      period: () => writer.period,
       whenFull: () => this.#flushFullBuffer(),
       onError,
     });
@@ -103,8 +119,10 @@ export class Recording {
     );
     await Promise.all(loops);
     const [failure] = failures;
-    if (failure === undefined || failure instanceof HistoryGap) await this.#flush();
+    if (failure instanceof HistoryGap) await this.#flush();
     if (failure !== undefined) throw failure;
+    this.#writer.announceStop();
+    await this.#flush(unchanged);
   }
 
   async #stopAfter(signal: AbortSignal): Promise<void> {
@@ -115,12 +133,13 @@ export class Recording {
     stop.abort();
   }
 
-  async #catchUpBriefly(options: { readonly untilFull: boolean }): Promise<void> {
+  async #catchUpBriefly(options: { readonly untilFull: boolean }): Promise<boolean> {
     try {
-      await this.#follower.catchUp(AbortSignal.timeout(catchUpTimeoutMs), options);
+      return await this.#follower.catchUp(AbortSignal.timeout(catchUpTimeoutMs), options);
     } catch (error) {
       // The follower reports an unavailable cluster. What was received must be stored anyway.
       if (!(error instanceof EtcdError)) throw error;
+      return false;
     }
   }
 
@@ -140,7 +159,8 @@ export class Recording {
     const { signal } = this.#stop;
     while (!signal.aborted) {
       const nextMs = performance.now() + this.#options.settings.flushIntervalMs;
-      await this.#catchUpBriefly({ untilFull: true });
+      // The cluster may be lost, so the last time at which it responded is stored at once.
+      if (!(await this.#catchUpBriefly({ untilFull: true }))) this.#manifestDueMs = 0;
       await this.#attempt(() => this.#flush());
       await pause(Math.max(0, nextMs - performance.now()), signal);
     }
@@ -154,7 +174,7 @@ export class Recording {
     }
   }
 
-  /** Stores the buffer, and then a manifest if anything has changed or `change` is given. */
+  /** Stores the buffer, and then a manifest if one is needed or `change` is given. */
   #flush(change?: PeriodsChange): Promise<void> {
     return this.#write(async () => {
       if (this.#unstored !== undefined) await this.#store(this.#unstored, undefined);
@@ -170,29 +190,44 @@ export class Recording {
 
   async #store(content: SegmentContent, change: PeriodsChange | undefined): Promise<void> {
     const writer = this.#writer;
-    const { end, events } = content;
-    const isChanged = events.length > 0 || end.confirmedMs !== writer.period.end.confirmedMs;
-    this.#unstored = content;
-    if (end.segment > writer.period.end.segment) {
-      await writer.addSegment(content);
-      this.#endsDuringSnapshot?.push(end);
+    const { end } = content;
+    if (change || this.#needsManifest(end)) {
+      const { idleIntervalMs, flushIntervalMs } = this.#options.settings;
+      const { historyId } = this.#follower;
+      const identified = changingLast(() => ({ historyId }));
+      const startMs = performance.now();
+      this.#unstored = content;
+      await writer.append(content, (periods) => (change ?? unchanged)(identified(periods)));
+      const ends = this.#endsDuringSnapshot;
+      if (ends?.at(-1)?.segment !== end.segment) ends?.push(end);
+      this.#manifestDueMs = startMs + idleIntervalMs - flushIntervalMs / 2;
     }
-    const periods = [...writer.manifest.periods.slice(0, -1), { ...writer.period, end }];
-    if (isChanged || change) await writer.commit(change?.(periods) ?? periods);
     this.#unstored = undefined;
-    this.#options.onStored();
+    this.#options.onFlushed(end.confirmedMs);
+  }
+
+  #needsManifest({ segment, confirmedMs }: Position): boolean {
+    const { isUpToDate, period } = this.#writer;
+    if (this.#unstored !== undefined || segment > period.end.segment) return true;
+    if (!isUpToDate || this.#follower.historyId !== period.historyId) return true;
+    return confirmedMs !== period.end.confirmedMs && performance.now() >= this.#manifestDueMs;
   }
 
   /** Snapshots and removals alternate, so a snapshot that is being stored is never removed. */
   async #maintain(): Promise<void> {
-    const { settings } = this.#options;
+    const { settings, bundleSource } = this.#options;
     const { signal } = this.#stop;
     const writer = this.#writer;
+    const bundles = bundleSource && new BundleWriter(bundleSource);
     let inventoryDueMs = 0;
+    let releasesDueMs = 0;
     let snapshotAllowedMs = 0;
     const step = async (): Promise<void> => {
-      const { periods } = writer.manifest;
-      const hasExpired = retainedPeriods(periods, settings, Date.now()) !== periods;
+      if (performance.now() >= releasesDueMs) {
+        if (await this.#applyReleases()) inventoryDueMs = 0;
+        releasesDueMs = performance.now() + settings.idleIntervalMs;
+      }
+      const hasExpired = this.#retainedPeriods() !== writer.manifest.periods;
       if (hasExpired || writer.hasLostFiles || performance.now() >= inventoryDueMs) {
         await this.#takeInventory();
         inventoryDueMs = performance.now() + inventoryIntervalMs;
@@ -213,9 +248,33 @@ export class Recording {
     };
     while (!signal.aborted) {
       const isDone = await this.#attempt(step);
+      if (bundles) await this.#attempt(() => this.#updateBundle(bundles));
       const isUrgent = !isDone || inventoryDueMs === 0 || writer.period.snapshots.length === 0;
       await pause(Math.min(settings.flushIntervalMs, isUrgent ? 1_000 : Infinity), signal);
     }
+  }
+
+  #retainedPeriods(): readonly Period[] {
+    const { settings, timeline } = this.#options;
+    const rules = { ...settings, graceMs: Math.min(graceMsMax, settings.snapshotIntervalMs) };
+    const ageMsOf = (timeMs: number): number => timeline.measuredAgeMs(timeMs);
+    return retainedPeriods(this.#writer.manifest.periods, rules, ageMsOf);
+  }
+
+  /** @returns whether an operator has released a period. */
+  async #applyReleases(): Promise<boolean> {
+    const writer = this.#writer;
+    const released = await findReleases(writer.destination, writer.manifest);
+    if (released.length === 0) return false;
+    await this.#write(() => writer.commit(withoutHolds(writer.manifest.periods, released)));
+    return true;
+  }
+
+  async #updateBundle(bundleWriter: BundleWriter): Promise<void> {
+    const bundles = await bundleWriter.update(this.#writer, this.#writer.period);
+    // A cluster that has replaced the recorded one may have other CAs.
+    if (bundles === undefined || !(await this.#follower.catchUp(this.#stop.signal))) return;
+    await this.#flush(changingLast(() => ({ bundles })));
   }
 
   #snapshotReason(authVersion: string): string | undefined {
@@ -224,7 +283,8 @@ export class Recording {
     if (last === undefined) return "start of a period";
     if (this.#hasMissingFiles) return "files are missing from the destination";
     if (last.authVersion !== authVersion) return "users or roles changed";
-    if (Date.now() - last.timeMs >= this.#options.settings.snapshotIntervalMs) return "scheduled";
+    const { timeline, settings } = this.#options;
+    if (timeline.measuredAgeMs(last.timeMs) >= settings.snapshotIntervalMs) return "scheduled";
     const isLarge =
       end.eventBytes - last.eventBytes > Math.max(last.bytes, eventBytesPerSnapshotMin);
     return isLarge ? "many changes" : undefined;
@@ -240,7 +300,11 @@ export class Recording {
     this.#endsDuringSnapshot = ends;
     try {
       const transfer = { file, signal, onTransfer };
-      const { authRevision, ...found } = await downloadSnapshot(source.channel, transfer);
+      const { authRevision, ...found } = await downloadSnapshot(
+        source.channel,
+        transfer,
+        source.nowMs,
+      );
       const { revision, timeMs, bytes } = found;
       if (revision < start.revision || authRevision < auth.revision) {
         // A restored cluster is reported as a gap instead.
@@ -265,13 +329,7 @@ export class Recording {
         eventBytes,
         authVersion: auth.version,
       };
-      await this.#flush((periods) =>
-        periods.map((period, at) =>
-          at < periods.length - 1
-            ? period
-            : { ...period, snapshots: [...period.snapshots, snapshot] },
-        ),
-      );
+      await this.#flush(changingLast(({ snapshots }) => ({ snapshots: [...snapshots, snapshot] })));
       this.#hasMissingFiles = false;
       onSnapshot(snapshot, reason);
     } finally {
@@ -291,12 +349,8 @@ export class Recording {
     if (this.#hasMissingFiles) return;
     // A commit after the listing proves that no other process can still record a listed snapshot.
     // No segment is stored before it, since the destination may be full.
-    await this.#write(() =>
-      writer.commitRetention(
-        retainedPeriods(writer.manifest.periods, this.#options.settings, Date.now()),
-      ),
-    );
-    for (const name of unneededFiles(writer.manifest.periods, names)) {
+    await this.#write(() => writer.commitRetention(this.#retainedPeriods()));
+    for (const name of unneededFiles(writer.manifest, names)) {
       if (this.#stop.signal.aborted) return;
       await destination.remove(name);
     }

@@ -2,12 +2,14 @@
 import type { FileHandle } from "node:fs/promises";
 import { SnapshotFile } from "../cluster/restore/snapshotFile.ts";
 import { BoltFile } from "../storage/bolt/fileReader.ts";
-import { type Archive, damageOf, readSegment } from "./archive.ts";
+import { type Archive, damageOf, readSegment, reopenAfterRetention } from "./archive.ts";
 import { type Change, changesOf } from "./events.ts";
 import {
   BackupFileError,
   damagedFile,
   endTimeOf,
+  isHeld,
+  type Manifest,
   type Period,
   type Position,
   type SnapshotRecord,
@@ -18,15 +20,21 @@ import {
   lastMomentText,
   type Moment,
   momentBefore,
+  type RestorePoint,
   type RestoreTarget,
   resolveTarget,
-  timeText,
+  wallMoment,
 } from "./restorePoint.ts";
 import type { Segment } from "./segment.ts";
 import { fetchSnapshot, openScratchFile, type Transfer } from "./snapshots.ts";
+import { timeText, WallClock } from "./wallClock.ts";
 
 /** While a backup keeps up, the time of a write is known to within one or two seconds. */
 const timeUncertaintyMsMax = 3_000;
+/** Most attempts of a restore whose files expire while it reads them. */
+const attemptsMax = 5;
+/** The clocks of two hosts may differ by this much without a warning. */
+const clockDifferenceMsMax = 60_000;
 
 export interface RestoreOptions extends Transfer {
   /** Holds the uncompressed snapshot from which the restore starts. */
@@ -48,13 +56,44 @@ export async function restoreBackup(
   target: RestoreTarget,
   options: RestoreOptions,
 ): Promise<Restored> {
-  const { period, snapshots } = resolveTarget(archive.manifest, target);
+  let current = archive;
+  for (let attempt = 1; ; attempt++) {
+    const warnings: string[] = [];
+    const onWarning = (message: string): void => void warnings.push(message);
+    try {
+      const restored = await restoreOnce(current, target, { ...options, onWarning });
+      for (const message of warnings) options.onWarning(message);
+      return restored;
+    } catch (error) {
+      const mayHaveExpired = error instanceof BackupFileError && attempt < attemptsMax;
+      const reopened = mayHaveExpired && (await reopenAfterRetention(current));
+      if (!reopened) throw error;
+      current = reopened;
+      await options.file.truncate();
+    }
+  }
+}
+
+async function restoreOnce(
+  archive: Archive,
+  requested: RestoreTarget,
+  options: RestoreOptions,
+): Promise<Restored> {
+  const { manifest } = archive;
+  const { period, snapshots, timeMs, warnings } = resolveTarget(manifest, requested);
+  const target = { ...requested, timeMs };
+  for (const message of warnings) options.onWarning(message);
   for (const { message } of damageOf(archive)) {
     options.onWarning(`${message}; the end of the backup may be missing`);
   }
-  if ((target.timeMs ?? target.revision ?? target.period) === undefined) {
-    warnAboutLatest(archive.manifest.periods, period, options);
+  if ((timeMs ?? target.revision ?? target.period) === undefined) {
+    warnAboutLatest(manifest.periods, period, options);
   }
+  const doubts = [
+    target.revision === undefined && futureEndWarning(manifest),
+    (timeMs ?? target.revision) === undefined && catchUpWarning(manifest, period),
+  ];
+  for (const doubt of doubts) if (doubt) options.onWarning(doubt);
   const { snapshot, scratch } = await fetchFirstIntact(archive, { period, snapshots }, options);
   try {
     const restored = new RestoredFile(new BoltFile(new SnapshotFile(scratch.fd)), options);
@@ -66,10 +105,32 @@ export async function restoreBackup(
         `leases that ended before their TTL was recorded get a TTL of ${unknownLeaseTtlSec} s (${restored.unknownLeaseCount} in this file)`,
       );
     }
-    return { ...moment, period: period.number };
+    const wall = wallMoment(new WallClock(manifest), moment);
+    const isAsRequested = moment.timeMs === timeMs;
+    return {
+      ...wall,
+      timeMs: (isAsRequested && requested.timeMs) || wall.timeMs,
+      period: period.number,
+    };
   } finally {
     await scratch.close();
   }
+}
+
+/** Says so if the period ends among writes that the backup received late. */
+export function catchUpWarning(manifest: Manifest, period: Period): string | undefined {
+  const endMs = endTimeOf(period);
+  if (period.end.receivedMs - endMs <= timeUncertaintyMsMax) return undefined;
+  const time = timeText(new WallClock(manifest).toWall(endMs));
+  return `period ${period.number} ends while the backup was catching up: it has all writes up to ${time}, but may have only some of the later ones`;
+}
+
+/** Reveals a wrong clock that no writer has noticed, or that of this host. */
+export function futureEndWarning(manifest: Manifest): string | undefined {
+  const period = manifest.periods.at(-1);
+  const endMs = period ? new WallClock(manifest).toWall(endTimeOf(period)) : 0;
+  if (endMs <= Date.now() + clockDifferenceMsMax) return undefined;
+  return `the backup ends in the future, at ${timeText(endMs)}, so either its times or this host's clock are wrong`;
 }
 
 /** Warns if the latest recoverable state may not be the one that the user expects. */
@@ -84,16 +145,20 @@ function warnAboutLatest(
       `later writes are not recoverable: ${next.gapReason}, and period ${next.number} has no complete snapshot yet`,
     );
   }
-  if (previous !== undefined && previous.end.revision > period.end.revision) {
-    onWarning(
-      `the cluster was reset or restored after revision ${previous.end.revision}; --period ${previous.number} selects the state before that`,
-    );
-  }
+  const held = periods.slice(0, periods.indexOf(period)).findLast(isHeld);
+  const fell = previous && previous.end.revision > period.end.revision ? previous : undefined;
+  const reset = held ?? fell;
+  if (reset === undefined) return;
+  const revision = reset.heldRevision || reset.end.revision;
+  const flags = revision < reset.end.revision ? ` --to-revision ${revision}` : "";
+  onWarning(
+    `the cluster may have been reset or restored after revision ${revision}; --period ${reset.number}${flags} selects the state before that`,
+  );
 }
 
 async function fetchFirstIntact(
   archive: Archive,
-  { period, snapshots }: ReturnType<typeof resolveTarget>,
+  { period, snapshots }: RestorePoint,
   options: RestoreOptions,
 ): Promise<{ readonly snapshot: SnapshotRecord; readonly scratch: FileHandle }> {
   const reasons: string[] = [];
@@ -103,7 +168,7 @@ async function fetchFirstIntact(
       await fetchSnapshot(archive.destination, snapshot, { ...options, file: scratch });
       for (const reason of reasons) {
         options.onWarning(
-          `${reason}; using the snapshot of ${timeText(snapshot.timeMs)}, with its users and roles`,
+          `${reason}; using the snapshot of ${timeText(new WallClock(archive.manifest).toWall(snapshot.timeMs))}, with its users and roles`,
         );
       }
       return { snapshot, scratch };
@@ -114,7 +179,7 @@ async function fetchFirstIntact(
     }
   }
   const last = momentBefore(archive.manifest.periods, period);
-  throw new BackupFileError([...reasons, lastMomentText(last)].join("\n"));
+  throw new BackupFileError([...reasons, lastMomentText(archive.manifest, last)].join("\n"));
 }
 
 interface Replay {
@@ -124,9 +189,9 @@ interface Replay {
   readonly restored: RestoredFile;
 }
 
-export const momentOf = ({ revision, receivedMs, confirmedMs }: Position): Moment => ({
+export const momentOf = ({ revision, confirmedMs }: Position): Moment => ({
   revision,
-  timeMs: Math.max(receivedMs, confirmedMs),
+  timeMs: confirmedMs,
 });
 
 /** @throws {BackupFileError} also if the segment does not contain the revision after `revision`. */
@@ -146,6 +211,7 @@ async function replay(
 ): Promise<Moment> {
   const { timeMs = Infinity, revision: lastRevision = Infinity } = target;
   let reached: Moment = { revision: snapshot.revision, timeMs: snapshot.timeMs };
+  const clock = new WallClock(archive.manifest);
   let doneBytes = 0;
   for (let number = snapshot.nextSegment; number <= period.end.segment; number++) {
     if (reached.revision === lastRevision) return reached;
@@ -153,7 +219,7 @@ async function replay(
     const next = { period: period.number, number, revision: reached.revision };
     const segment = await readNextSegment(archive, next).catch((error: unknown) => {
       if (!(error instanceof BackupFileError)) throw error;
-      throw new BackupFileError(`${error.message}\n${lastMomentText(reached)}`);
+      throw new BackupFileError(`${error.message}\n${lastMomentText(archive.manifest, reached)}`);
     });
     const { times, end, events, leases } = segment;
     const firstLater = times.find(([, , receivedMs]) => receivedMs > timeMs);
@@ -166,14 +232,16 @@ async function replay(
       const [, afterMs, receivedMs] = firstLater;
       if (afterMs < timeMs && receivedMs - afterMs > timeUncertaintyMsMax) {
         onWarning(
-          `the backup was stopped or disconnected from ${timeText(afterMs)} to ${timeText(receivedMs)}, so writes of that interval have no exact time and are left out. Use --to-revision to include some of them.`,
+          `the backup was stopped or disconnected from ${timeText(clock.toWall(afterMs))} to ${timeText(clock.toWall(receivedMs))}, so writes of that interval have no exact time and are left out. Use --to-revision to include some of them.`,
         );
         return { revision, timeMs: afterMs };
       }
-      return { revision, timeMs };
+      return { revision, timeMs: Math.min(timeMs, endTimeOf(period)) };
     }
     if (revision === lastRevision) {
-      return { revision, timeMs: times.findLast(([first]) => first <= revision)?.[2] ?? 0 };
+      const [, afterMs = 0, receivedMs = 0] = times.findLast(([first]) => first <= revision) ?? [];
+      const isLate = receivedMs - afterMs > timeUncertaintyMsMax;
+      return { revision, timeMs: isLate ? afterMs : receivedMs };
     }
     reached = momentOf(end);
     if (timeMs <= reached.timeMs) break;

@@ -1,12 +1,13 @@
 // Finds the period and the snapshots from which a requested moment is restored.
-import { formatPointInTime } from "../base/pointInTime.ts";
 import {
   BackupError,
   endTimeOf,
   type Manifest,
   type Period,
   type SnapshotRecord,
+  writerOf,
 } from "./format.ts";
+import { timeText, WallClock } from "./wallClock.ts";
 
 /** Without a time or a revision, the latest state. */
 export interface RestoreTarget {
@@ -27,7 +28,25 @@ export interface RecoverablePeriod {
   readonly last: Moment;
 }
 
-export const timeText = (timeMs: number): string => formatPointInTime(timeMs, { exact: true });
+export interface RestorePoint {
+  readonly period: Period;
+  /** Those that are not later than the target, newest first. */
+  readonly snapshots: readonly SnapshotRecord[];
+}
+
+export interface ResolvedTarget extends RestorePoint {
+  /** The requested time as a recorded time. */
+  readonly timeMs?: number;
+  readonly warnings: readonly string[];
+}
+
+/** How long a process may need to store a manifest that is due. */
+const manifestDelayMs = 5_000;
+
+export const wallMoment = (clock: WallClock, { revision, timeMs }: Moment): Moment => ({
+  revision,
+  timeMs: clock.toWall(timeMs),
+});
 
 export const momentText = ({ revision, timeMs }: Moment): string =>
   `revision ${revision} at ${timeText(timeMs)}`;
@@ -40,13 +59,15 @@ export const recoverablePeriods = (periods: readonly Period[]): RecoverablePerio
   });
 
 /**
- * @returns the period, and its snapshots that are not later than the target, newest first.
+ * @param target has a recorded time, if any.
  * @throws {BackupError} unless exactly one state matches.
  */
 export function findRestorePoint(
   periods: readonly Period[],
   target: RestoreTarget,
-): { readonly period: Period; readonly snapshots: readonly SnapshotRecord[] } {
+  clock = new WallClock(),
+  requestedMs = target.timeMs,
+): RestorePoint {
   const all = recoverablePeriods(periods);
   if (all.length === 0) throw new BackupError("the backup has no complete snapshot yet");
   const allowed = all.filter(({ period }) => period.number === (target.period ?? period.number));
@@ -70,29 +91,68 @@ export function findRestorePoint(
     return { period, snapshots: period.snapshots.filter(isNotLater).reverse() };
   const before = started.at(-1)?.last;
   const after = allowed.find(({ first }) => !isNotLater(first))?.first;
+  const text = (moment: Moment): string => momentText(wallMoment(clock, moment));
   throw new BackupError(
     [
-      `${timeMs === undefined ? `revision ${revision}` : timeText(timeMs)} is not in the backup.`,
-      ...(before ? [`The last recoverable moment before it is ${momentText(before)}.`] : []),
-      ...(after ? [`The first recoverable moment after it is ${momentText(after)}.`] : []),
+      `${requestedMs === undefined ? `revision ${revision}` : timeText(requestedMs)} is not in the backup.`,
+      ...(before ? [`The last recoverable moment before it is ${text(before)}.`] : []),
+      ...(after ? [`The first recoverable moment after it is ${text(after)}.`] : []),
     ].join("\n"),
   );
 }
 
-/** @throws {BackupError} unless exactly one state matches. */
-export const resolveTarget = (
-  { periods }: Manifest,
-  target: RestoreTarget,
-): ReturnType<typeof findRestorePoint> => findRestorePoint(periods, target);
+/**
+ * @param target has a wall-clock time, if any.
+ * @throws {BackupError} unless exactly one state matches.
+ */
+export function resolveTarget(manifest: Manifest, target: RestoreTarget): ResolvedTarget {
+  const clock = new WallClock(manifest);
+  const { periods } = manifest;
+  const wallMs = target.timeMs;
+  if (wallMs === undefined) return { ...findRestorePoint(periods, target, clock), warnings: [] };
+  const errors: BackupError[] = [];
+  for (const timeMs of clock.fromWall(wallMs)) {
+    const endMs = unconfirmedAfter(manifest, timeMs);
+    try {
+      const point = findRestorePoint(
+        periods,
+        { ...target, timeMs: endMs ?? timeMs },
+        clock,
+        wallMs,
+      );
+      const warnings = [
+        clock.doubtAbout(wallMs, timeMs),
+        endMs &&
+          `the backup is known to be complete only up to ${timeText(clock.toWall(endMs))}; later writes may be missing`,
+      ];
+      return { ...point, timeMs, warnings: warnings.filter((one) => typeof one === "string") };
+    } catch (error) {
+      if (!(error instanceof BackupError)) throw error;
+      errors.push(error);
+    }
+  }
+  throw errors.at(-1);
+}
+
+/** @returns the end of the last period, if the time is after it but its writer may still confirm it. */
+function unconfirmedAfter(manifest: Manifest, timeMs: number): number | undefined {
+  const period = manifest.periods.at(-1);
+  if (period === undefined) return undefined;
+  const writer = writerOf(manifest);
+  const endMs = endTimeOf(period);
+  const idleMs = writer?.isStopped === false ? writer.idleIntervalMs + manifestDelayMs : 0;
+  const lastMs = Math.max(endMs + idleMs, period.end.receivedMs);
+  return timeMs > endMs && timeMs <= lastMs ? endMs : undefined;
+}
 
 const numbersOf = (list: readonly RecoverablePeriod[]): string =>
   list.map(({ period }) => period.number).join(", ");
 
 /** Completes the error about a file. */
-export const lastMomentText = (moment: Moment | undefined): string =>
+export const lastMomentText = (manifest: Manifest, moment: Moment | undefined): string =>
   moment === undefined
     ? "No earlier moment is recoverable."
-    : `The last recoverable moment before it is ${momentText(moment)}.`;
+    : `The last recoverable moment before it is ${momentText(wallMoment(new WallClock(manifest), moment))}.`;
 
 /** The end of the recoverable period before this one. */
 export const momentBefore = (periods: readonly Period[], period: Period): Moment | undefined =>

@@ -47,7 +47,6 @@ export class RestoredFile {
 
   /** Must be called first. */
   async copyKeys(): Promise<void> {
-    await this.#transfer.file.writeFile(Buffer.alloc(headBytes));
     for (const { name, rows } of this.#snapshot.buckets()) {
       if (`${name}` === "key") await this.#copy(rows, this.#keys);
     }
@@ -86,8 +85,8 @@ export class RestoredFile {
     }
     const head = Buffer.concat(headPages(this.#database.finish()));
     await this.#writePages();
-    await file.write(head, 0, head.length, 0);
-    await file.writeFile(await this.#checksum(file));
+    await this.#writeAt(0, Buffer.concat([head], headBytes));
+    await this.#writeAt(this.#writtenBytes, await this.#checksum(file));
   }
 
   *#mergeLeases(rows: Iterable<BoltEntry>): Generator<BoltEntry, void> {
@@ -138,8 +137,16 @@ export class RestoredFile {
     const bytes = Buffer.concat(this.#pages);
     this.#pages = [];
     this.#pendingBytes = 0;
+    await this.#writeAt(this.#writtenBytes, bytes);
     this.#writtenBytes += bytes.length;
-    await this.#transfer.file.writeFile(bytes);
+  }
+
+  /** The file's own position is not used, because an earlier attempt may have moved it. */
+  async #writeAt(position: number, bytes: Buffer): Promise<void> {
+    for (let at = 0; at < bytes.length; ) {
+      const written = await this.#transfer.file.write(bytes, at, bytes.length - at, position + at);
+      at += written.bytesWritten;
+    }
   }
 
   async #checksum(file: FileHandle): Promise<Buffer> {

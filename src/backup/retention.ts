@@ -1,5 +1,5 @@
 // Decides which snapshots are kept, and which files are no longer needed.
-import { endTimeOf, type Period, parseName } from "./format.ts";
+import { endTimeOf, isHeld, type Manifest, type Period, parseName, releaseName } from "./format.ts";
 
 /** A snapshot is kept if either rule keeps it. 0 disables a rule; without rules, all are kept. */
 export interface Retention {
@@ -9,43 +9,63 @@ export interface Retention {
   readonly keepSnapshots: number;
 }
 
-/** @returns the periods without the expired snapshots; `periods` itself if none has expired. */
+export interface RetentionRules extends Retention {
+  /** The snapshot before the newest stays for this long, since a copy may have begun with it. */
+  readonly graceMs: number;
+}
+
+/**
+ * @param ageMsOf how much time has certainly passed since a recorded time.
+ * @returns the periods without the expired snapshots; `periods` itself if none has expired.
+ */
 export function retainedPeriods(
   periods: readonly Period[],
-  { keepMs, keepSnapshots }: Retention,
-  nowMs: number,
+  { keepMs, keepSnapshots, graceMs }: RetentionRules,
+  ageMsOf: (timeMs: number) => number,
 ): readonly Period[] {
   if (keepMs === 0 && keepSnapshots === 0) return periods;
   const all = periods.flatMap((period) =>
-    period.snapshots.map((_, index) => ({
-      period,
-      index,
-      neededUntilMs: period.snapshots[index + 1]?.timeMs ?? endTimeOf(period),
-    })),
+    period.snapshots.map((snapshot, index) => {
+      const next = period.snapshots[index + 1];
+      return {
+        snapshot,
+        neededUntilMs: next?.timeMs ?? endTimeOf(period),
+        isHeld: isHeld(period) && (next?.revision ?? Infinity) > (period.heldRevision ?? 0),
+      };
+    }),
   );
-  const oldest = all.find(
+  const oldest = all.findIndex(
     ({ neededUntilMs }, at) =>
       all.length - at <= Math.max(1, keepSnapshots) ||
-      (keepMs > 0 && neededUntilMs >= nowMs - keepMs),
+      (keepMs > 0 && ageMsOf(neededUntilMs) <= keepMs) ||
+      (all.length - at === 2 && ageMsOf(neededUntilMs) < graceMs),
   );
-  if (oldest === undefined || oldest === all[0]) return periods;
-  const { period, index } = oldest;
-  return [
-    { ...period, snapshots: period.snapshots.slice(index) },
-    ...periods.slice(periods.indexOf(period) + 1),
-  ];
+  const expired = new Set(all.slice(0, oldest).flatMap((one) => (one.isHeld ? [] : one.snapshot)));
+  if (expired.size === 0) return periods;
+  return periods
+    .map((period) => ({ ...period, snapshots: period.snapshots.filter((s) => !expired.has(s)) }))
+    .filter(({ snapshots }, at) => snapshots.length > 0 || at === periods.length - 1);
 }
 
-/** Selects expired files, and snapshots that a crash left without a record. */
-export function unneededFiles(periods: readonly Period[], names: readonly string[]): string[] {
-  const recorded = new Set(periods.flatMap(({ snapshots }) => snapshots.map(({ name }) => name)));
+/** Selects expired files, applied releases, and files that a crash left without a record. */
+export function unneededFiles(
+  { backupId, periods }: Pick<Manifest, "backupId" | "periods">,
+  names: readonly string[],
+): string[] {
+  const recorded = new Set(
+    periods.flatMap(({ snapshots, bundles = [] }) => [...snapshots.map((s) => s.name), ...bundles]),
+  );
   const byNumber = new Map(periods.map((period) => [period.number, period]));
   const current = periods.at(-1)?.number ?? 0;
   return names.filter((name) => {
     const file = parseName(name);
     if (file === undefined || file.kind === "manifest" || file.period > current) return false;
-    if (file.kind === "snapshot") return !recorded.has(name);
-    const first = byNumber.get(file.period)?.snapshots[0];
+    const period = byNumber.get(file.period);
+    if (file.kind === "release") {
+      return name === releaseName(file.period, backupId) && !(period && isHeld(period));
+    }
+    if (file.kind !== "segment") return !recorded.has(name);
+    const first = period?.snapshots[0];
     return first === undefined ? file.period < current : file.number < first.nextSegment;
   });
 }

@@ -11,20 +11,26 @@ import {
 import type { Log } from "../base/ports.ts";
 import type { Channel } from "../client/connection/channel.ts";
 import { Backoff, pause } from "../client/connection/retry.ts";
-import { type Archive, findArchive } from "./archive.ts";
+import type { Archive } from "./archive.ts";
 import { ArchiveWriter, Superseded } from "./archiveWriter.ts";
+import type { BundleSource } from "./bundles.ts";
+import { type Clocks, systemClocks } from "./clocks.ts";
 import { type Destination, DestinationError } from "./destination/destination.ts";
 import { HistoryGap } from "./follower.ts";
-import { BackupError, BackupFileError, type Manifest, type Period } from "./format.ts";
+import { BackupError, BackupFileError, isHeld, type Manifest, type Period } from "./format.ts";
+import { isRecoveredFrom } from "./lineage.ts";
 import { type BackupSettings, Recording } from "./recording.ts";
 import { type OnTransfer, openScratchFile } from "./snapshots.ts";
 import { type Head, Source } from "./source.ts";
+import { Standby, type Takeover } from "./standby.ts";
+import { Timeline } from "./timeline.ts";
+import { stepText, WallClock } from "./wallClock.ts";
 
 /** The same failure is logged at most once in this time. */
 const repeatedFailureIntervalMs = 60_000;
-const loggedFailuresMax = 100;
-/** Added to the flush interval before a process that stands by takes over. */
-const takeoverDelayMs = 2_000;
+/** The same for a condition that an operator may leave as it is for days. */
+const reminderIntervalMs = 3_600_000;
+const loggedMessagesMax = 100;
 
 /** Times are milliseconds since the epoch. Revisions and times are 0 until a state is recoverable. */
 export interface BackupStatus {
@@ -34,11 +40,15 @@ export interface BackupStatus {
   readonly revision: number;
   /** When that revision was received. */
   readonly revisionTimeMs: number;
-  /** Every write before this time is recoverable. It also advances while nothing is written. */
-  readonly confirmedMs: number;
+  /** Measured time since every write was last recoverable, or else since the process started. */
+  readonly ageMs: number;
   readonly snapshotTimeMs: number;
   /** The earliest recoverable time. */
   readonly oldestTimeMs: number;
+  /** Periods whose last state retention keeps until they are released. */
+  readonly heldPeriods: number;
+  /** Steps of the wall clock that this process has recorded. */
+  readonly clockSteps: number;
   /** Gaps that this process has recorded. */
   readonly gaps: number;
   /** Failed steps since the start of this process. */
@@ -53,34 +63,61 @@ export interface BackupOptions {
   readonly settings: BackupSettings;
   /** A cluster that may continue the backup of another one, in hexadecimal. */
   readonly newClusterId?: string | undefined;
+  /** Provides the CAs. The destination must be encrypted. */
+  readonly bundleSource?: BundleSource | undefined;
+  readonly clocks?: Clocks;
   readonly log: Log;
   readonly onTransfer?: OnTransfer;
+}
+
+interface PeriodStart {
+  readonly head: Head;
+  readonly gap: HistoryGap | undefined;
+  /** The manifest of the process that had taken the destination from this one. */
+  readonly reclaim: Manifest | undefined;
 }
 
 export class BackupRunner {
   readonly #options: BackupOptions;
   readonly #source: Source;
-  readonly #loggedFailures = new Map<string, number>();
-  #periods: readonly Period[] = [];
+  readonly #clocks: Clocks;
+  readonly #startMs: number;
+  /** The uptime before which each message is not logged again. */
+  readonly #quietUntilMs = new Map<string, number>();
+  #timeline: Timeline;
+  #manifest: Manifest | undefined;
+  /** The last manifest that this process wrote. */
+  #written: Manifest | undefined;
+  /** The uptime before which every write is recoverable. */
+  #confirmedMs: number | undefined;
   #state: BackupStatus["state"] = "starting";
+  #clockSteps = 0;
   #gaps = 0;
   #failures = 0;
 
   constructor(options: BackupOptions) {
     this.#options = options;
-    this.#source = new Source(options.channel);
+    this.#clocks = options.clocks ?? systemClocks();
+    this.#startMs = this.#clocks.uptimeMs();
+    this.#timeline = new Timeline(this.#clocks);
+    this.#source = new Source(options.channel, () => this.#timeline.nowMs());
   }
 
   get status(): BackupStatus {
-    const recoverable = this.#periods.filter(({ snapshots }) => snapshots.length > 0);
+    const periods = this.#manifest?.periods ?? [];
+    const recoverable = periods.filter(({ snapshots }) => snapshots.length > 0);
     const { end, snapshots } = recoverable.at(-1) ?? {};
+    const clock = new WallClock(this.#manifest);
+    const wallMs = (timeMs: number | undefined): number => (timeMs ? clock.toWall(timeMs) : 0);
     return {
       state: this.#state,
       revision: end?.revision ?? 0,
-      revisionTimeMs: end?.receivedMs ?? 0,
-      confirmedMs: end?.confirmedMs ?? 0,
-      snapshotTimeMs: snapshots?.at(-1)?.timeMs ?? 0,
-      oldestTimeMs: recoverable[0]?.snapshots[0]?.timeMs ?? 0,
+      revisionTimeMs: wallMs(end?.receivedMs),
+      ageMs: Math.max(0, this.#clocks.uptimeMs() - (this.#confirmedMs ?? this.#startMs)),
+      snapshotTimeMs: wallMs(snapshots?.at(-1)?.timeMs),
+      oldestTimeMs: wallMs(recoverable[0]?.snapshots[0]?.timeMs),
+      heldPeriods: periods.filter(isHeld).length,
+      clockSteps: this.#clockSteps,
       gaps: this.#gaps,
       failures: this.#failures,
     };
@@ -97,12 +134,15 @@ export class BackupRunner {
     });
     await scratch.close();
     const backoff = new Backoff();
+    let standby: Standby | undefined;
     while (!signal.aborted) {
       try {
-        if (this.#state === "standby") await this.#standBy(signal);
-        if (!signal.aborted) await this.#record(signal);
+        standby ??= this.#newStandby();
+        const takeover = await standby.wait(signal);
+        standby = undefined;
+        if (takeover !== undefined) await this.#record(takeover, signal);
       } catch (error) {
-        if (error instanceof Superseded) this.#enterStandby();
+        if (error instanceof Superseded) this.#onWait(undefined);
         else if (!signal.aborted) this.#onError(error);
         // The last changes could not be stored.
         else if (!(error instanceof EtcdError)) throw error;
@@ -111,38 +151,79 @@ export class BackupRunner {
     }
   }
 
-  async #load(): Promise<Archive | undefined> {
-    const archive = await findArchive(this.#options.destination);
-    this.#periods = archive?.manifest.periods ?? [];
-    return archive;
+  #newStandby(): Standby {
+    return new Standby({
+      source: this.#source,
+      destination: this.#options.destination,
+      clocks: this.#clocks,
+      flushIntervalMs: this.#options.settings.flushIntervalMs,
+      written: this.#written,
+      onArchive: (archive, timeline) => this.#onArchive(archive, timeline),
+      checkCluster: (manifest, head) => this.#checkCluster(manifest, head),
+      onConfirmed: (timeMs) => this.#onConfirmed(timeMs),
+      onWait: (conflict) => this.#onWait(conflict),
+      onError: (error) => this.#onError(error),
+    });
   }
 
-  async #record(signal: AbortSignal): Promise<void> {
-    const { destination, settings, log, onTransfer = () => {} } = this.#options;
-    const archive = await this.#load();
-    const writer = new ArchiveWriter(destination, archive);
+  #onArchive(archive: Archive | undefined, timeline: Timeline): void {
+    const manifest = archive?.manifest;
+    if (manifest && this.#manifest && manifest.backupId !== this.#manifest.backupId) {
+      throw new BackupError(
+        `${this.#options.destination.location} now holds a different backup, perhaps because a volume was mounted there. Nothing in it was changed. To continue that backup, start this command again.`,
+      );
+    }
+    if (manifest === undefined && this.#manifest !== undefined) this.#confirmedMs = undefined;
+    this.#manifest = manifest;
+    this.#timeline = timeline;
+  }
+
+  #onConfirmed(timeMs: number): void {
+    if (!this.#manifest?.periods.at(-1)?.snapshots.length) return;
+    const uptimeMs = this.#clocks.uptimeMs() - (this.#timeline.nowMs() - timeMs);
+    this.#confirmedMs = Math.max(this.#confirmedMs ?? uptimeMs, uptimeMs);
+  }
+
+  #onWait(conflict: string | undefined): void {
+    const { log, destination } = this.#options;
+    if (this.#state !== "standby") {
+      log.info("another process writes to this destination; standing by");
+    }
+    this.#state = "standby";
+    if (conflict === undefined || !this.#isDue("conflict", repeatedFailureIntervalMs)) return;
+    this.#failures++;
+    log.error(`this cluster is not backed up to ${destination.location}: ${conflict}`);
+  }
+
+  async #record(takeover: Takeover, signal: AbortSignal): Promise<void> {
+    const { destination, settings, bundleSource, log, onTransfer = () => {} } = this.#options;
+    const { archive } = takeover;
+    const timeline = this.#timeline;
+    const writer = new ArchiveWriter(destination, archive, {
+      timeline,
+      idleIntervalMs: settings.idleIntervalMs,
+      onRemovalError: (error) => this.#logFailure(error),
+    });
     // A damaged segment after the last manifest occupies the name of the next one.
-    let gapReason = archive?.damagedSegment?.message;
+    const damage = archive?.damagedSegment?.message;
+    let gap = takeover.gap ?? (damage ? new HistoryGap(damage, { mayBeReset: false }) : undefined);
+    let reclaim = takeover.isReclaim ? archive?.manifest : undefined;
     for (const { message } of archive?.damagedManifests ?? []) log.warn(message);
     while (!signal.aborted) {
-      const head = await this.#source.head(signal);
-      // Only root may take a snapshot. Other users fail here, before anything is stored.
-      await this.#source.auth(signal);
-      gapReason = this.#checkCluster(writer.manifest, head) ?? gapReason;
-      if (writer.manifest.periods.length === 0 || gapReason !== undefined) {
-        await this.#startPeriod(writer, head, gapReason ?? "");
+      if (writer.manifest.periods.length === 0 || gap !== undefined) {
+        const head = await this.#readHead(signal);
+        this.#checkCluster(writer.manifest, head);
+        await this.#startPeriod(writer, { head, gap, reclaim });
+        reclaim = undefined;
       }
-      const { number: period, end } = writer.period;
+      const { number: period, end, bundles } = writer.period;
       log.info("backup started", { to: destination.location, period, revision: end.revision });
+      if (bundles && !bundleSource) {
+        log.warn("the CAs and revocations in this backup are not updated without --include-cas");
+      }
       const recording = new Recording({
-        source: this.#source,
-        writer,
-        settings,
-        onTransfer,
-        onStored: () => {
-          this.#state = "active";
-          this.#periods = writer.manifest.periods;
-        },
+        ...{ source: this.#source, writer, settings, timeline, bundleSource, onTransfer },
+        onFlushed: (confirmedMs) => this.#onFlushed(writer, confirmedMs),
         onSnapshot: ({ revision, bytes }, reason) =>
           log.info("snapshot stored", { revision, bytes, reason }),
         onError: (error) => this.#onError(error),
@@ -151,69 +232,95 @@ export class BackupRunner {
         await recording.run(signal);
       } catch (error) {
         if (!(error instanceof HistoryGap)) throw error;
-        gapReason = error.message;
+        gap = error;
+      } finally {
+        if (writer.hasCommitted) this.#written = writer.manifest;
       }
     }
   }
 
-  /** @returns the reason for a gap if the cluster replaces the previous one. */
-  #checkCluster({ periods }: Manifest, { clusterId }: Head): string | undefined {
-    const previous = periods.at(-1)?.clusterId ?? clusterId;
-    if (previous === clusterId) return undefined;
-    if (this.#options.newClusterId === clusterId) {
-      return `cluster ${clusterId} replaced cluster ${previous}`;
+  async #readHead(signal: AbortSignal): Promise<Head> {
+    const head = await this.#source.head(signal);
+    // Only root may take a snapshot. Other users fail here, before anything is stored.
+    await this.#source.auth(signal);
+    return head;
+  }
+
+  #onFlushed({ manifest }: ArchiveWriter, confirmedMs: number): void {
+    const { log, destination } = this.#options;
+    this.#state = "active";
+    this.#manifest = manifest;
+    this.#onConfirmed(confirmedMs);
+    for (const stepMs of this.#timeline.takeSteps()) {
+      this.#clockSteps++;
+      log.warn(`the clock stepped ${stepText(stepMs)}; --to-time may be inexact around this time`);
     }
+    const held = manifest.periods.filter(isHeld).map(({ number }) => number);
+    if (held.length === 0 || !this.#isDue(`held ${held}`, reminderIntervalMs)) return;
+    log.warn(
+      "the last state before a reset is held; run quorlet backup release when it is no longer needed",
+      { from: destination.location, periods: held.join() },
+    );
+  }
+
+  #checkCluster(manifest: Manifest, { clusterId }: Head): void {
+    const previous = manifest.periods.at(-1)?.clusterId ?? clusterId;
+    if ([previous, this.#options.newClusterId].includes(clusterId)) return;
+    const isEarlier = manifest.periods.some((period) => period.clusterId === clusterId);
+    if (!isEarlier && isRecoveredFrom(manifest, clusterId)) return;
     throw new BackupError(
       `${this.#options.destination.location} holds the backup of another cluster, ${previous}, but the endpoints belong to cluster ${clusterId}. Use another destination, or --new-cluster-id ${clusterId} if this cluster was restored from that one.`,
     );
   }
 
-  async #startPeriod(writer: ArchiveWriter, head: Head, gapReason: string): Promise<void> {
+  async #startPeriod(writer: ArchiveWriter, { head, gap, reclaim }: PeriodStart): Promise<void> {
     const { periods } = writer.manifest;
-    const { clusterId, revision, receivedMs, sentMs: confirmedMs } = head;
-    const end = { segment: 0, revision, receivedMs, confirmedMs, eventBytes: 0 };
+    const { clusterId, historyId, revision, receivedMs, sentMs: confirmedMs } = head;
+    const end = { segment: 0, revision, receivedMs, confirmedMs, eventBytes: 0, digests: [] };
     const number = (periods.at(-1)?.number ?? 0) + 1;
+    const gapReason = reclaim ? "another cluster had taken over the backup" : (gap?.message ?? "");
+    // Nothing can be restored from a period without a snapshot.
+    const earlier = periods.filter(({ snapshots }) => snapshots.length > 0);
+    const own = reclaim && this.#written?.periods.at(-1);
+    const ended = (period: Period): Period => {
+      // After that revision, the period has the writes of a copy of this cluster.
+      const last = period.number === own?.number ? own.end : period.end;
+      const heldRevision = period.heldRevision || (gap?.mayBeReset ? last.revision : 0);
+      return { ...period, heldRevision };
+    };
     await writer.commit([
-      // Nothing can be restored from a period without a snapshot.
-      ...periods.filter(({ snapshots }) => snapshots.length > 0),
-      { number, clusterId, gapReason, snapshots: [], end: { ...end, digests: [] } },
+      ...earlier.slice(0, -1),
+      ...earlier.slice(-1).map(ended),
+      {
+        ...{ number, clusterId, historyId, gapReason, snapshots: [], end },
+        ...(reclaim && { reclaimedFrom: reclaim.writerId }),
+      },
     ]);
+    this.#manifest = this.#written = writer.manifest;
     if (gapReason === "") return;
     this.#gaps++;
     this.#options.log.warn("the backup has a gap; taking a new snapshot", { reason: gapReason });
   }
 
-  #enterStandby(): void {
-    if (this.#state !== "standby") {
-      this.#options.log.info("another process writes to this destination; standing by");
-    }
-    this.#state = "standby";
-  }
-
-  /** Returns when the other process has stopped writing. */
-  async #standBy(signal: AbortSignal): Promise<void> {
-    const { flushIntervalMs } = this.#options.settings;
-    let number: number | undefined;
-    let changedMs = performance.now();
-    // Random, so that two waiting processes do not start together.
-    const timeoutMs = flushIntervalMs + takeoverDelayMs * (0.75 + Math.random() / 2);
-    while (!signal.aborted && performance.now() - changedMs < timeoutMs) {
-      await pause(Math.min(flushIntervalMs, takeoverDelayMs / 2), signal);
-      const latest = (await this.#load())?.manifestNumber;
-      if (latest !== number) changedMs = performance.now();
-      number = latest;
-    }
+  /** Whether a message may be logged now. If so, it is not logged again within the interval. */
+  #isDue(message: string, intervalMs: number): boolean {
+    const nowMs = this.#clocks.uptimeMs();
+    if (nowMs < (this.#quietUntilMs.get(message) ?? nowMs)) return false;
+    if (this.#quietUntilMs.size >= loggedMessagesMax) this.#quietUntilMs.clear();
+    this.#quietUntilMs.set(message, nowMs + intervalMs);
+    return true;
   }
 
   /** Counts and logs a failure. @throws the error if repeating the step cannot help. */
   #onError(error: unknown): void {
     if (this.#isFatal(error)) throw error;
+    this.#logFailure(error);
+  }
+
+  #logFailure(error: unknown): void {
     this.#failures++;
     const { message } = error as Error;
-    const loggedMs = this.#loggedFailures.get(message) ?? Number.NEGATIVE_INFINITY;
-    if (performance.now() - loggedMs < repeatedFailureIntervalMs) return;
-    if (this.#loggedFailures.size >= loggedFailuresMax) this.#loggedFailures.clear();
-    this.#loggedFailures.set(message, performance.now());
+    if (!this.#isDue(message, repeatedFailureIntervalMs)) return;
     const isTimeout = error instanceof EtcdError && error.code === StatusCode.deadlineExceeded;
     const connection = isTimeout && this.#options.connectionErrors?.();
     const subject = error instanceof EtcdError ? "a request to the cluster" : "a backup step";

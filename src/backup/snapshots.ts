@@ -57,6 +57,7 @@ export interface DownloadedSnapshot extends Pick<SnapshotRecord, "revision" | "t
 export async function downloadSnapshot(
   channel: Channel,
   { file, signal, onTransfer }: Transfer,
+  nowMs: () => number,
 ): Promise<DownloadedSnapshot> {
   const messages = messagesOf(channel, {
     path: "/etcdserverpb.Maintenance/Snapshot",
@@ -69,7 +70,7 @@ export async function downloadSnapshot(
   const blobs: Uint8Array[] = [];
   const write = (): Promise<void> => file.appendFile(Buffer.concat(blobs.splice(0)));
   for await (const message of messages) {
-    timeMs ||= Date.now();
+    timeMs ||= nowMs();
     const { blob, remainingBytes } = parsed(decodeSnapshotResponse(message));
     blobs.push(blob);
     bytes += blob.length;

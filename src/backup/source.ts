@@ -1,4 +1,4 @@
-// The requests that a backup sends to its cluster. All belong to etcd's API.
+// The requests that a backup sends to its cluster. All but the history ID belong to etcd's API.
 import type { LeaseId } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import { EtcdError, StatusCode } from "../base/errors.ts";
@@ -7,6 +7,7 @@ import { retryWithin } from "../client/connection/retry.ts";
 import { parsed } from "../client/results.ts";
 import { decodeAuthStatusResponse } from "../protocol/proto/authCodec.ts";
 import { decodeRangeResponse } from "../protocol/proto/decodeResponses.ts";
+import { historyIdPath, historyIdResponse } from "../protocol/proto/historyCodec.ts";
 import {
   decodeLeaseTimeToLiveResponse,
   encodeLeaseTimeToLiveRequest,
@@ -17,10 +18,13 @@ import { Writer } from "../protocol/proto/writer.ts";
 const requestTimeoutMs = 3_000;
 /** A linearizable RangeRequest with the key "\0" and count_only. */
 const headRequest = Uint8Array.of(0x0a, 1, 0, 0x48, 1);
+/** How soon a cluster that lacks the method is asked for its history ID again. */
+const historyIdRetryMs = 30_000;
 
 export interface Head {
   /** In hexadecimal. */
   readonly clusterId: string;
+  readonly historyId: string | undefined;
   readonly revision: number;
   /** All later revisions were written after this time. */
   readonly sentMs: number;
@@ -28,32 +32,58 @@ export interface Head {
   readonly receivedMs: number;
 }
 
+const isUnimplemented = (error: unknown): boolean =>
+  error instanceof EtcdError && error.code === StatusCode.unimplemented;
+
 /** Every method throws `EtcdError`. */
 export class Source {
   readonly channel: Channel;
+  /** The current time of the backup's timeline. */
+  readonly nowMs: () => number;
   readonly #writer = new Writer();
+  #historyIdDueMs = 0;
 
-  constructor(channel: Channel) {
+  constructor(channel: Channel, nowMs: () => number) {
     this.channel = channel;
+    this.nowMs = nowMs;
   }
 
   async head(signal?: AbortSignal): Promise<Head> {
-    const sentMs = Date.now();
-    const response = await this.#read("KV/Range", headRequest, signal);
-    const { clusterId, revision } = parsed(decodeRangeResponse(response)).header;
-    const receivedMs = Date.now();
-    return { clusterId: BigInt.asUintN(64, clusterId).toString(16), revision, sentMs, receivedMs };
+    const sentMs = this.nowMs();
+    const { header, historyId } = await this.#readHead(signal);
+    return {
+      clusterId: BigInt.asUintN(64, header.clusterId).toString(16),
+      historyId: historyId || undefined,
+      revision: header.revision,
+      sentMs,
+      receivedMs: this.nowMs(),
+    };
+  }
+
+  async #readHead(signal: AbortSignal | undefined) {
+    if (performance.now() >= this.#historyIdDueMs) {
+      try {
+        return parsed(
+          historyIdResponse.decode(await this.#read(historyIdPath, emptyBytes, signal)),
+        );
+      } catch (error) {
+        if (!isUnimplemented(error)) throw error;
+        this.#historyIdDueMs = performance.now() + historyIdRetryMs;
+      }
+    }
+    const response = await this.#read("/etcdserverpb.KV/Range", headRequest, signal);
+    return { header: parsed(decodeRangeResponse(response)).header, historyId: "" };
   }
 
   /** @returns the revision of users and roles, and a text that also shows whether they are used. */
   async auth(signal?: AbortSignal): Promise<{ revision: number; version: string }> {
     try {
-      const response = await this.#read("Auth/AuthStatus", emptyBytes, signal);
+      const response = await this.#read("/etcdserverpb.Auth/AuthStatus", emptyBytes, signal);
       const { enabled, authRevision } = parsed(decodeAuthStatusResponse(response));
       return { revision: authRevision, version: `${authRevision}-${enabled ? "on" : "off"}` };
     } catch (error) {
       // etcd 3.4 lacks the method.
-      if (!(error instanceof EtcdError && error.code === StatusCode.unimplemented)) throw error;
+      if (!isUnimplemented(error)) throw error;
       return { revision: 0, version: "" };
     }
   }
@@ -61,15 +91,15 @@ export class Source {
   /** @returns the granted TTL in seconds; 0 if the lease no longer exists. */
   async leaseTtl(id: LeaseId): Promise<number> {
     const request = encodeLeaseTimeToLiveRequest(this.#writer, { id, keys: false });
-    const response = await this.#read("Lease/LeaseTimeToLive", request, undefined);
+    const response = await this.#read("/etcdserverpb.Lease/LeaseTimeToLive", request, undefined);
     return parsed(decodeLeaseTimeToLiveResponse(response)).grantedTtlSec;
   }
 
-  #read(method: string, request: Uint8Array, signal: AbortSignal | undefined): Promise<Uint8Array> {
+  #read(path: string, request: Uint8Array, signal: AbortSignal | undefined): Promise<Uint8Array> {
     const options = { timeoutMs: requestTimeoutMs, ...(signal && { signal }) };
     return retryWithin(
       options,
-      () => this.channel.unary(`/etcdserverpb.${method}`, request, options),
+      () => this.channel.unary(path, request, options),
       () => true,
     );
   }

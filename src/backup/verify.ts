@@ -3,9 +3,16 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { SnapshotFile } from "../cluster/restore/snapshotFile.ts";
 import { EtcdDatabase } from "../state/apply/etcdDatabase.ts";
 import { EtcdRows } from "../state/apply/etcdRows.ts";
-import { type Archive, damageOf, readSegment } from "./archive.ts";
+import {
+  type Archive,
+  damageOf,
+  filesOf,
+  openArchive,
+  readSegment,
+  reopenAfterRetention,
+} from "./archive.ts";
 import { readBundles } from "./bundles.ts";
-import { BackupError, BackupFileError, type Period } from "./format.ts";
+import { BackupError, BackupFileError, type Period, segmentName } from "./format.ts";
 import {
   momentOf,
   type Restored,
@@ -32,7 +39,9 @@ export async function verifyBackup(archive: Archive, options: VerifyOptions): Pr
   const check = new FileCheck(archive, options);
   const periods = recoverablePeriods(archive.manifest.periods);
   for (const { period } of periods) await check.checkPeriod(period);
-  await readBundles(archive, 1).catch((error: Error) => {
+  // Retention and new bundles may have replaced files meanwhile.
+  const current = await openArchive(archive.destination);
+  await readBundles(current, 1).catch((error: Error) => {
     if (!(error instanceof BackupFileError)) throw error;
     check.problems.push(error.message);
   });
@@ -43,7 +52,7 @@ export async function verifyBackup(archive: Archive, options: VerifyOptions): Pr
     const summary = more > 0 ? [`${more} more files are damaged or missing.`] : [];
     throw new BackupFileError([...problems.slice(0, reportedFilesMax), ...summary].join("\n"));
   }
-  return { ...(await trialRestore(archive, options)), snapshots, segments };
+  return { ...(await trialRestore(current, options)), snapshots, segments };
 }
 
 class FileCheck {
@@ -53,16 +62,33 @@ class FileCheck {
   snapshots = 0;
   segments = 0;
   #bytes = 0;
+  /** The last version of the backup that was read, and its files if it differs from the first. */
+  #current: { readonly archive: Archive; readonly files?: ReadonlySet<string> };
   #lastRecoverable: Moment | undefined;
 
   constructor(archive: Archive, options: VerifyOptions) {
     this.#archive = archive;
     this.#options = options;
+    this.#current = { archive };
   }
 
   report(error: unknown): void {
     if (!(error instanceof BackupFileError)) throw error;
-    this.problems.push(`${error.message}\n${lastMomentText(this.#lastRecoverable)}`);
+    this.problems.push(
+      `${error.message}\n${lastMomentText(this.#archive.manifest, this.#lastRecoverable)}`,
+    );
+  }
+
+  /** A file that expired during the check is not a problem. */
+  async #reportUnlessExpired(name: string, error: unknown): Promise<void> {
+    if (!(error instanceof BackupFileError)) throw error;
+    if (this.#current.files?.has(name) === false) return;
+    const archive = await reopenAfterRetention(this.#current.archive);
+    if (archive !== undefined) {
+      const files = new Set(archive.manifest.periods.flatMap((period) => [...filesOf(period)]));
+      this.#current = { archive, files };
+    }
+    if (this.#current.files?.has(name) !== false) this.report(error);
   }
 
   async checkPeriod(period: Period): Promise<void> {
@@ -75,7 +101,7 @@ class FileCheck {
         reached = snapshot;
         this.#lastRecoverable = snapshot;
       } catch (error) {
-        this.report(error);
+        await this.#reportUnlessExpired(snapshot.name, error);
       }
       const end = period.snapshots[index + 1]?.nextSegment ?? period.end.segment + 1;
       for (let number = snapshot.nextSegment; number < end; number++) {
@@ -100,7 +126,7 @@ class FileCheck {
       this.#options.onTransfer("checking segments", this.#bytes, 0);
       return reached && momentOf(end);
     } catch (error) {
-      this.report(error);
+      await this.#reportUnlessExpired(segmentName(period, number), error);
       return undefined;
     }
   }

@@ -10,6 +10,12 @@ export const backupCommands: CommandTable = {
     example: "backup list --from /backups",
     load: async () => (await backupRestore()).list,
   },
+  "backup release": {
+    usage: "",
+    summary: "Let the held state from before a reset expire",
+    example: "backup release --from /backups --period 1",
+    load: async () => (await backupRestore()).release,
+  },
   "backup restore": {
     usage: "",
     summary: "Write a snapshot file of any backed-up time or revision",

@@ -14,7 +14,6 @@ import { after, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { openArchive } from "../../src/backup/archive.ts";
-import { ArchiveWriter } from "../../src/backup/archiveWriter.ts";
 import { openDestination } from "../../src/backup/destination/open.ts";
 import { encodeFile, manifestName, segmentName } from "../../src/backup/format.ts";
 import { Cluster, connect } from "../../src/quorlet.ts";
@@ -22,6 +21,7 @@ import { ownCtl } from "../cli/testEnvironment.ts";
 import { startMutualTls } from "../support/mutualTls.ts";
 import { retryTransient } from "../support/turns.ts";
 import { quorlet, servedKeys, TestBackup } from "./support.ts";
+import { startRunner, withoutHistoryId } from "./testRunner.ts";
 
 const toTime = (timeMs: number): string => `--to-time=${new Date(timeMs).toISOString()}`;
 
@@ -204,15 +204,19 @@ describe("continuous backup", { concurrency: 3 }, () => {
     await run.stop();
     assert.equal((await backup.command("restore")).stderr, "");
     const destination = await openDestination(backup.directory, { write: true });
-    const writer = new ArchiveWriter(destination, await openArchive(destination));
-    await writer.commit([period, { ...period, number: 2, gapReason: "a gap", snapshots: [] }]);
+    const { manifest, manifestNumber } = await openArchive(destination);
+    const periods = [period, { ...period, number: 2, gapReason: "a gap", snapshots: [] }];
+    await destination.create(
+      manifestName(manifestNumber + 1),
+      encodeFile({ ...manifest, periods }),
+    );
     for (const command of ["restore", "verify"]) {
       const { stderr } = await backup.command(command);
       assert.match(stderr, /^Warning: later writes are not recoverable: a gap, and period 2/);
     }
   });
 
-  test("a restored cluster with the same ID starts a period, whatever its revision is", async () => {
+  test("a restored cluster without a history ID starts a period, whatever its revision is", async () => {
     const flags = ["--initial-cluster-token=same"];
     await using member = await ProcessCluster.start({ members: 1, flags });
     const client = connect(member.endpoints, { retryForMs: 30_000 });
@@ -227,17 +231,18 @@ describe("continuous backup", { concurrency: 3 }, () => {
       { values: ["a", "b", "last"], bump: 0, reason: /^$/ },
       { values: ["a", "x", "last"], bump: 0, reason: /its revision 3 differs/ },
       { values: ["y", "x", "last", "more"], bump: 0, reason: /its revision 2 differs/ },
-      { values: ["y"], bump: 0, reason: /its revision fell from 5 to 2/, warning: /--period 3 / },
+      { values: ["y"], bump: 0, reason: /its revision fell from 5 to 2/ },
       { values: [], bump: 1_001, reason: /compacted, or the cluster was restored/ },
       { values: ["a", "b", deleted], bump: 1_000, reason: /its revision 1002 differs/ },
       { values: ["a"], bump: 1_003, reason: /its revision 1004 differs/ },
     ];
-    for (const [index, { values, bump, reason, warning = /^$/ }] of histories.entries()) {
+    for (const [index, { values, bump, reason }] of histories.entries()) {
       if (index > 0) await restoreMember(empty, member, bump);
       for (const value of values) await retryTransient(() => write(value), "a write");
-      await using _ = backup.start(member.endpoint);
+      await using _ = await startRunner(backup, member.endpoints, { channel: withoutHistoryId });
       const period = await backup.until("a period began", ({ number }) => number === index + 1);
       assert.match(period.gapReason, reason);
+      const warning = new RegExp(index === 0 ? "^$" : `--period ${index} `);
       assert.match((await backup.command("restore")).stderr, warning);
       assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
     }
@@ -351,10 +356,10 @@ describe("continuous backup", { concurrency: 3 }, () => {
     const withoutManifests = damaged(manifests, (path) => rmSync(path));
     assert.match((await withoutManifests.start(member.endpoints).result).stderr, /are missing/);
     const newer = damaged([manifestName(10 ** 9)], (path) =>
-      writeFileSync(path, Buffer.concat(encodeFile({ format: 2 }))),
+      writeFileSync(path, Buffer.concat(encodeFile({ format: 3 }))),
     );
-    assert.match((await newer.command("list")).stderr, /has format version 2/);
-    assert.match((await newer.start(member.endpoints).result).stderr, /has format version 2/);
+    assert.match((await newer.command("list")).stderr, /has format version 3/);
+    assert.match((await newer.start(member.endpoints).result).stderr, /has format version 3/);
 
     const incomplete = damaged([segmentName(1, 2)], (path) => rmSync(path));
     assert.match((await incomplete.command("list")).stderr, /period 1 lacks segment-/);
@@ -381,11 +386,20 @@ describe("continuous backup", { concurrency: 3 }, () => {
       "--keep-for=",
       "--keep-snapshots=0",
       "--flush-interval=0",
+      "--idle-interval=1ms",
     ]) {
       assert.match(
         (await backup.start("127.0.0.1:0", flag).result).stderr,
-        /^Error: --\S+ must be/,
+        /^Error: --\S+ must be/m,
       );
+    }
+    for (const [flags, message] of [
+      [["--include-cas"], /requires --key-file/],
+      [["--include-cas", "--key-file=key.txt"], /requires --data-dir, or --cas-from/],
+      [["--cas-from=host:1"], /must be used together/],
+      [["--cas-from=host:1", "--secret-file=secret"], /requires --include-cas/],
+    ] as const) {
+      assert.match((await backup.start("127.0.0.1:0", ...flags).result).stderr, message);
     }
     assert.deepEqual(readdirSync(backup.directory), []);
   });

@@ -1,9 +1,16 @@
 // Which snapshots and files retention keeps.
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import fc from "fast-check";
 import { filesOf } from "../../src/backup/archive.ts";
-import { type Period, segmentName, snapshotName } from "../../src/backup/format.ts";
+import {
+  bundleName,
+  type Period,
+  releaseName,
+  segmentName,
+  snapshotName,
+} from "../../src/backup/format.ts";
 import { findRestorePoint } from "../../src/backup/restorePoint.ts";
 import { retainedPeriods, unneededFiles } from "../../src/backup/retention.ts";
 
@@ -29,6 +36,11 @@ function periodsOf(snapshotCounts: readonly number[]): Period[] {
   });
 }
 
+const backupId = randomUUID();
+const ageAt = (nowMs: number) => (timeMs: number) => nowMs - timeMs;
+const timesOf = (periods: readonly Period[]): number[][] =>
+  periods.map(({ snapshots }) => snapshots.map(({ timeMs }) => timeMs));
+
 const allFiles = (periods: readonly Period[]): string[] =>
   periods.flatMap((one) => [...filesOf(one)]);
 
@@ -38,7 +50,7 @@ test("retention keeps every moment of the given age, the newest snapshots, and e
   fc.assert(
     fc.property(counts, rules, fc.nat(600), (snapshotCounts, retention, nowMs) => {
       const periods = periodsOf(snapshotCounts);
-      const kept = retainedPeriods(periods, retention, nowMs);
+      const kept = retainedPeriods(periods, { ...retention, graceMs: 0 }, ageAt(nowMs));
       for (let timeMs = Math.max(0, nowMs - retention.keepMs); timeMs < nowMs; timeMs++) {
         const wasRecorded = timeMs % 100 <= 10 * (snapshotCounts[Math.floor(timeMs / 100)] ?? -1);
         if (wasRecorded) assert.ok(findRestorePoint(kept, { timeMs }).snapshots.length > 0);
@@ -48,7 +60,7 @@ test("retention keeps every moment of the given age, the newest snapshots, and e
       assert.ok(keptCount >= Math.min(total, Math.max(1, retention.keepSnapshots)));
       if (retention.keepMs === 0)
         assert.equal(keptCount, Math.min(total, retention.keepSnapshots || total));
-      const removed = unneededFiles(kept, allFiles(periods));
+      const removed = unneededFiles({ backupId, periods: kept }, allFiles(periods));
       assert.deepEqual(
         allFiles(periods).filter((name) => !removed.includes(name)),
         allFiles(kept),
@@ -58,15 +70,45 @@ test("retention keeps every moment of the given age, the newest snapshots, and e
 });
 
 test("retention by age removes the snapshots before the last one that is older", () => {
-  const kept = retainedPeriods(periodsOf([2, 4]), { keepMs: 15, keepSnapshots: 0 }, 140);
-  assert.deepEqual(
-    kept.map(({ snapshots }) => snapshots.map(({ timeMs }) => timeMs)),
-    [[120, 130]],
+  const kept = retainedPeriods(
+    periodsOf([2, 4]),
+    { keepMs: 15, keepSnapshots: 0, graceMs: 0 },
+    ageAt(140),
   );
+  assert.deepEqual(timesOf(kept), [[120, 130]]);
 });
 
 test("an unrecorded snapshot is removed, but not new segments or foreign files", () => {
   const orphan = snapshotName(1, 7, 7);
   const names = [orphan, segmentName(1, 99), segmentName(2, 1), "snapshot-by-hand.db.gz"];
-  assert.deepEqual(unneededFiles(periodsOf([1]), names), [orphan]);
+  assert.deepEqual(unneededFiles({ backupId, periods: periodsOf([1]) }, names), [orphan]);
+});
+
+test("a hold keeps the snapshots from its revision on, while older and newer ones expire", () => {
+  const periods = periodsOf([4, 2, 2]).map((one, at) => ({ ...one, heldRevision: at ? 0 : 25 }));
+  const kept = retainedPeriods(periods, { keepMs: 1, keepSnapshots: 1, graceMs: 0 }, ageAt(999));
+  assert.deepEqual(timesOf(kept), [[20, 30], [210]]);
+  const removed = unneededFiles({ backupId, periods: kept }, allFiles(periods));
+  assert.deepEqual(
+    allFiles(periods).filter((name) => !removed.includes(name)),
+    allFiles(kept),
+  );
+});
+
+test("a replaced snapshot stays for the grace time, even if only one is to be kept", () => {
+  const keptAt = (nowMs: number): number[][] =>
+    timesOf(
+      retainedPeriods(periodsOf([3]), { keepMs: 0, keepSnapshots: 1, graceMs: 50 }, ageAt(nowMs)),
+    );
+  assert.deepEqual([keptAt(21), keptAt(70)], [[[10, 20]], [[20]]]);
+});
+
+test("a release is removed once it is applied, and a bundle once it is no longer recorded", () => {
+  const [recorded, replaced] = [bundleName(1, randomUUID()), bundleName(1, randomUUID())];
+  const periods = periodsOf([1, 1, 1]).map((one, at) =>
+    at === 0 ? { ...one, heldRevision: 1, bundles: [recorded] } : one,
+  );
+  const [pending, applied] = [releaseName(1, backupId), releaseName(2, backupId)];
+  const names = [recorded, replaced, pending, applied, releaseName(2, randomUUID())];
+  assert.deepEqual(unneededFiles({ backupId, periods }, names), [replaced, applied]);
 });

@@ -2,67 +2,38 @@
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import fs from "node:fs/promises";
-import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { type Destination, DestinationError } from "../../src/backup/destination/destination.ts";
-import { openDestination } from "../../src/backup/destination/open.ts";
 import { withMethods } from "../../src/backup/destination/plain.ts";
-import type { BackupSettings } from "../../src/backup/recording.ts";
-import { BackupRunner } from "../../src/backup/runner.ts";
 import { errNoLeader, errResponseTooLarge } from "../../src/base/errors.ts";
-import { silentLog } from "../../src/base/ports.ts";
-import { openChannel } from "../../src/client/connect.ts";
 import type { Channel, StreamReader } from "../../src/client/connection/channel.ts";
 import { Reader } from "../../src/protocol/proto/reader.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { Cluster, op } from "../../src/quorlet.ts";
 import { retryTransient } from "../support/turns.ts";
 import { servedKeys, TestBackup } from "./support.ts";
-
-interface Faults {
-  readonly channel?: (real: Channel) => Channel;
-  readonly destination?: (real: Destination) => Destination;
-  readonly settings?: Partial<BackupSettings>;
-}
+import { type RunnerChanges, startRunner, withChannelMethods } from "./testRunner.ts";
 
 /** Replaces the reader of each watch. */
 const withWatchReader =
   (replace: (reader: StreamReader) => StreamReader) =>
-  (real: Channel): Channel => ({
-    closed: false,
-    close: () => real.close(),
-    unary: (...call) => real.unary(...call),
-    stream: (path, reader, options) =>
-      real.stream(path, path.endsWith("/Watch") ? replace(reader) : reader, options),
-  });
+  (real: Channel): Channel =>
+    withChannelMethods(real, {
+      stream: (path, reader, options) =>
+        real.stream(path, path.endsWith("/Watch") ? replace(reader) : reader, options),
+    });
 
-async function startRunner(faults: Faults) {
+async function startWithCluster(changes: RunnerChanges) {
   const cluster = await Cluster.start({ members: 1 });
   const backup = new TestBackup();
-  const channel = openChannel(cluster.endpoints, {}, "test");
-  const destination = await openDestination(backup.directory, { write: true });
-  const runner = new BackupRunner({
-    channel: faults.channel?.(channel) ?? channel,
-    destination: faults.destination?.(destination) ?? destination,
-    settings: {
-      flushIntervalMs: 10,
-      snapshotIntervalMs: 200,
-      keepMs: 0,
-      keepSnapshots: 0,
-      scratchDirectory: tmpdir(),
-      ...faults.settings,
-    },
-    log: silentLog,
-  });
-  const stop = new AbortController();
-  const running = runner.run(stop.signal);
-  const dispose = async (): Promise<void> => {
-    stop.abort();
-    await running.finally(() => {
-      channel.close();
-      return cluster.close();
-    });
+  const settings = {
+    flushIntervalMs: 10,
+    idleIntervalMs: 10,
+    snapshotIntervalMs: 200,
+    ...changes.settings,
   };
+  const { runner, stop } = await startRunner(backup, cluster.endpoints, { ...changes, settings });
+  const dispose = (): Promise<void> => stop().finally(() => cluster.close());
   await backup.caughtUp();
   return { client: cluster.client(), backup, runner, [Symbol.asyncDispose]: dispose };
 }
@@ -97,7 +68,7 @@ test("a transaction in several fragments is stored whole, also if the stream end
       }
     },
   }));
-  await using running = await startRunner({ channel });
+  await using running = await startWithCluster({ channel });
   const { client, backup } = running;
   await client.txn().then(op.put("a", "1"), op.put("b", "2"), op.put("c", "3")).commit();
   await retryTransient(() => assert.ok(endStream), "the first fragment arrived");
@@ -119,7 +90,7 @@ test("after a watch message is too large, the watch continues with fragments", a
       reader.onEnd(errResponseTooLarge(message.length, sendBytesMax));
     },
   }));
-  await using running = await startRunner({ channel });
+  await using running = await startWithCluster({ channel });
   const { client, backup } = running;
   for (let i = 0; i < 30; i++) await client.put(`long/${i}`.padEnd(100_000), "");
   await client.put("kept", "");
@@ -142,7 +113,10 @@ test("a watch message that is larger than a segment is stored in several segment
       if (all) reader.onMessage(new Uint8Array(Buffer.concat(held)));
     },
   }));
-  await using running = await startRunner({ channel, settings: { snapshotIntervalMs: 3_600_000 } });
+  await using running = await startWithCluster({
+    channel,
+    settings: { snapshotIntervalMs: 3_600_000 },
+  });
   const { client, backup } = running;
   for (let i = 0; i < revisions; i++) await client.put(`key${i}`, `${i}`.padEnd(1 << 20));
   assert.ok((await backup.caughtUp()).end.segment >= 3);
@@ -150,7 +124,7 @@ test("a watch message that is larger than a segment is stored in several segment
 });
 
 test("a snapshot is restorable if a segment is stored while its scratch file is opened", async (t) => {
-  await using running = await startRunner({});
+  await using running = await startWithCluster({});
   const { client, backup } = running;
   const { open } = fs;
   const mocked = t.mock.method(fs, "open", async (...call: Parameters<typeof open>) => {
@@ -184,7 +158,7 @@ test("retention removes expired files from a full destination, and the backup co
         throw new DestinationError("unavailable", "no space left on device");
       },
     });
-  await using running = await startRunner({ destination, settings: { keepMs: 2_000 } });
+  await using running = await startWithCluster({ destination, settings: { keepMs: 2_000 } });
   const { client, backup } = running;
   await backup.until("there are several snapshots", ({ snapshots }) => snapshots.length > 3);
   filesMax = 0;
@@ -210,7 +184,7 @@ test("failed and unacknowledged writes to the destination leave a valid backup w
       return fault === 5 ? false : isCreated;
     },
   });
-  await using running = await startRunner({ destination });
+  await using running = await startWithCluster({ destination });
   const { client, backup, runner } = running;
   isFailing = true;
   await retryTransient(async () => {

@@ -1,10 +1,14 @@
 // Random writes, compactions and crashes of members and of the backup, followed by random restores.
+// Then the same with clusters that are emptied, copied and restored, and a clock that steps.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { randomInt } from "node:crypto";
+import { cpSync, rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { Child } from "../../bench/harness/child.ts";
 import { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { type Program, quorlet as quorletProgram } from "../../bench/harness/programs.ts";
+import { systemClocks } from "../../src/backup/clocks.ts";
 import { recoverablePeriods } from "../../src/backup/restorePoint.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import { Prng } from "../../src/base/prng.ts";
@@ -13,6 +17,7 @@ import { Etcd, findEtcd, noEtcdReason } from "../support/etcd.ts";
 import { scaled } from "../support/scale.ts";
 import { retryTransient } from "../support/turns.ts";
 import { quorlet, readRestored, servedKeys, TestBackup } from "./support.ts";
+import { startRunner } from "./testRunner.ts";
 
 const seed = Number(process.env.QUORLET_SEED ?? randomInt(2 ** 31));
 const rounds = scaled(6);
@@ -170,11 +175,132 @@ async function backUpAndRestore(t: TestContext, program: Program): Promise<void>
   );
 }
 
-test("restores equal what Quorlet served, after crashes and compactions", (t) =>
-  backUpAndRestore(t, quorletProgram));
+/** A state of the cluster that the backup has recorded. */
+interface Recorded {
+  /** By the true clock. Nothing was written shortly before or after it. */
+  readonly timeMs: number;
+  readonly period: number;
+  readonly revision: number;
+  readonly keys: readonly string[];
+}
 
-test(
-  "restores equal what etcd served, after crashes and compactions",
-  { skip: etcd === undefined && noEtcdReason },
-  (t) => backUpAndRestore(t, etcd ?? assert.fail()),
-);
+async function resetAndRestore(t: TestContext, program: Program): Promise<void> {
+  t.diagnostic(`QUORLET_SEED=${seed}`);
+  const random = new Prng(seed);
+  const flags = ["--heartbeat-interval=30", "--election-timeout=300"];
+  await using cluster = await ProcessCluster.start({ program, flags, members: 1 });
+  const client = connect(cluster.endpoints, { retryForMs: 30_000 });
+  t.after(() => client.close());
+  const backup = new TestBackup();
+  const [dataDir, clone] = [cluster.dataDir(0), `${cluster.dataDir(0)}.clone`];
+  let shiftMs = 0;
+  const start = () =>
+    startRunner(backup, cluster.endpoints, {
+      clocks: { ...systemClocks(), wallMs: () => Date.now() + shiftMs },
+      settings: { snapshotIntervalMs: 300, keepMs: 3_600_000 },
+    });
+  let run = await start();
+  t.after(() => run[Symbol.asyncDispose]());
+  const recorded: Recorded[] = [];
+  let periodCount = 1;
+
+  const writeAndRecord = async (): Promise<void> => {
+    for (let count = 1 + random.integer(5); count > 0; count--) {
+      const key = `k${random.integer(4)}`;
+      await retryTransient(() => client.put(key, `${recorded.length}/${count}`), "a write");
+    }
+    const { revision } = (await client.getAll("k")).header;
+    const { number } = await backup.until(
+      "the writes are stored",
+      ({ number, end }) => number >= periodCount && end.revision === revision,
+    );
+    periodCount = number;
+    const timeMs = Date.now() + 20;
+    await backup.until("the time is confirmed", ({ end }) => end.confirmedMs > timeMs + 20);
+    recorded.push({ timeMs, period: number, revision, keys: await servedKeys(client) });
+  };
+  /** Half of the changes happen while the backup is stopped. */
+  const change = async (step: () => unknown): Promise<void> => {
+    const restarts = random.integer(2) === 0;
+    if (restarts) await run.stop();
+    await step();
+    if (restarts) run = await start();
+  };
+  const replaceData = (fill: () => unknown): Promise<void> =>
+    change(async () => {
+      await cluster.kill9();
+      rmSync(dataDir, { recursive: true });
+      await fill();
+      await cluster.run(0);
+      periodCount++;
+    });
+  const restoreData = async (): Promise<void> => {
+    await backup.restoredKeys(
+      `--period=${recorded[0]?.period}`,
+      `--to-revision=${recorded[0]?.revision}`,
+    );
+    const { name, peerUrl } = cluster.member(0);
+    const args = [
+      ...["snapshot", "restore", backup.out, `--data-dir=${dataDir}`, `--name=${name}`],
+      ...[`--initial-cluster=${name}=${peerUrl}`, `--initial-advertise-peer-urls=${peerUrl}`],
+    ];
+    if (program.kind === "etcd") execFileSync(`${program.path}utl`, args, { stdio: "pipe" });
+    else assert.equal((await quorlet(...args)).code, 0);
+  };
+  const stepClock = (direction: number) => (): Promise<void> =>
+    change(() => {
+      shiftMs = direction * (random.integer(2) === 0 ? 2_000 : 30 * 86_400_000);
+    });
+  const events = [
+    () => replaceData(() => {}),
+    () => replaceData(restoreData),
+    async () => {
+      await cluster.kill9();
+      cpSync(dataDir, clone, { recursive: true });
+      await cluster.run(0);
+      await writeAndRecord();
+      await replaceData(() => cpSync(clone, dataDir, { recursive: true }));
+    },
+    stepClock(1),
+    stepClock(-1),
+  ];
+
+  await writeAndRecord();
+  while (events.length > 0) {
+    const [event] = events.splice(random.integer(events.length), 1);
+    await event?.();
+    await writeAndRecord();
+  }
+  const isCorrected = random.integer(2) === 0;
+  if (isCorrected) shiftMs = 0;
+  await writeAndRecord();
+  await run.stop();
+
+  const held = (await backup.periods()).map(({ heldRevision = 0 }) => heldRevision > 0);
+  assert.deepEqual(held, [true, true, true, false]);
+  for (const { timeMs, period, revision, keys } of recorded) {
+    assert.deepEqual(
+      await backup.restoredKeys(`--period=${period}`, `--to-revision=${revision}`),
+      keys,
+    );
+    const time = new Date(timeMs).toISOString();
+    const { code, stderr } = await backup.command("restore", `--to-time=${time}`);
+    if (!isCorrected && /^Warning: the backup's clock stepped/m.test(stderr)) continue;
+    assert.equal(code, 0, stderr);
+    assert.deepEqual(readRestored(backup.out).keys, keys, `${time}: ${stderr}`);
+  }
+  assert.equal((await backup.command("verify")).code, 0);
+}
+
+for (const [name, program] of [
+  ["Quorlet", quorletProgram],
+  ["etcd", etcd],
+] as const) {
+  const options = { skip: program === undefined && noEtcdReason };
+  test(`restores equal what ${name} served, after crashes and compactions`, options, (t) =>
+    backUpAndRestore(t, program ?? assert.fail()),
+  );
+  test(`restores are exact or warn, after resets of ${name} and steps of the clock`, options, (t) =>
+    resetAndRestore(t, program ?? assert.fail()),
+  );
+}

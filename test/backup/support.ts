@@ -34,7 +34,7 @@ export class TestBackup {
 
   runArguments(endpoints: unknown): string[] {
     const where = [`--to=${this.directory}`, `--endpoints=${endpoints}`];
-    return ["backup", "run", ...where, "--flush-interval=100ms"];
+    return ["backup", "run", ...where, "--flush-interval=100ms", "--idle-interval=100ms"];
   }
 
   start(endpoints: unknown, ...flags: string[]): RunningBackup {
@@ -65,7 +65,10 @@ export class TestBackup {
     return retryTransient(async () => {
       await sleep(pollIntervalMs);
       const period = (await this.periods()).at(-1);
-      assert.ok(period && period.snapshots.length > 0 && holds(period), JSON.stringify(period));
+      assert.ok(
+        period && period.snapshots.length > 0 && holds(period),
+        `${JSON.stringify(period)}`,
+      );
       return period;
     }, what);
   }

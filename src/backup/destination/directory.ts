@@ -22,6 +22,8 @@ import {
 } from "./destination.ts";
 
 const partialName = ".partial";
+/** Other programs use a directory of that name too. */
+const partialFile = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 /**
  * A partial file without a write for this long was left by a crash. If its writer is only slow,
  * that write fails and no object is damaged.
@@ -117,7 +119,7 @@ export class DirectoryDestination implements Destination {
     await fs.mkdir(directory, { mode: 0o700 }).catch((error: unknown) => {
       if (codeOf(error) !== "EEXIST") throw error;
     });
-    for (const name of await fs.readdir(directory)) {
+    for (const name of (await fs.readdir(directory)).filter((name) => partialFile.test(name))) {
       const file = path.join(directory, name);
       const found = await fs.lstat(file).catch(ignoreMissing);
       if (found?.isFile() && Date.now() - found.mtimeMs > abandonedAfterMs) {

@@ -1,21 +1,39 @@
-// The commands backup list, restore and verify, which read a continuous backup without a cluster.
+// The commands backup list, restore, verify and release, which need no cluster.
 import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { dirname } from "node:path";
-import { damageOf, filesOf, openArchive } from "../../backup/archive.ts";
-import { type Restored, type RestoreOptions, restoreBackup } from "../../backup/restore.ts";
+import { basename, dirname, join } from "node:path";
+import {
+  type Archive,
+  damageOf,
+  filesOf,
+  openArchive,
+  reopenAfterRetention,
+} from "../../backup/archive.ts";
+import { parseName } from "../../backup/format.ts";
+import { releasePeriod } from "../../backup/holds.ts";
+import {
+  catchUpWarning,
+  futureEndWarning,
+  type Restored,
+  type RestoreOptions,
+  restoreBackup,
+} from "../../backup/restore.ts";
 import {
   type Moment,
   momentText,
   type RestoreTarget,
   recoverablePeriods,
-  timeText,
+  wallMoment,
 } from "../../backup/restorePoint.ts";
 import { namingScratchDirectory } from "../../backup/snapshots.ts";
 import { verifyBackup } from "../../backup/verify.ts";
+import { timeText, WallClock } from "../../backup/wallClock.ts";
 import { isRangeError } from "../../base/builtins.ts";
 import { parsePointInTime } from "../../base/pointInTime.ts";
+import { isInUse, pkiName } from "../../storage/directory/dataDir.ts";
+import { markerName } from "../../storage/directory/markerFile.ts";
 import { syncHandle, syncParent } from "../../storage/syncDirectory.ts";
 import { type Call, command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
@@ -24,6 +42,9 @@ import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
 import { sizeText } from "../goText.ts";
 import { keyFileFlag, openLocation, reportingFailures, TransferProgress } from "./backupOptions.ts";
 import { systemText } from "./snapshot.ts";
+
+/** Retention can remove files between the reading of the manifest and that of the listing. */
+const listAttemptsMax = 5;
 
 const sourceFlags = {
   from: { kind: "text", help: "directory or s3://BUCKET/PATH of the backup (required)" },
@@ -35,45 +56,80 @@ const momentJson = ({ revision, timeMs }: Moment) => ({
   time: new Date(timeMs).toISOString(),
 });
 
+/** The periods with their files, and with wall-clock times. */
+async function inventoryOf(archive: Archive) {
+  const clock = new WallClock(archive.manifest);
+  const sizes = new Map((await archive.destination.list()).map((one) => [one.name, one.bytes]));
+  return recoverablePeriods(archive.manifest.periods).map(({ period, last }) => {
+    const names = [...filesOf(period)];
+    // A copy can have a manifest from before its oldest snapshots expired.
+    const stored = period.snapshots.filter(({ name }) => sizes.has(name));
+    const snapshots = stored.map((one) => ({ ...one, ...wallMoment(clock, one) }));
+    return {
+      ...period,
+      snapshots,
+      first: snapshots[0] ?? wallMoment(clock, period.snapshots[0] ?? last),
+      last: wallMoment(clock, last),
+      bytes: names.reduce((sum, name) => sum + (sizes.get(name) ?? 0), 0),
+      missing: names.filter((name) => !sizes.has(name)),
+    };
+  });
+}
+
 export const list = command(sourceFlags, (call) =>
   reportingFailures(async () => {
-    const archive = await openArchive(await openLocation(call, "from"));
-    const sizes = new Map((await archive.destination.list()).map((one) => [one.name, one.bytes]));
-    const periods = recoverablePeriods(archive.manifest.periods).map((found) => {
-      const names = [...filesOf(found.period)];
-      const bytes = names.reduce((sum, name) => sum + (sizes.get(name) ?? 0), 0);
-      const missing = names.filter((name) => !sizes.has(name));
-      return { ...found, ...found.period, bytes, missing };
-    });
+    let archive = await openArchive(await openLocation(call, "from"));
+    let periods = await inventoryOf(archive);
+    for (let attempt = 1; attempt < listAttemptsMax; attempt++) {
+      const isComplete = periods.every(({ missing }) => missing.length === 0);
+      const reopened = isComplete ? undefined : await reopenAfterRetention(archive);
+      if (reopened === undefined) break;
+      archive = reopened;
+      periods = await inventoryOf(archive);
+    }
+    const { manifest } = archive;
+    const { steps } = new WallClock(manifest);
     await call.print({
       simple: () =>
-        periods.flatMap(({ number, clusterId, gapReason, snapshots, first, last, bytes }, at) => [
-          ...(at > 0 ? [`gap: ${gapReason}`] : []),
-          `period ${number}: cluster ${clusterId}, ${counted(snapshots.length, "snapshot")}, ${sizeText(bytes)}`,
-          `  from ${momentText(first)}`,
-          `  to   ${momentText(last)}`,
-        ]),
+        periods.flatMap(
+          ({ number, clusterId, gapReason, snapshots, first, last, bytes, heldRevision }, at) => [
+            ...(at > 0 ? [`gap: ${gapReason}`] : []),
+            `period ${number}: cluster ${clusterId}, ${counted(snapshots.length, "snapshot")}, ${sizeText(bytes)}`,
+            `  from ${momentText(first)}`,
+            `  to   ${momentText(last)}`,
+            ...(heldRevision
+              ? [`  held: revision ${heldRevision} stays until quorlet backup release`]
+              : []),
+          ],
+        ),
       table: () => ({
-        head: ["period", "from", "to", "revisions", "snapshots", "size"],
-        rows: periods.map(({ number, snapshots, first, last, bytes }) => [
+        head: ["period", "from", "to", "revisions", "snapshots", "size", "held"],
+        rows: periods.map(({ number, snapshots, first, last, bytes, heldRevision }) => [
           `${number}`,
           timeText(first.timeMs),
           timeText(last.timeMs),
           `${first.revision}-${last.revision}`,
           `${snapshots.length}`,
           sizeText(bytes),
+          `${heldRevision || ""}`,
         ]),
       }),
       json: () => ({
         periods: periods.map((period) => ({
           period: period.number,
           clusterId: period.clusterId,
+          historyId: period.historyId,
+          heldRevision: period.heldRevision || undefined,
           gapReason: period.gapReason || undefined,
           from: momentJson(period.first),
           to: momentJson(period.last),
           snapshots: period.snapshots.map((one) => ({ name: one.name, ...momentJson(one) })),
           bytes: period.bytes,
           missingFiles: period.missing,
+        })),
+        clockSteps: steps.map(({ fromMs, toMs }) => ({
+          from: new Date(fromMs).toISOString(),
+          to: new Date(toMs).toISOString(),
         })),
       }),
     });
@@ -83,7 +139,12 @@ export const list = command(sourceFlags, (call) =>
       const others = missing.length > 1 ? ` and ${counted(missing.length - 1, "other file")}` : "";
       warn(`period ${number} lacks ${missing[0]}${others}; run quorlet backup verify`);
     }
-    const current = archive.manifest.periods.at(-1);
+    for (const { fromMs, toMs } of steps) {
+      warn(`the backup's clock stepped from ${timeText(fromMs)} to ${timeText(toMs)}`);
+    }
+    const doubts = manifest.periods.map((period) => catchUpWarning(manifest, period));
+    for (const doubt of [...doubts, futureEndWarning(manifest)]) if (doubt) warn(doubt);
+    const current = manifest.periods.at(-1);
     if (current?.snapshots.length === 0) {
       const gap = current.gapReason && `, which began because ${current.gapReason},`;
       warn(`period ${current.number}${gap} has no complete snapshot yet`);
@@ -110,9 +171,7 @@ export const restore = command(restoreFlags, (call) =>
     const target = targetOf(call);
     const { out } = call.flags;
     if (out === "") throw new UsageError('required flag(s) "out" not set');
-    if ((await fs.stat(out).catch(() => undefined))?.isFile() === false) {
-      throw badArguments(`--out must be a regular file, but ${out} is not`);
-    }
+    await checkOut(out, call.flags["key-file"]);
     const archive = await openArchive(await openLocation(call, "from"));
     const restored = await withProgress(call.io, (options) =>
       replaceFile(out, (file) =>
@@ -125,6 +184,29 @@ export const restore = command(restoreFlags, (call) =>
     });
   }),
 );
+
+/** Rejects a file that no restore can have written, and whose loss would be a second incident. */
+async function checkOut(out: string, keyFile: string): Promise<void> {
+  const reject = (what: string): never => {
+    throw badArguments(`--out must not replace ${what}, but is ${out}`);
+  };
+  const [found, key] = await Promise.all(
+    [out, keyFile].map((file) => fs.stat(file, { bigint: true }).catch(() => undefined)),
+  );
+  if (found?.isFile() === false) {
+    throw badArguments(`--out must be a regular file, but ${out} is not`);
+  }
+  if (parseName(basename(out))) reject("a file of a backup");
+  if (found === undefined) return;
+  if (key && key.dev === found.dev && key.ino === found.ino) reject("the key file");
+  const directory = await fs.realpath(dirname(out));
+  const isOfEtcd = basename(directory) === "snap" && existsSync(join(directory, "../wal"));
+  const isOfQuorlet =
+    basename(directory) === pkiName ||
+    (basename(out) === markerName && isInUse(directory)) ||
+    /[\\/]member-[0-9a-f]{16}([\\/]|$)/.test(directory);
+  if (isOfEtcd || isOfQuorlet) reject("a file of a member");
+}
 
 function targetOf({ flags, line: { given } }: Call<typeof restoreFlags>): RestoreTarget {
   if (given.has("to-time") && given.has("to-revision")) {
@@ -206,6 +288,24 @@ export const verify = command(verifyFlags, (call) =>
         `A trial restore of ${momentText(latest)} succeeded.`,
       ],
       json: () => ({ snapshots, segments, ...momentJson(latest) }),
+    });
+  }),
+);
+
+const releaseFlags = {
+  ...sourceFlags,
+  period: { kind: "integer", help: "the held period, as shown by backup list (required)" },
+} as const satisfies FlagTable;
+
+export const release = command(releaseFlags, (call) =>
+  reportingFailures(async () => {
+    if (!call.line.given.has("period")) throw new UsageError('required flag(s) "period" not set');
+    const { period } = call.flags;
+    const { destination, manifest } = await openArchive(await openLocation(call, "from"));
+    await releasePeriod(destination, manifest, period);
+    await call.print({
+      simple: () => [`Released period ${period}. It now expires like any other.`],
+      json: () => ({ period }),
     });
   }),
 );

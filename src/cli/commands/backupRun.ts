@@ -1,5 +1,6 @@
 // The command backup run, which backs up a cluster continuously.
 import { tmpdir } from "node:os";
+import type { BundleSource } from "../../backup/bundles.ts";
 import { listenForMetrics, type MetricsListener } from "../../backup/metrics.ts";
 import type { BackupSettings } from "../../backup/recording.ts";
 import { BackupRunner } from "../../backup/runner.ts";
@@ -13,10 +14,22 @@ import { keyFileFlag, openLocation, reportingFailures, TransferProgress } from "
 const hourMs = 3_600_000;
 const keepForDefault = "7d";
 const flushIntervalMsMin = 10;
+/** The default idle interval is this many flush intervals, up to a limit. */
+const idleFlushes = 12;
+const idleIntervalMsDefaultMax = 60_000;
 
-const flags = {
+const runFlags = {
   to: { kind: "text", help: "directory or s3://BUCKET/PATH to write to (required)" },
   ...keyFileFlag,
+  "include-cas": {
+    kind: "bool",
+    help: "also store the CAs and revocations of a cluster from init; requires --key-file",
+  },
+  "cas-from": {
+    kind: "text",
+    help: "get the CAs from autojoin at this HOST:PORT instead of from --data-dir",
+  },
+  "secret-file": { kind: "text", help: "file with the secret of autojoin, for --cas-from" },
   "listen-metrics-urls": {
     kind: "text",
     help: "serve /metrics at these URLs, such as http://127.0.0.1:2383",
@@ -25,6 +38,10 @@ const flags = {
     kind: "duration",
     fallback: "5s",
     help: "how often new writes are stored",
+  },
+  "idle-interval": {
+    kind: "duration",
+    help: `how often the time is stored while nothing is written (default ${idleFlushes} flush intervals, at most 1m)`,
   },
   "snapshot-interval": { kind: "text", fallback: "6h", help: "how often a snapshot is taken" },
   "keep-for": {
@@ -45,11 +62,12 @@ const flags = {
   },
 } as const satisfies FlagTable;
 
-export const run = command(flags, (call) =>
+export const run = command(runFlags, (call) =>
   reportingFailures(async () => {
     const { io } = call;
     const settings = settingsOf(call);
     const metricsUrls = metricsUrlsOf(call.flags["listen-metrics-urls"]);
+    const bundleSource = await bundleSourceOf(call);
     const cluster = await call.cluster();
     cluster.followCertificates();
     const destination = await openLocation(call, "to");
@@ -63,6 +81,7 @@ export const run = command(flags, (call) =>
       connectionErrors: () => cluster.connectionErrors,
       destination,
       settings,
+      bundleSource,
       newClusterId: call.flags["new-cluster-id"].toLowerCase(),
       log: systemLog({ level: "info", caller: "backup", format: "text", write }),
       onTransfer: progress.onTransfer,
@@ -79,6 +98,28 @@ export const run = command(flags, (call) =>
   }),
 );
 
+async function bundleSourceOf({
+  flags,
+  line,
+}: Call<typeof runFlags>): Promise<BundleSource | undefined> {
+  const { "cas-from": address, "secret-file": secretFile } = flags;
+  if ((address === "") !== (secretFile === "")) {
+    throw badArguments("--cas-from and --secret-file must be used together");
+  }
+  if (!flags["include-cas"]) {
+    if (address !== "") throw badArguments("--cas-from requires --include-cas");
+    return undefined;
+  }
+  if (!line.given.has("key-file")) {
+    throw badArguments("--include-cas requires --key-file, because the CAs grant full control");
+  }
+  const { bundleSource } = await import("../setup/authorityBundle.ts");
+  if (address !== "") return bundleSource({ address, secretFile });
+  const dataDir = line.given.get("data-dir");
+  if (dataDir !== undefined) return bundleSource({ dataDir });
+  throw badArguments("--include-cas requires --data-dir, or --cas-from with --secret-file");
+}
+
 function metricsUrlsOf(list: string): URL[] {
   return (list === "" ? [] : list.split(",")).map((text) => {
     if (/^http:\/\/[^/@?#]+:\d+\/?$/.test(text) && URL.canParse(text)) return new URL(text);
@@ -88,11 +129,19 @@ function metricsUrlsOf(list: string): URL[] {
   });
 }
 
-function settingsOf({ flags: given, line }: Call<typeof flags>): BackupSettings {
+function settingsOf({ flags: given, line }: Call<typeof runFlags>): BackupSettings {
   const flushIntervalMs = given["flush-interval"];
   if (flushIntervalMs < flushIntervalMsMin || flushIntervalMs > hourMs) {
     throw badArguments(
       `--flush-interval must be between ${flushIntervalMsMin}ms and 1h, but is ${line.given.get("flush-interval")}`,
+    );
+  }
+  const idleIntervalMs = line.given.has("idle-interval")
+    ? given["idle-interval"]
+    : Math.max(flushIntervalMs, Math.min(idleFlushes * flushIntervalMs, idleIntervalMsDefaultMax));
+  if (idleIntervalMs < flushIntervalMs || idleIntervalMs > hourMs) {
+    throw badArguments(
+      `--idle-interval must be between the flush interval and 1h, but is ${line.given.get("idle-interval")}`,
     );
   }
   const snapshotIntervalMs = longDurationMs("snapshot-interval", given["snapshot-interval"]);
@@ -105,6 +154,7 @@ function settingsOf({ flags: given, line }: Call<typeof flags>): BackupSettings 
   const keepsEverything = keepFor !== undefined && longDurationMs("keep-for", keepFor) === 0;
   return {
     flushIntervalMs,
+    idleIntervalMs,
     snapshotIntervalMs,
     keepMs: longDurationMs("keep-for", keepFor ?? (keepSnapshots > 0 ? "0" : keepForDefault)),
     keepSnapshots: keepsEverything ? 0 : keepSnapshots,

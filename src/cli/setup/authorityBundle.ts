@@ -26,10 +26,7 @@ type BundleOrigin =
   | { readonly dataDir: string }
   | { readonly address: string; readonly secretFile: string };
 
-/**
- * The result keeps the revocations of the stored bundle, because the member may have missed some.
- * @public
- */
+/** The result keeps the revocations of the stored bundle, because the member may have missed some. */
 export function bundleSource(origin: BundleOrigin): BundleSource {
   const read = readerOf(origin);
   return async (stored) => {

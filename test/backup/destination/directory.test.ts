@@ -1,5 +1,6 @@
 // Backups in a directory: permissions, leftovers of a crash, and unusable paths.
 import assert from "node:assert/strict";
+import { randomUUID } from "node:crypto";
 import fs from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
@@ -20,10 +21,11 @@ test("a write removes abandoned partial files and keeps those of another writer"
   const destination = await openDestination(tempDir(), { write: true });
   const partials = path.join(destination.location, ".partial");
   fs.mkdirSync(path.join(destination.location, "folder"));
-  for (const name of ["old", "recent"]) fs.writeFileSync(path.join(partials, name), "x");
-  fs.utimesSync(path.join(partials, "old"), 0, 0);
+  const [old, recent, foreign] = [randomUUID(), randomUUID(), "of-another-program"];
+  for (const name of [old, recent, foreign]) fs.writeFileSync(path.join(partials, name), "x");
+  for (const name of [old, foreign]) fs.utimesSync(path.join(partials, name), 0, 0);
   await destination.create("a", []);
-  assert.deepEqual(fs.readdirSync(partials), ["recent"]);
+  assert.deepEqual(fs.readdirSync(partials).sort(), [recent, foreign]);
   assert.deepEqual(await namesIn(destination), ["a"]);
 });
 

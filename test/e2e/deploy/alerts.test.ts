@@ -39,8 +39,15 @@ const { groups }: { readonly groups: readonly { readonly rules: readonly Rule[] 
 const rules = groups.flatMap((group) => group.rules);
 
 const idleBackup = {
-  ...({ state: "active", revision: 5, gaps: 0, failures: 0 } as const),
-  ...{ revisionTimeMs: 1, confirmedMs: 1, snapshotTimeMs: 1, oldestTimeMs: 1 },
+  ...({
+    state: "active",
+    revision: 5,
+    gaps: 0,
+    failures: 0,
+    heldPeriods: 0,
+    clockSteps: 0,
+  } as const),
+  ...{ revisionTimeMs: 1, ageMs: 5_000, snapshotTimeMs: 1, oldestTimeMs: 1 },
 };
 
 /** Metrics of an expression, and every label that the rule names. */
@@ -71,7 +78,7 @@ test("members and backups report each metric and label that the alert rules name
   assert.equal((await client.post("/v3/maintenance/alarm", alarm)).status, 200);
   const { text } = await client.request({ method: "GET", path: "/metrics" });
   client.close();
-  const samples = [...parseMetrics(text + metricsPage(idleBackup, 0, 0)).values()].flatMap(
+  const samples = [...parseMetrics(text + metricsPage(idleBackup)).values()].flatMap(
     (family) => family.samples,
   );
   const reported = new Map(samples.map(({ name, labels }) => [name, Object.keys(labels)]));
@@ -102,7 +109,7 @@ test("backup alerts fire for a stale, stopped or interrupted backup, but not for
     const pages = Array.from({ length: 91 }, (_, minute) => {
       const nowMs = (minute + 1) * 60_000;
       const changes = changesAt(nowMs);
-      return changes && parseMetrics(metricsPage({ ...idleBackup, ...changes }, 1, nowMs));
+      return changes && parseMetrics(metricsPage({ ...idleBackup, ...changes }));
     });
     const input_series = [...(pages.find(Boolean)?.keys() ?? [])].map((name) => ({
       series: `${name}{job="backup",instance="a"}`,
@@ -113,19 +120,17 @@ test("backup alerts fire for a stale, stopped or interrupted backup, but not for
     const promql_expr_test = [{ expr, eval_time: "90m", exp_samples }];
     return { interval: "1m", input_series, promql_expr_test };
   }
-  const current = (nowMs: number) => ({ confirmedMs: nowMs - 5_000 });
   const isLate = (nowMs: number): boolean => nowMs > 70 * 60_000;
   const tests = [
-    scenario([], current),
-    scenario([], (nowMs) => ({ ...current(nowMs), gaps: 1 })),
-    scenario(["QuorletBackupStale"], () => ({})),
-    scenario(["QuorletBackupStale"], () => ({ confirmedMs: 0, snapshotTimeMs: 0 })),
-    scenario(["QuorletBackupStopped"], (nowMs) => (isLate(nowMs) ? undefined : current(nowMs))),
-    scenario(["QuorletBackupGap"], (nowMs) => ({ ...current(nowMs), gaps: +isLate(nowMs) })),
+    scenario([], () => ({})),
+    scenario([], () => ({ gaps: 1, clockSteps: 1 })),
+    scenario(["QuorletBackupStale"], (nowMs) => ({ ageMs: nowMs })),
+    scenario(["QuorletBackupHoldsState"], () => ({ heldPeriods: 1 })),
+    scenario(["QuorletBackupClockStepped"], (nowMs) => ({ clockSteps: +isLate(nowMs) })),
+    scenario(["QuorletBackupStopped"], (nowMs) => (isLate(nowMs) ? undefined : {})),
+    scenario(["QuorletBackupGap"], (nowMs) => ({ gaps: +isLate(nowMs) })),
     // A gap is usually found at startup, before the first scrape.
-    scenario(["QuorletBackupGap"], (nowMs) =>
-      isLate(nowMs) ? { ...current(nowMs), gaps: 1 } : undefined,
-    ),
+    scenario(["QuorletBackupGap"], (nowMs) => (isLate(nowMs) ? { gaps: 1 } : undefined)),
   ];
   const file = join(tempDir(), "alerts.json");
   const rule_files = [join(projectRoot, ".deploy/alerts.yml")];

@@ -82,7 +82,7 @@ async function checkPermissions(endpoint: string): Promise<void> {
 }
 
 const releases = join(projectRoot, "test/e2e/wire/released");
-const archives = ["5093567", "14dae34", "46d0862f"].flatMap((release) =>
+const archives = ["5093567", "14dae34", "46d0862f", "6301f553"].flatMap((release) =>
   ["dev-stopped", "dev-killed", "serve"].map((name) => `${release}/${name}`),
 );
 

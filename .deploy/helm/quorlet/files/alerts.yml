@@ -104,7 +104,7 @@ groups:
           severity: critical
         annotations:
           summary: "The backup on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
-          description: "Newer writes cannot be recovered. Its log shows whether the cluster or the destination fails."
+          description: "Newer writes cannot be recovered. Its log shows whether the cluster or the destination fails, or another cluster uses the destination."
 
       - alert: QuorletBackupStopped
         expr: max by (job) (last_over_time(quorlet_backup_active[7d])) unless on (job) quorlet_backup_active
@@ -122,3 +122,19 @@ groups:
         annotations:
           summary: "The backup on {{ $labels.instance }} has a new gap"
           description: "The history was compacted before it was backed up, or the cluster was restored. quorlet backup list shows the gap."
+
+      - alert: QuorletBackupHoldsState
+        expr: quorlet_backup_held_periods > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "The backup on {{ $labels.instance }} holds a state from before a reset"
+          description: "The cluster may have been emptied or restored. Recover that state, or run quorlet backup release if it is no longer needed."
+
+      - alert: QuorletBackupClockStepped
+        expr: increase(quorlet_backup_clock_steps_total[1h]) > 0 or (quorlet_backup_clock_steps_total > 0 unless quorlet_backup_clock_steps_total offset 1h)
+        labels:
+          severity: warning
+        annotations:
+          summary: "The clock of the backup on {{ $labels.instance }} stepped"
+          description: "A restore by time may be inexact. Check the time synchronization of all hosts that run the backup."

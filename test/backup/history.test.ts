@@ -1,0 +1,234 @@
+// Which cluster may continue a backup, and what stays of the state before it.
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, describe, test } from "node:test";
+import { openArchive } from "../../src/backup/archive.ts";
+import type { Destination } from "../../src/backup/destination/destination.ts";
+import { openDestination } from "../../src/backup/destination/open.ts";
+import { withMethods } from "../../src/backup/destination/plain.ts";
+import { recoveredClusterId } from "../../src/backup/lineage.ts";
+import { Cluster } from "../../src/quorlet.ts";
+import { retryTransient } from "../support/turns.ts";
+import { servedKeys, TestBackup } from "./support.ts";
+import { hostClocks, startRunner, withIds, withoutHistoryId } from "./testRunner.ts";
+
+async function startCluster(...keys: string[]) {
+  const cluster = await Cluster.start({ members: 1 });
+  const client = cluster.client();
+  for (const key of keys) await client.put(key, "");
+  return { client, endpoints: cluster.endpoints, [Symbol.asyncDispose]: () => cluster.close() };
+}
+
+function newestFormat({ directory }: TestBackup): number {
+  const name = readdirSync(directory).findLast((name) => name.startsWith("manifest-")) ?? "";
+  return JSON.parse(readFileSync(join(directory, name), "utf8").split("\n")[0] ?? "").format;
+}
+
+/** A destination whose user can be suspended between two requests. */
+class Suspension {
+  #resumed: Promise<void> = Promise.resolve();
+  resume = (): void => {};
+
+  readonly destination = (real: Destination): Destination =>
+    withMethods(real, {
+      list: async (prefix) => {
+        await this.#resumed;
+        return await real.list(prefix);
+      },
+    });
+
+  suspend(): void {
+    this.#resumed = new Promise((resolve) => {
+      this.resume = resolve;
+    });
+  }
+
+  [Symbol.dispose](): void {
+    this.resume();
+  }
+}
+
+/** No test writes to these two. */
+const [production, staging] = await Promise.all([startCluster("a"), startCluster("x", "y")]);
+after(() => Promise.all([production, staging].map((one) => one[Symbol.asyncDispose]())));
+
+describe("the history of a backup", { concurrency: 4 }, () => {
+  for (const [name, changes] of [
+    ["with a history ID", { channel: withIds() }],
+    ["without a history ID", { channel: withoutHistoryId }],
+  ] as const) {
+    test(`the state before a cluster ${name} was emptied is held until it is released`, async () => {
+      await using emptied = await startCluster();
+      const backup = new TestBackup();
+      await using first = await startRunner(backup, production.endpoints, changes);
+      await backup.caughtUp();
+      await first.stop();
+      assert.equal(newestFormat(backup), 1);
+      assert.match((await backup.command("release", "--period=1")).stderr, /has no held period/);
+
+      const settings = { snapshotIntervalMs: 100, keepSnapshots: 1 };
+      await using second = await startRunner(backup, emptied.endpoints, { ...changes, settings });
+      await backup.until("a period began", ({ number }) => number === 2);
+      await emptied.client.put("new", "");
+      await backup.until("retention ran", ({ snapshots }) => snapshots[0]?.revision === 2);
+      assert.deepEqual(await backup.restoredKeys("--period=1"), await servedKeys(production.client));
+      assert.match((await backup.command("restore")).stderr, /--period 1 selects the state before/);
+      assert.match((await backup.command("list")).stdout, /held: revision 2 /);
+      await second.logged(/is held; run quorlet backup release/);
+      assert.equal(second.runner.status.heldPeriods, 1);
+      const wrong = await backup.command("release", "--period=2");
+      assert.match(wrong.stderr, /must be a held period \(1\), but is 2/);
+      await second.stop();
+      assert.equal(newestFormat(backup), 2, "a release without holds must not continue it");
+
+      await using third = await startRunner(backup, emptied.endpoints, { ...changes, settings });
+      await backup.caughtUp();
+      assert.equal((await backup.command("release", "--period=1")).code, 0);
+      await retryTransient(
+        () => assert.doesNotMatch(`${readdirSync(backup.directory)}`, /[a-z]-000001-/),
+        "the period and its release were removed",
+      );
+      await third.stop();
+      assert.equal(newestFormat(backup), 1);
+    });
+
+    test(`a second cluster ${name} does not take over from a running backup`, async () => {
+      const backup = new TestBackup();
+      await using _ = await startRunner(backup, production.endpoints, changes);
+      await backup.caughtUp();
+      await using second = await startRunner(backup, staging.endpoints, changes);
+      await second.logged(/this cluster is not backed up .* backs up a different cluster/);
+      await _.stop();
+      const { ageMs } = second.runner.status;
+      await second.until("its age grows", (status) => status.ageMs > ageMs + 500);
+      assert.equal(second.runner.status.state, "standby");
+      assert.deepEqual(await backup.restoredKeys(), await servedKeys(production.client));
+    });
+  }
+
+  test("a cluster that gets a history ID in an upgrade continues its period", async () => {
+    await using cluster = await startCluster("a");
+    const backup = new TestBackup();
+    let historyId = "";
+    const channel = withIds(() => ({ historyId }));
+    await using _ = await startRunner(backup, cluster.endpoints, { channel });
+    assert.equal((await backup.caughtUp()).historyId, undefined);
+    historyId = "aa";
+    await backup.until("it is recorded", (period) => period.historyId === "aa");
+    historyId = "";
+    await cluster.client.put("through a member that was rolled back", "");
+    assert.equal((await backup.caughtUp()).number, 1);
+    historyId = "bb";
+    const { gapReason } = await backup.until("a period began", ({ number }) => number === 2);
+    assert.match(gapReason, /history ID changed from aa to bb/);
+  });
+
+  test("a copy of the cluster cannot keep the backup of a process that was only suspended", async () => {
+    await using original = await startCluster("a");
+    await using copy = await startCluster("a");
+    const channel = withIds(() => ({ historyId: "aa" }));
+    const backup = new TestBackup();
+    const suspension = new Suspension();
+    const { destination } = suspension;
+    await using _ = await startRunner(backup, original.endpoints, { channel, destination });
+    using _resumes = suspension;
+    await backup.caughtUp();
+    suspension.suspend();
+    await copy.client.put("of the copy", "");
+    const settings = { idleIntervalMs: 3_600_000 };
+    await using second = await startRunner(backup, copy.endpoints, { channel, settings });
+    await backup.until("the copy took over", ({ end }) => end.revision === 3);
+    await original.client.put("of the original", "");
+    suspension.resume();
+    await backup.until("the original took it back", ({ number }) => number === 2);
+    await copy.client.put("again", "");
+    await second.logged(/this cluster is not backed up/);
+    assert.deepEqual(await backup.restoredKeys(), await servedKeys(original.client));
+    assert.equal((await backup.periods())[0]?.heldRevision, 2);
+  });
+
+  test("a recovered cluster continues the backup, but not while the original one is backed up", async () => {
+    const backup = new TestBackup();
+    await using first = await startRunner(backup, production.endpoints);
+    await backup.caughtUp();
+    const { manifest } = await openArchive(await openDestination(backup.directory));
+    const clusterId = recoveredClusterId(manifest);
+    const channel = withIds(() => ({ clusterId }));
+    await using drill = await startRunner(backup, staging.endpoints, { channel });
+    await drill.logged(/this cluster is not backed up/);
+    await Promise.all([drill.stop(), first.stop()]);
+    await using _ = await startRunner(backup, staging.endpoints, { channel });
+    await backup.until("it continues", (period) => period.clusterId === clusterId.toString(16));
+    assert.equal((await backup.periods())[0]?.heldRevision, 2);
+  });
+
+  test("a compaction in the same history is a gap without a hold", async () => {
+    await using cluster = await startCluster();
+    const backup = new TestBackup();
+    await using first = await startRunner(backup, cluster.endpoints);
+    await backup.caughtUp();
+    await first.stop();
+    for (const key of ["a", "b"]) await cluster.client.put(key, "");
+    await cluster.client.compact(3);
+    await using _ = await startRunner(backup, cluster.endpoints);
+    await backup.until("a period began", ({ number }) => number === 2);
+    assert.equal((await backup.periods())[0]?.heldRevision, 0);
+  });
+
+  test("a writer whose destination is replaced by another backup ends without changing it", async () => {
+    await using cluster = await startCluster("a");
+    const [share, mountPoint] = [new TestBackup(), new TestBackup()];
+    await using first = await startRunner(share, cluster.endpoints);
+    await share.caughtUp();
+    await first.stop();
+    const before = readdirSync(share.directory);
+    const mounted = await openDestination(share.directory);
+    let isMounted = false;
+    const destination = (real: Destination): Destination => {
+      const current = (): Destination => (isMounted ? mounted : real);
+      return {
+        location: real.location,
+        list: (prefix) => {
+          isMounted ||= mounts && prefix === "manifest-";
+          return current().list(prefix);
+        },
+        read: (name) => current().read(name),
+        create: (name, content) => current().create(name, content),
+        remove: (name) => current().remove(name),
+      };
+    };
+    let mounts = false;
+    await using second = await startRunner(mountPoint, cluster.endpoints, { destination });
+    await mountPoint.caughtUp();
+    mounts = true;
+    await cluster.client.put("b", "");
+    assert.match(`${await second.ended}`, /now holds a different backup/);
+    assert.deepEqual(readdirSync(share.directory), before);
+  });
+
+  test("a standby on a host with another clock reports the age, and takes over after a write", async () => {
+    await using cluster = await startCluster("a");
+    const backup = new TestBackup();
+    const settings = { idleIntervalMs: 3_600_000, keepMs: 60_000 };
+    const suspension = new Suspension();
+    const { destination } = suspension;
+    await using _ = await startRunner(backup, cluster.endpoints, { settings, destination });
+    using _resumes = suspension;
+    await backup.until("a snapshot is stored", () => true);
+    const clocks = hostClocks(() => -86_400_000);
+    await using standby = await startRunner(backup, cluster.endpoints, { settings, clocks });
+    await standby.logged(/standing by/);
+    await cluster.client.put("b", "");
+    await standby.until("it has seen the write", ({ revision }) => revision === 3);
+    suspension.suspend();
+    await cluster.client.put("c", "");
+    await standby.until("the age grows", ({ ageMs }) => ageMs > 1_000);
+    await standby.until(
+      "it took over",
+      ({ state, revision }) => state === "active" && revision === 4,
+    );
+    await standby.logged(/the clock stepped back by 86\d\d\d/);
+    assert.deepEqual(await backup.restoredKeys(), await servedKeys(cluster.client));
+  });
+});
