@@ -42,6 +42,7 @@ export interface ResolvedTarget extends RestorePoint {
 
 /** How long a process may need to store a manifest that is due. */
 const manifestDelayMs = 5_000;
+const reportedStepsMax = 4;
 
 export const wallMoment = (clock: WallClock, { revision, timeMs }: Moment): Moment => ({
   revision,
@@ -131,7 +132,11 @@ export function resolveTarget(manifest: Manifest, target: RestoreTarget): Resolv
       errors.push(error);
     }
   }
-  throw errors.at(-1);
+  const steps = clock.steps
+    .slice(-reportedStepsMax)
+    .map(({ fromMs, toMs }) => `${timeText(fromMs)} to ${timeText(toMs)}`)
+    .map((times) => `Warning: the backup's clock stepped from ${times}`);
+  throw new BackupError([errors.at(-1)?.message, ...steps].join("\n"));
 }
 
 /** @returns the end of the last period, if the time is after it but its writer may still confirm it. */

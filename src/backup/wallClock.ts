@@ -39,7 +39,7 @@ export class WallClock {
       const isCorrected = at > firstAgreeing;
       return {
         ...span,
-        startMs: at === 0 ? 0 : span.startMs,
+        startMs: at === 0 ? Math.max(span.startMs, firstMs) : span.startMs,
         endMs: next ? next.startMs - next.unmeasuredMs : lastMs,
         correctedOffsetMs: isCorrected ? latestOffsetMs : span.offsetMs,
       };
@@ -93,6 +93,6 @@ export class WallClock {
   }
 
   #spanAt(recordedMs: number): Span | undefined {
-    return this.#spans.findLast(({ startMs }) => startMs <= recordedMs);
+    return this.#spans.findLast(({ startMs }) => startMs <= recordedMs) ?? this.#spans[0];
   }
 }

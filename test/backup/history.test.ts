@@ -72,7 +72,10 @@ describe("the history of a backup", { concurrency: 4 }, () => {
       await backup.until("a period began", ({ number }) => number === 2);
       await emptied.client.put("new", "");
       await backup.until("retention ran", ({ snapshots }) => snapshots[0]?.revision === 2);
-      assert.deepEqual(await backup.restoredKeys("--period=1"), await servedKeys(production.client));
+      assert.deepEqual(
+        await backup.restoredKeys("--period=1"),
+        await servedKeys(production.client),
+      );
       assert.match((await backup.command("restore")).stderr, /--period 1 selects the state before/);
       assert.match((await backup.command("list")).stdout, /held: revision 2 /);
       await second.logged(/is held; run quorlet backup release/);

@@ -265,6 +265,8 @@ async function resetAndRestore(t: TestContext, program: Program): Promise<void> 
     stepClock(-1),
   ];
 
+  // Twice, because a restore of etcd to its latest state would simply continue the history.
+  await writeAndRecord();
   await writeAndRecord();
   while (events.length > 0) {
     const [event] = events.splice(random.integer(events.length), 1);

@@ -156,3 +156,16 @@ test("the number of spans is limited, and merging them makes nothing older", () 
   assert.equal(timeline.spans.length, spansMax);
   assert.ok(timeline.measuredAgeMs(startMs) <= host.trueMs - startMs);
 });
+
+test("a backup that began with a clock that was ahead finds the true times, also after its end", () => {
+  const host = new Host();
+  const timeline = new Timeline(host);
+  host.trueMs += 10_000;
+  host.errorMs = -hourMs;
+  timeline.nowMs();
+  host.trueMs += 10_000;
+  const clock = new WallClock(manifestOf(timeline));
+  for (const ms of [5_000, 15_000, 25_000]) {
+    assert.equal(clock.fromWall(startMs - hourMs + ms)[0], startMs + ms);
+  }
+});
