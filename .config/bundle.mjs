@@ -77,7 +77,7 @@ const externalS3 = {
 };
 
 /** Modules that are loaded on first use. A minimal member needs none of them, and none is on a hot path. */
-const lazyModules = /^(ws|piscina|pino|yaml|node:(child_process|(dns|fs|stream|timers)\/promises|https?|os|tls|zlib))$/;
+const lazyModules = /^(ws|piscina|yaml|node:(child_process|(dns|fs|stream|timers)\/promises|https?|os|tls|zlib))$/;
 
 /** Prefers the installed ws. The copy serves applications that are bundled and shipped without node_modules. */
 const installedOrBundledWs = `(() => {
@@ -92,14 +92,14 @@ const installedOrBundledWs = `(() => {
 })()`;
 
 /**
- * Loads Node's modules, ws, Piscina, pino and yaml with `require`. An `import` reads every export, and those
+ * Loads Node's modules, ws, Piscina and yaml with `require`. An `import` reads every export, and those
  * of node:http load all of `fetch`. node:assert is excluded, because it is a function.
  * Saves 50 ms per server start (90 ms on Node 24).
  */
 const importsToRequire = {
   name: "imports-to-require",
   setup({ onResolve, onLoad, initialOptions }) {
-    onResolve({ filter: /^(ws$|piscina$|pino$|yaml$|node:)/, namespace: "file" }, ({ kind, path }) =>
+    onResolve({ filter: /^(ws$|piscina$|yaml$|node:)/, namespace: "file" }, ({ kind, path }) =>
       kind === "import-statement" && !path.startsWith("node:assert")
         ? { path, namespace: "required", sideEffects: false }
         : undefined,
