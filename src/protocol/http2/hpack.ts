@@ -8,8 +8,6 @@ import { huffmanDecode, huffmanDecodedBytesMax } from "./huffman.ts";
 const scratchBytes = 512;
 /** Larger than any index, length or table size in a valid block. */
 const integerMax = 2 ** 24;
-/** A block of indexed fields takes one byte for each. */
-const repeatedBytesMax = 64;
 
 export class HpackDecoder {
   readonly #table = new DynamicTable();
@@ -18,10 +16,6 @@ export class HpackDecoder {
   #bytes: Buffer = this.#scratch;
   #at = 0;
   #to = 0;
-  /** The last block, if it is short and left the table unchanged: it would give the same fields again. */
-  readonly #lastBlock = new Uint8Array(repeatedBytesMax);
-  /** -1 if there is no such block. */
-  #lastBlockBytes = -1;
   /** Size of the last block's fields, as in SETTINGS_MAX_HEADER_LIST_SIZE. */
   listBytes = 0;
 
@@ -37,7 +31,6 @@ export class HpackDecoder {
   forget(): void {
     this.fields.length = 0;
     this.count = 0;
-    this.#lastBlockBytes = -1;
   }
 
   /** Bytes in the dynamic table, for tests. */
@@ -51,19 +44,6 @@ export class HpackDecoder {
    * @throws {ConnectionFault} COMPRESSION_ERROR.
    */
   decode(bytes: Buffer, from: number, to: number): boolean {
-    if (!this.#isRepeated(bytes, from, to)) this.#read(bytes, from, to);
-    return this.listBytes <= this.#listBytesMax;
-  }
-
-  #isRepeated(bytes: Buffer, from: number, to: number): boolean {
-    if (to - from !== this.#lastBlockBytes) return false;
-    for (let at = from; at < to; at++) if (bytes[at] !== this.#lastBlock[at - from]) return false;
-    return true;
-  }
-
-  #read(bytes: Buffer, from: number, to: number): void {
-    const { changeCount } = this.#table;
-    this.#lastBlockBytes = -1;
     this.#bytes = bytes;
     this.#at = from;
     this.#to = to;
@@ -76,9 +56,7 @@ export class HpackDecoder {
       if (this.listBytes <= this.#listBytesMax) this.fields[this.count++] = field;
     }
     this.#bytes = this.#scratch;
-    if (this.#table.changeCount !== changeCount || to - from > repeatedBytesMax) return;
-    for (let at = from; at < to; at++) this.#lastBlock[at - from] = bytes[at] as number;
-    this.#lastBlockBytes = to - from;
+    return this.listBytes <= this.#listBytesMax;
   }
 
   #sizeUpdates(): void {

@@ -90,8 +90,6 @@ export class DynamicTable {
   #count = 0;
   #bytes = 0;
   #bytesMax = headerTableBytes;
-  /** Number of insertions and changes of size. */
-  changeCount = 0;
 
   get count(): number {
     return this.#count;
@@ -110,7 +108,6 @@ export class DynamicTable {
 
   /** An entry larger than the table empties it and is not kept (RFC 7541, 4.4). */
   insert(field: HeaderField): void {
-    this.changeCount++;
     this.#evictTo(this.#bytesMax - field.sizeBytes);
     if (field.sizeBytes > this.#bytesMax) return;
     this.#newest = (this.#newest + slotCount - 1) % slotCount;
@@ -121,7 +118,6 @@ export class DynamicTable {
 
   /** @param bytesMax at most `headerTableBytes`. */
   resize(bytesMax: number): void {
-    this.changeCount++;
     this.#bytesMax = bytesMax;
     this.#evictTo(bytesMax);
   }

@@ -22,24 +22,6 @@ const pairs = (text: string): Pair[] =>
     return [line.slice(0, colon), line.slice(colon + 2)];
   });
 
-test("a repeated block is decoded against the current dynamic table", () => {
-  const decoder = new HpackDecoder({ listBytesMax });
-  const insert = (value: string): Buffer => hex(`40 0161 01${Buffer.from(value).toString("hex")}`);
-  const newest = hex("be");
-  decode(decoder, insert("1"));
-  assert.deepEqual(decode(decoder, newest), [["a", "1"]]);
-  assert.deepEqual(decode(decoder, newest), [["a", "1"]]);
-  decoder.forget();
-  assert.deepEqual(decode(decoder, newest), [["a", "1"]]);
-  decode(decoder, insert("2"));
-  decode(decoder, insert("2"));
-  assert.equal(decoder.tableBytes, 3 * 34);
-  assert.deepEqual(decode(decoder, newest), [["a", "2"]]);
-  assert.deepEqual(decode(decoder, hex("c0")), [["a", "1"]]);
-  decode(decoder, hex("20"));
-  assert.throws(() => decode(decoder, hex("c0")), ConnectionFault);
-});
-
 const firstRequest = ":method: GET|:scheme: http|:path: /|:authority: www.example.com";
 const secondRequest = `${firstRequest}|cache-control: no-cache`;
 const thirdRequest =
