@@ -6,7 +6,7 @@ import { readHeader } from "./decodeResponses.ts";
 import { writeHeader } from "./encodeResponses.ts";
 import { readKeyValue } from "./keyValue.ts";
 import type { KeyValue } from "./kv.ts";
-import { type Malformed, Reader } from "./reader.ts";
+import { Malformed, Reader } from "./reader.ts";
 import type { ReplyHeader, ResponseHeader } from "./responses.ts";
 import {
   EventType,
@@ -200,6 +200,25 @@ function writeCreate(writer: Writer, create: WatchCreateRequest): void {
 
 /** For clients. Byte strings are views into `bytes`. */
 export function decodeWatchResponse(bytes: Uint8Array): WatchResponse | Malformed {
+  return readResponse(bytes, (reader, events) => void events.push(readEvent(reader)));
+}
+
+/** Skips the events, of which there can be millions. */
+export function decodeWatchHead(
+  bytes: Uint8Array,
+): (WatchHead & { readonly hasEvents: boolean }) | Malformed {
+  let hasEvents = false;
+  const head = readResponse(bytes, (reader) => {
+    hasEvents = true;
+    reader.skip(eventTag, 0);
+  });
+  return head instanceof Malformed ? head : { ...head, hasEvents };
+}
+
+function readResponse(
+  bytes: Uint8Array,
+  onEvent: (reader: Reader, events: WatchEventMessage[]) => void,
+): WatchResponse | Malformed {
   const reader = new Reader(bytes);
   let header: ResponseHeader = { clusterId: 0n, memberId: 0n, revision: 0, raftTerm: 0 };
   let watchId: WatchId = 0;
@@ -217,7 +236,7 @@ export function decodeWatchResponse(bytes: Uint8Array): WatchResponse | Malforme
     else if (tag === 0x28) compactRevision = reader.int64();
     else if (tag === 0x32) cancelReason = reader.string();
     else if (tag === 0x38) fragment = reader.bool();
-    else if (tag === eventTag) events.push(readEvent(reader));
+    else if (tag === eventTag) onEvent(reader, events);
     else reader.skip(tag, 7);
   }
   return (

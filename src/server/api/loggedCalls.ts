@@ -1,7 +1,8 @@
 // Wrappers that report the outcome of calls to the access log. The methods use them like the
 // original calls.
 import { type EtcdError, StatusCode } from "../../base/errors.ts";
-import { Reader } from "../../protocol/proto/reader.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import { decodeWatchHead } from "../../protocol/proto/watchCodec.ts";
 import type { StreamCall, UnaryCall } from "./call.ts";
 import { StreamWrapper, UnaryWrapper } from "./callWrappers.ts";
 
@@ -95,16 +96,7 @@ export const watchLogger = (begin: (message: Uint8Array) => LoggedRequest): Stre
 const createTag = 0x0a;
 
 function watchStatus(response: Uint8Array): ResponseStatus {
-  const reader = new Reader(response);
-  let [isCreated, isCanceled, reason] = [false, false, ""];
-  for (let tag = reader.tag(); tag !== 0 && tag !== eventsTag; tag = reader.tag()) {
-    if (tag === 0x18) isCreated = reader.bool();
-    else if (tag === 0x20) isCanceled = reader.bool();
-    else if (tag === 0x32) reason = reader.string();
-    else reader.skip(tag, 0);
-  }
-  if (!isCreated) return undefined;
-  return isCanceled ? { code: StatusCode.canceled, message: reason } : "OK";
+  const head = decodeWatchHead(response);
+  if (head instanceof Malformed || !head.created) return undefined;
+  return head.canceled ? { code: StatusCode.canceled, message: head.cancelReason } : "OK";
 }
-
-const eventsTag = 0x5a;
