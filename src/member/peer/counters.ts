@@ -1,8 +1,10 @@
 // The header of a frame: one flat msgpack array of counters. It is parsed by hand, in one pass,
 // to reject maps, extensions, nesting, records and lengths beyond the end of the header. Only the
 // packer of msgpackr is imported, because its main module loads native code for strings.
+
 import { Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE } from "msgpackr/pack";
 import type { ByteSpan } from "../../base/bytes.ts";
+import { uint32BeAt } from "../../base/integers.ts";
 
 /** Most bytes of one counter. */
 export const counterBytesMax = 9;
@@ -77,14 +79,11 @@ function valueBytesOf(tag: number): number {
 function numberAt(bytes: Uint8Array, at: number, lengthBytes: number): number {
   if (lengthBytes === 1) return bytes[at] ?? 0;
   if (lengthBytes === 2) return uint16At(bytes, at);
-  return lengthBytes === 4 ? uint32At(bytes, at) : doubleAt(bytes, at);
+  return lengthBytes === 4 ? uint32BeAt(bytes, at) : doubleAt(bytes, at);
 }
 
 const uint16At = (bytes: Uint8Array, at: number): number =>
   ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);
-
-const uint32At = (bytes: Uint8Array, at: number): number =>
-  uint16At(bytes, at) * 0x1_0000 + uint16At(bytes, at + 2);
 
 /** msgpackr writes numbers as doubles from 2^32 on, and never below. */
 function doubleAt(bytes: Uint8Array, at: number): number {

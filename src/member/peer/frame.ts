@@ -7,8 +7,10 @@
 // The header is one flat array of counters (counters.ts): | message kind | term | fields | for each
 // message. Ids of sender and receiver are not in it: the link knows both. Entry data is opaque: it
 // is copied once, into the payload, and never looked at.
+
 import { assert } from "../../base/assert.ts";
 import type { MemberId } from "../../base/brand.ts";
+import { uint32LeAt } from "../../base/integers.ts";
 import { requestBytesCeiling } from "../../base/requestLimits.ts";
 import type { Message } from "../../raft/message.ts";
 import {
@@ -79,18 +81,6 @@ const prefixBytes = 6;
 /** Shorter frames share a buffer, since allocating one costs more than filling it. */
 const pooledBytesMax = 1_023;
 const poolBytes = 16_384;
-let pool = new ArrayBuffer(0);
-let poolOffset = 0;
-
-function allocateFrame(length: number): Uint8Array {
-  if (length > pooledBytesMax) return Buffer.allocUnsafeSlow(length);
-  if (poolOffset + length > pool.byteLength) {
-    pool = new ArrayBuffer(poolBytes);
-    poolOffset = 0;
-  }
-  poolOffset += length;
-  return new Uint8Array(pool, poolOffset - length, length);
-}
 
 const countersMax = ({ messagesMax, entriesMax }: FrameLimits): number =>
   messageCountersMax * messagesMax + entryCountersMax * entriesMax;
@@ -100,12 +90,18 @@ export class FrameWriter {
   readonly #limits: FrameLimits;
   #parts: FrameParts = { counters: [], payload: [] };
   #payloadBytes = 0;
-  /** Number of messages in the frame. */
-  count = 0;
+  #count = 0;
   #entries = 0;
+  #pool = new ArrayBuffer(0);
+  #poolOffset = 0;
 
   constructor(limits: FrameLimits = defaultFrameLimits) {
     this.#limits = limits;
+  }
+
+  /** Number of messages in the frame. */
+  get count(): number {
+    return this.#count;
   }
 
   /**
@@ -120,12 +116,12 @@ export class FrameWriter {
     let payloadBytes = this.#payloadBytes;
     for (let i = payloadBefore; i < payload.length; i++) payloadBytes += payload[i]?.length ?? 0;
     if (!this.#fits(entries, payloadBytes)) {
-      assert(this.count > 0, `a ${message.kind} message is larger than a frame may be`);
+      assert(this.#count > 0, `a ${message.kind} message is larger than a frame may be`);
       counters.length = countersBefore;
       payload.length = payloadBefore;
       return false;
     }
-    this.count++;
+    this.#count++;
     this.#entries = entries;
     this.#payloadBytes = payloadBytes;
     return true;
@@ -136,7 +132,7 @@ export class FrameWriter {
     const { counters, payload } = this.#parts;
     const header = packCounters(counters);
     const headerBytes = header.to - header.from;
-    const frame = allocateFrame(prefixBytes + headerBytes + this.#payloadBytes);
+    const frame = this.#allocate(prefixBytes + headerBytes + this.#payloadBytes);
     frame[0] = formatVersion;
     frame[1] = FrameKind.raft;
     for (let i = 0; i < 4; i++) frame[2 + i] = headerBytes >>> (8 * i);
@@ -152,12 +148,22 @@ export class FrameWriter {
     return frame;
   }
 
+  #allocate(length: number): Uint8Array {
+    if (length > pooledBytesMax) return Buffer.allocUnsafeSlow(length);
+    if (this.#poolOffset + length > this.#pool.byteLength) {
+      this.#pool = new ArrayBuffer(poolBytes);
+      this.#poolOffset = 0;
+    }
+    this.#poolOffset += length;
+    return new Uint8Array(this.#pool, this.#poolOffset - length, length);
+  }
+
   #fits(entries: number, payloadBytes: number): boolean {
     const { frameBytesMax, sharedBytesMax, messagesMax, entriesMax } = this.#limits;
     const headerBytesMax = arrayHeadBytesMax + counterBytesMax * this.#parts.counters.length;
-    const bytesMax = this.count === 0 ? frameBytesMax : sharedBytesMax;
+    const bytesMax = this.#count === 0 ? frameBytesMax : sharedBytesMax;
     return (
-      this.count < messagesMax &&
+      this.#count < messagesMax &&
       entries <= entriesMax &&
       prefixBytes + headerBytesMax + payloadBytes <= bytesMax
     );
@@ -166,7 +172,7 @@ export class FrameWriter {
   #clear(): void {
     this.#parts = { counters: [], payload: [] };
     this.#payloadBytes = 0;
-    this.count = 0;
+    this.#count = 0;
     this.#entries = 0;
   }
 }
@@ -210,7 +216,7 @@ function readMessages(
   const { from, to, bytes } = frame;
   if (bytes.length > limits.frameBytesMax) rejectFrame("the frame is too large");
   if (frameKind(bytes) !== FrameKind.raft) rejectFrame("not a raft frame of this version");
-  const offset = prefixBytes + headerBytesOf(bytes);
+  const offset = prefixBytes + uint32LeAt(bytes, 2);
   if (offset > bytes.length) rejectFrame("the header is truncated");
   const counters = unpackCounters({ bytes, from: prefixBytes, to: offset }, countersMax(limits));
   const reader = {
@@ -230,10 +236,4 @@ function readMessages(
   }
   if (reader.offset < bytes.length) rejectFrame("the frame has bytes after its end");
   return messages;
-}
-
-/** u32 LE at offset 2. A DataView would cost more than the rest of a small frame's header. */
-function headerBytesOf(bytes: Uint8Array): number {
-  const low = (bytes[2] ?? 0) | ((bytes[3] ?? 0) << 8) | ((bytes[4] ?? 0) << 16);
-  return low + (bytes[5] ?? 0) * 2 ** 24;
 }

@@ -16,8 +16,10 @@
 // The client numbers the paths that it uses (1) before the first call of each. Records 3, 4, 5 and
 // the member's 18 end a call or stream. Only messages are `bin`; texts are `str`, everything else
 // is unsigned.
+
 import { allocateBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { StatusCode } from "../../base/errors.ts";
+import { uint32BeAt } from "../../base/integers.ts";
 
 const Kind = {
   define: 1,
@@ -468,11 +470,7 @@ class BatchReader {
   }
 
   #word(): number {
-    if (!this.#step(4)) return 0;
-    const bytes = this.#bytes;
-    const at = this.#offset - 4;
-    const high = ((bytes[at] ?? 0) << 24) | ((bytes[at + 1] ?? 0) << 16);
-    return (high | ((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0)) >>> 0;
+    return this.#step(4) ? uint32BeAt(this.#bytes, this.#offset - 4) : 0;
   }
 
   #step(lengthBytes: number): boolean {

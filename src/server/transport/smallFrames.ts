@@ -1,9 +1,11 @@
 // Sends and receives small peer frames, each one binary WebSocket message (RFC 6455, 5.2), without the
 // stream layers of ws and Node. The same applies to empty pings and pongs. ws handles all other frames.
+
 import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import type { MemberId } from "../../base/brand.ts";
 import { emptyBytes } from "../../base/bytes.ts";
+import { uint32BeAt } from "../../base/integers.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { queuedBytes, readDirectly, writeDirectly } from "../../protocol/net/directIo.ts";
 
@@ -107,8 +109,15 @@ export function receiveFrames(
       // ws limits the pongs that wait for a peer that does not read.
       const isControl = type === pong || (type === ping && queuedBytes(stream) === 0);
       if (type === finalBinary ? length > length16 : !isControl || length > 0) break;
-      if (length === length16) length = ((bytes[from++] ?? 0) << 8) | (bytes[from++] ?? 0);
-      if (!isOutgoing && (bytes[from++] || bytes[from++] || bytes[from++] || bytes[from++])) break;
+      if (length === length16) {
+        length = ((bytes[from] ?? 0) << 8) | (bytes[from + 1] ?? 0);
+        from += 2;
+      }
+      if (!isOutgoing) {
+        // Members mask their frames with a key of zeros. Any other key is left to ws.
+        if (uint32BeAt(bytes, from) !== 0) break;
+        from += 4;
+      }
       if (from + length > end || length > frameBytesMax) break;
       at = from + length;
       if (type === pong) continue;

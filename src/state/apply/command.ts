@@ -16,6 +16,7 @@
 
 import { assert } from "../../base/assert.ts";
 import { MemberId } from "../../base/brand.ts";
+import { uint32LeAt } from "../../base/integers.ts";
 
 /** On disk: never reuse a number. */
 export const CommandKind = {
@@ -157,23 +158,17 @@ export function forEachCommand(
   visit: (kind: CommandKind, from: number, to: number) => void,
 ): void {
   assert(data.length >= headerBytes, "a batch has a header");
-  const count = uint32At(data, countAt);
+  const count = uint32LeAt(data, countAt);
   let offset = headerBytes;
   for (let position = 0; position < count; position++) {
     const kind = data[offset] as CommandKind;
-    const length = uint32At(data, offset + 1);
+    const length = uint32LeAt(data, offset + 1);
     const from = offset + commandHeaderBytes;
     offset = from + length;
     assert(offset <= data.length, "a command ends within its batch");
     visit(kind, from, offset);
   }
   assert(offset === data.length, "a batch holds nothing after its commands");
-}
-
-/** Reads a u32 without a DataView, which costs more to create than a short batch to visit. */
-function uint32At(data: Uint8Array, at: number): number {
-  const low = (data[at] ?? 0) | ((data[at + 1] ?? 0) << 8);
-  return low + ((data[at + 2] ?? 0) | ((data[at + 3] ?? 0) << 8)) * 0x1_0000;
 }
 
 function uint48At(view: DataView, at: number): number {

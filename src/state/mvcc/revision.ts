@@ -3,7 +3,9 @@
 //
 //   0           8        12
 //   | main u64  | sub u32 |      big endian
+
 import { Revision } from "../../base/brand.ts";
+import { setUint32Be, uint32BeAt } from "../../base/integers.ts";
 
 export interface RevisionPair {
   readonly main: Revision;
@@ -27,13 +29,9 @@ function writeRevisionKey(target: Buffer, offset: number, revision: RevisionPair
 
 /** The same without an object, for code that runs once per row. */
 export function writeKeyOf(target: Buffer, offset: number, main: number, sub: number): void {
-  const high = Math.floor(main / two32);
-  // Buffer's own methods check their arguments first, which costs more than the write.
-  for (let at = offset, shift = 24; shift >= 0; at++, shift -= 8) {
-    target[at] = high >>> shift;
-    target[at + 4] = main >>> shift;
-    target[at + 8] = sub >>> shift;
-  }
+  setUint32Be(target, offset, Math.floor(main / two32));
+  setUint32Be(target, offset + 4, main);
+  setUint32Be(target, offset + 8, sub);
 }
 
 /** @returns a key that owns its memory. */
@@ -44,15 +42,9 @@ export function revisionKey(revision: RevisionPair): Buffer {
 }
 
 export function mainOfKey(key: Uint8Array, at = 0): Revision {
-  return Revision(u32(key, at) * two32 + u32(key, at + 4));
+  return Revision(uint32BeAt(key, at) * two32 + uint32BeAt(key, at + 4));
 }
 
 export function subOfKey(key: Uint8Array, at = 0): number {
-  return u32(key, at + 8);
-}
-
-function u32(bytes: Uint8Array, at: number): number {
-  const high = ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);
-  const low = ((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0);
-  return high * 0x1_0000 + low;
+  return uint32BeAt(key, at + 8);
 }
