@@ -37,7 +37,7 @@ export class Admission {
   readonly #quorumLoss: QuorumLoss;
   readonly #context: MemberContext;
   readonly #parts: AdmissionParts;
-  isStopped = false;
+  #isStopped = false;
 
   constructor(context: MemberContext, parts: AdmissionParts) {
     const { settings, ports, raft, state } = context;
@@ -59,9 +59,13 @@ export class Admission {
     });
   }
 
+  get isStopped(): boolean {
+    return this.#isStopped;
+  }
+
   /** The error with which a proposal would be rejected now. */
   get proposalError(): EtcdError | undefined {
-    if (this.isStopped) return errStopped;
+    if (this.#isStopped) return errStopped;
     if (this.#hasNoLeader) return errNoLeader;
     if (this.diskSpace.isFull) return errNoSpace;
     return this.#context.state.isBacklogFull ? errTooManyRequests : undefined;
@@ -90,7 +94,7 @@ export class Admission {
   /** Adds a read to the quorum round of this turn, or rejects it within the call. */
   readIndex(completion: ReadCompletion): void {
     const mayWait = completion.waitsForLeader === true && !this.#context.raft.isRepairing;
-    if (this.isStopped) completion.onRejected(errStopped);
+    if (this.#isStopped) completion.onRejected(errStopped);
     else if (this.#hasNoLeader && !mayWait) completion.onRejected(errNoLeader);
     else {
       this.#parts.reads.add(completion);
@@ -121,7 +125,7 @@ export class Admission {
 
   /** Rejects the waiting requests and all later ones. */
   stop(): void {
-    this.isStopped = true;
+    this.#isStopped = true;
     this.#parts.pending.rejectAll(errStopped);
     this.#parts.reads.rejectAll(errStopped);
   }

@@ -46,8 +46,7 @@ export class Stalls {
   readonly #sources: StallSources;
   readonly #diskTicksMax: number;
   readonly #waits = { log: new Wait(), store: new Wait(), commit: new Wait() };
-  /** Whether requests fail immediately, so that clients move to another member. */
-  rejectsRequests = false;
+  #rejectsRequests = false;
 
   constructor(timing: MemberTiming, log: Log, sources: StallSources) {
     this.#timing = timing;
@@ -57,6 +56,11 @@ export class Stalls {
       2 * timing.electionTicks,
       Math.ceil(diskStallMsMin / timing.tickMs),
     );
+  }
+
+  /** Whether requests fail immediately, so that clients move to another member. */
+  get rejectsRequests(): boolean {
+    return this.#rejectsRequests;
   }
 
   /** Whether a blocking operation on the disk would probably hang. */
@@ -78,9 +82,9 @@ export class Stalls {
     this.#waits.commit.tick(unapplied());
     this.#watchDisk("store", storeWrite(), storeFactor * this.#diskTicksMax);
     this.#watchDisk("log", logWrite(), this.#diskTicksMax);
-    const wasRejecting = this.rejectsRequests;
-    this.rejectsRequests = (this.#isLogBlocking || this.#isStoreBlocking) && hasPeers();
-    if (this.rejectsRequests && !wasRejecting) onRejecting(this.#isLogBlocking ? "log" : "store");
+    const wasRejecting = this.#rejectsRequests;
+    this.#rejectsRequests = (this.#isLogBlocking || this.#isStoreBlocking) && hasPeers();
+    if (this.#rejectsRequests && !wasRejecting) onRejecting(this.#isLogBlocking ? "log" : "store");
     const { log, store, commit } = this.#waits;
     return log.ticks + store.ticks + commit.ticks > 0;
   }

@@ -78,7 +78,7 @@ export interface LeaderState {
 export class Core {
   readonly config: RaftConfig;
   readonly id: MemberId;
-  readonly log: EntryLog;
+  readonly log: Readonly<EntryLog>;
   readonly configurations: Configurations;
   readonly durability: Durability;
   readonly rounds = new ReadRounds();

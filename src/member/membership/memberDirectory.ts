@@ -35,7 +35,7 @@ export class MemberDirectory {
    */
   readonly #initialMembers: readonly MemberInfo[];
   readonly #peerLogIds: PeerLogIds;
-  isLearner = false;
+  #isLearner = false;
   /** Whether the list may have changed since the last `takeChanged`. */
   #hasChanged = true;
   #seenIndex = 0;
@@ -48,6 +48,10 @@ export class MemberDirectory {
     this.#peerLogIds = ports.peerLogIds ?? new Map<MemberId, number>();
     this.#onChanged();
     state.onReplaced(() => this.#onChanged());
+  }
+
+  get isLearner(): boolean {
+    return this.#isLearner;
   }
 
   /** False until the entry with the initial members is applied. No change is possible before. */
@@ -171,7 +175,7 @@ export class MemberDirectory {
     this.#hasChanged = true;
     const membership = this.#membership();
     if (membership === undefined) return;
-    this.isLearner = membership.learners.includes(this.#self);
+    this.#isLearner = membership.learners.includes(this.#self);
     const ids = everyMember(membership);
     const { members } = this.#state.current;
     assert(

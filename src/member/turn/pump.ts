@@ -46,14 +46,18 @@ export class Pump {
   readonly #hooks: PumpHooks;
   /** Oldest first, which is the order in which the log completes them. */
   readonly #unsaved: Unsaved[] = [];
-  /** Whether a snapshot is being installed. Nothing is applied meanwhile. */
-  isHeld = false;
+  #isHeld = false;
 
   constructor(parts: { raft: RaftNode; log: RaftLog; outbox: Outbox; hooks: PumpHooks }) {
     this.#raft = parts.raft;
     this.#log = parts.log;
     this.#outbox = parts.outbox;
     this.#hooks = parts.hooks;
+  }
+
+  /** Whether a snapshot is being installed. Nothing is applied meanwhile. */
+  get isHeld(): boolean {
+    return this.#isHeld;
   }
 
   /** Number of unfinished writes to the log. */
@@ -68,7 +72,7 @@ export class Pump {
    */
   drain(hasTime: () => boolean = () => true): void {
     this.#releaseSaved();
-    for (let rounds = 0; !this.isHeld && this.#raft.hasReady(); rounds++) {
+    for (let rounds = 0; !this.#isHeld && this.#raft.hasReady(); rounds++) {
       assert(rounds < drainRoundsMax, "raft does not become idle");
       if (rounds > 0 && !hasTime()) {
         this.#hooks.wake();
@@ -81,16 +85,16 @@ export class Pump {
 
   /** Called when the state machine contains the snapshot. */
   resume(): void {
-    this.isHeld = false;
+    this.#isHeld = false;
   }
 
   #execute(ready: Ready): void {
-    if (ready.snapshot !== undefined) this.isHeld = true;
+    if (ready.snapshot !== undefined) this.#isHeld = true;
     this.#outbox.add(ready.messages);
     this.#persist(ready);
     const lastCommitted = ready.committed.at(-1);
     if (lastCommitted !== undefined) {
-      assert(!this.isHeld, "nothing behind a snapshot is durable before the snapshot is");
+      assert(!this.#isHeld, "nothing behind a snapshot is durable before the snapshot is");
       this.#hooks.apply(ready.committed);
       this.#raft.applied(lastCommitted.index);
     }

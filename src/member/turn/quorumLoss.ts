@@ -14,17 +14,21 @@ export interface QuorumLossParts {
 
 export class QuorumLoss {
   readonly #parts: QuorumLossParts;
-  isQuorumLost = false;
+  #isQuorumLost = false;
 
   constructor(parts: QuorumLossParts) {
     this.#parts = parts;
   }
 
+  get isQuorumLost(): boolean {
+    return this.#isQuorumLost;
+  }
+
   /** @param isLeaderLost whether there has been no leader for a while. */
   update(isLeaderLost: boolean): void {
     const isQuorumLost = isLeaderLost && !this.#canElect();
-    if (isQuorumLost === this.isQuorumLost) return;
-    this.isQuorumLost = isQuorumLost;
+    if (isQuorumLost === this.#isQuorumLost) return;
+    this.#isQuorumLost = isQuorumLost;
     if (isQuorumLost) this.#parts.onBegin();
     const message = isQuorumLost
       ? "quorum lost: too few members are connected; rejecting requests that require a leader"

@@ -119,9 +119,8 @@ export class Applier {
   readonly #times: ApplyTimes | undefined;
   readonly #readBounds: ReadBounds;
   readonly #plainPut = new PlainPut();
-  /** Index of the last entry whose changes are visible, and its term. Only the applier sets them. */
-  applied: LogIndex;
-  appliedTerm: Term;
+  #applied: LogIndex;
+  #appliedTerm: Term;
 
   readonly #stageRow: StageRow = (table, key, value) => this.store.stage(table, key, value);
 
@@ -159,8 +158,17 @@ export class Applier {
     this.restored = parts.restored;
     this.#ownGates = gates;
     this.#renewGates();
-    this.applied = store.savedApplied.index;
-    this.appliedTerm = store.savedApplied.term;
+    this.#applied = store.savedApplied.index;
+    this.#appliedTerm = store.savedApplied.term;
+  }
+
+  /** Index of the last entry whose changes are visible, and its term. */
+  get applied(): LogIndex {
+    return this.#applied;
+  }
+
+  get appliedTerm(): Term {
+    return this.#appliedTerm;
   }
 
   /** Loads the state of the engine's last batch. */
@@ -333,8 +341,8 @@ export class Applier {
   takeBatch(): EngineBatch | undefined {
     this.#origins.takeChanged((key, value) => this.store.stage(Table.meta, key, value));
     this.members.takeChanged(this.#stageRow);
-    this.revisionTimes.stageChanges(this.applied);
-    const applied = { index: this.applied, term: this.appliedTerm };
+    this.revisionTimes.stageChanges(this.#applied);
+    const applied = { index: this.#applied, term: this.#appliedTerm };
     return this.store.takeBatch(applied, { hasUsers: this.auth.isUsed });
   }
 
@@ -373,10 +381,10 @@ export class Applier {
   }
 
   #advance(entry: Entry): boolean {
-    if (entry.index <= this.applied) return false;
-    assert(entry.index === this.applied + 1, `entry ${entry.index} after ${this.applied}`);
-    this.applied = entry.index;
-    this.appliedTerm = entry.term;
+    if (entry.index <= this.#applied) return false;
+    assert(entry.index === this.#applied + 1, `entry ${entry.index} after ${this.#applied}`);
+    this.#applied = entry.index;
+    this.#appliedTerm = entry.term;
     return true;
   }
 
@@ -528,7 +536,7 @@ export class Applier {
       this.auth.apply(change, this.#stageRow);
     if (error !== undefined) return rejected(error);
     this.#renewGates();
-    return { kind: "auth", revision: this.revision, index: this.applied };
+    return { kind: "auth", revision: this.revision, index: this.#applied };
   }
 
   /** @throws {RestoreMismatchError} */

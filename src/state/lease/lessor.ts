@@ -60,11 +60,15 @@ export class Lessor {
   readonly #leases = new Map<LeaseId, LeaseRecord>();
   /** After a long deletion, it may still contain deleted keys for some time. */
   readonly #attached = new Attachments<LeaseRecord>();
-  /** Number of keys attached to any lease. */
-  attachedCount = 0;
+  #attachedCount = 0;
   readonly #coverage = new Map<LeaseId, Coverage>();
   #keys = noKeys;
   #sink: LeaseSink | undefined;
+
+  /** Number of keys attached to any lease. */
+  get attachedCount(): number {
+    return this.#attachedCount;
+  }
 
   /**
    * Loads the leases of the engine's last batch, without their keys.
@@ -148,7 +152,7 @@ export class Lessor {
     return lease;
   }
 
-  /** Attached keys (latin1) in byte order, any `countMax` of them; empty for an unknown lease. */
+  /** The keys of a lease (latin1), sorted. With `countMax`, they are an arbitrary subset. Empty for an unknown lease. */
   keysOf(id: LeaseId, countMax?: number): readonly string[] {
     return this.unsortedKeysOf(id, countMax).toSorted();
   }
@@ -202,13 +206,13 @@ export class Lessor {
     if (this.#attached.leaseOf(slot) === lease) return;
     this.#attached.detach(slot);
     if (lease !== undefined) this.#attached.attach(lease, slot);
-    this.attachedCount = this.#attached.count;
+    this.#attachedCount = this.#attached.count;
   }
 
   /** Detaches the key of a slot. */
   detach(slot: number): void {
     this.#attached.detach(slot);
-    this.attachedCount = this.#attached.count;
+    this.#attachedCount = this.#attached.count;
   }
 
   #slotsOf(id: LeaseId): readonly number[] {

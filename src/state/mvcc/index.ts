@@ -31,8 +31,7 @@ const visitsPerSearch = 2_048;
 export class Index {
   /** Revisions and version of the last `put`; the object is reused. */
   readonly lastPut = { created: 0, main: 0, version: 0 };
-  /** Whether all deletions are entered completely. */
-  isSettled = true;
+  #isSettled = true;
   readonly #table: KeyTable;
   readonly #sorted: SortedKeys;
   readonly #histories: KeyHistories;
@@ -53,6 +52,11 @@ export class Index {
       keysPerIndexChunk,
     );
     this.#pendingDeletes = new LongDeletes(this.#table, this.#sorted);
+  }
+
+  /** Whether all deletions are entered completely. */
+  get isSettled(): boolean {
+    return this.#isSettled;
   }
 
   /** Number of keys, including deleted ones with history. */
@@ -104,7 +108,7 @@ export class Index {
    */
   endAll(range: KeyBounds, first: RevisionOf, count: number): SlotList {
     const ended = this.#pendingDeletes.begin(count, first);
-    this.isSettled = false;
+    this.#isSettled = false;
     this.#sorted.endAll(range, ended);
     return ended;
   }
@@ -112,7 +116,7 @@ export class Index {
   /** The same for the keys in these slots, which may be in any order. The call may sort them. */
   deleteMany(slots: Uint32Array, first: RevisionOf): SlotList {
     const ended = this.#pendingDeletes.begin(slots.length, first);
-    this.isSettled = false;
+    this.#isSettled = false;
     if (slots.length * visitsPerSearch < this.size) {
       this.sort(slots);
       for (const slot of slots) this.#sorted.noteDead(slot, 1);
@@ -134,7 +138,7 @@ export class Index {
     const slots = this.#pendingDeletes.next(slotsMax);
     for (const slot of slots) this.#settle(slot);
     this.#pendingDeletes.advance(slots.length);
-    this.isSettled = this.#pendingDeletes.isEmpty;
+    this.#isSettled = this.#pendingDeletes.isEmpty;
     return slots;
   }
 

@@ -37,6 +37,14 @@ interface PlacedRun {
 /** @returns false to stop. */
 type VisitRow = (main: number, sub: number, stored: Uint8Array, bytes: number) => boolean;
 
+/** The rows in [row, end), of one main revision. The first has the sub-revision `sub`. */
+interface RowSpan {
+  readonly main: number;
+  readonly sub: number;
+  readonly row: number;
+  readonly end: number;
+}
+
 export class RecentRows {
   readonly #budgetBytes: number;
   #starts = new Float64Array(slotsMin);
@@ -60,8 +68,7 @@ export class RecentRows {
   /** Size of the rows that the engine does not have yet, including overhead. */
   pendingBytes = 0;
   #bytesInBatch = 0;
-  /** Rows that are not part of a batch yet. */
-  waitingRows = 0;
+  #waitingRows = 0;
 
   /** @param nextMain the next main revision. */
   constructor(nextMain: number, budgetBytes: number) {
@@ -71,6 +78,11 @@ export class RecentRows {
       this.#nextRevision =
         nextMain;
     this.#budgetBytes = budgetBytes;
+  }
+
+  /** Rows that are not part of a batch yet. */
+  get waitingRows(): number {
+    return this.#waitingRows;
   }
 
   /** Oldest main revision whose rows are all here. */
@@ -101,7 +113,7 @@ export class RecentRows {
     this.#slabs[slot] = place.slab;
     this.#startOffsets[slot] = place.from;
     this.#lengths[slot] = length;
-    this.waitingRows++;
+    this.#waitingRows++;
     this.pendingBytes += length + rowOverheadBytes;
   }
 
@@ -120,7 +132,7 @@ export class RecentRows {
       "rows come in order",
     );
     this.#runs.push({ main, sub, run });
-    this.waitingRows += run.count;
+    this.#waitingRows += run.count;
     this.pendingBytes += run.bytes;
   }
 
@@ -162,13 +174,13 @@ export class RecentRows {
       for (const placed of this.#runs) {
         if (placed.main !== main) continue;
         const end = row + placed.sub - sub;
-        if (!this.#visitRows(main, sub, row, end, fromSub, visit)) return;
+        if (!this.#visitRows({ main, sub, row, end }, fromSub, visit)) return;
         if (!visitRun(placed, fromSub, visit)) return;
         row = end;
         sub = placed.sub + placed.run.count;
       }
       const end = this.#endOf(main);
-      if (!this.#visitRows(main, sub, row, end, fromSub, visit)) return;
+      if (!this.#visitRows({ main, sub, row, end }, fromSub, visit)) return;
       row = end;
     }
   }
@@ -186,7 +198,7 @@ export class RecentRows {
       return false;
     const slot = this.#slotOf(main, sub);
     if (slot === undefined) return true;
-    this.waitingRows--;
+    this.#waitingRows--;
     this.pendingBytes -= (this.#lengths[slot] ?? 0) + rowOverheadBytes;
     this.#slabs[slot] = noSlab;
     this.#lengths[slot] = dropped;
@@ -204,14 +216,14 @@ export class RecentRows {
     this.#batchedUpToRevision = this.#nextRevision;
     this.#batchedRowsOfPartialRevision = 0;
     const from = { main: this.#writtenUpToRevision, sub: this.#writtenRowsOfPartialRevision };
-    const rowsLeft = this.waitingRows - rowsMax;
+    const rowsLeft = this.#waitingRows - rowsMax;
     this.visit(from, (main, sub, stored, bytes) => {
-      if (this.waitingRows === rowsLeft) {
+      if (this.#waitingRows === rowsLeft) {
         this.#batchedUpToRevision = main;
         this.#batchedRowsOfPartialRevision = sub;
         return false;
       }
-      this.waitingRows--;
+      this.#waitingRows--;
       this.#bytesInBatch += bytes;
       visit(main, sub, stored);
       return true;
@@ -267,15 +279,7 @@ export class RecentRows {
     return row;
   }
 
-  /** Visits the rows in [row, end). The first one has the sub-revision `sub`. */
-  #visitRows(
-    main: number,
-    sub: number,
-    row: number,
-    end: number,
-    fromSub: number,
-    visit: VisitRow,
-  ): boolean {
+  #visitRows({ main, sub, row, end }: RowSpan, fromSub: number, visit: VisitRow): boolean {
     const subOfRow0 = sub - row;
     for (let at = row + Math.max(0, fromSub - sub); at < end; at++) {
       const slot = at & (this.#slabs.length - 1);

@@ -22,12 +22,16 @@ export class DiskQueue {
   /** The first one is in progress. */
   readonly #steps: Step[] = [];
   #barriers = 0;
+  #failure: Error | undefined;
+
   /** The first error. Nothing is written after it. */
-  failure: Error | undefined;
+  get failure(): Error | undefined {
+    return this.#failure;
+  }
 
   /** Whether all steps have finished without an error. */
   get isIdle(): boolean {
-    return this.#steps.length === 0 && this.failure === undefined;
+    return this.#steps.length === 0 && this.#failure === undefined;
   }
 
   /** Whether `step` is the last one and has not started, so that it may take on more work. */
@@ -52,17 +56,17 @@ export class DiskQueue {
   }
 
   #start(step: Step): void {
-    if (this.failure === undefined || step.isCleanup) step.run(this.#finish);
+    if (this.#failure === undefined || step.isCleanup) step.run(this.#finish);
     else setImmediate(this.#finish);
   }
 
   readonly #finish: Finish = (error) => {
-    this.failure ??= error ?? undefined;
+    this.#failure ??= error ?? undefined;
     const step = this.#steps[0];
     if (step?.isBarrier) this.#barriers--;
     const onDurable = step?.onDurable;
     if (onDurable !== undefined) {
-      if (this.#barriers === 0) onDurable(this.failure);
+      if (this.#barriers === 0) onDurable(this.#failure);
       else this.#steps.push({ isCleanup: true, run: (finish) => finish(), onDurable });
     }
     this.#steps.shift();

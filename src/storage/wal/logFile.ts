@@ -63,7 +63,7 @@ export class LogFile {
   readonly #mode: SyncMode;
   /** In ascending order; the last one is active. */
   readonly #segments: OpenSegment[];
-  active: OpenSegment;
+  #active: OpenSegment;
   #offset: number;
   #nextBatchNumber: number;
   /** Highest batch number known to be synced; each batch records it, see replay.ts. */
@@ -77,18 +77,26 @@ export class LogFile {
   /** Segment after which the next one was last prepared: one attempt for each. */
   #lastPreparedAfterSegment = 0;
   #isPreparing = false;
-  /** The disk has no space for the next segment. */
-  isOutOfSpace = false;
+  #isOutOfSpace = false;
   #fault: LogFault | undefined;
 
   constructor(options: LogFileOptions, tail: LogTail) {
     this.#options = options;
     this.#mode = new SyncMode(options.sync);
     this.#segments = [...tail.segments];
-    this.active = lastOf(this.#segments);
+    this.#active = lastOf(this.#segments);
     this.#offset = tail.offset;
     this.#nextBatchNumber = tail.nextBatchNumber;
     this.#syncedBatchNumber = 0;
+  }
+
+  get active(): OpenSegment {
+    return this.#active;
+  }
+
+  /** The disk has no space for the next segment. */
+  get isOutOfSpace(): boolean {
+    return this.#isOutOfSpace;
   }
 
   /** Set after a failed write or sync; nothing is written from then on. */
@@ -98,7 +106,7 @@ export class LogFile {
 
   /** Retries an allocation that failed with ENOSPC. */
   checkSpace(): void {
-    if (this.isOutOfSpace && !this.#isPreparing) this.#prepare();
+    if (this.#isOutOfSpace && !this.#isPreparing) this.#prepare();
   }
 
   /** In ascending order; the last one is active. */
@@ -113,7 +121,7 @@ export class LogFile {
 
   /** Whether a batch of `batchBytes`, without padding, fits into the active segment. */
   fits(batchBytes: number): boolean {
-    return this.#offset + padToSector(batchBytes) <= this.active.file.bytes;
+    return this.#offset + padToSector(batchBytes) <= this.#active.file.bytes;
   }
 
   /**
@@ -129,7 +137,7 @@ export class LogFile {
     const { clock, counters } = this.#options;
     const startMs = clock.nowMs();
     try {
-      this.active.file.write(batch.bytes, batch.length, offset);
+      this.#active.file.write(batch.bytes, batch.length, offset);
     } catch (error) {
       this.#fail(error);
       return undefined;
@@ -151,7 +159,7 @@ export class LogFile {
    */
   rotate(bytes: number): boolean {
     if (!this.syncNow()) return false;
-    const sequence = this.active.sequence + 1;
+    const sequence = this.#active.sequence + 1;
     const name = segmentName(sequence);
     const { disk, owner, salt } = this.#options;
     const head = encodeSegmentHead({ owner, sequence, salt: salt() });
@@ -163,8 +171,8 @@ export class LogFile {
       this.#fail(error, name);
       return false;
     }
-    this.active = { sequence, file, seed: segmentSeed(head) };
-    this.#segments.push(this.active);
+    this.#active = { sequence, file, seed: segmentSeed(head) };
+    this.#segments.push(this.#active);
     this.#offset = segmentHeadBytes;
     return true;
   }
@@ -177,7 +185,7 @@ export class LogFile {
     if (this.#fault) return false;
     const startMs = this.#options.clock.nowMs();
     try {
-      this.active.file.syncNow();
+      this.#active.file.syncNow();
     } catch (error) {
       this.#fail(error);
       return false;
@@ -220,7 +228,7 @@ export class LogFile {
   dropOldest(isObsolete: (sequence: number) => boolean): void {
     const dropped: OpenSegment[] = [];
     for (const segment of this.#segments) {
-      if (segment === this.active || !isObsolete(segment.sequence)) break;
+      if (segment === this.#active || !isObsolete(segment.sequence)) break;
       dropped.push(segment);
     }
     this.#segments.splice(0, dropped.length);
@@ -258,7 +266,7 @@ export class LogFile {
     this.#busy = true;
     this.#syncingBatchNumber = this.#nextBatchNumber - 1;
     this.#syncStartMs = this.#options.clock.nowMs();
-    this.active.file.sync(this.#onSynced);
+    this.#active.file.sync(this.#onSynced);
   }
 
   // A callback may save again. As long as `#busy` is set, such a save only joins the waiters, which
@@ -316,7 +324,7 @@ export class LogFile {
 
   // A write may be incomplete, and after a failed sync the page cache may show data that the disk
   // lost. Write nothing after either.
-  #fail(error: unknown, file: string = this.active.file.name): void {
+  #fail(error: unknown, file: string = this.#active.file.name): void {
     const code = codeOf(error);
     const failure =
       code === "ENOSPC"
@@ -326,14 +334,14 @@ export class LogFile {
   }
 
   #nextBytes(): number {
-    const doubled = Math.max(firstSegmentBytes, this.active.file.bytes * 2);
+    const doubled = Math.max(firstSegmentBytes, this.#active.file.bytes * 2);
     return Math.min(this.#options.segmentBytesMax, doubled);
   }
 
   // Prepare the next segment halfway through this one: early enough to have it ready, and to notice
   // a full disk in time.
   #prepareNext(): void {
-    const { sequence, file } = this.active;
+    const { sequence, file } = this.#active;
     if (this.#lastPreparedAfterSegment === sequence || this.#offset < file.bytes / 2) return;
     this.#lastPreparedAfterSegment = sequence;
     this.#prepare();
@@ -344,12 +352,12 @@ export class LogFile {
     this.#isPreparing = true;
     disk.prepare(this.#nextBytes(), (error) => {
       this.#isPreparing = false;
-      const wasOutOfSpace = this.isOutOfSpace;
-      this.isOutOfSpace = error !== undefined && codeOf(error) === "ENOSPC";
-      if (this.isOutOfSpace && !wasOutOfSpace) log.warn("no space left on the disk for the log");
+      const wasOutOfSpace = this.#isOutOfSpace;
+      this.#isOutOfSpace = error !== undefined && codeOf(error) === "ENOSPC";
+      if (this.#isOutOfSpace && !wasOutOfSpace) log.warn("no space left on the disk for the log");
       else if (error === undefined && wasOutOfSpace)
         log.info("disk space for the log is available again");
-      else if (error !== undefined && !this.isOutOfSpace) {
+      else if (error !== undefined && !this.#isOutOfSpace) {
         log.warn("the next log segment could not be prepared", { why: codeOf(error) });
       }
     });
