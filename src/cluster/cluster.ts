@@ -19,7 +19,7 @@ import { planCluster } from "./dataLocation.ts";
 import type { Faults } from "./faults.ts";
 import { findMember, type MemberSelector } from "./findMember.ts";
 import { whileHeld } from "./heldProcess.ts";
-import { type ClusterSeed, isWhole } from "./identity.ts";
+import { type ClusterSeed, hasAllInitialMembers } from "./identity.ts";
 import { MemberGroup } from "./memberGroup.ts";
 import { requestAddMember, requestRemoveMember } from "./operator.ts";
 import type { Supervisor } from "./supervisor.ts";
@@ -61,7 +61,7 @@ export class Cluster implements AsyncDisposable {
   static async start(options: ClusterOptions = {}): Promise<Cluster> {
     checkOptions(options);
     const { seed } = await planCluster(options.members ?? 3, options.dataDir);
-    if (!isWhole(seed)) {
+    if (!hasAllInitialMembers(seed)) {
       throw new StartError(
         `${options.dataDir} holds one member of a larger cluster: start it with quorlet --name NAME --data-dir DIR`,
       );

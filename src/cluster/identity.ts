@@ -66,7 +66,7 @@ export function seedOf(marker: {
  * Whether the directory contains all members of the cluster. Otherwise it belongs to a single
  * member, and the others run elsewhere.
  */
-export function isWhole({ clusterId: id, members }: ClusterSeed): boolean {
+export function hasAllInitialMembers({ clusterId: id, members }: ClusterSeed): boolean {
   return id === clusterId(members.filter(({ joined }) => !joined).map((member) => member.id));
 }
 

@@ -17,7 +17,7 @@ import { feedWriter, type LogFeed } from "../server/logging/outputs.ts";
 import type { StoreEngine } from "../storage/engineNames.ts";
 import type { MemberNotice } from "./clusterOptions.ts";
 import { type DataLocation, openDataLocation } from "./dataLocation.ts";
-import { type ClusterSeed, isWhole, type MemberSeed } from "./identity.ts";
+import { type ClusterSeed, hasAllInitialMembers, type MemberSeed } from "./identity.ts";
 import type { MemberState } from "./memberState.ts";
 import { Supervisor, type SupervisorHooks } from "./supervisor.ts";
 import { Waiters } from "./waiters.ts";
@@ -218,7 +218,8 @@ export class SoloMember {
       clientUrls: this.clientUrls,
       members: this.#memberInfos(),
       // The member can only begin a cluster if it knows all initial members.
-      initialVoters: self.joined !== true && isWhole(seed) ? seed.members.map(({ id }) => id) : [],
+      initialVoters:
+        self.joined !== true && hasAllInitialMembers(seed) ? seed.members.map(({ id }) => id) : [],
       // Only at the first start, so that members added later stay.
       ...(!this.#served && { forceAlone: this.#options.forceAlone === true }),
     }));

@@ -69,9 +69,9 @@ export class WatchDelivery {
 
   #reauthorize(): void {
     const { auth } = this.#context.state.current;
-    if (auth === this.#checkedAuth && auth.changes === this.#checkedAuthChangeCount) return;
+    if (auth === this.#checkedAuth && auth.changeCount === this.#checkedAuthChangeCount) return;
     this.#checkedAuth = auth;
-    this.#checkedAuthChangeCount = auth.changes;
+    this.#checkedAuthChangeCount = auth.changeCount;
     this.hub.reauthorize();
   }
 }

@@ -9,7 +9,7 @@ export type MembershipChange =
   /** A learner becomes a voter. */
   | { readonly kind: "promote"; readonly id: MemberId }
   | { readonly kind: "remove"; readonly id: MemberId }
-  /** Changes only the context: what the caller keeps about the member. */
+  /** Changes neither voters nor learners, only the data that accompanies the change, such as the member's URLs. */
   | { readonly kind: "update"; readonly id: MemberId }
   /** The initial members of the cluster, for members that join with an empty log. */
   | {

@@ -47,7 +47,7 @@ export class Leaseholder {
     this.#running = false;
   }
 
-  /** Unless it has ended by then. */
+  /** Runs `act` after a random delay, unless this client has stopped by then. */
   later(usMax: number, act: () => void): void {
     const { queue, random } = this.#world;
     queue.after(1 + random.integer(usMax), () => {

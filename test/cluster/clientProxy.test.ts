@@ -117,26 +117,29 @@ test("a proxy's faults affect its client and no other", async (t) => {
     );
   });
 
-  await t.test("invalid options and limits are errors", async () => {
-    const proxy = await run.proxy({ name: "a" });
-    const [host, port] = proxy.endpoints[0]?.split(":") ?? [];
-    await assert.rejects(run.proxy({ name: "a" }), /proxy a already exists/);
-    await assert.rejects(run.proxy({ name: "A b" }), /a proxy name must be/);
-    await assert.rejects(run.proxy({ port: 65_536 }), /port must be between/);
-    await assert.rejects(run.proxy({ port: Number(port) }), /is in use/);
-    await assert.rejects(proxy.delay({}), /requires latencyMs/);
-    for (let i = 0; i < proxyConnectionsMax; i++)
-      await once(
-        connectTcp(Number(port), host).on("error", () => {}),
-        "connect",
-      );
-    await once(connectTcp(Number(port), host).resume(), "close");
-    await proxy.close();
-    await assert.rejects(proxy.isolate(), /proxy a is closed/);
-    const opening = Array.from({ length: 65 }, () => run.proxy());
-    await assert.rejects(Promise.all(opening), /at most 64 proxies/);
-    await Promise.allSettled(opening);
-  });
+  await t.test(
+    "invalid proxy options are rejected, and connections and proxies are limited in number",
+    async () => {
+      const proxy = await run.proxy({ name: "a" });
+      const [host, port] = proxy.endpoints[0]?.split(":") ?? [];
+      await assert.rejects(run.proxy({ name: "a" }), /proxy a already exists/);
+      await assert.rejects(run.proxy({ name: "A b" }), /a proxy name must be/);
+      await assert.rejects(run.proxy({ port: 65_536 }), /port must be between/);
+      await assert.rejects(run.proxy({ port: Number(port) }), /is in use/);
+      await assert.rejects(proxy.delay({}), /requires latencyMs/);
+      for (let i = 0; i < proxyConnectionsMax; i++)
+        await once(
+          connectTcp(Number(port), host).on("error", () => {}),
+          "connect",
+        );
+      await once(connectTcp(Number(port), host).resume(), "close");
+      await proxy.close();
+      await assert.rejects(proxy.isolate(), /proxy a is closed/);
+      const opening = Array.from({ length: 65 }, () => run.proxy());
+      await assert.rejects(Promise.all(opening), /at most 64 proxies/);
+      await Promise.allSettled(opening);
+    },
+  );
 });
 
 test("a proxy works with TLS and users, and follows restarts and new members", async (t) => {

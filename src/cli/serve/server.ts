@@ -14,7 +14,7 @@ import { StartError } from "../../base/startError.ts";
 import { keepFreedMemory, systemClock, tuneThreads } from "../../base/system.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.ts";
-import { isWhole } from "../../cluster/identity.ts";
+import { hasAllInitialMembers } from "../../cluster/identity.ts";
 import { type PlannedMember, planMember, type WantedMember } from "../../cluster/joining.ts";
 import { importEtcdutlOutput } from "../../cluster/restore/etcdutlOutput.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
@@ -356,7 +356,7 @@ function printMember({ clientUrls }: SoloMember, options: SoloOptions, waiting: 
 function awaited({ self, seed, dataDir, forceAlone }: SoloOptions): string {
   if (forceAlone === true) return "Continuing alone: all other members are removed.";
   if (self.joined === true) return "Joining the cluster and waiting for a leader.";
-  if (!isWhole(seed)) return "Waiting for a leader.";
+  if (!hasAllInitialMembers(seed)) return "Waiting for a leader.";
   // The seed lists the initial members, which may have changed since.
   if (isInUse(dataDir)) return "Waiting for a leader: a majority of the members must be running.";
   const voters = Math.max(1, seed.members.length);

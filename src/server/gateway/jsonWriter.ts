@@ -76,7 +76,7 @@ export class JsonParts {
     this.#options = options;
   }
 
-  /** @param part its fields follow those of earlier parts, or continue the last one of them. */
+  /** Returns the JSON for the next part of the message. A part may begin within the last field of the previous one. */
   next(part: Uint8Array): string {
     let text = this.#at === 0 && part.length > 0 ? "{" : "";
     let rest = part;
@@ -159,7 +159,7 @@ function readMembers(
       continue;
     }
     const { index } = field;
-    if (field.repeated) members[index] = appended(members[index], reader, field, tag, options);
+    if (field.repeated) members[index] = withElement(members[index], reader, field, tag, options);
     else members[index] = writeMember(reader, field, options);
   }
   return members;
@@ -176,7 +176,7 @@ function writeMember(reader: Reader, field: FieldDescriptor, options: JsonWriteO
 }
 
 // Adds one value, or several packed ones, to an array that is still open.
-function appended(
+function withElement(
   before: string | undefined,
   reader: Reader,
   field: FieldDescriptor,

@@ -2,7 +2,6 @@
 // connection determine its protocol.
 
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
-import type { Duplex } from "node:stream";
 import { type Log, silentLog } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { connectionPreface } from "../../protocol/http2/frames.ts";
@@ -197,11 +196,6 @@ export class Listener {
       requestFlush: this.#options.requestFlush ?? (() => setImmediate(() => this.flush())),
     });
     for (const [socket, { setup }] of [...this.#pending]) this.#begin(socket, setup);
-  }
-
-  /** Serves HTTP/2 on a stream that came through no address; only after `serve`. */
-  acceptHttp2(stream: Duplex): void {
-    this.#http2?.accept(stream, Buffer.alloc(0));
   }
 
   /** Writes the output of the turn, once per connection. */

@@ -40,7 +40,7 @@ const lowestKey = Buffer.of(0);
 export class AuthState implements AuthTables {
   #isEnabled = false;
   #revision = firstAuthRevision;
-  #changes = 0;
+  #changeCount = 0;
   readonly #users = new Map<string, User>();
   readonly #roles = new Map<string, Role>();
   #tokens = new TokenTable();
@@ -81,8 +81,8 @@ export class AuthState implements AuthTables {
    * Number of changes since the start of the member. A caller that remembers it can tell whether
    * rights may have changed.
    */
-  get changes(): number {
-    return this.#changes;
+  get changeCount(): number {
+    return this.#changeCount;
   }
 
   /**
@@ -158,7 +158,7 @@ export class AuthState implements AuthTables {
     if (isRevised) this.#revision++;
     this.#isEnabled = isEnabled;
     this.#rights.clear();
-    this.#changes++;
+    this.#changeCount++;
     stage(Table.auth, switchKey, switchRow(isEnabled, this.#revision));
     return undefined;
   }

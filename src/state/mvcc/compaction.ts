@@ -134,14 +134,14 @@ export class Compaction {
       if (index.hasHistory(slot) && index.compact(slot, revision, drop)) emptySlots.push(slot);
       return true;
     });
-    if (last !== noKey) this.#cursor = behind(index.key(last));
+    if (last !== noKey) this.#cursor = keyAfter(index.key(last));
     for (const slot of emptySlots) index.remove(slot);
     return visited;
   }
 }
 
 /** The next possible key, in its own memory. */
-function behind({ bytes, from, to }: ByteSpan): Uint8Array {
+function keyAfter({ bytes, from, to }: ByteSpan): Uint8Array {
   const key = new Uint8Array(to - from + 1);
   key.set(bytes.subarray(from, to));
   return key;

@@ -66,8 +66,8 @@ export class WatchedRange {
 
   add(watcher: Watcher): void {
     // Start with an array of length one: most spans never get a second watcher.
-    if (watcher.pace === Pace.live) this.live = appended(this.live, watcher);
-    else this.behind = appended(this.behind, watcher);
+    if (watcher.pace === Pace.live) this.live = withWatcher(this.live, watcher);
+    else this.behind = withWatcher(this.behind, watcher);
   }
 
   remove(watcher: Watcher): void {
@@ -82,7 +82,7 @@ export class WatchedRange {
 
 const noWatchers: Watcher[] = [];
 
-function appended(among: Watcher[], watcher: Watcher): Watcher[] {
+function withWatcher(among: Watcher[], watcher: Watcher): Watcher[] {
   watcher.slot = among.length;
   if (among === noWatchers) return [watcher];
   among.push(watcher);

@@ -286,17 +286,17 @@ class Walk {
   // Applies the rule at the top of this file.
   #classifyTail(): void {
     const expected = this.#expectedBatchNumber ?? 1;
-    const behind = this.#scanRemainder();
+    const remainder = this.#scanRemainder();
     // Older segments are removed only after a batch in a newer one was synced, so the first batch
     // here cannot be torn.
     const neverTorn = this.#expectedBatchNumber === undefined && this.#currentSegment.sequence > 1;
-    if (neverTorn || behind.synced >= expected) {
-      this.#damage = { failure: this.#describeDamage(), summary: behind.newest?.summary };
+    if (neverTorn || remainder.synced >= expected) {
+      this.#damage = { failure: this.#describeDamage(), summary: remainder.newest?.summary };
       return;
     }
     this.#torn = this.#beginsBatch();
-    if (behind.newest !== undefined && behind.newest.number >= expected) {
-      this.#preserveVote(behind.newest.summary);
+    if (remainder.newest !== undefined && remainder.newest.number >= expected) {
+      this.#preserveVote(remainder.newest.summary);
     }
   }
 
@@ -310,14 +310,14 @@ class Walk {
 
   /** Reads all heads from here on, whether their batches are intact or not. */
   #scanRemainder(): Remainder {
-    const behind: Remainder = { synced: 0, newest: undefined };
+    const remainder: Remainder = { synced: 0, newest: undefined };
     for (let i = this.#position; i < this.#segments.length; i++) {
       const segment = segmentAt(this.#segments, i);
       const from = i === this.#position ? this.#offset : segmentHeadBytes;
       const window = i === this.#position ? this.#window : new SegmentWindow(segment.file);
-      scanSegment(segment, window, from, behind);
+      scanSegment(segment, window, from, remainder);
     }
-    return behind;
+    return remainder;
   }
 
   #beginsBatch(): boolean {
@@ -396,7 +396,7 @@ function scanSegment(
   segment: OpenSegment,
   window: SegmentWindow,
   from: number,
-  behind: Remainder,
+  remainder: Remainder,
 ): void {
   if (segment.isNew === true) return;
   const last = segment.file.bytes - batchHeadBytes;
@@ -404,8 +404,8 @@ function scanSegment(
     if (!window.cover(offset, batchHeadBytes)) return;
     const head = readBatchHead(window.bytes, window.view, offset - window.offset, segment.seed);
     if (head === undefined) continue;
-    behind.synced = Math.max(behind.synced, head.synced);
-    if (head.number > (behind.newest?.number ?? 0)) behind.newest = head;
+    remainder.synced = Math.max(remainder.synced, head.synced);
+    if (head.number > (remainder.newest?.number ?? 0)) remainder.newest = head;
   }
 }
 

@@ -115,7 +115,7 @@ test("unusual requests get the listed responses from every member", async () => 
 });
 
 const binary = findEtcd();
-test("etcd gives the listed responses to the unusual requests", {
+test("a real etcd returns the responses that the table of unusual requests expects", {
   skip: binary ? false : noEtcdReason,
 }, async () => {
   assert.ok(binary);
