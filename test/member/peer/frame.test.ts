@@ -329,7 +329,11 @@ test("a long frame owns its memory and an entry never pins a much larger frame",
 
 test("short frames share buffers, and later frames leave earlier ones intact", () => {
   const messages = Array.from({ length: 1_100 }, (_, length) => forward(length));
-  const frames = messages.map((message) => frameOf([message]));
+  const writer = new FrameWriter();
+  const frames = messages.map((message) => {
+    writer.add(message);
+    return writer.finish();
+  });
   const buffers = new Set(frames.slice(0, 100).map(({ buffer }) => buffer));
   assert.ok(buffers.size <= 2, `${buffers.size} buffers`);
   for (const [i, message] of messages.entries()) {
