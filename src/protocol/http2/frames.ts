@@ -1,5 +1,6 @@
 // The frame layer of RFC 9113: codes, and splitting the byte stream into frames.
 
+import { uint32BeAt } from "../../base/integers.ts";
 export const FrameType = {
   data: 0,
   headers: 1,
@@ -132,7 +133,7 @@ export class Http2FrameReader {
     const frame = this.#frame;
     frame.type = bytes[at + 3] as number;
     frame.flags = bytes[at + 4] as number;
-    frame.streamId = uint32At(bytes, at + 5) & streamIdMax;
+    frame.streamId = uint32BeAt(bytes, at + 5) & streamIdMax;
     frame.bytes = bytes;
     frame.from = at + frameHeaderBytes;
     frame.to = to;
@@ -174,14 +175,8 @@ export class Http2FrameReader {
   }
 }
 
-/** `readUInt32BE` without the calls that validate its arguments. The caller checks the bounds. */
-export function uint32At(bytes: Uint8Array, at: number): number {
-  const high = ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0);
-  return high * 0x1_0000 + (((bytes[at + 2] ?? 0) << 8) | (bytes[at + 3] ?? 0));
-}
-
 function payloadLength(bytes: Buffer, at: number): number {
-  const length = uint32At(bytes, at) >>> 8;
+  const length = uint32BeAt(bytes, at) >>> 8;
   if (length > framePayloadBytesMax) {
     throw new ConnectionFault(ErrorCode.frameSizeError, `frame of ${length} bytes`);
   }

@@ -1,6 +1,7 @@
 // The receiving half of a connection: opens and closes streams, delivers their bodies, manages
 // receive windows.
 
+import { uint32BeAt } from "../../base/integers.ts";
 import { type ConnectionWindow, WindowLender } from "./flow.ts";
 import {
   ConnectionFault,
@@ -9,7 +10,6 @@ import {
   type Frame,
   FrameType,
   initialWindowBytes,
-  uint32At,
   windowBytesMax,
 } from "./frames.ts";
 import { type Fragment, HeaderAssembly, stripPadding } from "./headerAssembly.ts";
@@ -150,7 +150,7 @@ export class Requests implements StreamHost {
   onWindowUpdate(frame: Frame): void {
     if (frame.to - frame.from !== 4) throw sizeFault("WINDOW_UPDATE is not 4 bytes long");
     this.#parts.idleFrames.take(1);
-    const increment = uint32At(frame.bytes, frame.from) & windowBytesMax;
+    const increment = uint32BeAt(frame.bytes, frame.from) & windowBytesMax;
     const { streamId } = frame;
     if (streamId === 0) {
       if (increment === 0) throw idFault("WINDOW_UPDATE of 0");

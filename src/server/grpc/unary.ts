@@ -3,7 +3,8 @@
 import { assert } from "../../base/assert.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import { type EtcdError, errDeadlineExceeded, StatusCode } from "../../base/errors.ts";
-import { ErrorCode, uint32At } from "../../protocol/http2/frames.ts";
+import { uint32BeAt } from "../../base/integers.ts";
+import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
 import { viewOf } from "../../protocol/proto/reader.ts";
@@ -110,7 +111,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     // The usual request is a single frame and needs no reader.
     const length = to - from - messagePrefixBytes;
     if (ended && this.#reader === undefined && length >= 0) {
-      const announced = uint32At(bytes, from + 1);
+      const announced = uint32BeAt(bytes, from + 1);
       const flag = bytes[from] ?? 0;
       const { messageBytesMax } = this.#call.context.limits;
       if (announced === length && prefixRejection(flag, length, messageBytesMax) === undefined) {
