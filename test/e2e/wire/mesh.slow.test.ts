@@ -198,11 +198,11 @@ test("a port in use causes a one-line error and creates no data", async (t) => {
   const dataDir = join(cluster.folder, "never");
   const args = cluster.args({ name: "m1", dataDir });
   const rows = [
-    { flags: ["--listen-peer", taken], reason: "the peer port" },
-    { flags: ["--listen-client", taken], reason: "the client port" },
+    { line: [...args, "--listen-peer", taken], reason: "the peer port" },
+    { line: args.with(args.indexOf("--listen-client") + 1, taken), reason: "the client port" },
   ];
-  for (const { flags, reason } of rows) {
-    const { status, stdout, stderr } = runToEnd([...args, ...flags]);
+  for (const { line, reason } of rows) {
+    const { status, stdout, stderr } = runToEnd(line);
     assert.equal(status, 1, reason);
     assert.equal(stdout, "", reason);
     assert.equal(
