@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLog } from "../../src/base/ports.ts";
+import { CommandKind } from "../../src/state/apply/command.ts";
 import {
+  encodeRestoreCompletion,
   provisionalRevision,
   RestoreMismatchError,
   restoredRow,
@@ -11,8 +13,8 @@ import { encodeSavedState, freshState, savedStateKey } from "../../src/state/mvc
 import { Table } from "../../src/storage/engine.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
 import { LocalCluster } from "../support/localCluster.ts";
-import { started } from "./changeSupport.ts";
-import { assertEqualStates, kindOf, put, watchAll } from "./support.ts";
+import { followerOf, started } from "./changeSupport.ts";
+import { assertEqualStates, kindOf, propose, put, watchAll } from "./support.ts";
 
 const nowMs = Date.UTC(2027, 0);
 
@@ -76,6 +78,19 @@ test("each restore continues above all earlier ones, from whichever file", () =>
     [...new Set([first, ...revisions])].sort((a, b) => a - b),
   );
   assert.ok(revisions.every(Number.isSafeInteger));
+});
+
+test("the same command from a later leader does not raise the revision again", () => {
+  const cluster = restored([5], nowMs);
+  const revision = revisionOf(cluster);
+  const body = encodeRestoreCompletion({ from: provisionalRevision(5), to: revision + 1_000 });
+  const { applied } = cluster.leader().service.status();
+  propose(followerOf(cluster), CommandKind.raiseRevision, body);
+  cluster.tick(2);
+  for (const status of statuses(cluster)) {
+    assert.ok(status.applied > applied);
+    assert.equal(status.revision, revision);
+  }
 });
 
 test("a watcher that resumes before the first election is cancelled as compacted", () => {

@@ -22,6 +22,7 @@ describe("the dashboard shows a live cluster", { skip }, () => {
     await tab.waitForText("3 of 3 up");
     await tab.waitForText(/m\d is leader in term \d/);
     await tab.waitForText("read only");
+    await tab.waitForText(/History ID: [0-9a-f]{16}/);
     await tab.page.locator(".traffic .heartbeat").first().waitFor({ state: "attached" });
     assert.equal(await tab.button("Kill").count(), 0);
     assert.equal(await tab.page.evaluate("document.documentElement.scrollWidth"), 360);

@@ -25,11 +25,4 @@ export const historyIdMutants: readonly Mutant[] = [
     find: `    state.rows.recent.skipTo(revision + 1);\n`,
     replace: ``,
   },
-  {
-    name: "a second leader raises the revision again",
-    trap,
-    file: "src/state/apply/applier.ts",
-    find: `this.revision !== from || to <= from`,
-    replace: `to <= this.revision`,
-  },
 ];
