@@ -2,6 +2,7 @@
 import { readFile } from "node:fs/promises";
 import type { Decrypter, Encrypter } from "age-encryption";
 import { errorMessage } from "../../base/builtins.ts";
+import { fileErrorReason } from "../../base/fileError.ts";
 import { importPackage } from "../../base/loadPackage.ts";
 import { type Chunks, type Destination, DestinationError } from "./destination.ts";
 import { isEncrypted, withHead, withMethods } from "./plain.ts";
@@ -25,7 +26,7 @@ export interface Keys {
  */
 export async function readKeys(file: string): Promise<Keys> {
   const bytes = await readFile(file).catch((cause: unknown) => {
-    const message = `cannot read the key file: ${errorMessage(cause)}`;
+    const message = `cannot read the key file ${file}: ${fileErrorReason(cause)}`;
     throw new DestinationError("configuration", message, { cause });
   });
   // PowerShell redirects output as UTF-16.

@@ -87,7 +87,7 @@ async function saveFrom(cluster: Cluster, path: string, io: CommandIo): Promise<
     await file.close();
     if (isOwn) await rm(part, { force: true });
     if (error instanceof EtcdError) throw interrupted(error.message);
-    throw isError(error) && "syscall" in error ? interrupted(systemText(error)) : error;
+    throw isError(error) && "syscall" in error ? interrupted(systemText(error, part)) : error;
   }
   io.write(`Snapshot saved at ${path}\n`);
 }
@@ -118,9 +118,12 @@ async function receive(
 
 const interrupted = (message: string): Failure => new Failure(message, ExitCode.interrupted);
 
-/** Formats an error of the system as Go does: "open /a/b: no such file or directory". */
-export function systemText(error: unknown): string {
-  const [, reason = "", call = "", path = ""] =
+/**
+ * Formats an error of the system as Go does: "open /a/b: no such file or directory".
+ * @param inUse named if the error has no path, as after a read or a write.
+ */
+export function systemText(error: unknown, inUse = ""): string {
+  const [, reason = "", call = "", path = inUse] =
     /^\w+: ([^,]+), (\w+)(?: '([^']*)')?/.exec(isError(error) ? error.message : "") ?? [];
   return reason === "" ? String(error) : `${call}${path && ` ${path}`}: ${reason}`;
 }

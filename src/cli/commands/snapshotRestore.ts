@@ -106,7 +106,7 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
     }
   } catch (error) {
     progress.end();
-    throw failureOf(error);
+    throw failureOf(error, dataDir);
   }
 });
 
@@ -157,7 +157,7 @@ function isFree(directory: string): boolean {
   }
 }
 
-function failureOf(error: unknown): unknown {
+function failureOf(error: unknown, dataDir: string): unknown {
   if (error instanceof Failure || !isError(error)) return error;
   const isOwn = [
     BoltFileError,
@@ -168,6 +168,7 @@ function failureOf(error: unknown): unknown {
     StartError,
   ].some((kind) => error instanceof kind);
   if (isOwn) return new Failure(error.message, undefined, { cause: error });
-  if ("syscall" in error) return new Failure(systemText(error), undefined, { cause: error });
+  if ("syscall" in error)
+    return new Failure(systemText(error, dataDir), undefined, { cause: error });
   return error;
 }

@@ -27,7 +27,13 @@ export class SnapshotFile implements ByteSource {
    */
   constructor(file: string | number) {
     this.#fd = typeof file === "number" ? file : openSync(file, "r");
-    this.length = fstatSync(this.#fd).size;
+    const stats = fstatSync(this.#fd);
+    this.length = stats.size;
+    if (typeof file === "number" || !stats.isDirectory()) return;
+    closeSync(this.#fd);
+    // The error of the first read would not name the file.
+    const error = new Error(`EISDIR: is a directory, read '${file}'`);
+    throw Object.assign(error, { code: "EISDIR", syscall: "read" });
   }
 
   /** Whether the file ends with a checksum. */

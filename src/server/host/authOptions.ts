@@ -1,6 +1,7 @@
 // Authentication of this member's users: its thread for password hashes, and its tokens.
 import { readFileSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
+import { namingFile } from "../../base/fileError.ts";
 import { JwtTokens } from "../api/jwtTokens.ts";
 import type { AuthOptions } from "../api/methods.ts";
 import { SimpleTokens } from "../api/simpleTokens.ts";
@@ -26,13 +27,16 @@ export class AuthKeyError extends Error {
   override readonly name = "AuthKeyError";
 }
 
+const readKey = (file: string | undefined): Buffer | undefined =>
+  file === undefined ? undefined : namingFile("read", file, () => readFileSync(file));
+
 function jwtTokensOf({ method, privateKeyFile, publicKeyFile, ttlSec }: JwtSettings): JwtTokens {
   try {
     return new JwtTokens({
       method,
       ttlSec,
-      privateKey: privateKeyFile === undefined ? undefined : readFileSync(privateKeyFile),
-      publicKey: publicKeyFile === undefined ? undefined : readFileSync(publicKeyFile),
+      privateKey: readKey(privateKeyFile),
+      publicKey: readKey(publicKeyFile),
     });
   } catch (error) {
     throw new AuthKeyError(`--auth-token: ${errorMessage(error)}`);
