@@ -27,9 +27,9 @@ test("the server replaces a list as etcd does, and warns", () => {
     gatherSettings({ args: line.split(" "), environment: {}, readFile: () => assert.fail() });
   const settings = settingsOf("--cors http://a --cors http://b --name a --name a");
   assert.deepEqual([settings.list("cors"), settings.warnings], [["http://b"], [warningOf("cors")]]);
-  assert.deepEqual(settingsOf("--name a --name=").warnings, [
-    "the last --name is empty and ignored",
-  ]);
+  const emptied = settingsOf("--name a --name=");
+  assert.equal(emptied.text("name"), "a");
+  assert.deepEqual(emptied.warnings, ["the last --name is empty and ignored"]);
 });
 
 test("the lists that etcd does not have are accumulated", () => {

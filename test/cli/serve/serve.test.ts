@@ -342,7 +342,6 @@ test("out-of-range values are corrected as etcd corrects them", () => {
     [["--snapshot-count=0", "--snapshot-catchup-entries=0"], []],
     [["--log-level=WARN"], ["--log-level=warn"]],
     [["--heartbeat-interval=0144"], ["--heartbeat-interval=100"]],
-    [["--heartbeat-interval=50", "--heartbeat-interval", ""], ["--heartbeat-interval=50"]],
     [["--name=x", "--initial-cluster=default=http://localhost:2380"], ["--name=x"]],
   ];
   for (const [args, same] of rows) assert.deepEqual(config({ args }), config({ args: same }));

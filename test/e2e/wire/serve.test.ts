@@ -129,7 +129,7 @@ test("a configuration error prints one line and exits with etcd's code", async (
       /^quorlet: --cert-file and --key-file must be set together/,
       1,
     ],
-    [["serve", "--config-file", "/nowhere"], /^quorlet: \/nowhere: ENOENT/, 1],
+    [["serve", "--config-file", "/nowhere"], /^quorlet: \/nowhere: no such file/, 1],
   ];
   for (const [args, line, code] of rows) {
     const child = new Child({ command: process.execPath, args: [serverEntry, ...args] });
