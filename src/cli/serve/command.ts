@@ -7,6 +7,8 @@ export interface ServerCommand {
   /** Flags of the server. */
   readonly args: readonly string[];
   readonly environment: NodeJS.ProcessEnv;
+  /** Printed once the format of the log is known. */
+  readonly warnings?: readonly string[];
   /** Called just before the member is reported as ready. Such output is for people, not JSON. */
   readonly printNextSteps?: () => Promise<void>;
   /** Called after a stop signal, while the member is still running. Must not reject. */
@@ -27,7 +29,11 @@ export function serverCommand(
   const [first, ...rest] = args;
   if (first === "serve") return { args: rest, environment };
   // This command never read variables, so the environment may contain those of another etcd.
-  if (first === "member") return { args: serverArguments(rest), environment: {} };
+  if (first === "member") {
+    const warnings: string[] = [];
+    const converted = serverArguments(rest, (warning) => warnings.push(warning));
+    return { args: converted, environment: {}, warnings };
+  }
   const isMeant =
     first?.startsWith("-") ??
     Object.keys(environment).some((name) => flagOfVariable(name) !== undefined);

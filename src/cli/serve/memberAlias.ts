@@ -1,7 +1,6 @@
 // `quorlet member`, the older name of the server, with a few options and defaults of its own.
 import { parseLine, usageError } from "../flags/serverSyntax.ts";
 import { memberAliasFlags, serverFlags } from "./flags.ts";
-import { printWarning } from "./print.ts";
 
 /**
  * Converts the arguments to flags of the server.
@@ -9,8 +8,11 @@ import { printWarning } from "./print.ts";
  * @param args the arguments after the word `member`.
  * @throws {ConfigError} if they are invalid.
  */
-export function serverArguments(args: readonly string[]): readonly string[] {
-  const given = parseLine(args, { ...serverFlags, ...memberAliasFlags }, printWarning);
+export function serverArguments(
+  args: readonly string[],
+  warn: (message: string) => void,
+): readonly string[] {
+  const given = parseLine(args, { ...serverFlags, ...memberAliasFlags }, warn);
   for (const needed of ["name", "data-dir", "initial-cluster"]) {
     if (!given.get(needed)) throw usageError(`quorlet member needs --${needed}`);
   }

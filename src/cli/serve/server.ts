@@ -89,7 +89,7 @@ async function runServe({ printNextSteps, beforeStop, ...command }: ServerComman
   const secured = await openSecured(settings);
   const config = serveConfig(sources, settings);
   if (config.log.format === "json" && printNextSteps === undefined) printAsJson();
-  for (const warning of config.warnings) printWarning(warning);
+  for (const warning of [...(command.warnings ?? []), ...config.warnings]) printWarning(warning);
   const server = asServer();
   const { signal } = server.shutdown;
   const enrollment = await secured?.prepare(config, signal).catch((error) => {

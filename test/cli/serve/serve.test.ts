@@ -597,7 +597,7 @@ test("every configuration error is one line and has etcd's exit code", () => {
     [["--discovery-srv", "d", ...two], /multiple discovery or bootstrap flags/, 1],
     [["--strict-reconfig-check=maybe"], /true or false/, 2],
     [["--experimental-watch-progress-notify-interval", "soon"], /duration/, 2],
-    [["--config-file", "none.yaml"], /none\.yaml: ENOENT/, 1],
+    [["--config-file", "none.yaml"], /none\.yaml: no such file/, 1],
   ];
   for (const [args, message, exitCode] of rows) {
     const found = rejection({ args });
