@@ -9,6 +9,7 @@ import { requestTicksMax } from "./events.ts";
 import { LeaderMonitor } from "./leadership/leaderMonitor.ts";
 import { Leases } from "./leases/leases.ts";
 import { MembershipManager } from "./membership/membershipManager.ts";
+import { SlowedClients } from "./slowedClients.ts";
 import { StoreMaintenance } from "./store/storeMaintenance.ts";
 import { BusyHeartbeat } from "./turn/busyHeartbeat.ts";
 import { LocalClients } from "./turn/localClients.ts";
@@ -28,6 +29,7 @@ export interface Components extends MemberContext {
   readonly pending: Pending;
   /** Linearizable reads that wait for a quorum round or for its index to be applied. */
   readonly reads: Reads;
+  readonly slowedClients: SlowedClients;
   /** Decides when the waiting commands are proposed. */
   readonly rounds: Rounds;
   /** Background work on the store: writing, snapshots, backups, compaction and defragmentation. */
@@ -77,6 +79,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     ...context,
     pending,
     reads,
+    slowedClients: new SlowedClients(ports.clock),
     rounds,
     store,
     outbox,

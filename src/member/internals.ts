@@ -10,6 +10,7 @@ import type { MemberDirectory } from "./membership/memberDirectory.ts";
 import { type MemberNumbers, numbersOf } from "./numbers.ts";
 import { combinedObserver, type MemberObserver } from "./observer.ts";
 import type { MemberService } from "./service.ts";
+import type { SlowedClients } from "./slowedClients.ts";
 import type { Ticks } from "./ticks.ts";
 import type { WriteSeries } from "./turn/writeSeries.ts";
 
@@ -19,6 +20,7 @@ export class MemberInternals {
   /** The members of the cluster, and whether to accept a connecting peer. */
   readonly directory: MemberDirectory;
   readonly leases: Leases;
+  readonly slowedClients: SlowedClients;
   readonly ticks: Pick<Ticks, "tickSkipped">;
   readonly #components: Components;
   readonly #service: MemberService;
@@ -29,6 +31,7 @@ export class MemberInternals {
     this.#service = service;
     this.#components = components;
     this.hub = components.watches.hub;
+    this.slowedClients = components.slowedClients;
     this.leases = components.leases;
     this.raftLog = components.ports.raftLog;
     this.directory = components.membership.directory;

@@ -4,6 +4,7 @@ import type { MemberId } from "../base/brand.ts";
 import type { Components } from "./components.ts";
 import type { MemberCounters } from "./counters.ts";
 import type { MemberStatus } from "./service.ts";
+import type { SlowedClient } from "./slowedClients.ts";
 import type { QuotaNumbers } from "./store/quota.ts";
 
 /** Values of a member at one moment. Counts start at zero with the member or with its store. */
@@ -14,6 +15,7 @@ export interface MemberNumbers {
   readonly failedCommands: number;
   readonly pendingReads: number;
   readonly failedReads: number;
+  readonly slowedClients: readonly SlowedClient[];
   /** Quorum rounds for reads that had to be repeated. */
   readonly slowReads: number;
   readonly sendingTo: readonly MemberId[];
@@ -60,6 +62,7 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
     failedCommands: pending.failedCount,
     pendingReads: reads.count,
     failedReads: reads.failedCount,
+    slowedClients: components.slowedClients.list(),
     slowReads: reads.slowCount,
     sendingTo: store.snapshots.sendingTo,
     receivingFrom: store.snapshots.receivingFrom,

@@ -25,7 +25,9 @@ export type ClientKey = string | object;
 /** The client of all requests without a call. */
 export const ownRequests: ClientKey = {};
 
+export const userKeyOf = (user: string): string => `user ${user}`;
+
 export function clientKeyOf({ call, user }: Requester): ClientKey {
   if (call === undefined) return ownRequests;
-  return user ? `user ${user}` : call.address || (call.connection ?? "local");
+  return user ? userKeyOf(user) : call.address || (call.connection ?? "local");
 }

@@ -29,7 +29,7 @@ export class Ticks {
   #isLeaderRelayed = false;
 
   constructor(components: Components) {
-    const { settings, scheduler, rounds, pending, localClients, leases, watches } = components;
+    const { settings, scheduler, rounds, localClients, leases, watches } = components;
     const { store, maintenance, admission, membership } = components;
     const { tickMs, electionTicks } = settings.timing;
     this.#components = components;
@@ -37,7 +37,7 @@ export class Ticks {
     this.#writeTicks = [
       { name: "rounds", run: () => rounds.tick() },
       { name: "relay", run: () => this.#checkRelay(), polls: true },
-      { name: "pending", run: () => pending.tick() },
+      { name: "pending", run: () => this.#tickWrites() },
       { name: "disk space", run: () => this.#checkDiskSpace(), polls: true },
       { name: "admission", run: () => admission.tick() },
     ];
@@ -104,9 +104,16 @@ export class Ticks {
     return monitor.tick();
   }
 
+  #tickWrites(): boolean {
+    const { pending, slowedClients } = this.#components;
+    if (pending.commands > 0) slowedClients.sample(pending.backlogs(), "writes");
+    return pending.tick();
+  }
+
   #tickReads(): boolean {
-    const { reads, counters, rateLimitedLog } = this.#components;
+    const { slowedClients, reads, counters, rateLimitedLog } = this.#components;
     if (reads.count === 0) return false;
+    slowedClients.sample(reads.backlogs(), "reads");
     reads.tick();
     counters.onReadsTick(reads.slowCount, rateLimitedLog);
     return true;

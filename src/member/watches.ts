@@ -4,7 +4,14 @@ import type { WatchSink, WatchStream } from "../state/watch/stream.ts";
 /** The watchers of one client stream. */
 export type WatchCalls = Pick<
   WatchStream,
-  "create" | "cancel" | "requestProgress" | "stall" | "drained" | "close" | "watchers"
+  | "create"
+  | "cancel"
+  | "requestProgress"
+  | "stall"
+  | "drained"
+  | "close"
+  | "watchers"
+  | "clientWatcherCount"
 >;
 
 export interface Watches {

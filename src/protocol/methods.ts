@@ -28,6 +28,8 @@ export interface MethodProperties {
   readonly isUnlogged?: true;
   /** A learner rejects all other unary methods. The handler of a stream decides for itself. */
   readonly servesLearner?: true;
+  /** Whether it counts against a user's rates. Renewals, releases and maintenance never do. */
+  readonly isLimited?: true;
   /** Whether the load report counts the requests. */
   readonly isLoad?: true;
   /** Whether the dashboard's page may call it. */
@@ -38,20 +40,20 @@ export interface MethodProperties {
 
 // biome-ignore format: one row per method
 const table = {
-  "/etcdserverpb.KV/Range": { access: "handler", effect: "read", servesLearner: true, isLoad: true, isForDashboard: true, http: ["/v3/kv/range"] },
-  "/etcdserverpb.KV/RangeStream": { access: "handler", effect: "read", isStream: true, isLoad: true, isForDashboard: true },
-  "/etcdserverpb.KV/Put": { access: "handler", effect: "writeKeys", isLoad: true, isForDashboard: true, http: ["/v3/kv/put"] },
-  "/etcdserverpb.KV/DeleteRange": { access: "handler", effect: "writeKeys", isLoad: true, http: ["/v3/kv/deleterange"] },
-  "/etcdserverpb.KV/Txn": { access: "handler", effect: "writeKeys", isLoad: true, isForDashboard: true, http: ["/v3/kv/txn"] },
+  "/etcdserverpb.KV/Range": { access: "handler", effect: "read", servesLearner: true, isLimited: true, isLoad: true, isForDashboard: true, http: ["/v3/kv/range"] },
+  "/etcdserverpb.KV/RangeStream": { access: "handler", effect: "read", isStream: true, isLimited: true, isLoad: true, isForDashboard: true },
+  "/etcdserverpb.KV/Put": { access: "handler", effect: "writeKeys", isLimited: true, isLoad: true, isForDashboard: true, http: ["/v3/kv/put"] },
+  "/etcdserverpb.KV/DeleteRange": { access: "handler", effect: "writeKeys", isLimited: true, isLoad: true, http: ["/v3/kv/deleterange"] },
+  "/etcdserverpb.KV/Txn": { access: "handler", effect: "writeKeys", isLimited: true, isLoad: true, isForDashboard: true, http: ["/v3/kv/txn"] },
   "/etcdserverpb.KV/Compact": { access: "handler", effect: "write", isLoad: true, http: ["/v3/kv/compaction"] },
 
   "/etcdserverpb.Watch/Watch": { access: "handler", effect: "read", isStream: true, duration: "untilCanceled", isForDashboard: true, http: ["/v3/watch"] },
 
-  "/etcdserverpb.Lease/LeaseGrant": { access: "handler", effect: "write", isLoad: true, http: ["/v3/lease/grant"] },
+  "/etcdserverpb.Lease/LeaseGrant": { access: "handler", effect: "write", isLimited: true, isLoad: true, http: ["/v3/lease/grant"] },
   "/etcdserverpb.Lease/LeaseRevoke": { access: "handler", effect: "write", isLoad: true, isForDashboard: true, http: ["/v3/lease/revoke", "/v3/kv/lease/revoke"] },
   "/etcdserverpb.Lease/LeaseKeepAlive": { access: "handler", effect: "write", isStream: true, duration: "unbounded", isIdempotent: true, isUnlogged: true, http: ["/v3/lease/keepalive"] },
-  "/etcdserverpb.Lease/LeaseTimeToLive": { access: "user", effect: "read", isLoad: true, isForDashboard: true, http: ["/v3/lease/timetolive", "/v3/kv/lease/timetolive"] },
-  "/etcdserverpb.Lease/LeaseLeases": { access: "user", effect: "read", isLoad: true, http: ["/v3/lease/leases", "/v3/kv/lease/leases"] },
+  "/etcdserverpb.Lease/LeaseTimeToLive": { access: "user", effect: "read", isLimited: true, isLoad: true, isForDashboard: true, http: ["/v3/lease/timetolive", "/v3/kv/lease/timetolive"] },
+  "/etcdserverpb.Lease/LeaseLeases": { access: "user", effect: "read", isLimited: true, isLoad: true, http: ["/v3/lease/leases", "/v3/kv/lease/leases"] },
 
   "/etcdserverpb.Cluster/MemberList": { access: "user", effect: "read", http: ["/v3/cluster/member/list"] },
   "/etcdserverpb.Cluster/MemberAdd": { access: "root", effect: "write", http: ["/v3/cluster/member/add"] },
@@ -86,12 +88,12 @@ const table = {
   "/etcdserverpb.Auth/RoleGrantPermission": { access: "handler", effect: "write", http: ["/v3/auth/role/grant"] },
   "/etcdserverpb.Auth/RoleRevokePermission": { access: "handler", effect: "write", http: ["/v3/auth/role/revoke"] },
 
-  "/v3lockpb.Lock/Lock": { access: "handler", effect: "writeKeys", duration: "unbounded", isLoad: true, http: ["/v3/lock/lock"] },
+  "/v3lockpb.Lock/Lock": { access: "handler", effect: "writeKeys", duration: "unbounded", isLimited: true, isLoad: true, http: ["/v3/lock/lock"] },
   "/v3lockpb.Lock/Unlock": { access: "handler", effect: "writeKeys", isLoad: true, http: ["/v3/lock/unlock"] },
 
-  "/v3electionpb.Election/Campaign": { access: "handler", effect: "writeKeys", duration: "unbounded", isLoad: true, http: ["/v3/election/campaign"] },
-  "/v3electionpb.Election/Proclaim": { access: "handler", effect: "writeKeys", isLoad: true, http: ["/v3/election/proclaim"] },
-  "/v3electionpb.Election/Leader": { access: "handler", effect: "read", isLoad: true, http: ["/v3/election/leader"] },
+  "/v3electionpb.Election/Campaign": { access: "handler", effect: "writeKeys", duration: "unbounded", isLimited: true, isLoad: true, http: ["/v3/election/campaign"] },
+  "/v3electionpb.Election/Proclaim": { access: "handler", effect: "writeKeys", isLimited: true, isLoad: true, http: ["/v3/election/proclaim"] },
+  "/v3electionpb.Election/Leader": { access: "handler", effect: "read", isLimited: true, isLoad: true, http: ["/v3/election/leader"] },
   "/v3electionpb.Election/Observe": { access: "handler", effect: "read", isStream: true, duration: "untilCanceled", http: ["/v3/election/observe"] },
   "/v3electionpb.Election/Resign": { access: "handler", effect: "writeKeys", isLoad: true, http: ["/v3/election/resign"] },
 

@@ -2,7 +2,7 @@
 
 import { type Call, command } from "../command.ts";
 import { diagnose } from "../doctor/diagnosis.ts";
-import { settingNotes } from "../doctor/notes.ts";
+import { settingNotes, slowedClientNotes } from "../doctor/notes.ts";
 import { reportLines } from "../doctor/report.ts";
 import { surveySpace } from "../doctor/space.ts";
 import { survey } from "../doctor/survey.ts";
@@ -16,7 +16,7 @@ export const doctor = command({}, async (call) => {
   const members = await survey(cluster);
   const space = await surveySpace(cluster, members);
   const diagnosis = diagnose(members, call.commandText, space);
-  const notes = isFromInit(call) ? settingNotes(members) : [];
+  const notes = [...slowedClientNotes(members), ...(isFromInit(call) ? settingNotes(members) : [])];
   await call.print({
     simple: () => reportLines(diagnosis, notes),
     json: () => ({ ...diagnosis, notes }),

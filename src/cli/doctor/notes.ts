@@ -1,5 +1,7 @@
-// Finds default settings that will fill the disk of a production cluster. They are not problems,
-// because a new cluster works with them, and an application may compact by itself.
+// Finds what an operator should know although the cluster works: slowed clients, and default settings
+// that will fill the disk unless an application compacts.
+import { escapeControls } from "../../base/controlCharacters.ts";
+import { slowedText } from "../slowedClients.ts";
 import type { MemberState } from "./survey.ts";
 
 const disabledSettings = [
@@ -14,6 +16,13 @@ const disabledSettings = [
     example: "2147483648",
   },
 ];
+
+export const slowedClientNotes = (members: readonly MemberState[]): readonly string[] =>
+  members.flatMap(({ name, status }) =>
+    (status?.slowedClients ?? []).map(
+      (slowed) => `${escapeControls(name)} is ${slowedText(slowed)}.`,
+    ),
+  );
 
 /** For a cluster of `init`. Settings that differ between the members are reported as problems. */
 export function settingNotes(members: readonly MemberState[]): readonly string[] {

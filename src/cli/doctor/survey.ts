@@ -9,6 +9,7 @@ import { Failure } from "../failure.ts";
 import type { Message } from "../message.ts";
 import { type MetricValues, metricValues } from "../metricValues.ts";
 import type { Page } from "../page.ts";
+import { type SlowedClient, slowedClientsOf } from "../slowedClients.ts";
 import { releaseOf } from "../top/samples.ts";
 
 const linkStates = ["direct", "relayed", "down"] as const;
@@ -40,6 +41,7 @@ export type Status = {
     readonly id: string;
     readonly earliestMs: number;
   }[];
+  readonly slowedClients?: readonly SlowedClient[];
   /** Why writes through this member make no progress. */
   readonly writeObstacle?: (typeof writeObstacles)[number] | undefined;
   /** By the peer's ID. */
@@ -152,6 +154,7 @@ function statusOf(
     commitIndex: message.number("raftIndex"),
     appliedIndex: message.number("raftAppliedIndex"),
     errors: message.texts("errors"),
+    slowedClients: slowedClientsOf(page?.text ?? ""),
     compactableRevision: revision > compacted ? revision : undefined,
     links: Object.fromEntries(peers.map((peer) => [peer, linkOf(values, id, peer)])),
     syncMs: meanMs(values, "etcd_disk_wal_fsync_duration_seconds"),

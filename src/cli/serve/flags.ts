@@ -186,6 +186,7 @@ const extensions = {
   ui: choice(uiModes, "serve the dashboard at /ui/; write allows changes"),
   "access-log": flag("", "log every change and its user to this file, or to stdout"),
   "access-log-reads": flag(false, "include reads in the access log"),
+  "user-limits-file": flag("", "JSON file with limits per user; it is read again when it changes"),
   "max-client-connections": flag(10_000, "maximum client connections per member", [1, 2 ** 31 - 1]),
   "promote-learners": setting(
     false,

@@ -90,6 +90,7 @@ export function serveConfig(
       quota: quotaOf(settings),
       auth: authSettings(settings),
       accessLog: accessLog(settings),
+      userLimitsFile: settings.text("user-limits-file") || undefined,
       tracing: tracingOf(settings),
       metrics: settings.text("metrics") === "extensive" ? "extensive" : "basic",
       logFormat: log.format,

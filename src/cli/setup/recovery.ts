@@ -51,7 +51,8 @@ export async function restoreFromBackup(
   } catch (cause) {
     const types = [BackupError, DestinationError, SnapshotFileError, BoltFileError, EngineFault];
     if (!isSystemError(cause) && !types.some((type) => cause instanceof type)) throw cause;
-    const reason = isSystemError(cause) && !("path" in cause) ? fileErrorReason(cause) : reasonOf(cause);
+    const reason =
+      isSystemError(cause) && !("path" in cause) ? fileErrorReason(cause) : reasonOf(cause);
     const message = `cannot restore ${request.location} to ${local.dataDir}: ${reason}`;
     throw new StartError(message, { cause });
   } finally {

@@ -6,6 +6,7 @@ import type { LoadRequest, MemberLoad } from "../../server/inspect/loadReport.ts
 import { inspectPath } from "../../server/inspect/protocol.ts";
 import { callMethod, headerOf } from "../callMethod.ts";
 import type { Cluster } from "../cluster.ts";
+import { type SlowedClient, slowedClientsOf } from "../slowedClients.ts";
 import { releaseOf, type Samples, samplesOf } from "./samples.ts";
 
 export interface MemberStatus {
@@ -25,6 +26,7 @@ export interface MemberStatus {
   readonly samples: Samples;
   /** Undefined for etcd, for older releases, and after an error. */
   readonly load: MemberLoad | undefined;
+  readonly slowedClients: readonly SlowedClient[];
   readonly errors: readonly string[];
 }
 
@@ -57,6 +59,7 @@ export async function readStatus(
     usedBytes: message.number("dbSizeInUse"),
     readMs: typeof read === "number" ? read : Number.NaN,
     samples,
+    slowedClients: slowedClientsOf(page),
     load: load instanceof EtcdError ? undefined : load,
     errors: [
       ...message.texts("errors"),

@@ -4,6 +4,7 @@ import { maxOf } from "../../base/extremes.ts";
 import type { ClusterLoad } from "../../server/inspect/loadReport.ts";
 import { durationText, hexId, quoted, sizeText } from "../goText.ts";
 import { alignedLines } from "../output/columns.ts";
+import { slowedText } from "../slowedClients.ts";
 import { loadLines, loadOrders, type Size, sortedLoad } from "./loadScreen.ts";
 import type { MemberStatus } from "./member.ts";
 import type { Trend } from "./samples.ts";
@@ -113,7 +114,9 @@ export function screenLines(
   const silent = rows.filter((row) => row.status === undefined);
   const own = reachable.filter(({ status }) => status.samples.values.has(waitingCommands));
   const errors = reachable.flatMap(({ endpoint, status }) =>
-    status.errors.map((error) => `${endpoint}: ${error}`),
+    [...status.errors, ...status.slowedClients.map(slowedText)].map(
+      (error) => `${endpoint}: ${error}`,
+    ),
   );
   const lines = [
     ...fittedTable(columns, reachable, width),

@@ -5,7 +5,7 @@ import { type ClientKey, clientKeyOf } from "../requester.ts";
 import type { ReadCompletion } from "../service.ts";
 
 /** Reads of up to this many keys have a queue of their own, so they never wait for larger ones. */
-export const moderateKeysMax = 16_384;
+const moderateKeysMax = 16_384;
 /** The cost of a read whose size is unknown, and the most that any read costs. */
 const keysCostMax = 64 * moderateKeysMax;
 const quantumKeys = 4_096;

@@ -28,6 +28,7 @@ import { QueueCommands } from "./queueCommands.ts";
 import { SimpleTokens } from "./simpleTokens.ts";
 import type { Tokens } from "./tokens.ts";
 import { UsageStream } from "./usage.ts";
+import type { UserLimits } from "./userLimits.ts";
 import { WaitQueue } from "./waitQueue.ts";
 import { WatchService } from "./watch.ts";
 
@@ -40,6 +41,7 @@ export interface AuthOptions {
    * use leases and read the status, which health checks of existing deployments rely on.
    */
   readonly requiresKnownUser?: boolean;
+  readonly userLimits?: UserLimits | undefined;
   readonly passwords?: Passwords;
   readonly tokensOf?: (member: MemberService) => Tokens;
 }
@@ -57,6 +59,7 @@ export function bindMethods(
     passwords = noPasswords,
     tokensOf = simpleTokensOf,
     accessLog,
+    userLimits,
     requiresKnownUser = false,
   }: AuthOptions = {},
 ): BoundMethods {
@@ -66,13 +69,16 @@ export function bindMethods(
   const nameOf = (call: CallMetadata): string => userOf(call, member, auth.tokens);
   const observers = new CallObservers(member, nameOf);
   const bindMore: BoundMethods["bindMore"] = (handlersOf) => {
-    const methodsOf = (seen: MemberService): MethodTable => withMethodRules(seen, handlersOf(seen));
+    const methodsOf = (seen: MemberService): MethodTable => {
+      const methods = withMethodRules(seen, handlersOf(seen));
+      return userLimits?.wrap(seen.access.userName, methods) ?? methods;
+    };
     const callers = new Callers(member, auth.tokens, methodsOf, observers, requiresKnownUser);
     const methods = callers.wrap(methodsOf(member));
     return accessLog ? withAccessLog(methods, accessLog, nameOf) : methods;
   };
   return {
-    ...bindMore((seen) => methodsFor(seen, writer, limits, auth, observers)),
+    ...bindMore((seen) => methodsFor(seen, writer, limits, auth, observers, userLimits)),
     bindMore,
     observers,
   };
@@ -91,6 +97,7 @@ function methodsFor(
   limits: RequestLimits,
   authParts: AuthParts,
   observers: CallObservers,
+  userLimits: UserLimits | undefined,
 ): MethodTable {
   const headers = new Headers(member);
   const kv = new KvService(member, headers, writer, limits);
@@ -99,7 +106,7 @@ function methodsFor(
   const auth = new AuthService(member, headers, writer, authParts);
   const health = new HealthService(writer);
   const history = new HistoryService(member, writer);
-  const watch = new WatchService(member, headers, writer, observers);
+  const watch = new WatchService(member, headers, writer, observers, userLimits);
   const lease = new LeaseService(member, headers, writer, observers);
   const queue = new WaitQueue(member, new QueueCommands(member, writer, limits));
   const lock = new LockService(queue, headers, writer);

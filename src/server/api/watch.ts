@@ -47,6 +47,7 @@ import {
 import { type CallObservers, type ClientId, clientOf } from "./callObservers.ts";
 import { needsConfirmation } from "./denials.ts";
 import type { Headers } from "./header.ts";
+import type { UserLimits } from "./userLimits.ts";
 
 /** Watch id for messages about the whole stream. */
 const allWatchesId = -1;
@@ -71,8 +72,16 @@ export class WatchService {
   readonly #member: MemberService;
   readonly #responses: WatchResponses;
   readonly #observers: CallObservers;
+  readonly #userLimits: UserLimits | undefined;
 
-  constructor(member: MemberService, headers: Headers, writer: Writer, observers: CallObservers) {
+  constructor(
+    member: MemberService,
+    headers: Headers,
+    writer: Writer,
+    observers: CallObservers,
+    userLimits?: UserLimits,
+  ) {
+    this.#userLimits = userLimits;
     this.#observers = observers;
     this.#member = member;
     this.#responses = new WatchResponses(headers, writer);
@@ -80,7 +89,7 @@ export class WatchService {
 
   readonly watch: StreamMethod = (call) => {
     if (!this.#member.rejectsClients)
-      return new WatchCall(this.#member, this.#responses, call, this.#observers);
+      return new WatchCall(this.#member, this.#responses, call, this.#observers, this.#userLimits);
     call.fail(errLearnerRejects);
     return noopStreamHandler;
   };
@@ -98,6 +107,7 @@ class WatchCall implements StreamHandler, WatchSink {
   readonly #member: MemberService;
   /** The requests from a denied one on, while a quorum round confirms the denial; see denials.ts. */
   #held: { readonly messages: Uint8Array[]; bytes: number } | undefined;
+  readonly #userLimits: UserLimits | undefined;
   #isEnded = false;
 
   constructor(
@@ -105,7 +115,9 @@ class WatchCall implements StreamHandler, WatchSink {
     responses: WatchResponses,
     call: StreamCall,
     observers: CallObservers,
+    userLimits: UserLimits | undefined,
   ) {
+    this.#userLimits = userLimits;
     this.client = clientOf(call, member.access);
     this.clientKey = clientKeyOf({ call, user: member.access.userName });
     this.#observers = observers;
@@ -242,6 +254,13 @@ class WatchCall implements StreamHandler, WatchSink {
     if (denied !== undefined) {
       if (message && needsConfirmation(this.#member, this.#call, denied)) this.#hold(message);
       else this.#reject(statusText(denied));
+      return;
+    }
+    if (
+      this.#userLimits?.allowsWatcher(this.#access.userName, this.#stream.clientWatcherCount) ===
+      false
+    ) {
+      this.#reject(reasonTooManyWatchers);
       return;
     }
     const id = this.#stream.create({

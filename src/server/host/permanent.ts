@@ -9,6 +9,7 @@ import { EngineFault } from "../../storage/engineFault.ts";
 import { LogFault } from "../../storage/wal/log.ts";
 import { AccessFileError } from "./accessFile.ts";
 import { AuthKeyError } from "./authOptions.ts";
+import { UserLimitsError } from "./userLimitsFile.ts";
 
 /**
  * True if the next start would fail in the same way until a person intervenes, and after a failed
@@ -24,6 +25,7 @@ export function isPermanent(error: unknown, phase: "start" | "run"): boolean {
     RestoreMismatchError,
     AuthKeyError,
     AccessFileError,
+    UserLimitsError,
     DataDifferError,
   ];
   if (operatorErrors.some((kind) => error instanceof kind)) return true;

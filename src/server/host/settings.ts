@@ -10,6 +10,7 @@ import type { TracingSettings } from "../tracing/traceRecord.ts";
 export interface ServerSettings extends MemberSettings {
   readonly auth: AuthSettings;
   readonly accessLog: AccessLogSettings | undefined;
+  readonly userLimitsFile: string | undefined;
   readonly tracing: TracingSettings | undefined;
   /** "extensive" also measures the duration of requests. */
   readonly metrics: "basic" | "extensive";
@@ -21,6 +22,7 @@ const defaults: ServerSettings = {
   ...defaultMemberSettings,
   auth: {},
   accessLog: undefined,
+  userLimitsFile: undefined,
   tracing: undefined,
   metrics: "basic",
   logLevel: "silent",

@@ -8,6 +8,7 @@ import { bootMember } from "../../member/boot.ts";
 import type { MemberPorts } from "../../member/context.ts";
 import type { Member } from "../../member/member.ts";
 import type { LinkInfo } from "../../member/membership/memberInfo.ts";
+import { userKeyOf } from "../../member/requester.ts";
 import type { MemberSettings } from "../../member/settings.ts";
 import type { IndexBuilder } from "../../state/mvcc/indexBuilder.ts";
 import { recordForced, wasForced } from "../../storage/directory/forcedFile.ts";
@@ -20,6 +21,7 @@ import type { LogDisk } from "../../storage/wal/logDisk.ts";
 import { openRaftLog } from "../../storage/wal/raftLog.ts";
 import { SharedDisk } from "../../storage/wal/sharedDisk.ts";
 import { type BoundMethods, bindMethods } from "../api/methods.ts";
+import { UserLimits } from "../api/userLimits.ts";
 import { EnrollmentService } from "../enrollment/service.ts";
 import { withReflection } from "../grpc/reflection.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
@@ -37,6 +39,7 @@ import { largeStoreFile, openStore } from "./openStore.ts";
 import type { HostResources } from "./resources.ts";
 import { StartReports } from "./startReports.ts";
 import { surveyStore } from "./storeSurvey.ts";
+import { followUserLimits } from "./userLimitsFile.ts";
 
 /** Log entries kept in memory for peers that lag slightly. */
 const recentLogBytesMax = 4 << 20;
@@ -120,6 +123,16 @@ function openAccessLog({ host, lifecycle }: Start): AccessFile | undefined {
   const file = new AccessFile(accessLog, { log: host.log, clock: systemClock });
   lifecycle.onClose(() => file.close());
   return file;
+}
+
+function openUserLimits({ host, lifecycle }: Start, { internals }: Member): UserLimits | undefined {
+  const { userLimitsFile } = host.data.settings;
+  if (userLimitsFile === undefined) return undefined;
+  const limits = new UserLimits(systemClock, (user) =>
+    internals.slowedClients.add(userKeyOf(user), "user limit"),
+  );
+  lifecycle.onClose(followUserLimits(userLimitsFile, limits, host.log));
+  return limits;
 }
 
 function openLog(
@@ -279,6 +292,7 @@ function serve(
   const bound = bindMethods(member.service, settings.requests, {
     ...auth,
     accessLog,
+    userLimits: openUserLimits(start, member),
     requiresKnownUser: host.trust !== undefined,
   });
   if (settings.tracing !== undefined) {

@@ -101,6 +101,7 @@ export class Activity {
     return {
       leader: leader.toString(16),
       historyId,
+      slowedClients: member.internals.slowedClients.list(),
       leaderForMs: this.#parts.leaderForMs?.(),
       storage: {
         obstacle: member.internals.writeObstacle,
@@ -155,5 +156,7 @@ export class Activity {
 function seenBy(access: Access, sample: Omit<ActivitySample, "isRoot">): ActivitySample {
   const guard = access.guard();
   const mayRead = ({ key }: KeyChange): boolean => !guard({ from: key, to: `${key}\0` });
-  return { ...sample, changes: sample.changes.filter(mayRead), isRoot: !access.root() };
+  const isRoot = !access.root();
+  const visible = { ...sample, changes: sample.changes.filter(mayRead), isRoot };
+  return isRoot ? visible : { ...visible, slowedClients: [] };
 }

@@ -66,6 +66,8 @@ export interface ActivitySample {
   /** The members of the cluster. Pages of every release read this name. */
   readonly roster: readonly MemberDirectoryEntry[];
   readonly historyId?: string | undefined;
+  /** Only for root. */
+  readonly slowedClients?: readonly { readonly client: string; readonly reason: string }[];
   readonly alarms: readonly string[];
   readonly flights: readonly Flight[];
   readonly work: Work;

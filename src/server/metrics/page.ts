@@ -356,6 +356,11 @@ function writeQuorletFamilies(text: MetricsText, numbers: MemberNumbers): void {
     "Proposals that took at least --warning-unary-request-duration.",
     counters.slowCommands,
   );
+  const slowed = "quorlet_slowed_client";
+  if (numbers.slowedClients.length > 0)
+    text.family(slowed, "gauge", "Clients that were delayed or rejected in the last 30 seconds.");
+  for (const { reason, client } of numbers.slowedClients)
+    text.sample(slowed, Object.entries({ reason, client }), 1);
   text.gauge("quorlet_pending_reads", "Pending linearizable reads.", numbers.pendingReads);
   text.gauge(
     "quorlet_unflushed_bytes",

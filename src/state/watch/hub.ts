@@ -78,6 +78,7 @@ export class WatchHub implements WatchStreamHost {
   readonly #streams = new Set<WatchStream>();
   /** Streams with watchers that want progress messages. */
   readonly #progressStreams = new Set<WatchStream>();
+  readonly #watcherCounts = new Map<unknown, number>();
   readonly #catchUp: CatchUp;
   readonly #deferrals: Deferrals;
   readonly #coding: EventCoding;
@@ -229,6 +230,11 @@ export class WatchHub implements WatchStreamHost {
     }
   }
 
+  /** @see WatchStream.clientWatcherCount */
+  watcherCountOf(clientKey: unknown): number {
+    return this.#watcherCounts.get(clientKey) ?? 0;
+  }
+
   /** @see WatchStream.create */
   create(stream: WatchStream, spec: WatchSpec): CreateResult {
     const interval = intervalOf(spec);
@@ -251,6 +257,7 @@ export class WatchHub implements WatchStreamHost {
     stream.watchers.set(id, watcher);
     stream.startRevisionMax = Math.max(stream.startRevisionMax, next);
     this.watcherCount++;
+    this.#watcherCounts.set(stream.clientKey, stream.clientWatcherCount + 1);
     this.#keyBytes += bytes;
     if ((wants & Want.progress) !== 0) this.#notify(watcher);
     if (next > revision) watcher.span.add(watcher);
@@ -275,6 +282,8 @@ export class WatchHub implements WatchStreamHost {
     if (span.isEmpty) this.#tree.delete(span.interval);
     this.#keyBytes -= keyBytesOf(span.interval);
     this.watcherCount--;
+    if (stream.clientWatcherCount === 1) this.#watcherCounts.delete(stream.clientKey);
+    else this.#watcherCounts.set(stream.clientKey, stream.clientWatcherCount - 1);
     if (this.watcherCount === 0) {
       this.#stopListening?.();
       this.#stopListening = undefined;

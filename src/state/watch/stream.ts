@@ -50,6 +50,7 @@ export type CreateResult = WatcherId | CreateRejection;
 export interface WatchStreamHost {
   create(stream: WatchStream, spec: WatchSpec): CreateResult;
   remove(watcher: Watcher): void;
+  watcherCountOf(clientKey: unknown): number;
   requestProgress(stream: WatchStream): void;
   drained(stream: WatchStream): void;
   close(stream: WatchStream): void;
@@ -99,6 +100,11 @@ export class WatchStream {
 
   isUsed(id: WatcherId): boolean {
     return this.watchers.has(id) || this.compacted.has(id);
+  }
+
+  /** The watchers of all streams of this client. */
+  get clientWatcherCount(): number {
+    return this.#host.watcherCountOf(this.clientKey);
   }
 
   /** Ids in use. */

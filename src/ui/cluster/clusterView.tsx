@@ -14,6 +14,7 @@ import { clockText, numberText } from "../text/numbers.ts";
 import { FaultButtons } from "./faultButtons.tsx";
 import { LinkMatrix } from "./linkMatrix.tsx";
 import { Plots } from "./plots.tsx";
+import { SlowedClients } from "./slowedClients.tsx";
 import { Storage } from "./storage.tsx";
 
 const spanMsMin = 20_000;
@@ -88,6 +89,7 @@ export function ClusterView({ session }: ViewProps) {
         />
         <Plots scenes={scenes} span={span} atMs={scene.atMs} />
       </Card>
+      <SlowedClients session={session} />
       <Storage scene={scene} historyId={session.historyId.value} />
       <LinkMatrix scene={scene} />
     </div>

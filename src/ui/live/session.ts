@@ -44,6 +44,9 @@ export class Session {
   readonly isRoot = signal(false);
   readonly alarms = signal("");
   readonly historyId = signal<string | undefined>(undefined);
+  readonly slowedClients = signal<readonly { member: string; client: string; reason: string }[]>(
+    [],
+  );
   /** Set if this page can no longer reach all members, and one from that address could. */
   readonly reopenAt = signal<string | undefined>(undefined);
   readonly history = new History();
@@ -155,6 +158,12 @@ export class Session {
       name: name || id.slice(0, 6),
       ...this.#stateOf(id),
     }));
+    this.slowedClients.value = members.flatMap(({ id, name }) =>
+      (this.links.of(id)?.sample?.slowedClients ?? []).map((slowed) => ({
+        ...slowed,
+        member: name,
+      })),
+    );
     this.history.add({ members, cuts: this.#activeFaults.cuts });
   }
 

@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { mkdirSync } from "node:fs";
-import { runSetup } from "../../../src/cli/setup/run.ts";
 import { after, test } from "node:test";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import { credentials } from "@grpc/grpc-js";
@@ -14,6 +13,7 @@ import { parseToken } from "../../../src/cli/setup/joinToken.ts";
 import { localAccess } from "../../../src/cli/setup/localAccess.ts";
 import { LocalMember } from "../../../src/cli/setup/localMember.ts";
 import { send } from "../../../src/cli/setup/request.ts";
+import { runSetup } from "../../../src/cli/setup/run.ts";
 import { fingerprintOf } from "../../../src/server/enrollment/pkiDirectory.ts";
 import { Phase } from "../../../src/server/enrollment/trustState.ts";
 import { encodeMessage } from "../../support/messages.ts";

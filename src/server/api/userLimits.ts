@@ -1,0 +1,156 @@
+// The optional limits of users on this member. Rates allow a burst of one second.
+import { totalBytes } from "../../base/bytes.ts";
+import { errTooManyRequests } from "../../base/errors.ts";
+import type { Clock } from "../../base/ports.ts";
+import { methodProperties } from "../../protocol/methods.ts";
+import type { MethodTable, StreamCall, StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
+import { noopStreamHandler } from "./call.ts";
+import { StreamWrapper, UnaryWrapper } from "./callWrappers.ts";
+
+/** A missing field means no limit. */
+export interface UserLimit {
+  readonly requestsPerSecond?: number;
+  /** Of requests and their responses. */
+  readonly bytesPerSecond?: number;
+  readonly watchers?: number;
+}
+
+/** A token bucket that may be overdrawn, since the size of a response is known only afterwards. */
+class Allowance {
+  readonly #perSecond: number;
+  #left: number;
+
+  constructor(perSecond = Number.POSITIVE_INFINITY) {
+    this.#perSecond = this.#left = perSecond;
+  }
+
+  get isAvailable(): boolean {
+    return this.#left > 0;
+  }
+
+  refill(elapsedMs: number): void {
+    if (elapsedMs > 0)
+      this.#left = Math.min(this.#perSecond, this.#left + (this.#perSecond * elapsedMs) / 1_000);
+  }
+
+  take(amount: number): void {
+    this.#left -= amount;
+  }
+}
+
+interface Account {
+  readonly limit: UserLimit;
+  readonly requests: Allowance;
+  readonly bytes: Allowance;
+  refilledMs: number;
+}
+
+export class UserLimits {
+  readonly #clock: Clock;
+  readonly #onExceeded: (user: string) => void;
+  #accounts = new Map<string, Account>();
+
+  constructor(clock: Clock, onExceeded: (user: string) => void) {
+    this.#clock = clock;
+    this.#onExceeded = onExceeded;
+  }
+
+  /** Replaces all limits. They apply to later requests and watchers. */
+  set(limits: ReadonlyMap<string, UserLimit>): void {
+    this.#accounts = new Map();
+    for (const [user, limit] of limits) {
+      const requests = new Allowance(limit.requestsPerSecond);
+      const bytes = new Allowance(limit.bytesPerSecond);
+      this.#accounts.set(user, { limit, requests, bytes, refilledMs: this.#clock.nowMs() });
+    }
+  }
+
+  /** @param count the user's watchers on this member. */
+  allowsWatcher(user: string, count: number): boolean {
+    if (count < (this.#accounts.get(user)?.limit.watchers ?? Number.POSITIVE_INFINITY)) return true;
+    this.#onExceeded(user);
+    return false;
+  }
+
+  /** Applies the user's rates to the methods that count against them. */
+  wrap(user: string, methods: MethodTable): MethodTable {
+    if (user === "") return methods;
+    const [unary, stream] = [new Map(methods.unary), new Map(methods.stream)];
+    const isLimited = (path: string): boolean => methodProperties.get(path)?.isLimited === true;
+    for (const [path, method] of unary)
+      if (isLimited(path)) unary.set(path, this.#unary(user, method));
+    for (const [path, method] of stream)
+      if (isLimited(path)) stream.set(path, this.#stream(user, method));
+    return { unary, stream };
+  }
+
+  #unary(user: string, method: UnaryMethod): UnaryMethod {
+    return (call, message) => {
+      const account = this.#accounts.get(user);
+      if (account === undefined) return method(call, message);
+      if (!this.#admits(user, account)) return call.fail(errTooManyRequests);
+      account.bytes.take(message.length);
+      method(new MeteredCall(call, account.bytes), message);
+    };
+  }
+
+  #stream(user: string, method: StreamMethod): StreamMethod {
+    return (call) => {
+      const account = this.#accounts.get(user);
+      if (account === undefined) return method(call);
+      if (this.#admits(user, account)) return new MeteredStream(call, account.bytes).start(method);
+      call.fail(errTooManyRequests);
+      return noopStreamHandler;
+    };
+  }
+
+  #admits(user: string, account: Account): boolean {
+    const { requests, bytes } = account;
+    const nowMs = this.#clock.nowMs();
+    requests.refill(nowMs - account.refilledMs);
+    bytes.refill(nowMs - account.refilledMs);
+    account.refilledMs = nowMs;
+    const isAdmitted = requests.isAvailable && bytes.isAvailable;
+    if (isAdmitted) requests.take(1);
+    else this.#onExceeded(user);
+    return isAdmitted;
+  }
+}
+
+class MeteredCall extends UnaryWrapper {
+  readonly #bytes: Allowance;
+
+  constructor(call: UnaryCall, bytes: Allowance) {
+    super(call);
+    this.#bytes = bytes;
+  }
+
+  respond(message: Uint8Array): void {
+    this.#bytes.take(message.length);
+    this.call.respond(message);
+  }
+
+  respondInParts(parts: readonly Uint8Array[]): void {
+    this.#bytes.take(totalBytes(parts));
+    this.call.respondInParts(parts);
+  }
+}
+
+class MeteredStream extends StreamWrapper {
+  readonly #bytes: Allowance;
+
+  constructor(call: StreamCall, bytes: Allowance) {
+    super(call);
+    this.#bytes = bytes;
+  }
+
+  protected onRequest(message: Uint8Array): void {
+    this.#bytes.take(message.length);
+  }
+
+  protected onResponse(message: Uint8Array): void {
+    this.#bytes.take(message.length);
+  }
+
+  protected onEnd(): void {}
+}
