@@ -30,6 +30,7 @@ interface Options extends Amounts, TargetOptions {
   readonly members: number;
   readonly settle: number;
   readonly after: number;
+  readonly floodMs: number;
   readonly at: "leader" | "follower";
   readonly processes: boolean;
   readonly peerOnly: boolean;
@@ -46,7 +47,7 @@ export function addInterference(program: Command): void {
     .command("interference")
     .alias("beside")
     .description("measure put latency during expensive requests (alias: beside)")
-    .argument("[requests...]", "requests to measure; all by default")
+    .argument("[requests...]", "requests to measure; by default, all except the floods")
     .addOption(count("--keys <n>", "keys with 256-byte values", 300_000))
     .option("--shuffled", "write the keys out of order")
     .addOption(count("--leased <n>", "keys of one lease, and leases without keys", 100_000))
@@ -58,6 +59,7 @@ export function addInterference(program: Command): void {
     )
     .addOption(count("--every <ms>", "interval between puts", 20))
     .addOption(count("--times <n>", "repetitions of each request", 3))
+    .addOption(count("--flood-ms <ms>", "duration of a flood", 10_000))
     .addOption(count("--members <n>", "number of members", 3))
     .addOption(count("--settle <ms>", "pause after writing the keys", 3_000, 0))
     .addOption(count("--after <ms>", "how long puts continue after the response", 1_000, 0))
@@ -74,7 +76,13 @@ export function addInterference(program: Command): void {
       const unknown = selected.find((name) => !names.includes(name));
       if (unknown !== undefined)
         throw new Error(`unknown request "${unknown}"; --help lists the names`);
-      await run(selected.length === 0 ? names : selected, options);
+      const isFlood = (name: string): boolean => requests[name]?.floodWidth !== undefined;
+      const unbounded = selected.find(
+        (name) => isFlood(name) && requests[name]?.path.endsWith("/Put"),
+      );
+      if (unbounded !== undefined && options.endpoints.length > 0)
+        throw new Error(`${unbounded} cannot be used with --endpoints: it could fill the store`);
+      await run(selected.length === 0 ? names.filter((name) => !isFlood(name)) : selected, options);
     });
   for (const flag of existingClusterFlags()) command.addOption(flag);
 }
@@ -131,8 +139,9 @@ async function measure(target: Target, names: readonly string[], options: Option
       for (let time = 0; time < options.times; time++) {
         if (await preparation.make(heavy.needs)) await pause(options.settle);
         const call = callOf(heavy, await preparation.state(), endpoint, access);
+        const width = heavy.floodWidth;
         const found = await putsDuring(putter, { endpoints, scope, access }, options, () =>
-          pool.run(call),
+          pool.run({ ...call, ...(width && { flood: { width, ms: options.floodMs } }) }),
         );
         if (heavy.consumes) preparation.forget(heavy.needs);
         console.log(lineOf(name, heavy, found));
@@ -213,6 +222,9 @@ function lineOf(name: string, { text }: HeavyRequest, found: Observation): strin
       : `${heavy.ms.toFixed(0)} ms, ${(heavy.responseBytes / 1e6).toFixed(1)} MB`;
   return [
     `${name} (${text}): ${done}`,
+    ...(typeof heavy !== "string" && heavy.counts
+      ? [`${heavy.counts.served} served, ${heavy.counts.failed} rejected`]
+      : []),
     `slowest put ${puts.slowestMs.toFixed(1)} ms, p99 ${puts.p99Ms.toFixed(1)} of ${puts.count}`,
     ...(puts.failed > 0 ? [`${puts.failed} puts failed`] : []),
     ...(loopDelayMs === undefined ? [] : [`longest loop delay ${loopDelayMs.toFixed(1)} ms`]),

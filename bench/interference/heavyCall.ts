@@ -1,6 +1,9 @@
+import { setTimeout as delay } from "node:timers/promises";
 import type { Caller } from "../load/caller.ts";
 import type { Access } from "../load/grpcConnection.ts";
 import { httpRequest } from "../load/httpRequest.ts";
+
+const retryMs = 100;
 
 export type Protocol = "grpc" | "ws" | "json";
 
@@ -14,11 +17,15 @@ export interface HeavyCall {
   readonly message: Uint8Array;
   /** Creates a watcher before the call. Its first events count as the response. */
   readonly watch: Uint8Array | undefined;
+  /** Keeps this many calls in progress for this time, instead of making one. */
+  readonly flood?: { readonly width: number; readonly ms: number };
 }
 
 export interface HeavyResult {
   readonly ms: number;
   readonly responseBytes: number;
+  /** The calls of a flood. */
+  readonly counts?: { readonly served: number; readonly failed: number };
 }
 
 /** @param open connects over gRPC or WebSockets. @throws if the request fails. */
@@ -31,6 +38,7 @@ export async function makeHeavyCall(
     return await timed(() => (watch ? postWatched(task, watch) : post(task)));
   const caller = await open(task);
   try {
+    if (task.flood) return await flood(caller, task, task.flood);
     return await timed(() => (watch ? callWatched(caller, task, watch) : callOnce(caller, task)));
   } finally {
     caller.close();
@@ -41,6 +49,34 @@ async function timed(call: () => Promise<number>): Promise<HeavyResult> {
   const startMs = performance.now();
   const responseBytes = await call();
   return { ms: performance.now() - startMs, responseBytes };
+}
+
+/** Calls that are unfinished at the end are abandoned, and not counted. */
+async function flood(
+  caller: Caller,
+  { path, message }: HeavyCall,
+  { width, ms }: NonNullable<HeavyCall["flood"]>,
+): Promise<HeavyResult> {
+  const counts = { served: 0, failed: 0 };
+  let responseBytes = 0;
+  let isOver = false;
+  const send = (): void => {
+    if (isOver) return;
+    caller.call(path, message, (reply) => {
+      counts[reply === undefined ? "failed" : "served"]++;
+      responseBytes += reply?.length ?? 0;
+      if (reply !== undefined) send();
+      else
+        void delay(retryMs)
+          .then(send)
+          .then(() => caller.flush());
+    });
+  };
+  for (let i = 0; i < width; i++) send();
+  caller.flush();
+  await delay(ms);
+  isOver = true;
+  return { ms, responseBytes, counts: { ...counts } };
 }
 
 function callOnce(caller: Caller, { path, message }: HeavyCall): Promise<number> {

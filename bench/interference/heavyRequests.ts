@@ -51,6 +51,8 @@ export interface HeavyRequest {
   readonly protocol?: Protocol;
   readonly path: string;
   readonly message: (state: State) => Uint8Array;
+  /** One connection keeps this many of the requests in progress. */
+  readonly floodWidth?: number;
   /** See HeavyCall. */
   readonly watch?: Uint8Array;
 }
@@ -92,6 +94,15 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
     needs: "keys",
     path: `${kv}Txn`,
     message: () => encodeTxnRequest(new Writer(), { compare, success, failure: [] }),
+  });
+
+  const putFlood = (text: string, floodWidth: number, valueBytes: number): HeavyRequest => ({
+    text,
+    needs: "keys",
+    path: `${kv}Put`,
+    floodWidth,
+    message: () =>
+      encodePutRequest(new Writer(), { ...putOf(0, prefix), value: Buffer.alloc(valueBytes, 7) }),
   });
 
   const rangeOp = (request: Partial<RangeRequest>): RequestOp => ({
@@ -294,6 +305,16 @@ export function heavyRequests(prefix = ""): Readonly<Record<string, HeavyRequest
         slices.map((keys) => ({ kind: "deleteRange", request: { ...keys, prevKv: false } })),
       ),
       consumes: true,
+    },
+    "flood-puts": putFlood("5,000 concurrent small puts", 5_000, 256),
+    "flood-large": putFlood("200 concurrent puts of 500 kB", 200, 500_000),
+    "flood-lists": {
+      ...range("1,000 concurrent lists of 100 keys", () => ({ limit: 100 })),
+      floodWidth: 1_000,
+    },
+    "flood-sorted": {
+      ...range("20 concurrent sorted lists", () => ({ ...few, sortTarget: SortTarget.mod })),
+      floodWidth: 20,
     },
     "large-keys": onLarge(
       range("keys only, of large values", () => ({ ...largeKeys, keysOnly: true })),

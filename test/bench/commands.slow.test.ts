@@ -157,6 +157,12 @@ test("interference reports put latency for each expensive request", async () => 
   }
 });
 
+test("interference reports how many requests of a flood were served", async () => {
+  const few = ["--keys=250", "--times=1", "--settle=0", "--after=0", "--members=1"];
+  const text = await bench("interference", "flood-lists", "--flood-ms=1000", ...few);
+  assert.match(text, /flood-lists .*; \d+ served, 0 rejected; slowest put/);
+});
+
 test("the scale benchmarks compare small and large key counts and histories", async () => {
   const few = ["--memory", "--members", "1", "--base", "20", "--total", "40", "--rounds", "1"];
   const text = await bench("scale-history", "--count", "150", "--clients", "3", ...few);
