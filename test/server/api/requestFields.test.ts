@@ -125,8 +125,12 @@ function recordingMember(record: (...values: unknown[]) => number): FakeMember {
     close: record,
   };
   member.watches = {
-    open: () => ({ ...calls, watchers: new Map(),
-      clientWatcherCount: 0, cancel: (id) => record(id) > 0 }),
+    open: () => ({
+      ...calls,
+      watchers: new Map(),
+      clientWatcherCount: 0,
+      cancel: (id) => record(id) > 0,
+    }),
   };
   member.state.step = (read) => {
     record("request" in read && read.request);
