@@ -41,9 +41,9 @@ test("a limited user is rejected and named, keeps its lease, and can be released
   assert.match(await run("get a --user=alice:secret"), /too many requests/);
   assert.equal(await alice.renewLease(id), 600);
   await root.put("a", "unlimited");
-  await alice.watch("a").ready;
-  await assert.rejects(alice.watch("b").ready, /too many watchers/);
-  await root.watch("b").ready;
+  await alice.watch("a").ready();
+  await assert.rejects(alice.watch("b").ready(), /too many watchers/);
+  await root.watch("b").ready();
   const report = /slowing user alice, which exceeds its limit/;
   assert.match(await run("doctor --user=root:secret"), report);
   assert.match(await run("top --once --user=root:secret"), report);
