@@ -9,7 +9,7 @@ import { drawConfig } from "../../src/simulator/seedConfig.ts";
 import type { SimMember } from "../../src/simulator/simMember.ts";
 import { onlyScenario } from "./mutants/failover.ts";
 
-const seed = Number(process.env.QUORLET_SEED ?? 1);
+const seed = Number(process.env.QUORLET_SEED ?? 2);
 
 /** A cluster without faults or load, in which the first member leads. */
 function start(focus: Focus): { readonly cluster: SimCluster; readonly leader: SimMember } {
