@@ -89,8 +89,9 @@ export class Backlog {
     const [oldest] = this.events;
     // The watcher needs all events, or a part that other watchers at the same position need as
     // well.
-    const next = oldest === undefined || wishes.next <= oldest.revision ? 0 : wishes.next;
-    const name = next * (sharedWants + 1) + (wishes.wants & sharedWants);
+    // The position is relative, since a multiple of a restored revision may not be a safe integer.
+    const skipped = oldest === undefined ? 0 : Math.max(0, wishes.next - oldest.revision);
+    const name = skipped * (sharedWants + 1) + (wishes.wants & sharedWants);
     let messages = this.#shared.get(name);
     if (messages === undefined) {
       messages = cut(wanted(this.events, wishes), wishes.wants, coding, revision);
