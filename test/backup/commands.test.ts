@@ -397,6 +397,7 @@ describe("continuous backup", { concurrency: 3 }, () => {
       [["--include-cas"], /requires --key-file/],
       [["--include-cas", "--key-file=key.txt"], /requires --data-dir, or --cas-from/],
       [["--cas-from=host:1"], /must be used together/],
+      [["--include-cas", "--key-file=k", "--cas-from=x", "--secret-file=s"], /must be HOST:PORT/],
       [["--cas-from=host:1", "--secret-file=secret"], /requires --include-cas/],
     ] as const) {
       assert.match((await backup.start("127.0.0.1:0", ...flags).result).stderr, message);

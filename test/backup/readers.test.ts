@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { describe, test } from "node:test";
+import { after, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { manifestNumbers, openArchive } from "../../src/backup/archive.ts";
@@ -29,6 +29,10 @@ import { servedKeys, TestBackup } from "./support.ts";
 import { hostClocks, startRunner } from "./testRunner.ts";
 
 const reading = { scratchDirectory: tmpdir(), onTransfer: () => {}, onWarning: assert.fail };
+
+/** No test writes to it. */
+const idle = await Cluster.start({ members: 1 });
+after(() => idle.close());
 
 describe("a running backup", { concurrency: 4 }, () => {
   test("a copy is restorable if the newest manifests disappear after the files were listed", async () => {
@@ -76,7 +80,6 @@ describe("a running backup", { concurrency: 4 }, () => {
   });
 
   test("an idle backup sends no requests, and its age stays low", async () => {
-    await using cluster = await Cluster.start({ members: 1 });
     const backup = new TestBackup();
     let requests = 0;
     const destination = (real: Destination): Destination =>
@@ -85,7 +88,7 @@ describe("a running backup", { concurrency: 4 }, () => {
         create: (name, content) => real.create(name, content).finally(() => requests++),
       });
     const settings = { idleIntervalMs: 3_600_000 };
-    await using run = await startRunner(backup, cluster.endpoints, { destination, settings });
+    await using run = await startRunner(backup, idle.endpoints, { destination, settings });
     await backup.until("a snapshot is stored", () => true);
     await retryTransient(async () => {
       const before = requests;
@@ -120,9 +123,8 @@ describe("a running backup", { concurrency: 4 }, () => {
   });
 
   test("the end of an interrupted catch-up has the time up to which it is complete", async () => {
-    await using cluster = await Cluster.start({ members: 1 });
     const backup = new TestBackup();
-    await using run = await startRunner(backup, cluster.endpoints);
+    await using run = await startRunner(backup, idle.endpoints);
     await backup.caughtUp();
     await run.stop();
     const { destination, manifest, manifestNumber } = await openArchive(
@@ -142,10 +144,9 @@ describe("a running backup", { concurrency: 4 }, () => {
   });
 
   test("the CAs are stored again when they change, unless they belong to another cluster", async () => {
-    await using cluster = await Cluster.start({ members: 1 });
     const backup = new TestBackup();
     let bundle = { clusterId: "1", bytes: Buffer.from("of another cluster") };
-    await using run = await startRunner(backup, cluster.endpoints, {
+    await using run = await startRunner(backup, idle.endpoints, {
       bundleSource: async () => bundle,
     });
     const { clusterId } = await backup.caughtUp();

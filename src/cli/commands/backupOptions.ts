@@ -4,6 +4,7 @@ import { openDestination } from "../../backup/destination/open.ts";
 import { BackupError } from "../../backup/format.ts";
 import type { OnTransfer } from "../../backup/snapshots.ts";
 import { errorMessage } from "../../base/builtins.ts";
+import { StartError } from "../../base/startError.ts";
 import { SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import type { Call } from "../command.ts";
@@ -44,7 +45,7 @@ export async function reportingFailures(work: () => Promise<void>): Promise<void
   } catch (error) {
     const { name, syscall } = error as NodeJS.ErrnoException;
     if (name === "AbortError") throw new Failure("interrupted", ExitCode.interrupted);
-    const types = [BackupError, DestinationError, SnapshotFileError, BoltFileError];
+    const types = [BackupError, DestinationError, SnapshotFileError, BoltFileError, StartError];
     if (syscall === undefined && !types.some((type) => error instanceof type)) throw error;
     throw new Failure(errorMessage(error), undefined, { cause: error });
   }
