@@ -41,6 +41,18 @@ export function crc32c(bytes: Uint8Array, from = 0, to: number = bytes.length, s
   return native(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from), seed >>> 0);
 }
 
+/** `crc32c` for bytes at the start of `memory`, which saves asking the runtime for it with each row. */
+export function crc32cWithin(
+  bytes: Uint8Array,
+  memory: ArrayBufferLike,
+  from: number,
+  to: number,
+): number {
+  const { native } = accelerator;
+  if (native === undefined || to - from <= tableBytesMax) return byTable(bytes, from, to, 0);
+  return native(new Uint8Array(memory, from, to - from), 0);
+}
+
 /**
  * Checksum of two consecutive ranges, from their checksums and the length of the second one. Since
  * joining is its own inverse, it also returns the checksum of the second range if `second` is that

@@ -45,6 +45,14 @@ export interface EngineSize {
   readonly inUseBytes: number;
 }
 
+export interface ScanRange {
+  readonly table: Table;
+  readonly from: Uint8Array;
+  readonly to?: Uint8Array | undefined;
+  /** A hint that hundreds of rows will be visited, so that a slower start pays off. */
+  readonly isBulk?: boolean;
+}
+
 export interface Engine {
   /** Value of `key` after the last completed batch; the bytes belong to the caller. */
   get(table: Table, key: Uint8Array): Uint8Array | undefined;
@@ -61,10 +69,7 @@ export interface Engine {
    * `to`, up to the end of the table. `visit` returns false to stop. The row's bytes are valid only
    * during `visit`, which may call nothing of the engine but `get`.
    */
-  scan(
-    range: { table: Table; from: Uint8Array; to?: Uint8Array | undefined },
-    visit: (key: Uint8Array, value: Uint8Array) => boolean,
-  ): void;
+  scan(range: ScanRange, visit: (key: Uint8Array, value: Uint8Array) => boolean): void;
   /**
    * Starts to write; only one batch may be in progress. `done` is called in a later turn. Without an
    * error, the batch is durable and visible to `get` and `scan`; a power cut may undo the last

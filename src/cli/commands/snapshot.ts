@@ -23,6 +23,8 @@ import { ProgressLine } from "../output/progressLine.ts";
 
 /** Size of the hash after the database. */
 const sumBytes = 32;
+/** Messages are collected up to this size, since each write waits for another thread. */
+const writeBytes = 1 << 20;
 
 export const save = command({}, async ({ words, io, ...call }) => {
   const path = onlyArgument(words, "snapshot save expects one argument");
@@ -101,16 +103,25 @@ async function receive(
   // The hash may be split over two messages.
   let last = emptyBytes;
   let bytes = 0;
+  let unwritten: Uint8Array[] = [];
+  let writtenBytes = 0;
+  const write = async (): Promise<void> => {
+    const held = Buffer.concat([last, ...unwritten]);
+    await file.writeFile(held.subarray(last.length));
+    hash.update(held.subarray(0, Math.max(0, held.length - sumBytes)));
+    last = held.subarray(-sumBytes);
+    unwritten = [];
+    writtenBytes = bytes;
+  };
   for await (const part of parts) {
     const message = Message.decode("etcdserverpb.SnapshotResponse", part);
     const blob = message.bytes("blob");
-    await file.writeFile(blob);
-    const held = Buffer.concat([last, blob]);
-    hash.update(held.subarray(0, Math.max(0, held.length - sumBytes)));
-    last = held.subarray(-sumBytes);
+    unwritten.push(blob);
     bytes += blob.length;
+    if (bytes - writtenBytes >= writeBytes) await write();
     progress.showBytes(bytes, bytes + message.number("remaining_bytes"));
   }
+  await write();
   if (!equalBytes(hash.digest(), last)) {
     throw interrupted(`sha256 checksum not found [bytes: ${bytes}]`);
   }

@@ -22,7 +22,7 @@ export class BackupFile {
   constructor(rows: PinnedRows, chunkPages = chunkBytes / pageBytes) {
     this.#chunks = new ChunkQueue(chunkPages * pageBytes);
     this.#rows = rows;
-    this.#file = new DbFileWriter(() => {});
+    this.#file = new DbFileWriter();
     this.#state = new EtcdFile(rows, this.#file);
   }
 
@@ -51,17 +51,18 @@ export class BackupFile {
   }
 
   /**
-   * @returns the next `chunkBytes` of the file, or its shorter end; undefined if there was not
-   * enough time to read them, or at the end.
+   * @returns the next `chunkBytes` of the file, or its shorter end, valid until the next call;
+   * undefined if there was not enough time to read them, or at the end.
    */
   next(hasTime: () => boolean): Uint8Array | undefined {
     assert(this.#shape !== undefined, "a file is measured before it is written");
+    this.#chunks.recycle();
     if (!this.#isWritten && !this.#chunks.hasFullChunk) this.#write(this.#shape, hasTime);
     return this.#chunks.hasFullChunk || this.#isWritten ? this.#chunks.take() : undefined;
   }
 
   #write(shape: FileShape, hasTime: () => boolean): void {
-    if (this.#state.step(() => !this.#chunks.hasFullChunk && hasTime())) return;
+    if (this.#state.step(() => hasTime() && !this.#chunks.hasFullChunk)) return;
     const { rootPage, pageCount } = this.#file.finish();
     const isAsMeasured = rootPage === shape.rootPage && pageCount === shape.pageCount;
     assert(isAsMeasured, "the same rows make the same file");
@@ -75,6 +76,9 @@ class ChunkQueue {
   readonly #size: number;
   #open: Buffer;
   #length = 0;
+  /** The full piece that was taken last, and one whose memory can be used again. */
+  #taken: Buffer | undefined;
+  #spare: Buffer | undefined;
 
   constructor(size: number) {
     this.#size = size;
@@ -104,19 +108,26 @@ class ChunkQueue {
 
   /** Removes the oldest full piece, or the last one, which may be shorter. */
   take(): Uint8Array | undefined {
-    const fullChunks = this.#fullChunks.shift();
-    if (fullChunks !== undefined || this.#length === 0) return fullChunks;
+    this.#taken = this.#fullChunks.shift();
+    if (this.#taken !== undefined || this.#length === 0) return this.#taken;
     const rest = this.#open.subarray(0, this.#length);
     this.#open = Buffer.allocUnsafeSlow(this.#size);
     this.#length = 0;
     return rest;
   }
 
+  /** Invalidates the piece that was taken last. */
+  recycle(): void {
+    this.#spare ??= this.#taken;
+    this.#taken = undefined;
+  }
+
   #advance(count: number): void {
     this.#length += count;
     if (this.#length < this.#size) return;
     this.#fullChunks.push(this.#open);
-    this.#open = Buffer.allocUnsafeSlow(this.#size);
+    this.#open = this.#spare ?? Buffer.allocUnsafeSlow(this.#size);
+    this.#spare = undefined;
     this.#length = 0;
   }
 }

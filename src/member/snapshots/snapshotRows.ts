@@ -135,6 +135,8 @@ export class RowsFault extends Error {
 /** Decodes rows from chunks, which must be pushed in order. */
 export class ChunksToRows {
   #chunk: Buffer = Buffer.alloc(0);
+  /** Kept, since asking a view for them calls the runtime. */
+  #chunkPlace: Place = placeOf(this.#chunk);
   #at = 0;
   /** A row that continues in the next chunk: first only its head, then the whole row. */
   #part: Buffer = Buffer.alloc(0);
@@ -164,6 +166,7 @@ export class ChunksToRows {
    */
   push(chunk: Uint8Array, checksum: number = crc32c(chunk)): void {
     this.#chunk = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
+    this.#chunkPlace = placeOf(this.#chunk);
     this.#at = 0;
     this.#bytes += chunk.length;
     this.#digest = joinedCrc32c(this.#digest, checksum, chunk.length);
@@ -187,7 +190,7 @@ export class ChunksToRows {
       if (leftBytes >= rowBytes) {
         const from = this.#at;
         this.#at += rowBytes;
-        return rowAt(this.#chunk, from);
+        return rowAt(this.#chunk, this.#chunkPlace, from);
       }
     }
     this.#part = Buffer.allocUnsafeSlow(rowHeadBytes);
@@ -202,7 +205,7 @@ export class ChunksToRows {
       this.#part = buffer;
     }
     if (!this.#take(this.#part.length)) return undefined;
-    const row = rowAt(this.#part, 0);
+    const row = rowAt(this.#part, placeOf(this.#part), 0);
     this.#part = Buffer.alloc(0);
     this.#partLength = 0;
     return row;
@@ -227,11 +230,17 @@ function rowBytesOf(bytes: Buffer, at: number): number {
   return rowHeadBytes + keyBytes + valueBytes;
 }
 
-function rowAt(bytes: Buffer, at: number): TableRow {
-  const keyTo = at + rowHeadBytes + bytes.readUInt16LE(at + 1);
+type Place = Pick<Uint8Array, "buffer" | "byteOffset">;
+
+const placeOf = ({ buffer, byteOffset }: Uint8Array): Place => ({ buffer, byteOffset });
+
+function rowAt(bytes: Buffer, { buffer, byteOffset }: Place, at: number): TableRow {
+  const keyAt = byteOffset + at + rowHeadBytes;
+  const keyBytes = bytes.readUInt16LE(at + 1);
+  // These views cost half as much as Buffer's subarray.
   return {
     table: bytes[at] as Table,
-    key: bytes.subarray(at + rowHeadBytes, keyTo),
-    value: bytes.subarray(keyTo, keyTo + bytes.readUInt32LE(at + 3)),
+    key: new Uint8Array(buffer, keyAt, keyBytes),
+    value: new Uint8Array(buffer, keyAt + keyBytes, bytes.readUInt32LE(at + 3)),
   };
 }

@@ -1,7 +1,7 @@
 // Writes one bucket from rows in the order of their keys: each leaf as soon as it is full, and a
 // tree of branches above them from the bottom up. Only one page per level is open at a time.
-import { assert } from "../../base/assert.ts";
-import { compareBytes, copyBytes, emptyBytes } from "../../base/bytes.ts";
+import { assert, unreachable } from "../../base/assert.ts";
+import { copyBytes, emptyBytes, precedes } from "../../base/bytes.ts";
 import { BoltPageFlag, LeafFlag, PageDraft, pageBytes, writeU64 } from "./page.ts";
 
 /** bbolt's limit for a key. */
@@ -14,6 +14,8 @@ const bucketHeadBytes = 16;
 
 /** Assigns pages their places in the file. */
 export interface PageSink {
+  /** Whether only the number of pages matters, so that rows need not be copied. */
+  readonly isMeasuring: boolean;
   /**
    * Takes the content of the draft, which is empty afterwards.
    * @returns the number of the page.
@@ -28,11 +30,14 @@ interface Level {
 
 export class BucketWriter {
   readonly #sink: PageSink;
-  readonly #levels: Level[] = [{ draft: new PageDraft(BoltPageFlag.leaf), firstKey: emptyBytes }];
-  #lastKey: Uint8Array | undefined;
+  readonly #levels: Level[];
+  /** Reused while keys have the same length. */
+  #lastKey: Uint8Array = emptyBytes;
 
   constructor(sink: PageSink) {
     this.#sink = sink;
+    const draft = new PageDraft(BoltPageFlag.leaf, sink.isMeasuring);
+    this.#levels = [{ draft, firstKey: emptyBytes }];
   }
 
   /**
@@ -40,13 +45,13 @@ export class BucketWriter {
    * @throws {AssertionFailure} unless its key is greater than all before, with 1 to `keyBytesMax` bytes.
    */
   add(key: Uint8Array, value: Uint8Array, flag: LeafFlag = LeafFlag.row): void {
-    assert(key.length > 0 && key.length <= keyBytesMax, `a key of ${key.length} bytes`);
-    const last = this.#lastKey;
-    assert(last === undefined || compareBytes(last, key) < 0, "the keys of a bucket ascend");
-    this.#lastKey = copyBytes(key);
+    if (key.length === 0 || key.length > keyBytesMax) unreachable(`a key of ${key.length} bytes`);
+    assert(precedes(this.#lastKey, key), "the keys of a bucket ascend");
+    if (this.#lastKey.length !== key.length) this.#lastKey = new Uint8Array(key.length);
+    this.#lastKey.set(key);
     const leaf = this.#level(0);
     if (leaf.draft.count > 0 && !leaf.draft.fits(key.length + value.length)) this.#close(0);
-    if (leaf.draft.count === 0) leaf.firstKey = this.#lastKey;
+    if (leaf.draft.count === 0) leaf.firstKey = copyBytes(key);
     leaf.draft.addRow(flag, key, value);
   }
 
@@ -73,9 +78,7 @@ export class BucketWriter {
   }
 
   #level(height: number): Level {
-    const level = this.#levels[height];
-    assert(level !== undefined, `a level ${height}`);
-    return level;
+    return this.#levels[height] ?? unreachable(`a level ${height}`);
   }
 
   #close(height: number): void {

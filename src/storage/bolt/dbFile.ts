@@ -31,13 +31,15 @@ export type PutPages = (bytes: Buffer, fillBytes: number) => void;
 
 /** Writes all pages after the first ones. */
 export class DbFileWriter implements PageSink {
-  readonly #put: PutPages;
+  readonly isMeasuring: boolean;
+  readonly #put: PutPages | undefined;
   readonly #buckets: { readonly name: Uint8Array; readonly entry: Uint8Array }[] = [];
   #open: { readonly name: Uint8Array; readonly writer: BucketWriter } | undefined;
   #nextPage = firstPage;
 
-  /** @param put receives the pages in the order of the file. */
-  constructor(put: PutPages) {
+  /** @param put receives the pages in the order of the file. Without it, the file is only measured. */
+  constructor(put?: PutPages) {
+    this.isMeasuring = put === undefined;
     this.#put = put;
   }
 
@@ -67,7 +69,7 @@ export class DbFileWriter implements PageSink {
     const pageCount = Math.ceil(bytes.length / pageBytes);
     this.#nextPage += pageCount;
     assert(Number.isSafeInteger(this.#nextPage * pageBytes), "a file that can be counted");
-    this.#put(bytes, pageCount * pageBytes - bytes.length);
+    this.#put?.(bytes, pageCount * pageBytes - bytes.length);
     return page;
   }
 

@@ -42,6 +42,7 @@ interface Child {
 /** Collects the entries of one page, in the order of their keys. */
 export class PageDraft {
   readonly #flag: BoltPageFlag;
+  readonly #isMeasuring: boolean;
   #entries: Buffer = Buffer.allocUnsafeSlow(pageBytes);
   #count = 0;
   /** Keys and values; offsets in the entries count from its start until the page is built. */
@@ -49,8 +50,10 @@ export class PageDraft {
   #dataBytes = 0;
   #pageBuffer: Buffer = Buffer.allocUnsafeSlow(pageBytes);
 
-  constructor(flag: BoltPageFlag) {
+  /** @param isMeasuring for a leaf: its pages have the right length, but no content. */
+  constructor(flag: BoltPageFlag, isMeasuring = false) {
     this.#flag = flag;
+    this.#isMeasuring = isMeasuring;
   }
 
   get count(): number {
@@ -69,12 +72,17 @@ export class PageDraft {
 
   /** Copies a row or a bucket into a leaf; a large one may exceed one page. */
   addRow(flag: LeafFlag, key: Uint8Array, value: Uint8Array): void {
+    if (this.#isMeasuring) {
+      this.#count++;
+      this.#dataBytes += key.length + value.length;
+      return;
+    }
     const at = this.#addEntry(key.length + value.length);
     const entries = this.#entries;
-    entries.writeUInt32LE(flag, at);
-    entries.writeUInt32LE(this.#dataBytes, at + 4);
-    entries.writeUInt32LE(key.length, at + 8);
-    entries.writeUInt32LE(value.length, at + 12);
+    writeU32(entries, at, flag);
+    writeU32(entries, at + 4, this.#dataBytes);
+    writeU32(entries, at + 8, key.length);
+    writeU32(entries, at + 12, value.length);
     this.#append(key);
     this.#append(value);
   }
@@ -82,8 +90,8 @@ export class PageDraft {
   /** Adds a child page and its first key to a branch. */
   addChild({ key, page }: Child): void {
     const at = this.#addEntry(key.length);
-    this.#entries.writeUInt32LE(this.#dataBytes, at);
-    this.#entries.writeUInt32LE(key.length, at + 4);
+    writeU32(this.#entries, at, this.#dataBytes);
+    writeU32(this.#entries, at + 4, key.length);
     writeU64(this.#entries, at + 8, page);
     this.#append(key);
   }
@@ -107,23 +115,28 @@ export class PageDraft {
     const length = this.bytes;
     if (length > this.#pageBuffer.length) this.#pageBuffer = Buffer.allocUnsafeSlow(length);
     const made = this.#pageBuffer.subarray(0, length);
-    const overflow = Math.ceil(length / pageBytes) - 1;
-    writePageHead(made, { id, flag: this.#flag, count: this.#count, overflow });
-    const dataAt = pageHeadBytes + this.#count * entryBytes;
-    this.#entries.copy(made, pageHeadBytes, 0, this.#count * entryBytes);
-    this.#data.copy(made, dataAt, 0, this.#dataBytes);
-    // The entry of a leaf begins with its flags.
-    const fromAt = this.#flag === BoltPageFlag.leaf ? 4 : 0;
-    for (let at = pageHeadBytes; at < dataAt; at += entryBytes) {
-      made.writeUInt32LE(made.readUInt32LE(at + fromAt) + dataAt - at, at + fromAt);
-    }
+    if (!this.#isMeasuring) this.#build(made, id);
     this.#count = 0;
     this.#dataBytes = 0;
-    if (this.#data.length > keptBytesMax) {
+    if (Math.max(this.#data.length, length) > keptBytesMax) {
       this.#data = Buffer.allocUnsafeSlow(pageBytes);
       this.#pageBuffer = Buffer.allocUnsafeSlow(pageBytes);
     }
     return made;
+  }
+
+  #build(page: Buffer, id: number): void {
+    const overflow = Math.ceil(page.length / pageBytes) - 1;
+    writePageHead(page, { id, flag: this.#flag, count: this.#count, overflow });
+    const dataAt = pageHeadBytes + this.#count * entryBytes;
+    const entries = this.#entries;
+    for (let at = pageHeadBytes; at < dataAt; at++) page[at] = entries[at - pageHeadBytes] ?? 0;
+    this.#data.copy(page, dataAt, 0, this.#dataBytes);
+    // The entry of a leaf begins with its flags.
+    const fromAt = this.#flag === BoltPageFlag.leaf ? 4 : 0;
+    for (let at = pageHeadBytes; at < dataAt; at += entryBytes) {
+      writeU32(page, at + fromAt, page.readUInt32LE(at + fromAt) + dataAt - at);
+    }
   }
 
   /**
@@ -163,7 +176,7 @@ function writePageHead(page: Buffer, { id, flag, count, overflow }: PageHead): v
   writeU64(page, 0, id);
   page.writeUInt16LE(flag, 8);
   page.writeUInt16LE(count, 10);
-  page.writeUInt32LE(overflow, 12);
+  writeU32(page, 12, overflow);
 }
 
 /** Content of a meta page. Its transaction equals the page's number, so page 1 is the newer one. */
@@ -210,8 +223,16 @@ export function fnv1a(bytes: Uint8Array): bigint {
 }
 
 export function writeU64(target: Buffer, at: number, value: number): void {
-  target.writeUInt32LE(value >>> 0, at);
-  target.writeUInt32LE(Math.floor(value / two32), at + 4);
+  writeU32(target, at, value >>> 0);
+  writeU32(target, at + 4, Math.floor(value / two32));
+}
+
+// Buffer's own method checks its arguments first, which costs more than the write.
+function writeU32(target: Buffer, at: number, value: number): void {
+  target[at] = value;
+  target[at + 1] = value >>> 8;
+  target[at + 2] = value >>> 16;
+  target[at + 3] = value >>> 24;
 }
 
 function readU64(bytes: Buffer, at: number): number {

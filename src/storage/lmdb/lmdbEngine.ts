@@ -7,13 +7,14 @@
 import fs from "node:fs";
 import path from "node:path";
 import { AssertionFailure, assert } from "../../base/assert.ts";
-import { compareBytes } from "../../base/bytes.ts";
+import { compareBytes, precedes } from "../../base/bytes.ts";
 import { ThreadGate } from "../../base/threadGate.ts";
 import {
   type Engine,
   type EngineBatch,
   type EngineSize,
   type PinnedRows,
+  type ScanRange,
   Table,
 } from "../engine.ts";
 import { checkBatch } from "../engineBatch.ts";
@@ -118,14 +119,17 @@ export class LmdbEngine implements Engine {
     return this.#reader.stat(table).rows;
   }
 
-  scan(
-    range: { table: Table; from: Uint8Array; to?: Uint8Array | undefined },
-    visit: (key: Uint8Array, value: Uint8Array) => boolean,
-  ): void {
+  scan(range: ScanRange, visit: (key: Uint8Array, value: Uint8Array) => boolean): void {
     const { table, from, to } = range;
     const isChecked = this.#checked.delete(table);
     if (to === undefined && this.#shouldScanPages(table) && this.#coversTable(table, from)) {
       scanLmdbFile(this.#file, { table, isChecked }, visit);
+      return;
+    }
+    const trees = range.isBulk && this.#shouldScanPages(table) ? this.#pages.trees() : undefined;
+    if (trees !== undefined) {
+      const rows = trees.rowsFrom(table, from);
+      rows.next((key, value) => (to === undefined || precedes(key, to)) && visit(key, value));
       return;
     }
     const cursor = this.#cursorAt(table, from);

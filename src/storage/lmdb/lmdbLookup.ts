@@ -7,7 +7,7 @@ import { crc32c } from "../../base/crc.ts";
 import type { Table } from "../engine.ts";
 import { rowHeadBytes } from "../tables.ts";
 import { depthMax, nodeHeadBytes } from "./lmdbPages.ts";
-import { LmdbTrees, readU16, type TreeLayout } from "./lmdbTree.ts";
+import { LmdbTrees, readU16, readU32, type TreeLayout } from "./lmdbTree.ts";
 import { PageReader } from "./pageReader.ts";
 
 /** Cached pages on each level of the tree, in the slot that their number selects. */
@@ -151,6 +151,3 @@ function compareKey(page: Buffer, at: number, key: Uint8Array): number {
   }
   return length - key.length;
 }
-
-const readU32 = (bytes: Buffer, at: number): number =>
-  readU16(bytes, at) + readU16(bytes, at + 2) * 65_536;

@@ -1,5 +1,5 @@
 // The frame of rows in LMDB (drawn in tables.ts): written for a batch, checked on reading.
-import { crc32c } from "../../base/crc.ts";
+import { crc32c, crc32cWithin } from "../../base/crc.ts";
 import type { EngineBatch, EngineRow, Table } from "../engine.ts";
 import { EngineFault } from "../engineFault.ts";
 import { rowHeadBytes } from "../tables.ts";
@@ -42,7 +42,7 @@ export class RowFramer {
     this.#view.setUint16(at + 4, key.length, true);
     arena.set(key, at + rowHeadBytes);
     arena.set(value, at + rowHeadBytes + key.length);
-    this.#view.setUint32(at, crc32c(arena, at + 4, to), true);
+    this.#view.setUint32(at, crc32cWithin(arena, this.#memory, at + 4, to), true);
     this.#length = to;
     // Costs half as much as Buffer's subarray.
     return new Uint8Array(this.#memory, at, to - at);

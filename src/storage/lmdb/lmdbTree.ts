@@ -4,7 +4,7 @@
 // Only valid while the table's pages stay unchanged: without writers, or under a read transaction.
 import fs from "node:fs";
 import { compareBytes, copyBytes, emptyBytes } from "../../base/bytes.ts";
-import { crc32c } from "../../base/crc.ts";
+import { crc32cWithin } from "../../base/crc.ts";
 import { Table } from "../engine.ts";
 import { EngineFault } from "../engineFault.ts";
 import { ownerTableName, rowHeadBytes, tableNames } from "../tables.ts";
@@ -325,12 +325,12 @@ export class TreeRows {
     const more = this.#nodes.next((page, at) => {
       this.#count++;
       const dataOffset = at + nodeHeadBytes + readU16(page, at + 6);
-      const length = readU16(page, at) + readU16(page, at + 2) * 65_536;
+      const length = readU32(page, at);
       const flags = readU16(page, at + 4);
       if (flags !== 0 && flags !== NodeFlag.big) this.#nodes.fail();
       return flags === 0
-        ? this.#row(page, { from: dataOffset, to: dataOffset + length }, visit)
-        : this.#row(this.#overflow(page, dataOffset, length), { from: 0, to: length }, visit);
+        ? this.#row(page, dataOffset, dataOffset + length, visit)
+        : this.#row(this.#overflow(page, dataOffset, length), 0, length, visit);
     });
     if (!more && this.#isFromFirst && this.#count !== this.#parts.record.rows) this.#nodes.fail();
     return more;
@@ -346,18 +346,19 @@ export class TreeRows {
     return this.#data;
   }
 
-  #row(bytes: Buffer, { from, to }: { from: number; to: number }, visit: VisitRow): boolean {
+  #row(bytes: Buffer, from: number, to: number, visit: VisitRow): boolean {
     if (to > bytes.length || to - from < rowHeadBytes) this.#nodes.fail();
     const keyFrom = from + rowHeadBytes;
     const keyTo = keyFrom + readU16(bytes, from + 4);
-    const { isChecked } = this.#parts;
-    const passes = isChecked || bytes.readUInt32LE(from) === crc32c(bytes, from + 4, to);
-    if (keyTo > to || !passes) {
-      this.#nodes.fail(bytes.subarray(keyFrom, Math.min(keyFrom + 16, to)));
-    }
     if (bytes !== this.#lastRowData) {
       this.#lastRowData = bytes;
       this.#memory = bytes.buffer;
+    }
+    const passes =
+      this.#parts.isChecked ||
+      readU32(bytes, from) === crc32cWithin(bytes, this.#memory, from + 4, to);
+    if (keyTo > to || !passes) {
+      this.#nodes.fail(bytes.subarray(keyFrom, Math.min(keyFrom + 16, to)));
     }
     // Pages and long data start their memory. These views cost half as much as Buffer's subarray.
     const key = new Uint8Array(this.#memory, keyFrom, keyTo - keyFrom);
@@ -372,3 +373,6 @@ function fail(table: Table, key: Uint8Array = emptyBytes): never {
 // Costs a quarter of Buffer's own method, which checks its argument first.
 export const readU16 = (bytes: Buffer, at: number): number =>
   (bytes[at] ?? 0) + ((bytes[at + 1] ?? 0) << 8);
+
+export const readU32 = (bytes: Buffer, at: number): number =>
+  readU16(bytes, at) + readU16(bytes, at + 2) * 65_536;

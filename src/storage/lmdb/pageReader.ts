@@ -12,14 +12,10 @@ interface Block {
   number: number;
   /** Shorter than the buffer at the end of the file. */
   length: number;
-  readonly bytes: Buffer;
+  readonly memory: ArrayBuffer;
 }
 
-const newBlock = (): Block => ({
-  number: -1,
-  length: 0,
-  bytes: Buffer.allocUnsafeSlow(blockBytes),
-});
+const newBlock = (): Block => ({ number: -1, length: 0, memory: new ArrayBuffer(blockBytes) });
 
 export class PageReader {
   readonly fd: number;
@@ -52,7 +48,10 @@ export class PageReader {
         return done + this.#readFile(target, done, at, count - done);
       }
       if (from >= block.length) return done;
-      done += block.bytes.copy(target, done, from, Math.min(from + count - done, block.length));
+      const length = Math.min(count - done, block.length - from);
+      // Costs less than Buffer's copy.
+      target.set(new Uint8Array(block.memory, from, length), done);
+      done += length;
     }
     return count;
   }
@@ -73,7 +72,7 @@ export class PageReader {
     // Without a cached block, position -1 selects the least recently used one.
     const [block = newBlock()] = isReused ? blocks.splice(cached, 1) : [];
     if (cached < 0) {
-      block.length = this.#readFile(block.bytes, 0, number * blockBytes, blockBytes);
+      block.length = this.#readFile(Buffer.from(block.memory), 0, number * blockBytes, blockBytes);
       block.number = number;
     }
     blocks.unshift(block);
