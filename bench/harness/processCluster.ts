@@ -40,6 +40,8 @@ interface Member {
   readonly peerListenUrl: string;
   readonly peerUrl: string;
   endpoint: string;
+  /** Whether it joins a running cluster at its first start. */
+  isJoining: boolean;
   child?: Child;
 }
 
@@ -186,6 +188,7 @@ export class ProcessCluster implements AsyncDisposable {
       this.#members.push({
         name: `m${at + 1}`,
         endpoint: `127.0.0.1:${client}`,
+        isJoining: at >= this.#initialCount,
         peerListenUrl: `${peerScheme}://127.0.0.1:${peer}`,
         peerUrl: `${peerScheme}://127.0.0.1:${(await peerProxy?.(at, peer)) ?? peer}`,
       });
@@ -215,7 +218,7 @@ export class ProcessCluster implements AsyncDisposable {
       `--listen-client-urls=${clientUrl}`,
       `--advertise-client-urls=${clientUrl}`,
       `--listen-peer-urls=${this.member(at).peerListenUrl}`,
-      `--initial-cluster-state=${at < this.#initialCount ? "new" : "existing"}`,
+      `--initial-cluster-state=${this.member(at).isJoining ? "existing" : "new"}`,
     ];
   }
 }

@@ -13,6 +13,7 @@ const shuffleStride = 86_028_121;
 const putsPerTxn = 100;
 /** On one connection: more than a slow machine does in seconds would time out. */
 const openTxnsMax = 32;
+const openLargeTxnsMax = 2;
 
 /** `puts` over keys 0 to `keys`, in order unless `shuffled`, from the first again after the last. */
 export async function fillKeys(
@@ -23,8 +24,11 @@ export async function fillKeys(
     lease,
     shuffled,
     prefix = "",
+    value,
   }: {
     readonly prefix?: string;
+    /** Replaces the value of 256 bytes. */
+    readonly value?: Uint8Array | undefined;
     readonly shuffled?: boolean;
     readonly puts: number;
     readonly keys: number;
@@ -41,11 +45,15 @@ export async function fillKeys(
       { length },
       (_, n): RequestOp => ({
         kind: "put",
-        request: putOf(((first + n) * stride) % keys, prefix, lease),
+        request: {
+          ...putOf(((first + n) * stride) % keys, prefix, lease),
+          ...(value && { value }),
+        },
       }),
     );
     return encodeTxnRequest(writer, { compare: [], success, failure: [] });
   };
+  const openMax = value === undefined ? openTxnsMax : openLargeTxnsMax;
   const count = Math.ceil(puts / putsPerTxn);
-  await callAll(callers, { path: "/etcdserverpb.KV/Txn", count, messageOf, openMax: openTxnsMax });
+  await callAll(callers, { path: "/etcdserverpb.KV/Txn", count, messageOf, openMax });
 }

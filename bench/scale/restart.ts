@@ -1,5 +1,6 @@
 // scale-restart: time, CPU and memory until restarted members serve a linearizable read.
 
+import { randomBytes } from "node:crypto";
 import { type Command, Option } from "commander";
 import { encodeRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
@@ -16,6 +17,7 @@ import { usageResult } from "../result.ts";
 import { quotaFlags } from "../targets/started.ts";
 import { pause } from "./callers.ts";
 import { fillKeys } from "./fill.ts";
+import { measureMaintenance } from "./maintenance.ts";
 
 /** Each with few transactions in flight: a connection's window may hold no more. */
 const fillConnections = 8;
@@ -31,14 +33,22 @@ interface Options {
   readonly shuffled: boolean;
   readonly rounds: number;
   readonly settle: number;
+  readonly maintenance: boolean;
+  readonly valueBytes: number;
   readonly peer?: string;
 }
 
 export function addRestart(program: Command): void {
   program
     .command("scale-restart")
-    .description("measure restart time with many keys")
-    .addOption(count("--keys <n>", "keys with 256-byte values", 1_000_000))
+    .description("measure restart time, or all maintenance, with many keys")
+    .addOption(count("--keys <n>", "number of keys", 1_000_000))
+    .addOption(count("--value-bytes <n>", "size of each value", 256, 256))
+    .addOption(
+      new Option("--maintenance", "time each maintenance step on three members")
+        .default(false)
+        .conflicts(["members", "threads", "orderly", "rounds"]),
+    )
     .addOption(count("--members <n>", "number of members, restarted together", 1))
     .addOption(new Option("--threads", "run Quorlet's members as threads").default(false))
     .addOption(new Option("--orderly", "stop with SIGTERM instead of SIGKILL").default(false))
@@ -51,7 +61,21 @@ export function addRestart(program: Command): void {
 
 async function run(options: Options): Promise<void> {
   console.log(machineLine(machineFacts()));
-  for (const program of programsOf(options.peer)) await restarts(program, options);
+  const measure = options.maintenance ? maintenance : restarts;
+  for (const program of programsOf(options.peer)) await measure(program, options);
+}
+
+async function maintenance(program: Program, options: Options): Promise<void> {
+  const { keys, shuffled, valueBytes, settle } = options;
+  await using members = await ProcessCluster.start({ program, flags: quotaFlags(program) });
+  const lines = await measureMaintenance(members, {
+    title: `${program.name}, 3 processes, ${keys} keys with ${valueBytes}-byte values`,
+    keys,
+    settleMs: settle,
+    write: (count) => fill(members, count, shuffled, valueBytes),
+    untilServing: (at) => firstRead(members.member(at).endpoint, keys, performance.now()),
+  });
+  for (const line of lines) console.log(line);
 }
 
 async function restarts(program: Program, options: Options): Promise<void> {
@@ -62,7 +86,7 @@ async function restarts(program: Program, options: Options): Promise<void> {
     program,
     flags: quotaFlags(program),
   });
-  await fill(members, keys, options.shuffled);
+  await fill(members, keys, options.shuffled, options.valueBytes);
   for (let round = 0; round < rounds; round++) {
     await pause(settle);
     const before = memoryText(members);
@@ -121,14 +145,20 @@ async function restart(
   );
 }
 
-async function fill(members: ProcessCluster, keys: number, shuffled = false): Promise<void> {
+async function fill(
+  members: ProcessCluster,
+  keys: number,
+  shuffled = false,
+  valueBytes = 256,
+): Promise<void> {
+  const value = valueBytes === 256 ? undefined : randomBytes(valueBytes);
   const callers = await Promise.all(
     Array.from({ length: fillConnections }, (_, i) =>
       GrpcConnection.open(members.member(i % members.all.length).endpoint),
     ),
   );
   try {
-    await fillKeys(callers, { puts: keys, keys, shuffled });
+    await fillKeys(callers, { puts: keys, keys, shuffled, value });
   } finally {
     for (const caller of callers) caller.close();
   }

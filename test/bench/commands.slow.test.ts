@@ -176,6 +176,13 @@ test("the restart benchmark measures members that restart with their data", asyn
   assert.match(text, /1 processes, 150 keys: ready after \d[\d.]* s, total CPU/);
 });
 
+test("the restart benchmark times each step of maintenance", async () => {
+  const few = ["--keys", "300", "--value-bytes", "1024", "--settle", "1"];
+  const text = await bench("scale-restart", "--maintenance", ...few);
+  for (const step of ["restart a follower", "defragment", "save a snapshot", "replace a member"])
+    assert.match(text, new RegExp(`^ +${step} +\\d`, "m"));
+});
+
 test("the apply benchmark runs on each store engine", async () => {
   const small = ["--total", "200", "--batch", "20", "--key-space", "50", "--json"];
   const rows = [
