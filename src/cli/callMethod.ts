@@ -23,9 +23,10 @@ export async function callMethod(
   cluster: Cluster,
   path: string,
   fields: Fields = {},
+  options?: Parameters<Cluster["call"]>[2],
 ): Promise<MethodResult> {
   const { request, response } = findMethod(path) ?? unreachable(`no method ${path}`);
-  const bytes = await cluster.call(path, encode(request.name, fields));
+  const bytes = await cluster.call(path, encode(request.name, fields), options);
   const encoded = { type: response.name, bytes };
   return { message: Message.decode(encoded.type, bytes), encoded };
 }

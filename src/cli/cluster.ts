@@ -126,18 +126,20 @@ export class Cluster {
 
   /**
    * Retries reads, and writes that had no effect, until the command timeout.
+   * @param options.isLong the default timeout does not limit the wait for the response.
    * @throws {EtcdError | Failure}
    */
-  async call(path: string, message: Uint8Array): Promise<Uint8Array> {
+  async call(path: string, message: Uint8Array, { isLong = false } = {}): Promise<Uint8Array> {
     checkSize("trying to send", message, this.#settings.requestBytesMax);
     const timeoutMs = this.#settings.commandTimeoutMs;
     const endMs = performance.now() + timeoutMs;
     const timeLeft = (): WaitOptions => ({ timeoutMs: endMs - performance.now() });
     const channel = await this.connect(timeoutMs);
+    const isUnlimited = isLong && this.#explicit.commandMs === undefined;
     let lastError: EtcdError | undefined;
     const response = await retryWithin(
       timeLeft(),
-      () => channel.unary(path, message, timeLeft()),
+      () => channel.unary(path, message, isUnlimited ? { timeoutMs: timerMsMax } : timeLeft()),
       (error) => {
         lastError = error;
         return repeatablePaths.has(path) || this.#mayRetryWrite(error);

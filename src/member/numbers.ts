@@ -5,6 +5,7 @@ import type { Components } from "./components.ts";
 import type { MemberCounters } from "./counters.ts";
 import type { MemberStatus } from "./service.ts";
 import type { SlowedClient } from "./slowedClients.ts";
+import type { Operation } from "./store/operations.ts";
 import type { QuotaNumbers } from "./store/quota.ts";
 
 /** Values of a member at one moment. Counts start at zero with the member or with its store. */
@@ -21,6 +22,7 @@ export interface MemberNumbers {
   readonly sendingTo: readonly MemberId[];
   readonly receivingFrom: MemberId | undefined;
   readonly isDefragmenting: boolean;
+  readonly operations: readonly Operation[];
   /** States that are pinned for backups. */
   readonly openBackups: number;
   /** Renewals by this member as leader. */
@@ -67,6 +69,7 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
     sendingTo: store.snapshots.sendingTo,
     receivingFrom: store.snapshots.receivingFrom,
     isDefragmenting: store.defragment.isRunning,
+    operations: store.operations,
     openBackups: store.backups.count,
     renewedLeases: leases.renewedCount,
     nowMs: ports.clock.nowMs(),

@@ -93,6 +93,19 @@ function membersWith(first: Partial<Status>, count = 3): MemberState[] {
   }));
 }
 
+test("long operations are listed with their progress, and are not problems", () => {
+  const operations = [
+    { kind: "defragment", ratio: 0.456, remainingSec: 39.2 },
+    { kind: "snapshot_send", peer: "3", ratio: 0.1, remainingSec: 600 },
+    { kind: "compaction", ratio: 0 },
+  ];
+  const text = reportLines(diagnose(membersWith({ operations }), (words) => words)).join("\n");
+  assert.match(text, /^m1 is defragmenting: 45 %, about 40 s left\.$/m);
+  assert.match(text, /^m3 is receiving a snapshot: 10 %, about 10 min left\.$/m);
+  assert.match(text, /^m1 is compacting: 0 %\.$/m);
+  assert.match(text, /No problems found/);
+});
+
 test("each fault is reported as one problem", () => {
   const rows: readonly (readonly [Partial<Status>, RegExp])[] = [
     [{}, /^$/],

@@ -104,7 +104,7 @@ test("a startup that makes progress does not time out, and reports its progress"
   assert.equal(start.lines.length, rows / 50 / waitingLineSec);
   assert.deepEqual(start.lines.at(19), {
     seconds: 200,
-    awaited: "m1 is loading its keys: 8,192 of 20,000 revisions, 40 %",
+    awaited: "m1 is loading its keys: 8,192 of 20,000 revisions, 40 %, about 4 min left",
   });
   // No timer is running any more.
   start.time.pass(waitingLineSec);
@@ -126,7 +126,7 @@ test("a stalled startup fails and names what it was waiting for", async () => {
   await assert.rejects(
     start.done,
     new StartError(
-      "startup failed after 120 s without progress: m1 is loading its keys: 8,192 of 20,000 revisions, 40 %",
+      "startup failed after 120 s without progress: m1 is loading its keys: 8,192 of 20,000 revisions, 40 %, about 2 s left",
     ),
   );
 });

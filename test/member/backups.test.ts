@@ -140,7 +140,7 @@ test("a backup excludes concurrent writes and sends a bounded amount per turn", 
   assert.equal(taker.file.length, taker.fileBytes);
   const rows = readBolt(taker.file).buckets.get("key") ?? [];
   assert.equal(rows.length, 3 * backupRowsMax);
-  assert.ok(late > 5);
+  assert.ok(late > 2);
   assert.equal(cluster.leader().service.status().revision, 1 + 3 * backupRowsMax + late);
   assert.equal(engine.openPins, 0);
 });

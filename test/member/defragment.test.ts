@@ -10,6 +10,7 @@ import {
 } from "../../src/base/errors.ts";
 import { Histogram } from "../../src/base/histogram.ts";
 import { silentLog } from "../../src/base/ports.ts";
+import { operationsOf } from "../../src/cli/operations.ts";
 import type { Member } from "../../src/member/member.ts";
 import { Scheduler } from "../../src/member/scheduler.ts";
 import { copyRestartsMax, Defragment, defragmentsMax } from "../../src/member/store/defragment.ts";
@@ -21,6 +22,7 @@ import {
   encodeAlarmRequest,
 } from "../../src/protocol/proto/maintenanceCodec.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
+import { writeOperations } from "../../src/server/metrics/doctorFamilies.ts";
 import { writeDefrag } from "../../src/server/metrics/memberFamilies.ts";
 import { MetricsText } from "../../src/server/metrics/text.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
@@ -74,6 +76,34 @@ function numbers(member: Member): readonly (number | undefined)[] {
     numberOf(page, "etcd_disk_backend_defrag_duration_seconds_count"),
   ];
 }
+
+test("the metrics show the progress of a compaction and a defragmentation", () => {
+  const cluster = started(1);
+  const leader = cluster.leader();
+  putMany(cluster, 4 * copyRowsMax);
+  const operations = (): ReturnType<typeof operationsOf> => {
+    const text = new MetricsText();
+    // Later, so that there is an estimate.
+    const numbers = leader.internals.numbers();
+    writeOperations(text, { ...numbers, nowMs: numbers.nowMs + 10_000 });
+    return operationsOf(text.take());
+  };
+  const seen: ReturnType<typeof operationsOf>[number][] = [];
+  cluster.onStep = () => void seen.push(...operations());
+  ask(leader);
+  cluster.tick(20);
+  compact(leader, 4 * copyRowsMax);
+  cluster.tick(20);
+  for (const kind of ["defragment", "compaction"]) {
+    const own = seen.filter((one) => one.kind === kind && one.ratio > 0 && one.ratio < 1);
+    assert.ok(new Set(own.map(({ ratio }) => ratio)).size > 1, kind);
+    assert.ok(
+      own.every(({ remainingSec = 0 }) => remainingSec > 0),
+      kind,
+    );
+  }
+  assert.deepEqual(operations(), []);
+});
 
 test("puts, reads and compaction continue during a defragmentation, and concurrent requests share it", () => {
   const cluster = started(1);

@@ -63,7 +63,7 @@ export class TransferProgress {
   }
 
   readonly onTransfer: OnTransfer = (step, bytes, total) => {
-    const percent = total === 0 ? "" : `, ${Math.floor((100 * bytes) / total)} %`;
+    const percent = total === 0 ? "" : `, ${this.#line.percentText(bytes, total)}`;
     const text = `${step}: ${sizeText(bytes)}${percent}`;
     this.#line.show(text);
     this.#printedMs ??= performance.now();

@@ -8,6 +8,7 @@ import { type Call, command } from "../command.ts";
 import { badArguments, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { NotANumber, parseInt64 } from "../goText.ts";
+import { callWithProgress } from "../operations.ts";
 import { parseTimeFlag, resolveTime, timeForms } from "../timeFlag.ts";
 
 const compactionFlags = {
@@ -21,7 +22,10 @@ const dayMs = 86_400_000;
 export const compaction = command(compactionFlags, async ({ flags, words, io, ...call }) => {
   const { physical, "dry-run": dryRun } = flags;
   const compact = async (revision: bigint): Promise<void> => {
-    await callMethod(await call.cluster(), "/etcdserverpb.KV/Compact", { revision, physical });
+    const cluster = await call.cluster();
+    const request = { path: "/etcdserverpb.KV/Compact", fields: { revision, physical } };
+    if (!physical) await callMethod(cluster, request.path, request.fields);
+    else await callWithProgress(cluster, { ...call, io }, { kind: "compaction", ...request });
     io.write(`compacted revision ${revision}\n`);
   };
   if (!call.line.given.has("to-time")) {

@@ -8,6 +8,7 @@ import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
 import { hexId, NotANumber, parseHexId } from "../goText.ts";
+import { callWithProgress } from "../operations.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
 
 const alarmTypes = ["NONE", "NOSPACE", "CORRUPT"];
@@ -70,7 +71,8 @@ export const defrag = command(defragFlags, async ({ tool, flags, io, ...call }) 
     const member = cluster.at(endpoint);
     try {
       if (flags.cluster) await requireSameCluster(cluster, member);
-      await callMethod(member, "/etcdserverpb.Maintenance/Defragment");
+      const path = "/etcdserverpb.Maintenance/Defragment";
+      await callWithProgress(member, { tool, io }, { kind: "defragment", path });
       io.write(`Finished defragmenting etcd member[${endpoint}]\n`);
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;

@@ -1,6 +1,7 @@
 // Formats a diagnosis for a terminal of 80 columns.
 import { escapeControls } from "../../base/controlCharacters.ts";
 import { wrap } from "../flags/helpLayout.ts";
+import { operationText } from "../operations.ts";
 import { alignedLines } from "../output/columns.ts";
 import { type Diagnosis, lagOf, skewMsOf } from "./diagnosis.ts";
 import type { Link, MemberState } from "./survey.ts";
@@ -23,6 +24,8 @@ export function reportLines(
     ]);
     lines.push("", ...alignedLines([["FROM \\ TO", ...peers.map(nameOf)], ...rows]));
   }
+  const running = members.flatMap((member) => operationLines(member, members));
+  if (running.length > 0) lines.push("", ...running);
   const historyIds = new Set(members.flatMap(({ status }) => status?.historyId ?? []));
   if (historyIds.size === 1)
     lines.push("", `History ID: ${escapeControls([...historyIds].join())}`);
@@ -39,6 +42,23 @@ export function reportLines(
     );
   if (notes.length > 0) lines.push("", `Note:    ${wrap(notes.join(" "), 9)}`);
   return lines;
+}
+
+const activities = new Map([
+  ["compaction", "is compacting"],
+  ["defragment", "is defragmenting"],
+  ["snapshot_save", "is sending a snapshot file"],
+  ["snapshot_send", "is receiving a snapshot"],
+]);
+
+/** The sender of a snapshot reports its progress, but the receiver is the one that waits. */
+function operationLines(member: MemberState, members: readonly MemberState[]): readonly string[] {
+  return (member.status?.operations ?? []).map((operation) => {
+    const { kind, peer } = operation;
+    const subject = members.find(({ id }) => id === peer);
+    const name = peer === undefined ? nameOf(member) : subject ? nameOf(subject) : peer;
+    return `${name} ${activities.get(kind) ?? `is running ${kind}`}: ${operationText(operation)}.`;
+  });
 }
 
 /** A command stays on one line, so that it can be copied. */

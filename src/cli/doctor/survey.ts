@@ -8,6 +8,7 @@ import type { Cluster } from "../cluster.ts";
 import { Failure } from "../failure.ts";
 import type { Message } from "../message.ts";
 import { type MetricValues, metricValues } from "../metricValues.ts";
+import { type OperationState, operationsOf } from "../operations.ts";
 import type { Page } from "../page.ts";
 import { type SlowedClient, slowedClientsOf } from "../slowedClients.ts";
 import { releaseOf } from "../top/samples.ts";
@@ -42,6 +43,8 @@ export type Status = {
     readonly earliestMs: number;
   }[];
   readonly slowedClients?: readonly SlowedClient[];
+  /** Long operations in progress. */
+  readonly operations?: readonly OperationState[];
   /** Why writes through this member make no progress. */
   readonly writeObstacle?: (typeof writeObstacles)[number] | undefined;
   /** By the peer's ID. */
@@ -177,13 +180,14 @@ function comparedValuesOf({
   text,
   sentMs,
   receivedMs,
-}: Page): Pick<Status, "settings" | "instance" | "peerInstances"> {
+}: Page): Pick<Status, "settings" | "instance" | "peerInstances" | "operations"> {
   const settings = text.matchAll(/^quorlet_setting_info\{flag="([\w-]+)",value="(.*)"\} 1$/gm);
   const [, id, age] = /^quorlet_instance_age_seconds\{id="(\w+)"\} (\S+)$/m.exec(text) ?? [];
   const peers = text.matchAll(
     /^quorlet_peer_handshake_age_seconds\{peer="(\w+)",id="(\w+)"\} (\S+)$/gm,
   );
   return {
+    operations: operationsOf(text),
     settings: Object.fromEntries([...settings].map(([, flag, value]) => [flag, value])),
     instance: id === undefined ? undefined : { id, latestMs: receivedMs - 1_000 * Number(age) },
     peerInstances: [...peers].map(([, peer = "", id = "", age]) => ({

@@ -1,5 +1,6 @@
 // Shows the progress of a long command in one line, only in a terminal.
 
+import { percentText, remainingMsOf } from "../../base/remainingTime.ts";
 import type { CommandIo } from "../environment.ts";
 import { sizeText } from "../goText.ts";
 
@@ -11,6 +12,9 @@ export class ProgressLine {
   readonly #label: string;
   #printedMs = 0;
   #isShown = false;
+  /** The first report of the present step, from which its speed is measured. */
+  #first: { readonly done: number; readonly atMs: number } | undefined;
+  #lastDone = 0;
 
   constructor(io: CommandIo, what: string) {
     this.#io = io;
@@ -19,9 +23,18 @@ export class ProgressLine {
 
   /** @param total number of bytes; 0 if it is unknown. */
   showBytes(bytes: number, total: number): void {
-    const percent =
-      total === 0 ? "" : ` of ${sizeText(total)}, ${Math.floor((100 * bytes) / total)} %`;
+    const percent = total === 0 ? "" : ` of ${sizeText(total)}, ${this.percentText(bytes, total)}`;
     this.show(`${sizeText(bytes)}${percent}`);
+  }
+
+  /** With an estimate of the remaining time. A lower count than before begins a new step. */
+  percentText(done: number, total: number): string {
+    const nowMs = performance.now();
+    if (this.#first === undefined || done < this.#lastDone) this.#first = { done, atMs: nowMs };
+    this.#lastDone = done;
+    const first = this.#first;
+    const since = { done: done - first.done, total: total - first.done };
+    return percentText({ done, total }, remainingMsOf(since, nowMs - first.atMs));
   }
 
   show(text: string): void {

@@ -13,6 +13,7 @@ import type { Task } from "../../base/task.ts";
 import type { PinnedRows } from "../../storage/engine.ts";
 import type { MemberContext } from "../context.ts";
 import type { Job } from "../scheduler.ts";
+import { type Operation, rowCountOf } from "../store/operations.ts";
 import type { StoreLocks } from "../store/storeLocks.ts";
 import { BackupFile } from "./backupFile.ts";
 import type { BackupRequests, BackupRun, BackupSink } from "./backupRequests.ts";
@@ -24,9 +25,11 @@ import type { BackupRequests, BackupRun, BackupSink } from "./backupRequests.ts"
 export const backupsMax = 4;
 /** Limits of one step: rows read and pieces sent. */
 export const backupRowsMax = 1_024;
-export const backupChunksMax = 2;
+export const backupChunksMax = 8;
 /** Ticks without progress after which a file is cancelled, since it keeps a state pinned. */
 export const backupStalledTicksMax = 6_000;
+/** Writing and sending a row takes about this many times as long as measuring it. */
+const writtenRowCost = 3;
 
 interface Run {
   readonly sink: BackupSink;
@@ -36,6 +39,8 @@ interface Run {
   storeBytes: number;
   isPaused: boolean;
   stalledTicks: number;
+  /** Set when the store is pinned. A measured row counts 1, and a written one `writtenRowCost`. */
+  progress?: { done: number; readonly total: number; readonly startMs: number };
 }
 
 export class Backups implements BackupRequests {
@@ -57,6 +62,12 @@ export class Backups implements BackupRequests {
   /** The same, without those that have made no progress for more than `ticks`. */
   activeWithin(ticks: number): number {
     return [...this.#runs].filter((run) => run.rows?.isOpen && run.stalledTicks <= ticks).length;
+  }
+
+  /** The oldest file that is being written. */
+  get operations(): readonly Operation[] {
+    const progress = [...this.#runs].find((run) => run.progress !== undefined)?.progress;
+    return progress ? [{ kind: "snapshot_save", ...progress }] : [];
   }
 
   open(sink: BackupSink): BackupRun {
@@ -131,6 +142,8 @@ export class Backups implements BackupRequests {
       const sinceMs = clock.nowMs();
       const rows = backend.engine.pin();
       run.rows = rows;
+      const total = (1 + writtenRowCost) * rowCountOf(backend.engine);
+      run.progress = { done: 0, total, startMs: sinceMs };
       run.storeBytes = backend.engine.size().allocatedBytes;
       try {
         yield* this.#send(run, rows);
@@ -146,9 +159,11 @@ export class Backups implements BackupRequests {
     while (rows.isOpen) {
       let count = 0;
       const hasTime = (): boolean => ++count < backupRowsMax && this.#context.scheduler.hasTime();
+      const rowCost = file.fileBytes === undefined ? 1 : writtenRowCost;
       run.stalledTicks = 0;
       if (file.fileBytes !== undefined) this.#sendChunks(run, file, hasTime);
       else if (file.measure(hasTime)) run.sink.onBegin(file.fileBytes ?? 0);
+      if (run.progress !== undefined) run.progress.done += rowCost * count;
       if (file.isEnded && this.#close(run)) run.sink.onEnd();
       yield () => !run.isPaused;
     }

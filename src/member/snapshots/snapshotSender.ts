@@ -5,6 +5,7 @@
 
 import type { MemberId, Term } from "../../base/brand.ts";
 import type { SnapshotMeta } from "../../raft/types.ts";
+import type { Operation } from "../store/operations.ts";
 import {
   type AckFrame,
   encodeSnapshotFrame,
@@ -110,6 +111,12 @@ export class SnapshotSender {
 
   get meta(): SnapshotMeta {
     return this.#snapshot.meta;
+  }
+
+  get operation(): Operation {
+    const { peer, startMs } = this;
+    const total = this.#snapshot.rowCount ?? 0;
+    return { kind: "snapshot_send", peer, done: this.#chunks.totals.rows, total, startMs };
   }
 
   /** Set when the transfer is over. Then `close` must be called. */

@@ -9,6 +9,7 @@ import type { ArrivingState } from "../../state/apply/arrivingState.ts";
 import type { MemberContext } from "../context.ts";
 import type { Job } from "../scheduler.ts";
 import { beginIncoming } from "../store/defragment.ts";
+import type { Operation } from "../store/operations.ts";
 import type { StoreLocks } from "../store/storeLocks.ts";
 import { SnapshotCounters } from "./snapshotCounters.ts";
 import {
@@ -71,6 +72,10 @@ export class SnapshotTransfers {
   /** Peers to which snapshots are being sent. Each transfer reads a state of its own. */
   get sendingTo(): readonly MemberId[] {
     return [...this.#senders.keys()];
+  }
+
+  get operations(): readonly Operation[] {
+    return [...this.#senders.values()].map(({ operation }) => operation);
   }
 
   /** Whether the chunks of a snapshot are reaching some peer. */

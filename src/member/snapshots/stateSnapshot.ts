@@ -4,6 +4,7 @@ import type { RaftNode } from "../../raft/node.ts";
 import type { SnapshotMeta } from "../../raft/types.ts";
 import { decodeSavedState, savedStateKey } from "../../state/mvcc/savedState.ts";
 import { type Engine, type PinnedRows, Table } from "../../storage/engine.ts";
+import { rowCountOf } from "../store/operations.ts";
 
 /**
  * Pinned rows, and the index of the last entry that they contain. The owner must close the rows.
@@ -11,6 +12,8 @@ import { type Engine, type PinnedRows, Table } from "../../storage/engine.ts";
 export interface StateSnapshot {
   readonly meta: SnapshotMeta;
   readonly rows: PinnedRows;
+  /** For reports of progress. */
+  readonly rowCount?: number;
 }
 
 /**
@@ -31,5 +34,5 @@ export function takeSnapshot(
     rows.close();
     return undefined;
   }
-  return { meta: { ...applied, membership }, rows };
+  return { meta: { ...applied, membership }, rows, rowCount: rowCountOf(engine) };
 }

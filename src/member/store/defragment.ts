@@ -11,6 +11,7 @@ import type { EngineBatch } from "../../storage/engine.ts";
 import type { IncomingStore, StoreBackend } from "../../storage/storeBackend.ts";
 import type { Job } from "../scheduler.ts";
 import type { Completion } from "../service.ts";
+import type { Operation } from "./operations.ts";
 import { StoreCopy, type StoreCopyParts } from "./storeCopy.ts";
 
 /** Most waiting callers; further ones are rejected. */
@@ -51,6 +52,10 @@ export class Defragment {
 
   get isRunning(): boolean {
     return this.#copy !== undefined;
+  }
+
+  get operations(): readonly Operation[] {
+    return this.#copy === undefined ? [] : [this.#copy.operation];
   }
 
   /** A request shares the copy in progress, unless there was a compaction since its start. */

@@ -7,6 +7,7 @@ import type { Store } from "../../state/mvcc/store.ts";
 import type { MemberContext } from "../context.ts";
 import type { Job } from "../scheduler.ts";
 import type { Completion, KeySpaceHash } from "../service.ts";
+import type { Operation } from "./operations.ts";
 import type { StoreLocks } from "./storeLocks.ts";
 
 /** Rows or keys per step; this takes well below a millisecond. */
@@ -33,6 +34,7 @@ export class HistoryTasks {
   readonly #hashing: Job;
   readonly #hashes: HashRequest[] = [];
   readonly #waiters = new Set<{ readonly revision: number; readonly done: () => void }>();
+  #passStartMs = 0;
 
   constructor(context: MemberContext, locks: StoreLocks) {
     const { settings, scheduler, state } = context;
@@ -47,6 +49,11 @@ export class HistoryTasks {
 
   get #store(): Store {
     return this.#context.state.current.store;
+  }
+
+  get operations(): readonly Operation[] {
+    const progress = this.#store.sweepProgress;
+    return progress ? [{ kind: "compaction", ...progress, startMs: this.#passStartMs }] : [];
   }
 
   /** Starts the work that applied commands have left. */
@@ -116,6 +123,7 @@ export class HistoryTasks {
     for (let steps = 0; !this.#store.compactionSettled; steps++) {
       if (!this.#locks.canSweep()) yield this.#locks.canSweep;
       const stepStartMs = clock.nowMs();
+      if (this.#store.sweepProgress === undefined) this.#passStartMs = stepStartMs;
       const hasMore = this.#store.sweep(this.#stepRows);
       if (hasMore || steps === 0) {
         const pauseMs = clock.nowMs() - stepStartMs;

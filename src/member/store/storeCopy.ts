@@ -5,11 +5,12 @@
 // A key that is not read yet will be read with its new value.
 import { compareBytes, copyBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
-import type { Task } from "../../base/task.ts";
+import { started, type Task } from "../../base/task.ts";
 import { decodeSavedState, freshState, savedStateKey } from "../../state/mvcc/savedState.ts";
 import { type Engine, type EngineBatch, Table, type TableRow } from "../../storage/engine.ts";
 import type { IncomingStore } from "../../storage/storeBackend.ts";
 import type { Scheduler } from "../scheduler.ts";
+import { type Operation, rowCountOf } from "./operations.ts";
 import type { StoreLocks } from "./storeLocks.ts";
 
 /**
@@ -47,6 +48,8 @@ const tables = Object.values(Table);
 
 export class StoreCopy {
   readonly #parts: StoreCopyParts;
+  readonly #startMs: number;
+  readonly #rowsAtStart: number;
   #isReplacing = false;
   /** Position in `tables`, and the last key read from that table. */
   #tableIndex = 0;
@@ -63,7 +66,13 @@ export class StoreCopy {
 
   constructor(parts: StoreCopyParts) {
     this.#parts = parts;
-    this.#rowsLeft = tables.reduce<number>((sum, table) => sum + parts.engine.rowCount(table), 0);
+    this.#startMs = parts.clock.nowMs();
+    this.#rowsAtStart = this.#rowsLeft = rowCountOf(parts.engine);
+  }
+
+  get operation(): Operation {
+    const total = this.#rowsAtStart;
+    return { kind: "defragment", done: total - this.#rowsLeft, total, startMs: this.#startMs };
   }
 
   /** Whether the new store is replacing the old one, which cannot be undone. */
@@ -99,13 +108,21 @@ export class StoreCopy {
   *#copy(): CopyTask {
     const { locks } = this.#parts;
     locks.exclude("sweep");
+    // One batch is read while the one before it is written.
+    let [reading, writing] = [new RowBuffer(), new RowBuffer()];
+    let written: CopyTask | undefined;
     while (this.#tableIndex < tables.length) {
       // After the rows that existed at the start, new ones may be written as fast as they are read.
       if (this.#rowsLeft < 0 || this.#isFull) locks.exclude("sweep", "write");
-      const error = yield* this.#write(this.#readNext());
+      const batch = this.#readNext(reading);
+      const error = written && (yield* written);
       if (error !== undefined) return error;
+      written = this.#write(batch);
+      [reading, writing] = [writing, reading];
+      // Starting a write takes as long as reading its rows.
+      yield;
     }
-    return undefined;
+    return written && (yield* written);
   }
 
   /** Keeps the copy current until few changes are left and no reader has the store pinned. */
@@ -147,10 +164,10 @@ export class StoreCopy {
     );
   }
 
+  /** Starts to write at once. @returns a task that waits for the result. */
   #write(batch: EngineBatch): CopyTask {
-    return this.#parts.scheduler.callback<Error | undefined>((done) =>
-      this.#parts.incoming.change(batch, done),
-    );
+    const { scheduler, incoming } = this.#parts;
+    return started(scheduler.callback<Error | undefined>((done) => incoming.change(batch, done)));
   }
 
   get #isFull(): boolean {
@@ -178,10 +195,11 @@ export class StoreCopy {
     return this.#lastKey !== undefined && compareBytes(key, this.#lastKey) <= 0;
   }
 
-  #readNext(): EngineBatch {
+  #readNext(buffer: RowBuffer): EngineBatch {
     const { scheduler, engine } = this.#parts;
     const rows: TableRow[] = [];
     let bytes = 0;
+    buffer.clear();
     const isFull = (): boolean =>
       rows.length >= copyRowsMax || bytes >= copyBytesMax || !scheduler.hasTime();
     for (
@@ -192,14 +210,15 @@ export class StoreCopy {
       const last = this.#lastKey;
       const from = last ?? Buffer.of(0);
       let isCut = false;
-      engine.scan({ table, from }, (key, value) => {
-        if (last !== undefined && compareBytes(key, last) === 0) return true;
-        rows.push({ table, key: copyBytes(key), value: copyBytes(value) });
+      engine.scan({ table, from, isBulk: true }, (key, value) => {
+        if (rows.length === 0 && last !== undefined && compareBytes(key, last) === 0) return true;
+        rows.push({ table, key: buffer.copy(key), value: buffer.copy(value) });
         bytes += key.length + value.length;
         isCut = isFull();
         return !isCut;
       });
-      this.#lastKey = isCut ? rows.at(-1)?.key : undefined;
+      const lastRead = isCut ? rows.at(-1)?.key : undefined;
+      this.#lastKey = lastRead && copyBytes(lastRead);
       if (isCut) break;
     }
     this.#rowsLeft -= rows.length;
@@ -220,6 +239,25 @@ export class StoreCopy {
       if (puts.length + deletes.length >= copyRowsMax || bytes >= copyBytesMax) break;
     }
     return { puts, deletes };
+  }
+}
+
+/** Reused memory for the rows of a batch. An allocation for each row would cost more than its copy. */
+class RowBuffer {
+  readonly #memory = new ArrayBuffer(copyBytesMax);
+  #length = 0;
+
+  /** Invalidates all copies. */
+  clear(): void {
+    this.#length = 0;
+  }
+
+  copy(bytes: Uint8Array): Uint8Array {
+    if (this.#length + bytes.length > copyBytesMax) return copyBytes(bytes);
+    const copy = new Uint8Array(this.#memory, this.#length, bytes.length);
+    copy.set(bytes);
+    this.#length += bytes.length;
+    return copy;
   }
 }
 

@@ -13,6 +13,7 @@ import type { Pending } from "../turn/pending.ts";
 import { Defragment } from "./defragment.ts";
 import { HistoryTasks } from "./historyTasks.ts";
 import { LogCompaction } from "./logCompaction.ts";
+import type { Operation } from "./operations.ts";
 import { StoreLocks } from "./storeLocks.ts";
 import { StoreWriter } from "./storeWriter.ts";
 
@@ -67,6 +68,11 @@ export class StoreMaintenance {
       changedKeysMax: settings.thresholds.changedKeysMax,
       tookSec: counters.defragSec,
     });
+  }
+
+  get operations(): readonly Operation[] {
+    const parts = [this.history, this.defragment, this.backups, this.snapshots];
+    return parts.flatMap(({ operations }) => operations);
   }
 
   /** Starts the next batch if one is due. */

@@ -68,6 +68,12 @@ const serializableRead: Check = ({ member }, done) => {
   }
 };
 
+/** A member rejects reads while it is repaired. Restarting it would only begin the transfer again. */
+const alive: Check = (source, done) => {
+  if (source.member.status().isRepairing) done(undefined);
+  else serializableRead(source, done);
+};
+
 const linearizableRead: Check = (source, done) => {
   let isDone = false;
   const finish: CheckDone = (reason) => {
@@ -109,7 +115,7 @@ const nonLearner: Check = ({ member }, done) => {
 };
 
 const checks: Readonly<Record<"livez" | "readyz", ReadonlyMap<string, Check>>> = {
-  livez: new Map([["serializable_read", serializableRead]]),
+  livez: new Map([["serializable_read", alive]]),
   readyz: new Map([
     ["data_corruption", dataCorruption],
     ["serializable_read", serializableRead],

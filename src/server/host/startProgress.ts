@@ -1,4 +1,5 @@
 // Progress of a member's start as text, since loading millions of keys takes time.
+import { percentText } from "../../base/remainingTime.ts";
 
 /** The steps that may take long, in their order. */
 export type StartStep = "log" | "check" | "convert" | "rows";
@@ -8,6 +9,8 @@ export interface StartProgress {
   readonly done: number;
   /** 0 if unknown. */
   readonly total: number;
+  /** An estimate for this step. */
+  readonly remainingMs?: number;
 }
 
 const words: Readonly<Record<StartStep, { readonly description: string; readonly unit: string }>> =
@@ -19,15 +22,15 @@ const words: Readonly<Record<StartStep, { readonly description: string; readonly
   };
 
 /**
- * Example: `is loading its keys: 4,500,000 of 10,000,000 revisions, 45 %`. The text changes with every
+ * Example: `is loading its keys: 4,500,000 of 10,000,000 revisions, 45 %, about 20 s left`. The text changes with every
  * progress.
  */
-export function progressText({ step, done, total }: StartProgress): string {
+export function progressText({ step, done, total, remainingMs }: StartProgress): string {
   const { description, unit } = words[step];
   const count = grouped(done);
   if (total === 0) return `${description}: ${count} ${unit}`;
-  const percent = Math.floor((100 * done) / total);
-  return `${description}: ${count} of ${grouped(total)} ${unit}, ${percent} %`;
+  const percent = percentText({ done, total }, remainingMs);
+  return `${description}: ${count} of ${grouped(total)} ${unit}, ${percent}`;
 }
 
 /**

@@ -1,6 +1,7 @@
 // Reports the progress of a member's start to the main thread. The event loop may be blocked until the
 // start is over, but posted messages still arrive.
 import type { Clock, OnProgress } from "../../base/ports.ts";
+import { remainingMsOf } from "../../base/remainingTime.ts";
 import type { StartProgress, StartStep } from "./startProgress.ts";
 
 /** Interval between two reports of one step. */
@@ -18,11 +19,14 @@ export class StartReports {
   /** @returns a function that may be called as often as convenient. */
   of(step: StartStep): OnProgress {
     let dueMs = Number.NEGATIVE_INFINITY;
+    let startMs: number | undefined;
     return (done, total) => {
       const nowMs = this.#clock.nowMs();
       if (nowMs < dueMs) return;
       dueMs = nowMs + reportEveryMs;
-      this.#post({ step, done, total });
+      startMs ??= nowMs;
+      const remainingMs = remainingMsOf({ done, total }, nowMs - startMs);
+      this.#post({ step, done, total, ...(remainingMs !== undefined && { remainingMs }) });
     };
   }
 }

@@ -1,4 +1,7 @@
-// Metrics that `quorlet doctor` compares between members: their settings and their instances.
+// Metrics for `quorlet doctor`: the settings, instances and long operations of a member.
+import { remainingMsOf } from "../../base/remainingTime.ts";
+import type { MemberNumbers } from "../../member/numbers.ts";
+import type { Operation } from "../../member/store/operations.ts";
 import type { ServerSettings } from "../host/settings.ts";
 import { ownInstance, type PeerInstance } from "../transport/instances.ts";
 import type { MetricsText } from "./text.ts";
@@ -48,4 +51,22 @@ export function writeInstances(text: MetricsText, peers: readonly PeerInstance[]
   text.family(name, "gauge", "Time since an instance of a peer dialled this member, if recently.");
   for (const { peer, instance: id, atMs } of peers)
     text.sample(name, Object.entries({ peer, id }), ageSec(atMs));
+}
+
+export function writeOperations(text: MetricsText, { operations, nowMs }: MemberNumbers): void {
+  const write = (name: string, help: string, of: (one: Operation) => number | undefined): void => {
+    const known = operations.filter((one) => one.total > 0 && of(one) !== undefined);
+    if (known.length > 0) text.family(name, "gauge", help);
+    for (const one of known) {
+      const labels = { operation: one.kind, peer: one.peer?.toString(16) ?? "" };
+      text.sample(name, Object.entries(labels), of(one) ?? 0);
+    }
+  };
+  write("quorlet_operation_progress_ratio", "Completed share of a long operation.", (one) =>
+    Math.min(1, one.done / one.total),
+  );
+  write("quorlet_operation_remaining_seconds", "Estimated time until it ends.", (one) => {
+    const ms = remainingMsOf(one, nowMs - one.startMs);
+    return ms && ms / 1_000;
+  });
 }

@@ -8,7 +8,7 @@ import type { PeerInstance } from "../transport/instances.ts";
 import { writeConstants } from "./constantFamilies.ts";
 import type { CountedLink } from "./countedLink.ts";
 import type { DiskCounters } from "./diskCounters.ts";
-import { writeInstances, writeSettings } from "./doctorFamilies.ts";
+import { writeInstances, writeOperations, writeSettings } from "./doctorFamilies.ts";
 import { writeFeatures } from "./features.ts";
 import { writeClients, writeGrpc } from "./grpcFamilies.ts";
 import { writeHost } from "./hostFamilies.ts";
@@ -82,6 +82,7 @@ export class MetricsPage {
     writeLeases(text, numbers);
     writeSnapshots(text, numbers);
     writeDefrag(text, numbers);
+    writeOperations(text, numbers);
     writeLeader(text, numbers);
     writeConstants(text);
     writeHost(text, this.#sources.peerCertFile);

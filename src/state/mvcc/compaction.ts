@@ -3,6 +3,7 @@
 // revisions. A further compaction meanwhile waits for the next pass.
 import { type ByteSpan, emptyBytes } from "../../base/bytes.ts";
 import { errCompacted, errFutureRevision } from "../../base/errors.ts";
+import type { Progress } from "../../base/remainingTime.ts";
 import { DeadRows } from "./deadRows.ts";
 import { noKey } from "./keyTable.ts";
 import type { StoreState } from "./state.ts";
@@ -28,6 +29,9 @@ export class Compaction {
   #passRevision: number | undefined = undefined;
   /** The pass continues with the first key at or above this. */
   #cursor = emptyBytes;
+  /** For the present pass: keys to visit, and keys visited plus rows deleted. */
+  #keysLeft = 0;
+  #unitsDone = 0;
 
   constructor(state: StoreState) {
     this.#state = state;
@@ -49,6 +53,13 @@ export class Compaction {
   /** Whether every row of the last compaction is deleted or in the next batch. */
   get done(): boolean {
     return this.#state.swept >= this.#state.compacted;
+  }
+
+  /** Of the present pass. The total grows as the pass finds rows to delete. */
+  get progress(): Progress | undefined {
+    if (this.#passRevision === undefined) return undefined;
+    const done = this.#unitsDone;
+    return { done, total: done + Math.max(0, this.#keysLeft) + this.#deadRows.count };
   }
 
   /**
@@ -84,6 +95,8 @@ export class Compaction {
     const revision = Math.min(this.#state.compacted, this.#state.holds.lowest);
     if (revision <= this.#state.swept) return undefined;
     this.#cursor = emptyBytes;
+    this.#keysLeft = this.#state.index.size;
+    this.#unitsDone = 0;
     return revision;
   }
 
@@ -108,9 +121,11 @@ export class Compaction {
   #deleteDead(max: number): void {
     const { rows, deletions, counters } = this.#state;
     const capacity = deletionsMax - deletions.length / 2;
-    counters.compactedRows += this.#deadRows.take(Math.min(max, capacity), (main, sub) => {
+    const deleted = this.#deadRows.take(Math.min(max, capacity), (main, sub) => {
       if (!rows.recent.drop(main, sub)) deletions.push(main, sub);
     });
+    counters.compactedRows += deleted;
+    this.#unitsDone += deleted;
   }
 
   /**
@@ -136,6 +151,8 @@ export class Compaction {
     });
     if (last !== noKey) this.#cursor = keyAfter(index.key(last));
     for (const slot of emptySlots) index.remove(slot);
+    this.#keysLeft -= visited;
+    this.#unitsDone += visited;
     return visited;
   }
 }

@@ -247,6 +247,10 @@ export class Store {
     return this.#compaction.step(unitsMax);
   }
 
+  get sweepProgress(): Compaction["progress"] {
+    return this.#compaction.progress;
+  }
+
   /**
    * Enters some more tombstones of long deletions into the index: a step, and one for each put since
    * the last call, so that writers cannot outrun it.

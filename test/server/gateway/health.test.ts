@@ -19,6 +19,7 @@ interface HealthFault {
   readonly alarms?: readonly (keyof typeof kinds)[];
   readonly leader?: MemberId;
   readonly isLearner?: boolean;
+  readonly isRepairing?: boolean;
   readonly quorum?: EtcdError;
   readonly obstacle?: string;
   /** Receives the completion of a quorum read that does not finish. */
@@ -75,7 +76,7 @@ function sourceOf(fault: HealthFault, counters: HealthCounters): HealthSource {
     dbSizeInUseBytes: 0,
     isLearner: fault.isLearner ?? false,
     dbQuotaBytes: 0,
-    isRepairing: false,
+    isRepairing: fault.isRepairing ?? false,
   };
   const state: StateReader = {
     revision: Revision(1),
@@ -140,6 +141,13 @@ test("/health reports the reason for a failure", () => {
     const { successes, failures } = response.counters;
     assert.deepEqual([successes, failures], status === 200 ? [1, 0] : [0, 1]);
   }
+});
+
+test("a member is alive, but not ready, while it is repaired", () => {
+  const repairing = { isRepairing: true, local: errNoLeader };
+  assert.equal(ask(repairing, "/livez").status, 200);
+  assert.equal(ask(repairing, "/readyz").status, 503);
+  assert.equal(ask({ local: errNoLeader }, "/livez").status, 503);
 });
 
 test("/livez and /readyz name the check that failed", () => {

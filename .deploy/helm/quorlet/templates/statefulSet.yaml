@@ -100,11 +100,13 @@ spec:
             - { name: metrics, containerPort: 2381 }
             - { name: coordination, containerPort: 2382 }
           # The port opens once the pod has a member, which can take until the others are scheduled.
+          # Verifying or restoring a large store also comes first. The limit is therefore a week: a member
+          # whose start makes no progress exits by itself.
           startupProbe:
             httpGet: { path: /livez, port: metrics }
             periodSeconds: 2
             timeoutSeconds: 2
-            failureThreshold: 1800
+            failureThreshold: 302400
           livenessProbe:
             httpGet: { path: /livez, port: metrics }
             periodSeconds: 10

@@ -1,0 +1,16 @@
+// The progress of a long operation on the store, as the metrics report it.
+import type { MemberId } from "../../base/brand.ts";
+import type { Progress } from "../../base/remainingTime.ts";
+import { type Engine, Table } from "../../storage/engine.ts";
+
+export interface Operation extends Progress {
+  readonly kind: "compaction" | "defragment" | "snapshot_save" | "snapshot_send";
+  /** The receiver of a snapshot. It does not know the size, so the sender reports the progress. */
+  readonly peer?: MemberId;
+  /** By the member's clock. */
+  readonly startMs: number;
+}
+
+/** The rows of all tables. */
+export const rowCountOf = (engine: Engine): number =>
+  Object.values(Table).reduce<number>((sum, table) => sum + engine.rowCount(table), 0);
