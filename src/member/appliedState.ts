@@ -9,7 +9,10 @@ import type { StoreBackend } from "../storage/storeBackend.ts";
 /** Writes are rejected while more applied bytes than this are not written to the store. */
 export const backlogBytesMax = 128 << 20;
 
-type Options = ApplierOptions & { readonly hashSeed: HashSeed };
+type Options = ApplierOptions & {
+  readonly hashSeed: HashSeed;
+  readonly unsortedKeysMax?: number | undefined;
+};
 
 export class AppliedState {
   /** Do not keep it beyond the current turn. Only `replace` assigns it. */
@@ -37,7 +40,7 @@ export class AppliedState {
 
   /** Creates the state that indexes the rows of a snapshot as they arrive. */
   newArrivingState(): ArrivingState {
-    return new ArrivingState(this.#options.hashSeed);
+    return new ArrivingState(this.#options.hashSeed, this.#options.unsortedKeysMax);
   }
 
   /** Switches to a snapshot, once its store has replaced the backend's. */

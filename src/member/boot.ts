@@ -51,6 +51,7 @@ export function bootMember(
     readBounds,
     longDeletes,
     keysPerIndexChunk,
+    unsortedKeysMax: settings.thresholds.unsortedKeysMax,
     hasDigest: ports.onState !== undefined,
     hashSeed: drawHashSeed(ports.random),
     counters: counters.apply,

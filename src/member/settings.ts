@@ -130,6 +130,8 @@ export interface Thresholds {
   readonly stepRows?: number;
   /** Keys that may change during a defragmentation before it restarts. */
   readonly changedKeysMax?: number;
+  /** Keys of an incoming snapshot after which they are sorted. */
+  readonly unsortedKeysMax?: number;
   /** Pages in one message of a backup. */
   readonly backupPages?: number;
   /** Keys in a chunk of the sorted index. */

@@ -97,7 +97,7 @@ export function thresholdsOf(features: Features): Thresholds {
     ...(features.smallWriteWindow > 0 && { writeWindow: { costMin: 1_500, costMax: 8_000 } }),
     ...(stepRows > 0 && { stepRows }),
     ...(changedKeys > 0 && { changedKeysMax: changedKeys }),
-    ...(chunkKeys > 0 && { keysPerIndexChunk: chunkKeys }),
+    ...(chunkKeys > 0 && { keysPerIndexChunk: chunkKeys, unsortedKeysMax: chunkKeys }),
     ...(congestedBytes > 0 && { congestedBytes }),
     watch: {
       ...(watchRows > 0 && { roundRowsMax: watchRows }),

@@ -126,7 +126,8 @@ export class SnapshotReceiver {
   /** @returns whether there is more to do now. */
   turn(): boolean {
     if (this.#step === "building") {
-      if (this.#rowsToIndex.length > 0) this.#index();
+      if (this.state.sortIfDue()) this.#ports.wake();
+      else if (this.#rowsToIndex.length > 0) this.#index();
       else if (!this.#isAdding) this.#build();
     }
     if (this.#isAckDue) this.#ack();

@@ -8,13 +8,21 @@ import type { HashSeed } from "../mvcc/keyHash.ts";
 import { RowHeadsWriter } from "../mvcc/rowHeads.ts";
 import { decodeSavedState, freshState, savedStateKey } from "../mvcc/savedState.ts";
 
+/**
+ * Keys that are collected before they are sorted. The sender waits during the sort, and gives up
+ * after a minute without progress.
+ */
+const unsortedKeysDefault = 4_000_000;
+
 export class ArrivingState {
   readonly #hashSeed: HashSeed | undefined;
+  readonly #unsortedKeysMax: number;
   readonly #lessor = new Lessor();
   readonly #heads = new RowHeadsWriter(groupRows, (heads) => this.#builder.add(heads));
   #builder: IndexBuilder;
 
-  constructor(hashSeed?: HashSeed) {
+  constructor(hashSeed?: HashSeed, unsortedKeysMax = unsortedKeysDefault) {
+    this.#unsortedKeysMax = unsortedKeysMax;
     this.#hashSeed = hashSeed;
     this.#builder = new IndexBuilder({ revision: freshState.revision, hashSeed });
   }
@@ -22,6 +30,16 @@ export class ArrivingState {
   /** Options for `Applier.open` on the engine that has the same rows. */
   get parts(): { readonly builder: IndexBuilder; readonly lessor: Lessor } {
     return { builder: this.#builder, lessor: this.#lessor };
+  }
+
+  /**
+   * One short step of sorting, if enough keys have arrived. Call it before each `add`.
+   * @returns whether it did one, so that `add` must wait.
+   */
+  sortIfDue(): boolean {
+    if (this.#builder.unsortedKeys < this.#unsortedKeysMax) return false;
+    this.#builder.sortNext();
+    return true;
   }
 
   /** Rows come in the order of tables and keys, so the saved state precedes the keys. */
@@ -42,6 +60,6 @@ export class ArrivingState {
    * @returns whether there is more.
    */
   step(): boolean {
-    return this.#builder.attachNext(this.#lessor);
+    return this.#builder.sortNext() || this.#builder.attachNext(this.#lessor);
   }
 }

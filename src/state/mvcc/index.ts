@@ -11,7 +11,7 @@ import { type Drop, KeyHistories, type KeyVersion, type VisitChange } from "./ke
 import { KeyTable } from "./keyTable.ts";
 import { LongDeletes } from "./longDeletes.ts";
 import { NumberRuns } from "./numberRuns.ts";
-import { sortByKey } from "./sortByKey.ts";
+import { sortByKey, sortInSteps } from "./sortByKey.ts";
 import { type KeyBounds, SortedKeys } from "./sortedKeys.ts";
 
 interface RevisionOf {
@@ -273,7 +273,7 @@ export class Index {
 
   /**
    * Finds the slots for the keys of stored rows; see KeyTable.findOrAddAll. The keys get their order
-   * either from `place` or from `seal`.
+   * from `seal`, and later ones from `place`.
    */
   restore(keys: Uint8Array, offsets: Int32Array, slots: Int32Array): void {
     this.#table.findOrAddAll(keys, offsets, slots);
@@ -304,13 +304,26 @@ export class Index {
 
   /** Sorts the restored keys. */
   seal(): void {
-    this.#table.filled();
     const slots = this.#table.slots();
+    sortByKey(this.#table, slots);
+    this.#fill(slots);
+  }
+
+  /** The same in short steps. Nothing may change the index meanwhile. */
+  *sealInSteps(): Generator<void, void> {
+    const slots = this.#table.slots();
+    yield;
+    yield* sortInSteps(this.#table, slots);
+    yield;
+    this.#fill(slots);
+  }
+
+  #fill(sorted: Uint32Array): void {
+    this.#table.filled();
     const isDead = new Uint8Array(this.#table.slotEnd);
     for (let slot = 1; slot < isDead.length; slot++)
       if (this.#table.version(slot) === 0) isDead[slot] = 1;
-    sortByKey(this.#table, slots);
-    this.#sorted.fill(slots, isDead);
+    this.#sorted.fill(sorted, isDead);
   }
 
   /** Enters the missing tombstone of the key, if there is one. */

@@ -1,5 +1,6 @@
 // Builds the index from the rows of a store, which arrive in the order of revisions: from the
 // engine, from the check of its file, or from a snapshot (src/docs/internals/storage.md).
+import { assert } from "../../base/assert.ts";
 import { LeaseId, noLease } from "../../base/brand.ts";
 import type { OnProgress } from "../../base/ports.ts";
 import { type Engine, Table } from "../../storage/engine.ts";
@@ -20,10 +21,7 @@ export interface IndexPlan {
   readonly revision: number;
   readonly hashSeed: HashSeed | undefined;
   readonly keysPerIndexChunk?: number | undefined;
-  /**
-   * Number of rows to come. With it, the keys are sorted at the end, which is quicker. Without it,
-   * each key takes its place at once, so that no step is long.
-   */
+  /** Number of rows to come, if it is known. */
   readonly rows?: number;
 }
 
@@ -35,7 +33,9 @@ export class IndexBuilder {
    */
   readonly uncommittedRevisions: number[] = [];
   readonly #index: Index;
-  readonly #sortsKeysAtEnd: boolean;
+  /** Sorting many keys at once is quicker. Later keys take their places one by one. */
+  #isSorted = false;
+  #sorting: Generator<void, void> | undefined;
   readonly #slots = new Int32Array(groupRows);
   /** The lease in the last row of each slot, in pages by their number. */
   readonly #leasePages = new Map<number, BigInt64Array>();
@@ -44,7 +44,6 @@ export class IndexBuilder {
   constructor({ revision, hashSeed, keysPerIndexChunk, rows }: IndexPlan) {
     this.revision = revision;
     this.#index = new Index(hashSeed, keysPerIndexChunk);
-    this.#sortsKeysAtEnd = rows !== undefined;
     if (rows !== undefined) this.#index.reserve(rows);
   }
 
@@ -69,7 +68,22 @@ export class IndexBuilder {
     return this.#rows;
   }
 
+  get unsortedKeys(): number {
+    return this.#isSorted ? 0 : this.#index.size;
+  }
+
+  /**
+   * One short step of sorting the keys so far. No rows may be added until the last one.
+   * @returns whether there are more steps.
+   */
+  sortNext(): boolean {
+    this.#sorting ??= this.#index.sealInSteps();
+    this.#isSorted = this.#sorting.next().done === true;
+    return !this.#isSorted;
+  }
+
   add(heads: RowHeads): void {
+    assert(this.#isSorted || this.#sorting === undefined, "no rows arrive during a sort");
     this.#rows += heads.count;
     const count = this.#takeLeftovers(heads);
     for (let from = 0; from < count; from += groupRows) {
@@ -99,7 +113,8 @@ export class IndexBuilder {
 
   /** Does what is left after the last row. */
   finish(leases: LeaseIndex): Index {
-    if (this.#sortsKeysAtEnd) this.#index.seal();
+    if (this.#sorting === undefined) this.#index.seal();
+    else while (this.sortNext());
     while (this.attachNext(leases));
     return this.#index;
   }
@@ -123,7 +138,7 @@ export class IndexBuilder {
       const sub = numbers[headFields * row + HeadField.sub] ?? 0;
       const created = numbers[headFields * row + HeadField.created] ?? 0;
       const version = numbers[headFields * row + HeadField.version] ?? 0;
-      if (!this.#sortsKeysAtEnd) index.place(slot, version > 0);
+      if (this.#isSorted) index.place(slot, version > 0);
       if (version === 0) index.restoreTombstone(slot, main, sub);
       else index.restorePut(slot, { main, sub, created, version });
     }

@@ -2,6 +2,7 @@
 // look at a key in the table is a cache miss, so each slot travels with a window into its key:
 //
 //   item, 4 words: | 11 bytes of the key, then zeros | bytes from there to its end, up to 12 | slot |
+import type { ByteSpan } from "../../base/bytes.ts";
 import type { KeyTable } from "./keyTable.ts";
 import { sortNearlySorted } from "./nearlySorted.ts";
 
@@ -12,6 +13,8 @@ const slotWord = 3;
 const groupMin = 24;
 /** The keys of such a group lie close enough in the table to move their windows early. */
 const denseMin = 65_536;
+/** Reading this many keys from the table takes a millisecond or two. */
+const stepItems = 8_192;
 
 /** Items [from, to), whose windows start at byte `commonPrefixLength` of the keys and agree before `digit`. */
 interface Group {
@@ -25,7 +28,12 @@ interface Group {
 export function sortByKey(table: KeyTable, slots: Uint32Array): void {
   if (sortNearlySorted(table, slots)) return;
   if (slots.length < groupMin) slots.sort((a, b) => table.compare(a, table.span(b), 0));
-  else new KeySort(table, slots.length).run(slots);
+  else for (const _ of sortInSteps(table, slots));
+}
+
+/** The same with a pause after about `stepItems` keys were read. The table must not change meanwhile. */
+export function sortInSteps(table: KeyTable, slots: Uint32Array): Generator<void, void> {
+  return new KeySort(table, slots.length).run(slots);
 }
 
 class KeySort {
@@ -42,55 +50,81 @@ class KeySort {
     this.#scratchItems = new Int32Array(itemWords * count);
   }
 
-  run(slots: Uint32Array): void {
-    const items = this.#items;
-    for (let i = 0; i < slots.length; i++) items[itemWords * i + slotWord] = slots[i] ?? 0;
-    this.#moveWindows({ from: 0, to: slots.length, commonPrefixLength: 0, digit: 0 });
+  *run(slots: Uint32Array): Generator<void, void> {
+    if (slots.length === 0) return;
+    this.#load(slots);
+    yield* this.#moveWindows({ from: 0, to: slots.length, commonPrefixLength: 0, digit: 0 });
+    let work = 0;
     for (let group = this.#unsorted.pop(); group !== undefined; group = this.#unsorted.pop()) {
+      work += group.to - group.from;
+      if (work >= stepItems) {
+        work = 0;
+        yield;
+      }
       if (this.#isInOrder(group)) continue;
-      if (group.digit > windowBytes) this.#moveWindows(group);
-      else this.#split(group);
+      if (group.digit > windowBytes || !this.#split(group)) yield* this.#moveWindows(group);
     }
-    for (let i = 0; i < slots.length; i++) slots[i] = items[itemWords * i + slotWord] ?? 0;
+    this.#store(slots);
+  }
+
+  #load(slots: Uint32Array): void {
+    for (let i = 0; i < slots.length; i++) this.#items[itemWords * i + slotWord] = slots[i] ?? 0;
+  }
+
+  #store(slots: Uint32Array): void {
+    for (let i = 0; i < slots.length; i++) slots[i] = this.#slot(i);
   }
 
   /** Moves the windows behind the prefix that all keys of the group share. */
-  #moveWindows(group: Group): void {
-    const { from, to } = group;
-    const commonPrefixLength = this.#sharedBytes(group);
+  *#moveWindows({ from, to, commonPrefixLength: known }: Group): Generator<void, void> {
+    const prefix = { ...this.#table.span(this.#slot(from)) };
+    for (let at = from + 1; at < to && prefix.to > prefix.from + known; at += stepItems) {
+      if (at > from + 1) yield;
+      this.#shorten(prefix, known, at, Math.min(at + stepItems, to));
+    }
+    const commonPrefixLength = prefix.to - prefix.from;
+    for (let at = from; at < to; at += stepItems) {
+      if (at > from) yield;
+      this.#readWindows(commonPrefixLength, at, Math.min(at + stepItems, to));
+    }
+    this.#unsorted.push({ from, to, commonPrefixLength, digit: 0 });
+  }
+
+  /** Shortens a prefix to the part that items [from, to) share, which is at least `known` bytes. */
+  #shorten(prefix: ByteSpan & { to: number }, known: number, from: number, to: number): void {
+    const table = this.#table;
+    for (let i = from; i < to && prefix.to > prefix.from + known; i++) {
+      table.compare(this.#slot(i), prefix, known);
+      prefix.to = prefix.from + table.commonPrefixLength;
+    }
+  }
+
+  #readWindows(offset: number, from: number, to: number): void {
     const items = this.#items;
     for (let at = itemWords * from; at < itemWords * to; at += itemWords) {
       const { bytes, from: keyFrom, to: end } = this.#table.span(items[at + slotWord] ?? 0);
-      const start = keyFrom + commonPrefixLength;
+      const start = keyFrom + offset;
       items[at] = wordAt(bytes, start, end);
       items[at + 1] = wordAt(bytes, start + 4, end);
       items[at + 2] =
         (wordAt(bytes, start + 8, end) & ~255) | Math.min(end - start, windowBytes + 1);
     }
-    this.#unsorted.push({ from, to, commonPrefixLength, digit: 0 });
   }
 
-  #sharedBytes({ from, to, commonPrefixLength }: Group): number {
-    const table = this.#table;
-    const prefix = { ...table.span(this.#slot(from)) };
-    for (let i = from + 1; i < to && prefix.to > prefix.from + commonPrefixLength; i++) {
-      table.compare(this.#slot(i), prefix, commonPrefixLength);
-      prefix.to = prefix.from + table.commonPrefixLength;
-    }
-    return prefix.to - prefix.from;
-  }
-
-  /** Divides a group by the byte `digit` of its windows. */
-  #split(group: Group): void {
+  /**
+   * Divides a group by the byte `digit` of its windows.
+   * @returns false if its windows should be moved instead.
+   */
+  #split(group: Group): boolean {
     const { from, to, commonPrefixLength, digit } = group;
     const places = this.#bucketOffsets;
     const { low, high } = this.#count(group);
     if (low === high) {
       places[low] = 0;
       // Zeros may be the ends of keys, beyond which no window moves.
-      if (to - from >= denseMin && low > 0) this.#moveWindows(group);
-      else this.#unsorted.push({ from, to, commonPrefixLength, digit: digit + 1 });
-      return;
+      if (to - from >= denseMin && low > 0) return false;
+      this.#unsorted.push({ from, to, commonPrefixLength, digit: digit + 1 });
+      return true;
     }
     for (let byte = low, place = 0; byte <= high; byte++) {
       const count = places[byte] ?? 0;
@@ -105,6 +139,7 @@ class KeySort {
       else this.#unsorted.push({ from: start, to: end, commonPrefixLength, digit: digit + 1 });
       start = end;
     }
+    return true;
   }
 
   /** @returns the lowest and highest byte. */
