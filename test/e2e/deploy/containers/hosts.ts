@@ -33,7 +33,7 @@ export function createNetwork(): void {
     throw new Error("run this check with npm run test:containers");
   }
   chmodSync(root, 0o755);
-  writeFileSync(join(root, "hosts"), "127.0.0.1 localhost\n");
+  writeFileSync(join(root, "hosts"), "127.0.0.1 localhost\n::1 localhost\n");
   const each = Array.from(
     { length: hostCount },
     (_, n) => `ip netns add h${n}
