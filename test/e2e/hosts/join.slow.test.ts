@@ -21,7 +21,7 @@ import {
 } from "../../support/setupHost.ts";
 import { Lab, noLabReason } from "./lab.ts";
 
-const guide = ["cluster-across-machines.md", "operations.md"]
+const guide = ["cluster-across-machines.md", "operations.md", "recovery.md"]
   .map((page) => readFileSync(join(projectRoot, "src/docs/guide", page), "utf8"))
   .join("\n");
 const [binary] = findEtcdctls();
