@@ -56,6 +56,7 @@ const idleStatus = {
   usedBytes: 0,
   readMs: 0,
   errors: [] as readonly string[],
+  slowedClients: [] as MemberStatus["slowedClients"],
 };
 
 test("top names the members whose load is missing", () => {

@@ -42,8 +42,8 @@ test("a deleted directory or a low file descriptor limit causes a one-line error
       line: "quorlet: the working directory no longer exists: change to another directory and retry",
     },
     {
-      script: `ulimit -n 45; exec "$@" dev --members 3`,
-      line: "quorlet: this process may open 45 files and needs 52, with one more for each client: raise ulimit -n",
+      script: `ulimit -n 80; exec "$@" dev --members 7`,
+      line: "quorlet: this process may open 80 files and needs 92, with one more for each client: raise ulimit -n",
     },
   ];
   for (const { script, line } of rows) {
