@@ -54,6 +54,8 @@ export interface Period {
   readonly bundles?: readonly string[];
   /** Set when the period ends. Unless it is 0, retention keeps this revision and the later ones. */
   readonly heldRevision?: number;
+  /** This revision and the later ones are those of another cluster, whose process had taken over. */
+  readonly foreignRevision?: number;
   /** The writer of another cluster from which this period's writer took the destination back. */
   readonly reclaimedFrom?: string;
 }

@@ -24,6 +24,19 @@ export const withInferredHolds = (periods: readonly Period[]): Period[] =>
     return { ...period, heldRevision: resetReasons.test(next.gapReason) ? period.end.revision : 0 };
   });
 
+/**
+ * Ends a period that the process of another cluster may have written to.
+ * @param own the last period as it was before that process took over.
+ */
+export function reclaimed(period: Period, own: Period): Period {
+  const ownRevision = period.number === own.number ? own.end.revision : 0;
+  return {
+    ...period,
+    heldRevision: ownRevision || period.end.revision,
+    ...(ownRevision < period.end.revision && { foreignRevision: ownRevision + 1 }),
+  };
+}
+
 /** @returns the numbers of the held periods that an operator has released. */
 export async function findReleases(
   destination: Destination,

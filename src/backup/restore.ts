@@ -86,10 +86,10 @@ async function restoreOnce(
   for (const { message } of damageOf(archive)) {
     options.onWarning(`${message}; the end of the backup may be missing`);
   }
-  if ((timeMs ?? target.revision ?? target.period) === undefined) {
-    warnAboutLatest(manifest.periods, period, options);
-  }
+  const isLatest = (timeMs ?? target.revision ?? target.period) === undefined;
   const doubts = [
+    isLatest && laterWritesWarning(manifest.periods, period),
+    target.period === undefined && resetWarning(manifest.periods, period, isLatest),
     target.revision === undefined && futureEndWarning(manifest),
     (timeMs ?? target.revision) === undefined && catchUpWarning(manifest, period),
   ];
@@ -100,6 +100,8 @@ async function restoreOnce(
     await restored.copyKeys();
     const moment = await replay(archive, { period, snapshot, target, restored }, options);
     await restored.finish();
+    const foreign = foreignWarning(period, moment.revision);
+    if (foreign) options.onWarning(foreign);
     if (restored.unknownLeaseCount > 0) {
       options.onWarning(
         `leases that ended before their TTL was recorded get a TTL of ${unknownLeaseTtlSec} s (${restored.unknownLeaseCount} in this file)`,
@@ -133,27 +135,40 @@ export function futureEndWarning(manifest: Manifest): string | undefined {
   return `the backup ends in the future, at ${timeText(endMs)}, so either its times or this host's clock are wrong`;
 }
 
-/** Warns if the latest recoverable state may not be the one that the user expects. */
-function warnAboutLatest(
+/** Says so if the revision was written by a cluster that had taken over the backup. */
+export function foreignWarning(
+  { number, foreignRevision = Infinity, end }: Period,
+  revision = end.revision,
+): string | undefined {
+  if (revision < foreignRevision) return undefined;
+  const text = `period ${number} has the data of another cluster, which had taken over the backup`;
+  if (foreignRevision === 1) return text;
+  return `${text} after revision ${foreignRevision - 1}; --period ${number} --to-revision ${foreignRevision - 1} selects the state before that`;
+}
+
+function laterWritesWarning(periods: readonly Period[], period: Period): string | undefined {
+  const next = periods[periods.indexOf(period) + 1];
+  return (
+    next &&
+    `later writes are not recoverable: ${next.gapReason}, and period ${next.number} has no complete snapshot yet`
+  );
+}
+
+/** Names the state before a reset, which the user may expect instead of one of this period. */
+function resetWarning(
   periods: readonly Period[],
   period: Period,
-  { onWarning }: RestoreOptions,
-): void {
-  const [previous, next] = [-1, 1].map((step) => periods[periods.indexOf(period) + step]);
-  if (next !== undefined) {
-    onWarning(
-      `later writes are not recoverable: ${next.gapReason}, and period ${next.number} has no complete snapshot yet`,
-    );
-  }
-  const held = periods.slice(0, periods.indexOf(period)).findLast(isHeld);
-  const fell = previous && previous.end.revision > period.end.revision ? previous : undefined;
-  const reset = held ?? fell;
-  if (reset === undefined) return;
+  isLatest: boolean,
+): string | undefined {
+  const earlier = periods.slice(0, periods.indexOf(period));
+  const previous = earlier.at(-1);
+  const held = earlier.findLast((one) => isHeld(one) && one.foreignRevision !== 1);
+  const hasFallen = isLatest && previous && previous.end.revision > period.end.revision;
+  const reset = held ?? (hasFallen ? previous : undefined);
+  if (reset === undefined) return undefined;
   const revision = reset.heldRevision || reset.end.revision;
   const flags = revision < reset.end.revision ? ` --to-revision ${revision}` : "";
-  onWarning(
-    `the cluster may have been reset or restored after revision ${revision}; --period ${reset.number}${flags} selects the state before that`,
-  );
+  return `the cluster may have been reset or restored after revision ${revision}; --period ${reset.number}${flags} selects the state before that`;
 }
 
 async function fetchFirstIntact(

@@ -16,8 +16,10 @@ import { ArchiveWriter, Superseded } from "./archiveWriter.ts";
 import type { BundleSource } from "./bundles.ts";
 import { type Clocks, systemClocks } from "./clocks.ts";
 import { type Destination, DestinationError } from "./destination/destination.ts";
+import { needsOtherKey } from "./destination/encrypted.ts";
 import { HistoryGap } from "./follower.ts";
 import { BackupError, BackupFileError, isHeld, type Manifest, type Period } from "./format.ts";
+import { reclaimed } from "./holds.ts";
 import { isRecoveredFrom } from "./lineage.ts";
 import { type BackupSettings, Recording } from "./recording.ts";
 import { type OnTransfer, openScratchFile } from "./snapshots.ts";
@@ -167,6 +169,13 @@ export class BackupRunner {
   }
 
   #onArchive(archive: Archive | undefined, timeline: Timeline): void {
+    // Continuing from an older manifest would remove the files that the newer ones record.
+    const unreadable = archive?.damagedManifests.find(needsOtherKey);
+    if (unreadable !== undefined) {
+      throw new BackupError(
+        `${unreadable.message}. If the key was replaced, add the new one to that file and start this command again. Otherwise that manifest is damaged: delete it.`,
+      );
+    }
     const manifest = archive?.manifest;
     if (manifest && this.#manifest && manifest.backupId !== this.#manifest.backupId) {
       throw new BackupError(
@@ -283,14 +292,13 @@ export class BackupRunner {
     const earlier = periods.filter(({ snapshots }) => snapshots.length > 0);
     const own = reclaim && this.#written?.periods.at(-1);
     const ended = (period: Period): Period => {
-      // After that revision, the period has the writes of a copy of this cluster.
-      const last = period.number === own?.number ? own.end : period.end;
-      const heldRevision = period.heldRevision || (gap?.mayBeReset ? last.revision : 0);
+      if (own && period.number >= own.number) return reclaimed(period, own);
+      if (period !== earlier.at(-1)) return period;
+      const heldRevision = period.heldRevision || (gap?.mayBeReset ? period.end.revision : 0);
       return { ...period, heldRevision };
     };
     await writer.commit([
-      ...earlier.slice(0, -1),
-      ...earlier.slice(-1).map(ended),
+      ...earlier.map(ended),
       {
         ...{ number, clusterId, historyId, gapReason, snapshots: [], end },
         ...(reclaim && { reclaimedFrom: reclaim.writerId }),

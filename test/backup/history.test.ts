@@ -1,8 +1,10 @@
 // Which cluster may continue a backup, and what stays of the state before it.
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, describe, test } from "node:test";
+import { generateIdentity } from "age-encryption";
+import { tempDir } from "../../bench/harness/tempDir.ts";
 import { openArchive } from "../../src/backup/archive.ts";
 import type { Destination } from "../../src/backup/destination/destination.ts";
 import { openDestination } from "../../src/backup/destination/open.ts";
@@ -76,7 +78,13 @@ describe("the history of a backup", { concurrency: 4 }, () => {
         await backup.restoredKeys("--period=1"),
         await servedKeys(production.client),
       );
-      assert.match((await backup.command("restore")).stderr, /--period 1 selects the state before/);
+      for (const flags of [
+        [],
+        [`--to-time=${new Date((await backup.caughtUp()).end.confirmedMs).toISOString()}`],
+      ]) {
+        const { stderr } = await backup.command("restore", ...flags);
+        assert.match(stderr, /--period 1 selects the state before/);
+      }
       assert.match((await backup.command("list")).stdout, /held: revision 2 /);
       await second.logged(/is held; run quorlet backup release/);
       assert.equal(second.runner.status.heldPeriods, 1);
@@ -149,6 +157,51 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await second.logged(/this cluster is not backed up/);
     assert.deepEqual(await backup.restoredKeys(), await servedKeys(original.client));
     assert.equal((await backup.periods())[0]?.heldRevision, 2);
+    const foreign = /period 1 has the data of another cluster, .* --period 1 --to-revision 2 /;
+    assert.match((await backup.command("list")).stderr, foreign);
+    assert.match((await backup.command("restore", "--period=1")).stderr, foreign);
+    assert.equal((await backup.command("restore", "--period=1", "--to-revision=2")).stderr, "");
+  });
+
+  test("a period that another cluster began is marked when the backup is taken back", async () => {
+    const backup = new TestBackup();
+    const channel = withIds();
+    const suspension = new Suspension();
+    const { destination } = suspension;
+    await using _ = await startRunner(backup, production.endpoints, { channel, destination });
+    using _resumes = suspension;
+    await backup.caughtUp();
+    suspension.suspend();
+    await using _second = await startRunner(backup, staging.endpoints, { channel });
+    await backup.until("the other cluster took over", ({ number }) => number === 2);
+    suspension.resume();
+    await backup.until("the original took it back", ({ number }) => number === 3);
+    const { stderr } = await backup.command("restore", "--to-revision=3");
+    assert.match(stderr, /period 2 has the data of another cluster/);
+    assert.match((await backup.command("restore")).stderr, /--period 1 selects the state before/);
+  });
+
+  test("a process that lacks the new key does not continue from an older manifest", async () => {
+    const [older, newer] = [await generateIdentity(), await generateIdentity()];
+    const backup = new TestBackup();
+    const keyFlag = (...keys: string[]): string => {
+      const file = join(tempDir(), "key.txt");
+      writeFileSync(file, keys.join("\n"));
+      return `--key-file=${file}`;
+    };
+    for (const flag of [keyFlag(older), keyFlag(newer, older)]) {
+      await using running = backup.start(production.endpoints, flag);
+      const startMs = Date.now();
+      await retryTransient(async () => {
+        const { stdout } = await backup.command("list", flag, "--write-out=json");
+        assert.ok(Date.parse(JSON.parse(stdout).periods[0].to.time) > startMs);
+      }, "the backup is running");
+      await running.stop();
+    }
+    const names = readdirSync(backup.directory);
+    await using stale = backup.start(production.endpoints, keyFlag(older));
+    assert.match((await stale.result).stderr, /not encrypted with a key in .* add the new one/);
+    assert.deepEqual(readdirSync(backup.directory), names);
   });
 
   test("a recovered cluster continues the backup, but not while the original one is backed up", async () => {

@@ -1,7 +1,7 @@
 // Encrypts every object of a destination as a file in the age format (https://age-encryption.org/v1).
 import { readFile } from "node:fs/promises";
 import type { Decrypter, Encrypter } from "age-encryption";
-import { errorMessage } from "../../base/builtins.ts";
+import { errorMessage, isError } from "../../base/builtins.ts";
 import { fileErrorReason } from "../../base/fileError.ts";
 import { importPackage } from "../../base/loadPackage.ts";
 import { type Chunks, type Destination, DestinationError } from "./destination.ts";
@@ -12,6 +12,12 @@ const samplesMax = 3;
 
 /** The header of an object does not fit the key. */
 class Mismatch extends Error {}
+/** It is that of an encrypted file, but names no key of the key file. */
+class OtherKey extends Mismatch {}
+
+/** Whether a read failed for a file that may be intact, and was encrypted with another key. */
+export const needsOtherKey = (error: unknown): boolean =>
+  error instanceof OtherKey || (isError(error) && needsOtherKey(error.cause));
 
 export interface Keys {
   readonly file: string;
@@ -75,7 +81,7 @@ export function encrypted(inner: Destination, { file, encrypter, decrypter }: Ke
       if (cause instanceof DestinationError || cause instanceof Mismatch) throw cause;
       if (Object(cause).name === "AbortError") throw cause;
       if (errorMessage(cause).includes("no identity matched")) {
-        throw new Mismatch(`${subject} was not encrypted with a key in ${file}`);
+        throw new OtherKey(`${subject} was not encrypted with a key in ${file}`);
       }
       const message = `${subject} is damaged: decryption failed (${errorMessage(cause)})`;
       throw new DestinationError("damaged", message, { cause });
@@ -94,7 +100,8 @@ export function encrypted(inner: Destination, { file, encrypter, decrypter }: Ke
         await chunks.next().catch(() => {});
         await chunks.return();
       }
-      throw new DestinationError(hasDecrypted ? "damaged" : "configuration", error.message);
+      const kind = hasDecrypted ? "damaged" : "configuration";
+      throw new DestinationError(kind, error.message, { cause: error });
     }
   }
 

@@ -15,6 +15,7 @@ import { parseName } from "../../backup/format.ts";
 import { releasePeriod } from "../../backup/holds.ts";
 import {
   catchUpWarning,
+  foreignWarning,
   futureEndWarning,
   type Restored,
   type RestoreOptions,
@@ -142,7 +143,10 @@ export const list = command(sourceFlags, (call) =>
     for (const { fromMs, toMs } of steps) {
       warn(`the backup's clock stepped from ${timeText(fromMs)} to ${timeText(toMs)}`);
     }
-    const doubts = manifest.periods.map((period) => catchUpWarning(manifest, period));
+    const doubts = manifest.periods.flatMap((period) => [
+      foreignWarning(period),
+      catchUpWarning(manifest, period),
+    ]);
     for (const doubt of [...doubts, futureEndWarning(manifest)]) if (doubt) warn(doubt);
     const current = manifest.periods.at(-1);
     if (current?.snapshots.length === 0) {
