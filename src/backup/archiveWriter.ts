@@ -1,7 +1,6 @@
 // Changes a backup. Each change creates the manifest with the next number, which only one process
 // can do, so several processes on one destination cannot overwrite each other's work.
 import { randomUUID } from "node:crypto";
-import { hostname } from "node:os";
 import { unreachable } from "../base/assert.ts";
 import {
   type Archive,
@@ -208,7 +207,7 @@ export class ArchiveWriter {
     const { timeline, idleIntervalMs } = this.#options;
     const previous = this.#manifest;
     const timeMs = timeline.nowMs();
-    const { scope } = timeline.clocks;
+    const { host, scope } = timeline.clocks;
     const uptimeMs = Math.round(timeline.clocks.uptimeMs());
     timeline.forgetBefore(periods[0]?.snapshots[0]?.timeMs ?? 0);
     const checkpoints = (previous.checkpoints ?? []).filter((one) => this.#numbers?.includes(one));
@@ -220,7 +219,7 @@ export class ArchiveWriter {
       backupId: previous.backupId,
       writerId: previous.writerId,
       writer: {
-        ...{ id: previous.writerId, host: hostname(), pid: process.pid, scope },
+        ...{ id: previous.writerId, host, pid: process.pid, scope },
         ...{ timeMs, uptimeMs, idleIntervalMs, isStopped: this.#isStopping },
       },
       clock: timeline.spans,

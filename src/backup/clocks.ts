@@ -1,5 +1,6 @@
 // The clocks of the host, and what identifies a process on it.
 import { readFileSync, readlinkSync } from "node:fs";
+import { hostname } from "node:os";
 
 export interface Clocks {
   /** Milliseconds since 1970. It can be wrong, and can step in both directions. */
@@ -8,6 +9,7 @@ export interface Clocks {
   uptimeMs(): number;
   /** Processes with the same scope share `uptimeMs` and their process IDs. "" if it is unknown. */
   readonly scope: string;
+  readonly host: string;
 }
 
 function linuxScope(): string {
@@ -23,6 +25,7 @@ export const systemClocks = (): Clocks => ({
   wallMs: () => Date.now(),
   uptimeMs: () => Number(process.hrtime.bigint() / 1_000n) / 1_000,
   scope: linuxScope(),
+  host: hostname(),
 });
 
 export const sharesScope = ({ scope }: Clocks, other: Pick<Clocks, "scope">): boolean =>

@@ -8,7 +8,7 @@ import { pause } from "../client/connection/retry.ts";
 import { type Archive, findArchive, manifestNumbers } from "./archive.ts";
 import { type Clocks, processExists, sharesScope } from "./clocks.ts";
 import type { Destination } from "./destination/destination.ts";
-import { findGap, gapInHead, type HistoryGap } from "./follower.ts";
+import { findGap, gapInHead, HistoryGap } from "./follower.ts";
 import { endTimeOf, type Manifest, type Period, writerOf } from "./format.ts";
 import type { Head, Source } from "./source.ts";
 import { Timeline } from "./timeline.ts";
@@ -187,9 +187,20 @@ export class Standby {
     } else if (!(await this.#poll())) {
       // Includes a segment that the writer stored without its manifest.
       const latest = await findArchive(this.#options.destination);
-      if (latest?.manifestNumber === archive.manifestNumber) return { archive: latest, gap };
+      if (latest?.manifestNumber === archive.manifestNumber) {
+        return { archive: latest, gap: gap && this.#suspectingCopy(gap, latest.manifest) };
+      }
     }
     return undefined;
+  }
+
+  /**
+   * A copy of the cluster has the same history ID, and a compaction removes the revisions in which it
+   * differs. Its backup process, however, usually runs on another host.
+   */
+  #suspectingCopy(gap: HistoryGap, manifest: Manifest): HistoryGap {
+    if (gap.mayBeReset || writerOf(manifest)?.host === this.#options.clocks.host) return gap;
+    return new HistoryGap(`${gap.message}, or the cluster was replaced by a copy`);
   }
 
   async #compare(manifest: Manifest, period: Period, head: Head, signal: AbortSignal) {

@@ -219,7 +219,7 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     assert.equal((await backup.periods())[0]?.heldRevision, 2);
   });
 
-  test("a compaction in the same history is a gap without a hold", async () => {
+  test("a compaction in the same history is a gap without a hold, unless another host finds it", async () => {
     await using cluster = await startCluster();
     const backup = new TestBackup();
     await using first = await startRunner(backup, cluster.endpoints);
@@ -227,9 +227,15 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await first.stop();
     for (const key of ["a", "b"]) await cluster.client.put(key, "");
     await cluster.client.compact(3);
-    await using _ = await startRunner(backup, cluster.endpoints);
+    await using second = await startRunner(backup, cluster.endpoints);
     await backup.until("a period began", ({ number }) => number === 2);
-    assert.equal((await backup.periods())[0]?.heldRevision, 0);
+    await second.stop();
+    for (const key of ["a", "b"]) await cluster.client.put(key, "");
+    await cluster.client.compact(5);
+    await using _ = await startRunner(backup, cluster.endpoints, { clocks: hostClocks() });
+    await backup.until("a period began", ({ number }) => number === 3);
+    const held = (await backup.periods()).map(({ heldRevision = 0 }) => heldRevision);
+    assert.deepEqual(held, [0, 3, 0]);
   });
 
   test("a writer whose destination is replaced by another backup ends without changing it", async () => {

@@ -107,4 +107,5 @@ export const hostClocks = (shiftMs: () => number = () => 0): Clocks => ({
   wallMs: () => Date.now() + shiftMs(),
   uptimeMs: () => performance.now(),
   scope: "",
+  host: "another host",
 });

@@ -14,6 +14,7 @@ class Host implements Clocks {
   trueMs = startMs;
   errorMs = 0;
   scope = "first boot";
+  host = "h";
   wallMs = (): number => this.trueMs + this.errorMs;
   uptimeMs = (): number => this.trueMs - startMs;
 }
