@@ -75,6 +75,7 @@ export class S3Bucket {
   readonly #handler: S3Handler;
   readonly #client: S3Client;
   readonly #region: string;
+  readonly #credentialSource: string | undefined;
   #hasCredentials = false;
   #hasResponded = false;
 
@@ -82,13 +83,14 @@ export class S3Bucket {
     settings: S3Settings,
     options: Required<S3Options>,
     handler: S3Handler,
-    { client, region }: Awaited<ReturnType<typeof createClient>>,
+    { client, region, credentialSource }: Awaited<ReturnType<typeof createClient>>,
   ) {
     this.#settings = settings;
     this.#options = options;
     this.#handler = handler;
     this.#client = client;
     this.#region = region;
+    this.#credentialSource = credentialSource;
   }
 
   static async create(settings: S3Settings, options: S3Options): Promise<S3Bucket> {
@@ -215,7 +217,7 @@ export class S3Bucket {
       try {
         // The SDK caches them. Asking first distinguishes their errors from those of the bucket.
         await this.#client.config.credentials().catch((cause: unknown) => {
-          throw credentialsErrorOf(cause, this.#hasCredentials);
+          throw credentialsErrorOf(cause, this.#credentialSource, this.#hasCredentials);
         });
         this.#hasCredentials = true;
         const result = await send(this.#client);

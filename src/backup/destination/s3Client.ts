@@ -1,34 +1,37 @@
 // Configures the client of the AWS SDK.
 import { S3Client } from "@aws-sdk/client-s3";
-import { defaultProvider } from "@aws-sdk/credential-provider-node";
 import { getProfileName, loadSharedConfigFiles } from "@smithy/core/config";
+import { credentialSourceOf, type Profile } from "./s3Credentials.ts";
 import { S3RequestError } from "./s3Errors.ts";
 import type { S3Handler } from "./s3Handler.ts";
-import type { S3Settings } from "./s3Settings.ts";
+import type { S3Keys, S3Settings } from "./s3Settings.ts";
 
 const defaultRegion = "us-east-1";
 
 export async function createClient(
   settings: S3Settings,
   requestHandler: S3Handler,
-): Promise<{ client: S3Client; region: string }> {
+): Promise<{ client: S3Client; region: string; credentialSource: string | undefined }> {
   // The warning is about future versions of the SDK, which users of the bundle cannot install.
   process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED = "true";
   // Keys in variables do not belong to a profile, so its endpoint must not receive their backup.
   const profile = settings.keys ? undefined : await readProfile();
-  const region = settings.region ?? profile?.region ?? defaultRegion;
+  const region = settings.region ?? profile?.fields.region ?? defaultRegion;
   const endpoint = settings.endpoint ?? profile?.endpoint;
   const style = settings.addressingStyle ?? (endpoint ? "path" : "virtual");
   // Other services have regions such as my_zone, which the SDK rejects as part of a host name.
-  const isForeignRegion = endpoint !== undefined && /_|^-|-$/.test(region);
+  const isForeignRegion = /_|^-|-$/.test(region);
+  if (isForeignRegion && endpoint === undefined) {
+    const message = `the region must be a name such as eu-west-1, but is ${JSON.stringify(region)}`;
+    throw new S3RequestError("configuration", "", message);
+  }
+  const source = profile && credentialSourceOf(profile, requestHandler);
   const client = new S3Client({
     region: isForeignRegion ? defaultRegion : region,
     ...(endpoint && { endpoint, useDualstackEndpoint: false, useFipsEndpoint: false }),
     ignoreConfiguredEndpointUrls: true,
     forcePathStyle: style === "path",
-    credentials: settings.keys
-      ? { ...settings.keys }
-      : defaultProvider({ clientConfig: { requestHandler } }),
+    credentials: source?.provider ?? { ...(settings.keys as S3Keys) },
     requestHandler,
     // Many compatible services reject the newer checksums. Uploads have Content-MD5 instead.
     requestChecksumCalculation: "WHEN_REQUIRED",
@@ -40,7 +43,7 @@ export async function createClient(
     defaultsMode: "standard",
   });
   if (isForeignRegion) setSigningRegion(client, region);
-  return { client, region };
+  return { client, region, credentialSource: source?.name };
 }
 
 function setSigningRegion({ config }: S3Client, region: string): void {
@@ -52,7 +55,7 @@ function setSigningRegion({ config }: S3Client, region: string): void {
   };
 }
 
-async function readProfile(): Promise<Record<"region" | "endpoint", string | undefined>> {
+async function readProfile(): Promise<Profile & { endpoint: string | undefined }> {
   const { configFile, credentialsFile } = await loadSharedConfigFiles();
   const name = getProfileName({});
   // The SDK would silently continue with another identity, such as the machine's role.
@@ -60,8 +63,8 @@ async function readProfile(): Promise<Record<"region" | "endpoint", string | und
     const message = `AWS_PROFILE must name a profile in the AWS configuration files, but is ${JSON.stringify(name)}`;
     throw new S3RequestError("configuration", "", message);
   }
-  const profile = { ...configFile[name], ...credentialsFile[name] };
-  const services = configFile[`services.${profile.services}`];
-  const endpoint = services?.["s3.endpoint_url"] ?? profile.endpoint_url;
-  return { region: profile.region, endpoint };
+  const fields = { ...configFile[name], ...credentialsFile[name] };
+  const services = configFile[`services.${fields.services}`];
+  const endpoint = services?.["s3.endpoint_url"] ?? fields.endpoint_url;
+  return { name, fields, endpoint };
 }

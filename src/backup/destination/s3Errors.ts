@@ -41,6 +41,7 @@ export class S3RequestError extends Error {
 /** The properties that the SDK adds to an error. */
 interface SdkError {
   readonly Code?: string;
+  readonly Message?: string;
   readonly $response?: { readonly headers: Readonly<Record<string, string>> };
   readonly $metadata?: {
     readonly httpStatusCode?: number;
@@ -59,6 +60,10 @@ export interface RequestContext {
 
 export function requestErrorOf(cause: unknown, context: RequestContext): S3RequestError {
   if (cause instanceof S3RequestError) return cause;
+  // The SDK rejects a combination of settings before it sends anything.
+  if (Object(cause).name === "EndpointError") {
+    return new S3RequestError("configuration", "", errorMessage(cause), cause);
+  }
   const { Code, $response, $metadata = {} }: SdkError = Object(cause);
   const { httpStatusCode: status, clockSkewCorrected, credentialsInvalidated } = $metadata;
   if (status === undefined) return networkErrorOf(cause, context.server);
@@ -93,13 +98,18 @@ export function networkErrorOf(cause: unknown, server: string): S3RequestError {
 }
 
 /** @param hasWorked whether the same source has provided credentials before. */
-export function credentialsErrorOf(cause: unknown, hasWorked: boolean): S3RequestError {
-  const { Code, $metadata, kind }: SdkError & Partial<S3RequestError> = Object(cause);
-  const text = errorMessage(cause);
+export function credentialsErrorOf(
+  cause: unknown,
+  source: string | undefined,
+  hasWorked: boolean,
+): S3RequestError {
+  const { Code, Message, $metadata, kind }: SdkError & Partial<S3RequestError> = Object(cause);
+  // The error of a profile's credential_process includes that program's output.
+  const text = (Message ?? errorMessage(cause)).trim().replace(/\s*\n\s*/g, "; ");
   const isTransient =
     hasWorked || kind === "unavailable" || ($metadata?.httpStatusCode ?? 0) >= 500;
   const message = text.includes("from any providers")
     ? "found no AWS credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, select a profile with AWS_PROFILE, or give this pod or machine a role"
-    : `cannot get AWS credentials: ${Code ? `${Code} (${text})` : text}`;
+    : `cannot get AWS credentials${source ? ` from ${source}` : ""}: ${Code ? `${Code} (${text})` : text}`;
   return new S3RequestError(isTransient ? "unavailable" : "configuration", "", message, cause);
 }

@@ -101,3 +101,17 @@ test("missing and rejected credentials are reported", async () => {
   );
   assert.match(await list({ AWS_PROFILE: "typo" }), /^Error: .* AWS_PROFILE must name a profile/);
 });
+
+test("a source that fails is reported, and not replaced by the instance's role", async () => {
+  const config = "[default]\nrole_arn = arn:aws:iam::1:role/backup\nsource_profile = typo\n";
+  const failures = [
+    [{ AWS_CONFIG_FILE: fileWith("broken", config) }, /from the profile "default": .*typo/],
+    [{ AWS_WEB_IDENTITY_TOKEN_FILE: fileWith("valid", "valid") }, /requires AWS_ROLE_ARN/],
+    [{ AWS_CONTAINER_CREDENTIALS_FULL_URI: `${url}/denied` }, /credential endpoint: .*403/],
+  ] as const;
+  await Promise.all(
+    failures.map(async ([variables, message]) =>
+      assert.match(await list({ ...variables, AWS_EC2_METADATA_DISABLED: "false" }), message),
+    ),
+  );
+});

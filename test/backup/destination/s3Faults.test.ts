@@ -4,6 +4,7 @@ import { createHash } from "node:crypto";
 import { EventEmitter, once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import { test } from "node:test";
+import { S3Bucket } from "../../../src/backup/destination/s3Bucket.ts";
 import { s3SettingsOf } from "../../../src/backup/destination/s3Settings.ts";
 import { namesIn, readAll } from "./contract.ts";
 import {
@@ -97,6 +98,16 @@ test("a reader retries for longer than a writer, and a lasting error is reported
     kind: "unavailable",
     message: /no response for/,
   });
+});
+
+test("settings that the SDK rejects are not treated as a temporary failure", async () => {
+  const kind = "configuration";
+  const fips = { AWS_REGION: "fips-us-east-1" };
+  await assert.rejects(s3.open([], { variables: fips }), { kind, message: /FIPS/ });
+  // Creating the bucket's client sends no request.
+  const settings = s3SettingsOf("s3://b", { ...keys, AWS_REGION: "us_east_1" });
+  const message = /but is "us_east_1"/;
+  await assert.rejects(S3Bucket.create(settings, { write: false }), { kind, message });
 });
 
 test("a wrong clock is corrected with the server's time", async () => {
