@@ -34,6 +34,11 @@ const podsOf = (objects: readonly Parsed[]): readonly Parsed[] =>
     .flatMap((kind) => ofKind(objects, kind))
     .map(({ spec }) => spec.template);
 
+test("the number of replicas may be in quotes", needsHelm, () => {
+  assert.equal(ofKind(render({ replicas: "5" }), "StatefulSet")[0].spec.replicas, 5);
+  assert.throws(() => render({ replicas: "five" }), /replicas/);
+});
+
 test("numbers keep their digits, or are rejected", needsHelm, () => {
   const recovery = { from: backup.to, toRevision: 220_000_000_000_001 };
   const objects = render({ image: { tag: 20261226 }, storage: { size: 8e9 }, backup, recovery });
