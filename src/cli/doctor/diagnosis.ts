@@ -11,8 +11,6 @@ const lagEntriesMax = 5_000;
 const skewMsMax = 1_000;
 const certificateDaysMin = 14;
 const quotaPercentMax = 100 * nearlyFullShare;
-/** From this size on, a compaction or defragmentation can exceed the default timeout. */
-const largeStoreBytes = 50 << 20;
 
 type Members = readonly MemberState[];
 
@@ -182,14 +180,13 @@ function* memberProblems(
 }
 
 function freeSpaceRemedy(
-  { compactableRevision, store }: Status,
+  { compactableRevision }: Status,
   commandText: CommandText,
   space: SpaceAdvice | undefined,
 ): string {
-  const timeout = (store?.usedBytes ?? 0) > largeStoreBytes ? ["--command-timeout=30m"] : [];
-  const defrag = commandText("defrag", "--cluster", ...timeout);
+  const defrag = commandText("defrag", "--cluster");
   const du = commandText("du", "--depth", "2");
-  const compaction = commandText("compaction", `${compactableRevision}`, "--physical", ...timeout);
+  const compaction = commandText("compaction", `${compactableRevision}`, "--physical");
   const discard = `discard the history of all keys with ${compaction} and ${defrag}`;
   if (space?.step === "defragment") return `${space.text} Run ${defrag}.`;
   if (space?.step === "compact" && compactableRevision !== undefined)
