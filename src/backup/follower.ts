@@ -7,8 +7,12 @@ import { EtcdError, errMalformed, StatusCode } from "../base/errors.ts";
 import { callAborted } from "../client/callError.ts";
 import { Backoff, errStreamEnded, pause } from "../client/connection/retry.ts";
 import { messagesOf } from "../client/messages.ts";
-import { Reader } from "../protocol/proto/reader.ts";
-import { encodeWatchRequest } from "../protocol/proto/watchCodec.ts";
+import { Malformed } from "../protocol/proto/reader.ts";
+import {
+  decodeWatchHead,
+  encodedEventsOf,
+  encodeWatchRequest,
+} from "../protocol/proto/watchCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import { ChangeBuffer, digestCount } from "./changeBuffer.ts";
 import { changeOf, extendDigest } from "./events.ts";
@@ -282,21 +286,22 @@ export class Follower {
     try {
       for await (const message of this.#open(startRevision, signal)) {
         const nowMs = this.#options.source.nowMs();
-        const response = decodeResponse(message);
+        const response = decodeWatchHead(message);
+        if (response instanceof Malformed) throw errMalformed(response.reason);
         if (response.compactRevision > 0) return this.#onCompacted(response.compactRevision);
-        if (response.isCanceled) {
+        if (response.canceled) {
           // etcd cancels a watch with an expired token, and keeps the stream open.
           this.#options.source.channel.logInAgain?.();
           throw new EtcdError(StatusCode.unavailable, `watch canceled: ${response.cancelReason}`);
         }
-        if (response.isCreated && !mustRepeatLast) {
+        if (response.created && !mustRepeatLast) {
           const timeoutMs = lastRecorded === 1 ? 0 : replayTimeoutMs;
           replayTimer = setTimeout(() => this.#markVerified(), timeoutMs);
-        } else if (response.isCreated && startRevision === lastRecorded) {
+        } else if (response.created && startRevision === lastRecorded) {
           this.#replayDueMs = performance.now() + compactedReplayTimeoutMs;
         }
         if (response.hasEvents) this.#replayDueMs = Infinity;
-        for (const event of eventsOf(message)) {
+        for (const event of encodedEventsOf(message)) {
           const change = changeOf(event);
           if (change.revision !== current) {
             endRevision(nowMs);
@@ -308,7 +313,7 @@ export class Follower {
           if (current > lastRecorded) buffer.add(event, change);
           else repeated = extendDigest(repeated, change);
         }
-        if (!response.isFragment && response.hasEvents) endRevision(nowMs);
+        if (!response.fragment && response.hasEvents) endRevision(nowMs);
         if (buffer.isFull && !(await this.#waitForSpace(signal))) return;
         this.#lastMessageMs = performance.now();
       }
@@ -350,48 +355,4 @@ export class Follower {
       onOpen: () => {},
     });
   }
-}
-
-interface Response {
-  isCreated: boolean;
-  isCanceled: boolean;
-  isFragment: boolean;
-  compactRevision: number;
-  cancelReason: string;
-  hasEvents: boolean;
-}
-
-const eventTag = 0x5a;
-
-/** Yields the encoded events of a valid WatchResponse, which can have millions of them. */
-function* eventsOf(message: Uint8Array): Generator<Uint8Array, void> {
-  const reader = new Reader(message);
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    if (tag === eventTag) yield reader.bytes();
-    else reader.skip(tag, 0);
-  }
-}
-
-/** Decodes a WatchResponse without its events. */
-function decodeResponse(message: Uint8Array): Response {
-  const response: Response = {
-    isCreated: false,
-    isCanceled: false,
-    isFragment: false,
-    compactRevision: 0,
-    cancelReason: "",
-    hasEvents: false,
-  };
-  const reader = new Reader(message);
-  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
-    response.hasEvents ||= tag === eventTag;
-    if (tag === 0x18) response.isCreated = reader.bool();
-    else if (tag === 0x20) response.isCanceled = reader.bool();
-    else if (tag === 0x28) response.compactRevision = reader.int64();
-    else if (tag === 0x32) response.cancelReason = reader.string();
-    else if (tag === 0x38) response.isFragment = reader.bool();
-    else reader.skip(tag, 0);
-  }
-  if (reader.fault !== undefined) throw errMalformed(reader.fault.reason);
-  return response;
 }

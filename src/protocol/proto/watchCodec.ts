@@ -215,6 +215,15 @@ export function decodeWatchHead(
   return head instanceof Malformed ? head : { ...head, hasEvents };
 }
 
+/** Yields the encoded events of a valid WatchResponse, which can have millions of them. */
+export function* encodedEventsOf(message: Uint8Array): Generator<Uint8Array, void> {
+  const reader = new Reader(message);
+  for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
+    if (tag === eventTag) yield reader.bytes();
+    else reader.skip(tag, 0);
+  }
+}
+
 function readResponse(
   bytes: Uint8Array,
   onEvent: (reader: Reader, events: WatchEventMessage[]) => void,
