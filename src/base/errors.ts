@@ -55,10 +55,10 @@ export class EtcdError extends Error {
 }
 
 // Errors are ordinary responses: one shared object each, created without a stack trace.
-function statusError(code: StatusCode, message: string): EtcdError {
+function statusError(code: StatusCode, message: string, options?: ErrorOptions): EtcdError {
   const limit = Error.stackTraceLimit;
   Error.stackTraceLimit = 0;
-  const error = new EtcdError(code, message);
+  const error = new EtcdError(code, message, options);
   Error.stackTraceLimit = limit;
   return error;
 }
@@ -211,7 +211,8 @@ export const errMutexExpired = statusError(unknown, "mutex: session is expired")
 export const errElectionExpired = statusError(unknown, "election: session is expired");
 export const errNoLeaderKey = statusError(unknown, '"leader" field must be provided');
 /** UNKNOWN with the text of the inner error. */
-export const errUnknownFrom = (error: EtcdError): EtcdError => statusError(unknown, error.message);
+export const errUnknownFrom = (error: EtcdError, options?: ErrorOptions): EtcdError =>
+  statusError(unknown, error.message, options);
 
 // Users and roles.
 export const errRootUserNotExist = statusError(

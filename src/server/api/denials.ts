@@ -3,7 +3,7 @@
 
 import { noMember } from "../../base/brand.ts";
 import {
-  type EtcdError,
+  EtcdError,
   errAuthOldRevision,
   errInvalidAuthToken,
   errPermissionDenied,
@@ -79,9 +79,11 @@ export class ConfirmingCall extends UnaryWrapper {
     const hasChanged = (): boolean => authVersionOf(this.#member) !== this.#authVersion;
     // A request that has waited was denied after its own quorum round, or at its place in the log.
     const isFinal = this.#hasWaited && !hasChanged();
+    // The lock and election services wrap the member's errors.
+    const denial = error.cause instanceof EtcdError ? error.cause : error;
     // A command names the auth revision of this member, which may be what was old.
     const mayBeStale =
-      error === errAuthOldRevision ? hasChanged() : needsConfirmation(this.#member, call, error);
+      denial === errAuthOldRevision ? hasChanged() : needsConfirmation(this.#member, call, denial);
     if (isFinal || !mayBeStale) {
       call.fail(error);
       return;

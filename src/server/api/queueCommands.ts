@@ -158,9 +158,11 @@ function isOutcome<Kind extends Outcome["kind"]>(
 /**
  * Converts a member's error to the one that the services return. `errStopped` stays unchanged, so
  * that clients try another member.
+ * @param mayRunAgain whether to keep the cause, by which denials.ts recognizes a denial.
  */
-export function toClientError(error: EtcdError): EtcdError {
-  return error === errStopped || error.code === StatusCode.unknown ? error : errUnknownFrom(error);
+export function toClientError(error: EtcdError, { mayRunAgain = true } = {}): EtcdError {
+  if (error === errStopped || error.code === StatusCode.unknown) return error;
+  return errUnknownFrom(error, mayRunAgain ? { cause: error } : {});
 }
 
 const putOf = ({ key, value, lease }: PutFields): RequestOp => ({

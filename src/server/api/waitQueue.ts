@@ -427,7 +427,8 @@ class Waiter {
   #reject(error: EtcdError): void {
     if (!this.#finish()) return;
     this.#leave();
-    this.#completion.onRejected(toClientError(error));
+    // A second run could find the key that is being deleted, and take it for its own.
+    this.#completion.onRejected(toClientError(error, { mayRunAgain: this.#place === undefined }));
   }
 
   #finish(): boolean {

@@ -52,7 +52,7 @@ class Caller implements UnaryCall, StreamCall {
 
   /** A stream gets the further messages too. */
   send(methods: MethodTable, [method, fields]: Request, ...more: readonly Fields[]): this {
-    const path = `/etcdserverpb.${method}`;
+    const path = method.startsWith("/") ? method : `/etcdserverpb.${method}`;
     const type = findMethod(path)?.request.name ?? assert.fail(path);
     this.#isWatch = method === "Watch/Watch";
     methods.unary.get(path)?.(this, encode(type, fields));
@@ -116,6 +116,56 @@ for (const [change, user, applied, missed] of [
       assert.deepEqual([...new Set(results)], ["ok"], JSON.stringify(requests[i]));
   });
 }
+
+for (const [change, user, applied, missed] of [
+  ["auth enable", "root", addRoot("root"), [["Auth/AuthEnable", {}]]],
+  ["a new user", "ann", enable, addRoot("ann")],
+] as const) {
+  test(`a member that has missed ${change} serves locks and elections`, async () => {
+    const lease = ["Lease/LeaseGrant", { ID: 7, TTL: 600 }] as const;
+    const leaderKey = ["KV/Put", { key: "led/1" }] as const;
+    const { cluster, id, methods } = laggingFollower([lease, leaderKey, ...applied], missed);
+    const requests: readonly Request[] = [
+      ["/v3lockpb.Lock/Lock", { name: "a" }],
+      ["/v3lockpb.Lock/Lock", { name: "b", lease: 7 }],
+      ["/v3lockpb.Lock/Unlock", { key: "c/1" }],
+      ["/v3electionpb.Election/Campaign", { name: "d", lease: 7 }],
+      ["/v3electionpb.Election/Leader", { name: "led" }],
+      ["/v3electionpb.Election/Observe", { name: "led" }],
+      ["/v3electionpb.Election/Resign", { leader: { key: "e/1", rev: 1 } }],
+    ];
+    const calls = requests.map((request) => new Caller(user).send(methods, request));
+    cluster.tick(10);
+    // The queues are checked in a microtask.
+    await Promise.resolve();
+    assert.deepEqual(
+      calls.map(({ results }) => results),
+      requests.map(() => ["ok"]),
+    );
+    assert.equal(cluster.member(id).service.leases.list().length, 2);
+  });
+}
+
+test("a lock that is denied after its key was written leaves no key, and is not run again", async () => {
+  const mayUseOneKey: readonly Request[] = [
+    ["Lease/LeaseGrant", { ID: 7, TTL: 600 }],
+    ["Auth/UserAdd", { name: "ann", options: { no_password: true } }],
+    ["Auth/RoleAdd", { name: "r" }],
+    ["Auth/UserGrantRole", { user: "ann", role: "r" }],
+    // The key is allowed, but the rest of its queue is not.
+    ["Auth/RoleGrantPermission", { name: "r", perm: { key: "a/7", permType: 2 } }],
+  ];
+  const { cluster, id, methods } = laggingFollower([...enable, ...mayUseOneKey], []);
+  const revisionNow = (): number => cluster.member(id).service.status().revision;
+  const before = revisionNow();
+  const lock = new Caller("ann").send(methods, ["/v3lockpb.Lock/Lock", { name: "a", lease: 7 }]);
+  new Caller("root").send(methods, ["Auth/RoleAdd", { name: "other" }]);
+  for (let i = 0; i < 3; i++) {
+    cluster.tick(5);
+    await Promise.resolve();
+  }
+  assert.deepEqual([lock.results, revisionNow() - before], [[errPermissionDenied.message], 2]);
+});
 
 test("a request that is not allowed is denied exactly once", () => {
   const { cluster, methods } = laggingFollower(enable, addRoot("ann"));
