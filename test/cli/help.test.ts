@@ -54,7 +54,7 @@ test("a misspelled command gets a suggestion from the whole tree", async () => {
     assert.equal(code, 1);
     assert.ok(stderr.includes(`\t${meant}\n`), stderr);
   }
-  await assert.rejects(runSetup("token", ["lst"]), { exitCode: 2, message: /this\?\n\tlist\n/ });
+  await assert.rejects(runSetup("token", ["lst"]), { exitCode: 2, message: /this\?\n {2}list\n/ });
   await assert.rejects(runSetup("ca", []), { exitCode: 2, message: /^ {2}ca rotate/m });
 });
 

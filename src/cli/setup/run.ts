@@ -89,7 +89,8 @@ function nameOf(word: string, { operands: [second], given }: SetupLine): SetupNa
   const place = { tool: "quorlet", table: setupCommands, group: word };
   if (second === undefined) throw usageError(`a command is required\n\n${groupHelp(place).trim()}`);
   const { reason, advice } = unknownCommand(second, place);
-  throw usageError(`${reason}\n${advice}`);
+  // The errors of the server commands are printed with their control characters escaped.
+  throw usageError(`${reason.replaceAll("\t", "  ")}\n${advice}`);
 }
 
 /** Other members have no keys in their directory, so the ETCDCTL_ variables must describe them. */
