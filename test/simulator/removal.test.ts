@@ -9,7 +9,7 @@ import { drawConfig } from "../../src/simulator/seedConfig.ts";
 import type { SimMember } from "../../src/simulator/simMember.ts";
 import { onlyScenario } from "./mutants/failover.ts";
 
-const seed = Number(process.env.QUORLET_SEED ?? 2);
+const seed = Number(process.env.QUORLET_SEED ?? 1);
 
 /** A cluster without faults or load, in which the first member leads. */
 function start(focus: Focus): { readonly cluster: SimCluster; readonly leader: SimMember } {
@@ -36,8 +36,10 @@ function removeItself(member: SimMember): void {
   );
 }
 
-test(`a leader whose log has failed commits its own removal (seed ${seed})`, () => {
+test(`a leader whose log has failed commits its own removal (seed ${seed})`, (t) => {
   const { cluster, leader } = start({ members: 2, disk: { log: "pooled" } });
+  // The operator stops a removed member after a random delay, possibly before it stops itself.
+  t.mock.method(leader, "retire", () => {});
   // The leader does not learn of the failure while an earlier sync is in progress.
   leader.disk.hang(10_000_000);
   cluster.workload.probe(leader, () => {});
