@@ -1,13 +1,16 @@
 // Temporary directories that are removed when the process exits.
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { namingFile } from "../../src/base/fileError.ts";
 
 const created: string[] = [];
 
 export function tempDir(parent = tmpdir()): string {
-  mkdirSync(parent, { recursive: true });
-  const path = mkdtempSync(join(parent, "quorlet-"));
+  const path = namingFile("create a directory in", parent, () => {
+    if (!existsSync(parent)) mkdirSync(parent, { recursive: true });
+    return mkdtempSync(join(parent, "quorlet-"));
+  });
   if (created.push(path) === 1) process.on("exit", () => created.forEach(removeDir));
   return path;
 }

@@ -83,7 +83,7 @@ export class Output {
 /** Creates the directory, and leaves an existing file unchanged. */
 export function checkWritable(flag: string, file: string): void {
   try {
-    mkdirSync(dirname(file), { recursive: true });
+    if (!existsSync(dirname(file))) mkdirSync(dirname(file), { recursive: true });
     if (existsSync(file)) {
       if (statSync(file).isDirectory()) throw new Error("it is a directory");
       if (flag !== "--out" && file.endsWith(".jsonl"))
