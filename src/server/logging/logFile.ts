@@ -117,7 +117,8 @@ export class RotatedFile implements AsyncOutput {
   /** Keeps the old file until the new one is writable. */
   async #switchIfMoved(): Promise<void> {
     const nowMs = Date.now();
-    if (this.#fd === undefined || nowMs - this.#checkedMs < checkEveryMs) return;
+    // The clock may have been set back.
+    if (this.#fd === undefined || Math.abs(nowMs - this.#checkedMs) < checkEveryMs) return;
     this.#checkedMs = nowMs;
     const { ino } = await promisify(fs.fstat)(this.#fd);
     if ((await inodeOf(this.#path)) === ino) return;
