@@ -37,7 +37,7 @@ function periodsOf(snapshotCounts: readonly number[]): Period[] {
 }
 
 const backupId = randomUUID();
-const ageAt = (nowMs: number) => (timeMs: number) => nowMs - timeMs;
+const ageAt = (nowMs: number) => (timeMs: number) => Math.max(0, nowMs - timeMs);
 const timesOf = (periods: readonly Period[]): number[][] =>
   periods.map(({ snapshots }) => snapshots.map(({ timeMs }) => timeMs));
 

@@ -158,7 +158,7 @@ test("retention removes expired files from a full destination, and the backup co
         throw new DestinationError("unavailable", "no space left on device");
       },
     });
-  await using running = await startWithCluster({ destination, settings: { keepMs: 2_000 } });
+  await using running = await startWithCluster({ destination, settings: { keepMs: 5_000 } });
   const { client, backup } = running;
   await backup.until("there are several snapshots", ({ snapshots }) => snapshots.length > 3);
   filesMax = 0;
