@@ -39,6 +39,8 @@ export interface CatchUpHost {
   send(watcher: Watcher, messages: readonly EventMessage[]): number;
   onCompacted(watcher: Watcher, floor: number): void;
   onCaughtUp(watcher: Watcher): void;
+  /** The watcher has left the queue, and must be added again when its stream accepts messages. */
+  onBlocked(watcher: Watcher): void;
   /** Called after watchers have advanced. */
   onDistributed(): void;
 }
@@ -168,6 +170,7 @@ export class CatchUp {
     if (watcher.pace === Pace.parked) return;
     watcher.next = Math.max(watcher.next, last + 1);
     if (watcher.next > revision) this.#host.onCaughtUp(watcher);
+    else if (watcher.stream.stalled) this.#host.onBlocked(watcher);
     else if (backlog.events.length > 0) this.add(watcher);
     else this.#enqueue(watcher);
   }

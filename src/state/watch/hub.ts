@@ -116,6 +116,7 @@ export class WatchHub implements WatchStreamHost {
       send: (watcher, messages) => this.#send(watcher, messages),
       onCompacted: (watcher, floor) => this.#onCompacted(watcher, floor),
       onCaughtUp: (watcher) => this.#goLive(watcher),
+      onBlocked: (watcher) => this.#queue(watcher),
       onDistributed: () => this.#deferrals.update(this.#store),
       coding: this.#coding,
     });

@@ -32,7 +32,7 @@ export interface IndexedEvents {
 /** The watcher's next revision must not be compacted. */
 export function indexedEvents(
   store: Store,
-  { span, next, wants }: Watcher,
+  { span, next, wants, stream }: Watcher,
   { coding, limits }: { readonly coding: EventCoding; readonly limits: IndexedLimits },
 ): IndexedEvents {
   // Reading a few revisions is cheaper than visiting many keys.
@@ -43,7 +43,8 @@ export function indexedEvents(
   let last = changes === undefined ? next - 1 : store.revision;
   let bytes = 0;
   for (const change of changes ?? []) {
-    if (events.length >= limits.eventsMax || bytes >= limits.bytesMax) {
+    // No row is read for a stream that accepts no message.
+    if (stream.stalled || events.length >= limits.eventsMax || bytes >= limits.bytesMax) {
       last = change.main - 1;
       while (events.at(-1)?.revision === change.main) events.pop();
       break;

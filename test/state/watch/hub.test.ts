@@ -177,6 +177,37 @@ test("a late watcher of a few keys reads only their rows, however long the histo
   assert.equal(history.mock.callCount(), 5);
 });
 
+test("a late watcher of one key gets every revision of a history that takes several rounds", () => {
+  const harness = new WatchHarness();
+  const revisions = Array.from({ length: 600 }, () => harness.put("a"));
+  const { sink, stream } = harness.open();
+  stream.create(spec("a", { start: 2 }));
+  harness.settle();
+  assert.deepEqual(
+    sink.events(0).map(({ revision }) => revision),
+    revisions,
+  );
+});
+
+test("no rows are read for late watchers while their stream accepts no message", (t) => {
+  const harness = new WatchHarness();
+  const keys = Array.from({ length: 20 }, (_, i) => `k${i}`);
+  for (const key of keys) harness.put(key);
+  const { sink, stream } = harness.open();
+  const history = t.mock.method(harness.store, "history");
+  sink.open = false;
+  for (const key of keys) stream.create(spec(key, { start: 2 }));
+  for (const _ of keys) {
+    harness.settle();
+    stream.drained();
+  }
+  assert.deepEqual(
+    keys.map((_, id) => texts(sink.events(id))),
+    keys.map((key, i) => `${2 + i}+${key}`),
+  );
+  assert.equal(history.mock.callCount(), keys.length);
+});
+
 test("a client with many late watchers takes turns with a client that has one", () => {
   const harness = new WatchHarness();
   for (let i = 0; i < 20_000; i++) harness.put(`k${i}`);
