@@ -15,6 +15,7 @@ import { encodeRangeStreamResponse } from "../../protocol/proto/encodeResponses.
 import { type RangeRequest, SortOrder, SortTarget } from "../../protocol/proto/kv.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { RangePart } from "../../state/apply/outcome.ts";
+import { defaultReadBounds } from "../../state/apply/readBounds.ts";
 import { StreamedRange } from "../../state/apply/streamedRange.ts";
 import type { StreamCall, StreamHandler } from "./call.ts";
 import { type ReadContext, rejectionOf } from "./read.ts";
@@ -27,7 +28,8 @@ export class RangeStream implements StreamHandler, ReadCompletion {
   #next: (() => RangePart) | undefined;
   #isOver = false;
   #isWaiting = false;
-  hasMore = false;
+  /** Nothing is held between two parts, so each is queued as a small read of its own. */
+  readonly keysToVisit = defaultReadBounds.step.keys;
 
   constructor(readContext: ReadContext, call: StreamCall) {
     this.#readContext = readContext;
@@ -54,7 +56,6 @@ export class RangeStream implements StreamHandler, ReadCompletion {
   }
 
   onReady(): void {
-    this.hasMore = false;
     if (this.#isOver || this.#next === undefined) return;
     const { times } = this.#readContext.member;
     const sinceMs = times.nowMs();
@@ -94,7 +95,7 @@ export class RangeStream implements StreamHandler, ReadCompletion {
     if (last !== undefined) {
       this.#isOver = true;
       this.call.end();
-    } else if (hasSpace) this.hasMore = true;
+    } else if (hasSpace) this.#readContext.member.readOn(this);
     else this.#isWaiting = true;
   }
 }

@@ -55,12 +55,12 @@ function ask(harness: StoreHarness, request: object, member = new FakeMember()) 
   const stream = kv.rangeStream(call);
   stream.onMessage(encodeMessage("RangeRequest", request));
   stream.onHalfClose();
-  /** One turn of the member; a completion that has more is served again. */
+  /** One turn of the member. */
   const turn = (): boolean => {
     const read = member.reads.shift() ?? member.longReads.shift();
     if (read === undefined) return false;
     read.onReady();
-    if (read.hasMore === true) member.reads.push(read);
+    assert.notEqual(read.hasMore, true, "a stream does not stay at the head of a queue");
     return true;
   };
   const finish = (): FakeCall => {
