@@ -114,7 +114,7 @@ export function screenLines(
   const silent = rows.filter((row) => row.status === undefined);
   const own = reachable.filter(({ status }) => status.samples.values.has(waitingCommands));
   const errors = reachable.flatMap(({ endpoint, status }) =>
-    [...status.errors, ...status.slowedClients.map(slowedText)].map(
+    [...status.errors, ...status.slowedClients.slice(0, slowedClientsShown).map(slowedText)].map(
       (error) => `${endpoint}: ${error}`,
     ),
   );
@@ -131,6 +131,9 @@ export function screenLines(
   const rest = { width, height: height - lines.length };
   return [...lines, ...loadLines(sortedLoad(load, sortBy), rest)];
 }
+
+/** The most recent ones of each member, so that the tables of the load stay on the screen. */
+const slowedClientsShown = 3;
 
 /** Columns that a narrow terminal omits, least important first. */
 const optionalTitles = [
