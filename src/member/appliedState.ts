@@ -33,6 +33,11 @@ export class AppliedState {
     return this.current.unflushedBytes > backlogBytesMax;
   }
 
+  /** Whether clients that write much must wait, so that the limit does not reject everybody. */
+  get isBacklogHigh(): boolean {
+    return this.current.unflushedBytes > backlogBytesMax / 2;
+  }
+
   /** Listeners are called in the order in which they were added. */
   onReplaced(listener: (current: Applier) => void): void {
     this.#listeners.push(listener);

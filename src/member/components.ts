@@ -54,8 +54,10 @@ export interface Components extends MemberContext {
 }
 
 export function createComponents(context: MemberContext, hooks: PumpHooks): Components {
-  const { ports, raft } = context;
-  const pending = createPending(context);
+  const { ports, raft, state } = context;
+  // Waiting does not help a stalled store, and only a full backlog makes its member give up requests.
+  const isStoreBehind = (): boolean => state.isBacklogHigh && !admission.stalls.isDiskStalled;
+  const pending = createPending(context, isStoreBehind);
   const reads = createReads(context);
   const rounds = createRounds(context, pending);
   const store = new StoreMaintenance(context, pending);
@@ -95,7 +97,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
   };
 }
 
-function createPending(context: MemberContext): Pending {
+function createPending(context: MemberContext, isStoreBehind: () => boolean): Pending {
   const { identity, settings, raft, counters, times, rateLimitedLog } = context;
   const { timing } = settings;
   return new Pending({
@@ -105,6 +107,7 @@ function createPending(context: MemberContext): Pending {
     resendTicksMin: 2 * timing.electionTicks,
     queueTicksMax: requestTicksMax(timing) - 2 * timing.electionTicks,
     window: settings.thresholds.writeWindow,
+    isStoreBehind,
     times,
     propose: (batches) => raft.propose(batches) === "accepted",
     onBatch: (commands) => counters.batchCommands.observe(commands),

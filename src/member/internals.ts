@@ -65,7 +65,7 @@ export class MemberInternals {
   /** Whether no request is waiting for its outcome. */
   get isIdle(): boolean {
     const { pending, reads } = this.#components;
-    return pending.commands === 0 && reads.count === 0;
+    return pending.count === 0 && reads.count === 0;
   }
 
   /** @returns a function that removes the observer. */

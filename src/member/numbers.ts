@@ -60,7 +60,7 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
   return {
     status,
     counters,
-    pendingCommands: pending.commands,
+    pendingCommands: pending.count,
     failedCommands: pending.failedCount,
     pendingReads: reads.count,
     failedReads: reads.failedCount,

@@ -93,7 +93,7 @@ export class Ticks {
   /** Writes do not call `ports.requestTurn`, so they are found by their state. */
   get #hasUnfinishedWrite(): boolean {
     const { ports, raft, pending, pump, store } = this.#components;
-    if (pending.commands > 0 || pump.unsavedCount > 0 || store.writer.isWriting) return true;
+    if (pending.count > 0 || pump.unsavedCount > 0 || store.writer.isWriting) return true;
     return ports.raftLog.lastIndex() > raft.appliedIndex;
   }
 
@@ -106,7 +106,7 @@ export class Ticks {
 
   #tickWrites(): boolean {
     const { pending, slowedClients } = this.#components;
-    if (pending.commands > 0) slowedClients.sample(pending.backlogs(), "writes");
+    if (pending.count > 0) slowedClients.sample(pending.backlogs(), "writes");
     return pending.tick();
   }
 

@@ -1,15 +1,20 @@
 // One client's writes and reads do not delay or displace those of the others.
 import assert from "node:assert/strict";
 import test from "node:test";
-import { MemberId } from "../../src/base/brand.ts";
+import { MemberId, noLease } from "../../src/base/brand.ts";
 import { errCanceled, errTooManyRequests } from "../../src/base/errors.ts";
+import { backlogBytesMax } from "../../src/member/appliedState.ts";
 import type { ReadCompletion } from "../../src/member/service.ts";
 import { Pending } from "../../src/member/turn/pending.ts";
 import { Reads } from "../../src/member/turn/reads.ts";
 import { ReadyReads } from "../../src/member/turn/readyReads.ts";
 import { queuedBytesMax } from "../../src/member/turn/writeQueue.ts";
 import { defaultWindowBounds, WriteWindow } from "../../src/member/turn/writeWindow.ts";
+import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import { Applier } from "../../src/state/apply/applier.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
+import { LocalCluster } from "../support/localCluster.ts";
 
 const large = new Uint8Array(500_000);
 const small = new Uint8Array(10);
@@ -112,6 +117,33 @@ test("a queued write that its client has abandoned is not proposed", () => {
   assert.deepEqual([...writes.rejected], [["abandoned", errCanceled]]);
 });
 
+test("while the store is behind, large writes wait or expire, and small ones are served", (t) => {
+  const cluster = new LocalCluster(1, 1);
+  cluster.tick(30);
+  const results: string[] = [];
+  const put = (address: string, value: Uint8Array): void => {
+    const options = { lease: noLease, prevKv: false, ignoreValue: false, ignoreLease: false };
+    const body = encodePutRequest(new Writer(), { key: Buffer.from("k"), value, ...options });
+    cluster.leader().service.propose(CommandKind.put, body, {
+      call: { address, cancelled: false },
+      onOutcome: () => void results.push(address),
+      onRejected: (error) => void results.push(`${address}: ${error.message}`),
+    });
+  };
+  const behind = t.mock.getter(Applier.prototype, "unflushedBytes", () => backlogBytesMax - 1);
+  put("expired", large);
+  put("bystander", small);
+  cluster.tick(60);
+  put("delayed", large);
+  cluster.tick(5);
+  assert.deepEqual(results.splice(0), ["bystander", `expired: ${errTooManyRequests.message}`]);
+  assert.equal(cluster.leader().internals.numbers().pendingCommands, 1);
+  behind.mock.restore();
+  cluster.leader().turn();
+  cluster.settle();
+  assert.deepEqual(results, ["delayed"]);
+});
+
 test("the write window settles where queueing adds little to the latency", () => {
   const cost = defaultWindowBounds.costMin / 4;
   /** @returns the latency after many rounds on a path that carries `costPerMs`. */
@@ -131,6 +163,19 @@ test("the write window settles where queueing adds little to the latency", () =>
   // A latency above that of the path shows that the window fills it.
   const distantMs = settle(window, 100, 200_000);
   assert.ok(distantMs > 100 && distantMs < 160, `${distantMs}`);
+});
+
+test("the write window follows a change of latency also while no command waits for it", () => {
+  const { costMin } = defaultWindowBounds;
+  const window = new WriteWindow();
+  const adapt = (batches: number, latencyMs: number, isLimiting: boolean): boolean => {
+    for (let i = 0; i < batches; i++) window.adapt({ cost: costMin, latencyMs, isLimiting });
+    return window.isOpen;
+  };
+  window.take(2 * costMin);
+  assert.equal(adapt(4, 2, true), true);
+  assert.equal(adapt(50, 200, false), false, "a flood that fits into the window shrinks it");
+  assert.equal(adapt(2, 200, true), true, "the slower path is known before the next burst");
 });
 
 function readOf(

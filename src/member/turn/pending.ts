@@ -88,6 +88,7 @@ export class Pending {
   readonly #builder = new BatchBuilder();
   readonly #window: WriteWindow;
   readonly #queue: WriteQueue;
+  readonly #isStoreBehind: () => boolean;
   #openWindowCost = 0;
   #openBatchCompletions: ProposalCompletion[] = [];
   /** Complete batches of this turn that are not proposed yet. */
@@ -101,7 +102,7 @@ export class Pending {
   #batchOpenedAtTick = 0;
   #batchOpenedAtMs = 0;
   #oldestArrivalTick = 0;
-  /** Commands that are waiting for their outcome. */
+  /** Commands in batches. */
   commands = 0;
   #tick = 0;
   #electionTick = Number.NEGATIVE_INFINITY;
@@ -124,10 +125,13 @@ export class Pending {
     /** The part of `waitTicksMax` for which a command may wait in the queue. Default: all. */
     queueTicksMax?: number;
     window?: WindowBounds | undefined;
+    /** While it returns true, the window counts as full. */
+    isStoreBehind?: () => boolean;
   }) {
     const { queueTicksMax = options.waitTicksMax, window = defaultWindowBounds } = options;
     this.#window = new WriteWindow(window);
     this.#queue = new WriteQueue(queueTicksMax, window.costMin);
+    this.#isStoreBehind = options.isStoreBehind ?? (() => false);
     this.#propose = options.propose;
     this.#onBatch = options.onBatch;
     this.#onOutcome = options.onOutcome;
@@ -141,6 +145,11 @@ export class Pending {
   /** Commands without an outcome in time, since the start of the member. */
   get failedCount(): number {
     return this.#failedCount;
+  }
+
+  /** Commands in batches and in the queue. */
+  get count(): number {
+    return this.commands + this.#queue.length;
   }
 
   /** The commands of each client that wait for the write window. */
@@ -157,16 +166,20 @@ export class Pending {
     if (this.#bodyBytes >= pendingBytesMax || this.commands >= pendingCommandsMax)
       completion.onRejected(errTooManyRequests);
     else if (completion.call === undefined) this.#addToBatch(kind, body, completion, 0);
-    else if (this.#window.isOpen && this.#queue.length === 0)
+    else if (this.#queue.length === 0 && this.#isWindowOpen)
       this.#addToBatch(kind, body, completion, cost);
     else if (this.#queue.mayBypass(clientKeyOf(completion), cost))
       this.#addToBatch(kind, body, completion, 0);
     else this.#queue.add({ kind, body, completion, arrivalTick: this.#tick });
   }
 
-  /** Fills the window. The queue is therefore empty whenever no batch is in progress. */
-  #admitQueued(): void {
-    while (this.#queue.length > 0 && this.#window.isOpen) {
+  get #isWindowOpen(): boolean {
+    return this.#window.isOpen && !this.#isStoreBehind();
+  }
+
+  /** Fills the window from the queue. Call it in each turn, since the store may have caught up. */
+  admitQueued(): void {
+    while (this.#queue.length > 0 && this.#isWindowOpen) {
       const command = this.#queue.shift();
       if (command === undefined) return;
       const { kind, body, completion, arrivalTick } = command;
@@ -259,7 +272,7 @@ export class Pending {
     this.#waiting.delete(batch.sequence);
     this.#uncount(batch, { isApplied: true });
     this.#queue.onBatchApplied();
-    this.#admitQueued();
+    this.admitQueued();
     this.#onOutcome?.(batch.completions.length, this.#tick - batch.createdTick);
     this.observer?.onOutcome(batch.sequence);
     return batch.completions;
@@ -301,7 +314,7 @@ export class Pending {
       this.#uncount(batch, { isApplied: false });
       rejectAll(batch.completions, errTimeoutLeaderFail);
     }
-    this.#admitQueued();
+    this.admitQueued();
   }
 
   /** Proposes all batches again to a new leader, since they may have been lost with the old one. */
@@ -334,13 +347,13 @@ export class Pending {
     if (this.#openBatchCompletions.length > 0 && this.#isLate(this.#oldestArrivalTick))
       this.#rejectLate(this.#closeOpen());
     this.#queue.expire(this.#tick);
-    this.#admitQueued();
+    this.admitQueued();
     if (resend) {
       const lost = [...this.#waiting.values()].filter(({ isInLeaderLog }) => !isInLeaderLog);
       for (const batch of lost) batch.resendTicks *= 2;
       this.#proposeAgain(lost);
     }
-    return this.commands > 0;
+    return this.count > 0;
   }
 
   /** Rejects all commands, including those not proposed yet. */

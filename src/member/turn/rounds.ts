@@ -82,6 +82,7 @@ export class Rounds {
   begin(): void {
     const { raft, pending, clock, isCongested } = this.#parts;
     const { series } = this;
+    pending.admitQueued();
     const isWaiting = this.#isWaiting;
     if (!isWaiting && !series.isDeferring) return;
     const nowMs = clock.nowMs();

@@ -38,7 +38,7 @@ export class WriteWindow {
 
   /**
    * Called when a batch was applied. Within one round trip, the limit can double or halve.
-   * @param isLimiting whether commands are waiting for the window.
+   * @param isLimiting whether commands are waiting for the window. Only then can it grow.
    */
   adapt({
     cost,
@@ -52,10 +52,9 @@ export class WriteWindow {
     const { costMin, costMax } = this.#bounds;
     const lowestMs = Math.min(this.#lowestLatencyMs, latencyMs);
     this.#lowestLatencyMs = lowestMs;
-    if (!isLimiting) return;
-    if (latencyMs <= lowestMs + Math.max(queueingMsMax, lowestMs / 2))
-      this.#limit = Math.min(costMax, this.#limit + cost);
-    else if (this.#limit > costMin) this.#limit = Math.max(costMin, this.#limit - cost / 2);
+    if (latencyMs <= lowestMs + Math.max(queueingMsMax, lowestMs / 2)) {
+      if (isLimiting) this.#limit = Math.min(costMax, this.#limit + cost);
+    } else if (this.#limit > costMin) this.#limit = Math.max(costMin, this.#limit - cost / 2);
     // The delay remains at the smallest window, so the network or a disk may have become slower.
     else this.#lowestLatencyMs += (latencyMs - lowestMs) / 16;
   }
