@@ -1,8 +1,8 @@
 // Executes the actions of the dashboard, `quorlet fault` and `quorlet dev --chaos`.
 
 import { errorMessage } from "../base/builtins.ts";
+import type { ActionKind, ActionParameters, DashboardAction } from "../protocol/faultActions.ts";
 import type { ActionOutcome } from "../server/host/control.ts";
-import type { ActionKind, ActionParameters, DashboardAction } from "../server/inspect/actions.ts";
 import type { MemberHandle } from "./clusterOptions.ts";
 import { requireLinks } from "./faultOptions.ts";
 import type { Faults } from "./faults.ts";

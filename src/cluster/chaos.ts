@@ -2,7 +2,7 @@
 import { errorMessage } from "../base/builtins.ts";
 import { Prng } from "../base/prng.ts";
 import { pause } from "../client/connection/retry.ts";
-import type { DashboardAction } from "../server/inspect/actions.ts";
+import type { DashboardAction } from "../protocol/faultActions.ts";
 import { executeAction } from "./actions.ts";
 import type { Cluster } from "./cluster.ts";
 import { pauseMsMax } from "./faultOptions.ts";

@@ -4,6 +4,7 @@ import type { MemberId } from "../base/brand.ts";
 import { errorMessage } from "../base/builtins.ts";
 import type { Log } from "../base/ports.ts";
 import { systemClock } from "../base/system.ts";
+import type { DashboardAction } from "../protocol/faultActions.ts";
 import type { RaftRole } from "../raft/types.ts";
 import { addressText } from "../server/host/address.ts";
 import type {
@@ -13,7 +14,6 @@ import type {
   ToMember,
 } from "../server/host/control.ts";
 import { progressText } from "../server/host/startProgress.ts";
-import type { DashboardAction } from "../server/inspect/actions.ts";
 import type { LogFeed } from "../server/logging/outputs.ts";
 import type { ProxyBinding, ProxyCommand } from "../server/proxy/protocol.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";

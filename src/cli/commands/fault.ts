@@ -4,7 +4,7 @@ import { CallError } from "../../client/callError.ts";
 import { asUser } from "../../client/connection/authChannel.ts";
 import { dialNode } from "../../client/connection/nodeSocket.ts";
 import { SocketChannel } from "../../client/connection/socketChannel.ts";
-import type { DashboardAction } from "../../server/inspect/actions.ts";
+import type { DashboardAction } from "../../protocol/faultActions.ts";
 import { type ActiveFaults, inspectPath } from "../../server/inspect/protocol.ts";
 import { settingsOf } from "../clusterSettings.ts";
 import { type Call, type Command, command } from "../command.ts";

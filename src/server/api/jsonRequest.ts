@@ -1,7 +1,11 @@
 // Reads the fields of a request in JSON. Each reader throws an EtcdError for a field of another type.
 import { utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import { actionParameters, type DashboardAction, isActionKind } from "../inspect/actions.ts";
+import {
+  actionParameters,
+  type DashboardAction,
+  isActionKind,
+} from "../../protocol/faultActions.ts";
 
 const errInvalid = (reason: string): EtcdError =>
   new EtcdError(StatusCode.invalidArgument, `invalid request: ${reason}`);

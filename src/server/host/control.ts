@@ -4,11 +4,11 @@
 import type { MessagePort } from "node:worker_threads";
 import type { UiMode } from "../../base/uiMode.ts";
 import type { MemberInfo } from "../../member/membership/memberInfo.ts";
+import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { RaftRole } from "../../raft/types.ts";
 import type { EngineName } from "../../storage/engineNames.ts";
 import type { SharedFiles } from "../../storage/wal/sharedDisk.ts";
 import type { MemberSubject } from "../enrollment/pkiDirectory.ts";
-import type { DashboardAction } from "../inspect/actions.ts";
 import type { ActiveFaults } from "../inspect/protocol.ts";
 import type { LogFeed } from "../logging/outputs.ts";
 import type { ProxyBinding, ProxyCommand } from "../proxy/protocol.ts";

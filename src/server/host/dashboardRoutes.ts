@@ -1,12 +1,12 @@
 // The paths of the dashboard. What serves them is loaded at the first request, not at the start.
 import { EtcdError, errTooManyRequests, StatusCode } from "../../base/errors.ts";
 import type { Log } from "../../base/ports.ts";
+import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { MethodTable, StreamHandler, UnaryCall } from "../api/call.ts";
 import { activityPath, dashboardFiles, dashboardPaths } from "../api/dashboardPaths.ts";
 import type { UpgradeHandler } from "../gateway/http1.ts";
 import type { Page } from "../gateway/server.ts";
 import { reject } from "../gateway/webSockets.ts";
-import type { DashboardAction } from "../inspect/actions.ts";
 import type { ActiveFaults } from "../inspect/protocol.ts";
 import type { Site, SiteParts } from "../inspect/site.ts";
 import type { ClientSocketServer } from "../listener/clientSocketServer.ts";

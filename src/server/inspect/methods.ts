@@ -2,12 +2,12 @@
 
 import { utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, errCanceled, errNoLeader, StatusCode } from "../../base/errors.ts";
+import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { Access } from "../../state/auth/access.ts";
 import type { MethodTable, StreamMethod, UnaryCall, UnaryMethod } from "../api/call.ts";
 import { dashboardPaths } from "../api/dashboardPaths.ts";
 import { JsonRequest } from "../api/jsonRequest.ts";
 import type { BoundMethods } from "../api/methods.ts";
-import type { DashboardAction } from "./actions.ts";
 import { Activity, type ActivityParts } from "./activity.ts";
 import { Budget } from "./budget.ts";
 import { historyOf, listKeys, searchKeys } from "./keys.ts";

@@ -3,8 +3,8 @@
 // Keys are latin1 strings: one character for each byte. Optional fields are missing in older releases.
 
 import type { Interval } from "../../base/rangeTree.ts";
+import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { MethodPath } from "../../protocol/methods.ts";
-import type { DashboardAction } from "./actions.ts";
 import type { LoadRequest, MemberLoad } from "./loadReport.ts";
 import type { Flight, Id, Link, RaftView, Routes, StorageView } from "./scene.ts";
 

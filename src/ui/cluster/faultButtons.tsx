@@ -1,6 +1,6 @@
 // Buttons that inject and heal faults on the selected member.
 import { useState } from "preact/hooks";
-import type { DashboardAction } from "../../server/inspect/actions.ts";
+import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { Id, Scene, SceneMember } from "../../server/inspect/scene.ts";
 import { Confirm, Select } from "../kit/inputs.tsx";
 import { Problem } from "../kit/parts.tsx";

@@ -9,7 +9,7 @@ import {
 import { Client } from "../../client/client.ts";
 import type { Credentials } from "../../client/connection/channel.ts";
 import { pause } from "../../client/connection/retry.ts";
-import type { DashboardAction } from "../../server/inspect/actions.ts";
+import type { DashboardAction } from "../../protocol/faultActions.ts";
 import {
   type ActiveFaults,
   type ActivitySample,
