@@ -321,7 +321,7 @@ export const errTooManyAlarms = statusError(resourceExhausted, "etcdserver: too 
  * UNAVAILABLE; the text is ours: the store had to grow, which released the state that was being
  * sent.
  */
-export const errBackupInterrupted = statusError(
+export const errDownloadInterrupted = statusError(
   unavailable,
   "etcdserver: snapshot was interrupted, retry the request",
 );

@@ -116,7 +116,7 @@ export class Admission {
   tick(): boolean {
     const isWaiting = this.stalls.tick();
     const { rejectsRequests } = this.stalls;
-    if (rejectsRequests) this.#parts.store.backups.failWaiting(errNoLeader);
+    if (rejectsRequests) this.#parts.store.downloads.failWaiting(errNoLeader);
     const hasLeader = this.#context.raft.leader !== noMember && !rejectsRequests;
     this.leaderLoss.tick(hasLeader);
     this.#quorumLoss.update(this.leaderLoss.isOver);

@@ -23,8 +23,8 @@ export interface MemberNumbers {
   readonly receivingFrom: MemberId | undefined;
   readonly isDefragmenting: boolean;
   readonly operations: readonly Operation[];
-  /** States that are pinned for backups. */
-  readonly openBackups: number;
+  /** States that are pinned for downloads. */
+  readonly openDownloads: number;
   /** Renewals by this member as leader. */
   readonly renewedLeases: number;
   /** Time of the member's clock. */
@@ -70,7 +70,7 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
     receivingFrom: store.snapshots.receivingFrom,
     isDefragmenting: store.defragment.isRunning,
     operations: store.operations,
-    openBackups: store.backups.count,
+    openDownloads: store.downloads.count,
     renewedLeases: leases.renewedCount,
     nowMs: ports.clock.nowMs(),
     quota: maintenance.quota.numbers,

@@ -22,7 +22,7 @@ import type {
   ReadTimes,
   StateReader,
 } from "./service.ts";
-import type { BackupRequests } from "./snapshots/backupRequests.ts";
+import type { DownloadRequests } from "./snapshots/downloadRequests.ts";
 import { guarded, rejecting } from "./stateReaders.ts";
 import type { Watches } from "./watches.ts";
 
@@ -31,7 +31,7 @@ export class RequestService implements MemberService {
   readonly id: MemberId;
   readonly times: ReadTimes;
   readonly leases: LeaseRequests;
-  readonly backups: BackupRequests;
+  readonly downloads: DownloadRequests;
   readonly access: Access;
   readonly watches: Watches;
   readonly #components: Components;
@@ -46,7 +46,7 @@ export class RequestService implements MemberService {
     this.id = identity.id;
     this.times = times;
     this.leases = leases;
-    this.backups = store.backups;
+    this.downloads = store.downloads;
     this.access = new Access(
       () => state.current.auth,
       caller ?? anonymous,

@@ -19,7 +19,7 @@ import type { LeaseRequests } from "./leases/leaseRequests.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
 import type { Requester } from "./requester.ts";
-import type { BackupRequests } from "./snapshots/backupRequests.ts";
+import type { DownloadRequests } from "./snapshots/downloadRequests.ts";
 import type { Watches } from "./watches.ts";
 
 /** Receives the result of one command. Exactly one of the two methods is called, once. */
@@ -152,7 +152,7 @@ export interface MemberService {
   as(caller: Caller): MemberService;
   readonly watches: Watches;
   readonly leases: LeaseRequests;
-  readonly backups: BackupRequests;
+  readonly downloads: DownloadRequests;
   /**
    * Calls `onLost` once if no leader is known for three election timeouts, to within a tick.
    * @returns a function that cancels the request.

@@ -126,14 +126,14 @@ export interface DataCheckSettings {
  * @internal
  */
 export interface Thresholds {
-  /** Rows per step of a compaction, hash, backup, snapshot or defragmentation. */
+  /** Rows per step of a compaction, hash, download, snapshot or defragmentation. */
   readonly stepRows?: number;
   /** Keys that may change during a defragmentation before it restarts. */
   readonly changedKeysMax?: number;
   /** Keys of an incoming snapshot after which they are sorted. */
   readonly unsortedKeysMax?: number;
-  /** Pages in one message of a backup. */
-  readonly backupPages?: number;
+  /** Pages in one message of a download. */
+  readonly downloadPages?: number;
   /** Keys in a chunk of the sorted index. */
   readonly keysPerIndexChunk?: number;
   /** Unwritten bytes from which writes are throttled. */

@@ -6,7 +6,7 @@ import type { World } from "./world.ts";
 
 /** In the order of their bits. */
 const activities = [
-  "backup",
+  "download",
   "defragment",
   "read",
   "catchUp",
@@ -23,9 +23,9 @@ const pairsOf = (names: readonly string[]): readonly string[] =>
 /** Marks that a standard run must reach. */
 export const coverageMarks: readonly string[] = [
   ...pairsOf(activities.slice(0, -2)),
-  ...["backup", "defragment", "compaction"].map((name) => `${name}+noSpace`),
-  "backup.verified",
-  "backup.stalled",
+  ...["download", "defragment", "compaction"].map((name) => `${name}+noSpace`),
+  "download.verified",
+  "download.stalled",
   "defragment.done",
   "compaction.physical",
   "compaction.automatic",
@@ -58,14 +58,14 @@ export const coverageMarks: readonly string[] = [
 /** Marks that only a long run must reach. */
 export const rareMarks: readonly string[] = [
   ...["read", "catchUp", "deletion"].map((name) => `${name}+noSpace`),
-  ...["backup", "defragment", "compaction", "noSpace"].map((name) => `${name}+snapshot`),
+  ...["download", "defragment", "compaction", "noSpace"].map((name) => `${name}+snapshot`),
   "usage.overtakenByCompaction",
 ];
 
 /** Observes one incarnation of a member. */
 export class Coverage {
   /** Requests in progress, counted by their clients. */
-  readonly open = { backup: 0, defragment: 0, read: 0 };
+  readonly open = { download: 0, defragment: 0, read: 0 };
   readonly #world: World;
   readonly #seen = new Set<number>();
   #active = 0;
@@ -80,7 +80,7 @@ export class Coverage {
   afterTurn({ store, alarms }: Applier, hub: WatchHub): void {
     const { sites, config, queue } = this.#world;
     const { quotaBytes, chunkKeys, congestedBytes } = config.features;
-    const { backup, defragment, read } = this.open;
+    const { download, defragment, read } = this.open;
     const isFull = quotaBytes > 0 && alarms.list(AlarmKind.noSpace).length > 0;
     if (this.#wasFull && !isFull && queue.nowUs < config.faultsUs) sites.count("quota.recovered");
     this.#wasFull = isFull;
@@ -91,7 +91,7 @@ export class Coverage {
     if (congestedBytes > 0 && store.isAhead && store.pendingBytes > congestedBytes)
       sites.count("write.throttled");
     this.#mark(
-      Number(backup > 0) |
+      Number(download > 0) |
         (Number(defragment > 0) << 1) |
         (Number(read > 0) << 2) |
         (Number(hub.isCatchingUp) << 3) |

@@ -8,11 +8,11 @@ import type { MemberSettings, QuotaSettings, Thresholds } from "../member/settin
 const choices = {
   /** Mean time between maintenance requests of each kind. */
   defragmentUs: [150_000, 1_000_000],
-  backupUs: [400_000, 2_000_000],
+  downloadUs: [400_000, 2_000_000],
   physicalCompactUs: [200_000, 1_500_000],
   usageScanUs: [500_000, 2_000_000],
-  /** One backup in so many is not read until the end of the run. */
-  stalledBackup: [3, 10],
+  /** One download in so many is not read until the end of the run. */
+  stalledDownload: [3, 10],
   /** Retention of automatic compaction. */
   historyMs: [0, 1_000],
   quotaBytes: [0, 3_000, 20_000],
@@ -90,7 +90,7 @@ export function maintenanceOf(features: Features): Overrides<MemberSettings> {
 export function thresholdsOf(features: Features): Thresholds {
   const { stepRows, changedKeys, chunkKeys, congestedBytes, watchRows, watchBytes } = features;
   return {
-    backupPages: 2,
+    downloadPages: 2,
     deferMs: features.timers,
     // The checkers keep a record of every revision, so few are skipped.
     clockRevision: (timeMs) => 2 + (timeMs % features.restoreBump),

@@ -1,7 +1,12 @@
-// Requests defragmentations, backups, physical compactions and usage scans from any member, and
+// Requests defragmentations, downloads, physical compactions and usage scans from any member, and
 // checks the results.
 import type { MemberId } from "../base/brand.ts";
-import { EtcdError, errBackupInterrupted, errStopped, errTooManyRequests } from "../base/errors.ts";
+import {
+  EtcdError,
+  errDownloadInterrupted,
+  errStopped,
+  errTooManyRequests,
+} from "../base/errors.ts";
 import type { MemberService } from "../member/service.ts";
 import { encodeCompactionRequest } from "../protocol/proto/encodeRequests.ts";
 import { Writer } from "../protocol/proto/writer.ts";
@@ -9,7 +14,7 @@ import { usageDefaults } from "../protocol/usage/report.ts";
 import { CommandKind } from "../state/apply/command.ts";
 import { ReadTask } from "../state/apply/readTask.ts";
 import type { CheckerSet } from "./checkerSet.ts";
-import { checkBackup } from "./checkers/backups.ts";
+import { checkDownload } from "./checkers/downloads.ts";
 import { checkUsage, type ScanResult } from "./checkers/usage.ts";
 import { readBounds, type SimMember } from "./simMember.ts";
 import { finish, StepwiseRead } from "./stepwiseRead.ts";
@@ -18,13 +23,13 @@ import type { World } from "./world.ts";
 
 const name = "maintenance";
 const pollUs = 100_000;
-/** Time that the client takes for one chunk of a backup. */
+/** Time that the client takes for one chunk of a download. */
 const readUsMax = 100_000;
 const usageBounds = { ...readBounds.step, batchRows: 16 };
 /** With the simulator's tiny steps, more scans of a long history would miss the deadline for progress. */
 const openScansMax = 3;
 
-type RequestKind = "defragment" | "backup" | "compaction" | "usage";
+type RequestKind = "defragment" | "download" | "compaction" | "usage";
 
 export class MaintenanceClient {
   readonly #world: World;
@@ -47,9 +52,10 @@ export class MaintenanceClient {
   }
 
   begin(): void {
-    const { defragmentUs, backupUs, physicalCompactUs, usageScanUs } = this.#world.config.features;
+    const { defragmentUs, downloadUs, physicalCompactUs, usageScanUs } =
+      this.#world.config.features;
     this.#repeat(defragmentUs, (member, service) => this.#defragment(member, service));
-    this.#repeat(backupUs, (member, service) => this.#backup(member, service));
+    this.#repeat(downloadUs, (member, service) => this.#download(member, service));
     this.#repeat(physicalCompactUs, (member, service) => this.#compact(member, service));
     this.#repeat(usageScanUs, (member, service) => this.#scanUsage(member, service));
   }
@@ -58,7 +64,7 @@ export class MaintenanceClient {
     this.#isRunning = false;
   }
 
-  resumeBackups(): void {
+  resumeDownloads(): void {
     this.#mayStall = false;
   }
 
@@ -82,7 +88,7 @@ export class MaintenanceClient {
     const { trace } = this.#world;
     const request = { kind, at: id };
     this.#open.add(request);
-    const isCounted = kind === "backup" || kind === "defragment";
+    const isCounted = kind === "download" || kind === "defragment";
     if (isCounted) coverage.open[kind]++;
     if (trace.on) trace.line(`m${id} receives a ${kind} request`);
     return () => {
@@ -97,8 +103,10 @@ export class MaintenanceClient {
     const compacted = member.applier?.store.compactedRevision ?? -1;
     const { random, config } = this.#world;
     // A small store is replaced after a few writes to the disk.
-    if (config.features.backupUs > 0 && random.oneIn(4))
-      member.later(random.integer(2 * config.disk.storeUsMax), () => this.#backup(member, service));
+    if (config.features.downloadUs > 0 && random.oneIn(4))
+      member.later(random.integer(2 * config.disk.storeUsMax), () =>
+        this.#download(member, service),
+      );
     service.defragment({
       onResult: () => {
         end();
@@ -118,27 +126,27 @@ export class MaintenanceClient {
     });
   }
 
-  #backup(member: SimMember, service: MemberService): void {
+  #download(member: SimMember, service: MemberService): void {
     const { random, sites, config } = this.#world;
-    const end = this.#track("backup", member);
+    const end = this.#track("download", member);
     const { applier } = member;
     const { revision } = service.state;
-    const stalls = random.oneIn(config.features.stalledBackup);
+    const stalls = random.oneIn(config.features.stalledDownload);
     const chunks: Buffer[] = [];
     const resume = (): void =>
       stalls && this.#mayStall ? member.later(5 * pollUs, resume) : run.resume();
-    const run = service.backups.open({
+    const run = service.downloads.open({
       onBegin: () => {},
       onBytes: (bytes) => {
         chunks.push(Buffer.from(bytes));
-        if (stalls) sites.count("backup.stalled");
+        if (stalls) sites.count("download.stalled");
         member.later(random.integer(readUsMax), resume);
         return !this.#mayStall;
       },
       onEnd: () => {
         end();
-        checkBackup(Buffer.concat(chunks), this.#checkers.history, revision);
-        sites.count("backup.verified");
+        checkDownload(Buffer.concat(chunks), this.#checkers.history, revision);
+        sites.count("download.verified");
       },
       onRejected: (error) => {
         end();
@@ -146,9 +154,9 @@ export class MaintenanceClient {
         const mayBeInterrupted =
           member.applier !== applier || (stalls && config.features.quotaBytes > 0);
         check(
-          error !== errBackupInterrupted || mayBeInterrupted,
+          error !== errDownloadInterrupted || mayBeInterrupted,
           name,
-          () => `m${member.id} interrupts a backup`,
+          () => `m${member.id} interrupts a download`,
         );
       },
     });

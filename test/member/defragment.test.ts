@@ -4,7 +4,7 @@ import test from "node:test";
 import type { MemberId } from "../../src/base/brand.ts";
 import {
   type EtcdError,
-  errBackupInterrupted,
+  errDownloadInterrupted,
   errStopped,
   errTooManyRequests,
 } from "../../src/base/errors.ts";
@@ -31,7 +31,7 @@ import { MemoryBackend } from "../../src/storage/memory/memoryBackend.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
 import { command } from "../state/apply/support.ts";
 import { numbered } from "../storage/storeFixture.ts";
-import { BackupReceiver } from "../support/backupReceiver.ts";
+import { DownloadReceiver } from "../support/downloadReceiver.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { numberOf, parseMetrics } from "../support/metricsPage.ts";
 import { assertEqualStates, compact, hashOf, kindOf, put } from "./support.ts";
@@ -217,7 +217,7 @@ test("a defragmentation waits for an outgoing snapshot and keeps its copy up to 
   const leader = cluster.leader();
   putMany(cluster, 2 * copyRowsMax, "v".repeat(1_000));
   const taken = { bytes: 0, wanted: 0, error: "", isOver: false };
-  const run = leader.service.backups.open({
+  const run = leader.service.downloads.open({
     onBegin: (fileBytes) => {
       taken.wanted = fileBytes;
     },
@@ -256,14 +256,14 @@ test("a defragmentation interrupts a slow reader after a timeout and does not wa
   const leader = cluster.leader();
   putMany(cluster, 2 * copyRowsMax, "v".repeat(1_000));
   const rejected: EtcdError[] = [];
-  const run = leader.service.backups.open({
+  const run = leader.service.downloads.open({
     onBegin: () => {},
     onBytes: () => false,
     onEnd: () => assert.fail("ended"),
     onRejected: (error) => void rejected.push(error),
   });
   cluster.tick(5);
-  assert.equal(leader.internals.numbers().openBackups, 1);
+  assert.equal(leader.internals.numbers().openDownloads, 1);
   const requested = ask(leader);
   // It takes a piece now and then: never long enough without to be given up for that alone.
   for (let passed = 0; passed < heldMsMax - 120_000; passed += 60_000) {
@@ -276,17 +276,17 @@ test("a defragmentation interrupts a slow reader after a timeout and does not wa
   cluster.tick(5);
   assert.equal(requested.done, 1);
   // It has not been notified, because it is not reading, but its snapshot is gone.
-  assert.equal(leader.internals.numbers().openBackups, 0);
+  assert.equal(leader.internals.numbers().openDownloads, 0);
   const again = ask(leader);
   cluster.tick(5);
   assert.equal(again.done, 1);
   run.resume();
   cluster.tick(1);
-  assert.deepEqual(rejected, [errBackupInterrupted]);
+  assert.deepEqual(rejected, [errDownloadInterrupted]);
   assertEqualStates(cluster);
 });
 
-test("compacted rows are removed before the copy starts, and while it waits for a backup", () => {
+test("compacted rows are removed before the copy starts, and while it waits for a download", () => {
   const engines: MemoryEngine[] = [];
   const cluster = started(8, {
     engineOf: (options: ConstructorParameters<typeof MemoryEngine>[0]) => {
@@ -313,7 +313,7 @@ test("compacted rows are removed before the copy starts, and while it waits for 
   assert.ok(Math.max(...seen) < 100, `${Math.max(...seen)} rows`);
   putMany(cluster, many);
   // A reader lets it last.
-  const run = leader.service.backups.open({
+  const run = leader.service.downloads.open({
     onBegin: () => {},
     onBytes: () => false,
     onEnd: () => {},
@@ -446,29 +446,34 @@ test("pending defragmentation requests are limited, and rejected when the member
   assert.deepEqual(reported, [errStopped, "settled"]);
 });
 
-test("a backup that starts at any step of a defragmentation is complete", () => {
+test("a download that starts at any step of a defragmentation is complete", () => {
   for (let step = 1, isOver = false; !isOver; step++) {
     const cluster = started(9);
     const leader = cluster.leader();
     putMany(cluster, 10, "v".repeat(50_000));
     const requested = ask(leader);
     let steps = 0;
-    let taker: BackupReceiver | undefined;
+    let taker: DownloadReceiver | undefined;
     cluster.onStep = () => {
       if (++steps !== step) return;
       isOver = requested.done > 0;
-      taker = new BackupReceiver(leader.service);
+      taker = new DownloadReceiver(leader.service);
     };
     cluster.tick(5);
     assert.deepEqual([taker?.isEnded, requested.done], [true, 1], `step ${step}`);
   }
 });
 
-test("a stalled backup does not block a defragmentation during a NOSPACE alarm", () => {
+test("a stalled download does not block a defragmentation during a NOSPACE alarm", () => {
   const cluster = started(10);
   const leader = cluster.leader();
   putMany(cluster, 10, "v".repeat(50_000));
-  leader.service.backups.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRejected() {} });
+  leader.service.downloads.open({
+    onBegin() {},
+    onBytes: () => false,
+    onEnd() {},
+    onRejected() {},
+  });
   const requested = ask(leader);
   cluster.tick(40);
   assert.equal(requested.done, 0);
@@ -479,7 +484,7 @@ test("a stalled backup does not block a defragmentation during a NOSPACE alarm",
   assert.equal(requested.done, 1);
 });
 
-test("a stalled backup is interrupted only once the store has grown beyond its quota", () => {
+test("a stalled download is interrupted only once the store has grown beyond its quota", () => {
   const quota = { bytes: 2 ** 30 };
   const cluster = started(10, { quota });
   const leader = cluster.leader();
@@ -492,7 +497,7 @@ test("a stalled backup is interrupted only once the store has grown beyond its q
   grow();
   quota.bytes = 1_000;
   cluster.tick(20);
-  leader.service.backups.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRejected });
+  leader.service.downloads.open({ onBegin() {}, onBytes: () => false, onEnd() {}, onRejected });
   cluster.tick(40);
   assert.deepEqual(errors, [], "the store has not grown");
   quota.bytes = 2 ** 30;
@@ -501,7 +506,10 @@ test("a stalled backup is interrupted only once the store has grown beyond its q
   assert.deepEqual(errors, [], "the store is within its quota");
   quota.bytes = 1_000;
   cluster.tick(1);
-  assert.deepEqual([errors, leader.internals.numbers().openBackups], [[errBackupInterrupted], 0]);
+  assert.deepEqual(
+    [errors, leader.internals.numbers().openDownloads],
+    [[errDownloadInterrupted], 0],
+  );
 });
 
 test("a physical compaction does not wait for a later compaction", () => {

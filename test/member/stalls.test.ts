@@ -55,7 +55,7 @@ test("a follower with a hung disk fails requests, logs the cause and recovers", 
   const onRejected = (error: Error): void => void errors.push(error);
   const unexpected = (): never => assert.fail("the store was used");
   follower.service.defragment({ onResult: unexpected, onRejected });
-  follower.service.backups.open({
+  follower.service.downloads.open({
     onBegin: unexpected,
     onBytes: unexpected,
     onEnd: unexpected,

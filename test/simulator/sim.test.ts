@@ -93,7 +93,7 @@ const mutants: readonly {
   {
     name: "a store that loses rows",
     make: rowLosingEngine,
-    by: ["progress", "responses", "history", "equalState", "watches", "leases", "backups"],
+    by: ["progress", "responses", "history", "equalState", "watches", "leases", "downloads"],
   },
   {
     name: "a store that forgets which batches were applied",

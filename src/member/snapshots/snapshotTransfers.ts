@@ -314,7 +314,7 @@ export class SnapshotTransfers {
   #turnReceiver(): boolean {
     const receiver = this.#receiver;
     if (receiver === undefined) return false;
-    // A new leader may have sent the entries instead. Backups and defragmentations would then wait
+    // A new leader may have sent the entries instead. Downloads and defragmentations would then wait
     // until this transfer times out.
     if (receiver.step === "building" && this.#context.raft.status().commit >= receiver.meta.index)
       receiver.cancel("the log has caught up with the snapshot");

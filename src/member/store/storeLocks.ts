@@ -7,7 +7,7 @@ type StoreUse = "sweep" | "write" | "pin";
 interface StoreLocksParts {
   /** Whether no batch is being written and the store contains no partial change. */
   readonly isWriterIdle: () => boolean;
-  /** Whether replacing the store would interrupt a backup or an outgoing snapshot. */
+  /** Whether replacing the store would interrupt a download or an outgoing snapshot. */
   readonly isPinned: () => boolean;
   /** Whether a snapshot is arriving that will replace the store. */
   readonly isReceiving: () => boolean;

@@ -1,4 +1,4 @@
-// Everything that works on the member's store in the background: the writer, snapshots, backups,
+// Everything that works on the member's store in the background: the writer, snapshots, downloads,
 // defragmentation, the tasks on history, and the removal of written entries from the log.
 import { errNoLeader } from "../../base/errors.ts";
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
@@ -7,7 +7,7 @@ import type { HashKind } from "../../state/mvcc/hash.ts";
 import type { EngineBatch } from "../../storage/engine.ts";
 import type { MemberContext } from "../context.ts";
 import type { Completion, KeySpaceHash } from "../service.ts";
-import { Backups } from "../snapshots/backups.ts";
+import { Downloads } from "../snapshots/downloads.ts";
 import { SnapshotTransfers } from "../snapshots/snapshotTransfers.ts";
 import type { Pending } from "../turn/pending.ts";
 import { Defragment } from "./defragment.ts";
@@ -17,12 +17,12 @@ import type { Operation } from "./operations.ts";
 import { StoreLocks } from "./storeLocks.ts";
 import { StoreWriter } from "./storeWriter.ts";
 
-/** A backup that is stalled this long may be interrupted when the store is out of space. */
+/** A download that is stalled this long may be interrupted when the store is out of space. */
 const noSpaceStallMs = 3_000;
 
 export class StoreMaintenance {
   readonly snapshots: SnapshotTransfers;
-  readonly backups: Backups;
+  readonly downloads: Downloads;
   readonly defragment: Defragment;
   readonly history: HistoryTasks;
   readonly #context: MemberContext;
@@ -58,7 +58,7 @@ export class StoreMaintenance {
       isBusy: () => pending.commands > 0,
       freeDirectory: () => this.defragment.restart(),
     });
-    this.backups = new Backups(context, locks);
+    this.downloads = new Downloads(context, locks);
     this.history = new HistoryTasks(context, locks);
     this.defragment = new Defragment({
       ...ports,
@@ -71,7 +71,7 @@ export class StoreMaintenance {
   }
 
   get operations(): readonly Operation[] {
-    const parts = [this.history, this.defragment, this.backups, this.snapshots];
+    const parts = [this.history, this.defragment, this.downloads, this.snapshots];
     return parts.flatMap(({ operations }) => operations);
   }
 
@@ -96,20 +96,20 @@ export class StoreMaintenance {
     else this.history.addHash(revision, completion, kind);
   }
 
-  /** @returns whether a transfer or a backup is in progress. */
+  /** @returns whether a transfer or a download is in progress. */
   tick(): boolean {
     const hasTransfers = this.snapshots.tick();
-    const hasBackups = this.backups.tick();
-    // The quota counts freed pages as free, but they cannot be reused while a backup pins them.
-    this.backups.limitGrowth(this.#context.settings.quota.bytes, this.#stallTicks);
+    const hasDownloads = this.downloads.tick();
+    // The quota counts freed pages as free, but they cannot be reused while a download pins them.
+    this.downloads.limitGrowth(this.#context.settings.quota.bytes, this.#stallTicks);
     // Resumes a compaction that a restart has interrupted.
     this.history.startPending();
     this.#logCompaction.tick(this.snapshots.oldestIndex);
-    return hasTransfers || hasBackups;
+    return hasTransfers || hasDownloads;
   }
 
   stop(): void {
-    for (const part of [this.history, this.snapshots, this.defragment, this.backups]) part.stop();
+    for (const part of [this.history, this.snapshots, this.defragment, this.downloads]) part.stop();
   }
 
   get #stallTicks(): number {
@@ -117,9 +117,9 @@ export class StoreMaintenance {
   }
 
   #isPinned(): boolean {
-    const { backups, snapshots } = this;
+    const { downloads, snapshots } = this;
     const isFull = this.#context.state.current.alarms.list(AlarmKind.noSpace).length > 0;
-    const readers = isFull ? backups.activeWithin(this.#stallTicks) : backups.count;
+    const readers = isFull ? downloads.activeWithin(this.#stallTicks) : downloads.count;
     return readers > 0 || snapshots.isReadingStore;
   }
 

@@ -1,4 +1,4 @@
-// The Maintenance service: status, hashes, alarms, defragmentation, backups and downgrades.
+// The Maintenance service: status, hashes, alarms, defragmentation, downloads and downgrades.
 
 import { assert } from "../../base/assert.ts";
 import { MemberId, noMember } from "../../base/brand.ts";
@@ -135,7 +135,7 @@ export class MaintenanceService {
 
   /** Responds from the local state, even without a leader or on a learner. */
   readonly snapshot: StreamMethod = (call) =>
-    new SnapshotCall(this.#member.backups, call, this.#writer);
+    new SnapshotCall(this.#member.downloads, call, this.#writer);
 
   /** Queries for downgrades also enter the log, so the response reflects that position of the log. */
   readonly downgrade: UnaryMethod = (call, message) => {

@@ -4,10 +4,10 @@ import { createHash } from "node:crypto";
 import { type EtcdError, errMalformed } from "../../base/errors.ts";
 import { storageVersion } from "../../base/etcdVersion.ts";
 import type {
-  BackupRequests,
-  BackupRun,
-  BackupSink,
-} from "../../member/snapshots/backupRequests.ts";
+  DownloadRequests,
+  DownloadRun,
+  DownloadSink,
+} from "../../member/snapshots/downloadRequests.ts";
 import {
   decodeEmptyRequest,
   encodeSnapshotResponse,
@@ -15,16 +15,16 @@ import {
 import type { Writer } from "../../protocol/proto/writer.ts";
 import type { StreamCall, StreamHandler } from "./call.ts";
 
-export class SnapshotCall implements StreamHandler, BackupSink {
-  readonly #backups: BackupRequests;
+export class SnapshotCall implements StreamHandler, DownloadSink {
+  readonly #downloads: DownloadRequests;
   readonly #call: StreamCall;
   readonly #writer: Writer;
   readonly #hash = createHash("sha256");
-  #run: BackupRun | undefined;
+  #run: DownloadRun | undefined;
   #remainingBytes = 0;
 
-  constructor(backups: BackupRequests, call: StreamCall, writer: Writer) {
-    this.#backups = backups;
+  constructor(downloads: DownloadRequests, call: StreamCall, writer: Writer) {
+    this.#downloads = downloads;
     this.#call = call;
     this.#writer = writer;
   }
@@ -34,7 +34,7 @@ export class SnapshotCall implements StreamHandler, BackupSink {
     if (this.#run !== undefined) return;
     const fault = decodeEmptyRequest(message);
     if (fault !== undefined) this.#call.fail(errMalformed(fault.reason));
-    else this.#run = this.#backups.open(this);
+    else this.#run = this.#downloads.open(this);
   }
 
   onHalfClose(): void {}

@@ -11,7 +11,7 @@ const filesOfMemberMin = 10;
 
 /** What each member reserves in addition. With a low limit, all shares shrink in proportion. */
 const shares = {
-  /** Log segments, stores, backups, listening sockets and helper threads. */
+  /** Log segments, stores, downloads, listening sockets and helper threads. */
   storage: 48,
   outgoingPeers: 24,
   incomingPeers: 64,

@@ -98,7 +98,7 @@ export function writeSnapshots(text: MetricsText, { counters, ...numbers }: Memb
   text.gauge(
     "etcd_mvcc_db_open_read_transactions",
     "Open read transactions.",
-    numbers.sendingTo.length + numbers.openBackups,
+    numbers.sendingTo.length + numbers.openDownloads,
   );
 }
 

@@ -93,9 +93,9 @@ export function checkConverges(cluster: SimCluster): void {
 function checkMaintenanceEnds(cluster: SimCluster): void {
   const { maintenance, members } = cluster;
   const describe = (): string => `requests do not finish: ${maintenance.open.join(", ")}`;
-  // Compactions must finish even while backups are stalled.
+  // Compactions must finish even while downloads are stalled.
   waitFor(cluster, requestsEndUs, () => !maintenance.open.includes("compaction"), describe);
-  maintenance.resumeBackups();
+  maintenance.resumeDownloads();
   waitFor(cluster, requestsEndUs, () => maintenance.open.length === 0, describe);
   waitFor(
     cluster,

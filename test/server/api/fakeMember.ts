@@ -16,7 +16,7 @@ import type {
   RequestDetails,
   StateReader,
 } from "../../../src/member/service.ts";
-import type { BackupRequests } from "../../../src/member/snapshots/backupRequests.ts";
+import type { DownloadRequests } from "../../../src/member/snapshots/downloadRequests.ts";
 import type { Watches } from "../../../src/member/watches.ts";
 import type { RangeRequest, TxnRequest } from "../../../src/protocol/proto/kv.ts";
 import type { UnaryCall } from "../../../src/server/api/call.ts";
@@ -104,7 +104,7 @@ export class FakeMember implements MemberService {
     longList: () => undefined,
   };
   /** A test of snapshots gives it some. */
-  backups: BackupRequests = {
+  downloads: DownloadRequests = {
     open: () => {
       throw new Error("this member has no snapshots");
     },

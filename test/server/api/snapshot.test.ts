@@ -3,7 +3,10 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { type EtcdError, errStopped } from "../../../src/base/errors.ts";
-import type { BackupRequests, BackupSink } from "../../../src/member/snapshots/backupRequests.ts";
+import type {
+  DownloadRequests,
+  DownloadSink,
+} from "../../../src/member/snapshots/downloadRequests.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import type { StreamCall } from "../../../src/server/api/call.ts";
 import { SnapshotCall } from "../../../src/server/api/snapshot.ts";
@@ -33,15 +36,15 @@ class FakeCall implements StreamCall {
 }
 
 /** Its file is the test's to give. */
-class FakeSnapshots implements BackupRequests {
+class FakeSnapshots implements DownloadRequests {
   readonly received: string[] = [];
-  sink: BackupSink | undefined;
+  sink: DownloadSink | undefined;
 
   get isAsked(): boolean {
     return this.sink !== undefined;
   }
 
-  open(sink: BackupSink) {
+  open(sink: DownloadSink) {
     this.sink = sink;
     return {
       resume: () => void this.received.push("resume"),

@@ -68,14 +68,14 @@ export const backgroundMutants: readonly Mutant[] = [
     replace: `return true;`,
   },
   {
-    name: "a backup pins a store that is being replaced",
+    name: "a download pins a store that is being replaced",
     trap,
     file: "src/member/store/storeCopy.ts",
     find: `"sweep", "write", "pin"`,
     replace: `"sweep", "write"`,
   },
   {
-    name: "a stalled backup and a defragmentation block compaction",
+    name: "a stalled download and a defragmentation block compaction",
     trap,
     file: "src/member/store/storeCopy.ts",
     find: `else locks.exclude();`,
@@ -103,9 +103,9 @@ export const backgroundMutants: readonly Mutant[] = [
     replace: ``,
   },
   {
-    name: "a backup omits applied entries",
+    name: "a download omits applied entries",
     trap,
-    file: "src/member/snapshots/backups.ts",
+    file: "src/member/snapshots/downloads.ts",
     find: `.index >= wanted`,
     replace: `.index >= 0`,
   },

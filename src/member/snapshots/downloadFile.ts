@@ -10,7 +10,7 @@ import type { PinnedRows } from "../../storage/engine.ts";
 /** Size of one message of the file, as in etcd. */
 export const chunkBytes = 32_768;
 
-export class BackupFile {
+export class DownloadFile {
   readonly #rows: PinnedRows;
   readonly #chunks: ChunkQueue;
   #file: DbFileWriter;

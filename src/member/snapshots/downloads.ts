@@ -3,7 +3,7 @@
 import type { LogIndex } from "../../base/brand.ts";
 import {
   type EtcdError,
-  errBackupInterrupted,
+  errDownloadInterrupted,
   errNoLeader,
   errStopped,
   errTimeout,
@@ -15,24 +15,24 @@ import type { MemberContext } from "../context.ts";
 import type { Job } from "../scheduler.ts";
 import { type Operation, rowCountOf } from "../store/operations.ts";
 import type { StoreLocks } from "../store/storeLocks.ts";
-import { BackupFile } from "./backupFile.ts";
-import type { BackupRequests, BackupRun, BackupSink } from "./backupRequests.ts";
+import { DownloadFile } from "./downloadFile.ts";
+import type { DownloadRequests, DownloadRun, DownloadSink } from "./downloadRequests.ts";
 
 /**
  * Most files at the same time; further ones are rejected. Each keeps pages of the store from being
  * reused.
  */
-export const backupsMax = 4;
+export const downloadsMax = 4;
 /** Limits of one step: rows read and pieces sent. */
-export const backupRowsMax = 1_024;
-export const backupChunksMax = 8;
+export const downloadRowsMax = 1_024;
+export const downloadChunksMax = 8;
 /** Ticks without progress after which a file is cancelled, since it keeps a state pinned. */
-export const backupStalledTicksMax = 6_000;
+export const downloadStalledTicksMax = 6_000;
 /** Writing and sending a row takes about this many times as long as measuring it. */
 const writtenRowCost = 3;
 
 interface Run {
-  readonly sink: BackupSink;
+  readonly sink: DownloadSink;
   readonly job: Job;
   rows: PinnedRows | undefined;
   /** Size of the store's file when it was pinned. */
@@ -43,7 +43,7 @@ interface Run {
   progress?: { done: number; readonly total: number; readonly startMs: number };
 }
 
-export class Backups implements BackupRequests {
+export class Downloads implements DownloadRequests {
   readonly #context: MemberContext;
   readonly #locks: StoreLocks;
   readonly #runs = new Set<Run>();
@@ -54,7 +54,7 @@ export class Backups implements BackupRequests {
     this.#locks = locks;
   }
 
-  /** Number of backups that have the store pinned. */
+  /** Number of downloads that have the store pinned. */
   get count(): number {
     return this.activeWithin(Number.POSITIVE_INFINITY);
   }
@@ -70,7 +70,7 @@ export class Backups implements BackupRequests {
     return progress ? [{ kind: "snapshot_save", ...progress }] : [];
   }
 
-  open(sink: BackupSink): BackupRun {
+  open(sink: DownloadSink): DownloadRun {
     const { applied } = this.#context.state.current;
     const job = this.#context.scheduler.job(() => this.#run(run, applied));
     const run: Run = {
@@ -83,7 +83,7 @@ export class Backups implements BackupRequests {
     };
     if (this.#isStopped) sink.onRejected(errStopped);
     else if (this.#context.raft.isRepairing) sink.onRejected(errNoLeader);
-    else if (this.#runs.size >= backupsMax) sink.onRejected(errTooManyRequests);
+    else if (this.#runs.size >= downloadsMax) sink.onRejected(errTooManyRequests);
     else {
       this.#runs.add(run);
       job.start();
@@ -97,16 +97,16 @@ export class Backups implements BackupRequests {
     };
   }
 
-  /** @returns whether a backup is in progress. */
+  /** @returns whether a download is in progress. */
   tick(): boolean {
     for (const run of this.#runs) {
-      if (++run.stalledTicks > backupStalledTicksMax) this.#fail(run, errTimeout);
+      if (++run.stalledTicks > downloadStalledTicksMax) this.#fail(run, errTimeout);
     }
     return this.#runs.size > 0;
   }
 
   /**
-   * Interrupts the backups that have made no progress for more than `ticks`, if the store's file has
+   * Interrupts the downloads that have made no progress for more than `ticks`, if the store's file has
    * grown since they pinned it and now exceeds `bytesMax`.
    */
   limitGrowth(bytesMax: number, ticks: number): void {
@@ -114,11 +114,11 @@ export class Backups implements BackupRequests {
       if (run.stalledTicks <= ticks || run.rows?.isOpen !== true) continue;
       const { allocatedBytes } = this.#context.ports.backend.engine.size();
       if (allocatedBytes > Math.max(bytesMax, run.storeBytes))
-        this.#fail(run, errBackupInterrupted);
+        this.#fail(run, errDownloadInterrupted);
     }
   }
 
-  /** Fails the backups that have waited for the store for more than a tick. */
+  /** Fails the downloads that have waited for the store for more than a tick. */
   failWaiting(error: EtcdError): void {
     for (const run of this.#runs) {
       if (run.rows === undefined && run.stalledTicks > 1) this.#fail(run, error);
@@ -155,10 +155,10 @@ export class Backups implements BackupRequests {
   }
 
   *#send(run: Run, rows: PinnedRows): Task {
-    const file = new BackupFile(rows, this.#context.settings.thresholds.backupPages);
+    const file = new DownloadFile(rows, this.#context.settings.thresholds.downloadPages);
     while (rows.isOpen) {
       let count = 0;
-      const hasTime = (): boolean => ++count < backupRowsMax && this.#context.scheduler.hasTime();
+      const hasTime = (): boolean => ++count < downloadRowsMax && this.#context.scheduler.hasTime();
       const rowCost = file.fileBytes === undefined ? 1 : writtenRowCost;
       run.stalledTicks = 0;
       if (file.fileBytes !== undefined) this.#sendChunks(run, file, hasTime);
@@ -167,12 +167,12 @@ export class Backups implements BackupRequests {
       if (file.isEnded && this.#close(run)) run.sink.onEnd();
       yield () => !run.isPaused;
     }
-    if (file.fileBytes !== undefined) this.#fail(run, errBackupInterrupted);
+    if (file.fileBytes !== undefined) this.#fail(run, errDownloadInterrupted);
   }
 
-  #sendChunks(run: Run, file: BackupFile, hasTime: () => boolean): void {
-    // The sink may cancel the backup.
-    for (let i = 0; i < backupChunksMax && !run.isPaused && this.#runs.has(run); i++) {
+  #sendChunks(run: Run, file: DownloadFile, hasTime: () => boolean): void {
+    // The sink may cancel the download.
+    for (let i = 0; i < downloadChunksMax && !run.isPaused && this.#runs.has(run); i++) {
       const bytes = file.next(hasTime);
       if (bytes === undefined) return;
       run.isPaused = !run.sink.onBytes(bytes);

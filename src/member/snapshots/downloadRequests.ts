@@ -2,7 +2,7 @@
 import type { EtcdError } from "../../base/errors.ts";
 
 /** Receives one file, during turns of the member. */
-export interface BackupSink {
+export interface DownloadSink {
   /**
    * Called once, first.
    * @param fileBytes total size of the file.
@@ -22,14 +22,14 @@ export interface BackupSink {
   onRejected(error: EtcdError): void;
 }
 
-export interface BackupRun {
+export interface DownloadRun {
   /** Called when the sink accepts bytes again. */
   resume(): void;
   /** Cancels the file. The sink receives no further calls. */
   cancel(): void;
 }
 
-export interface BackupRequests {
+export interface DownloadRequests {
   /** Opens a file with at least everything that is applied here now. */
-  open(sink: BackupSink): BackupRun;
+  open(sink: DownloadSink): DownloadRun;
 }

@@ -1,12 +1,12 @@
-// A backup is a valid etcd file with the whole history from its compaction to one revision.
+// A download is a valid etcd file with the whole history from its compaction to one revision.
 import { BoltFile } from "../../storage/bolt/fileReader.ts";
 import { check } from "../violation.ts";
 import { decodeRow, type History } from "./history.ts";
 
-const name = "backups";
+const name = "downloads";
 
-/** @param revisionMin the member's revision when the backup was requested. */
-export function checkBackup(bytes: Buffer, history: History, revisionMin: number): void {
+/** @param revisionMin the member's revision when the download was requested. */
+export function checkDownload(bytes: Buffer, history: History, revisionMin: number): void {
   const file = new BoltFile({
     length: bytes.length,
     read: (at, length) => bytes.subarray(at, at + length),
@@ -21,15 +21,15 @@ export function checkBackup(bytes: Buffer, history: History, revisionMin: number
         const row = decodeRow(value);
         const change = history.changesOf(last)[key.readUInt32BE(13)];
         const isEqual = change?.key === row.key && (change.state?.value ?? "") === row.state.value;
-        check(isEqual, name, () => `a backup has a wrong row for ${row.key} at ${last}`);
+        check(isEqual, name, () => `a download has a wrong row for ${row.key} at ${last}`);
         found.add(`${last} ${row.key}`);
       } else if (key.toString() === "scheduledCompactRev") compacted = value.readUInt32BE(4);
     }
   }
   last = Math.max(last, compacted);
-  check(last >= revisionMin, name, () => `a backup ends at ${last}, requested at ${revisionMin}`);
+  check(last >= revisionMin, name, () => `a download ends at ${last}, requested at ${revisionMin}`);
   const expect = (revision: number | undefined, key: string): void =>
-    check(found.has(`${revision} ${key}`), name, () => `a backup lacks ${key} at ${revision}`);
+    check(found.has(`${revision} ${key}`), name, () => `a download lacks ${key} at ${revision}`);
   for (const key of history.liveKeys({ from: "", to: "\xff", revision: compacted }))
     expect(history.at(key, compacted)?.modified, key);
   for (let revision = compacted + 1; revision <= last; revision++)

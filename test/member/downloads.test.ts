@@ -3,22 +3,22 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
 import {
-  errBackupInterrupted,
+  errDownloadInterrupted,
   errStopped,
   errTimeout,
   errTooManyRequests,
 } from "../../src/base/errors.ts";
-import { chunkBytes } from "../../src/member/snapshots/backupFile.ts";
+import { chunkBytes } from "../../src/member/snapshots/downloadFile.ts";
 import {
-  backupChunksMax,
-  backupRowsMax,
-  backupStalledTicksMax,
-  backupsMax,
-} from "../../src/member/snapshots/backups.ts";
+  downloadChunksMax,
+  downloadRowsMax,
+  downloadStalledTicksMax,
+  downloadsMax,
+} from "../../src/member/snapshots/downloads.ts";
 import type { PinnedRows } from "../../src/storage/engine.ts";
 import { MemoryEngine, type MemoryEngineOptions } from "../../src/storage/memory/memoryEngine.ts";
-import { BackupReceiver } from "../support/backupReceiver.ts";
 import { type BoltRow, readBolt } from "../support/boltReader.ts";
+import { DownloadReceiver } from "../support/downloadReceiver.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { compact, put, remove } from "./support.ts";
 
@@ -78,7 +78,7 @@ const revisionsOf = (rows: readonly BoltRow[] = []): string =>
     })
     .join(" ");
 
-test("a backup contains exactly the state that was applied when it was requested", () => {
+test("a download contains exactly the state that was applied when it was requested", () => {
   const fixture = started();
   const { cluster } = fixture;
   put(cluster.leader(), "a", "1");
@@ -87,7 +87,7 @@ test("a backup contains exactly the state that was applied when it was requested
   compact(cluster.leader(), 3);
   remove(cluster.leader(), "a");
   cluster.settle();
-  const taker = new BackupReceiver(cluster.leader().service);
+  const taker = new DownloadReceiver(cluster.leader().service);
   cluster.settle();
   assert.equal(taker.fileBytes, undefined, "its rows are not in the store yet");
   cluster.tick(5);
@@ -118,51 +118,51 @@ test("a backup contains exactly the state that was applied when it was requested
   }
 });
 
-test("a backup excludes concurrent writes and sends a bounded amount per turn", () => {
+test("a download excludes concurrent writes and sends a bounded amount per turn", () => {
   const fixture = started();
   const { cluster, engine } = fixture;
-  putMany(fixture, 3 * backupRowsMax, 100);
+  putMany(fixture, 3 * downloadRowsMax, 100);
   cluster.tick(5);
-  const taker = new BackupReceiver(cluster.leader().service);
+  const taker = new DownloadReceiver(cluster.leader().service);
   let chunks = 0;
   let longest = 0;
   let late = 0;
   cluster.onStep = () => {
-    assert.ok(engine.rowsRead <= backupRowsMax, `${engine.rowsRead} rows in a turn`);
-    assert.ok(taker.chunkCount - chunks <= backupChunksMax);
+    assert.ok(engine.rowsRead <= downloadRowsMax, `${engine.rowsRead} rows in a turn`);
+    assert.ok(taker.chunkCount - chunks <= downloadChunksMax);
     longest = Math.max(longest, engine.rowsRead);
     engine.rowsRead = 0;
     if (taker.chunkCount > chunks) put(cluster.leader(), `late${late++}`, "x");
     chunks = taker.chunkCount;
   };
   cluster.settle();
-  assert.ok(taker.isEnded && taker.chunkCount > 10 && longest === backupRowsMax);
+  assert.ok(taker.isEnded && taker.chunkCount > 10 && longest === downloadRowsMax);
   assert.equal(taker.file.length, taker.fileBytes);
   const rows = readBolt(taker.file).buckets.get("key") ?? [];
-  assert.equal(rows.length, 3 * backupRowsMax);
+  assert.equal(rows.length, 3 * downloadRowsMax);
   assert.ok(late > 2);
-  assert.equal(cluster.leader().service.status().revision, 1 + 3 * backupRowsMax + late);
+  assert.equal(cluster.leader().service.status().revision, 1 + 3 * downloadRowsMax + late);
   assert.equal(engine.openPins, 0);
 });
 
-test("a backup whose client stops reading holds only its snapshot, and times out", () => {
+test("a download whose client stops reading holds only its snapshot, and times out", () => {
   const fixture = started();
   const { cluster, engine } = fixture;
   putMany(fixture, 4, 20 * chunkBytes);
   cluster.tick(5);
-  const taker = new BackupReceiver(cluster.leader().service, 3);
+  const taker = new DownloadReceiver(cluster.leader().service, 3);
   cluster.settle();
-  cluster.tick(backupStalledTicksMax);
+  cluster.tick(downloadStalledTicksMax);
   assert.equal(taker.chunkCount, 3);
   assert.equal(engine.openPins, 1);
-  assert.equal(cluster.leader().internals.numbers().openBackups, 1);
+  assert.equal(cluster.leader().internals.numbers().openDownloads, 1);
   taker.resume(4);
   cluster.settle();
   assert.equal(taker.chunkCount, 7);
-  cluster.tick(backupStalledTicksMax + 1);
+  cluster.tick(downloadStalledTicksMax + 1);
   assert.equal(taker.error, errTimeout);
   assert.equal(engine.openPins, 0);
-  assert.equal(cluster.leader().internals.numbers().openBackups, 0);
+  assert.equal(cluster.leader().internals.numbers().openDownloads, 0);
   assert.equal(
     cluster
       .leader()
@@ -172,51 +172,51 @@ test("a backup whose client stops reading holds only its snapshot, and times out
   );
 });
 
-test("a backup releases its snapshot when the client disconnects or the member stops", () => {
+test("a download releases its snapshot when the client disconnects or the member stops", () => {
   const fixture = started();
   const { cluster, engine } = fixture;
   putMany(fixture, 4, 20 * chunkBytes);
   cluster.tick(5);
   const takers = Array.from(
-    { length: backupsMax },
-    () => new BackupReceiver(cluster.leader().service, 1),
+    { length: downloadsMax },
+    () => new DownloadReceiver(cluster.leader().service, 1),
   );
-  assert.equal(new BackupReceiver(cluster.leader().service).error, errTooManyRequests);
+  assert.equal(new DownloadReceiver(cluster.leader().service).error, errTooManyRequests);
   cluster.settle();
-  assert.equal(engine.openPins, backupsMax);
+  assert.equal(engine.openPins, downloadsMax);
   takers[0]?.cancel();
   takers[1]?.cancel();
-  assert.equal(engine.openPins, backupsMax - 2);
+  assert.equal(engine.openPins, downloadsMax - 2);
   takers[0]?.resume(9);
-  const early = new BackupReceiver(cluster.leader().service);
+  const early = new DownloadReceiver(cluster.leader().service);
   const { id } = cluster.leader();
   const member = cluster.member(id);
   member.handle({ kind: "stop" });
   assert.equal(engine.openPins, 0);
   assert.deepEqual(
     [...takers, early].map(({ error }) => error),
-    [undefined, undefined, ...Array(backupsMax - 2).fill(errStopped), errStopped],
+    [undefined, undefined, ...Array(downloadsMax - 2).fill(errStopped), errStopped],
   );
-  assert.equal(new BackupReceiver(member.service).error, errStopped);
+  assert.equal(new DownloadReceiver(member.service).error, errStopped);
 });
 
-test("a backup whose snapshot is invalidated restarts or is aborted", () => {
+test("a download whose snapshot is invalidated restarts or is aborted", () => {
   const fixture = started();
   const { cluster, engine } = fixture;
-  putMany(fixture, 2 * backupRowsMax, 100);
+  putMany(fixture, 2 * downloadRowsMax, 100);
   cluster.tick(5);
-  const early = new BackupReceiver(cluster.leader().service);
+  const early = new DownloadReceiver(cluster.leader().service);
   cluster.leader().turn();
   assert.equal(engine.pins.length, 1);
   assert.equal(early.fileBytes, undefined);
   engine.pins[0]?.close();
   cluster.settle();
   assert.equal(engine.pins.length, 2);
-  assert.equal(readBolt(early.file).buckets.get("key")?.length, 2 * backupRowsMax);
-  const late = new BackupReceiver(cluster.leader().service, 1);
+  assert.equal(readBolt(early.file).buckets.get("key")?.length, 2 * downloadRowsMax);
+  const late = new DownloadReceiver(cluster.leader().service, 1);
   cluster.settle();
   engine.pins[2]?.close();
   late.resume(1);
   cluster.settle();
-  assert.equal(late.error, errBackupInterrupted);
+  assert.equal(late.error, errDownloadInterrupted);
 });

@@ -2,20 +2,20 @@
 import assert from "node:assert/strict";
 import type { EtcdError } from "../../src/base/errors.ts";
 import type { MemberService } from "../../src/member/service.ts";
-import type { BackupRun, BackupSink } from "../../src/member/snapshots/backupRequests.ts";
+import type { DownloadRun, DownloadSink } from "../../src/member/snapshots/downloadRequests.ts";
 
-export class BackupReceiver implements BackupSink {
+export class DownloadReceiver implements DownloadSink {
   readonly #parts: Buffer[] = [];
-  readonly #run: BackupRun;
+  readonly #run: DownloadRun;
   /** Pieces that are taken before the next `resume`. */
   capacity: number;
   fileBytes: number | undefined;
   isEnded = false;
   error: EtcdError | undefined;
 
-  constructor(member: Pick<MemberService, "backups">, capacity = Number.POSITIVE_INFINITY) {
+  constructor(member: Pick<MemberService, "downloads">, capacity = Number.POSITIVE_INFINITY) {
     this.capacity = capacity;
-    this.#run = member.backups.open(this);
+    this.#run = member.downloads.open(this);
   }
 
   get file(): Buffer {
