@@ -3,7 +3,7 @@
 import { unreachable } from "../base/assert.ts";
 import { findMethod } from "../protocol/proto/descriptors.ts";
 import type { ResponseHeader } from "../protocol/proto/responses.ts";
-import type { Cluster } from "./cluster.ts";
+import type { ClusterConnection } from "./clusterConnection.ts";
 import type { Call } from "./command.ts";
 import { encode, type Fields, Message } from "./message.ts";
 import { headerLines } from "./output/fieldLines.ts";
@@ -20,10 +20,10 @@ export interface MethodResult {
  * @throws {EtcdError}
  */
 export async function callMethod(
-  cluster: Cluster,
+  cluster: ClusterConnection,
   path: string,
   fields: Fields = {},
-  options?: Parameters<Cluster["call"]>[2],
+  options?: Parameters<ClusterConnection["call"]>[2],
 ): Promise<MethodResult> {
   const { request, response } = findMethod(path) ?? unreachable(`no method ${path}`);
   const bytes = await cluster.call(path, encode(request.name, fields), options);

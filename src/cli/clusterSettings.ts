@@ -2,7 +2,7 @@
 
 import type { Credentials } from "../client/connection/channel.ts";
 import type { ClientLine } from "./clientLine.ts";
-import type { ClusterSettings } from "./cluster.ts";
+import type { ClusterSettings } from "./clusterConnection.ts";
 import { parseEndpoint, tlsOf, withIssuers } from "./endpoints.ts";
 import type { CommandIo } from "./environment.ts";
 import { badArguments } from "./failure.ts";

@@ -2,7 +2,7 @@
 
 import type { Client } from "../client/client.ts";
 import type { ClientLine } from "./clientLine.ts";
-import type { Cluster } from "./cluster.ts";
+import type { ClusterConnection } from "./clusterConnection.ts";
 import type { CommandIo } from "./environment.ts";
 import {
   type FlagTable,
@@ -29,7 +29,7 @@ export interface Call<Table extends FlagTable = FlagTable> {
    */
   globals(): Globals;
   /** The cluster from the flags. */
-  cluster(): Promise<Cluster>;
+  cluster(): Promise<ClusterConnection>;
   /**
    * The typed client, which keeps leases alive and reconnects to members.
    *

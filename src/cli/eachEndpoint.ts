@@ -1,6 +1,6 @@
 // For commands that call members one by one: the given endpoints, or all members of the cluster.
 import { callMethod } from "./callMethod.ts";
-import type { Cluster } from "./cluster.ts";
+import type { ClusterConnection } from "./clusterConnection.ts";
 import type { FlagTable } from "./flags/clientSyntax.ts";
 
 export const clusterFlag = {
@@ -8,7 +8,7 @@ export const clusterFlag = {
 } as const satisfies FlagTable;
 
 export async function endpointsOf(
-  cluster: Cluster,
+  cluster: ClusterConnection,
   { cluster: isAll }: { readonly cluster: boolean },
 ): Promise<readonly string[]> {
   if (!isAll) return cluster.endpoints;

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { percentText } from "../base/remainingTime.ts";
 import { callMethod } from "./callMethod.ts";
-import type { Cluster } from "./cluster.ts";
+import type { ClusterConnection } from "./clusterConnection.ts";
 import type { Call } from "./command.ts";
 import type { Fields } from "./message.ts";
 import { metricValues } from "./metricValues.ts";
@@ -39,7 +39,7 @@ export const operationText = ({ ratio, remainingSec }: OperationState): string =
  * `quorlet` waits for it unless --command-timeout is given; `etcdctl` keeps etcd's default.
  */
 export async function callWithProgress(
-  cluster: Cluster,
+  cluster: ClusterConnection,
   { tool, io }: Pick<Call, "tool" | "io">,
   request: { readonly kind: string; readonly path: string; readonly fields?: Fields },
 ): Promise<void> {

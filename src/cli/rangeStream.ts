@@ -2,14 +2,14 @@
 import { emptyBytes, joinBytes } from "../base/bytes.ts";
 import { EtcdError, StatusCode } from "../base/errors.ts";
 import { Reader } from "../protocol/proto/reader.ts";
-import type { Cluster } from "./cluster.ts";
+import type { ClusterConnection } from "./clusterConnection.ts";
 
 /** The only field of a part. */
 const responseTag = 0x0a;
 
 /** @returns one RangeResponse; undefined if the member does not know the method. */
 export async function rangeInParts(
-  cluster: Cluster,
+  cluster: ClusterConnection,
   request: Uint8Array,
 ): Promise<Uint8Array | undefined> {
   const parts: Uint8Array[] = [];

@@ -3,7 +3,7 @@
 import { EtcdError } from "../base/errors.ts";
 import { FileError, isSystemError } from "../base/fileError.ts";
 import type { ClientLine } from "./clientLine.ts";
-import { Cluster } from "./cluster.ts";
+import { ClusterConnection } from "./clusterConnection.ts";
 import { type LocalFlags, settingsOf } from "./clusterSettings.ts";
 import type { Call } from "./command.ts";
 import { commandsOf } from "./commandTree.ts";
@@ -116,7 +116,7 @@ interface Context {
 function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
   const { tool, io, open, isLinked, dataDir, failures } = context;
   let typed: Globals | undefined;
-  let cluster: Promise<Cluster> | undefined;
+  let cluster: Promise<ClusterConnection> | undefined;
   let printer: Promise<Printer> | undefined;
   const settings = (): Globals => {
     typed ??= readGlobals(line, tool, io);
@@ -132,16 +132,16 @@ function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
     (line.given.has(name) || io.environment[variableOf(name)]) && settings()[name] > 0
       ? settings()[name]
       : undefined;
-  const openCluster = async (globals: Globals, local?: LocalFlags): Promise<Cluster> => {
+  const openCluster = async (globals: Globals, local?: LocalFlags): Promise<ClusterConnection> => {
     format();
     const timeouts = { commandMs: explicit("command-timeout"), dialMs: explicit("dial-timeout") };
     const chosen = await settingsOf(globals, { tool, io, local });
     const mayLackKeys = tool === "quorlet" && globals === typed && !local && globals.cert === "";
-    const opened = new Cluster({ ...chosen, ...(mayLackKeys && { failures }) }, timeouts);
+    const opened = new ClusterConnection({ ...chosen, ...(mayLackKeys && { failures }) }, timeouts);
     open.push(opened);
     return opened;
   };
-  const ownCluster = (): Promise<Cluster> => {
+  const ownCluster = (): Promise<ClusterConnection> => {
     cluster ??= openCluster(
       settings(),
       dataDir === undefined ? undefined : { dataDir, given: line.given },

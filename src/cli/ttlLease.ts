@@ -5,12 +5,12 @@ import { parsed } from "../client/results.ts";
 import type { PutRequest } from "../protocol/proto/kv.ts";
 import { decodeLeaseTtlResponse, encodeLeaseGrantRequest } from "../protocol/proto/leaseCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import type { Cluster } from "./cluster.ts";
+import type { ClusterConnection } from "./clusterConnection.ts";
 import { badArguments } from "./failure.ts";
 import { quoted } from "./goText.ts";
 
 export async function withTtlLease(
-  cluster: Cluster,
+  cluster: ClusterConnection,
   request: PutRequest,
   ttl: string,
 ): Promise<PutRequest> {

@@ -8,7 +8,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { after, type TestContext, test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { callMethod } from "../../src/cli/callMethod.ts";
-import { Cluster } from "../../src/cli/cluster.ts";
+import { ClusterConnection } from "../../src/cli/clusterConnection.ts";
 import { discoverEndpoints } from "../../src/cli/srvEndpoints.ts";
 import { framed } from "../../src/client/connection/grpcMessages.ts";
 import { CertificateFolder, hasOpenssl, noOpensslReason } from "../support/certificates.ts";
@@ -109,7 +109,7 @@ test("concurrent calls wait for the login, and streams log in again", async (t) 
     const args = [...line.split(" "), "--endpoints", server.endpoints.join()];
     assert.equal((await ownCtl({ args })).code, 0);
   }
-  const cluster = new Cluster({
+  const cluster = new ClusterConnection({
     endpoints: server.endpoints,
     isSecure: false,
     tls: {},

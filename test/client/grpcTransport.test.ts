@@ -5,7 +5,7 @@ import { createServer, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { type TestContext, test } from "node:test";
 import { errNoLeader, errTimeout } from "../../src/base/errors.ts";
-import { Cluster } from "../../src/cli/cluster.ts";
+import { ClusterConnection } from "../../src/cli/clusterConnection.ts";
 
 const [put, range] = ["/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range"];
 const message = Uint8Array.of(1, 2, 3);
@@ -30,7 +30,7 @@ async function serve(t: TestContext, scripts: readonly Script[], commandTimeoutM
     scripts[Math.min(requests++, scripts.length - 1)]?.(stream);
   });
   await once(server, "listening");
-  const cluster = new Cluster({
+  const cluster = new ClusterConnection({
     endpoints: [`127.0.0.1:${(server.address() as AddressInfo).port}`],
     isSecure: false,
     tls: {},

@@ -5,7 +5,7 @@ import type { Client } from "../../client/client.ts";
 import { rangeOf } from "../../client/requests.ts";
 import { bytesOf } from "../byteStrings.ts";
 import { callMethod } from "../callMethod.ts";
-import type { Cluster } from "../cluster.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
 import { type Call, command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badFeature, ExitCode, Failure } from "../failure.ts";
@@ -111,7 +111,7 @@ function loadOf(text: string): LoadName {
 }
 
 interface Opened {
-  readonly cluster: Cluster;
+  readonly cluster: ClusterConnection;
   readonly client: Client;
   /** The start of this run's keys. Other clients may begin to use --prefix during the run. */
   readonly prefix: string;
@@ -191,7 +191,7 @@ async function cleanUp(
 }
 
 /** Memory in bytes of the process that serves the first endpoint. */
-async function memoryOf(cluster: Cluster, when: string): Promise<number> {
+async function memoryOf(cluster: ClusterConnection, when: string): Promise<number> {
   const page = (await cluster.page("/metrics"))?.text;
   const bytes = metricValues(page).get("process_resident_memory_bytes") ?? 0;
   if (bytes > 0) return bytes;

@@ -3,7 +3,7 @@ import { EtcdError, errCompacted, StatusCode } from "../../base/errors.ts";
 import { formatPointInTime, parsePointInTime } from "../../base/pointInTime.ts";
 import { revisionAt } from "../../client/times.ts";
 import { callMethod } from "../callMethod.ts";
-import type { Cluster } from "../cluster.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
 import { type Call, command } from "../command.ts";
 import { badArguments, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
@@ -68,7 +68,7 @@ async function cutoffOf(call: Pick<Call, "cluster">, text: string): Promise<numb
 }
 
 /** With a clock that is ahead, an age would select a later revision than the user means. */
-async function requireClockNotAhead(cluster: Cluster, nowMs: number): Promise<void> {
+async function requireClockNotAhead(cluster: ClusterConnection, nowMs: number): Promise<void> {
   try {
     await revisionAt(cluster.call.bind(cluster), nowMs);
   } catch (cause) {

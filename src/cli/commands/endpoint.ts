@@ -1,7 +1,7 @@
 // The commands endpoint health, status and hashkv, which call each member separately.
 import { EtcdError, errPermissionDenied, errUserEmpty } from "../../base/errors.ts";
 import { callMethod, headerOf, type MethodResult } from "../callMethod.ts";
-import type { Cluster } from "../cluster.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
 import { command } from "../command.ts";
 import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
 import { ExitCode, Failure } from "../failure.ts";
@@ -68,7 +68,11 @@ export const health = command(clusterFlag, async ({ flags, io, ...call }) => {
  *
  * @param allowsAnonymous whether /health decides if the read requires a user and none was given.
  */
-async function healthOf(all: Cluster, endpoint: string, allowsAnonymous: boolean): Promise<Health> {
+async function healthOf(
+  all: ClusterConnection,
+  endpoint: string,
+  allowsAnonymous: boolean,
+): Promise<Health> {
   const member = all.at(endpoint);
   const startMs = performance.now();
   const took = (): string => durationText(performance.now() - startMs);

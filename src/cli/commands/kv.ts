@@ -23,7 +23,7 @@ import {
 } from "../../protocol/proto/kv.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { bytesOf } from "../byteStrings.ts";
-import type { Cluster } from "../cluster.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
 import { command } from "../command.ts";
 import { badArguments, badFeature } from "../failure.ts";
 import type { FlagTable, FlagValues } from "../flags/clientSyntax.ts";
@@ -104,7 +104,7 @@ export const get = command(getCommandFlags, async ({ flags, words, ...call }) =>
 });
 
 async function readRange(
-  cluster: Cluster,
+  cluster: ClusterConnection,
   message: Uint8Array,
   isStream: boolean,
 ): Promise<Uint8Array> {

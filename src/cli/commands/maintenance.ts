@@ -2,7 +2,7 @@
 
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { callMethod, headerOf } from "../callMethod.ts";
-import type { Cluster } from "../cluster.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
 import { type Command, command } from "../command.ts";
 import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
@@ -93,8 +93,11 @@ async function hasKeys(dataDir: string): Promise<boolean> {
 }
 
 /** An advertised URL such as localhost:2379 may lead to a different cluster from this machine. */
-async function requireSameCluster(cluster: Cluster, member: Cluster): Promise<void> {
-  const idOf = async (target: Cluster): Promise<string> =>
+async function requireSameCluster(
+  cluster: ClusterConnection,
+  member: ClusterConnection,
+): Promise<void> {
+  const idOf = async (target: ClusterConnection): Promise<string> =>
     hexId(
       headerOf((await callMethod(target, "/etcdserverpb.Maintenance/Status")).message).clusterId,
     );

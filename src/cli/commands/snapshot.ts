@@ -12,7 +12,7 @@ import { EtcdDatabase } from "../../state/apply/etcdDatabase.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { syncHandle, syncParent } from "../../storage/syncDirectory.ts";
 import { callMethod } from "../callMethod.ts";
-import type { Cluster } from "../cluster.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
 import { command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { ExitCode, Failure, onlyArgument } from "../failure.ts";
@@ -44,7 +44,7 @@ export const save = command({}, async ({ words, io, ...call }) => {
 });
 
 /** A member that completes a linearizable read has applied every acknowledged write. */
-function currentMember(members: readonly Cluster[]): Promise<Cluster> {
+function currentMember(members: readonly ClusterConnection[]): Promise<ClusterConnection> {
   const reads = members.map(async (member) => {
     await callMethod(member, "/etcdserverpb.KV/Range", { key: "health", count_only: true });
     return member;
@@ -57,7 +57,7 @@ function currentMember(members: readonly Cluster[]): Promise<Cluster> {
   });
 }
 
-async function saveFrom(cluster: Cluster, path: string, io: CommandIo): Promise<void> {
+async function saveFrom(cluster: ClusterConnection, path: string, io: CommandIo): Promise<void> {
   const part = `${path}.part`;
   const existing = await stat(path).catch(() => undefined);
   if (existing && !existing.isFile() && !existing.isDirectory())

@@ -10,7 +10,7 @@ import {
   mergeLoad,
 } from "../../server/inspect/loadReport.ts";
 import { callMethod } from "../callMethod.ts";
-import type { Cluster } from "../cluster.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
 import { command } from "../command.ts";
 import { endpointsOf } from "../eachEndpoint.ts";
 import { badArguments, Failure } from "../failure.ts";
@@ -165,11 +165,11 @@ function screenText(view: View, shown: Choices, { width, height }: Size): string
 
 /** Keeps a connection to each member, since a new one costs it a TLS handshake and a login. */
 class Members {
-  readonly #cluster: Cluster;
-  readonly #connections = new Map<string, Cluster>();
+  readonly #cluster: ClusterConnection;
+  readonly #connections = new Map<string, ClusterConnection>();
   #rows: readonly Row[] = [];
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ClusterConnection) {
     this.#cluster = cluster;
   }
 
@@ -207,7 +207,7 @@ class Members {
   }
 }
 
-async function alarmsOf(cluster: Cluster): Promise<readonly string[]> {
+async function alarmsOf(cluster: ClusterConnection): Promise<readonly string[]> {
   try {
     const { message } = await callMethod(cluster, "/etcdserverpb.Maintenance/Alarm");
     return message.parts("alarms").map((alarm) => {

@@ -16,7 +16,7 @@ import {
 import { decodeWatchResponse, encodeWatchRequest } from "../../protocol/proto/watchCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { bytesOf } from "../byteStrings.ts";
-import type { Cluster } from "../cluster.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
 import { type Call, command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
@@ -115,7 +115,7 @@ function createOf(key: string, end: string | undefined, flags: WatchFlags): Watc
 }
 
 class Watch {
-  readonly #cluster: Cluster;
+  readonly #cluster: ClusterConnection;
   readonly #wanted: WatchSpec;
   readonly #output: WatchOutput;
   /** Once a member has taken the watch. */
@@ -124,7 +124,7 @@ class Watch {
   #noLeaderCount = 0;
   #nextRevision: number;
 
-  constructor(cluster: Cluster, wanted: WatchSpec, output: WatchOutput) {
+  constructor(cluster: ClusterConnection, wanted: WatchSpec, output: WatchOutput) {
     this.#cluster = cluster;
     this.#wanted = wanted;
     this.#output = output;

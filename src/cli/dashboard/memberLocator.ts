@@ -3,21 +3,21 @@ import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { type ActivitySample, type Hello, inspectPath } from "../../server/inspect/protocol.ts";
 import type { Id } from "../../server/inspect/scene.ts";
-import type { Cluster } from "../cluster.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
 
 export interface LocatedMember {
-  readonly connection: Cluster;
+  readonly connection: ClusterConnection;
   readonly hello: Hello;
 }
 
 export class MemberLocator {
-  readonly #cluster: Cluster;
-  readonly #connections = new Map<string, Cluster>();
+  readonly #cluster: ClusterConnection;
+  readonly #connections = new Map<string, ClusterConnection>();
   #advertised: readonly { readonly id: Id; readonly url: string }[] = [];
   #applied = 0;
   #clusterId: string | undefined;
 
-  constructor(cluster: Cluster) {
+  constructor(cluster: ClusterConnection) {
     this.#cluster = cluster;
   }
 

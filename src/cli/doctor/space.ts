@@ -8,7 +8,7 @@ import {
   spaceAdvice,
 } from "../../protocol/usage/advice.ts";
 import { usagePath } from "../../protocol/usage/report.ts";
-import type { Cluster } from "../cluster.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
 import { Failure } from "../failure.ts";
 import { sizeText } from "../goText.ts";
 import { shortened } from "../output/columns.ts";
@@ -22,7 +22,7 @@ const nameWidthMax = 64;
  * them here would download all values from a cluster that already has a problem.
  */
 export async function surveySpace(
-  cluster: Cluster,
+  cluster: ClusterConnection,
   members: readonly MemberState[],
 ): Promise<SpaceAdvice | undefined> {
   const [fullest] = members

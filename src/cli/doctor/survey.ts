@@ -4,7 +4,7 @@ import { decodeStatusResponse } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { StoreSize } from "../../protocol/usage/advice.ts";
 import { callMethod, headerOf } from "../callMethod.ts";
-import type { Cluster } from "../cluster.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
 import { Failure } from "../failure.ts";
 import type { Message } from "../message.ts";
 import { type MetricValues, metricValues } from "../metricValues.ts";
@@ -75,7 +75,7 @@ export type MemberState = {
 };
 
 /** Works without a quorum. @throws {EtcdError | Failure} if no endpoint lists the members. */
-export async function survey(cluster: Cluster): Promise<readonly MemberState[]> {
+export async function survey(cluster: ClusterConnection): Promise<readonly MemberState[]> {
   const { message } = await callMethod(cluster, "/etcdserverpb.Cluster/MemberList");
   const members = message.parts("members");
   const ids = members.map((member) => member.id("ID").toString(16));

@@ -5,7 +5,7 @@ import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { LoadRequest, MemberLoad } from "../../server/inspect/loadReport.ts";
 import { inspectPath } from "../../server/inspect/protocol.ts";
 import { callMethod, headerOf } from "../callMethod.ts";
-import type { Cluster } from "../cluster.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
 import { type SlowedClient, slowedClientsOf } from "../slowedClients.ts";
 import { releaseOf, type Samples, samplesOf } from "./samples.ts";
 
@@ -35,7 +35,7 @@ const loadTimeoutMs = 5_000;
 
 /** @throws {EtcdError} if the member does not respond. */
 export async function readStatus(
-  member: Cluster,
+  member: ClusterConnection,
   endpoint: string,
   request: LoadRequest,
 ): Promise<MemberStatus> {
@@ -70,7 +70,7 @@ export async function readStatus(
 }
 
 async function readLoad(
-  member: Cluster,
+  member: ClusterConnection,
   request: LoadRequest,
 ): Promise<MemberLoad | EtcdError | undefined> {
   try {
@@ -84,7 +84,7 @@ async function readLoad(
 }
 
 /** A learner, a member without a quorum and a user without rights still have a status to show. */
-async function timeRead(member: Cluster): Promise<number | EtcdError> {
+async function timeRead(member: ClusterConnection): Promise<number | EtcdError> {
   const startMs = performance.now();
   try {
     await callMethod(member, "/etcdserverpb.KV/Range", { key: "health", count_only: true });

@@ -52,7 +52,7 @@ export interface ExplicitTimeouts {
   readonly dialMs?: number | undefined;
 }
 
-export class Cluster {
+export class ClusterConnection {
   readonly #settings: ClusterSettings;
   readonly #explicit: ExplicitTimeouts;
   /** Invalid addresses map to undefined. */
@@ -95,8 +95,8 @@ export class Cluster {
   }
 
   /** The same settings for a single endpoint. */
-  at(endpoint: string): Cluster {
-    return new Cluster({ ...this.#settings, endpoints: [endpoint] }, this.#explicit);
+  at(endpoint: string): ClusterConnection {
+    return new ClusterConnection({ ...this.#settings, endpoints: [endpoint] }, this.#explicit);
   }
 
   /**
