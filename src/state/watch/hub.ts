@@ -411,7 +411,7 @@ export class WatchHub implements WatchStreamHost {
     stream.lastDeliveryRevision = this.#lastChangeRevision;
     if (!stream.stalled) return;
     if (stream.lastDeliveryBytes < (this.#options.bytesAtOnceMax ?? burstBytesMin)) return;
-    this.#deferrals.begin(stream);
+    this.#beginDeferral(stream);
     if (watcher.pace !== Pace.live) this.#deferrals.add(watcher, this.#store);
   }
 
@@ -440,8 +440,14 @@ export class WatchHub implements WatchStreamHost {
 
   /** Postpones events that are too large for one turn. */
   #defer(watcher: Watcher, next: number): void {
-    this.#deferrals.begin(watcher.stream);
+    this.#beginDeferral(watcher.stream);
     this.#fallBehind(watcher, next);
+  }
+
+  /** A deferral has a timeout, which needs ticks even if the stream's watchers are all parked. */
+  #beginDeferral(stream: WatchStream): void {
+    this.#deferrals.begin(stream);
+    this.#options.wake();
   }
 
   /** Keeps only the revision that the watcher needs next. */
