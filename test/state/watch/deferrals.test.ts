@@ -103,3 +103,16 @@ test("events and progress requests behind one large delivery survive a compactio
     assert.deepEqual(eventsBefore, [4], `${bytes} bytes`);
   }
 });
+
+test("a burst that stalls the stream requests ticks for its timeout", () => {
+  const harness = new WatchHarness();
+  const { sink, stream } = harness.open();
+  stream.create(spec("a"));
+  harness.settle();
+  sink.open = false;
+  harness.put("a", "x".repeat(100_000));
+  const wakesBefore = harness.wakes;
+  harness.hub.deliver();
+  assert.ok(harness.wakes > wakesBefore);
+  assert.ok(harness.hub.tick());
+});
