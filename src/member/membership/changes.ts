@@ -119,7 +119,8 @@ export class Changes {
     if (this.#isRequested && this.#isDone(self, { incarnation, sequence: this.#sequence })) {
       this.#onDone();
     }
-    const hasLearners = this.#context.raft.latestMembership.learners.length > 0;
+    const { role, latestMembership } = this.#context.raft;
+    const hasLearners = role === "leader" && latestMembership.learners.length > 0;
     return this.#waiting.length > 0 || this.#inbox.size > 0 || (this.#mayPromote && hasLearners);
   }
 
