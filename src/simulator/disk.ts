@@ -46,12 +46,15 @@ const stallFactor = 100;
 /** The slowest disk, at its worst. */
 const delayUsMax = 15_000_000;
 
+type TableRows = readonly (EngineRow & { readonly table: Table })[];
+
 export class SimDisk {
   readonly #parts: DiskParts;
   readonly #store: LogStore;
   #config: DiskConfig;
   #backend: MemoryBackend;
   #isStoreLost = false;
+  #preloaded: TableRows = [];
   /** When the last save so far will be durable. */
   #lastSyncEndsAtUs = 0;
   /** When the store will have done the slowest of what it was given. */
@@ -68,8 +71,12 @@ export class SimDisk {
     parts.durable.reload(this.#store.log);
   }
 
-  /** Puts rows into the store before the first start. */
-  preload(puts: readonly (EngineRow & { readonly table: Table })[]): void {
+  /**
+   * Puts rows into the store before the first start. They survive the loss of the store: the log of a
+   * real restore starts after its rows, so a member gets them back from a leader before it votes.
+   */
+  preload(puts: TableRows): void {
+    this.#preloaded = puts;
     this.#backend.engine.adopt(engineWith(puts));
   }
 
@@ -157,6 +164,7 @@ export class SimDisk {
     const kind = damageKinds[random.integer(damageKinds.length + 1)];
     if (kind === undefined) {
       this.#backend = this.#newBackend();
+      if (this.#preloaded.length > 0) this.preload(this.#preloaded);
       this.#isStoreLost = true;
       sites.count("disk.store lost");
       return "the store is lost";
