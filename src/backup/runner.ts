@@ -231,7 +231,12 @@ export class BackupRunner {
         log.warn("the CAs and revocations in this backup are not updated without --include-cas");
       }
       const recording = new Recording({
-        ...{ source: this.#source, writer, settings, timeline, bundleSource, onTransfer },
+        source: this.#source,
+        writer,
+        settings,
+        timeline,
+        bundleSource,
+        onTransfer,
         onFlushed: (confirmedMs) => this.#onFlushed(writer, confirmedMs),
         onSnapshot: ({ revision, bytes }, reason) =>
           log.info("snapshot stored", { revision, bytes, reason }),
@@ -300,7 +305,12 @@ export class BackupRunner {
     await writer.commit([
       ...earlier.map(ended),
       {
-        ...{ number, clusterId, historyId, gapReason, snapshots: [], end },
+        number,
+        clusterId,
+        historyId,
+        gapReason,
+        snapshots: [],
+        end,
         ...(reclaim && { reclaimedFrom: reclaim.writerId }),
       },
     ]);
