@@ -3,6 +3,8 @@
 import { assert } from "../../base/assert.ts";
 import { type ByteSpan, spanOf } from "../../base/bytes.ts";
 import type { DeletedChunk, DeletedKeys } from "./deletedKeys.ts";
+import { FirstKeys } from "./firstKeys.ts";
+import { codesOf, insertCode, removeCode } from "./keyDifferences.ts";
 import { type KeyTable, noKey } from "./keyTable.ts";
 
 interface Chunk extends DeletedChunk {
@@ -11,6 +13,8 @@ interface Chunk extends DeletedChunk {
   count: number;
   /** Number of deleted keys, which only have history. */
   dead: number;
+  /** See keyDifferences.ts. They are computed when a chunk splits, since it then receives many keys. */
+  codes: Uint16Array | undefined;
 }
 
 /** Keys in [from, to); without `to`, all keys from `from` on. */
@@ -28,14 +32,7 @@ export class SortedKeys {
   /** Chunks start three quarters full, so that new keys do not split them at once. */
   readonly #initialSlotsPerChunk: number;
   #chunks: Chunk[] = [];
-  /** First slot of each chunk, so that the search uses a single array. */
-  #firstSlots: number[] = [];
-  /**
-   * Results of the search for a chunk: lengths of the prefixes that the key shares with the first
-   * keys of that chunk and the next.
-   */
-  #lowerBoundPrefixLength = 0;
-  #upperBoundPrefixLength = 0;
+  #firstKeys = new FirstKeys();
 
   /** @param isAlive is asked only about keys of chunks that no deletion has yet to mark. */
   constructor(table: KeyTable, isAlive: (slot: number) => boolean, slotsMax = chunkSlotsMax) {
@@ -47,44 +44,47 @@ export class SortedKeys {
 
   /** Adds the slot of a living key that is not here yet. */
   add(slot: number, key: ByteSpan): void {
-    const at = Math.max(0, this.#chunkAt(key));
+    const at = Math.max(0, this.#firstKeys.find(key));
     const chunk = this.#chunks[at];
     if (chunk === undefined) {
-      this.#chunks.push(chunkOf([slot], 0));
-      this.#firstSlots.push(slot);
+      this.#insertChunk(0, [slot], 0);
       return;
     }
     chunk.pendingDeletion?.mark(chunk);
-    const position = this.#within(chunk, key);
+    let position = chunk.codes && insertCode(this.#table, chunk, chunk.codes, key);
+    if (position === undefined) {
+      chunk.codes = undefined;
+      position = this.#within(chunk, key);
+    }
     chunk.slots.copyWithin(position + 1, position, chunk.count);
     chunk.slots[position] = slot;
     chunk.count++;
-    if (position === 0) this.#firstSlots[at] = slot;
+    if (position === 0) this.#firstKeys.replace(at, key);
     if (chunk.count > this.#slotsMax) this.#split(at, chunk, position);
   }
 
   /** Removes a deleted key, which must still be in the table. */
   remove(slot: number): void {
     const key = this.#table.span(slot);
-    const at = this.#chunkAt(key);
+    const at = this.#firstKeys.find(key);
     const chunk = this.#chunks[at];
     assert(chunk !== undefined, "a known key has a chunk");
     const position = this.#within(chunk, key);
     chunk.slots.copyWithin(position, position + 1, chunk.count);
+    if (chunk.codes !== undefined) removeCode(chunk.codes, position, chunk.count);
     chunk.count--;
     chunk.dead--;
     if (chunk.count === 0) {
-      this.#chunks.splice(at, 1);
-      this.#firstSlots.splice(at, 1);
+      this.#removeChunk(at);
       return;
     }
-    this.#firstSlots[at] = chunk.slots[0] ?? noKey;
+    if (position === 0) this.#firstKeys.replace(at, this.#table.span(chunk.slots[0] ?? noKey));
     this.#mergeWithNext(at);
   }
 
   /** Records that the key of a slot was deleted (1) or is about to be created again (-1). */
   noteDead(slot: number, change: 1 | -1): void {
-    const chunk = this.#chunks[this.#chunkAt(this.#table.span(slot))];
+    const chunk = this.#chunks[this.#firstKeys.find(this.#table.span(slot))];
     assert(chunk !== undefined, "a known key has a chunk");
     chunk.pendingDeletion?.mark(chunk);
     chunk.dead += change;
@@ -99,7 +99,7 @@ export class SortedKeys {
   deleteMany(slots: Uint32Array, slotEnd: number): Uint32Array {
     const marks = bitsOf(slots, slotEnd);
     const found = new Uint32Array(slots.length);
-    const start = this.#chunkAt(this.#table.span(slots[0] ?? noKey));
+    const start = this.#firstKeys.find(this.#table.span(slots[0] ?? noKey));
     let count = 0;
     const visit = (chunks: readonly Chunk[]): void => {
       for (const chunk of chunks) {
@@ -139,7 +139,7 @@ export class SortedKeys {
 
   /** Lets a deletion that has ended the chunk of this slot mark its keys. */
   markAround(slot: number): void {
-    const chunk = this.#chunks[this.#chunkAt(this.#table.span(slot))];
+    const chunk = this.#chunks[this.#firstKeys.find(this.#table.span(slot))];
     chunk?.pendingDeletion?.mark(chunk);
   }
 
@@ -192,7 +192,7 @@ export class SortedKeys {
   /** The chunk, and the position in it, of the first key that is not below `key`. */
   #placeOf(key: Uint8Array): readonly [chunk: number, place: number] {
     const span = spanOf(key);
-    const at = Math.max(0, this.#chunkAt(span));
+    const at = Math.max(0, this.#firstKeys.find(span));
     const chunk = this.#chunks[at];
     return [at, chunk === undefined ? 0 : this.#lowerBound(chunk, span)];
   }
@@ -204,13 +204,12 @@ export class SortedKeys {
    */
   fill(slots: Uint32Array, isDead: Uint8Array): void {
     this.#chunks = [];
-    this.#firstSlots = [];
+    this.#firstKeys = new FirstKeys();
     for (let from = 0; from < slots.length; from += this.#initialSlotsPerChunk) {
       const part = slots.subarray(from, from + this.#initialSlotsPerChunk);
       let dead = 0;
       for (const slot of part) dead += isDead[slot] ?? 0;
-      this.#chunks.push(chunkOf(part, dead));
-      this.#firstSlots.push(part[0] ?? noKey);
+      this.#insertChunk(this.#chunks.length, part, dead);
     }
   }
 
@@ -221,13 +220,13 @@ export class SortedKeys {
   #visitChunks(range: KeyBounds, visit: (chunk: Chunk, from: number, to: number) => boolean): void {
     const from = spanOf(range.from);
     const to = range.to && spanOf(range.to);
-    const first = this.#chunkAt(from);
+    const first = this.#firstKeys.find(from);
     let last = first;
     for (let at = Math.max(0, first); at < this.#chunks.length; at++) {
       const chunk = this.#chunks[at];
       if (chunk === undefined) return;
       // A range that turns out to be long looks for its last chunk, and compares no key before it.
-      if (at === first + 2 && to !== undefined) last = this.#chunkAt(to);
+      if (at === first + 2 && to !== undefined) last = this.#firstKeys.find(to);
       const end = at < last ? chunk.count : this.#endWithin(at, chunk, to);
       if (!visit(chunk, at === first ? this.#lowerBound(chunk, from) : 0, end)) return;
       if (end < chunk.count) return;
@@ -242,10 +241,22 @@ export class SortedKeys {
     const right = chunk.slots.subarray(cut, chunk.count);
     let dead = 0;
     if (chunk.dead > 0) for (const slot of right) if (!this.#isAlive(slot)) dead++;
+    chunk.codes ??= codesOf(this.#table, chunk);
+    this.#insertChunk(at + 1, right, dead).codes = chunk.codes?.slice().copyWithin(0, cut);
     chunk.count = cut;
     chunk.dead -= dead;
-    this.#chunks.splice(at + 1, 0, chunkOf(right, dead));
-    this.#firstSlots.splice(at + 1, 0, right[0] ?? noKey);
+  }
+
+  #insertChunk(at: number, slots: ArrayLike<number>, dead: number): Chunk {
+    const chunk = chunkOf(slots, dead);
+    this.#chunks.splice(at, 0, chunk);
+    this.#firstKeys.insert(at, this.#table.span(slots[0] ?? noKey));
+    return chunk;
+  }
+
+  #removeChunk(at: number): void {
+    this.#chunks.splice(at, 1);
+    this.#firstKeys.remove(at);
   }
 
   #mergeWithNext(at: number): void {
@@ -258,43 +269,21 @@ export class SortedKeys {
     chunk.slots.set(next.slots.subarray(0, next.count), chunk.count);
     chunk.count += next.count;
     chunk.dead += next.dead;
-    this.#chunks.splice(at + 1, 1);
-    this.#firstSlots.splice(at + 1, 1);
+    chunk.codes = undefined;
+    this.#removeChunk(at + 1);
   }
 
-  /** The last chunk whose first key is at or below `key`; -1 if there is none. */
-  #chunkAt(key: ByteSpan): number {
-    const firsts = this.#firstSlots;
-    let low = 0;
-    let high = firsts.length;
-    let sharedLow = 0;
-    let sharedHigh = 0;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const known = Math.min(sharedLow, sharedHigh);
-      if (this.#table.compare(firsts[middle] ?? noKey, key, known) <= 0) {
-        low = middle + 1;
-        sharedLow = this.#table.commonPrefixLength;
-      } else {
-        high = middle;
-        sharedHigh = this.#table.commonPrefixLength;
-      }
-    }
-    this.#lowerBoundPrefixLength = sharedLow;
-    this.#upperBoundPrefixLength = sharedHigh;
-    return low - 1;
-  }
-
-  /** Position in the chunk that `#chunkAt` has just found. */
+  /** Position in the chunk that `FirstKeys.find` has just returned. */
   #within(chunk: Chunk, key: ByteSpan): number {
-    return this.#lowerBound(chunk, key, this.#lowerBoundPrefixLength, this.#upperBoundPrefixLength);
+    const { sharedWithLower, sharedWithUpper } = this.#firstKeys;
+    return this.#lowerBound(chunk, key, sharedWithLower, sharedWithUpper);
   }
 
   #endWithin(at: number, chunk: Chunk, to: ByteSpan | undefined): number {
     if (to === undefined) return chunk.count;
     // Compare with the next chunk first: usually the whole chunk is in the range.
-    const next = this.#firstSlots[at + 1];
-    if (next !== undefined && this.#table.compare(next, to, 0) <= 0) return chunk.count;
+    if (at + 1 < this.#chunks.length && this.#firstKeys.compare(at + 1, to, 0) <= 0)
+      return chunk.count;
     return this.#lowerBound(chunk, to);
   }
 
@@ -351,5 +340,12 @@ function chunkOf(slots: ArrayLike<number>, dead: number): Chunk {
   // One more slot than the limit, since a chunk is split only after it exceeded that.
   const own = new Uint32Array(chunkSlotsMax + 1);
   own.set(slots);
-  return { slots: own, count: slots.length, dead, pendingDeletion: undefined, offsetInDeletion: 0 };
+  return {
+    slots: own,
+    count: slots.length,
+    dead,
+    codes: undefined,
+    pendingDeletion: undefined,
+    offsetInDeletion: 0,
+  };
 }

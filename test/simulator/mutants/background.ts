@@ -116,4 +116,11 @@ export const backgroundMutants: readonly Mutant[] = [
     find: `    chunk.dead -= dead;\n`,
     replace: ``,
   },
+  {
+    name: "a split chunk keeps the codes of other keys",
+    trap,
+    file: "src/state/mvcc/sortedKeys.ts",
+    find: `chunk.codes?.slice().copyWithin(0, cut)`,
+    replace: `chunk.codes?.slice()`,
+  },
 ];

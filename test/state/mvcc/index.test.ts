@@ -71,6 +71,36 @@ test("the index matches a sorted list under puts, deletes and removals", () => {
   }
 });
 
+test("keys that are prefixes of each other stay in order while chunks split and merge", () => {
+  const tail = fc.string({
+    unit: fc.constantFrom("\0", "a", "b", "\xff"),
+    minLength: 1,
+    maxLength: 5,
+  });
+  // With the longer prefix, keys differ just before or after the last offset that a code describes.
+  const key = fc
+    .tuple(fc.constantFrom("", "", "a".repeat(253)), tail)
+    .map((parts) => parts.join(""));
+  const toggledKeys = fc.array(key, { minLength: 50, maxLength: 400, size: "max" });
+  const property = fc.property(toggledKeys, fc.integer({ min: 2, max: 40 }), (keys, chunkKeys) => {
+    const index = new Index(undefined, chunkKeys);
+    const expected = new Set<string>();
+    for (const [step, text] of keys.entries()) {
+      const key = spanOf(Buffer.from(text, "latin1"));
+      if (expected.delete(text)) {
+        const slot = index.find(key);
+        index.tombstone(slot, step + 2, 0);
+        index.remove(slot);
+      } else {
+        index.put(key, step + 2, 0);
+        expected.add(text);
+      }
+    }
+    assert.deepEqual(keysIn(index, "", undefined), [...expected].sort());
+  });
+  fc.assert(property, { numRuns: 300 });
+});
+
 /** Keys of many lengths, some of which begin others; a few are too long for a shared slab. */
 function keyOf(n: number): string {
   if (n % 500 === 0) return `${"long".repeat(20_000)}${n}`;
