@@ -8,7 +8,7 @@ import { type ClientKey, clientKeyOf } from "../requester.ts";
 import type { ProposalCompletion } from "../service.ts";
 
 /** A command takes about as much time as this many bytes of a value. */
-const commandCost = 1_024;
+const commandCost = 2_048;
 /** The cost of a command: its bytes, and a fixed amount. */
 export const costOf = (body: Uint8Array): number => body.length + commandCost;
 

@@ -28,6 +28,7 @@ import {
   TokenBucket,
 } from "./limits.ts";
 import { type ChunkPool, Output } from "./output.ts";
+import { ReadShare } from "./readShare.ts";
 import { Requests } from "./requests.ts";
 import { type DefaultFields, ResponseBlocks } from "./responseBlocks.ts";
 import { ResponseCapacity } from "./responseCapacity.ts";
@@ -73,6 +74,7 @@ export class Connection {
   readonly #streams = new StreamTable();
   readonly #window: ConnectionWindow;
   readonly #idleFrames: TokenBucket;
+  readonly #readShare: ReadShare;
   // A plain socket has copied the bytes when its write completes; other streams may still use our
   // buffer.
   readonly #socketCopiesWrites: boolean;
@@ -81,6 +83,7 @@ export class Connection {
   #acknowledged = false;
   #dirty = false;
   #blocked = false;
+  #isPaused = false;
   /** Chunks of the pool that a blocked socket still reads. */
   #unsent: Buffer[] = [];
   #sinceMs: number;
@@ -102,6 +105,7 @@ export class Connection {
     // If a field that starts as an integer later gets a fraction, V8 discards the code that uses this class.
     this.#sinceMs = this.#lastReceivedMs = host.timers.nowMs();
     this.#socketCopiesWrites = socket.constructor === Socket;
+    this.#readShare = new ReadShare(host.timers);
     this.#out = new Output(host.pool);
     this.#window = new ConnectionWindow(limits.connectionWindowBytes);
     this.#idleFrames = new TokenBucket("too many frames without work", {
@@ -162,9 +166,16 @@ export class Connection {
     if (first.length > 0) this.#onChunk(first, first.length);
   }
 
-  /** Writes the output of the turn. The owner calls it once per turn. */
+  /** Writes the output of the turn, and reads deferred input. The owner calls it once per turn. */
   flush(): void {
     this.#dirty = false;
+    this.#flushOutput();
+    const deferred = this.#readShare.renew();
+    if (deferred !== undefined) this.#onChunk(deferred, deferred.length);
+    this.#updateReading();
+  }
+
+  #flushOutput(): void {
     if (this.#phase === "closed" || this.#blocked) return;
     if (this.#window.isLow) this.#out.windowUpdate(0, this.#window.replenish());
     if (this.#sender.hasWork) this.#sender.pump();
@@ -259,15 +270,30 @@ export class Connection {
     this.#hasReceived = true;
     try {
       const from = this.#phase === "preface" ? this.#matchPreface(chunk, length) : 0;
-      if (from < length) this.#reader.push(chunk, from, this, length);
+      const share = this.#readShare;
+      const end = share.isUsed ? from : this.#reader.push(chunk, from, this, length);
+      if (share.isUsed) {
+        share.defer(chunk.subarray(end, length));
+        this.#markDirty();
+      }
     } catch (fault) {
       if (!(fault instanceof ConnectionFault)) throw fault;
       this.#goaway(fault.code, fault.reason);
     }
     // A new PING needs no turn: it is acknowledged or held at once.
-    if (this.#ping.isDelayed && this.#ping.delayedSinceTick < 0 && !this.#dirty) this.flush();
-    // Do not read from a client that does not read its responses.
-    if (this.#blocked && this.#out.bytes > this.#limits.outputBytesMax) this.#socket.pause();
+    if (this.#ping.isDelayed && this.#ping.delayedSinceTick < 0 && !this.#dirty)
+      this.#flushOutput();
+    this.#updateReading();
+  }
+
+  /** Does not read from a client that has used its share of the turn, or does not read its responses. */
+  #updateReading(): void {
+    const isBehind = this.#blocked && this.#out.bytes > this.#limits.outputBytesMax;
+    const mustPause = isBehind || this.#readShare.isUsed;
+    if (mustPause === this.#isPaused) return;
+    this.#isPaused = mustPause;
+    if (mustPause) this.#socket.pause();
+    else this.#socket.resume();
   }
 
   #matchPreface(chunk: Buffer, length: number): number {
@@ -291,6 +317,7 @@ export class Connection {
         break;
       case FrameType.headers:
         this.#requests.onHeaders(frame);
+        this.#readShare.onNewStream(this.streamCount);
         break;
       case FrameType.continuation:
         this.#requests.onContinuation(frame);
@@ -318,7 +345,7 @@ export class Connection {
       default:
         this.#idleFrames.take(1);
     }
-    return this.#phase === "open";
+    return this.#phase === "open" && !this.#readShare.isUsed;
   }
 
   #expectSettings(frame: Frame): void {
@@ -440,7 +467,7 @@ export class Connection {
     if (!this.#socket.destroyed) this.#out.giveBack(this.#unsent.splice(0));
     this.#blocked = false;
     this.#sender.unsentBytes = 0;
-    if (this.#phase === "open" && this.#socket.isPaused()) this.#socket.resume();
+    this.#updateReading();
     this.#markDirty();
   };
 

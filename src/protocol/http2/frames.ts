@@ -109,24 +109,26 @@ export class Http2FrameReader {
 
   /**
    * Reads `chunk[from, end)`, which the caller may then reuse.
+   * @returns the end of the bytes that were read: `end`, unless the sink stopped.
    * @throws {ConnectionFault} FRAME_SIZE_ERROR, as soon as the length is known.
    */
-  push(chunk: Buffer, from: number, sink: FrameSink, end: number = chunk.length): void {
+  push(chunk: Buffer, from: number, sink: FrameSink, end: number = chunk.length): number {
     let at = from;
     if (this.#partialFrameBytes > 0) {
       at = this.#complete(chunk, at, end);
-      if (at < 0) return;
-      if (!sink.onFrame(this.#frame)) return;
+      if (at < 0) return end;
+      if (!sink.onFrame(this.#frame)) return at;
     }
     while (end - at >= frameHeaderBytes) {
       const length = payloadLength(chunk, at);
       const next = at + frameHeaderBytes + length;
       if (next > end) break;
       this.#fill(chunk, at, next);
-      if (!sink.onFrame(this.#frame)) return;
+      if (!sink.onFrame(this.#frame)) return next;
       at = next;
     }
     if (at < end) this.#keep(chunk, at, end);
+    return end;
   }
 
   #fill(bytes: Buffer, at: number, to: number): void {

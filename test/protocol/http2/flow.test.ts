@@ -10,6 +10,11 @@ import {
   FrameType,
   Setting,
 } from "../../../src/protocol/http2/frames.ts";
+import {
+  limitedStreamsMin,
+  readMsPerTurnMax,
+  streamsPerCheck,
+} from "../../../src/protocol/http2/readShare.ts";
 import type { Pair } from "./hpackEncoder.ts";
 import { ManualTimers } from "./manualTimers.ts";
 import { connectionHost } from "./memoryHost.ts";
@@ -455,6 +460,39 @@ test("reading from a connection pauses until its blocked socket has drained", as
   taken.shift()?.();
   await new Promise((resolve) => setImmediate(resolve));
   assert.equal(socket.isPaused(), false, "the socket took all it had");
+  connection.destroy();
+});
+
+test("a connection with many open streams reads the rest of a burst in later turns", () => {
+  const timers = new ManualTimers();
+  const open = (): undefined => void timers.advance(readMsPerTurnMax);
+  const host = connectionHost();
+  const handler = { ...host.handler, route: () => ({ open }) };
+  const socket = new Duplex({ read() {}, write: (_chunk, _encoding, done) => done() });
+  const connection = new Connection(socket, { ...host, handler, timers });
+  connection.start(
+    Buffer.concat([connectionPreface, frameBytes(FrameType.settings, 0, 0, Buffer.alloc(0))]),
+  );
+  const total = 1_000;
+  const requests = Array.from({ length: total }, (_, i) =>
+    frameBytes(headers, Flag.endHeaders, 2 * i + 1, grpcHeaders("/test.T/Hang")),
+  );
+  // The second chunk starts within a frame, and arrives although the socket was paused.
+  const burst = Buffer.concat(requests);
+  const cut = burst.length - 1_001;
+  for (const chunk of [burst.subarray(0, cut), burst.subarray(cut)]) socket.emit("data", chunk);
+  burst.fill(0);
+  for (
+    let count = limitedStreamsMin - 1 + streamsPerCheck;
+    count < total;
+    count += streamsPerCheck
+  ) {
+    assert.equal(connection.streamCount, count);
+    assert.equal(socket.isPaused(), true);
+    connection.flush();
+  }
+  assert.equal(connection.streamCount, total);
+  assert.equal(socket.isPaused(), false);
   connection.destroy();
 });
 
