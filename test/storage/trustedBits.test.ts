@@ -122,6 +122,19 @@ async function testBits(engine: EngineName): Promise<void> {
     }
   });
 
+  test(`${engine}: a row length above 2 GiB is damage, even in a larger file`, () => {
+    const longRow = leaves.flatMap(nodesOf).find((node) => u16(node + 4) === 1) ?? 0;
+    const image = Buffer.from(whole);
+    image.writeUInt32LE(2 ** 31, longRow);
+    const damaged = path.join(folder, "sparse");
+    fs.writeFileSync(damaged, image);
+    fs.truncateSync(damaged, 2 ** 32);
+    assert.equal(checkLmdbFile(damaged)?.reason, "invalid length of a row");
+    const read = () => scanLmdbFile(damaged, { table: Table.key, isChecked: true }, () => true);
+    assert.throws(read, EngineFault);
+    fs.rmSync(damaged);
+  });
+
   test(`${engine}: the check detects a damaged table name`, () => {
     const names = nodesOf(namesPage);
     assert.equal(names.length, Object.keys(tableNames).length + 1);

@@ -10,6 +10,7 @@ import { PageChecksums } from "./lmdbChecksums.ts";
 import { compareKeys, type Node, type NodeKey, NodePage } from "./lmdbNodes.ts";
 import {
   type Database,
+  dataBytesMax,
   databaseBytes,
   depthMax,
   integerKeys,
@@ -331,6 +332,7 @@ class Check {
     const { dataBytes: length, dataOffset } = node;
     if (this.#isInline(node, page.number))
       return page.bytes.subarray(dataOffset, dataOffset + length);
+    if (length > dataBytesMax) this.#fail(page.number, "invalid length of a row");
     const first = readNumber(page.bytes, dataOffset);
     const { headBytes, flagsOffset } = this.#layout;
     const count = Math.floor((headBytes - 1 + length) / this.#pageBytes) + 1;

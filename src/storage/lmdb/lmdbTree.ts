@@ -10,6 +10,7 @@ import { EngineFault } from "../engineFault.ts";
 import { ownerTableName, rowHeadBytes, tableNames } from "../tables.ts";
 import {
   type Database,
+  dataBytesMax,
   databaseBytes,
   depthMax,
   type Meta,
@@ -340,7 +341,7 @@ export class TreeRows {
     const { fileBytes, layout, pageBytes, reader } = this.#parts;
     if (dataOffset + layout.overflowReferenceBytes > pageBytes) this.#nodes.fail();
     const first = readNumber(page, dataOffset) * pageBytes + layout.headBytes;
-    if (first + length > fileBytes) this.#nodes.fail();
+    if (length > dataBytesMax || first + length > fileBytes) this.#nodes.fail();
     if (this.#data.length < length) this.#data = Buffer.allocUnsafeSlow(length);
     if (reader.readInto(this.#data, first, length) < length) this.#nodes.fail();
     return this.#data;
