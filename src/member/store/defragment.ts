@@ -125,7 +125,7 @@ export class Defragment {
     const tookMs = clock.nowMs() - startMs;
     tookSec.observe(tookMs / 1000);
     const bytes = backend.engine.size().allocatedBytes;
-    log.info("finished defragmenting", { bytes, took: `${tookMs}ms` });
+    log.info("finished defragmenting", { bytes, took: `${Math.round(tookMs)}ms` });
     return undefined;
   }
 }
