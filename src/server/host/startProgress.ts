@@ -2,7 +2,7 @@
 import { percentText } from "../../base/remainingTime.ts";
 
 /** The steps that may take long, in their order. */
-export type StartStep = "log" | "check" | "convert" | "rows";
+export type StartStep = "log" | "check" | "sort" | "convert" | "rows";
 
 export interface StartProgress {
   readonly step: StartStep;
@@ -17,6 +17,7 @@ const words: Readonly<Record<StartStep, { readonly description: string; readonly
   {
     log: { description: "is reading its log", unit: "segments" },
     check: { description: "is checking its store", unit: "pages" },
+    sort: { description: "is sorting its keys", unit: "keys" },
     convert: { description: "is converting its store", unit: "MiB" },
     rows: { description: "is loading its keys", unit: "revisions" },
   };

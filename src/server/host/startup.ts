@@ -104,6 +104,7 @@ export async function startMember(
   const file = folders && largeStoreFile(folders.store, raftLog);
   const builder = file ? await surveyStore(file, host.log, reports.of("check")) : undefined;
   if (lifecycle.isEnding) return undefined;
+  builder?.sort(reports.of("sort"));
   const backend = openBackend(start, raftLog, builder !== undefined);
   const member = openMember(start, { raftLog, logDisk, backend, builder, accessLog });
   const served = serve(start, member, accessLog);

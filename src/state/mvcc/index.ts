@@ -5,6 +5,7 @@
 import { assert } from "../../base/assert.ts";
 import { Revision } from "../../base/brand.ts";
 import { type ByteSpan, fromLatin1, spanOf } from "../../base/bytes.ts";
+import type { OnProgress } from "../../base/ports.ts";
 import type { SlotList } from "./deletedKeys.ts";
 import type { HashSeed } from "./keyHash.ts";
 import { type Drop, KeyHistories, type KeyVersion, type VisitChange } from "./keyHistory.ts";
@@ -303,9 +304,9 @@ export class Index {
   }
 
   /** Sorts the restored keys. */
-  seal(): void {
+  seal(onProgress?: OnProgress): void {
     const slots = this.#table.slots();
-    sortByKey(this.#table, slots);
+    sortByKey(this.#table, slots, onProgress);
     this.#fill(slots);
   }
 

@@ -82,6 +82,13 @@ export class IndexBuilder {
     return !this.#isSorted;
   }
 
+  /** Sorts the keys so far without pauses. */
+  sort(onProgress?: OnProgress): void {
+    if (this.#sorting !== undefined) while (this.sortNext());
+    else if (!this.#isSorted) this.#index.seal(onProgress);
+    this.#isSorted = true;
+  }
+
   add(heads: RowHeads): void {
     assert(this.#isSorted || this.#sorting === undefined, "no rows arrive during a sort");
     this.#rows += heads.count;
@@ -113,8 +120,7 @@ export class IndexBuilder {
 
   /** Does what is left after the last row. */
   finish(leases: LeaseIndex): Index {
-    if (this.#sorting === undefined) this.#index.seal();
-    else while (this.sortNext());
+    this.sort();
     while (this.attachNext(leases));
     return this.#index;
   }

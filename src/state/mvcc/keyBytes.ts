@@ -58,6 +58,12 @@ export class KeyBytes {
     return { bytes: this.#slabs[address >>> 16] ?? noBytes, from, to: from + length };
   }
 
+  /** Beyond the end of a key, the result has no meaning. */
+  byteAt(address: number, offset: number): number {
+    const slab = this.#slabs[address >>> 16] ?? noBytes;
+    return slab[Math.min(4 * (address & 0xffff) + offset, slab.length - 1)] ?? 0;
+  }
+
   /**
    * Compares stored bytes with a key: negative, 0 or positive.
    *

@@ -277,6 +277,15 @@ export class KeyTable {
     return order;
   }
 
+  /**
+   * Loads a byte of each key into the processor's cache; see `#fetch`.
+   * @param slots overwritten.
+   */
+  fetchKeys(slots: Int32Array, count: number, offset: number): void {
+    for (let i = 0; i < count; i++) slots[i] = this.#word(slots[i] ?? noKey, Word.address);
+    for (let i = 0; i < count; i++) slots[i] = this.#bytes.byteAt(slots[i] ?? 0, offset);
+  }
+
   /** Whether the key of a slot sorts before that of another. */
   precedes(slot: number, other: number): boolean {
     return this.compare(slot, this.span(other), 0) < 0;

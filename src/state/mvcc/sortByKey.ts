@@ -3,6 +3,7 @@
 //
 //   item, 4 words: | 11 bytes of the key, then zeros | bytes from there to its end, up to 12 | slot |
 import type { ByteSpan } from "../../base/bytes.ts";
+import type { OnProgress } from "../../base/ports.ts";
 import type { KeyTable } from "./keyTable.ts";
 import { sortNearlySorted } from "./nearlySorted.ts";
 
@@ -15,6 +16,7 @@ const groupMin = 24;
 const denseMin = 65_536;
 /** Reading this many keys from the table takes a millisecond or two. */
 const stepItems = 8_192;
+const fetchedKeys = 64;
 
 /** Items [from, to), whose windows start at byte `commonPrefixLength` of the keys and agree before `digit`. */
 interface Group {
@@ -25,10 +27,10 @@ interface Group {
 }
 
 /** Sorts the slots of different keys, in place. */
-export function sortByKey(table: KeyTable, slots: Uint32Array): void {
+export function sortByKey(table: KeyTable, slots: Uint32Array, onProgress?: OnProgress): void {
   if (sortNearlySorted(table, slots)) return;
   if (slots.length < groupMin) slots.sort((a, b) => table.compare(a, table.span(b), 0));
-  else for (const _ of sortInSteps(table, slots));
+  else for (const _ of new KeySort(table, slots.length).run(slots, onProgress));
 }
 
 /** The same with a pause after about `stepItems` keys were read. The table must not change meanwhile. */
@@ -50,8 +52,9 @@ class KeySort {
     this.#scratchItems = new Int32Array(itemWords * count);
   }
 
-  *run(slots: Uint32Array): Generator<void, void> {
+  *run(slots: Uint32Array, onProgress?: OnProgress): Generator<void, void> {
     if (slots.length === 0) return;
+    onProgress?.(0, slots.length);
     this.#load(slots);
     yield* this.#moveWindows({ from: 0, to: slots.length, commonPrefixLength: 0, digit: 0 });
     let work = 0;
@@ -59,6 +62,8 @@ class KeySort {
       work += group.to - group.from;
       if (work >= stepItems) {
         work = 0;
+        // The groups are sorted from the last to the first.
+        onProgress?.(slots.length - group.to, slots.length);
         yield;
       }
       if (this.#isInOrder(group)) continue;
@@ -90,10 +95,18 @@ class KeySort {
     this.#unsorted.push({ from, to, commonPrefixLength, digit: 0 });
   }
 
+  /** Prepares the cache for reading the next keys of items [from, to) at an offset. */
+  #fetch(offset: number, from: number, to: number): void {
+    const count = Math.min(fetchedKeys, to - from);
+    for (let i = 0; i < count; i++) this.#scratchItems[i] = this.#slot(from + i);
+    this.#table.fetchKeys(this.#scratchItems, count, offset);
+  }
+
   /** Shortens a prefix to the part that items [from, to) share, which is at least `known` bytes. */
   #shorten(prefix: ByteSpan & { to: number }, known: number, from: number, to: number): void {
     const table = this.#table;
     for (let i = from; i < to && prefix.to > prefix.from + known; i++) {
+      if ((i - from) % fetchedKeys === 0) this.#fetch(known, i, to);
       table.compare(this.#slot(i), prefix, known);
       prefix.to = prefix.from + table.commonPrefixLength;
     }
@@ -101,7 +114,9 @@ class KeySort {
 
   #readWindows(offset: number, from: number, to: number): void {
     const items = this.#items;
-    for (let at = itemWords * from; at < itemWords * to; at += itemWords) {
+    for (let i = from; i < to; i++) {
+      if ((i - from) % fetchedKeys === 0) this.#fetch(offset, i, to);
+      const at = itemWords * i;
       const { bytes, from: keyFrom, to: end } = this.#table.span(items[at + slotWord] ?? 0);
       const start = keyFrom + offset;
       items[at] = wordAt(bytes, start, end);

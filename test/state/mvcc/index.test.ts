@@ -128,6 +128,24 @@ function check(index: Index, state: Map<string, boolean>, random: Prng, where: s
   }
 }
 
+test("sorting many restored keys reports its progress", () => {
+  const count = 40_000;
+  const index = new Index();
+  for (let i = 0; i < count; i++) {
+    const slot = restoredSlot(index, span(String((i * 7_919) % count)));
+    index.restorePut(slot, { main: i + 2, sub: 0, created: i + 2, version: 1 });
+  }
+  const reports: number[] = [];
+  index.seal((done, total) => reports.push(done / total));
+  assert.deepEqual(
+    reports,
+    reports.toSorted((a, b) => a - b),
+  );
+  assert.equal(reports[0], 0);
+  const last = reports.at(-1) ?? 0;
+  assert.ok(new Set(reports).size > 4 && last > 0.75 && last <= 1, `${reports}`);
+});
+
 test("a restored index equals the original", () => {
   const grown = new Index();
   const restored = new Index();
