@@ -52,6 +52,8 @@ interface Stream {
   /** Undefined for a unary call. */
   readonly onData: ((chunk: Buffer) => void) | undefined;
   readonly onReply: OnReply;
+  /** Whether the first request ends the client's side. etcd does not respond to such a method before that. */
+  hasOneRequest: boolean;
   /** The response to a unary call. A single part is not copied. */
   readonly parts: Buffer[];
   /** Window updates from the server, less the bytes sent. */
@@ -141,12 +143,13 @@ export class GrpcConnection implements Caller {
     if (stream) this.#send(stream, message);
   }
 
-  stream(path: string, events: StreamEvents): MessageStream {
+  stream(path: string, events: StreamEvents, { hasOneRequest = false } = {}): MessageStream {
     const collector = new MessageCollector();
     const onData = (chunk: Buffer): void => {
       for (const message of collector.add(chunk) ?? []) events.onMessage(message);
     };
     const stream = this.#open(path, onData, (_reply, reason) => events.onEnd(reason));
+    if (stream) stream.hasOneRequest = hasOneRequest;
     return { send: (message) => stream && this.#send(stream, message) };
   }
 
@@ -207,7 +210,16 @@ export class GrpcConnection implements Caller {
     }
     const id = this.#nextId;
     this.#nextId += 2;
-    const stream = { id, onData, onReply, parts: [], creditBytes: 0, receivedBytes: 0, age: -1 };
+    const stream = {
+      id,
+      onData,
+      onReply,
+      hasOneRequest: !onData,
+      parts: [],
+      creditBytes: 0,
+      receivedBytes: 0,
+      age: -1,
+    };
     this.#streams.set(id, stream);
     this.#frame(FrameType.headers, Flag.endHeaders, id, this.#headers.of(path));
     return stream;
@@ -239,7 +251,7 @@ export class GrpcConnection implements Caller {
       this.#sendWindowBytes -= bytes;
       stream.creditBytes -= bytes;
       if (bytes === rest.length) {
-        this.#frame(FrameType.data, stream.onData ? 0 : Flag.endStream, stream.id, rest);
+        this.#frame(FrameType.data, stream.hasOneRequest ? Flag.endStream : 0, stream.id, rest);
         return void this.#blocked.delete(stream);
       }
       this.#frame(FrameType.data, 0, stream.id, rest.subarray(0, bytes));

@@ -8,6 +8,7 @@ import { encode, type Fields, Message } from "../../src/cli/message.ts";
 import { findMethod } from "../../src/protocol/proto/descriptors.ts";
 import type { ProcessCluster } from "../harness/processCluster.ts";
 import { SteadyPuts } from "../interference/steadyPuts.ts";
+import type { StreamEvents } from "../load/caller.ts";
 import { GrpcConnection } from "../load/grpcConnection.ts";
 import { anonMiB } from "../measure/usage.ts";
 import { digits, integerText, textTable } from "../report/table.ts";
@@ -126,15 +127,16 @@ async function call(endpoint: string, method: string, fields: Fields = {}): Prom
 async function readSnapshot(endpoint: string): Promise<void> {
   const connection = await GrpcConnection.open(endpoint);
   await new Promise<void>((resolve, reject) => {
-    const stream = connection.stream("/etcdserverpb.Maintenance/Snapshot", {
+    const events: StreamEvents = {
       onMessage: (message) => {
         if (message.length > 1_024) return;
         const blob = Message.decode("etcdserverpb.SnapshotResponse", message).bytes("blob");
         if (blob.length === sha256Bytes) resolve();
       },
       onEnd: (reason) => reject(new Error(`the snapshot ended early: ${reason}`)),
-    });
-    stream.send(emptyBytes);
+    };
+    const path = "/etcdserverpb.Maintenance/Snapshot";
+    connection.stream(path, events, { hasOneRequest: true }).send(emptyBytes);
     connection.flush();
   }).finally(() => connection.close());
 }
