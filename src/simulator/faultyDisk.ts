@@ -119,6 +119,7 @@ export interface Faults {
 export class FaultyDisk implements LogDisk {
   readonly files = new Map<string, FileState>();
   readonly faults: Faults = {};
+  readonly #removed: { readonly name: string; readonly file: FileState }[] = [];
   /** Pooled syncs under way; `completeSync` ends the oldest. */
   readonly syncs: (() => void)[] = [];
   readonly prepared: number[] = [];
@@ -163,7 +164,20 @@ export class FaultyDisk implements LogDisk {
 
   remove(name: string): void {
     this.step();
+    const file = this.files.get(name);
+    if (file) this.#removed.push({ name, file });
     this.files.delete(name);
+  }
+
+  /** Makes the removals so far final. */
+  finishRemovals(): void {
+    this.#removed.length = 0;
+  }
+
+  /** Brings back the files of the last removals, which a real disk performs in the background. */
+  undoRemovals(count: number): void {
+    const undone = this.#removed.splice(Math.max(0, this.#removed.length - count));
+    for (const { name, file } of undone) this.files.set(name, file);
   }
 
   close(): void {}

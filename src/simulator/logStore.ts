@@ -112,6 +112,7 @@ export class SegmentStore implements LogStore {
   crash(): string {
     const { random } = this.#parts;
     const survivesOneIn = [0, 1, 2, 8][random.integer(4)] ?? 0;
+    this.#disk.undoRemovals(random.integer(4));
     let sectors = 0;
     this.#disk = this.#disk.crash(() => {
       sectors++;
@@ -154,6 +155,8 @@ export class SegmentStore implements LogStore {
   #reopen(): void {
     this.#scheduledSyncCount = 0;
     this.#log = this.#open({ mayCreate: false });
+    // Recovery waits for its own removals.
+    this.#disk.finishRemovals();
   }
 
   #open({ mayCreate }: { mayCreate: boolean }): DiskRaftLog {

@@ -75,6 +75,19 @@ test("a spare file of a different size is kept for later, and removed on close",
   assert.deepEqual(fs.readdirSync(directory).toSorted(), ["fitting", "other"]);
 });
 
+test("a spare file that was too late for its segment is replaced by one of the next length", async () => {
+  const directory = freshPath();
+  const disk = new FsLogDisk(directory);
+  const late = prepared(disk, mebibyte);
+  disk.create("second", new Uint8Array(1), mebibyte).close();
+  await late;
+  await prepared(disk, 5 * mebibyte);
+  const lengths = spares(directory).map((name) => fs.statSync(path.join(directory, name)).size);
+  assert.deepEqual(lengths, [5 * mebibyte]);
+  disk.create("third", new Uint8Array(1), 5 * mebibyte).close();
+  assert.deepEqual(spares(directory), []);
+});
+
 test("a spare file that is still being prepared is discarded on close", async () => {
   const directory = freshPath();
   const disk = new FsLogDisk(directory);
@@ -185,6 +198,50 @@ test("in the background, saving, rotating and compacting never block", async (t)
   const reopened = openRaftLog(options(new FsLogDisk(directory)));
   assert.deepEqual(contentsOf(reopened), expected);
   reopened.close();
+});
+
+/** A log of several segments, whose 60 entries are committed. */
+async function committedLog(directory: string): Promise<{ disk: FsLogDisk; log: DiskRaftLog }> {
+  const { disk, log } = backgroundLog(directory);
+  for (let index = 1; index <= 60; index++) await save(log, index, index + 1, 5_000);
+  const hardState = { ...log.initialState().hardState, term: Term(1), commit: LogIndex(60) };
+  await new Promise((resolve) => log.save({ entries: [], hardState }, true, resolve));
+  return { disk, log };
+}
+
+test("in the background, saves do not wait for the removal of segments, and survive a crash during it", async (t) => {
+  const directory = freshPath();
+  const { disk, log } = await committedLog(directory);
+  const [, second = ""] = disk.list().toSorted();
+  const { unlink } = fs.promises;
+  const stalled = new Promise<void>((resolve) => {
+    t.mock.method(fs.promises, "unlink", (file: string) =>
+      file.endsWith(second) ? new Promise(() => resolve()) : unlink(file),
+    );
+  });
+  log.compact(LogIndex(50), log.base().membership);
+  await stalled;
+  for (let index = 61; index <= 90; index++) await save(log, index, index + 1, 5_000);
+  const copy = freshPath();
+  for (const name of disk.list()) fs.cpSync(path.join(directory, name), path.join(copy, name));
+  const reopened = openRaftLog(options(new FsLogDisk(copy)));
+  assert.deepEqual(contentsOf(reopened), contentsOf(log));
+  reopened.compact(LogIndex(51), reopened.base().membership);
+  assert.ok(!fs.existsSync(path.join(copy, second)), "the next compaction removes the rest");
+  reopened.close();
+  log.close();
+});
+
+test("in the background, no segment is removed if the sync of the compaction fails", async (t) => {
+  const { disk, log } = await committedLog(freshPath());
+  const segments = disk.list();
+  t.mock.method(fs, "fdatasync", (_fd: number, done: (error: Error) => void) => {
+    setImmediate(done, new Error("EIO"));
+  });
+  log.compact(LogIndex(50), log.base().membership);
+  log.close();
+  await disk.settled();
+  assert.deepEqual(disk.list(), segments);
 });
 
 test("in the background, a save takes one pool operation under load and two after a pause", async (t) => {

@@ -9,13 +9,13 @@ import { DiskQueue, type Finish } from "./diskQueue.ts";
 import { type Check, FsSegmentFile, writeAll, writeAsync } from "./fsSegmentFile.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
 import { useNativeCrc } from "./nativeCrc.ts";
+import { RemovalQueue } from "./removalQueue.ts";
 
 /**
- * Zeros are written in pieces and synced regularly, so that other syncs do not wait for all of
- * them.
+ * Zeros are written and synced in pieces, so that other syncs do not wait for all of them. Each
+ * operation takes a turn, so with smaller pieces a busy log would outrun its spare file.
  */
-const chunkBytes = 1024 * 1024;
-const chunksPerSync = 4;
+const chunkBytes = 4 * 1024 * 1024;
 const temporarySuffix = ".tmp";
 const zeros = Buffer.alloc(chunkBytes);
 
@@ -33,6 +33,7 @@ export class FsLogDisk implements LogDisk {
    */
   readonly #spareName = `spare-${randomBytes(4).toString("hex")}${temporarySuffix}`;
   readonly #queue = new DiskQueue();
+  readonly #removals = new RemovalQueue((name) => this.#removeAsync(name));
   isBackground = false;
   #log: Log | undefined;
   #spare: Spare | undefined;
@@ -65,8 +66,9 @@ export class FsLogDisk implements LogDisk {
   }
 
   /** Resolves when the operations requested so far have finished. */
-  settled(): Promise<void> {
-    return new Promise((resolve) => this.#queue.after(resolve));
+  async settled(): Promise<void> {
+    await new Promise<void>((resolve) => this.#queue.after(resolve));
+    await this.#removals.flush();
   }
 
   list(): readonly string[] {
@@ -103,11 +105,14 @@ export class FsLogDisk implements LogDisk {
   }
 
   prepare(bytes: number, done: (error: Error | undefined) => void): void {
-    if (this.#preparing || this.#spare) {
+    if (this.#preparing || this.#spare?.bytes === bytes) {
       setImmediate(done, undefined);
       return;
     }
     this.#preparing = true;
+    // A spare file that was finished too late for its segment is too short for the later ones.
+    this.#dropSpare(this.#spare);
+    this.#spare = undefined;
     // A file that grows until the disk is full would make other writers fail too.
     fs.statfs(this.#directory, (failed, space) => {
       if (failed === null && space.bavail * space.bsize < bytes) {
@@ -130,7 +135,8 @@ export class FsLogDisk implements LogDisk {
 
   remove(name: string): void {
     if (this.isBackground) {
-      this.#enqueue(() => this.#removeAsync(name));
+      // The record that makes the file obsolete must be durable first.
+      this.#enqueue(async () => this.#removals.add(name));
       return;
     }
     this.#check?.();
@@ -176,8 +182,8 @@ export class FsLogDisk implements LogDisk {
   }
 
   async #removeAsync(name: string): Promise<void> {
-    this.#check?.();
     try {
+      this.#check?.();
       await fs.promises.unlink(this.#path(name));
       await syncDirectoryAsync(this.#directory);
     } catch (error) {
@@ -233,7 +239,6 @@ class Fill {
   readonly #bytes: number;
   readonly #done: (error: Error | undefined) => void;
   #written = 0;
-  #chunks = 0;
 
   constructor(fd: number, bytes: number, done: (error: Error | undefined) => void) {
     this.#fd = fd;
@@ -242,12 +247,8 @@ class Fill {
   }
 
   step(isStopped: () => boolean): void {
-    if (isStopped()) {
+    if (isStopped() || this.#written === this.#bytes) {
       this.#done(undefined);
-      return;
-    }
-    if (this.#written === this.#bytes) {
-      this.#sync(() => this.#done(undefined));
       return;
     }
     const count = Math.min(chunkBytes, this.#bytes - this.#written);
@@ -257,10 +258,7 @@ class Fill {
         return;
       }
       this.#written += written;
-      this.#chunks++;
-      const resume = (): void => this.step(isStopped);
-      if (this.#chunks % chunksPerSync === 0) this.#sync(resume);
-      else resume();
+      this.#sync(() => this.step(isStopped));
     });
   }
 

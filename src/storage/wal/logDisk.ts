@@ -3,7 +3,8 @@
 
 export interface LogDisk {
   /**
-   * If true, `create`, `remove`, `write` and `syncNow` return immediately and take effect in order.
+   * If true, `create`, `remove`, `write` and `syncNow` return immediately and take effect in order,
+   * except that later operations do not wait for a removal.
    * Only `sync` then reports durability and errors, and it waits for every outstanding `syncNow`.
    */
   readonly isBackground?: boolean;
@@ -18,7 +19,7 @@ export interface LogDisk {
    */
   create(name: string, head: Uint8Array, bytes: number): SegmentFile;
   /**
-   * Creates the spare file in the background if there is none. `done` is called in a later turn.
+   * Creates the spare file in the background if there is none of this length. `done` is called in a later turn.
    */
   prepare(bytes: number, done: (error: Error | undefined) => void): void;
   /** Renames a file and replaces one with the new name; durable on return. */

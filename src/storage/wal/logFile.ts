@@ -338,11 +338,12 @@ export class LogFile {
     return Math.min(this.#options.segmentBytesMax, doubled);
   }
 
-  // Prepare the next segment halfway through this one: early enough to have it ready, and to notice
-  // a full disk in time.
+  // Prepare the next segment early, to have it ready under load and to notice a full disk in time. A
+  // log that stays within half of its first segment needs none.
   #prepareNext(): void {
     const { sequence, file } = this.#active;
-    if (this.#lastPreparedAfterSegment === sequence || this.#offset < file.bytes / 2) return;
+    if (this.#lastPreparedAfterSegment === sequence) return;
+    if (this.#offset < Math.min(file.bytes, firstSegmentBytes) / 2) return;
     this.#lastPreparedAfterSegment = sequence;
     this.#prepare();
   }
