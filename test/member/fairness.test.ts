@@ -173,9 +173,9 @@ test("the write window follows a change of latency also while no command waits f
     return window.isOpen;
   };
   window.take(2 * costMin);
-  assert.equal(adapt(4, 2, true), true);
+  assert.equal(adapt(16, 2, true), true);
   assert.equal(adapt(50, 200, false), false, "a flood that fits into the window shrinks it");
-  assert.equal(adapt(2, 200, true), true, "the slower path is known before the next burst");
+  assert.equal(adapt(5, 200, true), true, "the slower path is known before the next burst");
 });
 
 function readOf(

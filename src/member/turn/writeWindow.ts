@@ -37,7 +37,8 @@ export class WriteWindow {
   }
 
   /**
-   * Called when a batch was applied. Within one round trip, the limit can double or halve.
+   * Called when a batch was applied. Within one round trip, the limit can grow by a quarter or halve.
+   * The delay shows one round trip later, so faster growth would exceed its target by far.
    * @param isLimiting whether commands are waiting for the window. Only then can it grow.
    */
   adapt({
@@ -53,7 +54,7 @@ export class WriteWindow {
     const lowestMs = Math.min(this.#lowestLatencyMs, latencyMs);
     this.#lowestLatencyMs = lowestMs;
     if (latencyMs <= lowestMs + Math.max(queueingMsMax, lowestMs / 2)) {
-      if (isLimiting) this.#limit = Math.min(costMax, this.#limit + cost);
+      if (isLimiting) this.#limit = Math.min(costMax, this.#limit + cost / 4);
     } else if (this.#limit > costMin) this.#limit = Math.max(costMin, this.#limit - cost / 2);
     // The delay remains at the smallest window, so the network or a disk may have become slower.
     else this.#lowestLatencyMs += (latencyMs - lowestMs) / 16;
