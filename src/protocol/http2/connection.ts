@@ -317,7 +317,7 @@ export class Connection {
         break;
       case FrameType.headers:
         this.#requests.onHeaders(frame);
-        this.#readShare.onNewStream(this.streamCount);
+        this.#readShare.onStreamChange(this.streamCount);
         break;
       case FrameType.continuation:
         this.#requests.onContinuation(frame);
@@ -327,6 +327,7 @@ export class Connection {
         break;
       case FrameType.rstStream:
         this.#requests.onReset(frame);
+        this.#readShare.onStreamChange(this.streamCount);
         break;
       case FrameType.settings:
         this.#onSettings(frame);

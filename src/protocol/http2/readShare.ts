@@ -1,16 +1,16 @@
-// Limits the time per turn in which a connection with many open streams opens further ones. One event
-// of a socket can deliver megabytes of small requests, and all other clients would wait for them.
+// Limits the time per turn in which a connection with many open streams opens or resets streams. One
+// event of a socket can deliver megabytes of small requests, and all other clients would wait for them.
 import type { Clock } from "../../base/ports.ts";
 
 /** A connection with fewer open streams has no limit. */
 export const limitedStreamsMin = 256;
 export const readMsPerTurnMax = 1;
-/** New streams between two readings of the clock, and thus the fewest per turn. */
+/** Opened or reset streams between two readings of the clock, and thus the fewest per turn. */
 export const streamsPerCheck = 16;
 
 export class ReadShare {
   readonly #clock: Clock;
-  #newStreams = 0;
+  #changes = 0;
   #startMs: number;
   #deferred: Buffer | undefined;
   /** Whether the connection must not be read before the next turn. */
@@ -21,10 +21,10 @@ export class ReadShare {
     this.#startMs = clock.nowMs();
   }
 
-  onNewStream(openStreams: number): void {
+  onStreamChange(openStreams: number): void {
     if (openStreams < limitedStreamsMin) return;
-    if (this.#newStreams === 0) this.#startMs = this.#clock.nowMs();
-    if (++this.#newStreams % streamsPerCheck === 0)
+    if (this.#changes === 0) this.#startMs = this.#clock.nowMs();
+    if (++this.#changes % streamsPerCheck === 0)
       this.isUsed = this.#clock.nowMs() - this.#startMs >= readMsPerTurnMax;
   }
 
@@ -37,7 +37,7 @@ export class ReadShare {
   renew(): Buffer | undefined {
     const deferred = this.#deferred;
     this.#deferred = undefined;
-    this.#newStreams = 0;
+    this.#changes = 0;
     this.isUsed = false;
     return deferred;
   }

@@ -463,7 +463,7 @@ test("reading from a connection pauses until its blocked socket has drained", as
   connection.destroy();
 });
 
-test("a connection with many open streams reads the rest of a burst in later turns", () => {
+test("a connection with many open streams reads the rest of a burst in later turns", (t) => {
   const timers = new ManualTimers();
   const open = (): undefined => void timers.advance(readMsPerTurnMax);
   const host = connectionHost();
@@ -493,6 +493,15 @@ test("a connection with many open streams reads the rest of a burst in later tur
   }
   assert.equal(connection.streamCount, total);
   assert.equal(socket.isPaused(), false);
+
+  connection.flush();
+  let nowMs = timers.nowMs();
+  t.mock.method(timers, "nowMs", () => (nowMs += readMsPerTurnMax));
+  const resets = requests.map((_, i) =>
+    frameBytes(FrameType.rstStream, 0, 2 * i + 1, u32(ErrorCode.cancel)),
+  );
+  socket.emit("data", Buffer.concat(resets));
+  assert.equal(connection.streamCount, total - streamsPerCheck, "resets have the same limit");
   connection.destroy();
 });
 
