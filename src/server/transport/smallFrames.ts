@@ -1,4 +1,4 @@
-// Sends and receives small peer frames, each one binary WebSocket message (RFC 6455, 5.2), without the
+// Receives peer frames and sends small ones, each one binary WebSocket message (RFC 6455, 5.2), without the
 // stream layers of ws and Node. The same applies to empty pings and pongs. ws handles all other frames.
 
 import type { Duplex } from "node:stream";
@@ -20,6 +20,7 @@ const maskedBit = 0x80;
 const maskBytes = 4;
 /** Announces a 16-bit length; shorter lengths take its place. */
 const length16 = 126;
+const length64 = 127;
 const open = 1;
 const sendOptions = { binary: true, compress: false } as const;
 
@@ -94,31 +95,54 @@ export function receiveFrames(
   const { socket, stream, isOutgoing } = connection;
   const parser = (socket as { readonly _receiver?: Parser })._receiver ?? {};
   const expectedMask = isOutgoing ? 0 : maskedBit;
+  /** The frame that is being received, and how much of it has arrived. */
+  let partial: Uint8Array | undefined;
+  let partialBytes = 0;
+  /** @returns the end of the bytes that belong to the frame. */
+  const collect = (frame: Uint8Array, bytes: Uint8Array, from: number, end: number): number => {
+    const to = Math.min(end, from + frame.length - partialBytes);
+    frame.set(bytes.subarray(from, to), partialBytes);
+    partial = frame;
+    partialBytes += to - from;
+    if (partialBytes < frame.length) return to;
+    partial = undefined;
+    partialBytes = 0;
+    connection.hasReceived = true;
+    if (isOpen(socket)) link.onFrame?.(peer, frame);
+    return to;
+  };
   readDirectly(stream, (bytes, end) => {
     const isBetweenMessages =
       parser._state === 0 &&
       parser._bufferedBytes === 0 &&
       parser._fragmented === 0 &&
       parser._errored === false;
-    let at = 0;
+    let at = partial === undefined ? 0 : collect(partial, bytes, 0, end);
     while (isBetweenMessages && at < end && isOpen(socket)) {
       const type = bytes[at];
-      // A header that is incomplete is read from stale bytes, but its frame then ends after `end`.
+      // A header that is incomplete is read from stale bytes, but it then ends after `end`.
       let length = (bytes[at + 1] ?? 0) ^ expectedMask;
       let from = at + 2;
       // ws limits the pongs that wait for a peer that does not read.
       const isControl = type === pong || (type === ping && queuedBytes(stream) === 0);
-      if (type === finalBinary ? length > length16 : !isControl || length > 0) break;
+      if (type === finalBinary ? length > length64 : !isControl || length > 0) break;
       if (length === length16) {
         length = ((bytes[from] ?? 0) << 8) | (bytes[from + 1] ?? 0);
         from += 2;
+      } else if (length === length64) {
+        length = uint32BeAt(bytes, from) * 2 ** 32 + uint32BeAt(bytes, from + 4);
+        from += 8;
       }
       if (!isOutgoing) {
         // Members mask their frames with a key of zeros. Any other key is left to ws.
         if (uint32BeAt(bytes, from) !== 0) break;
         from += 4;
       }
-      if (from + length > end || length > frameBytesMax) break;
+      if (from > end || length > frameBytesMax) break;
+      if (from + length > end) {
+        at = collect(Buffer.allocUnsafeSlow(length), bytes, from, end);
+        break;
+      }
       at = from + length;
       if (type === pong) continue;
       connection.hasReceived = true;

@@ -16,11 +16,12 @@ const upgrade =
 /** @param mask the value of all four bytes of the mask. */
 function encode(firstByte: number, payload: Uint8Array, mask = 0): Buffer {
   const { length } = payload;
-  const size = length < 126 ? [0x80 | length] : [0xfe, length >> 8, length & 0xff];
+  const extended = length < 65_536 ? [0xfe] : [0xff, 0, 0, 0, 0, 0, length >> 16];
+  const size = length < 126 ? [0x80 | length] : [...extended, (length >> 8) & 0xff, length & 0xff];
   return Buffer.from([firstByte, ...size, mask, mask, mask, mask, ...payload.map((b) => b ^ mask)]);
 }
 
-test("usual, masked and fragmented messages and pings arrive in order, wherever reads end", async (t) => {
+test("short, long, masked and fragmented messages and pings arrive in order, wherever reads end", async (t) => {
   const seed = Number(process.env.QUORLET_SEED ?? 1);
   t.diagnostic(`seed ${seed}`);
   const random = new Prng(seed);
@@ -38,14 +39,16 @@ test("usual, masked and fragmented messages and pings arrive in order, wherever 
   const stream: Socket = request.socket;
   const received: Buffer[] = [];
   let directCount = 0;
+  let longestDirect = 0;
   socket.on("message", (data: Buffer) => received.push(data));
   const onFrame = (_from: MemberId, frame: Uint8Array): void => {
     directCount++;
+    longestDirect = Math.max(longestDirect, frame.length);
     received.push(Buffer.from(frame));
   };
   receiveFrames(
     { socket, stream, isOutgoing: false, hasReceived: false, hasSent: false },
-    { peer: MemberId(1n), link: { onFrame }, frameBytesMax: 1_000 },
+    { peer: MemberId(1n), link: { onFrame }, frameBytesMax: 200_000 },
   );
 
   const sent: Buffer[] = [];
@@ -53,7 +56,10 @@ test("usual, masked and fragmented messages and pings arrive in order, wherever 
   const empty = Buffer.alloc(0);
   let pingCount = 0;
   for (let i = 0; i < 300; i++) {
-    const payload = Buffer.concat([lookalike, Buffer.alloc(random.integer(200), i)]);
+    const payload = Buffer.concat([
+      lookalike,
+      Buffer.alloc(random.integer(i % 5 === 0 ? 150_000 : 200), `${i},`),
+    ]);
     const forms = [
       encode(0x82, payload),
       encode(0x82, payload, 0x5a),
@@ -63,7 +69,7 @@ test("usual, masked and fragmented messages and pings arrive in order, wherever 
     ];
     const bytes = forms[random.integer(forms.length)] ?? assert.fail();
     if (bytes[0] === 0x89) pingCount++;
-    const split = random.integer(2) * random.integer(12);
+    const split = random.integer(2) * random.integer(20);
     for (const part of [bytes.subarray(0, split), bytes.subarray(split)]) {
       client.write(part);
       await turnsUntil(() => stream.bytesRead === client.bytesWritten, "the bytes are read");
@@ -74,6 +80,7 @@ test("usual, masked and fragmented messages and pings arrive in order, wherever 
   const pongCount = (): number => Buffer.concat(responses).filter((byte) => byte === 0x8a).length;
   await turnsUntil(() => pongCount() === pingCount, "each ping is answered once");
   assert.ok(directCount > 0 && directCount < sent.length, `${directCount} frames bypassed ws`);
+  assert.ok(longestDirect > 65_536, "a frame of several reads bypassed ws");
 
   client.write(Buffer.of(0x89, 0xfe, 0, 0, 0, 0, 0, 0));
   const [error] = await once(socket, "error");
