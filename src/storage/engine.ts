@@ -110,7 +110,11 @@ export interface PinnedRows {
    * @returns false if no row is left.
    */
   next(visit: (row: TableRow) => boolean): boolean;
-  /** Restarts at the first row. */
-  rewind(): void;
+  /**
+   * Restarts at the first row.
+   * @param options.isMeasuring only the sizes of the rows of Table.key matter until the next call,
+   * so damage to their bytes need not be detected.
+   */
+  rewind(options?: { readonly isMeasuring: boolean }): void;
   close(): void;
 }

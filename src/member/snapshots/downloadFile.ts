@@ -22,6 +22,7 @@ export class DownloadFile {
   constructor(rows: PinnedRows, chunkPages = chunkBytes / pageBytes) {
     this.#chunks = new ChunkQueue(chunkPages * pageBytes);
     this.#rows = rows;
+    rows.rewind({ isMeasuring: true });
     this.#file = new DbFileWriter();
     this.#state = new EtcdFile(rows, this.#file);
   }
@@ -97,7 +98,7 @@ class ChunkQueue {
   add(bytes: Buffer, fillBytes: number): void {
     for (let at = 0; at < bytes.length; ) {
       const count = Math.min(bytes.length - at, this.#size - this.#length);
-      bytes.copy(this.#open, this.#length, at, at + count);
+      this.#open.set(count === bytes.length ? bytes : bytes.subarray(at, at + count), this.#length);
       at += count;
       this.#advance(count);
     }

@@ -23,7 +23,7 @@ import { type PinnedRows, Table, type TableRow } from "../../storage/engine.ts";
 import { readAuthRow } from "../auth/authRows.ts";
 import { firstAuthRevision } from "../auth/authState.ts";
 import { leaseOfRow } from "../lease/lessor.ts";
-import { EtcdKeyWriter, etcdRevisionOf, etcdValueOf } from "../mvcc/etcdRow.ts";
+import { EtcdKeyWriter, etcdRevisionOf, etcdValueBytes, etcdValueOf } from "../mvcc/etcdRow.ts";
 import { mainOfKey, subOfKey } from "../mvcc/revision.ts";
 import { decodeSavedState, freshState, savedStateKey } from "../mvcc/savedState.ts";
 import { alarmOfRow } from "./alarms.ts";
@@ -91,8 +91,10 @@ export class EtcdFile {
   }
 
   #addRevision(key: Uint8Array, stored: Uint8Array): void {
+    const bucket = this.#bucketOf(Table.key, "key");
     const revision = this.#keys.write(mainOfKey(key), subOfKey(key), stored);
-    this.#bucketOf(Table.key, "key").add(revision, etcdValueOf(stored));
+    if (this.#file.isMeasuring) bucket.measure(revision, etcdValueBytes(stored));
+    else bucket.add(revision, etcdValueOf(stored));
   }
 
   /** leasepb.Lease: id, TTL and remaining time, in seconds. */

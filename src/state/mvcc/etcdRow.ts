@@ -1,6 +1,7 @@
 // A row as etcd keeps it in its bucket `key`:
 //
 //   | main u64 | '_' | sub u64 | and a 't' behind it for a tombstone → mvccpb.KeyValue      big endian
+import { setUint32Be } from "../../base/integers.ts";
 import { rowKeyField } from "../../protocol/proto/row.ts";
 import { isTombstone, rowOfStored } from "./row.ts";
 
@@ -25,6 +26,11 @@ export function etcdValueOf(stored: Uint8Array): Uint8Array {
   return isTombstone(stored) ? rowKeyField(row) : row;
 }
 
+/** The length of `etcdValueOf`. */
+export function etcdValueBytes(stored: Uint8Array): number {
+  return isTombstone(stored) ? etcdValueOf(stored).length : stored.length - 1;
+}
+
 export function etcdRevisionOf(main: number): Buffer {
   const bytes = Buffer.alloc(revisionBytes);
   writeRevision(bytes, main, 0);
@@ -32,9 +38,9 @@ export function etcdRevisionOf(main: number): Buffer {
 }
 
 function writeRevision(to: Buffer, main: number, sub: number): void {
-  to.writeUInt32BE(Math.floor(main / 2 ** 32), 0);
-  to.writeUInt32BE(main >>> 0, 4);
+  setUint32Be(to, 0, Math.floor(main / 2 ** 32));
+  setUint32Be(to, 4, main);
   to[8] = underscore;
-  to.writeUInt32BE(0, 9);
-  to.writeUInt32BE(sub, 13);
+  setUint32Be(to, 9, 0);
+  setUint32Be(to, 13, sub);
 }

@@ -49,10 +49,12 @@ export class BucketWriter {
     assert(precedes(this.#lastKey, key), "the keys of a bucket ascend");
     if (this.#lastKey.length !== key.length) this.#lastKey = new Uint8Array(key.length);
     this.#lastKey.set(key);
-    const leaf = this.#level(0);
-    if (leaf.draft.count > 0 && !leaf.draft.fits(key.length + value.length)) this.#close(0);
-    if (leaf.draft.count === 0) leaf.firstKey = copyBytes(key);
-    leaf.draft.addRow(flag, key, value);
+    this.#leafFor(key, value.length).addRow(flag, key, value);
+  }
+
+  /** Replaces `add` while the file is only measured. The bytes of the key do not matter. */
+  measure(key: Uint8Array, valueBytes: number): void {
+    this.#leafFor(key, valueBytes).countRow(key.length + valueBytes);
   }
 
   /**
@@ -75,6 +77,13 @@ export class BucketWriter {
       if (height === this.#levels.length - 1) return this.#sink.put(this.#level(height).draft);
       this.#close(height);
     }
+  }
+
+  #leafFor(key: Uint8Array, valueBytes: number): PageDraft {
+    const leaf = this.#level(0);
+    if (leaf.draft.count > 0 && !leaf.draft.fits(key.length + valueBytes)) this.#close(0);
+    if (leaf.draft.count === 0) leaf.firstKey = this.#sink.isMeasuring ? key : copyBytes(key);
+    return leaf.draft;
   }
 
   #level(height: number): Level {

@@ -11,6 +11,7 @@
 // belong to this one.
 import { assert } from "../../base/assert.ts";
 import { copyBytes } from "../../base/bytes.ts";
+import { uint32LeAt } from "../../base/integers.ts";
 
 export const pageBytes = 4096;
 export const pageHeadBytes = 16;
@@ -73,8 +74,7 @@ export class PageDraft {
   /** Copies a row or a bucket into a leaf; a large one may exceed one page. */
   addRow(flag: LeafFlag, key: Uint8Array, value: Uint8Array): void {
     if (this.#isMeasuring) {
-      this.#count++;
-      this.#dataBytes += key.length + value.length;
+      this.countRow(key.length + value.length);
       return;
     }
     const at = this.#addEntry(key.length + value.length);
@@ -85,6 +85,12 @@ export class PageDraft {
     writeU32(entries, at + 12, value.length);
     this.#append(key);
     this.#append(value);
+  }
+
+  /** Adds only the size of a row, to a leaf that is being measured. */
+  countRow(dataBytes: number): void {
+    this.#count++;
+    this.#dataBytes += dataBytes;
   }
 
   /** Adds a child page and its first key to a branch. */
@@ -135,7 +141,7 @@ export class PageDraft {
     // The entry of a leaf begins with its flags.
     const fromAt = this.#flag === BoltPageFlag.leaf ? 4 : 0;
     for (let at = pageHeadBytes; at < dataAt; at += entryBytes) {
-      writeU32(page, at + fromAt, page.readUInt32LE(at + fromAt) + dataAt - at);
+      writeU32(page, at + fromAt, uint32LeAt(page, at + fromAt) + dataAt - at);
     }
   }
 

@@ -2,7 +2,7 @@
 // rows can therefore be read from the file, provided that it shows the same state.
 import fs from "node:fs";
 import { assert } from "../../base/assert.ts";
-import { type PinnedRows, type Table, type TableRow, tableCount } from "../engine.ts";
+import { type PinnedRows, Table, type TableRow, tableCount } from "../engine.ts";
 import type { LmdbCursor, LmdbReader } from "./lmdbAddon.ts";
 import { unframeRow, unframeValue } from "./lmdbRows.ts";
 import { LmdbTrees, type TreeRows } from "./lmdbTree.ts";
@@ -19,6 +19,7 @@ export class LmdbPin implements PinnedRows {
   readonly #parts: LmdbPinParts;
   readonly #file: { readonly fd: number; readonly trees: LmdbTrees } | undefined;
   #isOpen = true;
+  #isMeasuring = false;
   #table = 0;
   /** Position after the last visited row; undefined at the start of a table. */
   #rows: TreeRows | undefined;
@@ -51,7 +52,8 @@ export class LmdbPin implements PinnedRows {
     return false;
   }
 
-  rewind(): void {
+  rewind({ isMeasuring } = { isMeasuring: false }): void {
+    this.#isMeasuring = isMeasuring;
     this.#closeTable();
     this.#table = 0;
   }
@@ -66,7 +68,7 @@ export class LmdbPin implements PinnedRows {
   }
 
   #read(trees: LmdbTrees, table: Table, visit: (row: TableRow) => boolean): boolean {
-    this.#rows ??= trees.rows(table);
+    this.#rows ??= trees.rows(table, { isChecked: this.#isMeasuring && table === Table.key });
     return this.#rows.next((key, value) => visit({ table, key, value }));
   }
 
