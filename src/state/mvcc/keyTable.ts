@@ -4,7 +4,7 @@
 //   record, 48 bytes: | main f64 | created f64 | version f64 | sub | hash | next | address | length | history |
 //
 // The last six fields have 32 bits each. `next` is the next record of the same bucket, or the next
-// free record. Buckets are split one at a time (linear hashing; Litwin, 1980), so no put ever waits
+// free record. Buckets are split a few at a time (linear hashing; Litwin, 1980), so no put ever waits
 // while a table is copied:
 //
 //   buckets   0 ... split ... size | ... size + split
@@ -30,6 +30,9 @@ const headPageBits = 13;
 const headPageMask = (1 << headPageBits) - 1;
 /** Most buckets that `reserve` creates: 128 MiB, in case they are not needed. */
 const reservedMax = 2 ** 25;
+const bucketsPerSplit = 64;
+/** Few buckets have more records when they are split. */
+const fetchedChainLength = 4;
 /** Marks a free record. */
 const freeLength = -1;
 const noDoubles = new Float64Array(0);
@@ -59,6 +62,7 @@ export class KeyTable {
   /** For `findOrAddAll`: the hash of each key, and a record of its bucket. */
   #hashes = noWords;
   #prefetchedRecords = noWords;
+  readonly #fetchedSlots = new Int32Array(bucketsPerSplit);
   /** The reserved pages of `#bucketHeads` as one array, which spares a cache miss. */
   #reservedBucketHeads = noWords;
   /** From `reserve` to `filled`. */
@@ -149,10 +153,7 @@ export class KeyTable {
   #fetch(count: number, wasSeen: Int32Array): void {
     const hashes = this.#hashes;
     const fetched = this.#prefetchedRecords;
-    const heads = this.#reservedBucketHeads;
-    if (heads.length === 0) return;
-    const mask = heads.length - 1;
-    for (let i = 0; i < count; i++) fetched[i] = heads[(hashes[i] ?? 0) & mask] ?? noKey;
+    for (let i = 0; i < count; i++) fetched[i] = this.#headOf(this.#bucketOf(hashes[i] ?? 0));
     for (let i = 0; i < count; i++) {
       if (wasSeen[i] !== 0) fetched[i] = this.#word(fetched[i] ?? noKey, Word.next);
     }
@@ -177,7 +178,7 @@ export class KeyTable {
     page[at + Word.address] = this.#bytes.add(key);
     page[at + Word.length] = key.to - key.from;
     this.#size++;
-    if (this.#size > this.#bucketsAtRoundStart + this.#splitBucketCount) this.#splitNext();
+    if (this.#size > this.#bucketsAtRoundStart + this.#splitBucketCount) this.#splitGroup();
     const bucket = this.#bucketOf(hash);
     page[at + Word.next] = this.#headOf(bucket);
     this.#setHead(bucket, slot);
@@ -332,6 +333,17 @@ export class KeyTable {
       this.#bucketHeads[number] = page;
     }
     page[bucket & headPageMask] = slot;
+  }
+
+  /** Splits several buckets, so that their records can be fetched together; see `#fetch`. */
+  #splitGroup(): void {
+    const count = Math.min(bucketsPerSplit, this.#bucketsAtRoundStart);
+    const slots = this.#fetchedSlots;
+    for (let i = 0; i < count; i++) slots[i] = this.#headOf(this.#splitBucketCount + i);
+    for (let depth = 0; depth < fetchedChainLength; depth++) {
+      for (let i = 0; i < count; i++) slots[i] = this.#word(slots[i] ?? noKey, Word.next);
+    }
+    for (let i = 0; i < count; i++) this.#splitNext();
   }
 
   /** Distributes the records of one bucket over that and a new one. */
