@@ -3,7 +3,7 @@ import type { Log } from "../../base/ports.ts";
 import type { ThreadGate } from "../../base/threadGate.ts";
 import type { StoreEngine } from "../../storage/engineNames.ts";
 import { openLmdbBackend } from "../../storage/lmdb/lmdbBackend.ts";
-import { recoverStoreFiles } from "../../storage/lmdb/lmdbBoot.ts";
+import { hasIncomingStore, recoverStoreFiles, storeFileIn } from "../../storage/lmdb/lmdbBoot.ts";
 import { defaultMapBytes } from "../../storage/lmdb/lmdbEngine.ts";
 import { faultOf } from "../../storage/lmdb/lmdbFault.ts";
 import type { StoreOwner } from "../../storage/lmdb/lmdbOwner.ts";
@@ -15,11 +15,15 @@ import { surveyedBytesMin } from "./storeSurvey.ts";
 
 /**
  * The file of the store, if it is worth a survey (storeSurvey.ts).
+ * @param raftLog decides about a store that was incoming at a crash. Without it, there is then no result.
  * @throws {EngineFault}
  */
-export function largeStoreFile(directory: string, raftLog: RaftLog): string | undefined {
+export function largeStoreFile(directory: string, raftLog?: RaftLog): string | undefined {
   try {
-    const { file, bytes } = recoverStoreFiles({ directory, logBase: raftLog.base() });
+    if (raftLog === undefined && hasIncomingStore(directory)) return undefined;
+    const { file, bytes } = raftLog
+      ? recoverStoreFiles({ directory, logBase: raftLog.base() })
+      : storeFileIn(directory);
     return bytes >= surveyedBytesMin ? file : undefined;
   } catch (error) {
     throw faultOf(error, directory);

@@ -100,9 +100,14 @@ export async function startMember(
   const start = { host, message, lifecycle, reports };
   const guard = folders && new IncarnationGuard(path.dirname(folders.store), incarnation);
   const accessLog = openAccessLog(start);
+  if (!message.mayCreate) guard?.waitForPredecessor();
+  const survey = (file: string | undefined): Promise<IndexBuilder | undefined> | undefined =>
+    file === undefined ? undefined : surveyStore(file, host.log, reports.of("check"));
+  // The survey has its own thread, so it runs while the log is read.
+  const earlySurvey = survey(folders && largeStoreFile(folders.store));
   const { raftLog, logDisk } = openLog(start, guard);
   const file = folders && largeStoreFile(folders.store, raftLog);
-  const builder = file ? await surveyStore(file, host.log, reports.of("check")) : undefined;
+  const builder = await (earlySurvey ?? survey(file));
   if (lifecycle.isEnding) return undefined;
   builder?.sort(reports.of("sort"));
   const backend = openBackend(start, raftLog, builder !== undefined);
@@ -142,7 +147,6 @@ function openLog(
 ): Pick<OpenData, "raftLog" | "logDisk"> {
   const { id, clusterId } = host.data;
   const { folders, members, initialVoters, mayCreate } = message;
-  if (!mayCreate) guard?.waitForPredecessor();
   // Without a lock, a takeover by an earlier release, which does not wait, is likely enough to check every time.
   const check = folders?.isLocked ? guard?.checkIfExpired : () => guard?.check();
   const logDisk = folders && new FsLogDisk(folders.log, check);

@@ -33,16 +33,27 @@ export interface StoreBootOptions {
   readonly isIntact?: boolean;
 }
 
+interface StoreFile {
+  readonly file: string;
+  /** 0 if it is missing. */
+  readonly bytes: number;
+}
+
 type StoreLocation = Pick<StoreBootOptions, "directory" | "logBase">;
 
-/** Cleans up after the last run. @returns the file of the store, and its size: 0 if it is missing. */
-export function recoverStoreFiles(place: StoreLocation): {
-  readonly file: string;
-  readonly bytes: number;
-} {
+/** Whether `recoverStoreFiles` may replace the file of the store. */
+export const hasIncomingStore = (directory: string): boolean =>
+  siblings(directory, "incoming").length > 0;
+
+/** Cleans up after the last run. */
+export function recoverStoreFiles(place: StoreLocation): StoreFile {
   settleIncoming(place);
   fs.rmSync(path.join(place.directory, savedIndexName), { force: true });
-  const file = path.join(place.directory, dataName);
+  return storeFileIn(place.directory);
+}
+
+export function storeFileIn(directory: string): StoreFile {
+  const file = path.join(directory, dataName);
   return { file, bytes: bytesOf(file) };
 }
 
