@@ -16,7 +16,14 @@ export interface LmdbAddon {
   /** Whether `write` can append some rows of a transaction. Otherwise it appends all or none. */
   readonly appendsPerRow: boolean;
   /** @throws LMDB's error. */
-  open(options: { readonly directory: string; readonly mapBytes: number }): LmdbEnv;
+  open(options: EnvOptions): LmdbEnv;
+}
+
+export interface EnvOptions {
+  readonly directory: string;
+  readonly mapBytes: number;
+  /** Transactions do not sync. A power failure can damage the file until the caller has synced it. */
+  readonly noSync?: boolean;
 }
 
 /** An open file. Its methods throw LMDB's errors. */

@@ -11,6 +11,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { assert } from "../../base/assert.ts";
 import type { ThreadGate } from "../../base/threadGate.ts";
+import type { EngineBatch } from "../engine.ts";
 import type { EngineName, StoreEngine } from "../engineNames.ts";
 import { IncomingSteps, type SwapKind } from "../incomingSteps.ts";
 import { writeJsonFile } from "../jsonFile.ts";
@@ -21,6 +22,7 @@ import {
   syncDirectoryAsync,
   syncFileAsync,
 } from "../syncDirectory.ts";
+import { BackgroundSync } from "./backgroundSync.ts";
 import { chooseAddon } from "./engineChoice.ts";
 import {
   dataName,
@@ -34,6 +36,7 @@ import { LmdbEngine } from "./lmdbEngine.ts";
 import { faultOf } from "./lmdbFault.ts";
 import type { StoreOwner } from "./lmdbOwner.ts";
 import { dataVersionOf } from "./lmdbPages.ts";
+import { framedBytes } from "./lmdbRows.ts";
 
 /** Points at which tests kill the process, in this order. */
 export type BackendStep =
@@ -182,6 +185,7 @@ class LmdbIncoming {
   readonly engine: LmdbEngine;
   readonly steps: IncomingSteps;
   readonly #oldPath: string;
+  readonly #sync: BackgroundSync;
   /** Open from when all rows are written until the old file has been replaced. */
   #oldFile: fs.promises.FileHandle | undefined;
   readonly #onStep: ((step: BackendStep) => void) | undefined;
@@ -202,9 +206,10 @@ class LmdbIncoming {
     this.#oldPath = oldPath;
     this.directory = options.directory;
     this.#onStep = options.onStep;
-    this.engine = new LmdbEngine(options);
+    this.engine = new LmdbEngine({ ...options, noSync: true });
+    this.#sync = new BackgroundSync(path.join(this.directory, dataName));
     this.steps = new IncomingSteps({
-      submit: (batch, done) => this.engine.submit(batch, done),
+      submit: (batch, done) => this.#submit(batch, done),
       finish: (at, done) => this.#finish(at, done),
       swap: (kind, done) => backend.swap(kind, done),
       abandon: () => backend.onAbandon(),
@@ -218,6 +223,7 @@ class LmdbIncoming {
     await this.#finishing;
     await this.#oldFile?.close();
     await this.engine.close();
+    await Promise.allSettled([this.#sync.settled()]);
   }
 
   async remove(): Promise<void> {
@@ -225,22 +231,33 @@ class LmdbIncoming {
     await fs.promises.rm(this.directory, { recursive: true, force: true });
   }
 
+  #submit(batch: EngineBatch, done: Done): void {
+    this.engine.submit(batch, (error) => {
+      if (error !== undefined) done(error);
+      else void this.#report(this.#sync.onWritten(framedBytes(batch)), done);
+    });
+  }
+
   #finish(at: StorePosition, done: Done): void {
+    this.#finishing = this.#report(this.#makeDurable(at), done);
+  }
+
+  #report(operation: Promise<void>, done: Done): Promise<void> {
     // Leave the promise first: an error thrown by `done` must reach the thread like any other
     // mistake.
-    const notify = (error?: Error): void => void setImmediate(() => done(error));
-    this.#finishing = this.#makeDurable(at).then(
+    const notify = (error?: Error): void => process.nextTick(done, error);
+    return operation.then(
       () => notify(),
       (error: unknown) => notify(faultOf(error, this.directory)),
     );
   }
 
-  // With noMetaSync, the last meta page waits for the next sync: sync it here.
   async #makeDurable({ index, term }: StorePosition): Promise<void> {
     // An open old file is not deleted within the rename, which could take long. Also, an error here
     // only rejects the new store, while an error during the swap ends the member.
     this.#oldFile = await fs.promises.open(this.#oldPath, "r");
     if (!canReplaceOpenFile()) await this.#oldFile.close();
+    await this.#sync.settled();
     await syncFileAsync(path.join(this.directory, dataName));
     this.#onStep?.("synced");
     await writeJsonFile(path.join(this.directory, markerName), { index, term });

@@ -40,6 +40,8 @@ export interface LmdbOptions {
   readonly directory: string;
   /** Initial address space; doubled when needed. It costs neither memory nor disk space. */
   readonly mapBytes: number;
+  /** See `EnvOptions`. */
+  readonly noSync?: boolean;
   /** Owner of the rows: written into a new store, and checked in an existing one. */
   readonly owner?: StoreOwner;
   /** Each row of the file was just checked, so the first scan of a table skips the checksums. */
@@ -391,7 +393,7 @@ function openStore(addon: LmdbAddon, { directory, owner, ...options }: LmdbOptio
   const mapBytes = Math.max(options.mapBytes, 2 ** Math.ceil(Math.log2(2 * used + 1)));
   let env: LmdbEnv | undefined;
   try {
-    env = addon.open({ directory, mapBytes });
+    env = addon.open({ directory, mapBytes, noSync: options.noSync === true });
     openTables(env);
     if (owner !== undefined) checkOwner(env, owner);
     return { env, reader: env.read(), mapBytes, pageBytes: env.pageBytes() };

@@ -11,6 +11,7 @@ import { isError } from "../../base/builtins.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { loadPackage } from "../../base/loadPackage.ts";
 import type {
+  EnvOptions,
   LmdbAddon,
   LmdbCursor,
   LmdbEnv,
@@ -108,7 +109,7 @@ class LmdbJsEnv implements LmdbEnv {
   readonly #tables: Table[] = [];
   #failure: Error | undefined;
 
-  constructor(lmdb: LmdbJs, options: { readonly directory: string; readonly mapBytes: number }) {
+  constructor(lmdb: LmdbJs, options: EnvOptions) {
     this.#root = lmdb.open({
       ...binary,
       path: options.directory,
@@ -118,6 +119,7 @@ class LmdbJsEnv implements LmdbEnv {
       maxDbs: tablesMax,
       overlappingSync: false,
       noMetaSync: true,
+      noSync: options.noSync === true,
       eventTurnBatching: false,
       // The package would otherwise start writing while the batch is still being filled.
       batchStartThreshold: Number.POSITIVE_INFINITY,

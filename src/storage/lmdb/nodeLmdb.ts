@@ -5,6 +5,7 @@ import { unreachable } from "../../base/assert.ts";
 import { asBuffer } from "../../base/bytes.ts";
 import { loadPackage } from "../../base/loadPackage.ts";
 import type {
+  EnvOptions,
   LmdbAddon,
   LmdbCursor,
   LmdbEnv,
@@ -46,7 +47,13 @@ interface Txn {
 type BatchOperation = [dbi: Dbi, key: Uint8Array, value: Uint8Array | null, condition: undefined];
 
 interface Env {
-  open(options: { path: string; mapSize: number; maxDbs: number; noMetaSync?: boolean }): void;
+  open(options: {
+    path: string;
+    mapSize: number;
+    maxDbs: number;
+    noMetaSync?: boolean;
+    noSync?: boolean;
+  }): void;
   openDbi(options: { name: string; create: boolean; keyIsBuffer: boolean }): Dbi;
   /** Without options: a write transaction; it blocks until it is the only one. */
   beginTxn(options?: { readOnly: true }): Txn;
@@ -132,7 +139,7 @@ class NodeLmdbEnv implements LmdbEnv {
   readonly #env: Env;
   readonly #tables: Dbi[] = [];
 
-  constructor(lmdb: NodeLmdb, options: { readonly directory: string; readonly mapBytes: number }) {
+  constructor(lmdb: NodeLmdb, options: EnvOptions) {
     this.#lmdb = lmdb;
     this.#env = new lmdb.Env();
     try {
@@ -141,6 +148,7 @@ class NodeLmdbEnv implements LmdbEnv {
         mapSize: options.mapBytes,
         maxDbs: tablesMax,
         noMetaSync: true,
+        noSync: options.noSync === true,
       });
     } catch (error) {
       closeQuietly(this.#env);
