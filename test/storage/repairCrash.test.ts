@@ -87,3 +87,22 @@ test("a repair that starts at run time logs its start once, and its end", () => 
   log.save({ entries: entries(1, 6), repaired: true }, true, never);
   assert.match(lines.join("\n"), /^the log has lost acknowledged entries.*\nthe log is repaired$/);
 });
+
+test("the log of a member that began alone is repaired only if its base has another voter", () => {
+  const [self, other] = [MemberId(0xa1n), MemberId(0xa2n)];
+  const alone = { voters: [self], outgoing: [], learners: [] };
+  const reopenDamaged = (voters: MemberId[], learners: MemberId[]): DiskRaftLog => {
+    const disk = new FaultyDisk();
+    const chosen = options(disk, { membership: alone, mayRepair: "ifOtherVoter" });
+    const log = openRaftLog(chosen);
+    log.save({ hardState: hardState(1, self, 3), entries: entries(1, 4) }, true, never);
+    log.compact(LogIndex(3), { ...alone, voters, learners });
+    log.save({ entries: entries(4, 7, 1, 300) }, true, never);
+    const offset = disk.writes.at(-1)?.offset ?? 0;
+    log.close();
+    disk.flip("0000000001.log", offset + 200, 1);
+    return openRaftLog({ ...chosen, mayCreate: false });
+  };
+  assert.deepEqual(reopenDamaged([self, other], []).initialState().repair, { index: 6, term: 1 });
+  assert.throws(() => reopenDamaged([self], [other]), /is damaged/);
+});

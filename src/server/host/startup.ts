@@ -150,6 +150,8 @@ function openLog(
   // Without a lock, a takeover by an earlier release, which does not wait, is likely enough to check every time.
   const check = folders?.isLocked ? guard?.checkIfExpired : () => guard?.check();
   const logDisk = folders && new FsLogDisk(folders.log, check);
+  const hasConfiguredPeer =
+    initialVoters.length === 0 || members.some((member) => member.id !== id && !member.isLearner);
   const raftLog = openRaftLog({
     disk: logDisk ?? sharedDisk(host),
     counters: host.pages.disk,
@@ -162,8 +164,8 @@ function openLog(
     sync: folders === undefined ? "inline" : "auto",
     membership: { voters: initialVoters.map(MemberId), outgoing: [], learners: [] },
     mayCreate,
-    mayRepair:
-      initialVoters.length === 0 || members.some((member) => member.id !== id && !member.isLearner),
+    // The configuration of a member that began alone does not list those that joined later.
+    mayRepair: hasConfiguredPeer || "ifOtherVoter",
     recentBytesMax: recentLogBytesMax,
     onRead: reports.of("log"),
   });

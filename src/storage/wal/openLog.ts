@@ -6,8 +6,8 @@ import type { OnProgress } from "../../base/ports.ts";
 import type { Membership } from "../../raft/types.ts";
 import { LogFault } from "./log.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
-import { codeOf, firstSegmentBytes, type LogFileOptions } from "./logFile.ts";
-import { repairOf, setAside } from "./repairLog.ts";
+import { codeOf, firstSegmentBytes } from "./logFile.ts";
+import { type RepairOptions, repairOf, setAside } from "./repairLog.ts";
 import { type OpenSegment, type Recovered, replay } from "./replay.ts";
 import {
   checkSegmentHead,
@@ -19,13 +19,11 @@ import {
   sequenceOf,
 } from "./segment.ts";
 
-export interface RaftLogOptions extends LogFileOptions {
+export interface RaftLogOptions extends RepairOptions {
   /** Initial members, for a log that has to be created. */
   readonly membership: Membership;
   /** False for a member that ran before: a missing log is then a fault. */
   readonly mayCreate: boolean;
-  /** Whether another voter could replace what this log lost. If not, a damaged log is rejected. */
-  readonly mayRepair: boolean;
   /** Limit for entries kept in memory. */
   readonly recentBytesMax: number;
   /** Called with the number of segments read. */

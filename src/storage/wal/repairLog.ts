@@ -38,8 +38,12 @@ export interface RecoveredForRepair extends Recovered {
   readonly repair?: { readonly note: RepairNote; readonly isNew: boolean } | undefined;
 }
 
-interface RepairOptions extends LogFileOptions {
-  readonly mayRepair: boolean;
+export interface RepairOptions extends LogFileOptions {
+  /**
+   * Whether another voter could replace what this log lost. If not, a damaged log is rejected.
+   * With "ifOtherVoter", the membership at the base of the log decides.
+   */
+  readonly mayRepair: boolean | "ifOtherVoter";
 }
 
 /**
@@ -49,12 +53,12 @@ interface RepairOptions extends LogFileOptions {
  * acknowledged.
  */
 export function repairOf(options: RepairOptions, recovered: Recovered): RecoveredForRepair {
-  const { disk, log, mayRepair } = options;
+  const { disk, log } = options;
   const { damage, state, nextBatchNumber: nextNumber } = recovered;
   const found = readNote(disk);
   const isUnfinished = found !== undefined && nextNumber <= found.number;
   if (damage === undefined && !isUnfinished) return recovered;
-  if (damage !== undefined && !mayRepair) throw new LogFault(damage.failure);
+  if (damage !== undefined && !isRepairable(options, recovered)) throw new LogFault(damage.failure);
   const note = isUnfinished ? found : noteOf(recovered);
   if (damage !== undefined) {
     const reason = new LogFault(damage.failure).message;
@@ -69,6 +73,11 @@ export function repairOf(options: RepairOptions, recovered: Recovered): Recovere
     nextBatchNumber: Math.max(nextNumber, note.number),
     repair: { note, isNew: !isUnfinished },
   };
+}
+
+function isRepairable({ mayRepair, owner }: RepairOptions, { state }: Recovered): boolean {
+  if (mayRepair !== "ifOtherVoter") return mayRepair;
+  return state.base.membership.voters.some((voter) => voter !== owner.memberId);
 }
 
 function noteOf({ damage, state, nextBatchNumber: nextNumber }: Recovered): RepairNote {
