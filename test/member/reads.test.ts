@@ -39,6 +39,18 @@ function setUp(incarnation = 0): { reads: Reads; asked: number[] } {
   };
 }
 
+test("the timeout of a read includes the ticks before its round starts", () => {
+  const { reads } = setUp();
+  const reader = new Reader();
+  reads.add(reader);
+  for (let tick = 0; tick < 3; tick++) reads.tick();
+  reads.startRound();
+  for (let tick = 3; tick < 69; tick++) reads.tick();
+  assert.equal(reads.count, 1);
+  reads.tick();
+  assert.equal(reader.error, errTimeout);
+});
+
 test("the reads of one turn share a ReadIndex round, and a turn without reads starts none", () => {
   const { reads, asked: requested } = setUp();
   const readers = [new Reader(), new Reader(), new Reader()];

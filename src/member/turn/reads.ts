@@ -47,6 +47,8 @@ export class Reads {
   readonly #waitTicksMax: number;
   readonly #retryTicks: number;
   #queuedReads: ReadCompletion[] = [];
+  /** When the oldest of them arrived. Ticks may pass before the next turn. */
+  #queuedTick = 0;
   readonly #rounds = new Map<number, Round>();
   /** Confirmed reads that wait for the applied index, in order of confirmation. */
   #confirmed: Confirmed[] = [];
@@ -106,7 +108,7 @@ export class Reads {
       return;
     }
     this.count++;
-    this.#queuedReads.push(completion);
+    if (this.#queuedReads.push(completion) === 1) this.#queuedTick = this.#tick;
   }
 
   /** Adds a read that has already started and needs no quorum round. */
@@ -124,7 +126,7 @@ export class Reads {
     if (this.#queuedReads.length === 0) return;
     const completions = this.#queuedReads;
     this.#queuedReads = [];
-    this.#sendRequest({ completions, createdTick: this.#tick, requestedTick: this.#tick });
+    this.#sendRequest({ completions, createdTick: this.#queuedTick, requestedTick: this.#tick });
   }
 
   /** Called when a round has succeeded. Its reads can be served when its index is applied. */
