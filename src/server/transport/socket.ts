@@ -13,6 +13,7 @@ import { defaultFrameLimits } from "../../member/peer/frame.ts";
 import { type LinkCounters, type PeerLink, peerProtocolVersion } from "../../member/peer/link.ts";
 import { queuedBytes } from "../../protocol/net/directIo.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
+import { type FrameConnection, sendFrame } from "./directFrames.ts";
 import {
   checkHandshake,
   duplicateConnection,
@@ -26,7 +27,6 @@ import {
 } from "./handshake.ts";
 import type { PortLink } from "./port.ts";
 import { RejectionLog } from "./rejectionLog.ts";
-import { type FrameConnection, sendFrame } from "./smallFrames.ts";
 import { type PeerLimits, SocketPeer } from "./socketPeer.ts";
 import { steadyClock } from "./steadyClock.ts";
 

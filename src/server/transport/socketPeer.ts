@@ -5,9 +5,9 @@ import type { WebSocket } from "ws";
 import type { MemberId } from "../../base/brand.ts";
 import { copyBytes } from "../../base/bytes.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
+import { type FrameConnection, receiveFrames, sendPing } from "./directFrames.ts";
 import { type PeerConnectionKind, versionWith } from "./handshake.ts";
 import { type DialLimits, type DialTarget, PeerDialler } from "./peerDialler.ts";
-import { type FrameConnection, receiveFrames, sendPing } from "./smallFrames.ts";
 
 export interface PeerLimits extends DialLimits {
   /** A connection is closed after this many pings without a byte from the peer. */

@@ -9,8 +9,8 @@ import { WebSocket } from "ws";
 import { MemberId } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
+import { copiedBytesMax } from "../../../src/server/transport/directFrames.ts";
 import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
-import { copiedBytesMax } from "../../../src/server/transport/smallFrames.ts";
 import { defaultSocketLinkLimits, SocketLink } from "../../../src/server/transport/socket.ts";
 import { turnsUntil } from "../../support/turns.ts";
 

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { WebSocketServer } from "ws";
 import { MemberId } from "../../../src/base/brand.ts";
 import { Prng } from "../../../src/base/prng.ts";
-import { receiveFrames } from "../../../src/server/transport/smallFrames.ts";
+import { receiveFrames } from "../../../src/server/transport/directFrames.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 const upgrade =
