@@ -15,7 +15,8 @@ import { surveyedBytesMin } from "./storeSurvey.ts";
 
 /**
  * The file of the store, if it is worth a survey (storeSurvey.ts).
- * @param raftLog decides about a store that was incoming at a crash. Without it, there is then no result.
+ * @param raftLog is needed if a crash left an incoming store, which may replace the file. If it is
+ * missing in that case, the result is undefined.
  * @throws {EngineFault}
  */
 export function largeStoreFile(directory: string, raftLog?: RaftLog): string | undefined {

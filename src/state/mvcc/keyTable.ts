@@ -30,8 +30,9 @@ const headPageBits = 13;
 const headPageMask = (1 << headPageBits) - 1;
 /** Most buckets that `reserve` creates: 128 MiB, in case they are not needed. */
 const reservedMax = 2 ** 25;
+/** A power of two, so that no group crosses the end of a round of splits. */
 const bucketsPerSplit = 64;
-/** Few buckets have more records when they are split. */
+/** Records that are fetched per bucket before a split. Few buckets have more. */
 const fetchedChainLength = 4;
 /** Marks a free record. */
 const freeLength = -1;

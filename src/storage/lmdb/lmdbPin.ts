@@ -68,6 +68,7 @@ export class LmdbPin implements PinnedRows {
   }
 
   #read(trees: LmdbTrees, table: Table, visit: (row: TableRow) => boolean): boolean {
+    // `isChecked` skips the checksums. The pass after the measurement verifies them.
     this.#rows ??= trees.rows(table, { isChecked: this.#isMeasuring && table === Table.key });
     return this.#rows.next((key, value) => visit({ table, key, value }));
   }
