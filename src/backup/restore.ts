@@ -1,6 +1,6 @@
 // Restores one moment of a continuous backup as a snapshot file.
 import type { FileHandle } from "node:fs/promises";
-import { SnapshotFile } from "../cluster/restore/snapshotFile.ts";
+import { SnapshotFile } from "../restore/snapshotFile.ts";
 import { BoltFile } from "../storage/bolt/fileReader.ts";
 import { type Archive, damageOf, readSegment, reopenAfterRetention } from "./archive.ts";
 import { type Change, changesOf } from "./events.ts";

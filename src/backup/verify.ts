@@ -1,6 +1,6 @@
 // Checks every file of a backup, and restores its latest state into a temporary file.
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { SnapshotFile } from "../cluster/restore/snapshotFile.ts";
+import { SnapshotFile } from "../restore/snapshotFile.ts";
 import { EtcdDatabase } from "../state/apply/etcdDatabase.ts";
 import { EtcdRows } from "../state/apply/etcdRows.ts";
 import {

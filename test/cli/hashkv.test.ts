@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { etcdFileOf, type Row, revisionOf, writeWithSum } from "../cluster/restore/etcdFileOf.ts";
+import { etcdFileOf, type Row, revisionOf, writeWithSum } from "../restore/etcdFileOf.ts";
 import { encodeMessage } from "../support/messages.ts";
 import { ownCtl } from "./testEnvironment.ts";
 

@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
-import { defragmentDataDir } from "../../src/cluster/restore/defragment.ts";
+import { defragmentDataDir } from "../../src/restore/defragment.ts";
 import { claimDataDir } from "../../src/storage/directory/claim.ts";
 import { openLmdbBackend } from "../../src/storage/lmdb/lmdbBackend.ts";
 import { FsLogDisk } from "../../src/storage/wal/diskFs.ts";
 import { ownCtl } from "../cli/testEnvironment.ts";
-import { etcdFileOf, writeWithSum } from "../cluster/restore/etcdFileOf.ts";
+import { etcdFileOf, writeWithSum } from "../restore/etcdFileOf.ts";
 import { backendOptions, finished, onEachEngine } from "./storeFixture.ts";
 import { trackUnsyncedNames } from "./unsyncedNames.ts";
 

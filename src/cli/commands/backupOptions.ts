@@ -5,7 +5,7 @@ import { BackupError } from "../../backup/format.ts";
 import type { OnTransfer } from "../../backup/snapshots.ts";
 import { errorMessage } from "../../base/builtins.ts";
 import { StartError } from "../../base/startError.ts";
-import { SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
+import { SnapshotFileError } from "../../restore/snapshotFile.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import type { Call } from "../command.ts";
 import type { CommandIo } from "../environment.ts";

@@ -1,8 +1,8 @@
 // Reads the keys of a snapshot file for a command.
 import { statSync } from "node:fs";
 import { fileErrorReason } from "../../base/fileError.ts";
-import { SnapshotFileError } from "../../cluster/restore/snapshotFile.ts";
-import { headOf, isSnapshot, SnapshotKeys } from "../../cluster/restore/snapshotKeys.ts";
+import { SnapshotFileError } from "../../restore/snapshotFile.ts";
+import { headOf, isSnapshot, SnapshotKeys } from "../../restore/snapshotKeys.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import { unpackingAdvice } from "./packaging.ts";

@@ -3,7 +3,7 @@ import { StartError } from "../../base/startError.ts";
 import { Client } from "../../client/client.ts";
 import { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
-import { isSnapshot } from "../../cluster/restore/snapshotKeys.ts";
+import { isSnapshot } from "../../restore/snapshotKeys.ts";
 import { Failure } from "../failure.ts";
 import { importKeyFile, type KeyFile, keyFileOf, readKeyFile } from "../import/keyFile.ts";
 import { withSnapshot } from "../import/snapshot.ts";

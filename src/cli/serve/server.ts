@@ -16,12 +16,12 @@ import type { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.ts";
 import { hasAllInitialMembers } from "../../cluster/identity.ts";
 import { type PlannedMember, planMember, type WantedMember } from "../../cluster/joining.ts";
-import { importEtcdutlOutput } from "../../cluster/restore/etcdutlOutput.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
 import { findServiceManager, type ServiceManager } from "../../cluster/serviceManager.ts";
 import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
 import { discoverMembers } from "../../cluster/srvDiscovery.ts";
+import { importEtcdutlOutput } from "../../restore/etcdutlOutput.ts";
 import { RotatedFile } from "../../server/logging/logFile.ts";
 import { LogWriter } from "../../server/logging/logWriter.ts";
 import { requestLogReopen } from "../../server/logging/reopen.ts";
@@ -161,7 +161,7 @@ async function takeOver(
     return;
   }
   const place = { name, dataDir, walDir, storeEngine };
-  const { importEtcd } = await import("../../cluster/restore/fromEtcd.ts");
+  const { importEtcd } = await import("../../restore/fromEtcd.ts");
   const revision = await importEtcd({
     ...place,
     source,

@@ -1,9 +1,9 @@
 // Counts the stored bytes of a snapshot by prefix. Its rows are in the order of revisions, so the
 // counts of every key are kept until the end: about 80 bytes plus the key, outside the heap.
 import { equalBytes, fromLatin1, spanOf } from "../../base/bytes.ts";
-import type { SnapshotKeys } from "../../cluster/restore/snapshotKeys.ts";
 import type { UsageReport, UsageRequest } from "../../protocol/usage/report.ts";
 import { emptyKeyCounts, UsageSummary } from "../../protocol/usage/summary.ts";
+import type { SnapshotKeys } from "../../restore/snapshotKeys.ts";
 import { KeyTable } from "../../state/mvcc/keyTable.ts";
 import { sortByKey } from "../../state/mvcc/sortByKey.ts";
 

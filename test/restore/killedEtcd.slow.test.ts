@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { copyFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { importEtcd } from "../../../src/cluster/restore/fromEtcd.ts";
-import { inspectDataDir } from "../../../src/storage/directory/dataDir.ts";
-import { ownCtl } from "../../cli/testEnvironment.ts";
-import { Etcd, findEtcd, findOldEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { importEtcd } from "../../src/restore/fromEtcd.ts";
+import { inspectDataDir } from "../../src/storage/directory/dataDir.ts";
+import { ownCtl } from "../cli/testEnvironment.ts";
+import { Etcd, findEtcd, findOldEtcd, noEtcdReason } from "../support/etcd.ts";
 import { contentOf, moveFrom, UserSession } from "./movedCluster.ts";
 
 const releases = [

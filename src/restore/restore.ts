@@ -7,32 +7,32 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
-import { assert } from "../../base/assert.ts";
-import { noMember } from "../../base/brand.ts";
-import { type OnProgress, silentLog } from "../../base/ports.ts";
-import type { MemberFolders } from "../../server/host/control.ts";
-import { EtcdDatabase } from "../../state/apply/etcdDatabase.ts";
-import { EtcdRows, firstApplied, type NewCluster } from "../../state/apply/etcdRows.ts";
-import { inspectDataDir, nestedName, restoringName } from "../../storage/directory/dataDir.ts";
-import { DataDirError } from "../../storage/directory/dataDirError.ts";
-import { lockDirectory, lockName } from "../../storage/directory/dataDirLock.ts";
-import { markerName } from "../../storage/directory/markerFile.ts";
-import type { TableRow } from "../../storage/engine.ts";
-import type { StoreEngine } from "../../storage/engineNames.ts";
-import { inheritOwner } from "../../storage/fileOwner.ts";
-import { dataName } from "../../storage/lmdb/lmdbBoot.ts";
-import { defaultMapBytes, LmdbEngine } from "../../storage/lmdb/lmdbEngine.ts";
-import type { StoreOwner } from "../../storage/lmdb/lmdbOwner.ts";
+import { assert } from "../base/assert.ts";
+import { noMember } from "../base/brand.ts";
+import { type OnProgress, silentLog } from "../base/ports.ts";
+import { openDataLocation } from "../cluster/dataLocation.ts";
+import type { ClusterSeed, MemberSeed } from "../cluster/identity.ts";
+import type { MemberFolders } from "../server/host/control.ts";
+import { EtcdDatabase } from "../state/apply/etcdDatabase.ts";
+import { EtcdRows, firstApplied, type NewCluster } from "../state/apply/etcdRows.ts";
+import { inspectDataDir, nestedName, restoringName } from "../storage/directory/dataDir.ts";
+import { DataDirError } from "../storage/directory/dataDirError.ts";
+import { lockDirectory, lockName } from "../storage/directory/dataDirLock.ts";
+import { markerName } from "../storage/directory/markerFile.ts";
+import type { TableRow } from "../storage/engine.ts";
+import type { StoreEngine } from "../storage/engineNames.ts";
+import { inheritOwner } from "../storage/fileOwner.ts";
+import { dataName } from "../storage/lmdb/lmdbBoot.ts";
+import { defaultMapBytes, LmdbEngine } from "../storage/lmdb/lmdbEngine.ts";
+import type { StoreOwner } from "../storage/lmdb/lmdbOwner.ts";
 import {
   makeDirectoryDurably,
   syncDirectoryAsync,
   syncFileAsync,
-} from "../../storage/syncDirectory.ts";
-import { FsLogDisk } from "../../storage/wal/diskFs.ts";
-import { firstSegmentBytes } from "../../storage/wal/logFile.ts";
-import { openRaftLog } from "../../storage/wal/raftLog.ts";
-import { openDataLocation } from "../dataLocation.ts";
-import type { ClusterSeed, MemberSeed } from "../identity.ts";
+} from "../storage/syncDirectory.ts";
+import { FsLogDisk } from "../storage/wal/diskFs.ts";
+import { firstSegmentBytes } from "../storage/wal/logFile.ts";
+import { openRaftLog } from "../storage/wal/raftLog.ts";
 import { SnapshotFile } from "./snapshotFile.ts";
 import { writeRows } from "./writeRows.ts";
 

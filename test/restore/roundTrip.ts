@@ -1,8 +1,8 @@
 // npm run test:move [-- KEYS]: migrates three killed etcd members to Quorlet, and back through a
 // snapshot. Every member must return the same data.
 import assert from "node:assert/strict";
-import { ownCtl } from "../../cli/testEnvironment.ts";
-import { Etcd, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { ownCtl } from "../cli/testEnvironment.ts";
+import { Etcd, findEtcd, noEtcdReason } from "../support/etcd.ts";
 import { contentOf, moveFrom, UserSession } from "./movedCluster.ts";
 
 const keyCount = Number(process.argv[2] ?? 1_000_000);

@@ -3,9 +3,9 @@
 //   file:    frames, then zeros
 //   frame:   | length of the record: 56 bits, and padding bytes: lowest 3 of the other 8 | record |      LE
 //   record:  type 1, checksum 2, data 3. The checksum is CRC-32C of the data of all records up to here.
-import { emptyBytes } from "../../base/bytes.ts";
-import { crc32c } from "../../base/crc.ts";
-import { Reader } from "../../protocol/proto/reader.ts";
+import { emptyBytes } from "../base/bytes.ts";
+import { crc32c } from "../base/crc.ts";
+import { Reader } from "../protocol/proto/reader.ts";
 import { SnapshotFileError } from "./snapshotFile.ts";
 
 /** A file begins with `checksum`, which carries the sum of the files before it. */

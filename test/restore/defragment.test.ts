@@ -4,10 +4,10 @@ import assert from "node:assert/strict";
 import { chownSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { stateDirectory } from "../../../src/storage/directory/dataDir.ts";
-import { ownCtl } from "../../cli/testEnvironment.ts";
-import { engines } from "../../storage/storeFixture.ts";
-import { MemberProcesses } from "../../support/memberProcesses.ts";
+import { stateDirectory } from "../../src/storage/directory/dataDir.ts";
+import { ownCtl } from "../cli/testEnvironment.ts";
+import { engines } from "../storage/storeFixture.ts";
+import { MemberProcesses } from "../support/memberProcesses.ts";
 import { UserSession } from "./movedCluster.ts";
 
 for (const engine of engines) {

@@ -10,8 +10,8 @@
 //   snapshot:  index 1, term 2
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
-import { emptyBytes } from "../../base/bytes.ts";
-import { Reader } from "../../protocol/proto/reader.ts";
+import { emptyBytes } from "../base/bytes.ts";
+import { Reader } from "../protocol/proto/reader.ts";
 import { EtcdRecordType, etcdRecords } from "./etcdRecords.ts";
 import { SnapshotFileError } from "./snapshotFile.ts";
 

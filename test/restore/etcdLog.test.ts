@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { crc32c } from "../../../src/base/crc.ts";
-import { etcdCommandOf } from "../../../src/cluster/restore/etcdCommands.ts";
-import { EtcdLog } from "../../../src/cluster/restore/etcdLog.ts";
-import { EtcdRecordType } from "../../../src/cluster/restore/etcdRecords.ts";
-import { Writer } from "../../../src/protocol/proto/writer.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { crc32c } from "../../src/base/crc.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import { etcdCommandOf } from "../../src/restore/etcdCommands.ts";
+import { EtcdLog } from "../../src/restore/etcdLog.ts";
+import { EtcdRecordType } from "../../src/restore/etcdRecords.ts";
 
 type Written = readonly [type: number, data: Uint8Array];
 

@@ -1,13 +1,13 @@
 // Reads the keys of a snapshot of Quorlet or etcd without restoring it.
 import { statSync } from "node:fs";
-import { emptyBytes } from "../../base/bytes.ts";
-import { decodeKeyValue } from "../../protocol/proto/keyValue.ts";
-import type { KeyValue } from "../../protocol/proto/kv.ts";
-import { Malformed } from "../../protocol/proto/reader.ts";
-import { type EtcdChange, EtcdDatabase } from "../../state/apply/etcdDatabase.ts";
-import { BoltFileError } from "../../storage/bolt/fileReader.ts";
-import { startsLikeBoltFile } from "../../storage/bolt/page.ts";
-import { lockForReading } from "../../storage/directory/dataDirLock.ts";
+import { emptyBytes } from "../base/bytes.ts";
+import { decodeKeyValue } from "../protocol/proto/keyValue.ts";
+import type { KeyValue } from "../protocol/proto/kv.ts";
+import { Malformed } from "../protocol/proto/reader.ts";
+import { type EtcdChange, EtcdDatabase } from "../state/apply/etcdDatabase.ts";
+import { BoltFileError } from "../storage/bolt/fileReader.ts";
+import { startsLikeBoltFile } from "../storage/bolt/page.ts";
+import { lockForReading } from "../storage/directory/dataDirLock.ts";
 import { RowPlaces } from "./rowPlaces.ts";
 import { SnapshotFile, SnapshotFileError } from "./snapshotFile.ts";
 

@@ -1,21 +1,18 @@
 // Turns a request in the log of an etcd (etcdserverpb.InternalRaftRequest) into the command with the
 // same effect. The request has a header with its caller, and one field with the client's message.
 import { hashSync } from "bcryptjs";
-import { emptyBytes } from "../../base/bytes.ts";
+import { emptyBytes } from "../base/bytes.ts";
 import {
   decodeUserAddRequest,
   encodePairRequest,
   encodeUserAddRequest,
-} from "../../protocol/proto/authCodec.ts";
-import {
-  decodeLeaseGrantRequest,
-  encodeLeaseGrantRequest,
-} from "../../protocol/proto/leaseCodec.ts";
-import { Malformed, Reader } from "../../protocol/proto/reader.ts";
-import { Writer } from "../../protocol/proto/writer.ts";
-import { CommandKind } from "../../state/apply/command.ts";
-import { type Caller, internalCaller } from "../../state/auth/access.ts";
-import { AuthAction, encodeAuthChange } from "../../state/auth/changes.ts";
+} from "../protocol/proto/authCodec.ts";
+import { decodeLeaseGrantRequest, encodeLeaseGrantRequest } from "../protocol/proto/leaseCodec.ts";
+import { Malformed, Reader } from "../protocol/proto/reader.ts";
+import { Writer } from "../protocol/proto/writer.ts";
+import { CommandKind } from "../state/apply/command.ts";
+import { type Caller, internalCaller } from "../state/auth/access.ts";
+import { AuthAction, encodeAuthChange } from "../state/auth/changes.ts";
 import { SnapshotFileError } from "./snapshotFile.ts";
 
 export interface EtcdCommand {

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { existsSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { tokenFor } from "../../../src/cluster/identity.ts";
-import { importEtcd } from "../../../src/cluster/restore/fromEtcd.ts";
-import { inspectDataDir } from "../../../src/storage/directory/dataDir.ts";
-import { ownCtl } from "../../cli/testEnvironment.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { tokenFor } from "../../src/cluster/identity.ts";
+import { importEtcd } from "../../src/restore/fromEtcd.ts";
+import { inspectDataDir } from "../../src/storage/directory/dataDir.ts";
+import { ownCtl } from "../cli/testEnvironment.ts";
 import { etcdFileOf, type Row, revisionOf, writeWithSum } from "./etcdFileOf.ts";
 import { moveFrom, UserSession } from "./movedCluster.ts";
 

@@ -1,16 +1,16 @@
 // Writes the stores of a data directory anew, without free pages, while no member runs on it.
 import { statSync } from "node:fs";
 import path from "node:path";
-import { type OnProgress, silentLog } from "../../base/ports.ts";
-import { claimDataDir } from "../../storage/directory/claim.ts";
-import { inspectDataDir, memberDirectory, storeIn } from "../../storage/directory/dataDir.ts";
-import { DataDirError } from "../../storage/directory/dataDirError.ts";
-import { chooseAddon } from "../../storage/lmdb/engineChoice.ts";
-import { dataName } from "../../storage/lmdb/lmdbBoot.ts";
-import { checkLmdbFile } from "../../storage/lmdb/lmdbCheck.ts";
-import { clearConverted, convertStore } from "../../storage/lmdb/lmdbConvert.ts";
-import type { StoreOwner } from "../../storage/lmdb/lmdbOwner.ts";
-import { dataVersionOf } from "../../storage/lmdb/lmdbPages.ts";
+import { type OnProgress, silentLog } from "../base/ports.ts";
+import { claimDataDir } from "../storage/directory/claim.ts";
+import { inspectDataDir, memberDirectory, storeIn } from "../storage/directory/dataDir.ts";
+import { DataDirError } from "../storage/directory/dataDirError.ts";
+import { chooseAddon } from "../storage/lmdb/engineChoice.ts";
+import { dataName } from "../storage/lmdb/lmdbBoot.ts";
+import { checkLmdbFile } from "../storage/lmdb/lmdbCheck.ts";
+import { clearConverted, convertStore } from "../storage/lmdb/lmdbConvert.ts";
+import type { StoreOwner } from "../storage/lmdb/lmdbOwner.ts";
+import { dataVersionOf } from "../storage/lmdb/lmdbPages.ts";
 
 export interface DefragmentedStore {
   /** Of its member. */

@@ -4,12 +4,12 @@ import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { memberId } from "../../../src/cluster/identity.ts";
-import { importEtcdutlOutput } from "../../../src/cluster/restore/etcdutlOutput.ts";
-import { inspectDataDir } from "../../../src/storage/directory/dataDir.ts";
-import { ownCtl } from "../../cli/testEnvironment.ts";
-import { Etcd, etcdutlOf, findEtcd, noEtcdReason } from "../../support/etcd.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { memberId } from "../../src/cluster/identity.ts";
+import { importEtcdutlOutput } from "../../src/restore/etcdutlOutput.ts";
+import { inspectDataDir } from "../../src/storage/directory/dataDir.ts";
+import { ownCtl } from "../cli/testEnvironment.ts";
+import { Etcd, etcdutlOf, findEtcd, noEtcdReason } from "../support/etcd.ts";
 
 const binary = findEtcd();
 const skip = binary === undefined && noEtcdReason;

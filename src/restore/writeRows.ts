@@ -1,6 +1,6 @@
 // Fills an engine with the rows of a file, in bounded memory.
-import type { OnProgress } from "../../base/ports.ts";
-import type { Engine, EngineBatch, TableRow } from "../../storage/engine.ts";
+import type { OnProgress } from "../base/ports.ts";
+import type { Engine, EngineBatch, TableRow } from "../storage/engine.ts";
 
 /** Of one batch for the store. */
 const batchRowsMax = 4_096;

@@ -1,7 +1,7 @@
 // A file as `snapshot save` writes it, with the rows that a test names.
 import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
-import { DbFileWriter, headPages } from "../../../src/storage/bolt/dbFile.ts";
+import { DbFileWriter, headPages } from "../../src/storage/bolt/dbFile.ts";
 
 /** Key and value; texts are latin1. */
 export type Row = readonly [key: string | Uint8Array, value: string | Uint8Array];

@@ -3,9 +3,9 @@
 import { createHash } from "node:crypto";
 import { closeSync, fstatSync, openSync, read, readSync } from "node:fs";
 import { promisify } from "node:util";
-import { equalBytes } from "../../base/bytes.ts";
-import type { OnProgress } from "../../base/ports.ts";
-import type { ByteSource } from "../../storage/bolt/fileReader.ts";
+import { equalBytes } from "../base/bytes.ts";
+import type { OnProgress } from "../base/ports.ts";
+import type { ByteSource } from "../storage/bolt/fileReader.ts";
 
 const sumBytes = 32;
 /** Sectors of the smallest disk: the file without its sum consists of whole ones. */
