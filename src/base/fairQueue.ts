@@ -1,30 +1,38 @@
-// A queue that is shared between clients by the cost of their items, with deficit round robin
-// (Shreedhar and Varghese, 1995). The items of one client stay in order.
+// A queue that is shared by the cost of its items: between users, and within a user between its
+// connections. Both levels use deficit round robin (Shreedhar and Varghese, 1995). The items of one
+// client stay in order.
 import { Fifo } from "./fifo.ts";
 
-interface Flow<Client, Item> {
-  readonly client: Client;
-  readonly items: Fifo<Item>;
-  /** The cost that the client may still use in this round; negative after `charge`. */
-  deficit: number;
-  /** Of all its items. */
-  cost: number;
+/** A string is also the name in reports. */
+export type ClientKey = string | object;
+
+/** Two clients are the same if both keys are. */
+export interface Client {
+  /** The user, or the connection of a client that is not authenticated. */
+  readonly group: ClientKey;
+  readonly connection: ClientKey;
 }
 
-export interface ClientBacklog<Client> {
-  readonly client: Client;
+/** The items of one group. */
+export interface ClientBacklog {
+  readonly client: ClientKey;
   readonly count: number;
   readonly cost: number;
 }
 
-export class FairQueue<Client, Item> {
-  readonly #quantum: number;
+/** The part of the queue that belongs to a group or a connection. */
+interface Share<Contents> {
+  readonly key: ClientKey;
+  readonly contents: Contents;
+  /** The cost that it may still use in this round; negative after `charge`. */
+  deficit: number;
+  count: number;
+  cost: number;
+}
+
+export class FairQueue<Item> {
   readonly #costOf: (item: Item) => number;
-  readonly #flows = new Map<Client, Flow<Client, Item>>();
-  /** The clients after the current one. It may contain some whose items were removed. */
-  readonly #rotation = new Fifo<Flow<Client, Item>>();
-  #current: Flow<Client, Item> | undefined;
-  #heaviest: Flow<Client, Item> | undefined;
+  readonly #groups: Level<Level<Fifo<Item>>>;
   #length = 0;
 
   /**
@@ -33,57 +41,137 @@ export class FairQueue<Client, Item> {
    * the ratio of its cost to the quantum.
    */
   constructor(quantum: number, costOf: (item: Item) => number) {
-    this.#quantum = quantum;
     this.#costOf = costOf;
+    this.#groups = new Level(quantum, () => new Level(quantum, () => new Fifo<Item>()));
   }
 
   get length(): number {
     return this.#length;
   }
 
-  /** The client whose items cost most. Between two searches, only an arrival can replace it. */
-  get heaviest(): ClientBacklog<Client> | undefined {
-    if (this.#heaviest === undefined) for (const flow of this.#flows.values()) this.#noteCost(flow);
-    return this.#heaviest && backlogOf(this.#heaviest);
+  backlogs(): readonly ClientBacklog[] {
+    const groups = [...this.#groups.shares.values()];
+    return groups.map(({ key, count, cost }) => ({ client: key, count, cost }));
   }
 
-  backlogs(): readonly ClientBacklog<Client>[] {
-    return [...this.#flows.values()].map(backlogOf);
+  /** The cost of the client's items. */
+  costOf({ group, connection }: Client): number {
+    return this.#groups.shares.get(group)?.contents.shares.get(connection)?.cost ?? 0;
   }
 
-  oldestOf(client: Client): Item | undefined {
-    return this.#flows.get(client)?.items.first;
-  }
-
-  costOf(client: Client): number {
-    return this.#flows.get(client)?.cost ?? 0;
-  }
-
-  push(client: Client, item: Item): void {
-    let flow = this.#flows.get(client);
-    if (flow === undefined) {
-      flow = { client, items: new Fifo(), deficit: 0, cost: 0 };
-      this.#flows.set(client, flow);
-      this.#rotation.push(flow);
-    }
-    flow.items.push(item);
-    flow.cost += this.#costOf(item);
+  push({ group, connection }: Client, item: Item): void {
+    const cost = this.#costOf(item);
+    this.#groups.add(group, cost).add(connection, cost).push(item);
     this.#length++;
-    if (this.#heaviest !== undefined) this.#noteCost(flow);
   }
 
   /** Removes the item whose turn it is. */
   shift(): Item | undefined {
-    while (this.#length > 0) {
-      const flow = this.#current;
-      const item = flow?.items.first;
-      if (flow !== undefined && item !== undefined) {
-        const cost = this.#costOf(item);
-        if (cost <= flow.deficit) {
-          flow.deficit -= cost;
-          return this.#removed(flow, flow.items.shift());
+    const group = this.#groups.next(this.#nextCostOfGroup);
+    const connection = group?.contents.next(this.#nextCostOfConnection);
+    const item = connection?.contents.shift();
+    if (group === undefined || connection === undefined || item === undefined) return undefined;
+    this.charge(this.#costOf(item));
+    return this.#removed(group, connection, item);
+  }
+
+  /** Adds a cost that became known afterwards to the client of the last `shift`. */
+  charge(cost: number): void {
+    this.#groups.charge(cost)?.charge(cost);
+  }
+
+  /**
+   * Makes space in a full queue: removes the newest item of the heaviest connection of the heaviest
+   * group, if that is heavier than `client` would be with `cost` more.
+   * @returns undefined if the new item must be rejected instead.
+   */
+  evictFor(client: Client, cost: number): Item | undefined {
+    const own = this.#groups.shares.get(client.group);
+    const group = this.#groups.heavierThan((own?.cost ?? 0) + cost) ?? own;
+    const connection = group?.contents.heavierThan(group === own ? this.costOf(client) + cost : 0);
+    const item = connection?.contents.pop();
+    if (group === undefined || connection === undefined || item === undefined) return undefined;
+    return this.#removed(group, connection, item);
+  }
+
+  /** Removes the oldest items of each client, as long as they match. */
+  removeWhile(matches: (item: Item) => boolean): Item[] {
+    const removed: Item[] = [];
+    for (const group of this.#groups.shares.values()) {
+      for (const connection of group.contents.shares.values()) {
+        const items = connection.contents;
+        for (let item = items.first; item !== undefined && matches(item); item = items.first) {
+          items.shift();
+          removed.push(this.#removed(group, connection, item));
         }
-        this.#rotation.push(flow);
+      }
+    }
+    return removed;
+  }
+
+  readonly #nextCostOfConnection = ({ first }: Fifo<Item>): number =>
+    first === undefined ? 0 : this.#costOf(first);
+
+  readonly #nextCostOfGroup = (connections: Level<Fifo<Item>>): number => {
+    const connection = connections.next(this.#nextCostOfConnection);
+    return connection === undefined ? 0 : this.#nextCostOfConnection(connection.contents);
+  };
+
+  #removed(group: Share<Level<Fifo<Item>>>, connection: Share<Fifo<Item>>, item: Item): Item {
+    const cost = this.#costOf(item);
+    group.contents.subtract(connection, cost);
+    this.#groups.subtract(group, cost);
+    this.#length--;
+    return item;
+  }
+}
+
+/** One level of the round robin. A share exists while it has items. */
+class Level<Contents> {
+  readonly shares = new Map<ClientKey, Share<Contents>>();
+  readonly #quantum: number;
+  readonly #newContents: () => Contents;
+  /** The shares after the current one. It may contain some whose items were removed. */
+  readonly #rotation = new Fifo<Share<Contents>>();
+  #current: Share<Contents> | undefined;
+  /** The result of the last search, and its cost at that time. */
+  #heaviest: Share<Contents> | undefined;
+  #heaviestCost = 0;
+
+  constructor(quantum: number, newContents: () => Contents) {
+    this.#quantum = quantum;
+    this.#newContents = newContents;
+  }
+
+  /** Counts an item, which the caller then puts into the returned contents. */
+  add(key: ClientKey, cost: number): Contents {
+    let share = this.shares.get(key);
+    if (share === undefined) {
+      share = { key, contents: this.#newContents(), deficit: 0, count: 0, cost: 0 };
+      this.shares.set(key, share);
+      this.#rotation.push(share);
+    }
+    share.count++;
+    share.cost += cost;
+    if (this.#heaviest !== undefined) this.#noteCost(share);
+    return share.contents;
+  }
+
+  subtract(share: Share<Contents>, cost: number): void {
+    share.cost -= cost;
+    if (--share.count === 0) this.shares.delete(share.key);
+    if (this.shares.size === 0) this.#rotation.clear();
+    if (share === this.#heaviest && 2 * share.cost <= this.#heaviestCost)
+      this.#heaviest = undefined;
+  }
+
+  /** The share whose turn it is. It stays the same until it is charged. */
+  next(nextCostOf: (contents: Contents) => number): Share<Contents> | undefined {
+    while (this.shares.size > 0) {
+      const share = this.#current;
+      if (share !== undefined && share.count > 0) {
+        if (nextCostOf(share.contents) <= share.deficit) return share;
+        this.#rotation.push(share);
       }
       this.#current = this.#rotation.shift();
       if (this.#current !== undefined) this.#current.deficit += this.#quantum;
@@ -91,55 +179,25 @@ export class FairQueue<Client, Item> {
     return undefined;
   }
 
-  /** Adds a cost that became known afterwards to the client of the last `shift`. */
-  charge(cost: number): void {
+  /** @returns the contents of the share that was charged, which is the result of the last `next`. */
+  charge(cost: number): Contents | undefined {
     if (this.#current !== undefined) this.#current.deficit -= cost;
+    return this.#current?.contents;
   }
 
-  removeNewest(client: Client): Item | undefined {
-    const flow = this.#flows.get(client);
-    return flow && this.#removed(flow, flow.items.pop());
+  /**
+   * The heaviest share, if it costs more than `cost`. The search is repeated only when its result
+   * has lost half of its cost, so the result is within a factor of two of the heaviest.
+   */
+  heavierThan(cost: number): Share<Contents> | undefined {
+    if (this.#heaviest === undefined)
+      for (const share of this.shares.values()) this.#noteCost(share);
+    return this.#heaviest !== undefined && this.#heaviest.cost > cost ? this.#heaviest : undefined;
   }
 
-  /** Removes the oldest items of each client, as long as they match. */
-  removeWhile(matches: (item: Item) => boolean): Item[] {
-    const removed: Item[] = [];
-    for (const flow of this.#flows.values()) {
-      for (
-        let item = flow.items.first;
-        item !== undefined && matches(item);
-        item = flow.items.first
-      ) {
-        this.#removed(flow, flow.items.shift());
-        removed.push(item);
-      }
-    }
-    this.#heaviest = undefined;
-    return removed;
-  }
-
-  #removed(flow: Flow<Client, Item>, item: Item | undefined): Item | undefined {
-    if (item === undefined) return undefined;
-    flow.cost -= this.#costOf(item);
-    if (flow.items.length === 0) {
-      this.#flows.delete(flow.client);
-      if (this.#heaviest === flow) this.#heaviest = undefined;
-    }
-    if (--this.#length === 0) this.#rotation.clear();
-    return item;
-  }
-
-  #noteCost(flow: Flow<Client, Item>): void {
-    if (this.#heaviest === undefined || flow.cost > this.#heaviest.cost) this.#heaviest = flow;
+  #noteCost(share: Share<Contents>): void {
+    if (this.#heaviest !== undefined && share.cost <= this.#heaviestCost) return;
+    this.#heaviest = share;
+    this.#heaviestCost = share.cost;
   }
 }
-
-const backlogOf = <Client>({
-  client,
-  items,
-  cost,
-}: Flow<Client, unknown>): ClientBacklog<Client> => ({
-  client,
-  count: items.length,
-  cost,
-});

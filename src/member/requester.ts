@@ -1,4 +1,5 @@
 // Who sent a request, for the queues that are shared between clients.
+import type { Client, ClientKey } from "../base/fairQueue.ts";
 
 /** The call that carries a client's request. */
 export interface ClientCall {
@@ -19,15 +20,14 @@ export interface Requester {
   readonly user?: string;
 }
 
-/** A user, or otherwise a connection. A string is also the client's name in reports. */
-export type ClientKey = string | object;
-
-/** The client of all requests without a call. */
+/** The group and the connection of all requests without a call. */
 export const ownRequests: ClientKey = {};
+const ownClient: Client = { group: ownRequests, connection: ownRequests };
 
 export const userKeyOf = (user: string): string => `user ${user}`;
 
-export function clientKeyOf({ call, user }: Requester): ClientKey {
-  if (call === undefined) return ownRequests;
-  return user ? userKeyOf(user) : call.address || (call.connection ?? "local");
+export function clientOf({ call, user }: Requester): Client {
+  if (call === undefined) return ownClient;
+  const connection = call.address || (call.connection ?? "local");
+  return { group: user ? userKeyOf(user) : connection, connection };
 }

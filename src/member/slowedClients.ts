@@ -1,7 +1,7 @@
 // Remembers which clients were recently delayed or rejected because they sent too much.
-import type { ClientBacklog } from "../base/fairQueue.ts";
+import type { ClientBacklog, ClientKey } from "../base/fairQueue.ts";
 import type { Clock } from "../base/ports.ts";
-import { type ClientKey, ownRequests } from "./requester.ts";
+import { ownRequests } from "./requester.ts";
 
 /** The queue in which the client's requests wait, or the limit that it has exceeded. */
 export type SlowdownReason = "writes" | "reads" | "user limit";
@@ -44,8 +44,8 @@ export class SlowedClients {
   }
 
   /** Called in each tick with the contents of a queue. Adds the client with the most requests. */
-  sample(backlogs: readonly ClientBacklog<ClientKey>[], reason: SlowdownReason): void {
-    let longest: ClientBacklog<ClientKey> | undefined;
+  sample(backlogs: readonly ClientBacklog[], reason: SlowdownReason): void {
+    let longest: ClientBacklog | undefined;
     for (const backlog of backlogs)
       if (backlog.client !== ownRequests && backlog.count > (longest?.count ?? 0))
         longest = backlog;

@@ -1,21 +1,25 @@
 // The queue that clients share by cost.
 import assert from "node:assert/strict";
 import test from "node:test";
-import { FairQueue } from "../../src/base/fairQueue.ts";
+import { type Client, FairQueue } from "../../src/base/fairQueue.ts";
 
 interface Item {
   readonly name: string;
   readonly cost: number;
 }
 
-function queueOf(costs: Readonly<Record<string, readonly number[]>>): FairQueue<string, Item> {
-  const queue = new FairQueue<string, Item>(2, ({ cost }) => cost);
+/** The first letter names the user, and the whole name the connection. */
+const clientNamed = (name: string): Client => ({ group: name.charAt(0), connection: name });
+
+function queueOf(costs: Readonly<Record<string, readonly number[]>>): FairQueue<Item> {
+  const queue = new FairQueue<Item>(2, ({ cost }) => cost);
   for (const [client, list] of Object.entries(costs))
-    for (const [i, cost] of list.entries()) queue.push(client, { name: `${client}${i}`, cost });
+    for (const [i, cost] of list.entries())
+      queue.push(clientNamed(client), { name: `${client}${i}`, cost });
   return queue;
 }
 
-const drain = (queue: FairQueue<string, Item>): string =>
+const drain = (queue: FairQueue<Item>): string =>
   Array.from({ length: queue.length }, () => queue.shift()?.name).join(" ");
 
 test("clients get equal cost per round, and the items of each stay in order", () => {
@@ -35,13 +39,28 @@ test("a cost that is charged afterwards delays the client's next item", () => {
 
 test("items can be removed from either end, and a client without items is forgotten", () => {
   const queue = queueOf({ a: [1, 1, 9], b: [5], c: [1, 2] });
-  assert.deepEqual(queue.heaviest, { client: "a", count: 3, cost: 11 });
-  assert.equal(queue.removeNewest("a")?.name, "a2");
+  assert.equal(queue.evictFor(clientNamed("a"), 1), undefined);
+  assert.equal(queue.evictFor(clientNamed("c"), 1)?.name, "a2");
   assert.equal(queue.removeWhile(({ cost }) => cost === 1).length, 3);
-  assert.equal(queue.heaviest?.client, "b");
   assert.deepEqual(
     queue.backlogs().map(({ client }) => client),
     ["b", "c"],
   );
   assert.equal(drain(queue), "c1 b0");
+});
+
+test("a user gains nothing from more connections, which share the user's turns equally", () => {
+  assert.equal(
+    drain(queueOf({ ax: [2, 2, 2], ay: [2, 2], b: [2, 2, 2] })),
+    "ax0 b0 ay0 b1 ax1 b2 ay1 ax2",
+  );
+});
+
+test("a full queue evicts from the heaviest connection of the heaviest user", () => {
+  const queue = queueOf({ ax: [1], ay: [2, 3], b: [5] });
+  assert.equal(queue.evictFor(clientNamed("ay"), 1), undefined, "the sender is the heaviest");
+  assert.equal(queue.evictFor(clientNamed("ax"), 1)?.name, "ay1", "the user's other connection");
+  assert.equal(queue.evictFor(clientNamed("ax"), 1)?.name, "b0", "another user is heavier now");
+  assert.equal(queue.evictFor(clientNamed("c"), 1)?.name, "ay0");
+  assert.equal(queue.evictFor(clientNamed("c"), 1), undefined, "nobody is heavier");
 });

@@ -1,7 +1,7 @@
 // A queue of reads that take several steps. They run one after the other, so that at most one holds
 // partial results, and clients take turns by the number of keys that their reads visit.
 import { type ClientBacklog, FairQueue } from "../../base/fairQueue.ts";
-import { type ClientKey, clientKeyOf } from "../requester.ts";
+import { clientOf } from "../requester.ts";
 import type { ReadCompletion } from "../service.ts";
 
 /** Reads of up to this many keys have a queue of their own, so they never wait for larger ones. */
@@ -16,19 +16,19 @@ const costOf = ({ keysToVisit = keysCostMax }: ReadCompletion): number =>
 export const isModerate = (read: ReadCompletion): boolean => costOf(read) <= moderateKeysMax;
 
 export class LongReads {
-  readonly #waiting = new FairQueue<ClientKey, ReadCompletion>(quantumKeys, costOf);
+  readonly #waiting = new FairQueue<ReadCompletion>(quantumKeys, costOf);
   #running: ReadCompletion | undefined;
 
   get isEmpty(): boolean {
     return this.#running === undefined && this.#waiting.length === 0;
   }
 
-  backlogs(): readonly ClientBacklog<ClientKey>[] {
+  backlogs(): readonly ClientBacklog[] {
     return this.#waiting.backlogs();
   }
 
   add(read: ReadCompletion): void {
-    this.#waiting.push(clientKeyOf(read), read);
+    this.#waiting.push(clientOf(read), read);
   }
 
   /**

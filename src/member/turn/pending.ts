@@ -18,7 +18,7 @@ import {
 } from "../../state/apply/command.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
 import type { MemberObserver } from "../observer.ts";
-import { type ClientKey, clientKeyOf } from "../requester.ts";
+import { clientOf } from "../requester.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
 import { overlapsAfterMs } from "./overlap.ts";
 import { costOf, WriteQueue } from "./writeQueue.ts";
@@ -153,7 +153,7 @@ export class Pending {
   }
 
   /** The commands of each client that wait for the write window. */
-  backlogs(): readonly ClientBacklog<ClientKey>[] {
+  backlogs(): readonly ClientBacklog[] {
     return this.#queue.backlogs();
   }
 
@@ -168,7 +168,7 @@ export class Pending {
     else if (completion.call === undefined) this.#addToBatch(kind, body, completion, 0);
     else if (this.#queue.length === 0 && this.#isWindowOpen)
       this.#addToBatch(kind, body, completion, cost);
-    else if (this.#queue.mayBypass(clientKeyOf(completion), cost))
+    else if (this.#queue.mayBypass(clientOf(completion), cost))
       this.#addToBatch(kind, body, completion, 0);
     else this.#queue.add({ kind, body, completion, arrivalTick: this.#tick });
   }

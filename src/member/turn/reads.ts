@@ -5,7 +5,6 @@ import { EtcdError, errLeaderChanged, errTimeout, errTooManyRequests } from "../
 import type { ClientBacklog } from "../../base/fairQueue.ts";
 import type { Task } from "../../base/task.ts";
 import type { ReadState } from "../../raft/ready.ts";
-import type { ClientKey } from "../requester.ts";
 import type { ReadCompletion } from "../service.ts";
 import { isModerate, LongReads } from "./longReads.ts";
 import { ReadyReads } from "./readyReads.ts";
@@ -96,7 +95,7 @@ export class Reads {
   }
 
   /** The reads of each client that wait behind others. A client is listed once per queue. */
-  backlogs(): readonly ClientBacklog<ClientKey>[] {
+  backlogs(): readonly ClientBacklog[] {
     return [this.#ready, this.#moderateReads, this.#largeReads].flatMap((queue) =>
       queue.backlogs(),
     );

@@ -1,7 +1,7 @@
 // Reads that may be served now. They are served in order while a turn has time for all of them. The
 // rest are shared between clients by the time that their reads take.
 import { type ClientBacklog, FairQueue } from "../../base/fairQueue.ts";
-import { type ClientKey, clientKeyOf } from "../requester.ts";
+import { clientOf } from "../requester.ts";
 import type { ReadCompletion } from "../service.ts";
 
 /** Time for one client before the next is served. */
@@ -11,7 +11,7 @@ const readMsMin = 1 / 128;
 
 export class ReadyReads {
   readonly #nowMs: () => number;
-  readonly #backlog = new FairQueue<ClientKey, ReadCompletion>(quantumMs, () => readMsMin);
+  readonly #backlog = new FairQueue<ReadCompletion>(quantumMs, () => readMsMin);
   #arrived: ReadCompletion[] = [];
 
   constructor(nowMs: () => number) {
@@ -22,7 +22,7 @@ export class ReadyReads {
     return this.#arrived.length === 0 && this.#backlog.length === 0;
   }
 
-  backlogs(): readonly ClientBacklog<ClientKey>[] {
+  backlogs(): readonly ClientBacklog[] {
     return this.#backlog.backlogs();
   }
 
@@ -38,7 +38,7 @@ export class ReadyReads {
     const hasBacklog = this.#backlog.length > 0;
     let isInOrder = !hasBacklog;
     for (const read of arrived) {
-      if (!isInOrder) this.#backlog.push(clientKeyOf(read), read);
+      if (!isInOrder) this.#backlog.push(clientOf(read), read);
       else {
         serveOne(read);
         isInOrder = hasTime();

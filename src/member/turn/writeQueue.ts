@@ -2,9 +2,14 @@
 // under overload the commands of the heaviest client are rejected first.
 
 import { type EtcdError, errCanceled, errTooManyRequests } from "../../base/errors.ts";
-import { type ClientBacklog, FairQueue } from "../../base/fairQueue.ts";
+import {
+  type Client,
+  type ClientBacklog,
+  type ClientKey,
+  FairQueue,
+} from "../../base/fairQueue.ts";
 import type { CommandKind } from "../../state/apply/command.ts";
-import { type ClientKey, clientKeyOf } from "../requester.ts";
+import { clientOf } from "../requester.ts";
 import type { ProposalCompletion } from "../service.ts";
 
 /** A command takes about as much time as this many bytes of a value. */
@@ -27,7 +32,7 @@ export interface QueuedCommand {
 }
 
 export class WriteQueue {
-  readonly #queue: FairQueue<ClientKey, QueuedCommand>;
+  readonly #queue: FairQueue<QueuedCommand>;
   readonly #waitTicksMax: number;
   readonly #bypassCostMax: number;
   readonly #bypassed = new Map<ClientKey, number>();
@@ -45,16 +50,16 @@ export class WriteQueue {
     return this.#queue.length;
   }
 
-  backlogs(): readonly ClientBacklog<ClientKey>[] {
+  backlogs(): readonly ClientBacklog[] {
     return this.#queue.backlogs();
   }
 
   /** Whether the client has sent so little that its command need not wait for the window. */
-  mayBypass(client: ClientKey, cost: number): boolean {
-    const total = (this.#bypassed.get(client) ?? 0) + cost;
+  mayBypass(client: Client, cost: number): boolean {
+    const total = (this.#bypassed.get(client.connection) ?? 0) + cost;
     if (total > this.#bypassCostMax || this.#queue.costOf(client) > 0) return false;
     if (this.#bypassedCost + cost > bypassClientsMax * this.#bypassCostMax) return false;
-    this.#bypassed.set(client, total);
+    this.#bypassed.set(client.connection, total);
     this.#bypassedCost += cost;
     return true;
   }
@@ -67,11 +72,9 @@ export class WriteQueue {
 
   /** Copies the body. Rejects this command or another one within the call if a limit is exceeded. */
   add(command: QueuedCommand): void {
-    const { body, completion, arrivalTick } = command;
-    const client = clientKeyOf(completion);
-    const waitedTicks = arrivalTick - (this.#queue.oldestOf(client)?.arrivalTick ?? arrivalTick);
-    // Behind so long a queue, the command would probably expire.
-    if (2 * waitedTicks > this.#waitTicksMax || !this.#makeSpace(client, costOf(body))) {
+    const { body, completion } = command;
+    const client = clientOf(completion);
+    if (!this.#makeSpace(client, costOf(body))) {
       completion.onRejected(errTooManyRequests);
       return;
     }
@@ -106,13 +109,11 @@ export class WriteQueue {
   }
 
   /** @returns false if the queue is full and no other client is heavier than this one. */
-  #makeSpace(client: ClientKey, cost: number): boolean {
+  #makeSpace(client: Client, cost: number): boolean {
     while (this.#bytes >= queuedBytesMax || this.#queue.length >= queuedCommandsMax) {
-      const { heaviest } = this.#queue;
-      if (heaviest === undefined || heaviest.cost <= this.#queue.costOf(client) + cost)
-        return false;
-      const newest = this.#queue.removeNewest(heaviest.client);
-      if (newest !== undefined) this.#reject(newest, errTooManyRequests);
+      const evicted = this.#queue.evictFor(client, cost);
+      if (evicted === undefined) return false;
+      this.#reject(evicted, errTooManyRequests);
     }
     return true;
   }

@@ -14,7 +14,8 @@ import {
   reasonTooManyWatchers,
   statusNames,
 } from "../../base/errors.ts";
-import { type ClientKey, clientKeyOf } from "../../member/requester.ts";
+import type { ClientKey } from "../../base/fairQueue.ts";
+import { clientOf as queueClientOf } from "../../member/requester.ts";
 import type { MemberService, ReadTimes } from "../../member/service.ts";
 import type { WatchCalls } from "../../member/watches.ts";
 import { withinSendLimit } from "../../protocol/proto/rangeParts.ts";
@@ -119,7 +120,7 @@ class WatchCall implements StreamHandler, WatchSink {
   ) {
     this.#userLimits = userLimits;
     this.client = clientOf(call, member.access);
-    this.clientKey = clientKeyOf({ call, user: member.access.userName });
+    this.clientKey = queueClientOf({ call, user: member.access.userName }).group;
     this.#observers = observers;
     this.#responses = responses;
     this.#call = call;

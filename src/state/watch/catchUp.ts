@@ -101,7 +101,7 @@ export class CatchUp {
   readonly #queue = new Set<Watcher>();
   /** Watchers that have not tried the index yet. The queue may also contain some that have left. */
   readonly #arrivals = new Set<Watcher>();
-  readonly #arrivalOrder = new FairQueue<unknown, Watcher>(16 * lookupRows, () => lookupRows);
+  readonly #arrivalOrder = new FairQueue<Watcher>(16 * lookupRows, () => lookupRows);
   readonly #indexedLimits: IndexedLimits;
   /** For each client, the number of the last piece that began at one of its watchers. */
   readonly #lastPieces = new Map<unknown, number>();
@@ -125,7 +125,8 @@ export class CatchUp {
 
   add(watcher: Watcher): void {
     this.#arrivals.add(watcher);
-    this.#arrivalOrder.push(watcher.stream.clientKey, watcher);
+    const key = watcher.stream.clientKey as string | object;
+    this.#arrivalOrder.push({ group: key, connection: key }, watcher);
   }
 
   delete(watcher: Watcher): void {
