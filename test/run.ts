@@ -8,9 +8,12 @@ import { run } from "node:test";
 import { spec, type TestEvent } from "node:test/reporters";
 import { parseArgs } from "node:util";
 import { tempDir } from "../bench/harness/tempDir.ts";
+import { recordCoverage } from "./support/coverage.ts";
 import { costsVariable, type FileCost } from "./support/eachFile.ts";
 import { projectRoot, runnable } from "./support/paths.ts";
+import { quickFiles, recordCosts } from "./support/recordedCosts.ts";
 import { withSourcePositions } from "./support/sourcePositions.ts";
+import { repeatOnChange } from "./support/watchMode.ts";
 
 const usage = `Usage: npm test -- [PATH-PART...] [OPTIONS]
 
@@ -19,7 +22,9 @@ files except *.slow.test.ts.
 
   --slow        run only *.slow.test.ts, the long fault and load tests
   --all         run *.slow.test.ts as well
-  --quick       run only the modules whose tests start no cluster
+  --quick       run only the files that were quick when they last passed
+  --watch       run again whenever a file changes
+  --coverage    write a coverage report to .build/coverage
   --seed N      repeat a randomized test
   --scale N     run N times as many seeds, rounds and random requests
   --jobs N      number of files to run at a time (default: cores + 1, up to 8)
@@ -30,7 +35,6 @@ files except *.slow.test.ts.
 const fileTimeoutMs = 480_000;
 const slowestShown = 10;
 const slowFile = /\.slow(?=\.test\.ts$)/;
-const quickFile = /^test\/(base|protocol|raft|state|server\/(api|grpc)|cli\/serve)\//;
 /** Long files start first, so that the short ones keep all cores busy until the end. */
 const startOrder = [slowFile, /^test\/(bench|simulator|ui)\//, /^test\/(cli|cluster|e2e)/, /./];
 const isBuilt = import.meta.filename.endsWith(".js");
@@ -66,14 +70,23 @@ async function main(): Promise<number> {
     console.error(`no test file matches ${unmatched.join(" or ") || "these options"}`);
     return 2;
   }
+  if (options.watch) {
+    const args = process.argv.slice(1).filter((word) => word !== "--watch");
+    const tests = [...process.execArgv, ...args];
+    return repeatOnChange(isBuilt ? [[".config/build.mjs"], tests] : [tests]);
+  }
   writeFileSync(options.costs, "");
   setEnvironment(options);
+  const reportCoverage = options.coverage ? recordCoverage() : undefined;
   const outcome = await runFiles(files, options);
   const lines = (await readFile(options.costs, "utf8")).split("\n").filter((line) => line !== "");
   const costs = lines.map((line): FileCost => JSON.parse(line));
   // A file that was killed has written no line.
   const passed = new Set(costs.filter(({ exitCode }) => exitCode === 0).map(({ path }) => path));
   const failed = files.filter((path) => !passed.has(path));
+  // Compiling on the fly, counting and scaling all change the costs.
+  if (isBuilt && !options.coverage && options.scale === 1) recordCosts(costs);
+  await reportCoverage?.();
   printSummary(outcome, costs, failed);
   return outcome.hasFailed || failed.length > 0 ? 1 : 0;
 }
@@ -85,6 +98,8 @@ function parseOptions() {
       slow: { type: "boolean" },
       all: { type: "boolean" },
       quick: { type: "boolean" },
+      watch: { type: "boolean" },
+      coverage: { type: "boolean" },
       seed: { type: "string" },
       scale: { type: "string", default: process.env.QUORLET_TEST_SCALE ?? "1" },
       // One more than there are cores, since many tests wait for an election or a lease.
@@ -115,13 +130,13 @@ function matches(path: string, part: string): boolean {
 
 async function selectFiles({ filters, slow, all, quick }: Options): Promise<readonly string[]> {
   const rank = (path: string): number => startOrder.findIndex((pattern) => pattern.test(path));
-  return (await readdir("test", { recursive: true }))
+  const selected = (await readdir("test", { recursive: true }))
     .filter((path) => path.endsWith(".test.ts"))
     .map((path) => join("test", path))
     .filter((path) => (slowFile.test(path) ? slow || all || filters.length > 0 : !slow))
-    .filter((path) => !quick || quickFile.test(path))
     .filter((path) => filters.length === 0 || filters.some((part) => matches(path, part)))
     .sort((a, b) => rank(a) - rank(b) || a.localeCompare(b));
+  return quick ? quickFiles(selected) : selected;
 }
 
 /** The test processes inherit the environment of this one. */

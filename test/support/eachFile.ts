@@ -3,8 +3,9 @@
 import { appendFileSync, readFileSync } from "node:fs";
 import { relative } from "node:path";
 import { isMainThread } from "node:worker_threads";
+import { quorlet } from "../../bench/harness/programs.ts";
 import { disableFastApiCalls } from "../../src/base/fastApiCalls.ts";
-import { projectRoot } from "./paths.ts";
+import { projectRoot, serverEntry } from "./paths.ts";
 
 export interface FileCost {
   readonly path: string;
@@ -25,6 +26,8 @@ const clockTicksPerSec = 100;
 // Threads of the file load this as well.
 if (isMainThread && process.env.NODE_TEST_CONTEXT !== undefined) {
   disableFastApiCalls();
+  // ProcessCluster starts this program. The paths differ while coverage is measured.
+  Object.assign(quorlet, { path: serverEntry });
   process.on("exit", noteCost);
   await endWhenIdle();
 }
