@@ -19,7 +19,7 @@ import { fieldsOf } from "./etcdLog.ts";
 import { EtcdRecordType, etcdRecords } from "./etcdRecords.ts";
 import type { RestoreOptions } from "./restore.ts";
 
-type Options = Pick<RestoreOptions, "dataDir" | "storeEngine" | "onProgress">;
+type Options = Pick<RestoreOptions, "dataDir" | "storeEngine" | "onProgress" | "onWarning">;
 type Identity = Pick<RestoreOptions, "seed" | "self">;
 
 const firstLogName = "0000000000000000-0000000000000000.wal";

@@ -21,7 +21,7 @@ const rowsPerTurn = 10_000;
 const replayingName = ".replaying";
 
 export interface EtcdImport
-  extends Pick<RestoreOptions, "dataDir" | "walDir" | "storeEngine" | "onProgress"> {
+  extends Pick<RestoreOptions, "dataDir" | "walDir" | "storeEngine" | "onProgress" | "onWarning"> {
   /** A snapshot, or the data directory of an etcd that does not run. */
   readonly source: string;
   readonly name: string;
@@ -128,8 +128,6 @@ async function beginWithFile(file: string, wanted: EtcdImport): Promise<number> 
     // `stateOf` has verified the file.
     skipHashCheck: true,
     bumpRevision: 0,
-    // All members must choose the same one, in whatever order they were named.
-    noSpaceAlarmOwner: seed.members.map(({ id }) => id).sort((a, b) => Number(a - b))[0],
   });
 }
 

@@ -36,6 +36,9 @@ import { openRaftLog } from "../storage/wal/raftLog.ts";
 import { SnapshotFile } from "./snapshotFile.ts";
 import { writeRows } from "./writeRows.ts";
 
+const corruptWarning =
+  "the restored state has a CORRUPT alarm, which blocks writes. It may come from a member with damaged data: check the keys, and then run quorlet alarm disarm";
+
 export interface RestoreOptions extends Omit<NewCluster, "members"> {
   readonly file: string;
   /** Missing or empty. */
@@ -53,6 +56,7 @@ export interface RestoreOptions extends Omit<NewCluster, "members"> {
   readonly storeEngine?: StoreEngine;
   /** Called with the bytes of the file that are checked or restored. */
   readonly onProgress?: OnProgress;
+  readonly onWarning?: (message: string) => void;
 }
 
 /**
@@ -121,7 +125,6 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
       })),
       bumpRevision,
       revisionFloor: restoration.revisionFloor,
-      noSpaceAlarmOwner: restoration.noSpaceAlarmOwner,
     };
     const rows = new EtcdRows(database, cluster);
     const owner = { clusterId, memberId: self.id };
@@ -134,6 +137,7 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
     await writeLog(cluster, { folders, owner });
     await started();
     revision = rows.revision;
+    if (rows.hasCorruptAlarm) restoration.onWarning?.(corruptWarning);
   } finally {
     await location.release();
   }

@@ -133,6 +133,12 @@ test("the NOSPACE alarm of a removed member is cleared, but that of a current me
   assert.deepEqual(fixture.raised, [MemberId(2n)]);
 });
 
+test("the NOSPACE alarm of a removed member is also cleared without a quota", () => {
+  const fixture = new Fixture(Number.POSITIVE_INFINITY, {}, [MemberId(3n)]);
+  fixture.leftBehind = MemberId(3n);
+  assert.deepEqual(fixture.holds(0).raised, []);
+});
+
 test("a member logs a rate-limited warning an hour before it expects to reach the quota", () => {
   const fixture = new Fixture(100_000);
   const minutes = (count: number, bytesEach: number): void => {

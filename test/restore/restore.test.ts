@@ -112,13 +112,23 @@ test("a restore keeps keys with their history, leases, alarms and members", asyn
       [77n, 100, 40, "b"],
       [79n, 5, 0, ""],
     ]);
-    assert.deepEqual(applier.alarms.list(), [{ memberId: 9n, kind: 1 }]);
+    const [owner] = applier.members.all();
+    assert.deepEqual(applier.alarms.list(), [{ memberId: owner?.id, kind: 1 }]);
     assert.deepEqual(
       applier.members.all().map(({ name, peerUrls }) => `${name} ${peerUrls}`),
       ["default http://localhost:2380"],
     );
     assert.equal(applier.applied, 1);
   });
+});
+
+test("a restore keeps a CORRUPT alarm, and warns about it", async () => {
+  const file = etcdFileOf({ ...state, alarm: [[Buffer.of(0x08, 9, 0x10, 2), ""]] });
+  const { stderr, dataDir } = await restore({ file });
+  assert.match(stderr, /has a CORRUPT alarm.* quorlet alarm disarm/);
+  await opened(dataDir, ({ alarms }) =>
+    assert.deepEqual(alarms.list(), [{ memberId: 9n, kind: 2 }]),
+  );
 });
 
 test("a restore keeps users and whether authentication is enabled", async () => {

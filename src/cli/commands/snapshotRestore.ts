@@ -94,6 +94,10 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
       bumpRevision,
       skipHashCheck: wanted["skip-hash-check"],
       onProgress: (bytes, total) => progress.showBytes(bytes, total),
+      onWarning: (message) => {
+        progress.end();
+        io.writeError(`Warning: ${message}`);
+      },
     });
     progress.end();
     io.writeError(`restored ${file} to ${dataDir}, at revision ${revision}`);

@@ -153,7 +153,7 @@ async function takeOver(
     manager?.starting(awaited);
   };
   if (source === undefined) {
-    if (await importEtcdutlOutput({ dataDir, storeEngine, onProgress })) {
+    if (await importEtcdutlOutput({ dataDir, storeEngine, onProgress, onWarning: printWarning })) {
       printInfo(
         `imported the restored etcd data in ${dataDir}; the original is kept in member.etcd*`,
       );
@@ -169,6 +169,7 @@ async function takeOver(
     token,
     onProgress,
     onStatus: printInfo,
+    onWarning: printWarning,
   });
   printInfo(`imported ${source} at revision ${revision}`);
 }

@@ -113,9 +113,7 @@ export class Quota {
     if (!this.#hasQuota) {
       this.#isAlarmOutdated &&= this.#isRaised;
       if (this.#isAlarmOutdated) this.#change(false);
-      return;
-    }
-    if (!this.#isRaised) {
+    } else if (!this.#isRaised) {
       if (!this.hasSpace(0)) this.#change(true);
     } else if (this.#clearsAutomatically && this.#isBelowRecoveryShare) this.#change(false);
     if (this.#clearsAutomatically) this.#clearOrphanedAlarms();

@@ -1,7 +1,7 @@
 // Turns what etcd's own file holds into the rows of a store, with which the members of a new cluster
 // begin. The counterpart of etcdFile.ts, which names the buckets.
 
-import { LogIndex, type MemberId, noLease, Term } from "../../base/brand.ts";
+import { LogIndex, noLease, Term } from "../../base/brand.ts";
 import { compareBytes, copyBytes, emptyBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
 import { decodeRole, decodeUser } from "../../protocol/proto/authCodec.ts";
@@ -16,7 +16,7 @@ import { leaseRow, leaseRowKey } from "../lease/lessor.ts";
 import { revisionKeyBytes, writeKeyOf } from "../mvcc/revision.ts";
 import { RowFlag, StoredHead } from "../mvcc/row.ts";
 import { type Applied, encodeSavedState, savedStateKey } from "../mvcc/savedState.ts";
-import { alarmRow } from "./alarms.ts";
+import { type AlarmRecord, alarmRow } from "./alarms.ts";
 import { configurationsKey, encodeConfigurations } from "./configurationRecord.ts";
 import { damaged, type EtcdChange, type EtcdDatabase, type EtcdMeta } from "./etcdDatabase.ts";
 import type { MemberAttributes } from "./memberRecord.ts";
@@ -40,8 +40,6 @@ export interface NewCluster {
   readonly bumpRevision: number | "auto";
   /** With "auto": a revision that the cluster must exceed, whatever its leader's clock shows. */
   readonly revisionFloor?: number | undefined;
-  /** Takes over the alarms NOSPACE, since a member only ends its own. Missing: they keep their ids. */
-  readonly noSpaceAlarmOwner?: MemberId | undefined;
 }
 
 /** Where the log of each member begins: etcd's has one entry for each of them. */
@@ -61,6 +59,7 @@ export class EtcdRows {
   #digest = 0;
   /** Of the leases and alarms. */
   #leaseAndAlarmDigest = 0;
+  #hasCorruptAlarm = false;
 
   constructor(database: EtcdDatabase, cluster: NewCluster) {
     this.#database = database;
@@ -72,6 +71,11 @@ export class EtcdRows {
   /** Final after the last row. */
   get revision(): number {
     return this.#revision;
+  }
+
+  /** Final after the last row. */
+  get hasCorruptAlarm(): boolean {
+    return this.#hasCorruptAlarm;
   }
 
   /**
@@ -98,7 +102,9 @@ export class EtcdRows {
     }
     for (const { key } of database.rows("alarm")) {
       this.#leaseAndAlarmDigest = crc32c(key, 0, key.length, this.#leaseAndAlarmDigest);
-      yield { table: Table.alarm, ...alarmOf(key, this.#cluster) };
+      const alarm = alarmOf(key, this.#cluster);
+      this.#hasCorruptAlarm ||= alarm.kind === AlarmKind.corrupt;
+      yield { table: Table.alarm, ...alarmRow(alarm) };
     }
     for (const { key, value } of database.rows("lease")) {
       this.#leaseAndAlarmDigest = crc32c(key, 0, key.length, this.#leaseAndAlarmDigest);
@@ -213,7 +219,7 @@ function tombstoneOf({ key }: StoredHead, main: number): Uint8Array {
 }
 
 /** etcdserverpb.AlarmMember: member and kind. */
-function alarmOf(key: Uint8Array, { noSpaceAlarmOwner }: NewCluster): EngineRow {
+function alarmOf(key: Uint8Array, { members }: NewCluster): AlarmRecord {
   const reader = new Reader(key);
   let [memberId, kind] = [0n, 0];
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
@@ -222,8 +228,11 @@ function alarmOf(key: Uint8Array, { noSpaceAlarmOwner }: NewCluster): EngineRow 
     else reader.skip(tag, 2);
   }
   if (reader.fault !== undefined || kind < 1 || kind > 255) throw damaged("invalid alarm record");
-  if (kind === AlarmKind.noSpace) memberId = noSpaceAlarmOwner ?? memberId;
-  return alarmRow({ memberId, kind });
+  if (kind !== AlarmKind.noSpace) return { memberId, kind };
+  // A member ends only its own alarm, so a new one takes it over. All members must choose the same
+  // one, in whatever order they were named.
+  const [owner = memberId] = members.map(({ id }) => id).sort((a, b) => Number(a - b));
+  return { memberId: owner, kind };
 }
 
 function checkNamed(key: Uint8Array, found: { readonly name: string } | Malformed): void {
