@@ -1,23 +1,31 @@
-// Lets a cluster that was recovered from a backup prove its origin, without writing to that backup.
+// Lets a cluster that was created from a backup prove its origin, without writing to that backup.
 import { createHash, randomBytes } from "node:crypto";
 import type { Manifest } from "./format.ts";
 
 const halfBytes = 4;
 
-function withChecksum(random: Buffer, backupId: string): bigint {
-  const checksum = createHash("sha256").update(backupId).update(random).digest();
+/** A recovered cluster may continue its backup. A drill never may. */
+export type Origin = "recovery" | "drill";
+
+type Backup = Pick<Manifest, "backupId">;
+
+function withChecksum(random: Buffer, { backupId }: Backup, origin: Origin): bigint {
+  const subject = origin === "drill" ? `drill ${backupId}` : backupId;
+  const checksum = createHash("sha256").update(subject).update(random).digest();
   return Buffer.concat([random, checksum]).readBigUInt64BE();
 }
 
 /** A new cluster ID. One half is random, and the other is a hash of it and the backup's ID. */
-export const recoveredClusterId = ({ backupId }: Pick<Manifest, "backupId">): bigint =>
-  withChecksum(randomBytes(halfBytes), backupId);
+export const recoveredClusterId = (backup: Backup, origin: Origin = "recovery"): bigint =>
+  withChecksum(randomBytes(halfBytes), backup, origin);
 
-/** @param clusterId in hexadecimal. */
-export function isRecoveredFrom(
-  { backupId }: Pick<Manifest, "backupId">,
-  clusterId: string,
-): boolean {
+/**
+ * @param clusterId in hexadecimal.
+ * @returns undefined if the cluster was not created from this backup with `--from-backup`.
+ */
+export function originOf(backup: Backup, clusterId: string): Origin | undefined {
   const id = Buffer.from(clusterId.padStart(4 * halfBytes, "0"), "hex");
-  return withChecksum(id.subarray(0, halfBytes), backupId) === id.readBigUInt64BE();
+  return (["recovery", "drill"] as const).find(
+    (origin) => withChecksum(id.subarray(0, halfBytes), backup, origin) === id.readBigUInt64BE(),
+  );
 }

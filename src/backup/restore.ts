@@ -15,6 +15,7 @@ import {
   type SnapshotRecord,
   segmentName,
 } from "./format.ts";
+import { isSameHistory, rivalOf } from "./periods.ts";
 import { RestoredFile, unknownLeaseTtlSec } from "./restoredFile.ts";
 import {
   lastMomentText,
@@ -89,7 +90,8 @@ async function restoreOnce(
   const isLatest = (timeMs ?? target.revision ?? target.period) === undefined;
   const doubts = [
     isLatest && laterWritesWarning(manifest.periods, period),
-    target.period === undefined && resetWarning(manifest.periods, period, isLatest),
+    target.period === undefined &&
+      (rivalWarning(manifest.periods, period) ?? resetWarning(manifest.periods, period, isLatest)),
     target.revision === undefined && futureEndWarning(manifest),
     (timeMs ?? target.revision) === undefined && catchUpWarning(manifest, period),
   ];
@@ -154,6 +156,15 @@ function laterWritesWarning(periods: readonly Period[], period: Period): string 
   );
 }
 
+/** Says so if another cluster used the backup while the cluster of this period existed. */
+export function rivalWarning(periods: readonly Period[], period: Period): string | undefined {
+  const rival = rivalOf(periods, period);
+  return (
+    rival &&
+    `two clusters that existed at the same time have written to this backup: period ${period.number} has cluster ${period.clusterId}, and --period ${rival.number} selects the other one, ${rival.clusterId}`
+  );
+}
+
 /** Names the state before a reset, which the user may expect instead of one of this period. */
 function resetWarning(
   periods: readonly Period[],
@@ -161,8 +172,9 @@ function resetWarning(
   isLatest: boolean,
 ): string | undefined {
   const earlier = periods.slice(0, periods.indexOf(period));
-  const previous = earlier.at(-1);
   const held = earlier.findLast((one) => isHeld(one) && one.foreignRevision !== 1);
+  // The revision of a cluster that has returned is compared with its own.
+  const previous = earlier.findLast((one) => isSameHistory(one, period)) ?? earlier.at(-1);
   const hasFallen = isLatest && previous && previous.end.revision > period.end.revision;
   const reset = held ?? (hasFallen ? previous : undefined);
   if (reset === undefined) return undefined;

@@ -18,9 +18,14 @@ import { type Clocks, systemClocks } from "./clocks.ts";
 import { type Destination, DestinationError } from "./destination/destination.ts";
 import { needsOtherKey } from "./destination/encrypted.ts";
 import { HistoryGap } from "./follower.ts";
-import { BackupError, BackupFileError, isHeld, type Manifest, type Period } from "./format.ts";
-import { reclaimed } from "./holds.ts";
-import { isRecoveredFrom } from "./lineage.ts";
+import { BackupError, BackupFileError, endTimeOf, isHeld, type Manifest } from "./format.ts";
+import {
+  checkCluster,
+  type Identity,
+  isSameHistory,
+  type PeriodStart,
+  withNewPeriod,
+} from "./periods.ts";
 import { type BackupSettings, Recording } from "./recording.ts";
 import { type OnTransfer, openScratchFile } from "./snapshots.ts";
 import { type Head, Source } from "./source.ts";
@@ -42,7 +47,7 @@ export interface BackupStatus {
   readonly revision: number;
   /** When that revision was received. */
   readonly revisionTimeMs: number;
-  /** Measured time since every write was last recoverable, or else since the process started. */
+  /** The time since every write was last recoverable. */
   readonly ageMs: number;
   readonly snapshotTimeMs: number;
   /** The earliest recoverable time. */
@@ -72,13 +77,6 @@ export interface BackupOptions {
   readonly onTransfer?: OnTransfer;
 }
 
-interface PeriodStart {
-  readonly head: Head;
-  readonly gap: HistoryGap | undefined;
-  /** The manifest of the process that had taken the destination from this one. */
-  readonly reclaim: Manifest | undefined;
-}
-
 export class BackupRunner {
   readonly #options: BackupOptions;
   readonly #source: Source;
@@ -92,6 +90,8 @@ export class BackupRunner {
   #written: Manifest | undefined;
   /** The uptime before which every write is recoverable. */
   #confirmedMs: number | undefined;
+  /** Of the cluster, once it has responded. */
+  #identity: Identity | undefined;
   #state: BackupStatus["state"] = "starting";
   #clockSteps = 0;
   #gaps = 0;
@@ -115,7 +115,7 @@ export class BackupRunner {
       state: this.#state,
       revision: end?.revision ?? 0,
       revisionTimeMs: wallMs(end?.receivedMs),
-      ageMs: Math.max(0, this.#clocks.uptimeMs() - (this.#confirmedMs ?? this.#startMs)),
+      ageMs: Math.max(0, this.#ageMs()),
       snapshotTimeMs: wallMs(snapshots?.at(-1)?.timeMs),
       oldestTimeMs: wallMs(recoverable[0]?.snapshots[0]?.timeMs),
       heldPeriods: periods.filter(isHeld).length,
@@ -123,6 +123,20 @@ export class BackupRunner {
       gaps: this.#gaps,
       failures: this.#failures,
     };
+  }
+
+  /** Until this process has confirmed a time, the age counts from what the destination holds. */
+  #ageMs(): number {
+    const uptimeMs = this.#clocks.uptimeMs();
+    if (this.#confirmedMs !== undefined) return uptimeMs - this.#confirmedMs;
+    const periods = this.#manifest?.periods ?? [];
+    const recoverable = periods.filter(({ snapshots }) => snapshots.length > 0);
+    const identity = this.#identity;
+    const last =
+      recoverable.findLast((period) => identity && isSameHistory(period, identity)) ??
+      recoverable.at(-1);
+    const storedMs = last ? endTimeOf(last) : (periods[0]?.end.receivedMs ?? Infinity);
+    return Math.max(uptimeMs - this.#startMs, this.#timeline.nowMs() - storedMs);
   }
 
   /**
@@ -216,7 +230,8 @@ export class BackupRunner {
     // A damaged segment after the last manifest occupies the name of the next one.
     const damage = archive?.damagedSegment?.message;
     let gap = takeover.gap ?? (damage ? new HistoryGap(damage, { mayBeReset: false }) : undefined);
-    let reclaim = takeover.isReclaim ? archive?.manifest : undefined;
+    const own = takeover.isReclaim ? this.#written?.periods.at(-1) : undefined;
+    let reclaim = own && archive && { own, writerId: archive.manifest.writerId };
     for (const { message } of archive?.damagedManifests ?? []) log.warn(message);
     while (!signal.aborted) {
       if (writer.manifest.periods.length === 0 || gap !== undefined) {
@@ -277,47 +292,19 @@ export class BackupRunner {
     );
   }
 
-  #checkCluster(manifest: Manifest, { clusterId }: Head): void {
-    const previous = manifest.periods.at(-1)?.clusterId ?? clusterId;
-    if ([previous, this.#options.newClusterId].includes(clusterId)) return;
-    const isEarlier = manifest.periods.some((period) => period.clusterId === clusterId);
-    if (!isEarlier && isRecoveredFrom(manifest, clusterId)) return;
-    throw new BackupError(
-      `${this.#options.destination.location} holds the backup of another cluster, ${previous}, but the endpoints belong to cluster ${clusterId}. Use another destination, or --new-cluster-id ${clusterId} if this cluster was restored from that one.`,
-    );
+  #checkCluster(manifest: Manifest, head: Head): void {
+    const { destination, newClusterId } = this.#options;
+    this.#identity = head;
+    checkCluster(manifest, head.clusterId, { location: destination.location, newClusterId });
   }
 
-  async #startPeriod(writer: ArchiveWriter, { head, gap, reclaim }: PeriodStart): Promise<void> {
-    const { periods } = writer.manifest;
-    const { clusterId, historyId, revision, receivedMs, sentMs: confirmedMs } = head;
-    const end = { segment: 0, revision, receivedMs, confirmedMs, eventBytes: 0, digests: [] };
-    const number = (periods.at(-1)?.number ?? 0) + 1;
-    const gapReason = reclaim ? "another cluster had taken over the backup" : (gap?.message ?? "");
-    // Nothing can be restored from a period without a snapshot.
-    const earlier = periods.filter(({ snapshots }) => snapshots.length > 0);
-    const own = reclaim && this.#written?.periods.at(-1);
-    const ended = (period: Period): Period => {
-      if (own && period.number >= own.number) return reclaimed(period, own);
-      if (period !== earlier.at(-1)) return period;
-      const heldRevision = period.heldRevision || (gap?.mayBeReset ? period.end.revision : 0);
-      return { ...period, heldRevision };
-    };
-    await writer.commit([
-      ...earlier.map(ended),
-      {
-        number,
-        clusterId,
-        historyId,
-        gapReason,
-        snapshots: [],
-        end,
-        ...(reclaim && { reclaimedFrom: reclaim.writerId }),
-      },
-    ]);
+  async #startPeriod(writer: ArchiveWriter, start: PeriodStart): Promise<void> {
+    await writer.commit(withNewPeriod(writer.manifest.periods, start));
     this.#manifest = this.#written = writer.manifest;
-    if (gapReason === "") return;
+    const reason = writer.period.gapReason;
+    if (reason === "") return;
     this.#gaps++;
-    this.#options.log.warn("the backup has a gap; taking a new snapshot", { reason: gapReason });
+    this.#options.log.warn("the backup has a gap; taking a new snapshot", { reason });
   }
 
   /** Whether a message may be logged now. If so, it is not logged again within the interval. */

@@ -10,16 +10,30 @@ import type { Destination } from "../../src/backup/destination/destination.ts";
 import { openDestination } from "../../src/backup/destination/open.ts";
 import { withMethods } from "../../src/backup/destination/plain.ts";
 import { recoveredClusterId } from "../../src/backup/lineage.ts";
+import { errNoLeader } from "../../src/base/errors.ts";
+import type { CallOptions } from "../../src/client/connection/channel.ts";
+import { pause } from "../../src/client/connection/retry.ts";
 import { Cluster } from "../../src/quorlet.ts";
 import { retryTransient } from "../support/turns.ts";
 import { servedKeys, TestBackup } from "./support.ts";
-import { hostClocks, startRunner, withIds, withoutHistoryId } from "./testRunner.ts";
+import {
+  hostClocks,
+  startRunner,
+  withChannelMethods,
+  withIds,
+  withoutHistoryId,
+} from "./testRunner.ts";
 
 async function startCluster(...keys: string[]) {
   const cluster = await Cluster.start({ members: 1 });
   const client = cluster.client();
   for (const key of keys) await client.put(key, "");
   return { client, endpoints: cluster.endpoints, [Symbol.asyncDispose]: () => cluster.close() };
+}
+
+async function hang({ signal }: CallOptions = {}): Promise<never> {
+  await pause(3_600_000, signal);
+  throw errNoLeader;
 }
 
 function newestFormat({ directory }: TestBackup): number {
@@ -178,7 +192,7 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await backup.until("the original took it back", ({ number }) => number === 3);
     const { stderr } = await backup.command("restore", "--to-revision=3");
     assert.match(stderr, /period 2 has the data of another cluster/);
-    assert.match((await backup.command("restore")).stderr, /--period 1 selects the state before/);
+    assert.match((await backup.command("restore")).stderr, /--period 2 selects the other one/);
   });
 
   test("a process that lacks the new key does not continue from an older manifest", async () => {
@@ -217,6 +231,67 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await using _ = await startRunner(backup, staging.endpoints, { channel });
     await backup.until("it continues", (period) => period.clusterId === clusterId.toString(16));
     assert.equal((await backup.periods())[0]?.heldRevision, 2);
+  });
+
+  test("a drill cannot write to its backup, even if its ID is confirmed", async () => {
+    const backup = new TestBackup();
+    await using first = await startRunner(backup, production.endpoints);
+    await backup.caughtUp();
+    await first.stop();
+    const names = readdirSync(backup.directory);
+    const { manifest } = await openArchive(await openDestination(backup.directory));
+    const clusterId = recoveredClusterId(manifest, "drill");
+    const changes = {
+      channel: withIds(() => ({ clusterId })),
+      newClusterId: clusterId.toString(16),
+    };
+    await using drill = await startRunner(backup, staging.endpoints, changes);
+    assert.match(`${await drill.ended}`, /with --drill, so it must not be backed up there/);
+    assert.deepEqual(readdirSync(backup.directory), names);
+  });
+
+  test("an original that returns is backed up again, and restores name the other cluster", async () => {
+    const backup = new TestBackup();
+    await using first = await startRunner(backup, production.endpoints);
+    await backup.caughtUp();
+    await first.stop();
+    const { manifest } = await openArchive(await openDestination(backup.directory));
+    const clusterId = recoveredClusterId(manifest);
+    const channel = withIds(() => ({ clusterId }));
+    await using recovered = await startRunner(backup, staging.endpoints, { channel });
+    await backup.until("the recovered cluster took over", ({ number }) => number === 2);
+    const during = `--to-time=${new Date((await backup.caughtUp()).end.confirmedMs).toISOString()}`;
+    await using early = await startRunner(backup, production.endpoints);
+    await early.logged(/not backed up .* stop that process and restart this one/);
+    await Promise.all([early.stop(), recovered.stop()]);
+
+    await using _ = await startRunner(backup, production.endpoints);
+    const { gapReason } = await backup.until("it has returned", ({ number }) => number === 3);
+    assert.match(gapReason, /the cluster of period 1 returned/);
+    assert.deepEqual(await backup.restoredKeys(), await servedKeys(production.client));
+    assert.deepEqual(await backup.restoredKeys("--period=2"), await servedKeys(staging.client));
+    for (const command of ["restore", "list", "verify"]) {
+      assert.match((await backup.command(command)).stderr, /two clusters .* --period 2 selects/);
+    }
+    for (const period of [1, 2]) await backup.command("release", `--period=${period}`);
+    assert.equal((await backup.command("restore")).stderr, "");
+    const { stderr } = await backup.command("restore", during);
+    assert.match(stderr, /two clusters .* --period 3 selects/);
+  });
+
+  test("a process that has not reached its cluster reports the age of the stored backup", async () => {
+    const backup = new TestBackup();
+    await using first = await startRunner(backup, production.endpoints);
+    await backup.caughtUp();
+    await first.stop();
+    const hourMs = 3_600_000;
+    await using second = await startRunner(backup, production.endpoints, {
+      channel: (real) =>
+        withChannelMethods(real, { unary: (_path, _request, options) => hang(options) }),
+      clocks: hostClocks(() => hourMs),
+    });
+    await second.until("it has read the backup", ({ revision }) => revision > 0);
+    assert.ok(second.runner.status.ageMs >= hourMs);
   });
 
   test("a compaction in the same history is a gap without a hold, unless another host finds it", async () => {

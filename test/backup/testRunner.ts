@@ -18,7 +18,8 @@ import type { TestBackup } from "./support.ts";
 
 const pollIntervalMs = 25;
 
-export interface RunnerChanges extends Pick<BackupOptions, "clocks" | "bundleSource"> {
+export interface RunnerChanges
+  extends Pick<BackupOptions, "clocks" | "bundleSource" | "newClusterId"> {
   readonly channel?: (real: Channel) => Channel;
   readonly destination?: (real: Destination) => Destination;
   readonly settings?: Partial<BackupSettings>;

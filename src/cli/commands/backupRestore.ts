@@ -20,6 +20,7 @@ import {
   type Restored,
   type RestoreOptions,
   restoreBackup,
+  rivalWarning,
 } from "../../backup/restore.ts";
 import {
   type Moment,
@@ -147,8 +148,9 @@ export const list = command(sourceFlags, (call) =>
       foreignWarning(period),
       catchUpWarning(manifest, period),
     ]);
-    for (const doubt of [...doubts, futureEndWarning(manifest)]) if (doubt) warn(doubt);
     const current = manifest.periods.at(-1);
+    doubts.push(current && rivalWarning(manifest.periods, current), futureEndWarning(manifest));
+    for (const doubt of doubts) if (doubt) warn(doubt);
     if (current?.snapshots.length === 0) {
       const gap = current.gapReason && `, which began because ${current.gapReason},`;
       warn(`period ${current.number}${gap} has no complete snapshot yet`);

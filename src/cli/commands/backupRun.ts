@@ -54,7 +54,7 @@ const runFlags = {
   },
   "new-cluster-id": {
     kind: "text",
-    help: "ID of a restored cluster that may continue the backup of its predecessor",
+    help: "ID of a cluster that replaces the one in the backup",
   },
   "scratch-dir": {
     kind: "text",

@@ -10,7 +10,7 @@ import { DestinationError } from "../../backup/destination/destination.ts";
 import { openDestination } from "../../backup/destination/open.ts";
 import { BackupError } from "../../backup/format.ts";
 import { recoveredClusterId } from "../../backup/lineage.ts";
-import { type Restored, restoreBackup } from "../../backup/restore.ts";
+import { type Restored, restoreBackup, rivalWarning } from "../../backup/restore.ts";
 import { momentText, recoverablePeriods } from "../../backup/restorePoint.ts";
 import { assert } from "../../base/assert.ts";
 import { fileErrorReason, isSystemError } from "../../base/fileError.ts";
@@ -74,15 +74,17 @@ async function restore(
   printInfo(`Restoring from ${location}.`);
   const restored = await download(local, archive, request);
   checkLaterPeriods(archive, restored.period, request);
+  if (request.unattended && request.target.period === undefined) checkRival(archive, restored);
   const install = prepareInstallation(local.pki, await readBundles(archive, restored.period));
 
   const hadKeys = local.pki.hasAuthorities;
   await local.beginRecovery(request.id);
   await install?.();
   // The new cluster ID keeps out the members of the lost cluster, which may trust the same CAs. It
-  // also lets the backup continue in the same destination.
+  // also tells a backup process whether this cluster may continue in the same destination.
   const { members } = seedMembers([{ name, peerUrls }], randomUUID());
-  const seed = { members, clusterId: recoveredClusterId(archive.manifest) };
+  const origin = request.isDrill ? "drill" : "recovery";
+  const seed = { members, clusterId: recoveredClusterId(archive.manifest, origin) };
   const [self] = seed.members;
   assert(self !== undefined, "the seed has one member");
   await restoreSnapshot({
@@ -94,13 +96,18 @@ async function restore(
     self,
     skipHashCheck: false,
     bumpRevision: "auto",
+    onWarning: printWarning,
     revisionFloor: Math.max(...archive.manifest.periods.map(({ end }) => end.revision)),
   });
   printInfo(`Restored ${momentText(restored)}.`);
   if (install) printInfo("The CAs and revocations are restored: clients keep their credentials.");
   else if (hadKeys) printInfo(`The CAs in ${local.pki.path} are kept.`);
   else printWarning("the backup does not include the CAs, so clients need new credentials");
-  printInfo("This is a new cluster. Stop any members of the previous one.\n");
+  printInfo(
+    request.isDrill
+      ? "This cluster is a drill. The original cluster and its backup are not affected.\n"
+      : "This is a new cluster. Stop any members of the previous one.\n",
+  );
 }
 
 /** A recovered cluster adds a period to the backup, which makes the flags of its recovery stale. */
@@ -115,6 +122,13 @@ function checkLaterPeriods(archive: Archive, selected: number, request: Recovery
     );
   }
   printWarning(text);
+}
+
+/** Nobody reads the warning of a container that starts. */
+function checkRival({ manifest: { periods } }: Archive, restored: Restored): void {
+  const period = periods.find(({ number }) => number === restored.period);
+  const doubt = period && rivalWarning(periods, period);
+  if (doubt) throw new StartError(`--period is required, because ${doubt}`);
 }
 
 async function download(

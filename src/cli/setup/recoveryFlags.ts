@@ -9,6 +9,7 @@ export const recoveryFlags = {
   "to-revision": { ...flag("", "restore the state at this revision"), range: positive },
   period: { ...flag("", "restore from this period, as shown by backup list"), range: positive },
   "key-file": flag("", "file from age-keygen with the backup's encryption key"),
+  drill: flag(false, "only test the recovery: the new cluster cannot be backed up to that backup"),
 };
 
 export const autojoinRecoveryFlags = {
@@ -26,5 +27,6 @@ export const recoveryVariables: Readonly<Record<keyof typeof autojoinRecoveryFla
   "to-revision": "QUORLET_TO_REVISION",
   period: "QUORLET_PERIOD",
   "key-file": "QUORLET_BACKUP_KEY_FILE",
+  drill: "QUORLET_DRILL",
   "newest-period": "QUORLET_NEWEST_PERIOD",
 };

@@ -15,6 +15,8 @@ export interface RecoveryRequest {
   readonly location: string;
   readonly keyFile: string | undefined;
   readonly target: RestoreTarget;
+  /** Whether the original cluster keeps running, and keeps its backup. */
+  readonly isDrill: boolean;
   /** Set for `autojoin`, whose flags may be left over from an earlier recovery. */
   readonly unattended?: { readonly newestPeriod: number | undefined };
 }
@@ -70,13 +72,16 @@ function requestOf(settings: Settings): RecoveryRequest {
     throw usageError(`${time} and ${revision} cannot be used together`);
   }
   const location = settings.text("from-backup");
+  const isDrill = settings.bool("drill");
   const selection = [
     URL.canParse(location) ? location.replace(/\/+$/, "") : resolve(location),
     ...["to-time", "to-revision", "period", "newest-period"].map((flag) => settings.text(flag)),
+    ...(isDrill ? ["drill"] : []),
   ];
   return {
     id: createHash("sha256").update(JSON.stringify(selection)).digest("hex").slice(0, 16),
     location,
+    isDrill,
     keyFile: settings.text("key-file") || undefined,
     target: {
       timeMs: timeOf(settings),

@@ -194,6 +194,7 @@ test("init rejects incomplete recovery flags and a directory with other files", 
   for (const [flags, message] of [
     [["--from-backup="], /must not be empty/],
     [["--to-time=1h"], /--to-time requires --from-backup/],
+    [["--drill"], /--drill requires --from-backup/],
     [[`--key-file=${keyFile}`], /--key-file cannot be used with init/],
     [[...source, "--to-time=1h", "--to-revision=1"], /cannot be used together/],
     [[...source, "--to-time=soon"], /--to-time: a time must be/],
