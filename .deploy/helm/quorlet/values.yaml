@@ -96,8 +96,11 @@ recovery:
   # A PersistentVolumeClaim to mount at /backup in every member's pod. If only one node can mount
   # it, recover with one replica, and scale up when you clear "from".
   claim: ""
-  # A Secret with environment variables, such as AWS_ACCESS_KEY_ID.
+  # A Secret with environment variables, such as AWS_ACCESS_KEY_ID and HTTPS_PROXY. If "from" equals
+  # backup.to, the members also get the proxy, endpoint, region and CA variables of backup.extraEnv.
   envSecret: ""
+  # A Secret to mount at /etc/quorlet/backup, for AWS_CA_BUNDLE. Empty for backup.filesSecret.
+  filesSecret: ""
   # A Secret with the backup's encryption key as key.txt, mounted at /etc/quorlet-recovery.
   keySecret: ""
 

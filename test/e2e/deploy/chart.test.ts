@@ -134,6 +134,33 @@ test("labels, variables and annotations are added, and selectors still match", n
   );
 });
 
+test("a recovery reaches S3 with the backup's CA file and proxy", needsHelm, () => {
+  const variable = (name: string, value = "backup") => ({ name, value });
+  const names = ["AWS_CA_BUNDLE", "https_proxy", "NO_PROXY", "AWS_ACCESS_KEY_ID", "NODE_OPTIONS"];
+  const values = {
+    extraEnv: [variable("NO_PROXY", "member")],
+    backup: { ...backup, filesSecret: "files", extraEnv: names.map((name) => variable(name)) },
+  };
+  const accessOf = (recovery: object): object => {
+    const [members, backupPod] = podsOf(render({ ...values, recovery })).map(({ spec }) => spec);
+    const mountOf = (pod: Parsed, name: string): Parsed =>
+      pod.containers[0].volumeMounts.find((mount: Parsed) => mount.name === name)?.mountPath;
+    const volume = members.volumes.find(
+      ({ name }: Parsed) => mountOf(members, name) === mountOf(backupPod, "files"),
+    );
+    return { files: volume?.secret, env: members.containers[0].env.slice(2) };
+  };
+  assert.deepEqual(accessOf({ from: backup.to }), {
+    files: { secretName: "files", optional: true },
+    env: [...values.extraEnv, variable("AWS_CA_BUNDLE"), variable("https_proxy")],
+  });
+  assert.deepEqual(accessOf({ from: "s3://other/main", filesSecret: "other" }), {
+    files: { secretName: "other", optional: false },
+    env: values.extraEnv,
+  });
+  assert.deepEqual(accessOf({ filesSecret: "other" }), { files: undefined, env: values.extraEnv });
+});
+
 test("the PrometheusRule alerts for the monitored Services only", {
   skip: needsHelm.skip || (lacks("promtool") && "needs promtool"),
 }, () => {

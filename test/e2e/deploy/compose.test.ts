@@ -28,6 +28,20 @@ test("each Compose file builds its image once", () => {
   }
 });
 
+test("a recovery gets the variables with which the backup reached S3", () => {
+  const read = (path: string): string => readFileSync(join(projectRoot, path), "utf8");
+  const { environment, volumes } = parse(read(".deploy/compose.recover.yml")).services.m0;
+  const passed = new Map<string, string>(environment.map((line: string) => line.split("=")));
+  const settings = read("src/backup/destination/s3Settings.ts");
+  const needed = [...settings.matchAll(/read(?:\(|, )"(\w+)"/g)].map(([, name = ""]) => name);
+  assert.ok(needed.includes("HTTPS_PROXY"));
+  // Server-side encryption is requested only for writes.
+  const missing = needed.filter((name) => !passed.has(name) && !name.startsWith("QUORLET_S3_SSE"));
+  assert.deepEqual(missing, []);
+  const { target } = volumes.find(({ source }: { source: string }) => /AWS_CA_BUNDLE/.test(source));
+  assert.equal(passed.get("AWS_CA_BUNDLE"), `\${AWS_CA_BUNDLE:+${target}}`);
+});
+
 test("the members of the compose file find each other and serve", async () => {
   const text = readFileSync(join(projectRoot, ".deploy/compose.yml"), "utf8");
   const { services }: { readonly services: Readonly<Record<string, Service>> } = parse(text, {

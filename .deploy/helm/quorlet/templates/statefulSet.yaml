@@ -7,6 +7,18 @@
 {{- else if not (or (hasPrefix "s3://" $recovery.from) (and $recovery.claim (regexMatch "^/backup(/|$)" $recovery.from))) -}}
 {{- fail (printf "recovery.from must be s3://BUCKET/PATH, or a directory under /backup together with recovery.claim, but is %q" $recovery.from) -}}
 {{- end -}}
+{{- /* A recovery reaches S3 as the backup does: with the same CA file and, for the same location, the same proxy and endpoint. */ -}}
+{{- $backup := .Values.backup | default dict -}}
+{{- $filesSecret := and $recovery.from ($recovery.filesSecret | default $backup.filesSecret) -}}
+{{- $env := .Values.extraEnv | default list -}}
+{{- if and $recovery.from (eq (trimSuffix "/" $recovery.from) (trimSuffix "/" ($backup.to | default ""))) -}}
+{{- $isSet := dict -}}
+{{- range $env }}{{ $_ := set $isSet .name true }}{{ end -}}
+{{- range $backup.extraEnv -}}
+{{- $isRoute := regexMatch "^(AWS_(CA_BUNDLE|ENDPOINT_URL(_S3)?|(DEFAULT_)?REGION)|QUORLET_S3_ADDRESSING_STYLE|(?i:(https?|no)_proxy))$" .name -}}
+{{- if and $isRoute (not (hasKey $isSet .name)) }}{{ $env = append $env . }}{{ end -}}
+{{- end -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -87,7 +99,7 @@ spec:
             # A subdirectory, because the root of a volume belongs to another user.
             - name: ETCD_DATA_DIR
               value: /var/lib/quorlet/data
-            {{- range .Values.extraEnv }}
+            {{- range $env }}
             - {{ toJson . }}
             {{- end }}
           {{- with $recovery.envSecret }}
@@ -126,6 +138,10 @@ spec:
             {{- if $recovery.keySecret }}
             - { name: recovery-key, mountPath: /etc/quorlet-recovery, readOnly: true }
             {{- end }}
+            {{- if $filesSecret }}
+            # The path in the backup's pod, so that the same AWS_CA_BUNDLE is valid here.
+            - { name: backup-files, mountPath: /etc/quorlet/backup, readOnly: true }
+            {{- end }}
             {{- if $recovery.claim }}
             - { name: backup, mountPath: /backup, readOnly: true }
             {{- end }}
@@ -139,6 +155,13 @@ spec:
         - name: recovery-key
           secret:
             secretName: {{ quote . }}
+        {{- end }}
+        {{- with $filesSecret }}
+        - name: backup-files
+          secret:
+            secretName: {{ quote . }}
+            # The backup's own Secret may not exist yet in a new installation.
+            optional: {{ not $recovery.filesSecret }}
         {{- end }}
         {{- with $recovery.claim }}
         - name: backup

@@ -260,6 +260,17 @@ async function checkChart(): Promise<void> {
   await replacesPods("clearing recovery.from replaces every pod", "recovery.from=");
   await settles("the recovered cluster continues", 3);
   await saveKey(client, await startBackupPod(), 4);
+  await upgrade("replicas=0");
+  await until("all pods stop", async () => containers.size === 0);
+  await upgrade("replicas=3,extraArgs={--log-levle=warn}");
+  await until("with a misspelt flag, three pods exist and none is ready", async () => {
+    const { status } = JSON.parse(await run("kubectl get statefulset quorlet -o json"));
+    return status.replicas === 3 && !status.readyReplicas;
+  });
+  const notes = await upgrade("extraArgs={--log-level=warn}");
+  await run(/kubectl .* delete pods .*/.exec(notes)?.[0] ?? assert.fail(notes));
+  await settles("the command that the correcting upgrade prints starts the cluster", 3);
+  assert.doesNotMatch(await upgrade("replicas=3"), /delete/);
   await run("helm uninstall quorlet");
   await until("helm uninstall stops all pods", async () => containers.size === 0);
   await Promise.all(controlPlane.map((child) => child.kill9()));
