@@ -8,6 +8,7 @@ import { type CapacityOptions, runCapacity } from "./capacity.ts";
 import { addCatchUp } from "./catchUp/command.ts";
 import { readResults, sidesOfFiles } from "./compare.ts";
 import { benchCompletions } from "./completion.ts";
+import { addConditions } from "./conditions/command.ts";
 import { addEtcdSyntax, normalizeArguments } from "./etcdSyntax.ts";
 import { addFailover } from "./failover/command.ts";
 import { addInterference } from "./interference/command.ts";
@@ -19,6 +20,7 @@ import {
   type BenchOptions,
   clusterFlags,
   comparisonFlags,
+  conditionFlags,
   count,
   type LoadKind,
   loadFlags,
@@ -59,6 +61,7 @@ const introduction = `Benchmark Quorlet or any server with the etcd v3 API. For 
   quorlet bench capacity --p99 10ms --endpoints HOST:2379`;
 
 const mainGroup = "Main commands:";
+const requestGroup = "Single request types:";
 
 /** @param args the arguments after `bench`. */
 export async function runBenchCommand(args: readonly string[]): Promise<void> {
@@ -88,7 +91,8 @@ export async function runBenchCommand(args: readonly string[]): Promise<void> {
 }
 
 function printMainCommands(program: Command): void {
-  const visibleCommands = () => program.commands.filter((one) => one.helpGroup() === mainGroup);
+  const visibleCommands = () =>
+    program.commands.filter((one) => [mainGroup, requestGroup].includes(one.helpGroup()));
   program.configureHelp({ ...program.configureHelp(), visibleCommands }).outputHelp();
 }
 
@@ -133,7 +137,7 @@ function benchCommand(commandLine: string): Command {
   program.commandsGroup(mainGroup);
   add(
     "headline",
-    "reproduce the README's results in about six minutes",
+    "reproduce the README's results in about five minutes",
     [
       onlyRows,
       count("--repeats-max <n>", "runs per table to repeat if the machine was busy", 4, 0),
@@ -164,9 +168,10 @@ function benchCommand(commandLine: string): Command {
     (options: CapacityOptions, onResult) => runCapacity(withDefaults(options), onResult),
   );
   addFailover(program, commandLine);
+  addConditions(program, commandLine);
   addCompare(program);
 
-  program.commandsGroup("Single request types:");
+  program.commandsGroup(requestGroup);
   for (const [kind, text] of Object.entries(requestCommands) as [LoadKind, string][])
     addEtcdSyntax(add(kind, text, allFlags(kind), runLoad(kind)));
 
@@ -203,7 +208,9 @@ function benchCommand(commandLine: string): Command {
     "clients total warmup seed key-size val-size key-space members memory data-dir json report out label".split(
       " ",
     );
-  const unsupported = ["duration", "warmup-time", "tls", "auth", "rtt", "start-at"];
+  const unsupported = ["duration", "warmup-time", "tls", "auth", "start-at"].concat(
+    conditionFlags().map((flag) => flag.name()),
+  );
   add(
     "pipeline",
     "measure replication and storage without client connections",
@@ -240,6 +247,7 @@ function allFlags(kind: LoadKind): readonly Option[] {
     ...thresholdFlags(),
     ...existingClusterFlags(),
     ...clusterFlags(),
+    ...conditionFlags(),
     ...comparisonFlags(),
     ...outputFlags(),
   ];

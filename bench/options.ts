@@ -42,7 +42,7 @@ export interface ScenarioOptions {
 }
 
 /** For a cluster that the benchmark starts. */
-export interface ClusterOptions {
+export interface ClusterOptions extends ConditionOptions {
   readonly members: number;
   readonly memory?: boolean;
   /** The parent of the temporary data directory. */
@@ -51,8 +51,18 @@ export interface ClusterOptions {
   readonly transport?: "port" | "ws";
   readonly tls?: boolean;
   readonly auth?: boolean;
+}
+
+/** The hardware that such a cluster appears to run on. The flags' help describes each field. */
+interface ConditionOptions {
   /** Milliseconds. */
   readonly rtt?: number;
+  /** Milliseconds. */
+  readonly syncDelay?: number;
+  readonly cpuLimit?: number;
+  readonly uncached?: boolean;
+  readonly readIops?: number;
+  readonly readMbps?: number;
 }
 
 export interface ConnectionSettings {
@@ -182,12 +192,25 @@ export function clusterFlags(): readonly Option[] {
       .default("port"),
     new Option("--tls", "use TLS for clients and peers").implies(processes),
     new Option("--auth", "enable authentication and run as a non-root user"),
-    duration("--rtt <time>", "round-trip time between members, such as 80ms", 0).implies(processes),
-    dataDirFlag(),
+    new Option(
+      "--data-dir <path>",
+      "keep the data in a temporary subdirectory of this one; with the directory of a member from init or join, measure that member's cluster instead",
+    ),
     toggle("--memory", "keep data in memory only").conflicts("durable"),
     toggle("--durable", "keep data on disk").hideHelp(),
     toggle("--embedded", "run the cluster in this process, without sockets"),
   ]);
+}
+
+export function conditionFlags(): readonly Option[] {
+  return inGroup("Conditions of a new cluster (each implies --transport ws):", [
+    duration("--rtt <time>", "round-trip time between members, such as 80ms", 0),
+    duration("--sync-delay <time>", "time added to each disk sync, such as 10ms", 0),
+    new Option("--cpu-limit <cores>", "CPU limit of each member, such as 0.25").argParser(cores),
+    new Option("--uncached", "evict the stores from the page cache once a second"),
+    count("--read-iops <n>", "disk reads per second of each member", undefined, 2, 1e9),
+    count("--read-mbps <n>", "megabytes that each member can read per second", undefined, 1, 1e6),
+  ]).map((flag) => flag.implies({ transport: "ws" }));
 }
 
 export function comparisonFlags(): readonly Option[] {
@@ -280,8 +303,14 @@ export function pidList(flags: string, text: string): Option {
   );
 }
 
-const dataDirFlag = (): Option =>
+export const dataDirFlag = (): Option =>
   new Option("--data-dir <path>", "keep the data in a temporary subdirectory of this one");
+
+function cores(text: string): number {
+  // The kernel's smallest quota is 1 ms in 100 ms.
+  if (/^\d*\.?\d+$/.test(text) && Number(text) >= 0.01 && Number(text) <= 1024) return Number(text);
+  throw new InvalidArgumentError("It must be a number of cores from 0.01 to 1024, such as 0.25.");
+}
 
 const toggle = (flags: string, text: string): Option =>
   new Option(flags, text).default(false, "off");

@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { repeatedFlagWarning } from "../src/cli/flags/repeated.ts";
 
 export function warnOfRepeatedFlags(command: Command): void {
-  for (const option of command.options) {
+  for (const option of command.options.filter(({ variadic }) => !variadic)) {
     const values = new Set<unknown>();
     command.on(`option:${option.name()}`, (value: unknown) => {
       if (values.size === 1 && !values.has(value))

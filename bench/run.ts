@@ -78,6 +78,7 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
     );
   }
   const before = await countersOf(target.endpoints, access);
+  const eviction = await target.evict?.();
   const results = await runPhase(plan, "measuring", {
     verb,
     access,
@@ -85,7 +86,7 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
     ratePerSec: rate,
     startAtMs: options.startAt,
     ...limit(total, duration),
-  });
+  }).finally(() => eviction?.[Symbol.asyncDispose]());
   if (results.every(({ latencies }) => latencies.count === 0)) interrupted.throwIfAborted();
   const hasStopped = results.some(({ stopped }) => stopped !== undefined);
   const after = hasStopped ? undefined : await countersOf(target.endpoints, access);

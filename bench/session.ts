@@ -15,6 +15,12 @@ import { leaderOnly, type Target } from "./targets/target.ts";
 /** Servers are idle if they use less than `cpuMs` in `ms`. */
 const idleCheck = { ms: 200, cpuMs: 30, attemptsMax: 15 };
 
+interface RunRequest extends Pick<RunPlan, "verb" | "options" | "target" | "round"> {
+  readonly isFilled?: true;
+  /** The clusters that must be idle first. Default: the session's own. */
+  readonly others?: readonly Target[];
+}
+
 export class Session implements AsyncDisposable {
   readonly openers: readonly OpenTarget[];
   readonly #targets: Target[] = [];
@@ -59,10 +65,8 @@ export class Session implements AsyncDisposable {
     return true;
   }
 
-  async run(
-    request: Pick<RunPlan, "verb" | "options" | "target" | "round"> & { isFilled?: true },
-  ): Promise<BenchResult> {
-    const { verb, options, target } = request;
+  async run(request: RunRequest): Promise<BenchResult> {
+    const { verb, options, target, others = this.#targets } = request;
     const { workload, keySize, valSize, keySpace } = options;
     const keys = workload?.name ?? `${keySize} ${valSize} ${keySpace}`;
     const isNeeded = workload !== undefined || needsKeys(verb, options);
@@ -78,7 +82,7 @@ export class Session implements AsyncDisposable {
       isFilled: isFilled || workload !== undefined,
       pool: this.#pool,
     };
-    await untilIdle(this.#targets.flatMap((other) => (other === target ? [] : other.pids)));
+    await untilIdle(others.flatMap((other) => (other === target ? [] : other.pids)));
     const run = options.client === "go" || target.generator ? runGoClient : runBench;
     if (!options.profile) return await run(plan);
     // An extra run keeps the fill and the warm-up out of the profile.

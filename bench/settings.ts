@@ -46,7 +46,8 @@ function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<st
       : {
           cluster: isExisting ? "existing" : "new",
           ...(!isExisting && flags("members transport memory embedded")),
-          ...(!isExisting && flags("tls auth rtt", false)),
+          ...(!isExisting &&
+            flags("tls auth rtt syncDelay cpuLimit uncached readIops readMbps", false)),
         }),
     machine: `${machine.cores} × ${machine.cpu}, Node ${machine.node}`,
     "--duration": duration === undefined ? "none" : `${duration / 1000}s`,

@@ -1,8 +1,9 @@
 // Delays the disk syncs of one process, without root privileges. Requires Linux and a C compiler.
-import { execFileSync, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Environment } from "../harness/child.ts";
+import { compileC } from "../harness/compileC.ts";
 import { tempDir } from "../harness/tempDir.ts";
 
 /** Go bypasses libc, so the preloaded library intercepts the system calls with seccomp. */
@@ -22,17 +23,17 @@ const source = `
 static int listener;
 static const char *control;
 
-static long delay_ms(void) {
-  long ms = 0;
+static double delay_ms(void) {
+  double ms = 0;
   FILE *file = fopen(control, "re");
-  if (file) { if (fscanf(file, "%ld", &ms) != 1) ms = 0; fclose(file); }
+  if (file) { if (fscanf(file, "%lf", &ms) != 1) ms = 0; fclose(file); }
   return ms;
 }
 
-static long now_ms(void) {
+static double now_ms(void) {
   struct timespec now;
   clock_gettime(CLOCK_MONOTONIC, &now);
-  return now.tv_sec * 1000 + now.tv_nsec / 1000000;
+  return now.tv_sec * 1e3 + now.tv_nsec / 1e6;
 }
 
 static void *delay_syncs(void *unused) {
@@ -42,7 +43,9 @@ static void *delay_syncs(void *unused) {
   for (;;) {
     struct seccomp_notif request = { 0 };
     if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &request) != 0) continue;
-    for (long start = now_ms(); now_ms() - start < delay_ms();) usleep(5000);
+    /* The delay is read again every 50 ms, so that a lower one releases a waiting sync. */
+    for (double start = now_ms(), left; (left = start + delay_ms() - now_ms()) > 0;)
+      usleep(1000 * (left < 50 ? left : 50));
     struct seccomp_notif_resp response = { request.id, 0, 0, SECCOMP_USER_NOTIF_FLAG_CONTINUE };
     ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &response);
   }
@@ -68,18 +71,8 @@ __attribute__((constructor)) static void install(void) {
 `;
 
 /** @returns the path of the library; undefined if this machine cannot build it. */
-export function buildSlowDisk(): string | undefined {
-  const library = join(tempDir(), "slow-disk.so");
-  try {
-    execFileSync("cc", ["-shared", "-fPIC", "-pthread", "-o", library, "-x", "c", "-"], {
-      input: source,
-      stdio: "pipe",
-    });
-    return library;
-  } catch {
-    return undefined;
-  }
-}
+export const buildSlowDisk = (): string | undefined =>
+  compileC("slow-disk.so", source, ["-shared", "-fPIC", "-pthread"]);
 
 export class SlowDisks {
   readonly #folder = tempDir();

@@ -29,6 +29,8 @@ export interface ProcessClusterOptions {
   readonly scheme?: "http" | "https";
   readonly peerScheme?: "http" | "https";
   readonly env?: (member: number) => Environment;
+  /** Runs as soon as the process of a member exists. */
+  readonly onSpawn?: (member: number, pid: number) => void;
   /** Starts a proxy for a member's peer port, and returns the port to advertise. */
   readonly peerProxy?: (member: number, port: number) => Promise<number>;
   /** Runs before a member first starts, with the flags that `snapshot restore` needs. */
@@ -123,7 +125,7 @@ export class ProcessCluster implements AsyncDisposable {
   spawn(at: number): void {
     if (this.#isThreaded && at > 0) return;
     const { kind, path } = this.#program;
-    const { flags = [], env } = this.#options;
+    const { flags = [], env, onSpawn } = this.#options;
     // The user's variables describe another server, possibly with its data directory.
     const unset = Object.keys(process.env).filter((name) => name.startsWith("ETCD_"));
     this.member(at).child = new Child({
@@ -135,6 +137,7 @@ export class ProcessCluster implements AsyncDisposable {
       ],
       env: { ...Object.fromEntries(unset.map((name) => [name, undefined])), ...env?.(at) },
     });
+    if (this.pid(at) !== 0) onSpawn?.(at, this.pid(at));
   }
 
   /** Starts a member and waits until it is ready. */

@@ -1,20 +1,25 @@
 // The flags that select an existing cluster. They are the CLI's, with its ETCDCTL_* variables.
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { type Command, Option } from "commander";
 import { settingsOf } from "../../src/cli/clusterSettings.ts";
 import { valueErrorOf } from "../../src/cli/flags/clientSyntax.ts";
 import { globalFlags, globalsOf, variableOf } from "../../src/cli/globals.ts";
 import { StandardOutput } from "../../src/cli/output/standardOutput.ts";
 import { processIo } from "../../src/cli/process.ts";
-import { type ConnectionSettings, inGroup, pidList } from "../options.ts";
+import { isInUse, nestedName, pkiName } from "../../src/storage/directory/dataDir.ts";
+import { type ConnectionSettings, conditionFlags, inGroup, pidList } from "../options.ts";
 
 const listed = ["endpoints", "user", "cacert", "cert", "key"];
 const outputFlags = ["write-out", "hex", "debug"];
 const cliFlags = Object.entries(globalFlags).filter(([name]) => !outputFlags.includes(name));
 /** Options that ask for a new cluster. They take priority over ETCDCTL_ENDPOINTS. */
-const startOptions =
-  "peer peerOnly members memory durable dataDir embedded transport processes tls auth users rtt".split(
+const startOptions = [
+  ..."peer peerOnly members memory durable dataDir embedded transport processes tls auth users".split(
     " ",
-  );
+  ),
+  ...conditionFlags().map((flag) => flag.attributeName()),
+];
 
 export function existingClusterFlags(): readonly Option[] {
   return inGroup("Existing cluster (accepts the CLI's connection flags and ETCDCTL_* variables):", [
@@ -34,6 +39,7 @@ export function existingClusterFlags(): readonly Option[] {
 /** Replaces the command's connection flags by the options `endpoints` and `connection`. */
 export async function resolveConnection(command: Command): Promise<void> {
   command.setOptionValue("connection", { access: {} } satisfies ConnectionSettings);
+  const memberDir = takeMemberDirectory(command);
   if (command.getOptionValue("keyPrefix") === undefined) return;
   const given = new Map<string, string>();
   for (const [name, flag] of cliFlags) {
@@ -50,9 +56,9 @@ export async function resolveConnection(command: Command): Promise<void> {
   command.setOptionValue("endpoints", []);
   const isSet = (name: string): boolean => given.has(name) || !!process.env[variableOf(name)];
   const startsCluster = startOptions.some((key) => command.getOptionValueSource(key) === "cli");
-  const hasEndpoints = ["endpoints", "discovery-srv"].some((name) =>
-    startsCluster ? given.has(name) : isSet(name),
-  );
+  const hasEndpoints =
+    memberDir !== undefined ||
+    ["endpoints", "discovery-srv"].some((name) => (startsCluster ? given.has(name) : isSet(name)));
   if (!hasEndpoints && command.getOptionValueSource("against") !== "cli") {
     const [unused] = given.keys();
     if (unused !== undefined) throw new Error(`--${unused} requires --endpoints`);
@@ -62,6 +68,7 @@ export async function resolveConnection(command: Command): Promise<void> {
   const settings = await settingsOf(globals, {
     tool: "quorlet",
     io: processIo(new StandardOutput()),
+    local: memberDir === undefined ? undefined : { dataDir: memberDir, given },
   });
   const { endpoints, isSecure, tls, token, credentials } = settings;
   if (endpoints.length === 0) throw new Error("--endpoints must name at least one member");
@@ -75,6 +82,34 @@ export async function resolveConnection(command: Command): Promise<void> {
   };
   if (hasEndpoints) command.setOptionValue("endpoints", endpoints);
   command.setOptionValue("connection", { access, credentials } satisfies ConnectionSettings);
+}
+
+/**
+ * As in the CLI, --data-dir with the directory of a member from `init` or `join` selects that member.
+ * The data directory of a server is never taken as the place for a new cluster.
+ */
+function takeMemberDirectory(command: Command): string | undefined {
+  const { dataDir } = command.opts<{ dataDir?: string }>();
+  if (dataDir === undefined) return undefined;
+  const hasKeys = existsSync(join(dataDir, pkiName));
+  if (!hasKeys && !isInUse(dataDir) && !existsSync(join(dataDir, nestedName, "snap")))
+    return undefined;
+  const reject = (reason: string): never => {
+    throw new Error(
+      `--data-dir ${dataDir} belongs to a member, ${reason}. To measure a new cluster on that disk, name another directory.`,
+    );
+  };
+  if (!command.options.some(({ long, hidden }) => long === "--endpoints" && !hidden))
+    reject(`but bench ${command.name()} cannot measure an existing cluster`);
+  if (!hasKeys) reject("but has no keys from init or join: connect with --endpoints instead");
+  const other = command.options.find((flag) => {
+    const key = flag.attributeName();
+    const isGiven = command.getOptionValueSource(key) === "cli";
+    return isGiven && key !== "dataDir" && startOptions.includes(key);
+  });
+  if (other) reject(`but ${other.long} requires a new cluster`);
+  command.setOptionValue("dataDir", undefined);
+  return dataDir;
 }
 
 /** The command line for reports, without credentials. */

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { type Program, quorlet, requireEtcd } from "../harness/programs.ts";
 import { newScope, type Scope } from "../load/scope.ts";
-import type { TargetOptions } from "../options.ts";
+import { conditionFlags, type TargetOptions } from "../options.ts";
 import { buildCommit } from "./commit.ts";
 import { embeddedTarget } from "./embedded.ts";
 import { existingTarget } from "./existing.ts";
@@ -55,26 +55,31 @@ function scopeOf(options: TargetOptions): Scope {
 const start = (program: Program, options: TargetOptions): Promise<Target> =>
   startTarget(program, options, scopeOf(options));
 
+const peerSyntax = /^(\w+)(?:=(.+))?$/;
+
+/** The program that a value of --peer selects; undefined if it selects something else. */
+export function programOf(peer: string): Program | undefined {
+  const [, kind, path] = peerSyntax.exec(peer) ?? [];
+  if (kind === "etcd") return requireEtcd(path);
+  if (kind === "commit") return buildCommit(path ?? "HEAD");
+  if (kind !== "build") return undefined;
+  const entry = resolve(path ?? "", ".build/bundle/main.js");
+  if (!existsSync(entry))
+    throw new Error(`--peer build=DIR requires a built Quorlet; ${entry} does not exist`);
+  return { kind: "quorlet", name: "other build", path: entry };
+}
+
 function peerOf(peer: string, options: TargetOptions): OpenTarget {
-  const [, kind, path] = /^(\w+)(?:=(.+))?$/.exec(peer) ?? [];
-  const starter = (program: Program) => () => start(program, options);
+  const program = programOf(peer);
+  if (program !== undefined) return () => start(program, options);
+  const [, kind, path] = peerSyntax.exec(peer) ?? [];
   switch (kind) {
-    case "etcd":
-      return starter(requireEtcd(path));
     case "zookeeper":
       return () => startZooKeeper(options.members, path);
     case "users":
       return () => start({ ...quorlet, name: "with users" }, { ...options, auth: true });
     case "top":
       return async () => await withTop(await start({ ...quorlet, name: "with top" }, options));
-    case "commit":
-      return starter(buildCommit(path ?? "HEAD"));
-    case "build": {
-      const entry = resolve(path ?? "", ".build/bundle/main.js");
-      if (!existsSync(entry))
-        throw new Error(`--peer build=DIR requires a built Quorlet; ${entry} does not exist`);
-      return starter({ kind: "quorlet", name: "other build", path: entry });
-    }
     default:
       throw new Error(
         `--peer must be etcd, zookeeper, commit, build, users or top; received "${peer}"`,
@@ -84,6 +89,12 @@ function peerOf(peer: string, options: TargetOptions): OpenTarget {
 
 function rejectConflicts(options: TargetOptions): void {
   const { peer, client, transport, connection } = options;
+  const conditions = Object.fromEntries(
+    conditionFlags().map((flag) => [
+      `--${flag.name()}`,
+      Reflect.get(options, flag.attributeName()),
+    ]),
+  );
   const given: Readonly<Record<string, unknown>> = {
     "--endpoints": options.endpoints?.length,
     "--against": options.against?.length,
@@ -92,7 +103,7 @@ function rejectConflicts(options: TargetOptions): void {
     "--embedded": options.embedded,
     "--tls": options.tls,
     "--auth": options.auth,
-    "--rtt": options.rtt,
+    ...conditions,
     "--user": connection.credentials ?? connection.access.token,
     "--cacert or --cert": connection.access.isSecure,
     "a TLS endpoint": options.endpoints?.some((endpoint) => /^(https|unixs):/.test(endpoint)),
@@ -101,7 +112,8 @@ function rejectConflicts(options: TargetOptions): void {
     [`--client ${client}`]: true,
     [`--transport ${transport}`]: true,
   };
-  const settings = ["--tls", "--auth", "--rtt"];
+  const needProcesses = ["--tls", ...Object.keys(conditions)];
+  const settings = [...needProcesses, "--auth"];
   const users = ["--auth", "--user", "--peer users"];
   const unequal = "both servers must have the same settings";
   const rules: readonly (readonly [string, readonly string[], string])[] = [
@@ -118,11 +130,15 @@ function rejectConflicts(options: TargetOptions): void {
     ["--peer zookeeper", [...settings, "--memory", "--data-dir"], unequal],
     [
       "--memory",
-      ["--tls", "--rtt", "--transport ws"],
+      [...needProcesses, "--transport ws"],
       "separate processes keep their data on disk",
     ],
-    ["--transport port", ["--tls", "--rtt"], "it requires separate processes"],
-    ["--client go", [...users, "--tls", "--cacert or --cert"], "use the built-in generator"],
+    ["--transport port", needProcesses, "it requires separate processes"],
+    [
+      "--client go",
+      [...users, "--tls", "--cacert or --cert", "--uncached"],
+      "use the built-in generator",
+    ],
     ["--client ws", users, "use the built-in generator"],
   ];
   for (const [flag, conflicts, reason] of rules) {

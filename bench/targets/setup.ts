@@ -21,9 +21,11 @@ export const setupText = ({ version, topology, settings }: Setup): string =>
 
 export function startedSetup(
   version: string,
-  { members, memory, tls, auth, rtt }: ClusterOptions,
+  options: ClusterOptions,
   form: "processes" | "threads" | "embedded",
 ): Setup {
+  const { members, memory, tls, auth, rtt, syncDelay, cpuLimit, uncached, readIops, readMbps } =
+    options;
   const topology = {
     processes: members === 1 ? "in its own process" : "as separate processes",
     threads: members === 1 ? "as a thread" : "as threads of one process, without peer sockets",
@@ -33,6 +35,11 @@ export function startedSetup(
     memory ? "in memory" : "on disk with fsync",
     ...securityOf(tls, auth),
     ...(rtt ? [`${rtt} ms between members`] : []),
+    ...(syncDelay ? [`${syncDelay} ms added to each sync`] : []),
+    ...(cpuLimit ? [`${counted(cpuLimit, "core")} per member`] : []),
+    ...(uncached ? ["stores not in the page cache"] : []),
+    ...(readIops ? [`${readIops} disk reads per second`] : []),
+    ...(readMbps ? [`disk reads of ${readMbps} MB per second`] : []),
   ];
   return {
     version,

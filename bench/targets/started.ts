@@ -2,7 +2,8 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { makeCertificate } from "../../src/server/tls/selfSigned.ts";
-import { PeerNetwork } from "../harness/peerNetwork.ts";
+import { Hardware } from "../conditions/hardware.ts";
+import { keepEvicting } from "../conditions/pageCache.ts";
 import { ProcessCluster } from "../harness/processCluster.ts";
 import type { Program } from "../harness/programs.ts";
 import { tempDir } from "../harness/tempDir.ts";
@@ -24,39 +25,48 @@ export async function startTarget(
   options: ClusterOptions,
   scope: Scope = newScope(),
 ): Promise<Target> {
-  const { members, transport, memory, dataDir, tls, auth, rtt } = options;
+  const { members, transport, memory, dataDir, tls } = options;
   const { flags, access } = tls ? tlsSettings() : { flags: [], access: {} };
-  const network = rtt ? new PeerNetwork({ delayMs: rtt / 2 }) : undefined;
-  const startMs = performance.now();
-  const cluster = await ProcessCluster.start({
-    program,
-    members,
-    parentDir: dataDir,
-    threads: transport !== "ws",
-    flags: [...flags, ...quotaFlags(program), ...(memory ? ["--memory"] : [])],
-    ...(tls && { scheme: "https", peerScheme: "https" }),
-    ...(network && { peerProxy: network.addProxy }),
-  });
-  const { name, endpoint, pids } = cluster;
-  const startup = { ms: performance.now() - startMs, ...usageOf(pids) };
-  const endpoints = await leaderFirst(cluster.endpoints, access);
-  const isEtcd = program.kind === "etcd";
-  const version = (isEtcd ? undefined : await versionAt(endpoint, access)) ?? program.name;
-  const credentials = auth ? await enableAuth(endpoint, access) : undefined;
-  return {
-    name,
-    endpoints,
-    pids,
-    startup,
-    setup: startedSetup(version, options, isEtcd || transport === "ws" ? "processes" : "threads"),
-    // Compaction requires the root role.
-    scope: { ...scope, mayCompact: scope.mayCompact && !auth },
-    access: () => logIn(endpoint, access, credentials),
-    [Symbol.asyncDispose]: async () => {
-      await cluster[Symbol.asyncDispose]();
-      await network?.[Symbol.asyncDispose]();
-    },
+  const hardware = new Hardware(program, options);
+  let cluster: ProcessCluster | undefined;
+  const close = async (): Promise<void> => {
+    await cluster?.[Symbol.asyncDispose]();
+    await hardware[Symbol.asyncDispose]();
   };
+  try {
+    const startMs = performance.now();
+    cluster = await ProcessCluster.start({
+      program,
+      members,
+      parentDir: dataDir,
+      threads: transport !== "ws",
+      flags: [...flags, ...quotaFlags(program), ...(memory ? ["--memory"] : [])],
+      ...(tls && { scheme: "https", peerScheme: "https" }),
+      ...hardware.clusterOptions,
+    });
+    const { name, endpoint, pids, folder } = cluster;
+    const startup = { ms: performance.now() - startMs, ...usageOf(pids) };
+    const endpoints = await leaderFirst(cluster.endpoints, access);
+    const isEtcd = program.kind === "etcd";
+    const version = (isEtcd ? undefined : await versionAt(endpoint, access)) ?? program.name;
+    const credentials = options.auth ? await enableAuth(endpoint, access) : undefined;
+    await hardware.onReady(cluster);
+    return {
+      name,
+      endpoints,
+      pids,
+      startup,
+      setup: startedSetup(version, options, isEtcd || transport === "ws" ? "processes" : "threads"),
+      // Compaction requires the root role.
+      scope: { ...scope, mayCompact: scope.mayCompact && !options.auth },
+      access: () => logIn(endpoint, access, credentials),
+      ...(options.uncached && { evict: () => keepEvicting(folder, pids) }),
+      [Symbol.asyncDispose]: close,
+    };
+  } catch (error) {
+    await close();
+    throw error;
+  }
 }
 
 /** Connections are assigned in this order, so the election does not decide how many reach the leader. */

@@ -1,0 +1,156 @@
+// `bench conditions`: ordinary loads on slow disks, distant members and limited CPUs, against peers.
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Program, quorlet } from "../harness/programs.ts";
+import { onInterruptedExit } from "../interrupt.ts";
+import {
+  type BenchOptions,
+  clusterFlags,
+  count,
+  dataDirFlag,
+  duration,
+  loadFlags,
+  only,
+  outputFlags,
+  requestFlags,
+} from "../options.ts";
+import { htmlPage } from "../report/html.ts";
+import { Output } from "../report/output.ts";
+import { htmlTable, wrap } from "../report/table.ts";
+import type { BenchResult } from "../result.ts";
+import { programOf } from "../targets/openTarget.ts";
+import { startTarget } from "../targets/started.ts";
+import { type Cell, violationsOf } from "./cells.ts";
+import { measureCondition, type Server } from "./measure.ts";
+import { type Condition, conditions, type Load, loads } from "./plan.ts";
+import { conditionTables, figureText } from "./table.ts";
+
+interface Options extends Omit<BenchOptions, "peer"> {
+  readonly peer: readonly string[];
+  readonly duration: number;
+  readonly loads: readonly Load[];
+  readonly conditions: readonly Condition[];
+}
+
+export function addConditions(program: Command, commandLine: string): void {
+  const command = program
+    .command("conditions")
+    .description("compare with peers on slow disks, networks and CPUs")
+    .addHelpText("after", listsText())
+    .action((options: Options) => run(options, commandLine));
+  const flags = [
+    new Option(
+      "--peer <kind...>",
+      "etcd[=PATH], commit[=REVISION] or build=DIR; may be repeated",
+    ).makeOptionMandatory(),
+    selection("--loads <list>", "loads to run", loads),
+    selection("--conditions <list>", "conditions to create", conditions),
+    duration("--duration <time>", "length of each run").default(2_000, "2s"),
+    count("--rounds <n>", "runs per cell and server; one more if in doubt", 2),
+    count(
+      "--loss-max <percent>",
+      "exit with code 1 if every round of a cell is slower than a commit or build by more than this",
+      undefined,
+      0,
+      99,
+    ),
+    ...only(loadFlags("put"), "seed generators"),
+    ...only(clusterFlags(), "members tls auth"),
+    dataDirFlag(),
+    ...only(outputFlags(), "json report out"),
+  ];
+  for (const flag of flags) command.addOption(flag.helpGroup("Options:"));
+}
+
+async function run(given: Options, commandLine: string): Promise<void> {
+  const { peer: peers, loads, conditions, ...flags } = given;
+  const defaults = [...loadFlags("put"), ...requestFlags()].map((flag) => [
+    flag.attributeName(),
+    flag.defaultValue,
+  ]);
+  const options = { ...Object.fromEntries(defaults), ...flags, transport: "ws" };
+  const servers = serversOf(peers, options);
+  if (flags.lossMax !== undefined && !servers.some(({ isBaseline }) => isBaseline))
+    throw new Error("--loss-max requires --peer commit=REVISION or --peer build=DIR");
+  const output = new Output({ name: "conditions", commandLine }, flags);
+  const records: BenchResult[] = [];
+  const cells: Cell[] = [];
+  const finish = (isPartial: boolean): void => {
+    if (cells.length === 0) return;
+    const tables = conditionTables(cells, isPartial);
+    const html = htmlPage({
+      title: servers.map(({ name }) => name).join(" compared with "),
+      machine: output.machine,
+      commands: [commandLine],
+      failures: [],
+      answers: [],
+      body: tables.map(htmlTable),
+    });
+    output.finish({
+      records: isPartial ? records.map((record) => ({ ...record, isPartial })) : records,
+      tables,
+      html,
+    });
+  };
+  const onResult = (measured: BenchResult): void => {
+    const result = { ...measured, command: commandLine, machine: output.machine };
+    records.push(result);
+    if (flags.json) output.print(result, []);
+  };
+  const onCell = (cell: Cell): void => {
+    const position = `${cells.push(cell)}/${loads.length * conditions.length}`;
+    const reason = cell.sides[0]?.unavailable;
+    const figures = cell.sides.map((side) => figureText(cell, side)).join(" against ");
+    // With --json, this is the only place that has the reason.
+    const text = reason ? `not measured${flags.json ? `: ${reason}` : ""}` : figures;
+    console.error(wrap(`${position} ${cell.load}, ${cell.condition}: ${text}`).join("\n"));
+  };
+  using _ = onInterruptedExit(() => finish(true));
+  for (const condition of conditions)
+    await measureCondition(condition, { options, servers, loads, onResult, onCell });
+  finish(false);
+  for (const violation of violationsOf(cells, flags.lossMax)) {
+    console.error(wrap(`FAIL: ${violation}`).join("\n"));
+    process.exitCode = 1;
+  }
+}
+
+function serversOf(peers: readonly string[], options: BenchOptions): readonly Server[] {
+  const programs = [quorlet, ...peers.map(peerProgram)];
+  return programs.map((program, at) => {
+    const isRepeated = programs.findIndex(({ name }) => name === program.name) < at;
+    const name = isRepeated ? `${program.name} (${at})` : program.name;
+    return {
+      name,
+      isBaseline: at > 0 && program.kind === "quorlet",
+      open: (condition) => startTarget({ ...program, name }, { ...options, ...condition.options }),
+    };
+  });
+}
+
+function peerProgram(peer: string): Program {
+  const program = programOf(peer);
+  if (program !== undefined) return program;
+  throw new Error(`--peer must be etcd, commit or build; received "${peer}"`);
+}
+
+/** A flag whose value is a list of names. The order remains that of `all`. */
+function selection(flags: string, text: string, all: readonly { name: string }[]): Option {
+  const known = all.map(({ name }) => name);
+  return new Option(flags, `${text}, separated by commas`).default(all, "all").argParser((list) => {
+    const names = list.split(",");
+    if (names.every((name) => known.includes(name)))
+      return all.filter(({ name }) => names.includes(name));
+    throw new InvalidArgumentError(`The names are ${known.join(", ")}.`);
+  });
+}
+
+function listsText(): string {
+  const line = (name: string, text: string): string => `  ${name.padEnd(14)}${text}`;
+  return [
+    "\nLoads:",
+    ...loads.map(({ name, text }) => line(name, text)),
+    "\nConditions, with the flags that create them in other commands:",
+    ...conditions.map(({ name, flags }) => line(name, flags)),
+    "\nAll loads under all conditions take about ten minutes with one peer.",
+  ].join("\n");
+}

@@ -1,0 +1,207 @@
+// Limits the CPU time and disk reads of processes with Linux control groups, version 1 or 2.
+// Every group is created under the group of this process, so that its limits still apply.
+import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
+import { join, relative } from "node:path";
+import { errorCode, errorMessage } from "../../src/base/builtins.ts";
+import { Unavailable } from "./unavailable.ts";
+
+export interface Limits {
+  readonly cores?: number | undefined;
+  readonly reads?: ReadLimits | undefined;
+}
+
+interface ReadLimits {
+  /** MAJOR:MINOR of a whole disk. */
+  readonly device: string;
+  readonly perSec: number | undefined;
+  readonly bytesPerSec: number | undefined;
+}
+
+export interface ControlGroup extends Disposable {
+  add(pid: number): void;
+}
+
+/** The kernel's files. Tests replace them. */
+export interface KernelFiles {
+  read(path: string): string;
+  write(path: string, text: string): void;
+  mkdir(path: string): void;
+  rmdir(path: string): void;
+}
+
+type Controller = "cpu" | "io";
+
+interface Hierarchy {
+  readonly version: 1 | 2;
+  /** The directory of the group in which this process started. */
+  readonly parent: string;
+}
+
+/** The default of the kernel, Docker and Kubernetes. */
+const periodUs = 100_000;
+/** A group is busy until its killed processes have ended. */
+const removal = { attemptsMax: 500, pauseMs: 10 };
+
+const kernelFiles: KernelFiles = {
+  read: (path) => readFileSync(path, "utf8"),
+  write: (path, text) => writeFileSync(path, text, { flag: "r+" }),
+  mkdir: (path) => void mkdirSync(path),
+  rmdir: (path) => rmdirSync(path),
+};
+
+export class ControlGroups implements Disposable {
+  readonly #files: KernelFiles;
+  readonly #name = `quorlet-bench-${process.pid}`;
+  readonly #groups = new Set<ControlGroup>();
+  /** Reverts the changes to a version 2 parent, when run in reverse order. */
+  readonly #undo: (() => void)[] = [];
+  /** /proc/self/cgroup, before this process moved. */
+  #membership: string | undefined;
+  #hasMoved = false;
+  #created = 0;
+
+  constructor(files = kernelFiles) {
+    this.#files = files;
+  }
+
+  /** @throws {Unavailable} */
+  create(limits: Limits): ControlGroup {
+    const name = `${this.#name}-${++this.#created}`;
+    const directories = new Set<string>();
+    const group: ControlGroup = {
+      add: (pid) => {
+        for (const path of directories) this.#files.write(join(path, "cgroup.procs"), `${pid}`);
+      },
+      [Symbol.dispose]: () => {
+        if (this.#groups.delete(group)) for (const path of directories) this.#remove(path);
+      },
+    };
+    this.#groups.add(group);
+    try {
+      for (const controller of ["cpu", "io"] as const) {
+        if ((controller === "cpu" ? limits.cores : limits.reads) === undefined) continue;
+        const { version, parent } = this.#hierarchyOf(controller);
+        if (version === 2) this.#enable(controller, parent);
+        const path = join(parent, name);
+        if (!directories.has(path)) this.#files.mkdir(path);
+        directories.add(path);
+        for (const [file, text] of settingsOf(controller, version, limits))
+          this.#files.write(join(path, file), text);
+      }
+      return group;
+    } catch (cause) {
+      group[Symbol.dispose]();
+      if (cause instanceof Unavailable) throw cause;
+      const isDenied = ["EACCES", "EPERM", "EROFS"].includes(`${errorCode(cause)}`);
+      const reason = isDenied
+        ? "root and a writable /sys/fs/cgroup are required"
+        : errorMessage(cause);
+      throw new Unavailable(`cannot create a control group: ${reason}`, { cause });
+    }
+  }
+
+  /** Removes all groups. Their processes must have been killed. */
+  [Symbol.dispose](): void {
+    for (const group of [...this.#groups]) group[Symbol.dispose]();
+    for (const undo of this.#undo.splice(0).reverse()) {
+      try {
+        undo();
+      } catch (error) {
+        console.error(`Cannot restore the control group: ${errorMessage(error)}`);
+      }
+    }
+    this.#hasMoved = false;
+  }
+
+  #hierarchyOf(controller: Controller): Hierarchy {
+    this.#membership ??= this.#files.read("/proc/self/cgroup");
+    const name = controller === "io" ? "blkio" : controller;
+    const groups = [...this.#membership.matchAll(/^\d+:([^:]*):(.*)$/gm)];
+    const first = groups.find(([, names = ""]) => names.split(",").includes(name));
+    const [, , own] = first ?? groups.find(([, names]) => names === "") ?? [];
+    // The fields are the mount's root, its mount point, its type and its options.
+    const mount = /^\S+ \S+ \S+ (\S+) (\S+) .* - (cgroup2?) \S+ (\S+)$/gm;
+    const mounts = this.#files.read("/proc/self/mountinfo").matchAll(mount);
+    for (const [, root = "", point = "", type, options = ""] of mounts) {
+      const hasController = first ? options.split(",").includes(name) : type === "cgroup2";
+      if (!hasController || own === undefined || own.startsWith("/..")) continue;
+      const path = relative(root, own);
+      if (!path.startsWith("..")) return { version: first ? 1 : 2, parent: join(point, path) };
+    }
+    throw new Unavailable(`no control group with the ${controller} controller is mounted`);
+  }
+
+  /** In version 2, a group other than the root cannot have both processes and limited children. */
+  #enable(controller: Controller, parent: string): void {
+    const files = this.#files;
+    const words = (file: string) =>
+      files.read(join(parent, file)).match(/\S+/g) ?? ([] as string[]);
+    if (words("cgroup.subtree_control").includes(controller)) return;
+    const isAlone = words("cgroup.procs").every((pid) => pid === `${process.pid}`);
+    if (!isAlone || !words("cgroup.controllers").includes(controller))
+      throw new Unavailable(
+        `cgroup v2 requires a group with the ${controller} controller and no other process; start the benchmark with systemd-run --scope -p Delegate=yes, and without npm`,
+      );
+    if (!this.#hasMoved) {
+      const own = join(parent, this.#name);
+      files.mkdir(own);
+      this.#undo.push(() => this.#remove(own));
+      files.write(join(own, "cgroup.procs"), `${process.pid}`);
+      this.#undo.push(() => files.write(join(parent, "cgroup.procs"), `${process.pid}`));
+      this.#hasMoved = true;
+    }
+    const control = join(parent, "cgroup.subtree_control");
+    files.write(control, `+${controller}`);
+    this.#undo.push(() => files.write(control, `-${controller}`));
+  }
+
+  /** Blocks, because it also runs while the process exits. */
+  #remove(path: string): void {
+    for (let attempt = 1; ; attempt++) {
+      try {
+        this.#files.rmdir(path);
+        return;
+      } catch (error) {
+        if (errorCode(error) !== "EBUSY" || attempt === removal.attemptsMax) {
+          console.error(`Cannot remove a control group: ${errorMessage(error)}`);
+          return;
+        }
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, removal.pauseMs);
+      }
+    }
+  }
+}
+
+let shared: ControlGroups | undefined;
+
+/** The groups of this process, which are removed when it exits, also after an interrupt. */
+export function ownControlGroups(): ControlGroups {
+  if (shared !== undefined) return shared;
+  const groups = new ControlGroups();
+  process.on("exit", () => groups[Symbol.dispose]());
+  shared = groups;
+  return groups;
+}
+
+function settingsOf(
+  controller: Controller,
+  version: 1 | 2,
+  { cores = 0, reads }: Limits,
+): readonly (readonly [file: string, text: string])[] {
+  if (controller === "cpu") {
+    const quotaUs = Math.round(cores * periodUs);
+    if (version === 2) return [["cpu.max", `${quotaUs} ${periodUs}`]];
+    return [
+      ["cpu.cfs_period_us", `${periodUs}`],
+      ["cpu.cfs_quota_us", `${quotaUs}`],
+    ];
+  }
+  const { device, perSec, bytesPerSec } = reads ?? {};
+  if (version === 2)
+    return [["io.max", `${device} riops=${perSec ?? "max"} rbps=${bytesPerSec ?? "max"}`]];
+  // In version 1, 0 means no limit.
+  return [
+    ["blkio.throttle.read_iops_device", `${device} ${perSec ?? 0}`],
+    ["blkio.throttle.read_bps_device", `${device} ${bytesPerSec ?? 0}`],
+  ];
+}

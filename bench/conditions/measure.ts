@@ -1,0 +1,137 @@
+// Measures the cells of one condition, alternating between Quorlet and its peers.
+import { errorMessage } from "../../src/base/builtins.ts";
+import { interrupted } from "../interrupt.ts";
+import type { BenchOptions } from "../options.ts";
+import type { BenchResult } from "../result.ts";
+import { Session } from "../session.ts";
+import type { Target } from "../targets/target.ts";
+import { type Cell, hasFailed, isInDoubt, type Side } from "./cells.ts";
+import { type Condition, type Load, optionsOf } from "./plan.ts";
+import { Unavailable } from "./unavailable.ts";
+
+export interface Server extends Pick<Side, "name" | "isBaseline"> {
+  open(condition: Condition): Promise<Target>;
+}
+
+export interface Measurement {
+  readonly options: BenchOptions & { readonly duration: number };
+  /** Quorlet, followed by the peers. */
+  readonly servers: readonly Server[];
+  readonly loads: readonly Load[];
+  onResult(result: BenchResult): void;
+  onCell(cell: Cell): void;
+}
+
+/** Per condition. This bounds the duration of the command on a noisy machine. */
+const extraRoundsMax = 3;
+/** Enough concurrent requests to have the common code compiled, even if each takes 100 ms. */
+const warmUp = { clients: 500, reads: 1, keySpace: 500, durations: 2 };
+/** Each load also warms up its own code, for this share of a run. */
+const loadWarmUpShare = 0.25;
+
+export async function measureCondition(
+  condition: Condition,
+  measurement: Measurement,
+): Promise<void> {
+  const { options, servers, loads, onCell } = measurement;
+  await using runner = new Runner(condition, measurement);
+  let extraRounds = 0;
+  for (const load of loads) {
+    const cell: Cell = {
+      condition: condition.name,
+      load: load.name,
+      isFixedRate: load.options.rate !== undefined,
+      sides: servers.map(({ name, isBaseline }) => ({ name, isBaseline, runs: [] })),
+    };
+    for (let round = 0; round < options.rounds; round++) await runner.round(cell, load, round);
+    if (isInDoubt(cell, options.lossMax) && extraRounds++ < extraRoundsMax)
+      await runner.round(cell, load, options.rounds);
+    onCell(cell);
+  }
+}
+
+class Runner implements AsyncDisposable {
+  readonly #condition: Condition;
+  readonly #measurement: Measurement;
+  readonly #session: Session;
+  /** The warm clusters, which the loads share. */
+  readonly #targets = new Map<Server, Target>();
+  readonly #unavailable = new Map<Server, string>();
+
+  constructor(condition: Condition, measurement: Measurement) {
+    this.#condition = condition;
+    this.#measurement = measurement;
+    this.#session = new Session(measurement.options);
+  }
+
+  /** Runs the load once on each server. The order reverses in each round. */
+  async round(cell: Cell, load: Load, round: number): Promise<void> {
+    const { servers, onResult } = this.#measurement;
+    const order = [...servers.entries()];
+    for (const [at, server] of round % 2 === 0 ? order : order.toReversed()) {
+      const side = cell.sides[at];
+      // Without Quorlet's figures, those of the peers are of no use.
+      if (side === undefined || hasFailed(side) || cell.sides[0]?.unavailable) continue;
+      try {
+        const known = this.#unavailable.get(server);
+        if (known !== undefined) throw new Unavailable(known);
+        const result = await this.#run(server, load, round);
+        interrupted.throwIfAborted();
+        const named = { ...result, name: side.name, row: `${cell.load}, ${cell.condition}` };
+        side.runs.push(named);
+        onResult(named);
+      } catch (error) {
+        interrupted.throwIfAborted();
+        if (error instanceof Unavailable) {
+          side.unavailable = error.message;
+          this.#unavailable.set(server, error.message);
+        } else side.error = errorMessage(error);
+      }
+      // The next load gets a new cluster, so that it does not inherit the failure.
+      if (hasFailed(side)) await this.#close(server);
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#targets.keys()].map((server) => this.#close(server)));
+    await this.#session[Symbol.asyncDispose]();
+  }
+
+  async #run(server: Server, load: Load, round: number): Promise<BenchResult> {
+    const { verb, needsNewCluster } = load;
+    const base = this.#measurement.options;
+    const options = { ...base, ...optionsOf(load, this.#condition), warmup: 0 };
+    if (needsNewCluster) {
+      await using target = await server.open(this.#condition);
+      return await this.#session.run({ verb, options, target, round });
+    }
+    const target = this.#targets.get(server) ?? (await this.#openWarm(server));
+    const needsWarmUp = round === 0 && options.duration !== undefined;
+    const warmupTime = needsWarmUp ? loadWarmUpShare * base.duration : undefined;
+    const others = [...this.#targets.values()];
+    return await this.#session.run({
+      verb,
+      options: { ...options, warmupTime },
+      target,
+      round,
+      others,
+    });
+  }
+
+  async #openWarm(server: Server): Promise<Target> {
+    const target = await server.open(this.#condition);
+    this.#targets.set(server, target);
+    const { options: base } = this.#measurement;
+    const { durations, ...requests } = warmUp;
+    const options = { ...base, ...requests, warmup: 0, duration: durations * base.duration };
+    // Errors are left to the measured runs, which attribute them to a load.
+    await this.#session.run({ verb: "mixed", options, target, round: 0 });
+    return target;
+  }
+
+  async #close(server: Server): Promise<void> {
+    const target = this.#targets.get(server);
+    this.#targets.delete(server);
+    await target?.[Symbol.asyncDispose]();
+  }
+}

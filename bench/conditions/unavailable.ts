@@ -1,0 +1,2 @@
+/** This machine cannot create a condition, because it lacks a privilege, a tool or a kernel feature. */
+export class Unavailable extends Error {}

@@ -1,0 +1,23 @@
+// Builds the small C helpers that make system calls which Node does not offer.
+import { execFileSync } from "node:child_process";
+import { join } from "node:path";
+import { tempDir } from "./tempDir.ts";
+
+const built = new Map<string, string | undefined>();
+
+/** @returns the path of the result, built once for each name; undefined if this machine cannot build it. */
+export function compileC(
+  name: string,
+  source: string,
+  flags: readonly string[] = [],
+): string | undefined {
+  if (built.has(name)) return built.get(name);
+  const path = join(tempDir(), name);
+  try {
+    execFileSync("cc", [...flags, "-o", path, "-x", "c", "-"], { input: source, stdio: "pipe" });
+    built.set(name, path);
+  } catch {
+    built.set(name, undefined);
+  }
+  return built.get(name);
+}
