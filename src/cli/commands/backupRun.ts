@@ -113,7 +113,7 @@ async function bundleSourceOf({
   if (!line.given.has("key-file")) {
     throw badArguments("--include-cas requires --key-file, because the CAs grant full control");
   }
-  const { bundleSource } = await import("../setup/authorityBundle.ts");
+  const { bundleSource } = await import("../../setup/authorityBundle.ts");
   if (address !== "") return bundleSource({ address, secretFile });
   const dataDir = line.given.get("data-dir");
   if (dataDir !== undefined) return bundleSource({ dataDir });

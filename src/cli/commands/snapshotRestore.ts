@@ -103,7 +103,7 @@ export const restore = command(flags, async ({ tool, words, io, flags: wanted, l
     io.writeError(`restored ${file} to ${dataDir}, at revision ${revision}`);
     if (bumpRevision === "auto")
       io.writeError("The first leader will raise the revision above those of earlier restores.");
-    if (hasKeys) {
+    if (stored) {
       io.writeError(
         "This is a new cluster with the same CAs. Stop any members of the previous one before you start it; they must join again with empty data directories.",
       );

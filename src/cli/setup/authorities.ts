@@ -6,10 +6,10 @@ import { StartError } from "../../base/startError.ts";
 import { type Json, listOf, reasonOf } from "../../server/enrollment/protocol.ts";
 import type { RotationStatus, Unconfirmed } from "../../server/enrollment/trustController.ts";
 import { Phase } from "../../server/enrollment/trustState.ts";
+import type { LocalMember } from "../../setup/localMember.ts";
+import { isFinal } from "../../setup/request.ts";
 import { printInfo, printWarning } from "../serve/print.ts";
 import type { Settings } from "../serve/settings.ts";
-import type { LocalMember } from "./localMember.ts";
-import { isFinal } from "./request.ts";
 import { lifetimeMs } from "./setupLine.ts";
 
 const pollMs = 250;

@@ -9,12 +9,12 @@ import { fingerprintOf } from "../../server/enrollment/pkiDirectory.ts";
 import { isRotating } from "../../server/enrollment/trustState.ts";
 import { completeBlocks } from "../../server/tls/certificateFiles.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
+import { type LocalMember, voterUrls } from "../../setup/localMember.ts";
 import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { printWarning } from "../serve/print.ts";
 import type { Settings } from "../serve/settings.ts";
-import { type LocalMember, voterUrls } from "./localMember.ts";
 import { lifetimeMs, required } from "./setupLine.ts";
 
 export async function writeCredentials(

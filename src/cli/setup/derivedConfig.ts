@@ -7,14 +7,14 @@ import { StartError } from "../../base/startError.ts";
 import type { Address } from "../../server/host/address.ts";
 import { backdateMs } from "../../server/tls/issue.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
+import { httpsUrl, listenHost, localNames } from "../../setup/hostName.ts";
+import { isHttpsUrl } from "../../setup/joinToken.ts";
+import type { LocalMember } from "../../setup/localMember.ts";
+import type { MemberConfig } from "../../setup/setupRecord.ts";
 import type { DataMarker } from "../../storage/directory/markerFile.ts";
 import { ownName } from "../printedCommand.ts";
 import { parseServerUrl } from "../serve/urls.ts";
 import { setupCommands } from "./commandTable.ts";
-import { listenHost, localNames } from "./hostName.ts";
-import { isHttpsUrl } from "./joinToken.ts";
-import type { LocalMember, MemberConfig } from "./localMember.ts";
-import { httpsUrl } from "./memberFlags.ts";
 
 const addressOf = (url: string): Address => parseServerUrl("initial-cluster", url).address;
 

@@ -4,12 +4,12 @@ import { StartError } from "../../base/startError.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
 import { localCommandHost } from "../../server/enrollment/pkiDirectory.ts";
 import { yearMs } from "../../server/tls/issue.ts";
+import { isHttpsUrl } from "../../setup/joinToken.ts";
+import { LocalMember } from "../../setup/localMember.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { readTextFile } from "../../storage/jsonFile.ts";
 import { Failure } from "../failure.ts";
 import { partsOf } from "../flags/values.ts";
-import { isHttpsUrl } from "./joinToken.ts";
-import { LocalMember } from "./localMember.ts";
 
 interface LocalAccess {
   readonly endpoints: readonly string[];

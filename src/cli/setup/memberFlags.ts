@@ -1,13 +1,12 @@
 // Derives the configuration to store from the flags of `init` and `join`.
 import { resolve } from "node:path";
-import { addressText } from "../../server/host/address.ts";
+import { httpsUrl, listenHost, parseHost } from "../../setup/hostName.ts";
+import type { Flags, MemberConfig } from "../../setup/setupRecord.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { partsOf } from "../flags/values.ts";
 import { serverFlags } from "../serve/flags.ts";
 import { isStream } from "../serve/logging.ts";
 import type { Settings } from "../serve/settings.ts";
-import { listenHost, parseHost } from "./hostName.ts";
-import type { Flags, MemberConfig } from "./localMember.ts";
 import { lifetimeMs, required, type SetupLine } from "./setupLine.ts";
 
 /** Flags that would replace the generated certificates or membership. */
@@ -61,9 +60,6 @@ function withAbsolutePaths(flag: string, text: string): string {
   if (flag !== "auth-token") return text;
   return text.replace(/(?<=,\s*(?:pub|priv)-key\s*=)[^,]+/g, (file) => resolve(file.trim()));
 }
-
-export const httpsUrl = (host: string, port: number): string =>
-  `https://${addressText({ host, port })}`;
 
 /** The URLs shadow ETCD_ variables, which a container image may set to http:// URLs. */
 function defaults(settings: Settings): Flags {

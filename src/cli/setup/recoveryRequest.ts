@@ -1,25 +1,13 @@
 // Reads from the flags of `init` or `autojoin` which backup to restore, and which moment of it.
 import { createHash } from "node:crypto";
 import { resolve } from "node:path";
-import type { RestoreTarget } from "../../backup/restorePoint.ts";
 import { isRangeError } from "../../base/builtins.ts";
 import { parsePointInTime } from "../../base/pointInTime.ts";
+import type { RecoveryRequest } from "../../setup/prepareRecovery.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { Settings } from "../serve/settings.ts";
 import { autojoinRecoveryFlags, recoveryFlags, recoveryVariables } from "./recoveryFlags.ts";
 import type { SetupLine } from "./setupLine.ts";
-
-export interface RecoveryRequest {
-  /** Equal for equal flags. It is recorded, so that a repeated command does not restore twice. */
-  readonly id: string;
-  readonly location: string;
-  readonly keyFile: string | undefined;
-  readonly target: RestoreTarget;
-  /** Whether the original cluster keeps running, and keeps its backup. */
-  readonly isDrill: boolean;
-  /** Set for `autojoin`, whose flags may be left over from an earlier recovery. */
-  readonly unattended?: { readonly newestPeriod: number | undefined };
-}
 
 export function initRecovery(line: SetupLine): RecoveryRequest | undefined {
   const settings = recoverySettings(line, {});

@@ -1,7 +1,8 @@
 // `snapshot restore` into a directory that still has the keys of `init` or `join`.
 import { randomUUID } from "node:crypto";
+import { unusableKeys } from "../../setup/actions.ts";
+import { LocalMember } from "../../setup/localMember.ts";
 import { Failure } from "../failure.ts";
-import { LocalMember } from "./localMember.ts";
 
 interface MembershipFlags {
   readonly name: string;
@@ -10,17 +11,19 @@ interface MembershipFlags {
   readonly "initial-advertise-peer-urls": readonly string[];
 }
 
-/** By default, the stored member becomes the only one of a new cluster with the same CAs. */
+/**
+ * By default, the stored member becomes the only one of a new cluster with the same CAs.
+ * @returns undefined if the folder of keys is left from a command that stored nothing.
+ */
 export async function withStoredMember(
   dataDir: string,
   flags: MembershipFlags,
   given: { has(flag: string): boolean },
-): Promise<MembershipFlags> {
+): Promise<MembershipFlags | undefined> {
   const local = new LocalMember(dataDir);
-  const { config, peerUrls, removed } = await local.record();
-  if (peerUrls === undefined || removed || !local.pki.hasAuthorities) {
-    throw new Failure(`${local.pki.path} does not have the keys of a member: remove it first`);
-  }
+  if ((await local.actionFor("snapshotRestore")) === "restore") return undefined;
+  const { config, peerUrls } = await local.record();
+  if (peerUrls === undefined || !local.pki.hasAuthorities) throw new Failure(unusableKeys(dataDir));
   const pick = <Flag extends keyof MembershipFlags>(flag: Flag, stored: MembershipFlags[Flag]) =>
     given.has(flag) ? flags[flag] : stored;
   const name = pick("name", config?.flags.name ?? flags.name);

@@ -2,9 +2,9 @@
 import { escapeControls } from "../../base/controlCharacters.ts";
 import { StartError } from "../../base/startError.ts";
 import { type CertificateRecord, isTrustState } from "../../server/enrollment/trustState.ts";
+import type { LocalMember } from "../../setup/localMember.ts";
 import { printInfo, printWarning, table } from "../serve/print.ts";
 import { unconfirmedIn } from "./authorities.ts";
-import type { LocalMember } from "./localMember.ts";
 
 export async function listCredentials(local: LocalMember): Promise<void> {
   const response = await local.request("credentials-list");

@@ -6,19 +6,19 @@ import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
 import { EnrollmentError, reasonOf } from "../../server/enrollment/protocol.ts";
 import { hashOf, parseRecords, tokenId, tokenState } from "../../server/enrollment/tokenStore.ts";
+import { parseToken, redactTokens } from "../../setup/joinToken.ts";
+import { LocalMember } from "../../setup/localMember.ts";
+import { isFinal } from "../../setup/request.ts";
 import { groupHelp, unknownCommand } from "../commandGroups.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { usageOf } from "../serve/help.ts";
 import { printInfo, printWarning, table } from "../serve/print.ts";
 import { finishRotation, printAuthorities, rotateAuthorities } from "./authorities.ts";
-import { autojoinMember } from "./autojoin/autojoin.ts";
+import { autojoinMember } from "./autojoin.ts";
 import { isSetupName, type SetupName, setupCommands } from "./commandTable.ts";
 import { writeCredentials } from "./credentials.ts";
-import { parseToken, redactTokens } from "./joinToken.ts";
-import { LocalMember } from "./localMember.ts";
 import { initMember, joinMember } from "./member.ts";
-import { isFinal } from "./request.ts";
 import { listCredentials, revokeCredentials } from "./revocation.ts";
 import { rotationAdvice } from "./rotationAdvice.ts";
 import { lifetimeMs, parseSetupLine, required, type SetupLine } from "./setupLine.ts";
@@ -128,7 +128,7 @@ async function revokeToken(local: LocalMember, text: string): Promise<void> {
 }
 
 async function leave(local: LocalMember): Promise<void> {
-  const isRemoved = async (): Promise<boolean> => (await local.record()).removed === true;
+  const isRemoved = async (): Promise<boolean> => (await local.phase()) === "removed";
   if (!(await isRemoved())) {
     // Fails immediately if the member is not running.
     await local.request("members");

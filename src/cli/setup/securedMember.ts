@@ -2,23 +2,25 @@
 // issues the certificates, and records the member's first start and its removal.
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { MemberId } from "../../base/brand.ts";
 import { StartError } from "../../base/startError.ts";
-import { type PlannedMember, parseMembers } from "../../cluster/joining.ts";
+import type { PlannedMember } from "../../cluster/joining.ts";
 import { markSecured } from "../../cluster/securedDirectory.ts";
 import type { SoloOptions } from "../../cluster/solo.ts";
 import type { MemberSubject } from "../../server/enrollment/pkiDirectory.ts";
 import { addressText } from "../../server/host/address.ts";
 import { serverSettings } from "../../server/host/settings.ts";
+import { keysLost, unfinished } from "../../setup/actions.ts";
+import { localNames } from "../../setup/hostName.ts";
+import { LocalMember } from "../../setup/localMember.ts";
+import { hasDuplicateName, publishPeerUrls } from "../../setup/ownEntry.ts";
+import { type MemberConfig, type MemberUrls, plannedIn } from "../../setup/setupRecord.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { printError, printWarning } from "../serve/print.ts";
 import type { ServeConfig } from "../serve/serve.ts";
 import type { Settings } from "../serve/settings.ts";
 import { parseServerUrl } from "../serve/urls.ts";
 import { derivedConfig, derivedConfigWarning } from "./derivedConfig.ts";
-import { localNames } from "./hostName.ts";
-import { LocalMember, type MemberConfig, type SetupRecord } from "./localMember.ts";
-import { hasDuplicateName, publishPeerUrls } from "./ownEntry.ts";
+import { reporter } from "./reporter.ts";
 import { applyStoredSettings } from "./storedSettings.ts";
 
 const promotionPollMs = 250;
@@ -39,27 +41,20 @@ export class SecuredMember {
   /** Adds the stored settings to `settings`. Never creates a cluster in place of a lost one. */
   static async open(dataDir: string, settings: Settings): Promise<SecuredMember> {
     const local = new LocalMember(dataDir);
-    await local.checkNotRemoved();
-    const record = await local.record();
-    if (record.isRecovering) throw local.unfinishedRecovery();
-    const found = await local.inspect();
-    const planned = found.kind === "empty" ? plannedIn(record) : undefined;
-    if (found.kind === "empty" && planned === undefined) {
-      throw record.hasServed === true ? local.lostData() : unfinished(local);
-    }
-    if (!local.pki.hasAuthorities) {
-      throw new StartError(
-        `the data in ${dataDir} requires mutual TLS, but its keys are missing: restore ${local.pki.path}, or run join --replace with an empty data directory`,
-      );
-    }
+    const action = await local.actionFor("serve");
+    const [record, found] = [await local.record(), await local.inspect()];
+    const planned = action === "firstStart" ? plannedIn(record) : undefined;
+    const incomplete = new StartError(unfinished(dataDir));
+    if (action === "firstStart" && planned === undefined) throw incomplete;
+    if (!local.pki.hasAuthorities) throw new StartError(keysLost(dataDir));
     let { config } = record;
     if (config === undefined) {
-      if (found.kind === "empty") throw unfinished(local);
+      if (found.kind === "empty") throw incomplete;
       config = await derivedConfig(local, found.marker);
       settings.warnings.push(derivedConfigWarning(dataDir, config, found.marker));
     }
     applyStoredSettings(settings, config.flags, local);
-    if (planned !== undefined && settings.isSet("from-etcd")) throw unfinished(local);
+    if (planned !== undefined && settings.isSet("from-etcd")) throw incomplete;
     return new SecuredMember(local, config, planned);
   }
 
@@ -73,7 +68,7 @@ export class SecuredMember {
     await local.lock({ signal, onWaiting: printWarning });
     try {
       // The process that held the lock may have left the cluster.
-      await local.checkNotRemoved();
+      await local.actionFor("serve");
       await local.pki.renew(subject);
       await local.update(urlsOf(config));
     } catch (error) {
@@ -100,7 +95,7 @@ export class SecuredMember {
     const local = this.#local;
     if ((await local.record()).hasServed !== true) await local.update({ hasServed: true });
     if (this.planned?.self.joined && (await hasDuplicateName(local))) await this.#withdraw();
-    await publishPeerUrls(local);
+    await publishPeerUrls(local, reporter);
     while (this.#becomesVoter) {
       const response = await local.request("members").catch(() => undefined);
       if (response?.isVoter === true) return;
@@ -138,7 +133,7 @@ export class SecuredMember {
 }
 
 /** The URLs that other commands on this host use. */
-export function urlsOf(config: ServeConfig): SetupRecord {
+export function urlsOf(config: ServeConfig): MemberUrls {
   const [listen = ""] = config.listenPeers.map(({ address }) => addressText(address));
   return {
     peerUrls: config.advertisePeerUrls.map(({ text }) => text),
@@ -146,16 +141,3 @@ export function urlsOf(config: ServeConfig): SetupRecord {
     localUrl: `https://${listen.replace(/^(0\.0\.0\.0|\[::\]):/, "127.0.0.1:")}`,
   };
 }
-
-function plannedIn({ firstStart, joinId, config }: SetupRecord): PlannedMember | undefined {
-  const [seed, name] = [parseMembers(firstStart), config?.flags.name];
-  const id = joinId === undefined ? seed?.members[0]?.id : MemberId(BigInt(`0x${joinId}`));
-  const self = seed?.members.find((member) => member.id === id);
-  if (seed === undefined || self === undefined || name === undefined) return undefined;
-  return { seed, self: { ...self, name, ...(joinId !== undefined && { joined: true }) } };
-}
-
-const unfinished = ({ dataDir, pki }: LocalMember): StartError =>
-  new StartError(
-    `${dataDir} holds an unfinished init or join: repeat that command, or remove ${pki.path} to discard it`,
-  );

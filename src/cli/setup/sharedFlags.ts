@@ -2,7 +2,7 @@
 import { shellWord } from "../../base/shellWord.ts";
 import { serverSettings } from "../../server/host/settings.ts";
 import { sharedSettings } from "../../server/metrics/doctorFamilies.ts";
-import type { Flags } from "./localMember.ts";
+import type { Flags } from "../../setup/setupRecord.ts";
 
 /** `doctor` does not compare these, but a check or restriction on one member alone has little effect. */
 const others = [

@@ -3,12 +3,13 @@
 import { existsSync, realpathSync } from "node:fs";
 import path from "node:path";
 import { StartError } from "../../base/startError.ts";
+import type { LocalMember } from "../../setup/localMember.ts";
+import type { Flags } from "../../setup/setupRecord.ts";
 import { parseBool, partsOf } from "../flags/values.ts";
 import { ConfigError } from "../serve/configError.ts";
 import { serverFlagGroups, serverFlags } from "../serve/flags.ts";
 import type { Settings } from "../serve/settings.ts";
 import { parseServerUrl } from "../serve/urls.ts";
-import type { Flags, LocalMember } from "./localMember.ts";
 
 /** `--listen-metrics-urls` is absent: those listeners serve no keys. */
 const clientUrlFlags = ["listen-client-urls", "listen-client-http-urls", "advertise-client-urls"];

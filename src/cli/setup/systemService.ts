@@ -8,14 +8,15 @@ import { promisify } from "node:util";
 import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
+import { LocalMember } from "../../setup/localMember.ts";
+import { checkRecovery } from "../../setup/prepareRecovery.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import { inheritOwner } from "../../storage/fileOwner.ts";
 import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { printInfo, printReady } from "../serve/print.ts";
-import { LocalMember } from "./localMember.ts";
-import { checkRecovery, initMember, joinMember, validateFlags } from "./member.ts";
+import { initMember, joinMember, validateFlags } from "./member.ts";
 import { initRecovery } from "./recoveryRequest.ts";
 import type { SetupLine } from "./setupLine.ts";
 
@@ -36,13 +37,14 @@ const pollMs = 250;
 
 export async function setUpService(name: "init" | "join", line: SetupLine): Promise<void> {
   const local = new LocalMember(dataDir);
-  await checkService(local, line);
+  await checkService(line);
   const recovery = name === "init" ? initRecovery(line) : undefined;
-  if (recovery) await checkRecovery(local, recovery);
+  const { member } = validateFlags(local, line);
+  if (recovery) await checkRecovery(local, { request: recovery, member });
   const recoveryNote = recovery ? `# Restored with --from-backup (${recovery.id}).\n` : "";
   // Provisioning tools repeat their commands, also after a disk is lost.
   const isRepeated = existsSync(dropIn) && readTextFile(dropIn).includes(recoveryNote);
-  const isLost = !isInUse(dataDir) && !local.pki.hasAuthorities;
+  const isLost = (await local.phase()) === "empty";
   if (name === "init" && isRepeated && isLost) {
     throw new StartError(
       `this host had a member, but ${dataDir} has no data: mount its disk, use join --replace, or remove ${dropIn} to ${recovery ? "restore the backup again" : "create a new cluster"}`,
@@ -73,7 +75,7 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
 }
 
 /** Everything that can be checked while the service keeps running. */
-async function checkService(local: LocalMember, line: SetupLine): Promise<void> {
+async function checkService(line: SetupLine): Promise<void> {
   if ((await property("LoadState").catch(() => "")) !== "loaded") {
     throw usageError(`--data-dir is required, because systemd has no ${unit} on this host`);
   }
@@ -82,7 +84,6 @@ async function checkService(local: LocalMember, line: SetupLine): Promise<void> 
       `run this as root to set up ${unit}, or pass --data-dir to run in the foreground`,
     );
   }
-  validateFlags(local, line);
   const unstored = ["force-new-cluster", "wal-dir"].find((flag) => line.settings.isChanged(flag));
   if (unstored !== undefined) {
     throw usageError(`--${unstored} is not stored: pass it in DAEMON_ARGS in ${environmentFile}`);

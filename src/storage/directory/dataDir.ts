@@ -15,7 +15,7 @@ import fs from "node:fs/promises";
 import path from "node:path";
 import type { MemberId } from "../../base/brand.ts";
 import { errorCode } from "../../base/builtins.ts";
-import { DataDirError } from "./dataDirError.ts";
+import { DataDirError, EtcdDataError } from "./dataDirError.ts";
 import { type DataMarker, formatId, markerName, readMarker } from "./markerFile.ts";
 
 /** The keys that `quorlet init` and `quorlet join` write before the member first starts. */
@@ -75,17 +75,19 @@ export async function inspectDataDir(directory: string): Promise<DataDirState> {
     throw foreign(`an unfinished import; to discard it, remove ${importingName}`);
   }
   if (names.includes("wal") && existsSync(path.join(directory, "snap", "db"))) {
-    throw foreign("etcd's snap and wal; use --from-etcd to import them into another directory");
+    const found = "etcd's snap and wal; use --from-etcd to import them into another directory";
+    throw new EtcdDataError(directory, found);
   }
   const orphan = names.find((name) => /^member-[0-9a-f]{16}$/.test(name));
   if (orphan !== undefined) throw foreign(`${orphan}, but no ${markerName}`);
   const inner = (await namesIn(path.join(directory, nestedName))).find((name) => !isIgnored(name));
   if (inner === undefined) return { kind: "empty" };
-  throw foreign(
-    ["snap", "wal"].includes(inner)
-      ? "member, which holds etcd data; use --from-etcd to import it into another directory"
-      : `${nestedName}/${inner}, but no ${nestedName}/${markerName}`,
-  );
+  if (["snap", "wal"].includes(inner)) {
+    const found =
+      "member, which holds etcd data; use --from-etcd to import it into another directory";
+    throw new EtcdDataError(directory, found);
+  }
+  throw foreign(`${nestedName}/${inner}, but no ${nestedName}/${markerName}`);
 }
 
 export async function namesIn(directory: string): Promise<readonly string[]> {

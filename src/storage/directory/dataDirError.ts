@@ -56,6 +56,13 @@ export class DataDirError extends Error {
   }
 }
 
+/** A foreign directory that holds the data of etcd. */
+export class EtcdDataError extends DataDirError {
+  constructor(directory: string, found: string) {
+    super({ kind: "foreign", directory, found });
+  }
+}
+
 function describeFailure(failure: DataDirFailure): string {
   switch (failure.kind) {
     case "foreign":

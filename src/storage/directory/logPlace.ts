@@ -117,10 +117,17 @@ async function prepareTarget({ to, backend, owner, lock }: LogMove): Promise<voi
 const isOwn = (note: LogOwnership | undefined, { id, birth }: LogOwnership): boolean =>
   note !== undefined && note.id === id && note.birth === birth;
 
+/** Removes the log in a directory if it belongs to this member, and otherwise changes nothing. */
+export async function discardLogOf(id: MemberId, directory: string): Promise<void> {
+  if ((await readOwnerFile(directory))?.id === id) await removeLogs(directory);
+}
+
 /** All files except the note and those that some file systems have in their root. */
-async function logsIn(directory: string): Promise<readonly string[]> {
+export async function logsIn(directory: string): Promise<readonly string[]> {
   const isIgnored = (name: string): boolean =>
-    name === ownerFileName || name === "lost+found" || name.startsWith(".");
+    [ownerFileName, `${ownerFileName}.tmp`].includes(name) ||
+    name === "lost+found" ||
+    name.startsWith(".");
   return existsSync(directory)
     ? (await fs.readdir(directory)).filter((name) => !isIgnored(name))
     : [];

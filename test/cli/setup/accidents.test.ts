@@ -6,11 +6,11 @@ import { after, test } from "node:test";
 import type { Child } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { verifyMember } from "../../../src/cli/setup/enroll.ts";
-import { parseToken } from "../../../src/cli/setup/joinToken.ts";
-import { LocalMember, voterUrls } from "../../../src/cli/setup/localMember.ts";
 import { runSetup } from "../../../src/cli/setup/run.ts";
 import { listOf } from "../../../src/server/enrollment/protocol.ts";
+import { verifyMember } from "../../../src/setup/enroll.ts";
+import { parseToken } from "../../../src/setup/joinToken.ts";
+import { LocalMember, voterUrls } from "../../../src/setup/localMember.ts";
 import {
   fails,
   printedToken,

@@ -6,13 +6,14 @@ import { after, test } from "node:test";
 import type { Child } from "../../../bench/harness/child.ts";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { Coordination } from "../../../src/cli/setup/autojoin/coordination.ts";
-import { Group } from "../../../src/cli/setup/autojoin/group.ts";
-import { currentMembers, Resizer } from "../../../src/cli/setup/autojoin/resizer.ts";
-import { LocalMember } from "../../../src/cli/setup/localMember.ts";
+import { groupOf } from "../../../src/cli/setup/groupFlags.ts";
+import { reporter } from "../../../src/cli/setup/reporter.ts";
 import { runSetup } from "../../../src/cli/setup/run.ts";
 import { parseSetupLine } from "../../../src/cli/setup/setupLine.ts";
 import { fieldsOf, listOf } from "../../../src/server/enrollment/protocol.ts";
+import { Coordination } from "../../../src/setup/autojoin/coordination.ts";
+import { currentMembers, Resizer } from "../../../src/setup/autojoin/resizer.ts";
+import { LocalMember } from "../../../src/setup/localMember.ts";
 import { ready, SetupHost, succeeds, timeoutMs } from "../../support/setupHost.ts";
 
 const shared = tempDir();
@@ -68,7 +69,7 @@ test("containers form one cluster, replace a lost volume and follow the size", a
 
 test("a surplus member that is running does not delay the removal of one that is down", async () => {
   const line = ["--hosts=m{}", "--advertise=m0", "--size=1", `--shared-dir=${tempDir()}`];
-  const group = new Group(parseSetupLine("autojoin", line, {}).settings);
+  const group = groupOf(parseSetupLine("autojoin", line, {}).settings);
   group.platform.size = async () => 1;
   const members = [0, 1, 2].map((n) => ({ id: `${n}`, peerUrls: [`https://m${n}:2380`] }));
   const removed: unknown[] = [];
@@ -78,7 +79,10 @@ test("a surplus member that is running does not delay the removal of one that is
     if (operation === "remove-stopped") removed.push(body?.id);
     return { members };
   };
-  await assert.rejects(new Resizer(local, group).check(), AggregateError);
+  await assert.rejects(
+    new Resizer({ local, group, recovery: undefined, reporter }).check(),
+    AggregateError,
+  );
   assert.deepEqual(removed, ["2"]);
 });
 

@@ -9,14 +9,14 @@ import { after, test } from "node:test";
 import { type ConnectionOptions, connect } from "node:tls";
 import { freePorts } from "../../../bench/harness/ports.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { enroll, verifyMember } from "../../../src/cli/setup/enroll.ts";
-import { newSecret, parseToken } from "../../../src/cli/setup/joinToken.ts";
-import { LocalMember } from "../../../src/cli/setup/localMember.ts";
-import { send } from "../../../src/cli/setup/request.ts";
 import { runSetup } from "../../../src/cli/setup/run.ts";
 import { attemptsMax } from "../../../src/server/enrollment/attemptLimiter.ts";
 import { joinProtocol, listOf } from "../../../src/server/enrollment/protocol.ts";
 import { makeCertificate } from "../../../src/server/tls/selfSigned.ts";
+import { enroll, verifyMember } from "../../../src/setup/enroll.ts";
+import { newSecret, parseToken } from "../../../src/setup/joinToken.ts";
+import { LocalMember } from "../../../src/setup/localMember.ts";
+import { send } from "../../../src/setup/request.ts";
 import { printedToken, ready, SetupHost, succeeds } from "../../support/setupHost.ts";
 
 const host = new SetupHost();
@@ -121,7 +121,7 @@ test("a join whose token lists only lost members names the remedy", async () => 
     peerUrls: [],
     replace: "one",
     timeoutMs: 0,
-    onRetry: () => {},
+    reporter: { warn: () => {} },
   });
   await assert.rejects(joining, /members are lost, pass --server/);
 });

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Child, Environment } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { formatToken, newSecret, parseToken } from "../../../src/cli/setup/joinToken.ts";
+import { formatToken, newSecret, parseToken } from "../../../src/setup/joinToken.ts";
 import { findEtcdctls, noEtcdctlReason } from "../../support/etcdctl.ts";
 import { projectRoot } from "../../support/paths.ts";
 import {

@@ -4,9 +4,9 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { createServer } from "node:tls";
-import { send } from "../../../src/cli/setup/request.ts";
 import { certificateError } from "../../../src/server/tls/certificatePolicy.ts";
 import { issueCertificate, yearMs } from "../../../src/server/tls/issue.ts";
+import { send } from "../../../src/setup/request.ts";
 
 test("both ends report the dates of an expired certificate and their own time", async (t) => {
   const issuer = issueCertificate({ commonName: "CA", isCa: true, validMs: yearMs });

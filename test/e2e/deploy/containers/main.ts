@@ -6,10 +6,10 @@ import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { generateIdentity } from "age-encryption";
 import type { Child } from "../../../../bench/harness/child.ts";
-import { currentMembers } from "../../../../src/cli/setup/autojoin/resizer.ts";
-import { LocalMember } from "../../../../src/cli/setup/localMember.ts";
 import { fieldsOf, listOf } from "../../../../src/server/enrollment/protocol.ts";
 import { Phase } from "../../../../src/server/enrollment/trustState.ts";
+import { currentMembers } from "../../../../src/setup/autojoin/resizer.ts";
+import { LocalMember } from "../../../../src/setup/localMember.ts";
 import { exportedVariables, succeeds } from "../../../support/setupHost.ts";
 import {
   addName,

@@ -1,6 +1,6 @@
 // What the platform records about the cluster, outside the members' volumes: which cluster serves
 // here, and which recovery flags have been used (docs/guide/containers.md).
-import type { Json } from "../../../server/enrollment/protocol.ts";
+import type { Json } from "../../server/enrollment/protocol.ts";
 import type { Platform } from "./platform.ts";
 
 /** Both are hexadecimal. A copy of a volume has the same IDs as its original. */

@@ -1,6 +1,6 @@
 // The text of a join token: qjt1.URLS.FINGERPRINT.SECRET, each part in base64url.
 import { randomBytes } from "node:crypto";
-import { StartError } from "../../base/startError.ts";
+import { StartError } from "../base/startError.ts";
 
 export interface JoinToken {
   /** Peer URLs of the members when the token was created. */

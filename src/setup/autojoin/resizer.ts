@@ -1,10 +1,10 @@
 // Runs beside a member of `autojoin`, and removes the members that the wanted size excludes. It
 // stops a member that does not belong to the recorded cluster.
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Json, reasonOf } from "../../../server/enrollment/protocol.ts";
-import { inspectDataDir } from "../../../storage/directory/dataDir.ts";
-import { printWarning } from "../../serve/print.ts";
+import { type Json, reasonOf } from "../../server/enrollment/protocol.ts";
+import { inspectDataDir } from "../../storage/directory/dataDir.ts";
 import type { LocalMember } from "../localMember.ts";
+import type { Reporter } from "../reporter.ts";
 import {
   differ,
   idsIn,
@@ -13,6 +13,7 @@ import {
   recordedCluster,
 } from "./clusterRecord.ts";
 import type { Group } from "./group.ts";
+import type { Container } from "./nextStep.ts";
 
 const firstCheckMs = 500;
 const checkIntervalMs = 5_000;
@@ -30,6 +31,8 @@ export async function currentMembers(local: LocalMember): Promise<Json> {
 export class Resizer {
   readonly #local: LocalMember;
   readonly #group: Group;
+  readonly #reporter: Reporter;
+  /** Of the recovery flags that this container has, if any. */
   readonly #recoveryId: string | undefined;
   /** Read once with a quorum. It does not change while the member runs. */
   #historyId: string | undefined;
@@ -37,9 +40,9 @@ export class Resizer {
   #isOtherCluster = false;
   #lastWarning = "";
 
-  /** @param recoveryId of the recovery flags that this container has, if any. */
-  constructor(local: LocalMember, group: Group, recoveryId?: string) {
-    this.#recoveryId = recoveryId;
+  constructor({ local, group, recovery, reporter }: Container) {
+    this.#recoveryId = recovery?.id;
+    this.#reporter = reporter;
     this.#local = local;
     this.#group = group;
   }
@@ -94,7 +97,7 @@ export class Resizer {
     if (this.#isOtherCluster) return;
     const deadlineMs = performance.now() + leaveMsMax;
     try {
-      while (!(await this.#local.record()).removed) {
+      while ((await this.#local.phase()) !== "removed") {
         if (performance.now() > deadlineMs) return;
         if (!isExcluded(this.#group.ordinal, await this.#group.platform.size())) return;
         await this.#local.request("leave").catch((error) => this.#warn(error));
@@ -137,7 +140,9 @@ export class Resizer {
       return;
     const ownIds = found.marker.members.map(({ id }) => id.toString(16));
     if (group.membersIn(listed).some(({ id }) => ownIds.includes(id))) return;
-    printWarning("this member was removed from the cluster; it joins again at the next start");
+    this.#reporter.warn(
+      "this member was removed from the cluster; it joins again at the next start",
+    );
     await this.#local.update({ removed: true });
     process.kill(process.pid, "SIGTERM");
   }
@@ -145,7 +150,7 @@ export class Resizer {
   #warn(error: unknown): void {
     const effect = this.#isOtherCluster ? "stopping" : "cannot adjust the membership yet";
     const warning = `${effect}: ${reasonOf(error)}`;
-    if (warning !== this.#lastWarning) printWarning(warning);
+    if (warning !== this.#lastWarning) this.#reporter.warn(warning);
     this.#lastWarning = warning;
   }
 }

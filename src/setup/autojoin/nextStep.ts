@@ -1,11 +1,11 @@
 // Decides from a container's volume, the other containers and the platform's records whether it
 // restarts its member, joins, or creates the cluster (docs/guide/containers.md).
-import { isMarkedSecured } from "../../../cluster/securedDirectory.ts";
-import { type Json, reasonOf, textField } from "../../../server/enrollment/protocol.ts";
-import { isInUse } from "../../../storage/directory/dataDir.ts";
-import type { DataMarker } from "../../../storage/directory/markerFile.ts";
+import { type Json, reasonOf, textField } from "../../server/enrollment/protocol.ts";
+import { isInUse } from "../../storage/directory/dataDir.ts";
+import type { DataMarker } from "../../storage/directory/markerFile.ts";
 import type { LocalMember } from "../localMember.ts";
-import type { RecoveryRequest } from "../recoveryRequest.ts";
+import type { RecoveryRequest } from "../prepareRecovery.ts";
+import type { Reporter } from "../reporter.ts";
 import { differ, OtherClusterError, recordedCluster } from "./clusterRecord.ts";
 import type { Group } from "./group.ts";
 
@@ -14,21 +14,12 @@ export interface Container {
   readonly group: Group;
   /** Only member 0 has one. */
   readonly recovery: RecoveryRequest | undefined;
+  readonly reporter: Reporter;
 }
 
 type Step =
   | { readonly kind: "restart" | "create" }
   | { readonly kind: "join"; readonly token: string; readonly listed: Json };
-
-/** `restored` data has not been served yet. The data of a removed member counts as `none`. */
-export async function volumeKind(local: LocalMember): Promise<"none" | "restored" | "member"> {
-  const { removed, localUrl, config, firstStart } = await local.record();
-  if (removed || !isInUse(local.dataDir)) return "none";
-  if (localUrl === undefined) return "restored";
-  // Releases that stored no configuration did not mark the data either.
-  const hasStarted = isMarkedSecured(local.dataDir) || config === undefined;
-  return hasStarted || firstStart !== undefined ? "member" : "restored";
-}
 
 async function markerOf(local: LocalMember): Promise<DataMarker | undefined> {
   const found = isInUse(local.dataDir) ? await local.inspect() : undefined;
@@ -44,14 +35,14 @@ export async function stateOf(local: LocalMember): Promise<Json> {
 /** @throws the reason to wait. */
 export async function nextStep(container: Container): Promise<Step> {
   const { local, group } = container;
-  const kind = await volumeKind(local);
-  if (kind === "member") return restart(container);
+  const action = await local.actionFor("autojoin");
+  if (action === "restart") return restart(container);
   const size = await group.platform.size();
   if (group.ordinal >= size) {
     throw new Error(`member ${group.ordinal} is not part of a cluster of ${size}`);
   }
   const { withData, reasons } = await askOthers(group, size);
-  if (kind === "restored") await checkNoOtherCluster(local, withData);
+  if (action === "adopt") await checkNoOtherCluster(local, withData);
   else if (withData.size > 0) return join(group, [...withData.keys()], reasons);
   else if (group.ordinal > 0) {
     throw new Error(["no member with data responds", ...reasons].join("; "));
@@ -60,7 +51,7 @@ export async function nextStep(container: Container): Promise<Step> {
   if (reasons.length > 0) {
     throw new Error(`all members must respond before a cluster is created: ${reasons.join("; ")}`);
   }
-  if (kind === "none") await checkMayCreate(container, size);
+  if (action === "joinOrCreate") await checkMayCreate(container, size);
   return { kind: "create" };
 }
 
@@ -137,8 +128,7 @@ async function checkMayCreate({ local, group, recovery }: Container, size: numbe
   }
   if ((await platform.read("created")) === undefined) return;
   // The cluster is recorded before its first start, which may have been interrupted.
-  const { firstStart, joinId, hasServed } = await local.record();
-  if (firstStart !== undefined && joinId === undefined && !hasServed) return;
+  if ((await local.phase()) === "creating") return;
   throw new Error(
     `a cluster existed here, but none of the ${size} members has its data: start the members that have it, pass --from-backup, or ${platform.deleteHint("created")} to create an empty cluster`,
   );

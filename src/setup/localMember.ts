@@ -3,11 +3,12 @@
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import path from "node:path";
-import { silentLog } from "../../base/ports.ts";
-import { shellWord } from "../../base/shellWord.ts";
-import { StartError } from "../../base/startError.ts";
-import { directoryWaitMsMax } from "../../cluster/solo.ts";
-import { fingerprintOf, PkiDirectory } from "../../server/enrollment/pkiDirectory.ts";
+import { silentLog } from "../base/ports.ts";
+import { shellWord } from "../base/shellWord.ts";
+import { StartError } from "../base/startError.ts";
+import { isMarkedSecured } from "../cluster/securedDirectory.ts";
+import { directoryWaitMsMax } from "../cluster/solo.ts";
+import { fingerprintOf, PkiDirectory } from "../server/enrollment/pkiDirectory.ts";
 import {
   EnrollmentError,
   fieldsOf,
@@ -15,51 +16,24 @@ import {
   listOf,
   type Operation,
   reasonOf,
-} from "../../server/enrollment/protocol.ts";
-import { hashOf } from "../../server/enrollment/tokenStore.ts";
-import { type DataDirState, inspectDataDir, pkiName } from "../../storage/directory/dataDir.ts";
-import { DataDirError } from "../../storage/directory/dataDirError.ts";
-import type { DataDirLock } from "../../storage/directory/dataDirLock.ts";
-import { lockWithRetry } from "../../storage/directory/dataDirWait.ts";
-import { readJson, readTextFile, writeJsonFile } from "../../storage/jsonFile.ts";
-import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
+} from "../server/enrollment/protocol.ts";
+import { hashOf } from "../server/enrollment/tokenStore.ts";
+import {
+  type DataDirState,
+  inspectDataDir,
+  isInUse,
+  pkiName,
+} from "../storage/directory/dataDir.ts";
+import { DataDirError, EtcdDataError } from "../storage/directory/dataDirError.ts";
+import type { DataDirLock } from "../storage/directory/dataDirLock.ts";
+import { lockWithRetry } from "../storage/directory/dataDirWait.ts";
+import { readJson, readTextFile, writeJsonFile } from "../storage/jsonFile.ts";
+import { makeDirectoryDurably } from "../storage/syncDirectory.ts";
+import { type Action, actionFor, notSetUp, type SetupCommand } from "./actions.ts";
 import { formatToken, isHttpsUrl, newSecret } from "./joinToken.ts";
+import { type Phase, phaseOf } from "./phase.ts";
 import { send, type Target } from "./request.ts";
-
-/** Values of server flags, by name. */
-export type Flags = Readonly<Record<string, string>>;
-
-export interface MemberConfig {
-  readonly flags: Flags;
-  readonly tlsSans: readonly string[];
-  readonly certTtlMs: number;
-}
-
-/** The contents of member.json. */
-export interface SetupRecord {
-  /** From the latest `init` or `join`. Earlier releases do not write it. */
-  readonly config?: MemberConfig;
-  /** The cluster ID and members, for `parseMembers`. Removed once the member has its data. */
-  readonly firstStart?: Json | undefined;
-  /** The member ID that `join` chose before its first request. */
-  readonly joinId?: string | undefined;
-  /** The value of --replace, and the member ID that it meant at the first attempt. */
-  readonly replaces?: { readonly name: string; readonly id: string } | undefined;
-  /** The three URL fields are set once the CA files are complete. */
-  readonly peerUrls?: readonly string[];
-  readonly clientUrls?: readonly string[];
-  /** Where commands on this host reach the peer port. */
-  readonly localUrl?: string;
-  /** Set when the member first has a leader. From then on, `init` never replaces the CAs. */
-  readonly hasServed?: boolean;
-  /** Set from a change of `peerUrls` until the membership has them. */
-  readonly isMoving?: true | undefined;
-  readonly removed?: boolean;
-  /** Set from the first write of `--from-backup` until the configuration is stored. */
-  readonly isRecovering?: true | undefined;
-  /** The last one that `autojoin` saw. The data does not reveal it while the member is stopped. */
-  readonly historyId?: string | undefined;
-}
+import { isConfig, type SetupRecord } from "./setupRecord.ts";
 
 /** The key directories that this process has locked. */
 const locked = new Map<string, DataDirLock>();
@@ -144,7 +118,7 @@ export class LocalMember {
   /** As `inspectDataDir`, whose advice to use --from-etcd does not apply to this member. */
   async inspect(): Promise<DataDirState> {
     return inspectDataDir(this.dataDir).catch((cause) => {
-      if (!reasonOf(cause).includes("--from-etcd")) throw cause;
+      if (!(cause instanceof EtcdDataError)) throw cause;
       const flags = this.pki.hasAuthorities
         ? ""
         : " --name NAME --initial-cluster NAME=https://HOST:2380 --initial-advertise-peer-urls https://HOST:2380";
@@ -155,34 +129,30 @@ export class LocalMember {
     });
   }
 
-  lostData(): StartError {
-    return new StartError(
-      `${this.dataDir} has the keys of a cluster but not its data: if other members are running, use join --replace; otherwise use init --from-backup, run quorlet snapshot restore FILE --data-dir ${shellWord(this.dataDir)}, or remove ${this.pki.path} to create a new cluster`,
-    );
+  async phase(): Promise<Phase> {
+    const record = await this.record();
+    return phaseOf({
+      record: this.hasRecord ? record : undefined,
+      hasAuthorities: this.pki.hasAuthorities,
+      hasData: isInUse(this.dataDir),
+      isMarkedSecured: isMarkedSecured(this.dataDir),
+    });
   }
 
-  unfinishedRecovery(): StartError {
-    return new StartError(
-      `${this.dataDir} holds an unfinished restore from a backup: repeat the command with --from-backup, or empty the directory to discard it`,
-    );
-  }
-
-  async checkNotRemoved(): Promise<void> {
-    if ((await this.record()).removed !== true) return;
-    await this.pki.deleteSecrets();
-    throw new StartError(
-      `the member in ${this.dataDir} was removed from its cluster: join with an empty data directory`,
-    );
+  /** @throws {StartError} if the command rejects the directory in its current phase. */
+  async actionFor<Command extends SetupCommand>(command: Command): Promise<Action<Command>> {
+    const phase = await this.phase();
+    // The process that recorded the removal may have ended before it deleted the keys.
+    if (phase === "removed") await this.pki.deleteSecrets();
+    return actionFor(command, phase, this.dataDir);
   }
 
   /** @throws {StartError} unless the directory holds a member that `init` or `join` created. */
   async localUrl(): Promise<string> {
-    await this.checkNotRemoved();
+    await this.actionFor("connect");
     const { localUrl } = await this.record();
-    if (localUrl !== undefined) return localUrl;
-    throw new StartError(
-      `--data-dir must be a directory of quorlet init or join; ${this.dataDir} is not`,
-    );
+    if (localUrl === undefined) throw new StartError(notSetUp(this.dataDir));
+    return localUrl;
   }
 
   /** Settings for a request to `url` with this member's peer certificate. */
@@ -211,13 +181,6 @@ export class LocalMember {
     const fingerprint = fingerprintOf(this.pki.read("peer-ca").cert);
     return formatToken({ urls, fingerprint, secret });
   }
-}
-
-function isConfig(value: unknown): boolean {
-  const { flags, tlsSans, certTtlMs } = fieldsOf(value);
-  const texts = [fieldsOf(flags).name, ...Object.values(fieldsOf(flags)), ...listOf(tlsSans)];
-  const hasLifetime = typeof certTtlMs === "number" && certTtlMs > 0;
-  return hasLifetime && Array.isArray(tlsSans) && texts.every((text) => typeof text === "string");
 }
 
 export const voterUrls = ({ members }: Json, kind: "peerUrls" | "clientUrls"): readonly string[] =>

@@ -3,13 +3,12 @@
 // after the CAs are replaced. A request is one line, and the response is JSON.
 import { createHash } from "node:crypto";
 import { createServer, type TLSSocket } from "node:tls";
-import { StartError } from "../../../base/startError.ts";
-import { dial } from "../../../protocol/net/dial.ts";
-import { listenOn } from "../../../protocol/net/listen.ts";
-import { type Json, readBody, reasonOf } from "../../../server/enrollment/protocol.ts";
-import { readTextFile } from "../../../storage/jsonFile.ts";
-import { listenHost } from "../hostName.ts";
-import { httpsUrl } from "../memberFlags.ts";
+import { StartError } from "../../base/startError.ts";
+import { dial } from "../../protocol/net/dial.ts";
+import { listenOn } from "../../protocol/net/listen.ts";
+import { type Json, readBody, reasonOf } from "../../server/enrollment/protocol.ts";
+import { readTextFile } from "../../storage/jsonFile.ts";
+import { httpsUrl, listenHost } from "../hostName.ts";
 
 /** `members` and `token` need a quorum. */
 export type Question = "state" | "members" | "token" | "authorities";

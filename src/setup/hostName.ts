@@ -2,6 +2,7 @@
 import { BlockList, isIP, isIPv4, isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
 import { domainToASCII } from "node:url";
+import { addressText } from "../server/host/address.ts";
 
 /** Every member's certificates include these, for commands on its own host. */
 export const localNames: readonly string[] = ["localhost", "127.0.0.1", "::1"];
@@ -28,6 +29,9 @@ export function parseHost(text: string): string | undefined {
   const isName = /^(?![\d.]+$)[\w-]+(\.[\w-]+)*\.?$/.test(name);
   return isName && name.replace(/\.$/, "").length <= 253 ? name : undefined;
 }
+
+export const httpsUrl = (host: string, port: number): string =>
+  `https://${addressText({ host, port })}`;
 
 /** All interfaces, since an advertised address may belong to a NAT gateway; loopback stays local. */
 export function listenHost(host: string): string {

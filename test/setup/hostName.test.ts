@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { test } from "node:test";
-import { listenHost, parseHost } from "../../../src/cli/setup/hostName.ts";
-import { issueCertificate, yearMs } from "../../../src/server/tls/issue.ts";
+import { issueCertificate, yearMs } from "../../src/server/tls/issue.ts";
+import { listenHost, parseHost } from "../../src/setup/hostName.ts";
 
 test("every spelling of a host produces a certificate for that host", () => {
   for (const [text, expected] of [

@@ -1,18 +1,18 @@
 // The CAs and the trust state of a cluster as one value, which an encrypted backup can store so
 // that clients keep their credentials after a recovery (docs/internals/enrollment.md).
-import type { BundleSource } from "../../backup/bundles.ts";
-import { StartError } from "../../base/startError.ts";
-import { fingerprintOf, type PkiDirectory } from "../../server/enrollment/pkiDirectory.ts";
-import { fieldsOf, type Json, parseFields, textField } from "../../server/enrollment/protocol.ts";
+import type { BundleSource } from "../backup/bundles.ts";
+import { StartError } from "../base/startError.ts";
+import { fingerprintOf, type PkiDirectory } from "../server/enrollment/pkiDirectory.ts";
+import { fieldsOf, type Json, parseFields, textField } from "../server/enrollment/protocol.ts";
 import {
   type AuthorityName,
   authorityNames,
   isTrustState,
   mergeTrust,
   type TrustState,
-} from "../../server/enrollment/trustState.ts";
-import { parseAddress } from "../../server/host/address.ts";
-import type { CertificatePair } from "../../server/tls/certificateFiles.ts";
+} from "../server/enrollment/trustState.ts";
+import { parseAddress } from "../server/host/address.ts";
+import type { CertificatePair } from "../server/tls/certificateFiles.ts";
 import { Coordination } from "./autojoin/coordination.ts";
 import { LocalMember } from "./localMember.ts";
 
@@ -52,9 +52,9 @@ function readerOf(origin: BundleOrigin): () => Promise<Json> {
 
 /** @returns this member's bundle and its cluster ID. */
 export async function exportBundle(local: LocalMember): Promise<Json> {
-  await local.localUrl();
+  await local.actionFor("exportAuthorities");
   const found = await local.inspect();
-  if (found.kind === "empty") throw local.lostData();
+  if (found.kind === "empty") throw new StartError(`${local.dataDir} was emptied`);
   return { format: 1, clusterId: found.marker.clusterId.toString(16), ...bundleIn(local.pki) };
 }
 

@@ -1,7 +1,7 @@
 // Sends one enrollment request to a member's peer port.
 import type { IncomingMessage } from "node:http";
 import type { ConnectionOptions } from "node:tls";
-import { httpRequest } from "../../protocol/net/httpRequest.ts";
+import { httpRequest } from "../protocol/net/httpRequest.ts";
 import {
   EnrollmentError,
   enrollmentMsMax,
@@ -10,7 +10,7 @@ import {
   type Operation,
   readBody,
   Status,
-} from "../../server/enrollment/protocol.ts";
+} from "../server/enrollment/protocol.ts";
 
 /** Enough for the longest list of client certificates. */
 const responseLengthMax = 16 << 20;

@@ -2,40 +2,32 @@
 // cluster (docs/internals/enrollment.md).
 
 import { randomUUID } from "node:crypto";
-import { existsSync } from "node:fs";
 import { open, rm } from "node:fs/promises";
-import { type Archive, openArchive } from "../../backup/archive.ts";
-import { readBundles } from "../../backup/bundles.ts";
-import { DestinationError } from "../../backup/destination/destination.ts";
-import { openDestination } from "../../backup/destination/open.ts";
-import { BackupError } from "../../backup/format.ts";
-import { recoveredClusterId } from "../../backup/lineage.ts";
-import { type Restored, restoreBackup, rivalWarning } from "../../backup/restore.ts";
-import { momentText, recoverablePeriods } from "../../backup/restorePoint.ts";
-import { assert } from "../../base/assert.ts";
-import { fileErrorReason, isSystemError } from "../../base/fileError.ts";
-import { StartError } from "../../base/startError.ts";
-import { seedMembers } from "../../cluster/identity.ts";
-import { restoreSnapshot } from "../../restore/restore.ts";
-import { SnapshotFileError } from "../../restore/snapshotFile.ts";
-import { reasonOf } from "../../server/enrollment/protocol.ts";
-import { BoltFileError } from "../../storage/bolt/fileReader.ts";
-import { EngineFault } from "../../storage/engineFault.ts";
-import type { StoreEngine } from "../../storage/engineNames.ts";
-import { sizeText } from "../goText.ts";
-import { printInfo, printWarning } from "../serve/print.ts";
+import { type Archive, openArchive } from "../backup/archive.ts";
+import { readBundles } from "../backup/bundles.ts";
+import { DestinationError } from "../backup/destination/destination.ts";
+import { openDestination } from "../backup/destination/open.ts";
+import { BackupError } from "../backup/format.ts";
+import { recoveredClusterId } from "../backup/lineage.ts";
+import { type Restored, restoreBackup, rivalWarning } from "../backup/restore.ts";
+import { momentText, recoverablePeriods } from "../backup/restorePoint.ts";
+import { assert } from "../base/assert.ts";
+import { fileErrorReason, isSystemError } from "../base/fileError.ts";
+import { StartError } from "../base/startError.ts";
+import { seedMembers } from "../cluster/identity.ts";
+import { restoreSnapshot } from "../restore/restore.ts";
+import { SnapshotFileError } from "../restore/snapshotFile.ts";
+import { reasonOf } from "../server/enrollment/protocol.ts";
+import { BoltFileError } from "../storage/bolt/fileReader.ts";
+import { isInUse } from "../storage/directory/dataDir.ts";
+import { discardLogOf, logsIn } from "../storage/directory/logPlace.ts";
+import { EngineFault } from "../storage/engineFault.ts";
 import { prepareInstallation } from "./authorityBundle.ts";
 import type { LocalMember } from "./localMember.ts";
-import type { RecoveryRequest } from "./recoveryRequest.ts";
+import type { Recovery, RecoveryRequest } from "./prepareRecovery.ts";
+import type { Reporter } from "./reporter.ts";
 
 const progressIntervalMs = 10_000;
-
-interface RecoveredMember {
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-  readonly walDir?: string | undefined;
-  readonly storeEngine: StoreEngine;
-}
 
 /**
  * The caller has locked the keys, and the directory has no data. Until the backup has been read
@@ -43,17 +35,17 @@ interface RecoveredMember {
  */
 export async function restoreFromBackup(
   local: LocalMember,
-  request: RecoveryRequest,
-  member: RecoveredMember,
+  recovery: Recovery,
+  reporter: Reporter,
 ): Promise<void> {
   try {
-    await restore(local, request, member);
+    await restore(local, recovery, reporter);
   } catch (cause) {
     const types = [BackupError, DestinationError, SnapshotFileError, BoltFileError, EngineFault];
     if (!isSystemError(cause) && !types.some((type) => cause instanceof type)) throw cause;
     const reason =
       isSystemError(cause) && !("path" in cause) ? fileErrorReason(cause) : reasonOf(cause);
-    const message = `cannot restore ${request.location} to ${local.dataDir}: ${reason}`;
+    const message = `cannot restore ${recovery.request.location} to ${local.dataDir}: ${reason}`;
     throw new StartError(message, { cause });
   } finally {
     await rm(local.downloadFile, { force: true });
@@ -62,18 +54,21 @@ export async function restoreFromBackup(
 
 async function restore(
   local: LocalMember,
-  request: RecoveryRequest,
-  { name, peerUrls, walDir, storeEngine }: RecoveredMember,
+  { request, member: { name, peerUrls, walDir, storeEngine } }: Recovery,
+  reporter: Reporter,
 ): Promise<void> {
   const { location, keyFile } = request;
-  if (walDir !== undefined && existsSync(walDir)) {
-    throw new StartError(`--wal-dir must not exist before a restore, but ${walDir} does`);
+  const [found] = walDir === undefined ? [] : await logsIn(walDir);
+  if (found !== undefined) {
+    throw new StartError(
+      `--wal-dir must be empty before a restore, but ${walDir} contains ${found}`,
+    );
   }
   const destination = await openDestination(location, { keyFile, environment: process.env });
   const archive = await openArchive(destination);
-  printInfo(`Restoring from ${location}.`);
-  const restored = await download(local, archive, request);
-  checkLaterPeriods(archive, restored.period, request);
+  reporter.info(`Restoring from ${location}.`);
+  const restored = await download(local, archive, request, reporter);
+  checkLaterPeriods(archive, restored.period, request, reporter);
   if (request.unattended && request.target.period === undefined) checkRival(archive, restored);
   const install = prepareInstallation(local.pki, await readBundles(archive, restored.period));
 
@@ -96,14 +91,19 @@ async function restore(
     self,
     skipHashCheck: false,
     bumpRevision: "auto",
-    onWarning: printWarning,
+    onWarning: reporter.warn,
     revisionFloor: Math.max(...archive.manifest.periods.map(({ end }) => end.revision)),
+  }).catch(async (error) => {
+    // The restore removes only the directories that it has created.
+    if (walDir !== undefined && !isInUse(local.dataDir)) await discardLogOf(self.id, walDir);
+    throw error;
   });
-  printInfo(`Restored ${momentText(restored)}.`);
-  if (install) printInfo("The CAs and revocations are restored: clients keep their credentials.");
-  else if (hadKeys) printInfo(`The CAs in ${local.pki.path} are kept.`);
-  else printWarning("the backup does not include the CAs, so clients need new credentials");
-  printInfo(
+  reporter.info(`Restored ${momentText(restored)}.`);
+  if (install)
+    reporter.info("The CAs and revocations are restored: clients keep their credentials.");
+  else if (hadKeys) reporter.info(`The CAs in ${local.pki.path} are kept.`);
+  else reporter.warn("the backup does not include the CAs, so clients need new credentials");
+  reporter.info(
     request.isDrill
       ? "This cluster is a drill. The original cluster and its backup are not affected.\n"
       : "This is a new cluster. Stop any members of the previous one.\n",
@@ -111,7 +111,12 @@ async function restore(
 }
 
 /** A recovered cluster adds a period to the backup, which makes the flags of its recovery stale. */
-function checkLaterPeriods(archive: Archive, selected: number, request: RecoveryRequest): void {
+function checkLaterPeriods(
+  archive: Archive,
+  selected: number,
+  request: RecoveryRequest,
+  reporter: Reporter,
+): void {
   const newest = recoverablePeriods(archive.manifest.periods).at(-1);
   if (newest === undefined || newest.period.number === selected) return;
   const { number } = newest.period;
@@ -121,7 +126,7 @@ function checkLaterPeriods(archive: Archive, selected: number, request: Recovery
       `${text}: select that period, or pass --newest-period ${number} to restore the older data`,
     );
   }
-  printWarning(text);
+  reporter.warn(text);
 }
 
 /** Nobody reads the warning of a container that starts. */
@@ -135,6 +140,7 @@ async function download(
   local: LocalMember,
   archive: Archive,
   { target }: RecoveryRequest,
+  reporter: Reporter,
 ): Promise<Restored> {
   let printedMs = performance.now();
   await rm(local.downloadFile, { force: true });
@@ -143,11 +149,11 @@ async function download(
     return await restoreBackup(archive, target, {
       file,
       scratchDirectory: local.dataDir,
-      onWarning: printWarning,
+      onWarning: reporter.warn,
       onTransfer: (step, bytes) => {
         if (performance.now() - printedMs < progressIntervalMs) return;
         printedMs = performance.now();
-        printInfo(`${step}: ${sizeText(bytes)}`);
+        reporter.transferred(step, bytes);
       },
     });
   } finally {

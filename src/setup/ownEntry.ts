@@ -1,12 +1,12 @@
 // Keeps a member's own entry in the membership correct: its peer URLs, and a unique name.
 import { setTimeout as sleep } from "node:timers/promises";
-import { StartError } from "../../base/startError.ts";
-import type { MemberSeed } from "../../cluster/identity.ts";
-import { parseMembers } from "../../cluster/joining.ts";
-import { reasonOf } from "../../server/enrollment/protocol.ts";
-import { inspectDataDir } from "../../storage/directory/dataDir.ts";
-import { printInfo, printWarning } from "../serve/print.ts";
+import { StartError } from "../base/startError.ts";
+import type { MemberSeed } from "../cluster/identity.ts";
+import { parseMembers } from "../cluster/joining.ts";
+import { reasonOf } from "../server/enrollment/protocol.ts";
+import { inspectDataDir } from "../storage/directory/dataDir.ts";
 import type { LocalMember } from "./localMember.ts";
+import type { Reporter } from "./reporter.ts";
 import { send } from "./request.ts";
 
 const pollMs = 100;
@@ -41,7 +41,7 @@ async function entriesOf(local: LocalMember): Promise<{ own?: MemberSeed; others
  * Stores the configured peer URLs in the membership after a move, or in place of URLs without TLS,
  * which a restored snapshot can have. Other differences come from `member update`, and stay.
  */
-export async function publishPeerUrls(local: LocalMember): Promise<void> {
+export async function publishPeerUrls(local: LocalMember, reporter: Reporter): Promise<void> {
   const { isMoving, peerUrls = [] } = await local.record();
   const { own } = await entriesOf(local).catch(() => ({ own: undefined }));
   const isPlain = (url: string): boolean => /^(http|ws|unix):/.test(url);
@@ -50,12 +50,12 @@ export async function publishPeerUrls(local: LocalMember): Promise<void> {
     const reason = await local.request("move", { peerUrls }).then(() => undefined, reasonOf);
     if (reason === undefined) break;
     if (reason !== previous) {
-      printWarning(`cannot change the peer URL to ${peerUrls.join()} yet, retrying: ${reason}`);
+      reporter.warn(`cannot change the peer URL to ${peerUrls.join()} yet, retrying: ${reason}`);
     }
     previous = reason;
   }
   await local.update({ isMoving: undefined });
-  printInfo(`The member's peer URL is now ${peerUrls.join()}.`);
+  reporter.info(`The member's peer URL is now ${peerUrls.join()}.`);
 }
 
 /**

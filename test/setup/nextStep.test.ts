@@ -3,18 +3,19 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { MemberId } from "../../../src/base/brand.ts";
-import { Group } from "../../../src/cli/setup/autojoin/group.ts";
-import { type Container, nextStep } from "../../../src/cli/setup/autojoin/nextStep.ts";
-import { Resizer } from "../../../src/cli/setup/autojoin/resizer.ts";
-import { LocalMember } from "../../../src/cli/setup/localMember.ts";
-import { autojoinRecovery } from "../../../src/cli/setup/recoveryRequest.ts";
-import { runSetup } from "../../../src/cli/setup/run.ts";
-import { parseSetupLine } from "../../../src/cli/setup/setupLine.ts";
-import { markSecured } from "../../../src/cluster/securedDirectory.ts";
-import type { Json } from "../../../src/server/enrollment/protocol.ts";
-import { writeMarker } from "../../../src/storage/directory/markerFile.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { MemberId } from "../../src/base/brand.ts";
+import { groupOf } from "../../src/cli/setup/groupFlags.ts";
+import { autojoinRecovery } from "../../src/cli/setup/recoveryRequest.ts";
+import { reporter } from "../../src/cli/setup/reporter.ts";
+import { runSetup } from "../../src/cli/setup/run.ts";
+import { parseSetupLine } from "../../src/cli/setup/setupLine.ts";
+import { markSecured } from "../../src/cluster/securedDirectory.ts";
+import type { Json } from "../../src/server/enrollment/protocol.ts";
+import { type Container, nextStep } from "../../src/setup/autojoin/nextStep.ts";
+import { Resizer } from "../../src/setup/autojoin/resizer.ts";
+import { LocalMember } from "../../src/setup/localMember.ts";
+import { writeMarker } from "../../src/storage/directory/markerFile.ts";
 
 type Volume = "empty" | "restored" | "member";
 const url = "https://m0:2380";
@@ -22,7 +23,7 @@ const url = "https://m0:2380";
 /** Member 0 of three. Its data has the cluster ID c1 and, once it has served, the history a1. */
 async function container(volume: Volume, others: Json = { isEmpty: true }): Promise<Container> {
   const words = ["--hosts=m{}", "--advertise=m0", "--size=3", `--shared-dir=${tempDir()}`];
-  const group = new Group(parseSetupLine("autojoin", words, {}).settings);
+  const group = groupOf(parseSetupLine("autojoin", words, {}).settings);
   group.platform.size = async () => 3;
   group.coordination.ask = async () => others;
   const local = new LocalMember(tempDir());
@@ -41,7 +42,7 @@ async function container(volume: Volume, others: Json = { isEmpty: true }): Prom
     await writeMarker(local.dataDir, marker, true);
   }
   if (volume === "member") await markSecured(local.dataDir);
-  return { local, group, recovery: undefined };
+  return { local, group, recovery: undefined, reporter };
 }
 
 test("a member restarts unless the platform records another cluster or history", async () => {
@@ -82,7 +83,7 @@ test("a running member completes the record, and stops if it names another histo
   const { local, group } = await container("member");
   const check = (historyId: string): Promise<void> => {
     local.request = async () => ({ clusterId: "c1", historyId, members: [] });
-    return new Resizer(local, group).check();
+    return new Resizer({ local, group, recovery: undefined, reporter }).check();
   };
   await group.platform.write("created", "true");
   await check("a1");
@@ -107,10 +108,10 @@ test("recovery flags that a working cluster has seen apply again only after thei
   const recovery = autojoinRecovery(line, variables);
   const { local, group } = await container("member");
   local.request = async () => ({ clusterId: "c1", historyId: "a1", members: [] });
-  const afterLoss = { local: (await container("empty")).local, group, recovery };
-  await new Resizer(local, group, recovery?.id).check();
+  const afterLoss = { local: (await container("empty")).local, group, recovery, reporter };
+  await new Resizer({ local, group, recovery, reporter }).check();
   await assert.rejects(nextStep(afterLoss), /has been used/);
-  await new Resizer(local, group).check();
+  await new Resizer({ local, group, recovery: undefined, reporter }).check();
   assert.deepEqual(await nextStep(afterLoss), { kind: "create" });
 });
 

@@ -2,10 +2,10 @@
 
 import { randomBytes, X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isAggregateError } from "../../base/builtins.ts";
-import { StartError } from "../../base/startError.ts";
-import { parseMembers } from "../../cluster/joining.ts";
-import { fingerprintOf } from "../../server/enrollment/pkiDirectory.ts";
+import { isAggregateError } from "../base/builtins.ts";
+import { StartError } from "../base/startError.ts";
+import { parseMembers } from "../cluster/joining.ts";
+import { fingerprintOf } from "../server/enrollment/pkiDirectory.ts";
 import {
   EnrollmentError,
   fieldsOf,
@@ -15,12 +15,12 @@ import {
   reasonOf,
   Status,
   textField,
-} from "../../server/enrollment/protocol.ts";
-import { authorityNames, isTrustState } from "../../server/enrollment/trustState.ts";
-import { joinHint } from "../../server/transport/setupHints.ts";
-import { printWarning } from "../serve/print.ts";
+} from "../server/enrollment/protocol.ts";
+import { authorityNames, isTrustState } from "../server/enrollment/trustState.ts";
+import { joinHint } from "../server/transport/setupHints.ts";
 import type { JoinToken } from "./joinToken.ts";
 import type { LocalMember } from "./localMember.ts";
+import type { Reporter } from "./reporter.ts";
 import { isFinal, send, type Target } from "./request.ts";
 
 const retryMs = 500;
@@ -29,14 +29,14 @@ const verifyMsMax = 5_000;
 const lostMembersHint =
   "\nIf the token's members are lost, pass --server with the HOST:PORT of a running member's peer port.";
 
-interface JoinOptions {
+export interface JoinOptions {
   readonly token: JoinToken;
   readonly name: string;
   readonly peerUrls: readonly string[];
   /** The name or ID of a lost member, or "". */
   readonly replace: string;
   readonly timeoutMs: number;
-  readonly onRetry: (reason: string) => void;
+  readonly reporter: Pick<Reporter, "warn">;
 }
 
 /** @returns the cluster ID and members. */
@@ -66,7 +66,7 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
         throw new StartError(`cannot join: ${reason}`);
       } else {
         if (isAggregateError(error)) reason += lostMembersHint;
-        if (reason !== previous) options.onRetry(reason);
+        if (reason !== previous) options.reporter.warn(`cannot join yet, retrying: ${reason}`);
       }
       await sleep(retryMs);
     }
@@ -96,7 +96,7 @@ export async function verifyMember(url: string, fingerprint: string): Promise<Ta
 async function joinThrough(
   target: Target,
   local: LocalMember,
-  { token: { secret }, name, peerUrls, replace }: JoinOptions,
+  { token: { secret }, name, peerUrls, replace, reporter }: JoinOptions,
 ): Promise<Json> {
   let { joinId = newId(), replaces } = await local.record();
   if (replace === "") replaces = undefined;
@@ -111,7 +111,7 @@ async function joinThrough(
   const seed = parseMembers(response);
   const self = seed?.members.find(({ id }) => id === BigInt(`0x${joinId}`));
   if (self === undefined) throw new Error("the member list is incomplete");
-  await keepOtherAuthorities(local, response);
+  await keepOtherAuthorities(local, response, reporter);
   // Tokens that another cluster left in this directory must not become valid in this one.
   await local.pki.deleteSecrets();
   if (isTrustState(response.trust)) await local.pki.saveTrust(response.trust);
@@ -129,6 +129,7 @@ async function joinThrough(
 async function keepOtherAuthorities(
   local: LocalMember,
   { authorities, trust }: Json,
+  reporter: JoinOptions["reporter"],
 ): Promise<void> {
   const { pki } = local;
   if (!pki.hasAuthorities) return;
@@ -137,7 +138,7 @@ async function keepOtherAuthorities(
   const former = listOf(fieldsOf(fieldsOf(trust).rotation).formerFingerprints);
   if ([current, ...former].includes(own)) return;
   const copy = await pki.copyAuthorities(`replaced-${own.slice(0, 12)}`);
-  printWarning(`the keys of another cluster were moved to ${copy}; delete them if it is obsolete`);
+  reporter.warn(`the keys of another cluster were moved to ${copy}; delete them if it is obsolete`);
 }
 
 const newId = (): string => randomBytes(8).toString("hex");

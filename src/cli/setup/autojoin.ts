@@ -1,0 +1,112 @@
+// `quorlet autojoin`: decides whether a container restarts its member, joins, or creates the
+// cluster, and then runs `join` or `init` (docs/guide/containers.md).
+import { setTimeout as sleep } from "node:timers/promises";
+import { exitOnSignal } from "../../cluster/shutdownSignals.ts";
+import { reasonOf } from "../../server/enrollment/protocol.ts";
+import { exportBundle } from "../../setup/authorityBundle.ts";
+import { recordCluster } from "../../setup/autojoin/clusterRecord.ts";
+import { type Container, nextStep, stateOf } from "../../setup/autojoin/nextStep.ts";
+import { SharedDirectory } from "../../setup/autojoin/platform.ts";
+import { currentMembers, Resizer } from "../../setup/autojoin/resizer.ts";
+import { tokenSource } from "../../setup/autojoin/tokenSource.ts";
+import { checkNotMoved, discardRemoved } from "../../setup/autojoin/volume.ts";
+import type { LocalMember } from "../../setup/localMember.ts";
+import { usageError } from "../flags/serverSyntax.ts";
+import type { ServerCommand } from "../serve/command.ts";
+import { printInfo, printWarning } from "../serve/print.ts";
+import { setupCommands } from "./commandTable.ts";
+import { groupOf } from "./groupFlags.ts";
+import { initMember, joinMember, validateFlags } from "./member.ts";
+import { recoveryVariables } from "./recoveryFlags.ts";
+import { autojoinRecovery } from "./recoveryRequest.ts";
+import { reporter } from "./reporter.ts";
+import { parseSetupLine, type SetupLine } from "./setupLine.ts";
+
+const retryMs = 1_000;
+
+export async function autojoinMember(local: LocalMember, line: SetupLine): Promise<ServerCommand> {
+  const { settings } = line;
+  const group = groupOf(settings);
+  // Invalid flags must be reported before the wait for other members.
+  const { peerUrls } = validateFlags(local, line).member.urls;
+  for (const flag of ["wal-dir", "force-new-cluster"].filter((one) => settings.isSet(one))) {
+    throw usageError(`${settings.sourceOf(flag)} cannot be used with autojoin`);
+  }
+  if (group.platform instanceof SharedDirectory && group.ordinal === 0) {
+    await group.platform.publish(settings.integer("size"));
+  }
+  if (settings.isSet("secret-file")) group.coordination.readKey();
+  const recovery = group.ordinal === 0 ? autojoinRecovery(line, process.env) : undefined;
+  const container = { local, group, recovery, reporter };
+  await checkNotMoved(container, peerUrls, settings.text("move-from"));
+  const resizer = new Resizer(container);
+  const currentToken = tokenSource(local);
+  let isPrepared = false;
+  await group.coordination.listen(group.host, async (question) => {
+    if (question === "state") return stateOf(local);
+    if (!isPrepared) throw new Error("its member is not running");
+    if (question === "members") return currentMembers(local);
+    if (question === "authorities") return exportBundle(local);
+    if (question !== "token") throw new Error("unknown request");
+    const listed = await currentMembers(local);
+    await resizer.checkCluster(listed);
+    return { ...listed, token: await currentToken() };
+  });
+  const { args, environment } = await prepare(container, line);
+  isPrepared = true;
+  void resizer.run();
+  return { args, environment, beforeStop: () => resizer.beforeStop() };
+}
+
+async function prepare(container: Container, line: SetupLine): Promise<ServerCommand> {
+  const { local, group, recovery } = container;
+  const { platform } = group;
+  const lineOf = (name: "init" | "join", more: readonly string[] = []): SetupLine => {
+    const isOwn = (flag: string): boolean =>
+      flag in recoveryVariables ||
+      (flag in setupCommands.autojoin.flags && !(flag in setupCommands[name].flags));
+    const flags = [...line.given].filter(([flag]) => !isOwn(flag));
+    const args = flags.map(([flag, text]) => `--${flag}=${text}`);
+    return parseSetupLine(name, [...args, ...more], process.env);
+  };
+  const step = await retry(() => nextStep(container));
+  if (step.kind === "restart") {
+    if (recovery) printInfo("This member has data, so --from-backup is not used.");
+    return joinMember(local, lineOf("join"));
+  }
+  if (step.kind === "join") {
+    if ((await local.phase()) === "removed") await discardRemoved(container, step.listed);
+    if (local.hasRecord) await local.update({ historyId: undefined });
+    const lost = group.membersIn(step.listed).find(({ ordinal }) => ordinal === group.ordinal);
+    printInfo(lost ? `Replacing the lost member ${lost.id}.` : "Joining the cluster.");
+    const replace = lost ? [`--replace=${lost.id}`] : [];
+    return joinMember(local, lineOf("join", [step.token, ...replace]));
+  }
+  printInfo("No other member has data: creating the cluster.");
+  const request = (await local.actionFor("autojoin")) === "adopt" ? undefined : recovery;
+  const command = await initMember(local, lineOf("init"), request);
+  await local.update({ historyId: undefined });
+  const { clusterId = (await local.record()).firstStart?.clusterId } = await stateOf(local);
+  // The records precede the first write, after which the volume can be lost at any moment.
+  await retry(async () => {
+    await recordCluster(platform, { clusterId: `${clusterId}` });
+    if (recovery) await platform.write("recovered", recovery.id);
+  });
+  return command;
+}
+
+/** Prints each new reason to wait. */
+async function retry<T>(attempt: () => Promise<T>): Promise<T> {
+  const restoreSignals = exitOnSignal();
+  for (let previous = ""; ; await sleep(retryMs)) {
+    try {
+      const result = await attempt();
+      restoreSignals();
+      return result;
+    } catch (error) {
+      const reason = reasonOf(error);
+      if (reason !== previous) printWarning(`waiting: ${reason}`);
+      previous = reason;
+    }
+  }
+}

@@ -1,0 +1,34 @@
+// Reads a container's place among the containers of `autojoin` from the command's flags.
+import { Coordination } from "../../setup/autojoin/coordination.ts";
+import { canonical, Group, numberedHosts } from "../../setup/autojoin/group.ts";
+import { SharedDirectory, StatefulSet, sizeMax } from "../../setup/autojoin/platform.ts";
+import { usageError } from "../flags/serverSyntax.ts";
+import type { Settings } from "../serve/settings.ts";
+import { required } from "./setupLine.ts";
+
+export function groupOf(settings: Settings): Group {
+  const pattern = required(settings, "hosts");
+  if (!pattern.includes("{}")) throw settings.invalid("hosts", "a host name that contains {}");
+  const [hosts, host] = [numberedHosts(pattern), canonical(required(settings, "advertise"))];
+  if (!hosts.includes(host)) {
+    throw settings.invalid("advertise", `${pattern} with a number below ${sizeMax} for {}`);
+  }
+  if (settings.isSet("statefulset") === settings.isSet("shared-dir")) {
+    throw usageError("pass either --statefulset or --shared-dir");
+  }
+  const shared = settings.isSet("shared-dir")
+    ? new SharedDirectory(settings.text("shared-dir"))
+    : undefined;
+  if (settings.isSet("size") !== (shared !== undefined && host === hosts[0])) {
+    throw usageError("--size is required for member 0 with --shared-dir, and invalid otherwise");
+  }
+  return new Group({
+    hosts,
+    host,
+    platform: shared ?? new StatefulSet(settings.text("statefulset")),
+    coordination: new Coordination(
+      settings.text("secret-file") || (shared?.secretFile ?? required(settings, "secret-file")),
+      settings.integer("coordination-port"),
+    ),
+  });
+}

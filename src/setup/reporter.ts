@@ -1,0 +1,8 @@
+// The port through which setup reports to the operator. `cli` prints the messages.
+
+export interface Reporter {
+  info(message: string): void;
+  warn(message: string): void;
+  /** A step of a long transfer has reached this number of bytes. */
+  transferred(step: string, bytes: number): void;
+}
