@@ -18,3 +18,7 @@ export function addressOf(socket: RemoteEnd): string {
   if (!host) return "";
   return `${host.includes(":") ? `[${host}]` : host}:${socket.remotePort}`;
 }
+
+/** The host in a result of `addressOf`. */
+export const hostOfAddress = (address: string): string =>
+  address.slice(0, Math.max(0, address.lastIndexOf(":")));

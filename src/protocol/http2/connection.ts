@@ -2,8 +2,9 @@
 
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import { addressOf } from "../../base/addressOf.ts";
+import { addressOf, hostOfAddress } from "../../base/addressOf.ts";
 import { asBuffer } from "../../base/bytes.ts";
+import type { SharedBudget } from "../../base/sharedBudget.ts";
 import { readDirectly } from "../net/directIo.ts";
 import { ConnectionWindow } from "./flow.ts";
 import {
@@ -20,18 +21,13 @@ import {
   windowBytesMax,
 } from "./frames.ts";
 import { HeldPing, type HeldPings } from "./heldPings.ts";
-import {
-  ByteBudget,
-  type Http2Limits,
-  immediateBytesMax,
-  smallResponseBytes,
-  TokenBucket,
-} from "./limits.ts";
+import { type Http2Limits, immediateBytesMax, smallResponseBytes, TokenBucket } from "./limits.ts";
 import { type ChunkPool, Output } from "./output.ts";
 import { ReadShare } from "./readShare.ts";
 import { Requests } from "./requests.ts";
+import { ResetLimit } from "./resetLimit.ts";
 import { type DefaultFields, ResponseBlocks } from "./responseBlocks.ts";
-import { ResponseCapacity } from "./responseCapacity.ts";
+import { ResponseCapacity, type ServerResponseCapacity } from "./responseCapacity.ts";
 import { Sender } from "./sender.ts";
 import type { RequestHandler } from "./stream.ts";
 import { StreamTable } from "./streamTable.ts";
@@ -44,8 +40,8 @@ export interface ConnectionHost {
   readonly defaultFields: DefaultFields;
   readonly pool: ChunkPool;
   readonly timers: Timers;
-  readonly responses: ResponseCapacity;
-  readonly held: ByteBudget;
+  readonly responses: ServerResponseCapacity;
+  readonly held: SharedBudget;
   readonly heldPings: HeldPings;
   writtenBytes: number;
   /** Requests a `flush` at the end of this turn; called once until then. */
@@ -74,6 +70,7 @@ export class Connection {
   readonly #streams = new StreamTable();
   readonly #window: ConnectionWindow;
   readonly #idleFrames: TokenBucket;
+  readonly #resets: ResetLimit;
   readonly #readShare: ReadShare;
   // A plain socket has copied the bytes when its write completes; other streams may still use our
   // buffer.
@@ -112,7 +109,13 @@ export class Connection {
       burstMax: limits.idleFramesBurstMax,
       perSecMax: limits.idleFramesPerSecMax,
     });
-    this.#responses = new ResponseCapacity(limits.queuedBytesPerConnectionMax, host.responses);
+    this.#resets = new ResetLimit(limits, host.timers);
+    const address = socket instanceof Socket ? addressOf(socket) : "";
+    this.#responses = new ResponseCapacity(host.responses, {
+      group: hostOfAddress(address),
+      bytesMax: limits.queuedBytesPerConnectionMax,
+      drop: (bytes) => this.#requests.dropResponses(bytes),
+    });
     this.#sender = new Sender({
       out: this.#out,
       blocks: new ResponseBlocks(host.defaultFields),
@@ -131,9 +134,10 @@ export class Connection {
       window: this.#window,
       handler: host.handler,
       isSecure: "encrypted" in socket,
-      caller: { name: callerName, address: socket instanceof Socket ? addressOf(socket) : "" },
+      caller: { name: callerName, address },
       limits,
-      held: new ByteBudget(limits.heldBytesPerConnectionMax, host.held),
+      held: host.held,
+      resets: this.#resets,
       responses: this.#responses,
       idleFrames: this.#idleFrames,
       onOutput: () => this.#markDirty(),
@@ -180,6 +184,7 @@ export class Connection {
     if (this.#window.isLow) this.#out.windowUpdate(0, this.#window.replenish());
     if (this.#sender.hasWork) this.#sender.pump();
     this.#respondToPing();
+    this.#resets.flushedId = this.#streams.lastId;
     this.#write();
     if (this.#hasSentFinalGoaway && this.#streams.open.size === 0) this.#end();
     else if (!this.#blocked && this.#sender.hasWork) this.#markDirty();
@@ -208,8 +213,8 @@ export class Connection {
   /** Checks time limits and refills token buckets; called about once per second. */
   sweep(nowMs: number, elapsedMs: number): void {
     this.#idleFrames.refill(elapsedMs);
-    this.#requests.resets.refill(elapsedMs);
-    this.#requests.dropUnread(nowMs, elapsedMs);
+    this.#resets.refill(elapsedMs);
+    this.#requests.sweep(nowMs, elapsedMs);
     const unreadBytes = Math.min(this.#unreadBytes, kernelBytesMax);
     this.#unreadBytes = Math.max(0, unreadBytes - Math.floor(slowBytesPerMs * elapsedMs));
     const forMs = nowMs - this.#sinceMs;
@@ -250,15 +255,10 @@ export class Connection {
 
   #sendSettings(): void {
     const { headerListBytesMax, advertisedStreamsMax } = this.#limits;
-    const settings = [[Setting.maxHeaderListSize, headerListBytesMax]];
+    const settings: [number, number][] = [[Setting.maxHeaderListSize, headerListBytesMax]];
     if (advertisedStreamsMax > 0)
       settings.push([Setting.maxConcurrentStreams, advertisedStreamsMax]);
-    let at = this.#out.begin(FrameType.settings, 0, 0, 6 * settings.length);
-    for (const [id = 0, value = 0] of settings) {
-      this.#out.chunk.writeUInt16BE(id, at);
-      this.#out.chunk.writeUInt32BE(value, at + 2);
-      at += 6;
-    }
+    this.#out.settings(settings);
     const { openingBytes } = this.#window;
     if (openingBytes > 0) this.#out.windowUpdate(0, openingBytes);
     this.#markDirty();
@@ -493,6 +493,7 @@ export class Connection {
     this.#phase = "closed";
     this.#ping.isDelayed = false;
     this.#requests.abortAll();
+    this.#responses.close();
     this.#out.giveBack(this.#out.take());
     this.#host.onClosed(this);
     if (!this.#socket.destroyed) this.#socket.destroy();

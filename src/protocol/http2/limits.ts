@@ -23,8 +23,8 @@ export interface Http2Limits {
   /** CONTINUATION frames of one block. More end the connection with ENHANCE_YOUR_CALM. */
   readonly continuationFramesMax: number;
   /**
-   * Streams that the peer resets, or that we reset because of its errors: at once, and per second
-   * on average.
+   * Streams that the peer resets right after opening them, or that we reset because of its errors:
+   * at once, and per second on average.
    */
   readonly resetsBurstMax: number;
   readonly resetsPerSecMax: number;
@@ -42,12 +42,15 @@ export interface Http2Limits {
    */
   readonly queuedBytesPerConnectionMax: number;
   readonly queuedBytesServerMax: number;
-  /** Bytes of incomplete request messages. Beyond this, the request is rejected. */
+  /**
+   * Bytes of incomplete request messages. Flow control normally keeps them far lower. Beyond this,
+   * requests of the heaviest connection are rejected.
+   */
   readonly heldBytesPerConnectionMax: number;
   readonly heldBytesServerMax: number;
   /**
    * Extra window, besides the initial one, lent to long messages of one connection; further
-   * messages wait.
+   * messages wait. A connection that holds twice as much gets a smaller initial window.
    */
   readonly lentBytesPerConnectionMax: number;
   /**
@@ -116,6 +119,12 @@ export const smallResponseBytes = mib;
  */
 export const immediateBytesMax = 64 * kib;
 
+/**
+ * Work earns tokens beyond the burst, since a client may send a late frame or two for each of its
+ * streams at once.
+ */
+const earnedTokensMax = 4 * defaultHttp2Limits.streamsPerConnectionMax;
+
 /** A token bucket: `burstMax` at once, `perSecMax` on average. */
 export class TokenBucket {
   readonly #burstMax: number;
@@ -139,39 +148,11 @@ export class TokenBucket {
 
   /** Adds tokens for useful work of the peer. */
   addTokens(tokens: number): void {
-    this.#left = Math.min(this.#burstMax, this.#left + tokens);
+    this.#left = Math.min(earnedTokensMax, this.#left + tokens);
   }
 
   refill(elapsedMs: number): void {
-    this.addTokens((this.#perSecMax * elapsedMs) / 1000);
-  }
-}
-
-/** Counts bytes in use up to a maximum, and in the parent as well. */
-export class ByteBudget {
-  readonly #bytesMax: number;
-  readonly #parent: ByteBudget | undefined;
-  #bytes = 0;
-
-  constructor(bytesMax: number, parent?: ByteBudget) {
-    this.#bytesMax = bytesMax;
-    this.#parent = parent;
-  }
-
-  get bytes(): number {
-    return this.#bytes;
-  }
-
-  /** @returns false, without counting anything, if this or the parent would exceed its maximum. */
-  take(bytes: number): boolean {
-    if (this.#bytes + bytes > this.#bytesMax) return false;
-    if (this.#parent !== undefined && !this.#parent.take(bytes)) return false;
-    this.#bytes += bytes;
-    return true;
-  }
-
-  release(bytes: number): void {
-    this.#bytes -= bytes;
-    this.#parent?.release(bytes);
+    const tokens = Math.min((this.#perSecMax * elapsedMs) / 1000, this.#burstMax - this.#left);
+    if (tokens > 0) this.#left += tokens;
   }
 }

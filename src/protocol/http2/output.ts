@@ -72,6 +72,15 @@ export class Output {
     this.chunk.writeUInt32BE(code, at);
   }
 
+  settings(settings: readonly (readonly [id: number, value: number])[]): void {
+    let at = this.begin(FrameType.settings, 0, 0, 6 * settings.length);
+    for (const [id, value] of settings) {
+      this.chunk.writeUInt16BE(id, at);
+      this.chunk.writeUInt32BE(value, at + 2);
+      at += 6;
+    }
+  }
+
   windowUpdate(streamId: number, increment: number): void {
     const at = this.begin(FrameType.windowUpdate, 0, streamId, 4);
     this.chunk.writeUInt32BE(increment, at);

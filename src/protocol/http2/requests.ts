@@ -1,22 +1,25 @@
 // The receiving half of a connection: opens and closes streams, delivers their bodies, manages
 // receive windows.
 
+import { hostOfAddress } from "../../base/addressOf.ts";
 import { uint32BeAt } from "../../base/integers.ts";
-import { type ConnectionWindow, WindowLender } from "./flow.ts";
+import type { Account, SharedBudget } from "../../base/sharedBudget.ts";
+import type { ConnectionWindow } from "./flow.ts";
 import {
   ConnectionFault,
   ErrorCode,
   Flag,
   type Frame,
   FrameType,
-  initialWindowBytes,
+  Setting,
   windowBytesMax,
 } from "./frames.ts";
 import { type Fragment, HeaderAssembly, stripPadding } from "./headerAssembly.ts";
 import { HpackDecoder } from "./hpack.ts";
-import { type ByteBudget, type Http2Limits, TokenBucket } from "./limits.ts";
+import type { Http2Limits, TokenBucket } from "./limits.ts";
 import type { Output } from "./output.ts";
 import { RequestHead, trailersFault } from "./requestHead.ts";
+import type { ResetLimit } from "./resetLimit.ts";
 import type { ResponseCapacity } from "./responseCapacity.ts";
 import type { CapacityWaiter } from "./responseQueue.ts";
 import type { Sender } from "./sender.ts";
@@ -29,6 +32,7 @@ import {
   type StreamHost,
 } from "./stream.ts";
 import { ClosedBy, type StreamTable } from "./streamTable.ts";
+import { StreamWindows } from "./streamWindows.ts";
 
 export interface RequestsParts {
   readonly out: Output;
@@ -39,7 +43,9 @@ export interface RequestsParts {
   readonly isSecure: boolean;
   readonly caller: ConnectionCaller;
   readonly limits: Http2Limits;
-  readonly held: ByteBudget;
+  /** The memory for the unfinished requests of all connections. */
+  readonly held: SharedBudget;
+  readonly resets: ResetLimit;
   readonly responses: ResponseCapacity;
   readonly idleFrames: TokenBucket;
   readonly onOutput: () => void;
@@ -48,6 +54,10 @@ export interface RequestsParts {
 /** Idle-frame tokens for each request, since working clients send pings and window updates. */
 const tokensPerRequest = 8;
 const recentRequestsMax = 4;
+/** Loans of all connections may use this part of the server's memory for unfinished requests. */
+const lentShare = 1 / 4;
+/** An eviction visits all streams, so it frees at least this part of the connection's bytes. */
+const evictedShareMin = 1 / 16;
 /** A longer header list counts as held until its stream closes, and is not cached. */
 const typicalHeadBytesMax = 16_384;
 
@@ -65,10 +75,9 @@ export class Requests implements StreamHost {
   readonly #decoder: HpackDecoder;
   readonly #assembly: HeaderAssembly;
   readonly #window: ConnectionWindow;
-  readonly #lender: WindowLender;
+  readonly #windows: StreamWindows;
+  readonly #held: Account;
   readonly #fragment: Fragment = { from: 0, to: 0 };
-  /** Limits streams that end before their response because of the peer. */
-  readonly resets: TokenBucket;
   readonly #recentRoutes: RoutedRequest[] = [];
   #nextRecentRouteIndex = 0;
   #request = noRequest;
@@ -81,13 +90,31 @@ export class Requests implements StreamHost {
     this.#assembly = new HeaderAssembly(limits);
     this.#streams = parts.streams;
     this.#window = parts.window;
-    this.#lender = new WindowLender(limits.lentBytesPerConnectionMax, (stream, bytes) =>
-      this.#announce(stream.id, bytes),
-    );
-    this.resets = new TokenBucket("too many streams reset", {
-      burstMax: limits.resetsBurstMax,
-      perSecMax: limits.resetsPerSecMax,
+    this.#held = parts.held.open({
+      group: hostOfAddress(parts.caller.address),
+      usedMax: limits.heldBytesPerConnectionMax,
+      reclaim: (bytes) => this.#evict(bytes),
     });
+    this.#windows = new StreamWindows({
+      openStreams: parts.streams.open,
+      lentBytesMax: () =>
+        Math.min(
+          limits.lentBytesPerConnectionMax,
+          (lentShare * limits.heldBytesServerMax) / Math.max(1, parts.held.activeCount),
+        ),
+      announce: ({ id }, increment) => {
+        parts.out.windowUpdate(id, increment);
+        parts.onOutput();
+      },
+      announceInitial: (bytes) => {
+        parts.out.settings([[Setting.initialWindowSize, bytes]]);
+        parts.onOutput();
+      },
+    });
+  }
+
+  get initialWindowBytes(): number {
+    return this.#windows.initialBytes;
   }
 
   get responseBytesMax(): number {
@@ -174,7 +201,7 @@ export class Requests implements StreamHost {
       this.#parts.idleFrames.take(1);
       return;
     }
-    this.resets.take(1);
+    this.#parts.resets.onPeerReset(stream);
     this.#abort(stream, ClosedBy.peerReset);
   }
 
@@ -201,16 +228,28 @@ export class Requests implements StreamHost {
     }
   }
 
-  /** Releases responses that are not read; called about once per second. */
-  dropUnread(nowMs: number, elapsedMs: number): void {
-    for (const { stream, code } of this.#parts.sender.unread(nowMs, elapsedMs)) {
-      this.#sendReset(stream.id, code);
-      this.#abort(stream, ClosedBy.ourReset);
+  /** Releases responses that are not read, and restores the windows; called about once per second. */
+  sweep(nowMs: number, elapsedMs: number): void {
+    for (const { stream, code } of this.#parts.sender.unread(nowMs, elapsedMs))
+      this.#drop(stream, code);
+    this.#windows.sweep(this.#held.used);
+  }
+
+  /** Resets the streams with the most unsent bytes, until `bytes` are released. */
+  dropResponses(bytes: number): void {
+    const streams = [...this.#streams.open.values()].filter(({ backlogBytes }) => backlogBytes > 0);
+    let left = Math.max(bytes, evictedShareMin * this.#parts.responses.bytes);
+    for (const stream of streams.sort((a, b) => b.backlogBytes - a.backlogBytes)) {
+      if (left <= 0) return;
+      left -= stream.backlogBytes;
+      if (!stream.closed) this.#drop(stream, ErrorCode.enhanceYourCalm);
     }
   }
 
+  /** The connection receives nothing more. */
   abortAll(): void {
     for (const stream of [...this.#streams.open.values()]) this.#abort(stream, ClosedBy.ourReset);
+    this.#held.close();
   }
 
   reset(stream: Http2Stream, code: ErrorCode): void {
@@ -220,29 +259,26 @@ export class Requests implements StreamHost {
 
   expect(stream: Http2Stream, { bufferedBytes, missingBytes }: PartialMessage): void {
     if (stream.remoteEnded) return;
-    // Without a loan, stored bytes and remaining window together stay within the initial window.
-    const increment = Math.max(0, initialWindowBytes - bufferedBytes) - stream.receiveWindow;
-    if (increment * 2 >= initialWindowBytes) {
-      stream.receiveWindow += increment;
-      this.#announce(stream.id, increment);
-    }
-    const lacking = missingBytes - stream.receiveWindow;
-    if (lacking > 0 && !stream.waitsForWindow) this.#lender.request(stream, lacking);
+    stream.bufferedBytes = bufferedBytes;
+    stream.missingBytes = missingBytes;
+    this.#windows.reduceIfHeavy(this.#held.used);
+    this.#windows.update(stream);
   }
 
   settle(stream: Http2Stream): void {
-    if (stream.lentBytes > 0) this.#lender.release(stream);
+    stream.bufferedBytes = stream.missingBytes = 0;
+    if (stream.lentBytes > 0 || stream.waitsForWindow) this.#windows.release(stream);
     if (stream.heldBytes === 0) return;
-    this.#parts.held.release(stream.heldBytes);
+    this.#held.release(stream.heldBytes);
     stream.heldBytes = 0;
   }
 
   withhold(stream: Http2Stream, bytes: number): void {
-    this.#lender.withhold(stream, bytes);
+    this.#windows.withhold(stream, bytes);
   }
 
   hold(stream: Http2Stream, bytes: number): boolean {
-    if (!this.#parts.held.take(bytes)) return false;
+    if (!this.#held.take(bytes)) return false;
     stream.heldBytes += bytes;
     return true;
   }
@@ -250,6 +286,21 @@ export class Requests implements StreamHost {
   mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean {
     stream.waitsForCapacity = this.#parts.responses.mustWait(stream, isLong, read);
     return stream.waitsForCapacity;
+  }
+
+  /** Ends the newest streams that hold memory. */
+  #evict(bytes: number): void {
+    const held = this.#held;
+    const usedMax = held.used - Math.max(bytes, evictedShareMin * held.used);
+    for (const stream of [...this.#streams.open.values()].reverse()) {
+      if (held.used <= usedMax) return;
+      if (stream.heldBytes > 0) {
+        stream.receiver?.onEvicted();
+        this.settle(stream);
+      }
+      // Its request may be running, so it must not get an error that promises no effect.
+      if (stream.headBytes > 0) this.#drop(stream, ErrorCode.enhanceYourCalm);
+    }
   }
 
   #onBlock(id: number, inList: boolean, ended: boolean): void {
@@ -266,7 +317,7 @@ export class Requests implements StreamHost {
     this.#streams.lastId = id;
     const rejection = this.#rejectionOf(inList);
     if (rejection !== undefined) {
-      this.resets.take(1);
+      this.#parts.resets.onViolation();
       this.#sendReset(id, rejection);
       this.#streams.close(id, ClosedBy.ourReset);
       return;
@@ -274,6 +325,7 @@ export class Requests implements StreamHost {
     this.#parts.idleFrames.addTokens(tokensPerRequest);
     const stream = new Http2Stream(id, this, this.#parts.sender, ended);
     stream.headBytes = this.#headBytes;
+    this.#parts.resets.onOpened(stream);
     if (this.#streams.open.size >= this.#parts.limits.streamsPerConnectionMax) {
       this.#parts.handler.reject(this.#request.head, stream);
       return;
@@ -297,7 +349,7 @@ export class Requests implements StreamHost {
     if (!this.#request.head.matches(this.#decoder.fields, this.#decoder.count))
       this.#request = this.#recentRequest() ?? this.#newRequest();
     if (this.#request.head.fault !== undefined) return ErrorCode.protocolError;
-    const isHeld = this.#headBytes === 0 || this.#parts.held.take(this.#headBytes);
+    const isHeld = this.#headBytes === 0 || this.#held.take(this.#headBytes);
     return isHeld ? undefined : ErrorCode.enhanceYourCalm;
   }
 
@@ -353,8 +405,12 @@ export class Requests implements StreamHost {
     const by = this.#streams.closedBy(id);
     if (by === ClosedBy.ourReset) {
       this.#parts.idleFrames.take(1);
+    } else if (by === ClosedBy.unknown && name === "DATA") {
+      // We may have reset it together with thousands of others.
+      this.#parts.idleFrames.take(1);
+      this.#sendReset(id, ErrorCode.streamClosed);
     } else if (by === ClosedBy.peerReset || name === "DATA") {
-      this.resets.take(1);
+      this.#parts.resets.onViolation();
       this.#sendReset(id, ErrorCode.streamClosed);
     } else if (by === ClosedBy.ends) {
       throw new ConnectionFault(ErrorCode.streamClosed, `${name} on closed stream ${id}`);
@@ -370,7 +426,11 @@ export class Requests implements StreamHost {
 
   // The peer violated a rule on one stream: reset only that stream.
   #violation(stream: Http2Stream, code: ErrorCode): void {
-    this.resets.take(1);
+    this.#parts.resets.onViolation();
+    this.#drop(stream, code);
+  }
+
+  #drop(stream: Http2Stream, code: ErrorCode): void {
     this.#sendReset(stream.id, code);
     this.#abort(stream, ClosedBy.ourReset);
   }
@@ -386,9 +446,9 @@ export class Requests implements StreamHost {
     stream.receiver = undefined;
     this.#streams.close(stream.id, by);
     const heldBytes = stream.headBytes + stream.heldBytes;
-    if (heldBytes > 0) this.#parts.held.release(heldBytes);
+    if (heldBytes > 0) this.#held.release(heldBytes);
     stream.headBytes = stream.heldBytes = 0;
-    if (stream.lentBytes > 0 || stream.waitsForWindow) this.#lender.release(stream);
+    if (stream.lentBytes > 0 || stream.waitsForWindow) this.#windows.release(stream);
     if (stream.waitsForCapacity) this.#parts.responses.leave(stream);
     this.#parts.sender.discard(stream);
     // After its last stream, a draining connection closes in the flush that this requests.
@@ -397,11 +457,6 @@ export class Requests implements StreamHost {
 
   #sendReset(id: number, code: ErrorCode): void {
     this.#parts.out.rstStream(id, code);
-    this.#parts.onOutput();
-  }
-
-  #announce(id: number, increment: number): void {
-    this.#parts.out.windowUpdate(id, increment);
     this.#parts.onOutput();
   }
 }

@@ -1,55 +1,89 @@
 // Limits the buffered response bytes, per connection and in total.
 
-import { ByteBudget } from "./limits.ts";
+import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
 import { type CapacityWaiter, inFlightFactor, ResponseQueue } from "./responseQueue.ts";
 import type { Http2Stream } from "./stream.ts";
 
-export class ResponseCapacity {
-  readonly #budget: ByteBudget;
-  readonly #parent: ResponseCapacity | undefined;
-  readonly #waiters: ResponseQueue<Http2Stream>;
+export class ServerResponseCapacity {
+  readonly budget: SharedBudget;
+  readonly waiters: ResponseQueue<Http2Stream>;
 
-  /** @param bytesMax waiting bytes above which no read is started. */
-  constructor(bytesMax: number, parent?: ResponseCapacity) {
-    const ofAll = parent === undefined ? undefined : parent.#budget;
-    this.#budget = new ByteBudget(inFlightFactor * bytesMax, ofAll);
-    this.#parent = parent;
-    this.#waiters = new ResponseQueue(() => this.#budget.bytes, bytesMax);
+  /** @param bytesMax waiting bytes above which reads wait. */
+  constructor(bytesMax: number) {
+    this.budget = new SharedBudget(inFlightFactor * bytesMax);
+    this.waiters = new ResponseQueue(() => this.budget.used, bytesMax);
+  }
+}
+
+export interface ResponseCapacityOptions {
+  readonly group: string;
+  /** Waiting bytes above which no read is started. */
+  readonly bytesMax: number;
+  /** Drops unsent responses, because the server's limit is reached and this connection has most. */
+  drop(bytes: number): void;
+}
+
+/** The part of one connection. */
+export class ResponseCapacity {
+  readonly #account: Account;
+  readonly #waiters: ResponseQueue<Http2Stream>;
+  readonly #serverWaiters: ResponseQueue<Http2Stream>;
+  #bytesToDrop = 0;
+
+  constructor(server: ServerResponseCapacity, { group, bytesMax, drop }: ResponseCapacityOptions) {
+    const dropNow = (): void => {
+      const bytes = this.#bytesToDrop;
+      this.#bytesToDrop = 0;
+      drop(bytes);
+    };
+    this.#account = server.budget.open({
+      group,
+      usedMax: inFlightFactor * bytesMax,
+      // Calls must not end while a method is writing, for example to all watchers of a key.
+      reclaim: (bytes) => {
+        if (this.#bytesToDrop === 0) queueMicrotask(dropNow);
+        this.#bytesToDrop = Math.max(this.#bytesToDrop, bytes);
+      },
+    });
+    this.#waiters = new ResponseQueue(() => this.bytes, bytesMax);
+    this.#serverWaiters = server.waiters;
   }
 
   get bytes(): number {
-    return this.#budget.bytes;
+    return this.#account.used;
   }
 
   /** Whether other connections wait for capacity. A client with unread responses alone does not count. */
   get isContended(): boolean {
-    return this.#parent !== undefined && this.#parent.#waiters.length > 0;
+    return this.#serverWaiters.length > 0;
   }
 
   /** Like `UnaryCall.mustWait`. */
   mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean {
     if (this.#waiters.join(stream, isLong, read)) return true;
-    if (this.#parent === undefined) return false;
-    return this.#parent.#waiters.join(stream, isLong, read, this.bytes === 0);
+    const hasReadAll = this.bytes === 0;
+    // Other clients never delay such a read: its response makes space for itself if necessary.
+    if (hasReadAll && !isLong) return false;
+    return this.#serverWaiters.join(stream, isLong, read, hasReadAll);
   }
 
   /** Call it when a stream closes: its read no longer waits. */
   leave(stream: Http2Stream): void {
     this.#waiters.leave(stream);
-    this.#parent?.leave(stream);
+    this.#serverWaiters.leave(stream);
   }
 
   take(bytes: number): boolean {
-    return this.#budget.take(bytes);
+    return this.#account.take(bytes);
   }
 
   release(bytes: number): void {
-    this.#budget.release(bytes);
-    this.#onTaken();
+    this.#account.release(bytes);
+    this.#waiters.onTaken();
+    this.#serverWaiters.onTaken();
   }
 
-  #onTaken(): void {
-    this.#waiters.onTaken();
-    if (this.#parent !== undefined) this.#parent.#onTaken();
+  close(): void {
+    this.#account.close();
   }
 }

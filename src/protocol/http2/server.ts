@@ -1,11 +1,12 @@
 // The HTTP/2 connections of a listener: flushing, timeouts and shutdown.
 import type { Duplex } from "node:stream";
+import { SharedBudget } from "../../base/sharedBudget.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
 import { HeldPings } from "./heldPings.ts";
-import { ByteBudget, type Http2Limits } from "./limits.ts";
+import type { Http2Limits } from "./limits.ts";
 import { ChunkPool } from "./output.ts";
 import type { DefaultFields } from "./responseBlocks.ts";
-import { ResponseCapacity } from "./responseCapacity.ts";
+import { ServerResponseCapacity } from "./responseCapacity.ts";
 import type { RequestHandler } from "./stream.ts";
 import type { Timers } from "./timers.ts";
 
@@ -38,8 +39,8 @@ export class Http2Server {
       defaultFields: options.defaultFields,
       pool: new ChunkPool(),
       timers: options.timers,
-      responses: new ResponseCapacity(limits.queuedBytesServerMax),
-      held: new ByteBudget(limits.heldBytesServerMax),
+      responses: new ServerResponseCapacity(limits.queuedBytesServerMax),
+      held: new SharedBudget(limits.heldBytesServerMax),
       heldPings: new HeldPings(options.timers, limits.pingHoldMs),
       writtenBytes: 0,
       onDirty: (connection) => this.#onDirty(connection),

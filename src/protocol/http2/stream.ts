@@ -39,6 +39,8 @@ export interface StreamReceiver {
   onData(bytes: Buffer, from: number, to: number, ended: boolean): void;
   /** The backlog has fallen to the value that `notifyBelow` requested. */
   onDrain(): void;
+  /** Bytes that `hold` has counted are needed for another client: drop them and reject the request. */
+  onEvicted(): void;
   /** The peer reset the stream, or the connection is gone: nothing more can be sent. */
   onAborted(): void;
 }
@@ -55,6 +57,8 @@ export interface PartialMessage {
 export interface StreamHost {
   /** Limit for a queued response. */
   readonly responseBytesMax: number;
+  /** What a stream may receive without a loan. */
+  readonly initialWindowBytes: number;
   reset(stream: Http2Stream, code: ErrorCode): void;
   expect(stream: Http2Stream, unfinished: PartialMessage): void;
   hold(stream: Http2Stream, bytes: number): boolean;
@@ -85,7 +89,10 @@ export class Http2Stream {
 
   receiver: StreamReceiver | undefined;
   remoteEnded: boolean;
+  openedMs = 0;
   receiveWindow = initialWindowBytes;
+  bufferedBytes = 0;
+  missingBytes = 0;
   lentBytes = 0;
   heldBytes = 0;
   /** Size of its headers if they are unusually long, else 0. */
@@ -116,6 +123,16 @@ export class Http2Stream {
 
   get responseBytesMax(): number {
     return this.#host.responseBytesMax;
+  }
+
+  /** What the stream may receive without a loan. */
+  get initialWindowBytes(): number {
+    return this.#host.initialWindowBytes;
+  }
+
+  /** Whether the connection has lent window for the whole of the present message. */
+  get hasLoan(): boolean {
+    return this.lentBytes > 0;
   }
 
   /** Bytes written and not yet framed. */
@@ -204,7 +221,7 @@ export class Http2Stream {
 
   /**
    * Counts stored bytes of an incomplete message.
-   * @returns false if the limit is reached.
+   * @returns false if the limit is reached, and no other connection holds more.
    */
   hold(bytes: number): boolean {
     return this.closed || this.#host.hold(this, bytes);
@@ -212,7 +229,7 @@ export class Http2Stream {
 
   /** Counts a complete request as lent window until the stream closes, which delays further long ones. */
   withholdWindow(bytes: number): void {
-    if (!this.closed && bytes > initialWindowBytes) this.#host.withhold(this, bytes);
+    if (!this.closed && bytes > this.initialWindowBytes) this.#host.withhold(this, bytes);
   }
 
   /** The message is complete: releases the memory and window that it used. */

@@ -40,6 +40,8 @@ export interface HttpReply {
   /** Closes early, so that the client notices the incomplete answer. */
   abort(): void;
   listen(events: ReplyEvents): void;
+  /** Like `UnaryCall.withholdWindow`; present if the protocol has flow control. */
+  withholdWindow?(bytes: number): void;
   /** Like `UnaryCall.mustWait`; present if several calls share a connection. */
   mustWait?(isLong: boolean, read: { onCapacity(): void }): boolean;
 }
@@ -56,7 +58,7 @@ export interface GatewayLimits {
   readonly headerBytesMax: number;
   /** Longest body of a request. */
   readonly bodyBytesMax: number;
-  /** Bytes of incomplete bodies, in all requests together. */
+  /** Bytes of incomplete bodies, in all HTTP/1.1 requests together. Beyond this, the largest is rejected. */
   readonly heldBytesMax: number;
   /** Longest request message after conversion to protobuf, as over gRPC. */
   readonly messageBytesMax: number;

@@ -3,11 +3,12 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { Socket } from "node:net";
 import { Duplex, Readable } from "node:stream";
-import { addressOf } from "../../base/addressOf.ts";
-import { errMessageTooLarge } from "../../base/errors.ts";
-import { ByteBudget, immediateBytesMax } from "../../protocol/http2/limits.ts";
+import { addressOf, remoteHostOf } from "../../base/addressOf.ts";
+import { type EtcdError, errMessageTooLarge, errTooManyRequests } from "../../base/errors.ts";
+import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
+import { immediateBytesMax } from "../../protocol/http2/limits.ts";
 import { certificateUsers } from "./clientCertificate.ts";
-import { badRequest, errBodyBacklog, rejectRequest } from "./errors.ts";
+import { badRequest, rejectRequest } from "./errors.ts";
 import {
   type Fields,
   type HttpReply,
@@ -45,7 +46,7 @@ export class Http1Server {
   readonly #upgrades: ReadonlyMap<string, UpgradeHandler>;
   readonly #jsonSockets: JsonSockets;
   readonly #server: Server;
-  readonly #held: ByteBudget;
+  readonly #held: SharedBudget;
   readonly #sockets = new Set<Socket>();
   readonly #upgraded = new WeakSet<Duplex>();
   /** The last request's reply on each socket, until it is complete. */
@@ -61,7 +62,7 @@ export class Http1Server {
     this.#gateway = gateway;
     this.#upgrades = upgrades;
     this.#jsonSockets = new JsonSockets(gateway);
-    this.#held = new ByteBudget(limits.heldBytesMax);
+    this.#held = new SharedBudget(limits.heldBytesMax);
     this.#server = createServer({
       headersTimeout: limits.headersMsMax,
       // The client of a stream may send requests for as long as the stream is open.
@@ -274,40 +275,39 @@ export class Http1Server {
 
   #collect(incoming: IncomingMessage, reply: HttpReply, onBody: (body: Buffer) => void): void {
     const { bodyBytesMax, messageBytesMax } = this.#gateway.limits;
-    let body: Buffer = noBytes;
-    let parts: Buffer[] | undefined;
+    const announced = Number(incoming.headers["content-length"] ?? 0);
+    const parts: Buffer[] = [];
     let bytes = 0;
-    const rejectBody = (error: Parameters<typeof rejectRequest>[1]): void => {
+    let account: Account | undefined;
+    const rejectBody = (error: EtcdError): void => {
       incoming.removeAllListeners("data").removeAllListeners("end");
-      this.#held.release(bytes);
-      bytes = 0;
+      account?.close();
+      parts.length = 0;
       // Read and drop the rest of the body, until the time limit of the request.
       incoming.resume();
       rejectRequest(reply, error);
     };
+    const hold = (more: number): boolean => {
+      account ??= this.#held.open({
+        group: remoteHostOf(incoming.socket) ?? "",
+        reclaim: () => rejectBody(errTooManyRequests),
+      });
+      return account.take(more);
+    };
     incoming.on("data", (chunk: Buffer) => {
-      if (bytes + chunk.length > bodyBytesMax) {
-        const announced = Number(incoming.headers["content-length"] ?? 0);
-        const size = Math.max(announced, bytes + chunk.length);
-        rejectBody(errMessageTooLarge(size, messageBytesMax));
-      } else if (!this.#held.take(chunk.length)) rejectBody(errBodyBacklog);
-      else {
-        if (bytes === 0) body = chunk;
-        else if (parts === undefined) parts = [body, chunk];
-        else parts.push(chunk);
-        bytes += chunk.length;
-      }
+      bytes += chunk.length;
+      if (bytes > bodyBytesMax)
+        rejectBody(errMessageTooLarge(Math.max(announced, bytes), messageBytesMax));
+      // The part that completes a body is not kept for long.
+      else if (bytes === announced || hold(chunk.length)) parts.push(chunk);
+      else rejectBody(errTooManyRequests);
     });
     incoming.on("end", () => {
-      this.#held.release(bytes);
-      bytes = 0;
-      onBody(parts === undefined ? body : Buffer.concat(parts));
+      account?.close();
+      onBody(parts.length > 1 ? Buffer.concat(parts) : (parts[0] ?? noBytes));
     });
     // The client may disconnect before the end of the body.
-    incoming.on("close", () => {
-      this.#held.release(bytes);
-      bytes = 0;
-    });
+    incoming.on("close", () => account?.close());
   }
 }
 

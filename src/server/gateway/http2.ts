@@ -1,10 +1,15 @@
 // HTTP/2 for the gateway: requests without gRPC's content type, on the listener's own server.
-import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
+import { type EtcdError, errMessageTooLarge, errTooManyRequests } from "../../base/errors.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { RequestHead } from "../../protocol/http2/requestHead.ts";
 import { literalFields } from "../../protocol/http2/responseBlocks.ts";
-import type { Http2Stream, Route, StreamReceiver } from "../../protocol/http2/stream.ts";
-import { errBodyBacklog, rejectRequest } from "./errors.ts";
+import type {
+  Http2Stream,
+  PartialMessage,
+  Route,
+  StreamReceiver,
+} from "../../protocol/http2/stream.ts";
+import { rejectRequest } from "./errors.ts";
 import {
   type Fields,
   type HttpReply,
@@ -97,7 +102,11 @@ class Http2Exchange implements StreamReceiver, HttpReply {
       if (to > from) this.#consumer.onPart(Buffer.from(bytes.subarray(from, to)), false);
     } else if (this.#consumer.kind === "buffered") this.#take(bytes.subarray(from, to));
     if (ended) this.#onEnd();
-    else if (!this.#stream.closed) this.#stream.expect({ bufferedBytes: 0, missingBytes: 1 });
+    else if (!this.#stream.closed) this.#stream.expect(this.#progress);
+  }
+
+  onEvicted(): void {
+    this.#rejectBody(errTooManyRequests);
   }
 
   onDrain(): void {
@@ -172,11 +181,28 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     return this.#stream.mustWait(isLong, read);
   }
 
+  withholdWindow(bytes: number): void {
+    this.#stream.withholdWindow(bytes);
+  }
+
+  get #progress(): PartialMessage {
+    if (this.#consumer.kind !== "buffered") return { bufferedBytes: 0, missingBytes: 1 };
+    const bufferedBytes = this.#bytes;
+    const { initialWindowBytes } = this.#stream;
+    // One more byte shows that a body is too long.
+    const bytesMax = this.#gateway.limits.bodyBytesMax + 1;
+    const announced = Number(this.#request.header("content-length") ?? Number.NaN);
+    // A body of unknown length that fills the initial window may have any length.
+    const assumed = bufferedBytes < initialWindowBytes ? initialWindowBytes : bytesMax;
+    const length = Number.isInteger(announced) && announced >= bufferedBytes ? announced : assumed;
+    return { bufferedBytes, missingBytes: Math.min(length, bytesMax) - bufferedBytes };
+  }
+
   #take(part: Buffer): void {
     const { bodyBytesMax, messageBytesMax } = this.#gateway.limits;
     if (this.#bytes + part.length > bodyBytesMax) {
       this.#rejectBody(errMessageTooLarge(this.#bytes + part.length, messageBytesMax));
-    } else if (!this.#stream.hold(part.length)) this.#rejectBody(errBodyBacklog);
+    } else if (!this.#stream.hold(part.length)) this.#rejectBody(errTooManyRequests);
     else {
       this.#bytes += part.length;
       this.#parts.push(Buffer.from(part));
@@ -185,6 +211,8 @@ class Http2Exchange implements StreamReceiver, HttpReply {
 
   #rejectBody(error: EtcdError): void {
     this.#consumer = noBody;
+    this.#parts.length = 0;
+    this.#stream.settle();
     rejectRequest(this, error);
   }
 

@@ -86,6 +86,10 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
     return this.#reply.mustWait?.(isLong, read) === true;
   }
 
+  withholdWindow(bytes: number): void {
+    this.#reply.withholdWindow?.(bytes);
+  }
+
   onCancel(listener: () => void): void {
     if (this.#reply.isOver) return;
     this.#onCancel = listener;

@@ -22,11 +22,6 @@ export const errResponseBacklog = new EtcdError(
   resourceExhausted,
   "grpc: too many response bytes wait to be sent",
 );
-/** Not in grpc-go: too many unfinished request messages at once. */
-export const errRequestBacklog = new EtcdError(
-  resourceExhausted,
-  "grpc: too many bytes of unfinished request messages",
-);
 
 /** Not in grpc-go: the connection has reached its limit of open calls. */
 export const errTooManyStreams = new EtcdError(

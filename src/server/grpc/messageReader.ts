@@ -2,19 +2,16 @@
 // anywhere.
 import { gunzipSync } from "node:zlib";
 import { isRangeError } from "../../base/builtins.ts";
-import { EtcdError, errMessageTooLarge } from "../../base/errors.ts";
-import { initialWindowBytes } from "../../protocol/http2/frames.ts";
+import { EtcdError, errMessageTooLarge, errTooManyRequests } from "../../base/errors.ts";
 import type { Http2Stream } from "../../protocol/http2/stream.ts";
 import {
   errCompressedFlag,
   errDecompress,
   errDecompressedTooLarge,
   errPayloadFormat,
-  errRequestBacklog,
 } from "./errors.ts";
 
 export const messagePrefixBytes = 5;
-const firstBodyBytes = 16_384;
 
 export interface MessageSink {
   /**
@@ -99,7 +96,7 @@ export class MessageReader {
         continue;
       }
       const count = Math.min(this.#length - this.#bodyBytesRead, to - at);
-      if (!this.#reserve(this.#bodyBytesRead + count, parts.stream)) return errRequestBacklog;
+      if (!this.#reserve(this.#bodyBytesRead + count, parts.stream)) return errTooManyRequests;
       bytes.copy(this.#body, this.#bodyBytesRead, at, at + count);
       this.#bodyBytesRead += count;
       at += count;
@@ -140,12 +137,12 @@ export class MessageReader {
   }
 
   // The buffer grows with the received bytes, by doubling, and not with the announced length: a
-  // false length costs the sender nothing. Beyond the initial window, the connection has lent window
-  // for the whole message, and those loans are limited.
+  // false length costs the sender nothing. Loans are limited, so a message that has one
+  // gets its whole buffer.
   #reserve(bytes: number, stream: Http2Stream): boolean {
     if (bytes <= this.#body.length) return true;
-    const doubled = Math.min(this.#length, Math.max(bytes, 2 * this.#body.length, firstBodyBytes));
-    const size = bytes > initialWindowBytes ? this.#length : doubled;
+    const doubled = Math.min(this.#length, Math.max(bytes, 2 * this.#body.length));
+    const size = stream.hasLoan ? this.#length : doubled;
     if (!stream.hold(size - this.#body.length)) return false;
     const body = Buffer.allocUnsafeSlow(size);
     this.#body.copy(body, 0, 0, this.#bodyBytesRead);

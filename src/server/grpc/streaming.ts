@@ -1,7 +1,12 @@
 // A streaming call: messages in both directions, with a limited backlog towards the client.
 
 import { totalBytes } from "../../base/bytes.ts";
-import { type EtcdError, errDeadlineExceeded, StatusCode } from "../../base/errors.ts";
+import {
+  type EtcdError,
+  errDeadlineExceeded,
+  errTooManyRequests,
+  StatusCode,
+} from "../../base/errors.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
@@ -58,6 +63,10 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
 
   get address(): string {
     return this.#call.caller.address;
+  }
+
+  get connection(): object {
+    return this.#call.caller;
   }
 
   write(message: Uint8Array): boolean {
@@ -127,6 +136,10 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
     this.#backlogged = false;
     this.#guard(() => this.#handler?.onDrain());
     this.#admitMore();
+  }
+
+  onEvicted(): void {
+    this.#abort(errTooManyRequests);
   }
 
   onAborted(): void {

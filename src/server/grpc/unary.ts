@@ -2,7 +2,12 @@
 
 import { assert } from "../../base/assert.ts";
 import { totalBytes } from "../../base/bytes.ts";
-import { type EtcdError, errDeadlineExceeded, StatusCode } from "../../base/errors.ts";
+import {
+  type EtcdError,
+  errDeadlineExceeded,
+  errTooManyRequests,
+  StatusCode,
+} from "../../base/errors.ts";
 import { uint32BeAt } from "../../base/integers.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
@@ -13,7 +18,6 @@ import type { Deadline, Expiring } from "./deadlines.ts";
 import {
   errManyRequestMessages,
   errNoRequestMessage,
-  errRequestBacklog,
   errResponseBacklog,
   errTruncatedMessage,
 } from "./errors.ts";
@@ -128,13 +132,17 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     } else if (this.#stream.hold(message.length)) {
       this.#waiting = isOwned ? message : Buffer.from(message);
     } else {
-      this.fail(errRequestBacklog);
+      this.fail(errTooManyRequests);
     }
     return !this.#hasResponded;
   }
 
   onDrain(): void {
     // A unary call never requests this.
+  }
+
+  onEvicted(): void {
+    this.fail(errTooManyRequests);
   }
 
   onAborted(): void {

@@ -2,8 +2,10 @@
 // connection determine its protocol.
 
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
+import { remoteHostOf } from "../../base/addressOf.ts";
 import { type Log, silentLog } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
+import { SharedBudget } from "../../base/sharedBudget.ts";
 import { connectionPreface } from "../../protocol/http2/frames.ts";
 import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";
 import type { RequestHead } from "../../protocol/http2/requestHead.ts";
@@ -98,7 +100,7 @@ export class Listener {
   readonly #timers: Timers;
   readonly #log: Log;
   readonly #metricsLimit: ConnectionLimit;
-  #clientCount = 0;
+  readonly #clients: SharedBudget;
   readonly #rejections: RateLimitedLog;
   readonly #servers: Server[] = [];
   /** Accepted connections whose protocol is not known yet, with the bytes read so far. */
@@ -115,6 +117,7 @@ export class Listener {
     this.#timers = options.timers ?? systemTimers;
     this.#log = options.log ?? silentLog;
     this.#rejections = new RateLimitedLog(this.#log, this.#timers);
+    this.#clients = new SharedBudget(options.connectionsMax ?? defaultConnectionsMax);
     this.#metricsLimit = new ConnectionLimit(
       options.metricsConnectionsMax ?? defaultMetricsConnectionsMax,
     );
@@ -247,22 +250,38 @@ export class Listener {
     this.#register(socket, setup);
   }
 
+  // At the limit, the newest connection of a host that has more makes space for this one.
   #admitClient(socket: Socket): boolean {
-    const { connectionsMax = defaultConnectionsMax, files } = this.#options;
-    const isFull = this.#clientCount >= connectionsMax;
-    if (isFull || files?.take() === false) {
-      this.#rejections.warn("full", "refused a client: too many connections", {
-        connections: this.#clientCount,
-        hint: isFull ? "raise --max-client-connections" : "raise ulimit -n",
-      });
-      return false;
-    }
-    this.#clientCount++;
-    socket.once("close", () => {
-      this.#clientCount--;
-      files?.give();
+    const { files } = this.#options;
+    let hasFile = false;
+    const release = (): void => {
+      place.close();
+      if (hasFile) files?.give();
+      hasFile = false;
+    };
+    const place = this.#clients.open({
+      group: remoteHostOf(socket) ?? "",
+      reclaim: () => {
+        this.#warnOfLimit("closed a client's connection", "raise --max-client-connections");
+        socket.destroy();
+        release();
+      },
     });
-    return true;
+    const hasPlace = place.take(1);
+    hasFile = hasPlace && files?.take() !== false;
+    if (hasFile) {
+      socket.once("close", release);
+      return true;
+    }
+    release();
+    const hint = hasPlace ? "raise ulimit -n" : "raise --max-client-connections";
+    this.#warnOfLimit("refused a client", hint);
+    return false;
+  }
+
+  #warnOfLimit(action: string, hint: string): void {
+    const connections = this.#clients.used;
+    this.#rejections.warn(action, `${action}: too many connections`, { connections, hint });
   }
 
   // Handles a readable socket, either plain or after its handshake.

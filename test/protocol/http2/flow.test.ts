@@ -250,7 +250,10 @@ test("incomplete requests above the memory limit are rejected", async (t) => {
   }
   // Without a limit, stream 13 gets no response; the request after it always gets one.
   peer.call(15, "/test.T/Echo", "behind");
-  assert.equal((await peer.heads(15)).get(13)?.get("grpc-status"), "8");
+  assert.equal(
+    (await peer.heads(15)).get(13)?.get("grpc-message"),
+    "etcdserver: too many requests",
+  );
   peer.destroy();
 });
 

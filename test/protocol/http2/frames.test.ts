@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { ByteQueue } from "../../../src/protocol/http2/byteQueue.ts";
 import { framePayloadBytesMax, Http2FrameReader } from "../../../src/protocol/http2/frames.ts";
 import { HpackDecoder } from "../../../src/protocol/http2/hpack.ts";
-import { ByteBudget, TokenBucket } from "../../../src/protocol/http2/limits.ts";
+import { TokenBucket } from "../../../src/protocol/http2/limits.ts";
 import {
   DefaultFields,
   literalFields,
@@ -206,19 +206,15 @@ test("TokenBucket allows a burst, then refills at its rate up to the burst size"
   allowance.refill(1000);
   allowance.take(2);
   isEmpty();
-  allowance.addTokens(1000);
+  allowance.refill(100_000);
   allowance.take(10);
   isEmpty();
 });
 
-test("ByteBudget charges its parent, and a rejected request is not charged", () => {
-  const parent = new ByteBudget(100);
-  const one = new ByteBudget(80, parent);
-  const other = new ByteBudget(80, parent);
-  assert.ok(one.take(80));
-  assert.ok(!one.take(1), "own maximum");
-  assert.ok(!other.take(21), "the parent's maximum");
-  assert.ok(other.take(20));
-  one.release(80);
-  assert.deepEqual([one.bytes, other.bytes, parent.bytes], [0, 20, 20]);
+test("TokenBucket keeps tokens that were earned beyond the burst size", () => {
+  const allowance = new TokenBucket("too many", { burstMax: 10, perSecMax: 2 });
+  allowance.addTokens(1000);
+  allowance.refill(1000);
+  allowance.take(1010);
+  assert.throws(() => allowance.take(1), { reason: "too many" });
 });

@@ -4,12 +4,13 @@ import { Duplex } from "node:stream";
 import { test } from "node:test";
 import fc from "fast-check";
 import { Prng } from "../../../src/base/prng.ts";
+import { SharedBudget } from "../../../src/base/sharedBudget.ts";
 import { Connection, type ConnectionHost } from "../../../src/protocol/http2/connection.ts";
 import { connectionPreface, FrameType } from "../../../src/protocol/http2/frames.ts";
 import { HeldPings } from "../../../src/protocol/http2/heldPings.ts";
-import { ByteBudget, defaultHttp2Limits } from "../../../src/protocol/http2/limits.ts";
+import { defaultHttp2Limits } from "../../../src/protocol/http2/limits.ts";
 import { ChunkPool } from "../../../src/protocol/http2/output.ts";
-import { ResponseCapacity } from "../../../src/protocol/http2/responseCapacity.ts";
+import { ServerResponseCapacity } from "../../../src/protocol/http2/responseCapacity.ts";
 import type { StreamCall, UnaryMethod } from "../../../src/server/api/call.ts";
 import { defaultGrpcLimits } from "../../../src/server/grpc/exchange.ts";
 import { GrpcServer } from "../../../src/server/grpc/server.ts";
@@ -47,8 +48,8 @@ function testHost(timers: ManualTimers): ConnectionHost {
     defaultFields: usualFields,
     pool: new ChunkPool(),
     timers,
-    responses: new ResponseCapacity(100_000),
-    held: new ByteBudget(200_000),
+    responses: new ServerResponseCapacity(100_000),
+    held: new SharedBudget(200_000),
     writtenBytes: 0,
     heldPings: new HeldPings(timers, defaultHttp2Limits.pingHoldMs),
     onDirty() {},
@@ -166,8 +167,8 @@ function play(seed: number): { readonly written: number } {
   connection.destroy();
   pending = [];
   assert.equal(connection.streamCount, 0);
-  assert.equal(host.responses.bytes, 0, "bytes of answers");
-  assert.equal(host.held.bytes, 0, "held bytes");
+  assert.equal(host.responses.budget.used, 0, "bytes of answers");
+  assert.equal(host.held.used, 0, "held bytes");
   assert.equal(timers.pending <= 1, true, "alarms");
   return { written };
 }

@@ -17,7 +17,7 @@ import { frameBytes, grpcHeaders } from "./rawPeer.ts";
 
 const { pingHoldMs } = defaultHttp2Limits;
 const none = Buffer.alloc(0);
-const receiver = { onData() {}, onDrain() {}, onAborted() {} };
+const receiver = { onData() {}, onDrain() {}, onEvicted() {}, onAborted() {} };
 
 /** A server with one connection whose turns, clock and calls the test drives. */
 function openConnection() {

@@ -132,13 +132,27 @@ test("request bodies are limited individually and in total", async (t) => {
   await echo.until(/200 OK/);
   const second = new Raw(port);
   second.send(started.slice(0, -4));
-  await second.until(/^HTTP\/1\.1 429 .*unfinished requests/s);
+  await second.until(/^HTTP\/1\.1 500 .*too many requests/s);
   // A body's memory is released when its request completes or is aborted.
   first.send(started.slice(-4));
   await first.until(/200 OK/);
   const third = new Raw(port);
   third.send(started);
   await third.until(/200 OK/);
+});
+
+test("the largest unfinished body makes space for a smaller one", async (t) => {
+  const { port } = await openListener(t, { limits: { heldBytesMax: 1000 } });
+  const putOf = (length: number): string =>
+    request("POST /v3/kv/put", `{"key":"YQ==","value":"${"A".repeat(length)}"}`);
+  const [large, echo, small] = [new Raw(port), new Raw(port), new Raw(port)];
+  large.send(putOf(960).slice(0, -4));
+  echo.send(put);
+  await echo.until(/200 OK/);
+  small.send(putOf(100).slice(0, -4));
+  await large.until(/too many requests/);
+  small.send(putOf(100).slice(-4));
+  await small.until(/200 OK/);
 });
 
 test("hosts and origins are checked against their allow lists", async (t) => {

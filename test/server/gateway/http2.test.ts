@@ -46,7 +46,7 @@ async function openSession(
     methods,
     openHttpFrontend({ methods, onInternalError, limits: { bodyBytesMax: 1_000_000 } }),
   );
-  const session = connect(`http://127.0.0.1:${port}`);
+  const session = connect(`http://127.0.0.1:${port}`, { maxSessionMemory: 100 });
   t.after(async () => {
     session.destroy();
     await listener.close({ graceMs: 0 });
@@ -171,3 +171,16 @@ test("a stream's lines are delivered as they are written, followed by the end of
   }
   assert.deepEqual(events, ["message", "cancel"]);
 });
+
+for (const hasLength of [true, false]) {
+  test(`many long bodies at once are slowed instead of rejected, ${hasLength ? "with" : "without"} a length`, async (t) => {
+    const limits = { heldBytesPerConnectionMax: 8 << 20, lentBytesPerConnectionMax: 1 << 20 };
+    const session = await openSession(t, [], limits);
+    const body = Buffer.from(`{"key":"YQ==","value":"${"A".repeat(200_000)}"}`);
+    const headers = { ":path": "/v3/kv/put", ...(hasLength && { "content-length": body.length }) };
+    const responses = await Promise.all(
+      Array.from({ length: 100 }, () => ask(session, headers, body)),
+    );
+    assert.deepEqual(new Set(responses.map(({ status }) => status)), new Set([200]));
+  });
+}

@@ -1,0 +1,125 @@
+// A limit that clients share, on bytes or on a number of things. A client that is alone may use all of
+// it. When it is reached, the heaviest account of the heaviest group has to give something up.
+import type { ClientKey } from "./fairQueue.ts";
+
+export interface AccountOptions {
+  /** A user, or a host where users are not known. */
+  readonly group: ClientKey;
+  /** The limit of this account alone. */
+  readonly usedMax?: number;
+  /** Must release at least `amount`, or else all that the account has. It may do so in a microtask. */
+  reclaim(amount: number): void;
+}
+
+export interface Account {
+  readonly used: number;
+  /** @returns false, without counting anything, if a limit is reached and nobody is heavier. */
+  take(amount: number): boolean;
+  release(amount: number): void;
+  /** Releases everything. The account must not take more afterwards. */
+  close(): void;
+}
+
+interface Group {
+  readonly accounts: Set<OpenAccount>;
+  used: number;
+}
+
+interface Totals {
+  readonly usedMax: number;
+  readonly groups: Map<ClientKey, Group>;
+  used: number;
+  activeCount: number;
+}
+
+export class SharedBudget {
+  readonly #totals: Totals;
+
+  constructor(usedMax: number) {
+    this.#totals = { usedMax, groups: new Map(), used: 0, activeCount: 0 };
+  }
+
+  get used(): number {
+    return this.#totals.used;
+  }
+
+  /** Number of accounts that use something. */
+  get activeCount(): number {
+    return this.#totals.activeCount;
+  }
+
+  open(options: AccountOptions): Account {
+    return new OpenAccount(this.#totals, options);
+  }
+}
+
+class OpenAccount implements Account {
+  readonly #totals: Totals;
+  readonly #options: AccountOptions;
+  readonly #group: Group;
+  readonly #usedMax: number;
+  used = 0;
+
+  constructor(totals: Totals, options: AccountOptions) {
+    this.#totals = totals;
+    this.#options = options;
+    this.#usedMax = Math.min(options.usedMax ?? totals.usedMax, totals.usedMax);
+    this.#group = totals.groups.get(options.group) ?? { accounts: new Set(), used: 0 };
+    this.#group.accounts.add(this);
+    totals.groups.set(options.group, this.#group);
+  }
+
+  take(amount: number): boolean {
+    if (this.used + amount > this.#usedMax) return false;
+    const totals = this.#totals;
+    if (totals.used + amount > totals.usedMax && !this.#makeSpace(amount)) return false;
+    this.#add(amount);
+    return true;
+  }
+
+  release(amount: number): void {
+    this.#add(-amount);
+  }
+
+  close(): void {
+    this.#add(-this.used);
+    const { accounts } = this.#group;
+    if (accounts.delete(this) && accounts.size === 0)
+      this.#totals.groups.delete(this.#options.group);
+  }
+
+  #makeSpace(amount: number): boolean {
+    const totals = this.#totals;
+    const asked = new Set<OpenAccount>();
+    for (let lacking = totals.used + amount - totals.usedMax; lacking > 0; ) {
+      const group = heaviest(totals.groups.values(), this.#group.used + amount) ?? this.#group;
+      const others = [...group.accounts].filter((account) => !asked.has(account));
+      const account = heaviest(others, group === this.#group ? this.used + amount : 0);
+      if (account === undefined) return false;
+      asked.add(account);
+      const reclaimed = Math.min(lacking, account.used);
+      account.#options.reclaim(reclaimed);
+      lacking -= reclaimed;
+    }
+    return true;
+  }
+
+  #add(amount: number): void {
+    const totals = this.#totals;
+    if (this.used > 0) totals.activeCount--;
+    this.used += amount;
+    if (this.used > 0) totals.activeCount++;
+    this.#group.used += amount;
+    totals.used += amount;
+  }
+}
+
+/** The one that uses most, if that is more than `usedMin`; of several, the newest. */
+function heaviest<T extends { readonly used: number }>(
+  all: Iterable<T>,
+  usedMin: number,
+): T | undefined {
+  let found: T | undefined;
+  for (const one of all) if (one.used > usedMin && one.used >= (found?.used ?? 0)) found = one;
+  return found;
+}
