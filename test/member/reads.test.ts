@@ -8,8 +8,9 @@ import {
   errTimeout,
   errTooManyRequests,
 } from "../../src/base/errors.ts";
+import { runningScansMax, scansMax } from "../../src/member/scans.ts";
 import type { ReadCompletion } from "../../src/member/service.ts";
-import { Reads, scansMax } from "../../src/member/turn/reads.ts";
+import { Reads } from "../../src/member/turn/reads.ts";
 
 class Reader implements ReadCompletion {
   served = 0;
@@ -240,18 +241,44 @@ test("long reads run one at a time without blocking short reads", () => {
   assert.equal(reads.hasLong, false);
 });
 
-test("scans take turns beside a long read, up to their limit", () => {
+const endlessScan = (address: string, user = ""): Reader =>
+  Object.assign(new Reader(), {
+    hasMore: true,
+    isScan: true,
+    user,
+    call: { cancelled: false, address },
+  });
+
+test("the client with the most scans runs one at a time, and makes space for another client", () => {
   const { reads } = setUp();
-  const endless = (isScan: boolean): Reader =>
-    Object.assign(new Reader(), { hasMore: true, isScan });
-  const scans = Array.from({ length: scansMax + 1 }, () => endless(true));
-  const long = endless(false);
-  for (const read of [...scans, long]) reads.addLong(read);
-  assert.equal(scans.pop()?.error, errTooManyRequests);
+  const heavy = Array.from({ length: scansMax + 1 }, () => endlessScan("a:1", "app"));
+  const others = [endlessScan("a:2", "app"), endlessScan("b:1", "operator")];
+  for (const scan of [...heavy, ...others]) reads.addLong(scan);
+  const rejected = heavy.filter(({ error }) => error === errTooManyRequests);
+  assert.deepEqual(rejected, heavy.slice(-3));
   const task = reads.serveLong();
-  for (let turn = 0; turn < 2 * scansMax; turn++) task.next();
-  assert.equal(long.served, 2 * scansMax);
-  assert.ok(scans.every(({ served }) => served === 2));
+  for (let turn = 0; turn < 40; turn++) task.next();
+  const steps = [...heavy.slice(0, 2), ...others].map(({ served }) => served);
+  assert.deepEqual(steps, [10, 0, 10, 20]);
+  Object.assign(heavy[0] ?? {}, { hasMore: false });
+  for (let turn = 0; turn < 12; turn++) task.next();
+  assert.ok((heavy[1]?.served ?? 0) > 0);
+  reads.rejectAll(errStopped);
+  assert.equal(reads.count, 0);
+});
+
+test("scans take turns beside a long read, and those above the limit wait", () => {
+  const { reads } = setUp();
+  const scans = Array.from({ length: runningScansMax + 1 }, (_, i) => endlessScan(`a:${i}`));
+  const long = Object.assign(new Reader(), { hasMore: true });
+  for (const read of [...scans, long]) reads.addLong(read);
+  const task = reads.serveLong();
+  for (let turn = 0; turn < 2 * runningScansMax; turn++) task.next();
+  assert.equal(long.served, 2 * runningScansMax);
+  assert.deepEqual(
+    scans.map(({ served }) => served),
+    [...Array(runningScansMax).fill(2), 0],
+  );
   reads.rejectAll(errStopped);
   assert.ok(scans.every(({ error }) => error === errStopped));
   assert.equal(reads.count, 0);

@@ -5,14 +5,13 @@ import { EtcdError, errLeaderChanged, errTimeout, errTooManyRequests } from "../
 import type { ClientBacklog } from "../../base/fairQueue.ts";
 import type { Task } from "../../base/task.ts";
 import type { ReadState } from "../../raft/ready.ts";
+import { Scans } from "../scans.ts";
 import type { ReadCompletion } from "../service.ts";
 import { isModerate, LongReads } from "./longReads.ts";
 import { ReadyReads } from "./readyReads.ts";
 
 /** Most unanswered reads; further ones are rejected. */
 const readsMax = 200_000;
-/** Most scans in progress; further ones are rejected. */
-export const scansMax = 16;
 /** Steps of moderate reads per turn. With only one, the long turns of a flood would prolong them. */
 const moderateStepsMax = 4;
 
@@ -54,8 +53,7 @@ export class Reads {
   readonly #ready: ReadyReads;
   readonly #moderateReads = new LongReads();
   readonly #largeReads = new LongReads();
-  /** Scans in progress. One of them continues in each turn, in rotation. */
-  #scans: ReadCompletion[] = [];
+  readonly #scans = new Scans((scan) => this.#reject([scan], errTooManyRequests));
   #lastRequestId: number;
   /** Unanswered reads. */
   count = 0;
@@ -91,7 +89,7 @@ export class Reads {
 
   /** Whether `serveLong` has something to do. */
   get hasLong(): boolean {
-    return !this.#moderateReads.isEmpty || !this.#largeReads.isEmpty || this.#scans.length > 0;
+    return !this.#moderateReads.isEmpty || !this.#largeReads.isEmpty || !this.#scans.isEmpty;
   }
 
   /** The reads of each client that wait behind others. A client is listed once per queue. */
@@ -174,8 +172,7 @@ export class Reads {
       do this.#moderateReads.step(this.#step);
       while (!this.#moderateReads.isEmpty && ++steps < moderateStepsMax && hasTime());
       this.#largeReads.step(this.#step);
-      const scan = this.#scans.shift();
-      if (scan !== undefined && this.#step(scan)) this.#scans.push(scan);
+      this.#scans.step(this.#step);
       if (this.hasLong) yield;
     }
   }
@@ -230,12 +227,11 @@ export class Reads {
       this.#ready.removeAll(),
       this.#moderateReads.removeAll(),
       this.#largeReads.removeAll(),
-      this.#scans,
+      this.#scans.removeAll(),
     ];
     this.#queuedReads = [];
     this.#rounds.clear();
     this.#confirmed = [];
-    this.#scans = [];
     for (const completions of waiting) this.#reject(completions, error);
   }
 
@@ -245,8 +241,7 @@ export class Reads {
 
   #continue(read: ReadCompletion): void {
     if (read.isScan !== true) (isModerate(read) ? this.#moderateReads : this.#largeReads).add(read);
-    else if (this.#scans.length < scansMax) this.#scans.push(read);
-    else this.#reject([read], errTooManyRequests);
+    else this.#scans.add(read);
   }
 
   /** @returns whether the read has more to do. */

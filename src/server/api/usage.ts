@@ -21,16 +21,20 @@ import { rejectionOf } from "./read.ts";
 
 export class UsageStream implements StreamHandler, ReadCompletion {
   readonly isScan = true;
+  readonly call: StreamCall;
   hasMore = false;
   readonly #member: MemberService;
-  readonly #call: StreamCall;
   #request: UsageRequest | undefined;
   #task: ReadTask<UsageReport> | undefined;
   #isOver = false;
 
   constructor(member: MemberService, call: StreamCall) {
     this.#member = member;
-    this.#call = call;
+    this.call = call;
+  }
+
+  get user(): string {
+    return this.#member.access.userName;
   }
 
   onMessage(message: Uint8Array): void {
@@ -56,14 +60,14 @@ export class UsageStream implements StreamHandler, ReadCompletion {
     this.hasMore = report === undefined;
     if (report === undefined) return;
     this.#isOver = true;
-    this.#call.write(utf8Bytes(JSON.stringify(report)));
-    this.#call.end();
+    this.call.write(utf8Bytes(JSON.stringify(report)));
+    this.call.end();
   }
 
   onRejected(error: EtcdError): void {
     if (this.#isOver) return;
     this.onCancel();
-    this.#call.fail(error);
+    this.call.fail(error);
   }
 
   onCancel(): void {
