@@ -1,10 +1,9 @@
 // Hashing of passwords. It takes tens of milliseconds, so another thread does it.
 import { type EtcdError, errTooManyRequests } from "../../base/errors.ts";
+import type { ClientCall } from "../../member/requester.ts";
 
 /** The client that waits for the result. Work for a cancelled request is skipped. */
-export interface Requester {
-  readonly cancelled: boolean;
-}
+export type Requester = ClientCall;
 
 export interface PasswordCheck {
   readonly password: string;

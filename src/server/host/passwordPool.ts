@@ -1,15 +1,19 @@
-// Hashes passwords in a separate thread, which starts with the first one and ends when idle.
+// Hashes passwords in separate threads, which start when they are needed and end when idle.
 // Recently verified passwords are cached, and simultaneous checks of the same one share a single
-// hash.
+// hash. Hosts take turns, and within a host its connections, since a login has no verified user yet.
 import { createHmac, randomBytes } from "node:crypto";
+import { availableParallelism } from "node:os";
 import { Piscina } from "piscina";
+import { hostOfAddress } from "../../base/addressOf.ts";
 import {
   type EtcdError,
   errCanceled,
   errPasswordTooLong,
   errTooManyRequests,
 } from "../../base/errors.ts";
+import { FairQueue } from "../../base/fairQueue.ts";
 import { systemClock } from "../../base/system.ts";
+import { clientOf } from "../../member/requester.ts";
 import type { PasswordCheck, Passwords, Requester } from "../api/passwords.ts";
 
 export interface HashTask {
@@ -23,15 +27,17 @@ export interface CheckTask {
 }
 
 export const bcryptCostDefault = 10;
-/**
- * Further passwords are rejected at once. At the default cost, this queue takes about five seconds.
- */
-export const queueMax = 100;
+/** As many as a member has connections. Beyond this, the heaviest client's newest one is rejected. */
+export const queueMax = 10_000;
+/** A long password counts as one more for each this many characters, which bounds the memory. */
+export const charactersPerPlace = 4_096;
 /** How long a verified password is accepted without hashing it again. */
 const knownMsMax = 60_000;
 const knownMax = 10_000;
 /** bcrypt ignores further bytes. */
 const passwordBytesMax = 72;
+/** Leaves one processor to the member. */
+const threadsMaxDefault = Math.max(1, Math.min(4, availableParallelism() - 1));
 const idleMs = 30_000;
 /** A valid hash that no password matches, for unknown users. */
 export const dummyHash = (cost: number): string =>
@@ -51,11 +57,18 @@ export class PasswordPool implements Passwords {
     string,
     { readonly requester: Requester; readonly done: CheckCallback }[]
   >();
-  readonly #queue: Waiting[] = [];
-  #isBusy = false;
+  readonly #queue = new FairQueue<Waiting>(1, ({ places }) => places);
+  #queuedPlaces = 0;
+  readonly #threadsMax: number;
+  #busyThreads = 0;
   #pool: Piscina | undefined;
 
-  constructor(cost: number, onInternalError: (error: unknown) => void) {
+  constructor(
+    cost: number,
+    onInternalError: (error: unknown) => void,
+    threadsMax = threadsMaxDefault,
+  ) {
+    this.#threadsMax = threadsMax;
     this.#cost = cost;
     this.#onInternalError = onInternalError;
   }
@@ -64,7 +77,7 @@ export class PasswordPool implements Passwords {
     if (Buffer.byteLength(password) > passwordBytesMax) done(errPasswordTooLong);
     else {
       const isWanted = (): boolean => !requester.cancelled;
-      this.#add<string>("hash", { password, cost: this.#cost }, { isWanted, done });
+      this.#add<string>("hash", { password, cost: this.#cost }, { requester, isWanted, done });
     }
   }
 
@@ -81,6 +94,7 @@ export class PasswordPool implements Passwords {
       const requesters = [{ requester, done }];
       this.#waiting.set(name, requesters);
       this.#add<boolean>("check", task, {
+        requester,
         isWanted: () => requesters.some(({ requester }) => !requester.cancelled),
         done: (isRight) => {
           this.#waiting.delete(name);
@@ -101,50 +115,63 @@ export class PasswordPool implements Passwords {
   }
 
   #add<T>(name: string, task: HashTask | CheckTask, asked: PasswordTask<T>): void {
-    if (this.#queue.length >= queueMax) {
-      asked.done(errTooManyRequests);
-      return;
+    const call = asked.requester;
+    const client = { ...clientOf({ call }), group: hostOfAddress(call.address ?? "") };
+    const places = 1 + Math.floor(task.password.length / charactersPerPlace);
+    while (this.#queuedPlaces + places > queueMax) {
+      const evicted = this.#queue.evictFor(client, places);
+      if (evicted === undefined) {
+        asked.done(errTooManyRequests);
+        return;
+      }
+      this.#queuedPlaces -= evicted.places;
+      evicted.reject(errTooManyRequests);
     }
-    this.#pool ??= newPool();
+    this.#queuedPlaces += places;
+    this.#pool ??= newPool(this.#threadsMax);
     const pool = this.#pool;
-    this.#queue.push({
+    this.#queue.push(client, {
+      places,
       isWanted: asked.isWanted,
-      drop: () => asked.done(errCanceled),
+      reject: asked.done,
       run: async () => asked.done(await pool.run(task, { name })),
     });
-    if (!this.#isBusy) void this.#work().catch(this.#onInternalError);
+    if (this.#busyThreads < this.#threadsMax) void this.#work().catch(this.#onInternalError);
   }
 
-  /** Runs tasks sequentially, and skips those that were cancelled. */
+  /** Runs tasks on one thread, and skips those that were cancelled. */
   async #work(): Promise<void> {
-    this.#isBusy = true;
+    this.#busyThreads++;
     try {
       for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
+        this.#queuedPlaces -= next.places;
         if (next.isWanted()) await next.run();
-        else next.drop();
+        else next.reject(errCanceled);
       }
     } finally {
-      this.#isBusy = false;
+      this.#busyThreads--;
     }
   }
 }
 
 interface PasswordTask<T> {
+  readonly requester: Requester;
   isWanted(): boolean;
   done(result: T | EtcdError): void;
 }
 
 interface Waiting {
+  readonly places: number;
   isWanted(): boolean;
-  drop(): void;
+  reject(error: EtcdError): void;
   run(): Promise<void>;
 }
 
-function newPool(): Piscina {
+function newPool(maxThreads: number): Piscina {
   return new Piscina({
     filename: poolFile(import.meta.url).href,
     minThreads: 0,
-    maxThreads: 1,
+    maxThreads,
     idleTimeout: idleMs,
     // Do not pass on the flags of the process.
     execArgv: [],

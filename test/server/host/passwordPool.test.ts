@@ -7,10 +7,15 @@ import {
   errPasswordTooLong,
   errTooManyRequests,
 } from "../../../src/base/errors.ts";
-import { dummyHash, PasswordPool, queueMax } from "../../../src/server/host/passwordPool.ts";
+import {
+  charactersPerPlace,
+  dummyHash,
+  PasswordPool,
+  queueMax,
+} from "../../../src/server/host/passwordPool.ts";
 
 const cheapest = 4;
-const pool = new PasswordPool(cheapest, assert.ifError);
+const pool = new PasswordPool(cheapest, assert.ifError, 1);
 after(() => pool.close());
 
 const activeRequester = { cancelled: false };
@@ -34,21 +39,52 @@ test("checking an unknown user takes as much work as checking a wrong password",
   assert.match(dummyHash(12), /^\$2a\$12\$[./A-Za-z0-9]{53}$/);
 });
 
-test("a recently verified password is cached, and a full queue rejects requests", async () => {
+test("a recently verified password is cached", async () => {
   const known = `${await hash("right")}`;
   await check("right", known);
   let response: boolean | EtcdError | undefined;
-  const rejected: (boolean | EtcdError)[] = [];
-  const others = Array.from({ length: queueMax + 10 }, (_, i) => check(`wrong ${i}`, known));
-  for (const other of others)
-    void other.then((messages) => messages !== false && rejected.push(messages));
-  pool.check({ password: "right", hash: known }, activeRequester, (messages) => {
-    response = messages;
+  pool.check({ password: "right", hash: known }, activeRequester, (isRight) => {
+    response = isRight;
   });
   assert.equal(response, true);
-  await Promise.all(others);
-  assert.ok(rejected.length > 0 && rejected.every((error) => error === errTooManyRequests));
 });
+
+test("160 simultaneous logins are all served by several threads", async (t) => {
+  const own = new PasswordPool(cheapest, assert.ifError, 2);
+  t.after(() => own.close());
+  const known = `${await hash("password 7")}`;
+  const passwords = Array.from({ length: 160 }, (_, i) => `password ${i}`);
+  const logins = passwords.map(
+    (password) =>
+      new Promise((resolve) => own.check({ password, hash: known }, activeRequester, resolve)),
+  );
+  assert.deepEqual(
+    await Promise.all(logins),
+    passwords.map((_, i) => i === 7),
+  );
+});
+
+for (const address of ["10.0.0.1:2", "10.0.0.2:1"]) {
+  test(`a client that fills the queue is rejected, and a login from ${address} passes it`, async () => {
+    const heavy = { cancelled: false, address: "10.0.0.1:1" };
+    const results: (boolean | EtcdError)[] = [];
+    // One more than the queue holds, besides the running one.
+    for (let i = 0; i < queueMax / 10 + 2; i++) {
+      const password = `${i}`.padEnd(9 * charactersPerPlace, "x");
+      pool.check({ password, hash: undefined }, heavy, (result) => results.push(result));
+    }
+    assert.deepEqual(results, [errTooManyRequests]);
+    const login = await new Promise((resolve) =>
+      pool.check({ password: "light", hash: undefined }, { cancelled: false, address }, resolve),
+    );
+    heavy.cancelled = true;
+    assert.equal(login, false);
+    assert.deepEqual(results.slice(0, 2), [errTooManyRequests, errTooManyRequests]);
+    assert.ok(results.length <= 4);
+    await check("after the cancelled ones", undefined);
+    await check("after all of them", undefined);
+  });
+}
 
 test("password tasks of cancelled requests are skipped", async () => {
   const known = `${await hash("right")}`;
