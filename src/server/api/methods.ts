@@ -21,6 +21,7 @@ import { HistoryService } from "./history.ts";
 import { KvService } from "./kv.ts";
 import { LeaseService } from "./lease.ts";
 import { LockService } from "./lock.ts";
+import { isLockRelease } from "./lockRelease.ts";
 import { MaintenanceService } from "./maintenance.ts";
 import { withMethodRules } from "./methodRules.ts";
 import { noPasswords, type Passwords } from "./passwords.ts";
@@ -71,7 +72,9 @@ export function bindMethods(
   const bindMore: BoundMethods["bindMore"] = (handlersOf) => {
     const methodsOf = (seen: MemberService): MethodTable => {
       const methods = withMethodRules(seen, handlersOf(seen));
-      return userLimits?.wrap(seen.access.userName, methods) ?? methods;
+      const isRelease = (path: string, message: Uint8Array): boolean =>
+        isLockRelease(seen, path, message);
+      return userLimits?.wrap(seen.access.userName, methods, isRelease) ?? methods;
     };
     const callers = new Callers(member, auth.tokens, methodsOf, observers, requiresKnownUser);
     const methods = callers.wrap(methodsOf(member));

@@ -72,22 +72,37 @@ export class UserLimits {
     return false;
   }
 
-  /** Applies the user's rates to the methods that count against them. */
-  wrap(user: string, methods: MethodTable): MethodTable {
+  /**
+   * Applies the user's rates to the methods that count against them.
+   * @param isRelease selects requests that are not counted, since other clients may wait for them.
+   */
+  wrap(
+    user: string,
+    methods: MethodTable,
+    isRelease: (path: string, message: Uint8Array) => boolean = () => false,
+  ): MethodTable {
     if (user === "") return methods;
     const [unary, stream] = [new Map(methods.unary), new Map(methods.stream)];
     const isLimited = (path: string): boolean => methodProperties.get(path)?.isLimited === true;
     for (const [path, method] of unary)
-      if (isLimited(path)) unary.set(path, this.#unary(user, method));
+      if (isLimited(path))
+        unary.set(
+          path,
+          this.#unary(user, method, (message) => isRelease(path, message)),
+        );
     for (const [path, method] of stream)
       if (isLimited(path)) stream.set(path, this.#stream(user, method));
     return { unary, stream };
   }
 
-  #unary(user: string, method: UnaryMethod): UnaryMethod {
+  #unary(
+    user: string,
+    method: UnaryMethod,
+    isRelease: (message: Uint8Array) => boolean,
+  ): UnaryMethod {
     return (call, message) => {
       const account = this.#accounts.get(user);
-      if (account === undefined) return method(call, message);
+      if (account === undefined || isRelease(message)) return method(call, message);
       if (!this.#admits(user, account)) return call.fail(errTooManyRequests);
       account.bytes.take(message.length);
       method(new MeteredCall(call, account.bytes), message);

@@ -54,6 +54,51 @@ test("a limited user is rejected and named, keeps its lease, and can be released
   }, "the limits are reloaded");
 });
 
+test("a limited user can release a lock and resign as the Go client does, but delete nothing else", async () => {
+  const file = limitsFile('{"alice": {"bytesPerSecond": 1}}');
+  await using member = await serveMember(["--bcrypt-cost=4", `--user-limits-file=${file}`]);
+  const post = async (path: string, body: object, token = ""): Promise<Record<string, unknown>> => {
+    const url = `http://${member.endpoint}/v3/${path}?encoding=utf8`;
+    const headers = token ? { authorization: token } : {};
+    const response = await fetch(url, { method: "POST", headers, body: JSON.stringify(body) });
+    return (await response.json()) as Record<string, unknown>;
+  };
+  for (const name of ["root", "alice"]) {
+    await post("auth/user/add", { name, password: "secret" });
+    await post("auth/user/grant", { user: name, role: "root" });
+  }
+  await post("lease/grant", { ID: 0x4d, TTL: 600 });
+  for (const key of ["lock/4d", "election/4d", "locks/name", "other"])
+    await post("kv/put", { key, lease: 0x4d });
+  await post("kv/put", { key: "plain/4e" });
+  await post("auth/enable", {});
+  const token = `${(await post("auth/authenticate", { name: "alice", password: "secret" })).token}`;
+  await post("kv/put", { key: "allowance", value: "v".repeat(1_000) }, token);
+
+  const isServed = async (path: string, body: object): Promise<boolean> => {
+    const { error } = await post(path, body, token);
+    if (error !== undefined) assert.equal(error, "etcdserver: too many requests");
+    return error === undefined;
+  };
+  const resign = (key: string, ...more: object[]): object => ({
+    compare: [{ key, target: "VERSION", version: 1 }],
+    success: [{ requestDeleteRange: { key } }, ...more],
+  });
+  const rows = [
+    ["kv/deleterange", { key: "plain/4e" }, false],
+    ["kv/deleterange", { key: "other", range_end: "p" }, false],
+    ["kv/deleterange", { key: "other", prev_kv: true }, false],
+    ["kv/txn", resign("other", { requestPut: { key: "more" } }), false],
+    ["kv/deleterange", { key: "lock/4d" }, true],
+    ["kv/deleterange", { key: "not applied yet/4d" }, true],
+    ["kv/txn", resign("election/4d"), true],
+    ["kv/txn", resign("locks/name"), true],
+    ["lease/revoke", { ID: 0x4d }, true],
+  ] as const;
+  for (const [path, body, expected] of rows)
+    assert.equal(await isServed(path, body), expected, JSON.stringify(body));
+});
+
 test("a rate allows a burst of one second, and a large response delays the next request", () => {
   let nowMs = 0;
   const limits = new UserLimits({ nowMs: () => nowMs }, () => {});
