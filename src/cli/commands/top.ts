@@ -41,7 +41,7 @@ const topFlags = {
   prefixes: { kind: "bool", help: "for etcd: show the most written prefixes (watches all keys)" },
   sort: {
     kind: "text",
-    help: "sort column: lag, calls/s, read or size for members; reads, writes, bytes, watchers or leases for the load",
+    help: "sort column: lag, calls/s, read or size for members; reads, writes, rejected, bytes, watchers or leases for the load",
   },
 } as const satisfies FlagTable;
 

@@ -13,6 +13,7 @@ const rowsMax = 10;
 export const loadOrders: Readonly<Record<string, keyof Load>> = {
   reads: "readsPerSec",
   writes: "writesPerSec",
+  rejected: "rejectedPerSec",
   bytes: "bytesPerSec",
   watchers: "watchers",
   leases: "leases",
@@ -55,11 +56,11 @@ export function loadLines(load: ClusterLoad, { width, height }: Size): readonly 
 }
 
 function tablesOf(load: ClusterLoad): readonly Table[] {
-  const loadHead = ["READS/S", "WRITES/S", "BYTES/S", "WATCHERS", "LEASES"];
+  const loadHead = ["READS/S", "WRITES/S", "REJECTED/S", "BYTES/S", "WATCHERS", "LEASES"];
   const moreLeases = load.hasAllLeases ? "" : "+";
   return [
     {
-      head: [...loadHead, load.isRoot ? "CLIENT" : "CLIENT (only root sees others)"],
+      head: [...loadHead, load.isRoot ? "CLIENT" : "CLIENT (root sees all)"],
       numberColumns: loadHead.length,
       rows: load.clients.map((row) => [...loadCells(row, moreLeases), escaped(row.client)]),
     },
@@ -97,6 +98,7 @@ const allKeys = "(all keys)";
 const loadCells = (load: Load, moreLeases = ""): readonly string[] => [
   rateText(load.readsPerSec),
   rateText(load.writesPerSec),
+  rateText(load.rejectedPerSec),
   sizeText(Math.round(load.bytesPerSec)),
   `${load.watchers}`,
   `${load.leases}${moreLeases}`,

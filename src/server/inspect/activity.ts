@@ -2,18 +2,20 @@
 // Without a reader there is no timer and no observer.
 
 import { latin1Of, utf8Bytes } from "../../base/bytes.ts";
-import { errTooManyRequests } from "../../base/errors.ts";
+import { type EtcdError, errTooManyRequests } from "../../base/errors.ts";
 import type { Histogram } from "../../base/histogram.ts";
 import type { Clock } from "../../base/ports.ts";
+import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
 import type { Member } from "../../member/member.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
+import { clientOf } from "../../member/requester.ts";
 import type { Access } from "../../state/auth/access.ts";
 import { isTombstone, StoredHead } from "../../state/mvcc/row.ts";
 import type { StreamCall, StreamHandler } from "../api/call.ts";
 import { Probe, raftViewOf } from "./probe.ts";
 import { type ActivitySample, type KeyChange, type Sum, sampleMs } from "./protocol.ts";
 
-/** Open pages of one member. */
+/** Open pages of one member. Beyond this, a page of the client with the most is rejected. */
 export const readersMax = 64;
 export const changesPerSampleMax = 12;
 /** Changes of longer keys are left out of the sample. */
@@ -33,7 +35,8 @@ export interface ActivityParts {
 
 export class Activity {
   readonly #parts: ActivityParts;
-  readonly #readers = new Map<StreamCall, Access>();
+  readonly #readers = new Map<StreamCall, { readonly access: Access; readonly place: Account }>();
+  readonly #places = new SharedBudget(readersMax);
   #timer: NodeJS.Timeout | undefined;
   #stopObserving: (() => void) | undefined;
   #sampledRevision = 0;
@@ -44,12 +47,17 @@ export class Activity {
   }
 
   open(call: StreamCall, access: Access): StreamHandler {
-    const isFull = this.#readers.size >= readersMax;
-    const rejection = access.existingUser() ?? (isFull ? errTooManyRequests : undefined);
-    if (rejection !== undefined) call.fail(rejection);
-    else {
+    const place = this.#places.open({
+      group: clientOf({ call, user: access.userName }).group,
+      reclaim: () => this.#reject(call, errTooManyRequests),
+    });
+    const rejection = access.existingUser() ?? (place.take(1) ? undefined : errTooManyRequests);
+    if (rejection !== undefined) {
+      place.close();
+      call.fail(rejection);
+    } else {
       if (this.#readers.size === 0) this.#start();
-      this.#readers.set(call, access);
+      this.#readers.set(call, { access, place });
     }
     return { onMessage() {}, onHalfClose() {}, onDrain() {}, onCancel: () => this.#leave(call) };
   }
@@ -70,7 +78,13 @@ export class Activity {
     this.#timer = setTimeout(() => this.#sample(probe), delayMs);
   }
 
+  #reject(call: StreamCall, error: EtcdError): void {
+    call.fail(error);
+    this.#leave(call);
+  }
+
   #leave(call: StreamCall): void {
+    this.#readers.get(call)?.place.close();
     this.#readers.delete(call);
     if (this.#readers.size > 0) return;
     clearTimeout(this.#timer);
@@ -80,13 +94,11 @@ export class Activity {
   #sample(probe: Probe): void {
     this.#scheduleSample(probe);
     const full = this.#take(probe);
-    for (const [call, access] of this.#readers) {
+    for (const [call, { access }] of this.#readers) {
       // Permissions are checked for each sample, since they may change while the page is open.
       const rejection = access.existingUser();
-      if (rejection !== undefined) {
-        call.fail(rejection);
-        this.#leave(call);
-      } else if (call.backlogBytes === 0) {
+      if (rejection !== undefined) this.#reject(call, rejection);
+      else if (call.backlogBytes === 0) {
         // A reader that lags misses samples, so that none queue up.
         call.write(utf8Bytes(JSON.stringify(seenBy(access, full))));
       }

@@ -167,6 +167,12 @@ class LoadView {
 
 const hostOf = (address: string): string => address.replace(/:(\d+|\*)$/, "");
 
+const rateMeasures = {
+  read: "readsPerSec",
+  write: "writesPerSec",
+  rejected: "rejectedPerSec",
+} as const;
+
 function addRequests(view: LoadView, { sampler }: LoadSources): void {
   const briefHosts = briefConnections(sampler);
   sampler.forEach(({ client, kind, keys, bytes }, perSec) => {
@@ -175,8 +181,8 @@ function addRequests(view: LoadView, { sampler }: LoadSources): void {
     const prefix = view.prefixName(keys);
     view.clients.add(clientName, "bytesPerSec", bytes * perSec);
     view.prefixes.add(prefix, "bytesPerSec", bytes * perSec);
-    if (kind === "events" || kind === "rejected") return;
-    const measure = kind === "read" ? "readsPerSec" : "writesPerSec";
+    if (kind === "events" || kind === "failed") return;
+    const measure = rateMeasures[kind];
     view.clients.add(clientName, measure, perSec);
     view.prefixes.add(prefix, measure, perSec);
   });

@@ -23,6 +23,8 @@ export interface Load {
   readonly readsPerSec: number;
   /** Includes lease renewals. */
   readonly writesPerSec: number;
+  /** Requests that failed with `too many requests`. They count neither as reads nor as writes. */
+  readonly rejectedPerSec: number;
   /** Of requests, responses and watch events. */
   readonly bytesPerSec: number;
   readonly watchers: number;
@@ -99,6 +101,7 @@ export const listedMax = 10;
 export const noLoad: Load = {
   readsPerSec: 0,
   writesPerSec: 0,
+  rejectedPerSec: 0,
   bytesPerSec: 0,
   watchers: 0,
   leases: 0,
@@ -132,8 +135,10 @@ export function mergeLoad(memberLoads: readonly MemberLoad[]): ClusterLoad {
   };
 }
 
+const requestsOf = (row: Load): number => row.readsPerSec + row.writesPerSec + row.rejectedPerSec;
+
 const hasLoad = (row: Load): boolean =>
-  row.readsPerSec + row.writesPerSec + row.bytesPerSec + row.watchers + row.leases > 0;
+  requestsOf(row) + row.bytesPerSec + row.watchers + row.leases > 0;
 
 function sumBy<Row extends Load>(rows: readonly Row[], nameOf: (row: Row) => string): Row[] {
   const sums = new Map<string, Row>();
@@ -143,6 +148,8 @@ function sumBy<Row extends Load>(rows: readonly Row[], nameOf: (row: Row) => str
       ...row,
       readsPerSec: sum.readsPerSec + row.readsPerSec,
       writesPerSec: sum.writesPerSec + row.writesPerSec,
+      // Members before 0.6.0 do not report it.
+      rejectedPerSec: sum.rejectedPerSec + (row.rejectedPerSec ?? 0),
       bytesPerSec: sum.bytesPerSec + row.bytesPerSec,
       watchers: sum.watchers + row.watchers,
       // Every member has all leases and their keys.
@@ -166,7 +173,6 @@ function leasesByClient(reports: readonly MemberLoad[]): ReadonlyMap<string, num
 }
 
 function byShare<Row extends Load>(rows: readonly Row[]): Row[] {
-  const requestsOf = (row: Load): number => row.readsPerSec + row.writesPerSec;
   const requests = rows.reduce((sum, row) => sum + requestsOf(row), 0) || 1;
   const bytes = rows.reduce((sum, row) => sum + row.bytesPerSec, 0) || 1;
   const shareOf = (row: Load): number =>

@@ -4,7 +4,7 @@
 // kept if that exceeds the threshold, and then stands for threshold / cost requests, at least one.
 // Under a light load every request is kept, and a large request is kept under any load of small ones.
 
-import { errCanceled } from "../../base/errors.ts";
+import { errCanceled, errTooManyRequests } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
@@ -22,8 +22,8 @@ const bytesPerCost = 1_024;
 
 export interface Sample {
   readonly client: ClientId;
-  /** Events and rejected writes count only by their bytes. */
-  readonly kind: "read" | "write" | "rejected" | "events";
+  /** Events and failed writes count only by their bytes. "rejected" is `too many requests`. */
+  readonly kind: "read" | "write" | "rejected" | "failed" | "events";
   readonly keys: Interval | undefined;
   readonly bytes: number;
 }
@@ -75,9 +75,7 @@ export class LoadSampler implements LoadObserver {
     const summary = request.summary();
     if (summary === undefined || isProbe(summary)) return;
     const { keys } = summary;
-    // The write of a canceled request is still applied.
-    const isRejected = request.error !== undefined && request.error !== errCanceled;
-    const kind = summary.kind === "write" && isRejected ? "rejected" : summary.kind;
+    const kind = kindOf(summary, request);
     const client = request.client();
     if (isSampled) this.#keep({ client, kind, keys, bytes, priority });
     // Waiting for a lock is not slowness.
@@ -169,6 +167,12 @@ export class LoadSampler implements LoadObserver {
       if (expired !== undefined) expired.samples = [];
     }
   }
+}
+
+function kindOf({ kind }: RequestSummary, { error }: EndedRequest): Sample["kind"] {
+  if (error === errTooManyRequests) return "rejected";
+  // The write of a canceled request is still applied.
+  return kind === "write" && error !== undefined && error !== errCanceled ? "failed" : kind;
 }
 
 const isRepetition = (a: SlowSample, b: SlowSample): boolean =>

@@ -2,6 +2,7 @@
 
 import { utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, errCanceled, errNoLeader, StatusCode } from "../../base/errors.ts";
+import { clientOf } from "../../member/requester.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { Access } from "../../state/auth/access.ts";
 import type { MethodTable, StreamMethod, UnaryCall, UnaryMethod } from "../api/call.ts";
@@ -78,7 +79,7 @@ function callsOf(
     return method(name, async (request, call) => {
       // An unknown user takes no place in the queue, and a user may be deleted while its call waits.
       reject(access.existingUser());
-      await queue.turn(request.bytes);
+      await queue.turn(clientOf({ call, user: access.userName }), request.bytes);
       // The member may have closed its listeners and its store meanwhile.
       if (call.cancelled) throw errCanceled;
       reject(
@@ -153,7 +154,7 @@ function callsOf(
         groupBy: request.choice("groupBy", clientGroupings),
       };
       const sampler = await load.sampler();
-      await queue.turn(request.bytes);
+      await queue.turn(clientOf({ call, user: access.userName }), request.bytes);
       if (call.cancelled) throw errCanceled;
       reject(access.existingUser());
       const { applier, hub } = member.internals;

@@ -1,28 +1,52 @@
 // Lets the lists and searches of all pages take turns with the member's other work. A budget bounds
 // one call, but one frame may hold thousands of calls.
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { errTooManyRequests } from "../../base/errors.ts";
+import { type Client, FairQueue } from "../../base/fairQueue.ts";
 
-/** A page has a few calls open at a time. */
+/** A page has a few calls open at a time. Beyond this, the heaviest client's newest call is rejected. */
 export const waitingCallsMax = 1_024;
-export const waitingBytesMax = 32 << 20;
+/** A request counts as one more call for each this many bytes, so at most 32 MiB wait. */
+export const bytesPerCall = 32 << 10;
+
+interface Query {
+  readonly cost: number;
+  resolve(): void;
+  reject(error: unknown): void;
+}
 
 export class QueryQueue {
-  #last: Promise<void> = Promise.resolve();
-  #calls = 0;
-  #bytes = 0;
+  readonly #waiting = new FairQueue<Query>(1, ({ cost }) => cost);
+  #cost = 0;
+  #isScheduled = false;
 
   /**
-   * Resolves for one caller in each turn of the event loop, in order.
-   * @throws {EtcdError} if too much is waiting.
+   * Resolves for one caller in each turn of the event loop.
+   * @throws {EtcdError} if too much is waiting, and no other client has more.
    */
-  async turn(requestBytes: number): Promise<void> {
-    if (this.#calls >= waitingCallsMax || this.#bytes >= waitingBytesMax) throw errTooManyRequests;
-    this.#calls++;
-    this.#bytes += requestBytes;
-    this.#last = this.#last.then(() => nextTurn());
-    await this.#last;
-    this.#calls--;
-    this.#bytes -= requestBytes;
+  turn(client: Client, requestBytes: number): Promise<void> {
+    const cost = 1 + Math.floor(requestBytes / bytesPerCall);
+    while (this.#cost > 0 && this.#cost + cost > waitingCallsMax) {
+      const evicted = this.#waiting.evictFor(client, cost);
+      if (evicted === undefined) return Promise.reject(errTooManyRequests);
+      this.#cost -= evicted.cost;
+      evicted.reject(errTooManyRequests);
+    }
+    return new Promise((resolve, reject) => {
+      this.#waiting.push(client, { cost, resolve, reject });
+      this.#cost += cost;
+      this.#schedule();
+    });
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#waiting.length === 0) return;
+    this.#isScheduled = true;
+    setImmediate(() => {
+      const query = this.#waiting.shift();
+      this.#cost -= query?.cost ?? 0;
+      query?.resolve();
+      this.#isScheduled = false;
+      this.#schedule();
+    });
   }
 }

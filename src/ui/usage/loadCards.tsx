@@ -22,7 +22,7 @@ import { FigureRow, Figures } from "./figures.tsx";
 
 const depths = [1, 2, 3];
 const rowsMax = 50;
-const loadColumns = ["Reads/s", "Writes/s", "Bytes/s", "Watchers", "Leases"];
+const loadColumns = ["Reads/s", "Writes/s", "Rejected/s", "Bytes/s", "Watchers", "Leases"];
 
 interface Survey extends ClusterLoad {
   /** The members whose load is missing, each with the reason. */
@@ -145,6 +145,7 @@ export function LoadCards({ session }: { readonly session: Session }) {
 const figuresOf = (load: Load): string[] => [
   numberText(load.readsPerSec),
   numberText(load.writesPerSec),
+  numberText(load.rejectedPerSec),
   sizeText(load.bytesPerSec),
   numberText(load.watchers),
   numberText(load.leases),

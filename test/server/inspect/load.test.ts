@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LeaseId } from "../../../src/base/brand.ts";
-import { errNoSpace } from "../../../src/base/errors.ts";
+import { errNoSpace, errTooManyRequests } from "../../../src/base/errors.ts";
 import { withPrefix } from "../../../src/base/intervals.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { encode, type Fields } from "../../../src/cli/message.ts";
@@ -90,7 +90,7 @@ test("rates cover three seconds and slow requests thirty, without waits for lock
   assert.deepEqual(report().slowest, []);
 });
 
-test("the probes of top and of a backup are left out, and a rejected write counts only by its bytes", () => {
+test("the probes of top and of a backup are left out, and a failed write counts only by its bytes", () => {
   const { clock, read, report } = setUp();
   for (const key of ["health", "\0"]) read("probe:1", key);
   const summary = () => ({ kind: "write", keys: undefined }) as const;
@@ -98,6 +98,25 @@ test("the probes of top and of a backup are left out, and a rejected write count
   clock.ms = 1_000;
   const rows = report().clients.map((row) => [row.client, row.writesPerSec, row.bytesPerSec]);
   assert.deepEqual(rows, [["a:1", 1, 300]]);
+});
+
+test("requests that are rejected for overload count for their client and prefix, on all members", () => {
+  const { clock, read, report } = setUp();
+  for (const error of [undefined, errTooManyRequests, errTooManyRequests])
+    read("a:1", "/a/b", { error });
+  clock.ms = 1_000;
+  const own = report();
+  const olderRelease = JSON.parse(
+    JSON.stringify({ ...own, member: "other" }, (name, value) =>
+      name === "rejectedPerSec" ? undefined : value,
+    ),
+  );
+  const { clients, prefixes } = mergeLoad([own, olderRelease]);
+  const rates = [...clients, ...prefixes].map((row) => [row.readsPerSec, row.rejectedPerSec]);
+  assert.deepEqual(rates, [
+    [2, 2],
+    [2, 2],
+  ]);
 });
 
 test("connections with one request each count as one client of their host", () => {
