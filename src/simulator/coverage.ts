@@ -52,6 +52,7 @@ export const coverageMarks: readonly string[] = [
   "usage.verified",
   "watch.deferredProgress",
   "watch.fragment",
+  "watch.turnAwaited",
   "write.throttled",
 ];
 

@@ -11,6 +11,7 @@ import type { EventMessage } from "../state/watch/message.ts";
 import type { WatchSink } from "../state/watch/stream.ts";
 import { type WatchChecker, type Watched, WatchView } from "./checkers/watches.ts";
 import { WatchLag } from "./checkers/watchLag.ts";
+import { WatchTurns } from "./checkers/watchTurns.ts";
 import { keysFrom, keysTo } from "./operation.ts";
 import type { SimMember } from "./simMember.ts";
 import { check, Violation } from "./violation.ts";
@@ -133,12 +134,15 @@ export class WatchClient {
   #open(member: SimMember, service: MemberService): void {
     const inbox: Received[] = [];
     const lag = new WatchLag(member);
+    const turns = new WatchTurns(member.id, this.#world.sites);
     const take = (received: Received): boolean => {
       if (inbox.push(received) === 1) this.#readLater();
       if (received.kind === "progress") lag.onProgress(received.id);
       if (received.kind === "compacted") lag.onCompacted(received.id);
       const takesMore = inbox.length < inboxMax || this.#world.config.features.fastWatchers > 0;
       if (!takesMore) lag.setStalled(true);
+      if (!takesMore && received.kind === "events" && !received.message.fragment)
+        turns.onFilled(received.id, stream.watchers);
       if (!takesMore && connection) connection.stalled = true;
       return takesMore;
     };

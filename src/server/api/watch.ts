@@ -14,7 +14,7 @@ import {
   reasonTooManyWatchers,
   statusNames,
 } from "../../base/errors.ts";
-import type { ClientKey } from "../../base/fairQueue.ts";
+import type { Client } from "../../base/fairQueue.ts";
 import { clientOf as queueClientOf } from "../../member/requester.ts";
 import type { MemberService, ReadTimes } from "../../member/service.ts";
 import type { WatchCalls } from "../../member/watches.ts";
@@ -98,7 +98,7 @@ export class WatchService {
 
 class WatchCall implements StreamHandler, WatchSink {
   readonly client: ClientId;
-  readonly clientKey: ClientKey;
+  readonly queueClient: Client;
   readonly #observers: CallObservers;
   readonly #responses: WatchResponses;
   readonly #call: StreamCall;
@@ -120,7 +120,7 @@ class WatchCall implements StreamHandler, WatchSink {
   ) {
     this.#userLimits = userLimits;
     this.client = clientOf(call, member.access);
-    this.clientKey = queueClientOf({ call, user: member.access.userName }).group;
+    this.queueClient = queueClientOf({ call, user: member.access.userName });
     this.#observers = observers;
     this.#responses = responses;
     this.#call = call;

@@ -289,7 +289,7 @@ function laggingWatchers(view: LoadView, { member, hub, applier }: LoadSources):
     return furthest;
   };
   for (const stream of hub.streams) {
-    const watcher = stream.laggingWatcherCount > 0 ? furthestBehind(stream) : undefined;
+    const watcher = stream.lagging.size > 0 ? furthestBehind(stream) : undefined;
     if (watcher === undefined) continue;
     lagging.push({
       member,

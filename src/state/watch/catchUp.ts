@@ -1,339 +1,228 @@
-// Serves the watchers that are behind. Each first tries the key index. The others read the history
-// together: a round reads one limited piece, from the revision that one watcher needs, and serves all
-// watchers whose position is in the piece. A revision with very many changes is a piece of its own,
-// which takes several rounds. Clients take turns, however many watchers each has.
+// Serves the watchers that are behind. Streams that accept messages take turns, and so do the watchers
+// of each stream. A turn reads one chunk from the watcher's next revision: from the key index if that
+// is cheap, and otherwise from the history. Every other watcher that needs the chunk receives it too.
 import { FairQueue } from "../../base/fairQueue.ts";
 import type { RangeTree } from "../../base/rangeTree.ts";
-import { rowKeyText } from "../../protocol/proto/row.ts";
-import { isTombstone, rowOfStored } from "../mvcc/row.ts";
 import type { Store } from "../mvcc/store.ts";
-import { type EventCoding, KeyEvent } from "./event.ts";
-import { Want } from "./flags.ts";
-import { type IndexedEvents, type IndexedLimits, indexedEvents } from "./indexedCatchUp.ts";
-import { Backlog, type EventMessage, messageRevisionsMax } from "./message.ts";
-import { Pace, type WatchedRange, type Watcher } from "./watcher.ts";
+import type { EventCoding } from "./event.ts";
+import { type Chunk, type ChunkOptions, HistoryChunk } from "./historyChunk.ts";
+import { costOfBytes, IndexReader, seekRows } from "./indexedCatchUp.ts";
+import type { EventMessage } from "./message.ts";
+import type { WatchStream } from "./stream.ts";
+import type { WatchedRange, Watcher } from "./watcher.ts";
 
-/** A round ends with the revision in which it reaches one of these limits. */
+/** A round reads this many rows of history, and does as much work with the index. */
 export const roundRowsMax = 8192;
-const roundBytesMax = 1 << 20;
-/** A revision with more rows is long, and a round reads and encodes this many of them. */
-const longRoundRowsMax = 256;
-/** A revision with more bytes, previous pairs included, is long as well. */
-export const bytesAtOnceMax = 4 << 20;
-/** Limit of events in a round, each counted once for every span that contains its key. */
-const roundMatchesMax = 65_536;
-/** Most bytes that a round sends to streams; the remaining watchers wait for the next one. */
-const roundSentBytesMax = 16 << 20;
-
-/** A watcher takes about as long to look up as this many rows to visit. */
-const lookupRows = 16;
+const chunkBytesMax = 1 << 20;
+const stepRowsMax = 256;
+/** The work after which a stream's turn with the index ends, in rows of history. */
+const turnRowsMax = seekRows * stepRowsMax;
+/** Most bytes of one chunk that a round sends; the remaining watchers wait for a later round. */
+const sentBytesMax = 16 << 20;
 
 export interface CatchUpHost {
   readonly roundRowsMax: number;
   readonly tree: RangeTree<WatchedRange>;
   readonly coding: EventCoding;
   /**
-   * Sends what the stream accepts; if that is not all, the watcher leaves the queue.
+   * Sends what the stream accepts; if that is not all, it sets the watcher's next revision.
    * @returns bytes sent.
    */
   send(watcher: Watcher, messages: readonly EventMessage[]): number;
-  onCompacted(watcher: Watcher, floor: number): void;
+  /** @returns false if the watcher was not cancelled, because its history is held. */
+  onCompacted(watcher: Watcher, floor: number): boolean;
   onCaughtUp(watcher: Watcher): void;
-  /** The watcher has left the queue, and must be added again when its stream accepts messages. */
-  onBlocked(watcher: Watcher): void;
-  /** Called after watchers have advanced. */
-  onDistributed(): void;
 }
 
-/** A part of the history: the revisions from `from` to `last`. */
-class HistoryChunk {
-  readonly store: Store;
-  readonly from: number;
-  /** Ends the hold that keeps these revisions from being compacted. */
-  readonly end: () => void;
-  readonly spans: WatchedRange[] = [];
-  /** Those of them with a watcher that wants previous pairs. */
-  readonly rangesWithPrevKv = new Set<WatchedRange>();
-  last: number;
-  /** Position of the next row. */
-  position: { readonly main: number; readonly sub: number };
-  /** Whether it is one revision that is too long for one round. */
-  isOversizedRevision = false;
-  isRead = false;
-  revisions = 0;
-  rows = 0;
-  bytes = 0;
-  matches = 0;
-  /** Watchers that were added after the piece was started. They get none of it. */
-  readonly lateWatchers = new Set<Watcher>();
-
-  constructor(store: Store, from: number) {
-    this.store = store;
-    this.from = from;
-    this.end = store.hold(from);
-    this.last = store.revision;
-    this.position = { main: from, sub: 0 };
-  }
-
-  /** Leaves out a revision that turned out to be long; the piece consists of it if it is the first. */
-  onLongRevision(main: number): void {
-    for (const { catchUpBacklog: found } of this.spans) {
-      while (found?.events.at(-1)?.revision === main) found.events.pop();
-    }
-    this.isOversizedRevision = this.revisions === 1;
-    this.last = this.isOversizedRevision ? main : main - 1;
-  }
-
-  /** Whether the piece must end with the current revision. */
-  isFull(rowsMax: number): boolean {
-    return (
-      this.revisions === messageRevisionsMax ||
-      this.rows >= rowsMax ||
-      this.bytes >= roundBytesMax ||
-      this.matches >= roundMatchesMax
-    );
-  }
+/** A chunk of history that is being read or sent, in the turn of `watcher`. */
+interface Scan {
+  readonly chunk: HistoryChunk;
+  readonly watcher: Watcher;
 }
 
 export class CatchUp {
   readonly #host: CatchUpHost;
-  /** The longest-waiting watcher is first. */
-  readonly #queue = new Set<Watcher>();
-  /** Watchers that have not tried the index yet. The queue may also contain some that have left. */
-  readonly #arrivals = new Set<Watcher>();
-  readonly #arrivalOrder = new FairQueue<Watcher>(16 * lookupRows, () => lookupRows);
-  readonly #indexedLimits: IndexedLimits;
-  /** For each client, the number of the last piece that began at one of its watchers. */
-  readonly #lastPieces = new Map<unknown, number>();
-  #pieceCount = 0;
-  /** The piece that is partly read. */
-  #chunk: HistoryChunk | undefined;
+  readonly #options: ChunkOptions;
+  readonly #index: IndexReader;
+  /**
+   * A stream waits in one of two queues, according to what its first watcher reads. The index thus
+   * remains available during the many rounds that a long revision takes.
+   */
+  readonly #indexQueue = new FairQueue<WatchStream>(1, () => 1);
+  readonly #historyQueue = new FairQueue<WatchStream>(1, () => 1);
+  /** The streams that are in a queue or have their turn. */
+  readonly #scheduled = new Set<WatchStream>();
+  /** Watchers that the index could not serve. They do not try it again before they have caught up. */
+  readonly #historyReaders = new Set<Watcher>();
+  #scan: Scan | undefined;
+  /** Watchers that fell behind after the scan began. It has not collected their events. */
+  readonly #lateWatchers = new Set<Watcher>();
 
   constructor(host: CatchUpHost) {
     this.#host = host;
-    this.#indexedLimits = {
-      keysMax: Math.ceil(host.roundRowsMax / 8),
-      changesMax: 32 * this.#longRowsMax,
-      eventsMax: this.#longRowsMax,
-      bytesMax: roundBytesMax,
+    this.#options = {
+      coding: host.coding,
+      rowsMax: host.roundRowsMax,
+      bytesMax: chunkBytesMax,
+      stepRowsMax: Math.min(host.roundRowsMax, stepRowsMax),
     };
+    this.#index = new IndexReader(this.#options);
   }
 
   get hasWork(): boolean {
-    return this.#arrivalOrder.length > 0 || this.#queue.size > 0 || this.#chunk !== undefined;
+    return this.#scheduled.size > 0;
   }
 
   add(watcher: Watcher): void {
-    this.#arrivals.add(watcher);
-    const key = watcher.stream.clientKey as string | object;
-    this.#arrivalOrder.push({ group: key, connection: key }, watcher);
+    watcher.stream.lagging.add(watcher);
+    if (this.#scan !== undefined) this.#lateWatchers.add(watcher);
+    this.schedule(watcher.stream);
   }
 
+  /** Call it after the watcher was removed from `span.behind`. */
   delete(watcher: Watcher): void {
-    this.#arrivals.delete(watcher);
-    this.#queue.delete(watcher);
+    watcher.stream.lagging.delete(watcher);
+    this.#historyReaders.delete(watcher);
+    this.#lateWatchers.delete(watcher);
+    if (watcher.span.behind.length === 0) this.#index.forget(watcher.span);
   }
 
-  /**
-   * Serves some watchers from the index, and one piece of history.
-   * @returns true if another round has work to do now.
-   */
-  round(store: Store): boolean {
-    if (this.#arrivalOrder.length > 0) this.#serveArrivals(store);
-    return this.#servePiece(store) || this.#arrivalOrder.length > 0;
+  /** Queues the stream, if it accepts messages and has a watcher that is behind. */
+  schedule(stream: WatchStream): void {
+    const watcher = watcherInTurn(stream);
+    if (watcher === undefined || this.#scheduled.has(stream)) return;
+    this.#scheduled.add(stream);
+    const queue = this.#historyReaders.has(watcher) ? this.#historyQueue : this.#indexQueue;
+    queue.push(stream.queueClient, stream);
   }
 
-  #serveArrivals(store: Store): void {
-    const { coding } = this.#host;
-    let [rows, bytes] = [0, 0];
-    while (rows < roundRowsMax && bytes < roundBytesMax) {
-      const watcher = this.#arrivalOrder.shift();
-      if (watcher === undefined) break;
-      rows += lookupRows;
-      if (!this.#arrivals.delete(watcher)) continue;
-      // Without the history, the watcher is cancelled, unless a hold protects it.
-      if (watcher.next < store.compactedRevision) {
-        this.#enqueue(watcher);
-        continue;
-      }
-      const found = indexedEvents(store, watcher, { coding, limits: this.#indexedLimits });
-      const visited = found.visited + lookupRows * found.backlog.events.length;
-      this.#arrivalOrder.charge(visited);
-      rows += visited;
-      bytes += found.bytes;
-      this.#sendIndexed(watcher, found, store.revision);
+  onStoreReplaced(): void {
+    this.#index.clear();
+    if (this.#scan !== undefined) this.#endScan(this.#scan);
+  }
+
+  /** Serves some watchers from the index, and takes one step in the history. */
+  round(store: Store): void {
+    for (let cost = 0; cost < roundRowsMax; ) {
+      const stream = this.#indexQueue.shift();
+      if (stream === undefined) break;
+      cost += this.#takeIndexTurn(store, stream);
+      this.#endTurn(stream);
     }
-    this.#host.onDistributed();
+    this.#scan ??= this.#beginScan(store);
+    if (this.#scan !== undefined) this.#continueScan(store, this.#scan);
   }
 
-  #sendIndexed(watcher: Watcher, { backlog, last }: IndexedEvents, revision: number): void {
-    this.#host.send(watcher, backlog.messages(watcher, this.#host.coding, revision));
-    if (watcher.pace === Pace.parked) return;
-    watcher.next = Math.max(watcher.next, last + 1);
-    if (watcher.next > revision) this.#host.onCaughtUp(watcher);
-    else if (watcher.stream.stalled) this.#host.onBlocked(watcher);
-    else if (backlog.events.length > 0) this.add(watcher);
-    else this.#enqueue(watcher);
+  #endTurn(stream: WatchStream): void {
+    this.#scheduled.delete(stream);
+    this.schedule(stream);
   }
 
-  #enqueue(watcher: Watcher): void {
-    this.#queue.add(watcher);
-    this.#chunk?.lateWatchers.add(watcher);
-  }
-
-  /** @returns true if there is more to do now. */
-  #servePiece(store: Store): boolean {
-    if (this.#chunk !== undefined && this.#chunk.store !== store) this.#drop(this.#chunk);
-    if (this.#queue.size === 0) {
-      if (this.#chunk !== undefined) this.#drop(this.#chunk);
-      this.#lastPieces.clear();
-      return false;
+  /** @returns the work done, in rows of history. */
+  #takeIndexTurn(store: Store, stream: WatchStream): number {
+    let cost = 0;
+    while (cost < turnRowsMax) {
+      const watcher = watcherInTurn(stream);
+      if (watcher === undefined || this.#historyReaders.has(watcher)) break;
+      cost += seekRows;
+      if (!this.#finish(store, watcher)) cost += this.#serveFromIndex(store, watcher);
     }
-    const chunk = this.#chunk ?? this.#begin(store);
-    if (chunk === undefined) return false;
-    this.#chunk = chunk;
-    if (!chunk.isRead)
-      chunk.isRead = chunk.isOversizedRevision ? this.#readLong(chunk) : this.#read(chunk);
-    if (!chunk.isRead) return true;
-    const isServed = this.#distribute(chunk, store.revision);
-    // Keep a long piece for the remaining watchers, since reading it again takes many rounds.
-    if (isServed || !chunk.isOversizedRevision) this.#drop(chunk);
-    this.#host.onDistributed();
-    return this.#queue.size > 0;
+    return cost;
   }
 
-  #begin(store: Store): HistoryChunk | undefined {
-    this.#cancelBelow(store.compactedRevision);
-    const watcher = this.#nextInTurn();
-    if (watcher === undefined) return undefined;
-    if (this.#lastPieces.size > 2 * this.#queue.size + 16) this.#lastPieces.clear();
-    this.#lastPieces.set(watcher.stream.clientKey, ++this.#pieceCount);
-    return new HistoryChunk(store, watcher.next);
-  }
-
-  /** The longest-waiting watcher of the client that has waited longest. */
-  #nextInTurn(): Watcher | undefined {
-    let next: Watcher | undefined;
-    let oldestPiece = Number.POSITIVE_INFINITY;
-    for (const watcher of this.#queue) {
-      const piece = this.#lastPieces.get(watcher.stream.clientKey) ?? 0;
-      if (piece < oldestPiece) [next, oldestPiece] = [watcher, piece];
-    }
-    return next;
-  }
-
-  #drop(chunk: HistoryChunk): void {
-    chunk.end();
-    for (const span of chunk.spans) span.catchUpBacklog = undefined;
-    this.#chunk = undefined;
-  }
-
-  /** Cancels watchers that need compacted revisions; they get no further events. */
-  #cancelBelow(floor: number): void {
-    for (const watcher of this.#queue) {
-      if (watcher.next < floor) this.#host.onCompacted(watcher, floor);
-    }
-  }
-
-  get #longRowsMax(): number {
-    return Math.min(this.#host.roundRowsMax, longRoundRowsMax);
-  }
-
-  /** @returns false if the piece starts with a long revision. */
-  #read(chunk: HistoryChunk): boolean {
-    if (chunk.from > chunk.last) return true;
-    let current = 0;
-    chunk.store.history(chunk.position, (main, sub, stored) => {
-      if (main !== current) {
-        if (chunk.isFull(this.#host.roundRowsMax)) {
-          chunk.last = main - 1;
-          return false;
-        }
-        current = main;
-        chunk.revisions++;
-      }
-      if (sub >= this.#longRowsMax || chunk.bytes >= bytesAtOnceMax) {
-        chunk.onLongRevision(main);
-        return false;
-      }
-      this.#find(chunk, main, stored);
-      return true;
-    });
-    return !chunk.isOversizedRevision;
-  }
-
-  /** @returns false if the next round must continue. */
-  #readLong(chunk: HistoryChunk): boolean {
-    let isComplete = true;
-    chunk.rows = chunk.bytes = 0;
-    chunk.store.history(chunk.position, (main, sub, stored) => {
-      if (main > chunk.last) return false;
-      isComplete = chunk.rows < this.#longRowsMax && chunk.bytes < roundBytesMax;
-      if (isComplete) this.#find(chunk, main, stored);
-      else chunk.position = { main, sub };
-      return isComplete;
-    });
-    return isComplete;
-  }
-
-  /** Gives the event of a row to the spans that contain its key. */
-  #find(chunk: HistoryChunk, revision: number, stored: Uint8Array): void {
-    const { coding } = this.#host;
-    const borrowed = rowOfStored(stored);
-    const key = rowKeyText(borrowed);
-    const kind = isTombstone(stored) ? "delete" : "put";
-    let event: KeyEvent | undefined;
-    this.#host.tree.visit(key, (span) => {
-      if (span.behind.length === 0) return;
-      if (event === undefined) chunk.bytes += stored.length;
-      event ??= new KeyEvent({ revision, kind, key, row: Buffer.from(borrowed) });
-      if (span.catchUpBacklog !== undefined) span.catchUpBacklog.events.push(event);
-      else {
-        span.catchUpBacklog = new Backlog([event]);
-        chunk.spans.push(span);
-        if (span.behind.some(wantsPrevious)) chunk.rangesWithPrevKv.add(span);
-      }
-      chunk.matches++;
-      // Encode now, since the previous pair counts for the size of the round.
-      const withPrevious = chunk.rangesWithPrevKv.has(span);
-      if (withPrevious || chunk.isOversizedRevision)
-        chunk.bytes += event.encoded(withPrevious, coding).length - event.row.length;
-      if (!chunk.isOversizedRevision) return;
-      const isFull =
-        span.catchUpBacklog.events.length >= this.#longRowsMax || chunk.bytes >= roundBytesMax;
-      if (isFull) span.catchUpBacklog.pack(span.behind, coding);
-    });
-    chunk.rows++;
-  }
-
-  /** @returns false if some watchers have to wait for the next round. */
-  #distribute({ from, last, lateWatchers: late }: HistoryChunk, revision: number): boolean {
-    const ready: Watcher[] = [];
-    for (const watcher of this.#queue) {
-      const { next } = watcher;
-      if (late.has(watcher)) continue;
-      if ((next >= from && next <= last + 1) || next > revision) ready.push(watcher);
-    }
-    let sentBytes = 0;
-    for (const watcher of ready) {
-      if (sentBytes >= roundSentBytesMax) return false;
-      sentBytes += this.#advance(watcher, last, revision);
-    }
+  /** @returns false if the watcher has revisions to read; otherwise it is now live or cancelled. */
+  #finish({ revision, compactedRevision: floor }: Store, watcher: Watcher): boolean {
+    if (watcher.next < floor) return this.#host.onCompacted(watcher, floor);
+    if (watcher.next <= revision) return false;
+    this.#host.onCaughtUp(watcher);
     return true;
   }
 
-  #advance(watcher: Watcher, last: number, revision: number): number {
-    const messages =
-      watcher.span.catchUpBacklog?.messages(watcher, this.#host.coding, revision) ?? [];
+  /** @returns the work done, in rows of history. */
+  #serveFromIndex(store: Store, watcher: Watcher): number {
+    const { span, next } = watcher;
+    // The index does not list compacted changes, even while their rows are held.
+    const read = next < store.compactedRevision ? undefined : this.#index.read(store, span, next);
+    if (read?.chunk === undefined) {
+      this.#historyReaders.add(watcher);
+      // The stream's other watchers try the index first, so that those that fail share the scan.
+      watcher.stream.lagging.moveToEnd(watcher);
+      return read?.cost ?? 0;
+    }
+    const watchers = [watcher, ...span.behind];
+    const sentBytes = this.#distribute(read.chunk, watchers, store.revision);
+    return read.cost + watchers.length + costOfBytes(sentBytes);
+  }
+
+  #beginScan(store: Store): Scan | undefined {
+    for (let cost = 0; cost < roundRowsMax; cost += seekRows) {
+      const stream = this.#historyQueue.shift();
+      if (stream === undefined) break;
+      // The stream may have stalled, or its watcher may have been served, since it was queued.
+      const watcher = watcherInTurn(stream);
+      if (watcher && this.#historyReaders.has(watcher) && !this.#finish(store, watcher)) {
+        const chunk = new HistoryChunk(store, this.#host.tree, watcher.next, this.#options);
+        return { chunk, watcher };
+      }
+      this.#endTurn(stream);
+    }
+    return undefined;
+  }
+
+  #continueScan(store: Store, scan: Scan): void {
+    const { chunk, watcher } = scan;
+    // If all its readers have left, nobody needs the rest of a long revision.
+    if (this.#historyReaders.size > 0) {
+      if (!chunk.step()) return;
+      const watchers = [watcher, ...this.#historyReaders];
+      for (const { behind } of chunk.backlogs.keys())
+        for (const each of behind) watchers.push(each);
+      const early = watchers.filter((each) => !this.#lateWatchers.has(each));
+      const sentBytes = this.#distribute(chunk, early, store.revision);
+      // Keep a long revision for the remaining watchers, since reading it again takes many rounds.
+      if (chunk.isOversizedRevision && sentBytes >= sentBytesMax) return;
+    }
+    this.#endScan(scan);
+  }
+
+  #endScan({ chunk, watcher }: Scan): void {
+    chunk.release();
+    this.#scan = undefined;
+    this.#lateWatchers.clear();
+    this.#endTurn(watcher.stream);
+  }
+
+  /**
+   * Sends the chunk to those of the watchers that need it and may receive it now.
+   * @returns bytes sent.
+   */
+  #distribute(chunk: Chunk, watchers: readonly Watcher[], revision: number): number {
+    let sentBytes = 0;
+    for (const watcher of watchers) {
+      if (sentBytes >= sentBytesMax) break;
+      const needsChunk = watcher.next >= chunk.from && watcher.next <= chunk.last;
+      if (needsChunk && mayReceive(watcher)) sentBytes += this.#send(chunk, watcher, revision);
+    }
+    return sentBytes;
+  }
+
+  #send({ backlogs, last }: Chunk, watcher: Watcher, revision: number): number {
+    const { stream, span } = watcher;
+    const messages = backlogs.get(span)?.messages(watcher, this.#host.coding, revision) ?? [];
     const sentBytes = this.#host.send(watcher, messages);
-    // Its stream stopped accepting, so the watcher is parked at its position.
-    if (watcher.pace === Pace.parked) return sentBytes;
-    watcher.next = Math.max(watcher.next, last + 1);
-    this.#queue.delete(watcher);
+    if (sentBytes === messages.reduce((sum, { bytes }) => sum + bytes, 0)) watcher.next = last + 1;
+    if (stream.stalled && watcher !== stream.lagging.first) stream.lagging.isFirstOverdue = true;
     if (watcher.next > revision) this.#host.onCaughtUp(watcher);
-    else this.#queue.add(watcher);
+    else stream.lagging.moveToEnd(watcher);
     return sentBytes;
   }
 }
 
-const wantsPrevious = ({ wants }: Watcher): boolean => (wants & Want.prevKv) !== 0;
+const watcherInTurn = ({ stalled, lagging }: WatchStream): Watcher | undefined =>
+  stalled ? undefined : lagging.first;
+
+function mayReceive(watcher: Watcher): boolean {
+  const { stalled, lagging } = watcher.stream;
+  if (stalled || !lagging.has(watcher)) return false;
+  return watcher === lagging.first || !lagging.isFirstOverdue;
+}

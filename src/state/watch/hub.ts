@@ -3,22 +3,23 @@
 // not keep up, or that starts in the past, reads history: see catchUp.ts.
 //
 //            create at now ──► live ◄── history read to its end ── behind ◄── create in the past
-//                               │                                    ▲ │
-//                               └── its stream takes no more ──► parked ◄┘
-//                                                      └── drained ──┘
+//                               │                                    ▲
+//                               └───── its stream takes no more ─────┘
 
 import { Revision } from "../../base/brand.ts";
 import { toLatin1 } from "../../base/bytes.ts";
+import type { ClientKey } from "../../base/fairQueue.ts";
 import type { Random } from "../../base/ports.ts";
 import { type Interval, RangeTree } from "../../base/rangeTree.ts";
 import { defaultRequestLimits, messageBytesMax } from "../../base/requestLimits.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { Change, LongChange } from "../mvcc/state.ts";
 import type { Store } from "../mvcc/store.ts";
-import { bytesAtOnceMax, CatchUp, roundRowsMax } from "./catchUp.ts";
+import { CatchUp, roundRowsMax } from "./catchUp.ts";
 import { Deferrals } from "./deferrals.ts";
 import { type EncodeEvent, type EventCoding, KeyEvent } from "./event.ts";
 import { bitsOf, Want } from "./flags.ts";
+import { bytesAtOnceMax } from "./historyChunk.ts";
 import { Backlog, type EventMessage } from "./message.ts";
 import {
   type CreateResult,
@@ -78,7 +79,7 @@ export class WatchHub implements WatchStreamHost {
   readonly #streams = new Set<WatchStream>();
   /** Streams with watchers that want progress messages. */
   readonly #progressStreams = new Set<WatchStream>();
-  readonly #watcherCounts = new Map<unknown, number>();
+  readonly #watcherCounts = new Map<ClientKey, number>();
   readonly #catchUp: CatchUp;
   readonly #deferrals: Deferrals;
   readonly #coding: EventCoding;
@@ -116,8 +117,6 @@ export class WatchHub implements WatchStreamHost {
       send: (watcher, messages) => this.#send(watcher, messages),
       onCompacted: (watcher, floor) => this.#onCompacted(watcher, floor),
       onCaughtUp: (watcher) => this.#goLive(watcher),
-      onBlocked: (watcher) => this.#queue(watcher),
-      onDistributed: () => this.#deferrals.update(this.#store),
       coding: this.#coding,
     });
   }
@@ -147,7 +146,7 @@ export class WatchHub implements WatchStreamHost {
   /** Watchers that are reading history or waiting for their stream. */
   get behindCount(): number {
     let count = 0;
-    for (const stream of this.#streams) count += stream.laggingWatcherCount;
+    for (const stream of this.#streams) count += stream.lagging.size;
     return count;
   }
 
@@ -164,7 +163,10 @@ export class WatchHub implements WatchStreamHost {
    */
   turn(): boolean {
     this.deliver();
-    return this.#catchUp.round(this.#store);
+    if (!this.isCatchingUp) return false;
+    this.#catchUp.round(this.#store);
+    this.#deferrals.update(this.#store);
+    return this.isCatchingUp;
   }
 
   /**
@@ -198,6 +200,7 @@ export class WatchHub implements WatchStreamHost {
     this.#stopListening = undefined;
     this.#store = store;
     this.#deferrals.clear(store);
+    this.#catchUp.onStoreReplaced();
     for (const stream of this.#streams) {
       for (const watcher of stream.watchers.values()) {
         if (watcher.pace === Pace.live) this.#fallBehind(watcher, this.#deliveredRevision + 1);
@@ -232,8 +235,8 @@ export class WatchHub implements WatchStreamHost {
   }
 
   /** @see WatchStream.clientWatcherCount */
-  watcherCountOf(clientKey: unknown): number {
-    return this.#watcherCounts.get(clientKey) ?? 0;
+  watcherCountOf(group: ClientKey): number {
+    return this.#watcherCounts.get(group) ?? 0;
   }
 
   /** @see WatchStream.create */
@@ -258,7 +261,7 @@ export class WatchHub implements WatchStreamHost {
     stream.watchers.set(id, watcher);
     stream.startRevisionMax = Math.max(stream.startRevisionMax, next);
     this.watcherCount++;
-    this.#watcherCounts.set(stream.clientKey, stream.clientWatcherCount + 1);
+    this.#watcherCounts.set(stream.queueClient.group, stream.clientWatcherCount + 1);
     this.#keyBytes += bytes;
     if ((wants & Want.progress) !== 0) this.#notify(watcher);
     if (next > revision) watcher.span.add(watcher);
@@ -275,16 +278,14 @@ export class WatchHub implements WatchStreamHost {
       this.#progressStreams.delete(stream);
     span.remove(watcher);
     if (watcher.pace !== Pace.live) {
-      stream.laggingWatcherCount--;
-      stream.blockedWatchers.delete(watcher);
       this.#deferrals.delete(watcher);
       this.#catchUp.delete(watcher);
     }
     if (span.isEmpty) this.#tree.delete(span.interval);
     this.#keyBytes -= keyBytesOf(span.interval);
     this.watcherCount--;
-    if (stream.clientWatcherCount === 1) this.#watcherCounts.delete(stream.clientKey);
-    else this.#watcherCounts.set(stream.clientKey, stream.clientWatcherCount - 1);
+    if (stream.clientWatcherCount === 1) this.#watcherCounts.delete(stream.queueClient.group);
+    else this.#watcherCounts.set(stream.queueClient.group, stream.clientWatcherCount - 1);
     if (this.watcherCount === 0) {
       this.#stopListening?.();
       this.#stopListening = undefined;
@@ -296,7 +297,7 @@ export class WatchHub implements WatchStreamHost {
     this.deliver();
     const { revision } = this.#store;
     this.#deferrals.queueProgress(stream);
-    if (stream.laggingWatcherCount > 0 || stream.watchers.size === 0) return;
+    if (stream.lagging.size > 0 || stream.watchers.size === 0) return;
     if (stream.startRevisionMax > revision + 1) {
       // The watcher with this start may be gone: compute it again.
       stream.startRevisionMax = 0;
@@ -313,12 +314,8 @@ export class WatchHub implements WatchStreamHost {
     stream.stalled = false;
     stream.waitingEvents = 0;
     this.#deferrals.onDrained(stream);
-    if (stream.blockedWatchers.size === 0) return;
-    for (const watcher of stream.blockedWatchers) {
-      watcher.pace = Pace.behind;
-      this.#catchUp.add(watcher);
-    }
-    stream.blockedWatchers.clear();
+    if (stream.lagging.size === 0) return;
+    this.#catchUp.schedule(stream);
     this.#options.wake();
   }
 
@@ -444,7 +441,7 @@ export class WatchHub implements WatchStreamHost {
     this.#fallBehind(watcher, next);
   }
 
-  /** A deferral has a timeout, which needs ticks even if the stream's watchers are all parked. */
+  /** A deferral has a timeout, which needs ticks even while the stream is stalled. */
   #beginDeferral(stream: WatchStream): void {
     this.#deferrals.begin(stream);
     this.#options.wake();
@@ -453,47 +450,34 @@ export class WatchHub implements WatchStreamHost {
   /** Keeps only the revision that the watcher needs next. */
   #fallBehind(watcher: Watcher, next: number): void {
     watcher.next = Math.max(watcher.next, next);
-    if (watcher.pace === Pace.live) {
-      watcher.span.remove(watcher);
-      this.#addBehind(watcher);
-      this.#deferrals.add(watcher, this.#store);
-    } else {
-      this.#catchUp.delete(watcher);
-      this.#queue(watcher);
-    }
+    if (watcher.pace !== Pace.live) return;
+    watcher.span.remove(watcher);
+    this.#addBehind(watcher);
+    this.#deferrals.add(watcher, this.#store);
   }
 
   #addBehind(watcher: Watcher): void {
     watcher.pace = Pace.behind;
     watcher.span.add(watcher);
-    watcher.stream.laggingWatcherCount++;
-    this.#queue(watcher);
-  }
-
-  #queue(watcher: Watcher): void {
-    if (watcher.stream.stalled) {
-      watcher.pace = Pace.parked;
-      watcher.stream.blockedWatchers.add(watcher);
-    } else {
-      this.#catchUp.add(watcher);
-      this.#options.wake();
-    }
+    this.#catchUp.add(watcher);
+    if (!watcher.stream.stalled) this.#options.wake();
   }
 
   #goLive(watcher: Watcher): void {
     watcher.span.remove(watcher);
     watcher.pace = Pace.live;
     watcher.span.add(watcher);
-    watcher.stream.laggingWatcherCount--;
+    this.#catchUp.delete(watcher);
     this.#deferrals.delete(watcher);
   }
 
-  #onCompacted(watcher: Watcher, floor: number): void {
-    if (this.#deferrals.has(watcher)) return;
+  #onCompacted(watcher: Watcher, floor: number): boolean {
+    if (this.#deferrals.has(watcher)) return false;
     this.remove(watcher);
     const { stream, id } = watcher;
     stream.compacted.add(id);
     if (!stream.sink.onCompacted(id, floor)) stream.stalled = true;
+    return true;
   }
 
   #notify(watcher: Watcher): void {

@@ -1,4 +1,4 @@
-// A late watcher of a few keys finds its events in the key index. Its cost then follows the events
+// A lagging watcher of a few keys finds its events in the key index. Its cost then follows the events
 // that it receives, and not the length of the history.
 import { unreachable } from "../../base/assert.ts";
 import type { Interval } from "../../base/rangeTree.ts";
@@ -6,55 +6,105 @@ import type { KeyChange } from "../mvcc/keyChanges.ts";
 import { rowOfStored } from "../mvcc/row.ts";
 import type { KeyBounds } from "../mvcc/sortedKeys.ts";
 import type { Store } from "../mvcc/store.ts";
-import { type EventCoding, KeyEvent } from "./event.ts";
-import { Want } from "./flags.ts";
+import { KeyEvent } from "./event.ts";
+import type { Chunk, ChunkOptions } from "./historyChunk.ts";
 import { Backlog } from "./message.ts";
-import type { Watcher } from "./watcher.ts";
+import type { WatchedRange } from "./watcher.ts";
 
-export interface IndexedLimits {
-  /** Most keys and most changes of one watcher. */
-  readonly keysMax: number;
-  readonly changesMax: number;
-  /** The events end before a revision that exceeds one of these. */
-  readonly eventsMax: number;
-  readonly bytesMax: number;
-}
+/** Finding one row takes about as long as visiting this many consecutive ones. */
+export const seekRows = 16;
+/** Limit of the changes that are kept for later chunks (about 16 MiB). Others are listed again. */
+export const keptChangesMax = 262_144;
 
-export interface IndexedEvents {
-  readonly backlog: Backlog;
-  /** The events are complete up to this revision. It is below the watcher's next if there are none. */
+/** All changes of a range in the revisions from `from` to `last`, in order. */
+interface ChangeList {
+  readonly from: number;
   readonly last: number;
-  /** Keys and changes that were visited, and bytes that were read. */
-  readonly visited: number;
-  readonly bytes: number;
+  readonly changes: readonly KeyChange[];
 }
 
-/** The watcher's next revision must not be compacted. */
-export function indexedEvents(
-  store: Store,
-  { span, next, wants, stream }: Watcher,
-  { coding, limits }: { readonly coding: EventCoding; readonly limits: IndexedLimits },
-): IndexedEvents {
-  // Reading a few revisions is cheaper than visiting many keys.
-  const keysMax = Math.min(limits.keysMax, Math.max(1, store.revision - next + 1));
-  const query = { keys: keysOf(span.interval), from: next, keysMax, changesMax: limits.changesMax };
-  const { changes, visited } = store.read.keyChanges(query);
-  const events: KeyEvent[] = [];
-  let last = changes === undefined ? next - 1 : store.revision;
-  let bytes = 0;
-  for (const change of changes ?? []) {
-    // No row is read for a stream that accepts no message.
-    if (stream.stalled || events.length >= limits.eventsMax || bytes >= limits.bytesMax) {
-      last = change.main - 1;
-      while (events.at(-1)?.revision === change.main) events.pop();
-      break;
-    }
-    const event = eventOf(store, change);
-    events.push(event);
-    bytes += event.encoded((wants & Want.prevKv) !== 0, coding).length;
-  }
-  return { backlog: new Backlog(events), last, visited, bytes };
+export interface IndexedRead {
+  /** Undefined if the range has too many keys or changes, or its next revision is too long. */
+  readonly chunk: Chunk | undefined;
+  /** The work done, in rows of history. */
+  readonly cost: number;
 }
+
+export class IndexReader {
+  readonly #options: ChunkOptions;
+  /** The lists that take more than one chunk. */
+  readonly #lists = new Map<WatchedRange, ChangeList>();
+  #keptChanges = 0;
+
+  constructor(options: ChunkOptions) {
+    this.#options = options;
+  }
+
+  /** @param from must not be compacted. */
+  read(store: Store, span: WatchedRange, from: number): IndexedRead {
+    const kept = this.#lists.get(span);
+    if (kept !== undefined && kept.from <= from && from <= kept.last)
+      return this.#readRows(store, span, from, kept);
+    const { rowsMax, stepRowsMax } = this.#options;
+    const revisions = store.revision - from + 1;
+    // Reading the history is cheaper than visiting many keys, or than finding most of its rows.
+    const { changes, visited } = store.read.keyChanges({
+      keys: keysOf(span.interval),
+      from,
+      keysMax: Math.min(Math.ceil(rowsMax / 8), revisions),
+      changesMax: Math.min(32 * stepRowsMax, Math.max(4 * stepRowsMax, revisions / seekRows)),
+    });
+    if (changes === undefined) return { chunk: undefined, cost: visited };
+    const list = { from, last: store.revision, changes };
+    const { chunk, cost } = this.#readRows(store, span, from, list);
+    if (chunk !== undefined && chunk.last < list.last) this.#keep(span, list);
+    return { chunk, cost: cost + visited };
+  }
+
+  /** Call it when the range has no lagging watcher left. */
+  forget(span: WatchedRange): void {
+    this.#keptChanges -= this.#lists.get(span)?.changes.length ?? 0;
+    this.#lists.delete(span);
+  }
+
+  clear(): void {
+    this.#lists.clear();
+    this.#keptChanges = 0;
+  }
+
+  #keep(span: WatchedRange, list: ChangeList): void {
+    this.forget(span);
+    if (this.#keptChanges + list.changes.length > keptChangesMax) return;
+    this.#lists.set(span, list);
+    this.#keptChanges += list.changes.length;
+  }
+
+  /** The chunk ends before the revision that exceeds a limit. */
+  #readRows(store: Store, span: WatchedRange, from: number, list: ChangeList): IndexedRead {
+    const { coding, stepRowsMax, bytesMax } = this.#options;
+    const { needsPrevKv } = span;
+    const events: KeyEvent[] = [];
+    let { last } = list;
+    let bytes = 0;
+    for (const change of list.changes) {
+      if (change.main < from) continue;
+      if (events.length >= stepRowsMax || bytes >= bytesMax) {
+        last = change.main - 1;
+        break;
+      }
+      const event = eventOf(store, change);
+      events.push(event);
+      bytes += event.encoded(needsPrevKv, coding).length;
+    }
+    const cost = seekRows * events.length + costOfBytes(bytes);
+    if (last < from) return { chunk: undefined, cost };
+    const backlog = new Backlog(events.filter(({ revision }) => revision <= last));
+    return { chunk: { from, last, backlogs: new Map([[span, backlog]]) }, cost };
+  }
+}
+
+/** In rows of history: a mebibyte counts as much as 8,192 rows. */
+export const costOfBytes = (bytes: number): number => bytes / 128;
 
 function keysOf({ from, to }: Interval): string | KeyBounds {
   if (to === `${from}\0`) return from;

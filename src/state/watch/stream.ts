@@ -1,7 +1,9 @@
 // The watchers of one client stream, and the interface to its client.
 import type { EtcdError } from "../../base/errors.ts";
+import type { Client, ClientKey } from "../../base/fairQueue.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import type { WatchFlags } from "./flags.ts";
+import { LaggingWatchers } from "./laggingWatchers.ts";
 import type { EventMessage } from "./message.ts";
 import type { Watcher, WatcherId } from "./watcher.ts";
 
@@ -13,8 +15,8 @@ import type { Watcher, WatcherId } from "./watcher.ts";
 export interface WatchSink {
   /** For the dashboard and the load report. Missing for the member's own watchers. */
   readonly client?: { readonly user: string; readonly address: string };
-  /** Streams with the same key take turns with others as one client. */
-  readonly clientKey?: unknown;
+  /** Whose turns the stream uses to catch up. Default: it is a client of its own. */
+  readonly queueClient?: Client;
   onEvents(id: WatcherId, message: EventMessage): boolean;
   /** The watcher was cancelled, because it needs revisions below `compactRevision`. */
   onCompacted(id: WatcherId, compactRevision: number): boolean;
@@ -50,7 +52,7 @@ export type CreateResult = WatcherId | CreateRejection;
 export interface WatchStreamHost {
   create(stream: WatchStream, spec: WatchSpec): CreateResult;
   remove(watcher: Watcher): void;
-  watcherCountOf(clientKey: unknown): number;
+  watcherCountOf(group: ClientKey): number;
   requestProgress(stream: WatchStream): void;
   drained(stream: WatchStream): void;
   close(stream: WatchStream): void;
@@ -59,20 +61,17 @@ export interface WatchStreamHost {
 export class WatchStream {
   readonly sink: WatchSink;
   readonly guard: WatchGuard;
-  /** The same for the streams of one user, or otherwise of one connection. */
-  readonly clientKey: unknown;
+  readonly queueClient: Client;
   readonly #host: WatchStreamHost;
   readonly watchers = new Map<WatcherId, Watcher>();
   /** Watchers that want progress messages. */
   readonly progressWatchers = new Set<Watcher>();
-  /** Watchers that are behind and wait for `drained`. */
-  readonly blockedWatchers = new Set<Watcher>();
+  /** Watchers that are not live. */
+  readonly lagging = new LaggingWatchers();
   /**
    * Ids of watchers cancelled by a compaction: in use until the client cancels them, as in etcd.
    */
   readonly compacted = new Set<WatcherId>();
-  /** Watchers that are not live. */
-  laggingWatcherCount = 0;
   /** Events written since the client stopped accepting more. */
   waitingEvents = 0;
   /** The client accepts nothing at the moment. */
@@ -90,7 +89,7 @@ export class WatchStream {
     this.#host = host;
     this.sink = sink;
     this.guard = guard;
-    this.clientKey = sink.clientKey ?? this;
+    this.queueClient = sink.queueClient ?? { group: this, connection: this };
   }
 
   /** Creates a watcher. Its first event comes at the end of this turn at the earliest. */
@@ -102,9 +101,9 @@ export class WatchStream {
     return this.watchers.has(id) || this.compacted.has(id);
   }
 
-  /** The watchers of all streams of this client. */
+  /** The watchers of all streams of this user, or otherwise of this connection. */
   get clientWatcherCount(): number {
-    return this.#host.watcherCountOf(this.clientKey);
+    return this.#host.watcherCountOf(this.queueClient.group);
   }
 
   /** Ids in use. */

@@ -2,7 +2,7 @@
 // applied. Of a watcher that is behind, the hub keeps only the revision that it needs next.
 import type { Interval } from "../../base/rangeTree.ts";
 import type { KeyEvent } from "./event.ts";
-import type { Backlog } from "./message.ts";
+import { Want } from "./flags.ts";
 import type { WatchStream } from "./stream.ts";
 
 /** A signed 64-bit id: a number if it is a safe integer, else a bigint. */
@@ -11,10 +11,8 @@ export type WatcherId = number | bigint;
 export const Pace = {
   /** Receives changes as they are applied. */
   live: 0,
-  /** Waits to read history. */
+  /** Reads history, whenever it is its turn and its stream accepts messages. */
   behind: 1,
-  /** Behind, and its stream accepts nothing at the moment. */
-  parked: 2,
 } as const;
 export type Pace = (typeof Pace)[keyof typeof Pace];
 
@@ -28,6 +26,9 @@ export class Watcher {
   pace: Pace = Pace.live;
   /** Index in `span.live` or `span.behind`. */
   slot = 0;
+  /** Its neighbours in `stream.lagging`. */
+  predecessor: Watcher | undefined = undefined;
+  successor: Watcher | undefined = undefined;
   /** Whether it got an event since the last time for a progress message. */
   hasSentEvent = false;
 
@@ -53,8 +54,6 @@ export class WatchedRange {
   behind: Watcher[] = noWatchers;
   /** Changes of this turn for the live watchers. */
   newEvents: KeyEvent[] | undefined = undefined;
-  /** Changes that a round of catching up found for the others. */
-  catchUpBacklog: Backlog | undefined = undefined;
 
   constructor(interval: Interval) {
     this.interval = interval;
@@ -62,6 +61,11 @@ export class WatchedRange {
 
   get isEmpty(): boolean {
     return this.live.length === 0 && this.behind.length === 0;
+  }
+
+  /** Whether a watcher that is behind wants previous pairs. */
+  get needsPrevKv(): boolean {
+    return this.behind.some(({ wants }) => (wants & Want.prevKv) !== 0);
   }
 
   add(watcher: Watcher): void {

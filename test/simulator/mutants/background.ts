@@ -29,14 +29,14 @@ export const backgroundMutants: readonly Mutant[] = [
     name: "a watcher that catches up from the index loses the revision at which it pauses",
     trap,
     file: "src/state/watch/indexedCatchUp.ts",
-    find: `      last = change.main - 1;`,
-    replace: `      last = change.main;`,
+    find: `        last = change.main - 1;`,
+    replace: `        last = change.main;`,
   },
   {
     name: "a compaction cancels deferred watchers",
     trap,
     file: "src/state/watch/hub.ts",
-    find: `    if (this.#deferrals.has(watcher)) return;\n`,
+    find: `    if (this.#deferrals.has(watcher)) return false;\n`,
     replace: ``,
   },
   {

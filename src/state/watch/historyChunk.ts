@@ -1,0 +1,154 @@
+// Reads a limited part of the history of all keys, and collects its events for every range that has
+// a lagging watcher. A revision with very many changes is a chunk of its own, and takes several steps.
+import type { RangeTree } from "../../base/rangeTree.ts";
+import { rowKeyText } from "../../protocol/proto/row.ts";
+import { isTombstone, rowOfStored } from "../mvcc/row.ts";
+import type { Store } from "../mvcc/store.ts";
+import { type EventCoding, KeyEvent } from "./event.ts";
+import { Backlog, messageRevisionsMax } from "./message.ts";
+import type { WatchedRange } from "./watcher.ts";
+
+/** A revision with more bytes, previous pairs included, is long. */
+export const bytesAtOnceMax = 4 << 20;
+/** Limit of events in a chunk, each counted once for every range that contains its key. */
+const matchesMax = 65_536;
+
+export interface ChunkOptions {
+  readonly coding: EventCoding;
+  /** A chunk ends with the revision in which it reaches one of these limits. */
+  readonly rowsMax: number;
+  readonly bytesMax: number;
+  /** A revision with more rows is long, and a step reads and encodes this many of them. */
+  readonly stepRowsMax: number;
+}
+
+/** The events of some ranges in the revisions from `from` to `last`. */
+export interface Chunk {
+  readonly from: number;
+  readonly last: number;
+  readonly backlogs: ReadonlyMap<WatchedRange, Backlog>;
+}
+
+export class HistoryChunk implements Chunk {
+  readonly from: number;
+  last: number;
+  /** A range that is missing has no events. */
+  readonly backlogs = new Map<WatchedRange, Backlog>();
+  /** Whether it is one revision that is too long for one step. */
+  isOversizedRevision = false;
+  /** Ends the hold that keeps these revisions from being compacted. */
+  readonly release: () => void;
+  readonly #store: Store;
+  readonly #tree: RangeTree<WatchedRange>;
+  readonly #options: ChunkOptions;
+  readonly #rangesWithPrevKv = new Set<WatchedRange>();
+  /** Position of the next row. */
+  #position: { readonly main: number; readonly sub: number };
+  #isRead = false;
+  #revisions = 0;
+  #rows = 0;
+  #bytes = 0;
+  #matches = 0;
+
+  constructor(store: Store, tree: RangeTree<WatchedRange>, from: number, options: ChunkOptions) {
+    this.#store = store;
+    this.#tree = tree;
+    this.#options = options;
+    this.from = from;
+    this.release = store.hold(from);
+    this.last = store.revision;
+    this.#position = { main: from, sub: 0 };
+  }
+
+  /** @returns whether the chunk is complete. */
+  step(): boolean {
+    this.#isRead ||= this.isOversizedRevision ? this.#readLong() : this.#read();
+    return this.#isRead;
+  }
+
+  /** Whether the chunk must end with the current revision. */
+  get #isFull(): boolean {
+    return (
+      this.#revisions === messageRevisionsMax ||
+      this.#rows >= this.#options.rowsMax ||
+      this.#bytes >= this.#options.bytesMax ||
+      this.#matches >= matchesMax
+    );
+  }
+
+  /** @returns false if the chunk starts with a long revision. */
+  #read(): boolean {
+    let current = 0;
+    this.#store.history(this.#position, (main, sub, stored) => {
+      if (main !== current) {
+        if (this.#isFull) {
+          this.last = main - 1;
+          return false;
+        }
+        current = main;
+        this.#revisions++;
+      }
+      if (sub >= this.#options.stepRowsMax || this.#bytes >= bytesAtOnceMax) {
+        this.#onLongRevision(main);
+        return false;
+      }
+      this.#collect(main, stored);
+      return true;
+    });
+    return !this.isOversizedRevision;
+  }
+
+  /** Leaves out a revision that turned out to be long; the chunk consists of it if it is the first. */
+  #onLongRevision(main: number): void {
+    for (const { events } of this.backlogs.values()) {
+      while (events.at(-1)?.revision === main) events.pop();
+    }
+    this.isOversizedRevision = this.#revisions === 1;
+    this.last = this.isOversizedRevision ? main : main - 1;
+  }
+
+  /** @returns false if the next step must continue. */
+  #readLong(): boolean {
+    const { stepRowsMax, bytesMax } = this.#options;
+    let isComplete = true;
+    this.#rows = this.#bytes = 0;
+    this.#store.history(this.#position, (main, sub, stored) => {
+      if (main > this.last) return false;
+      isComplete = this.#rows < stepRowsMax && this.#bytes < bytesMax;
+      if (isComplete) this.#collect(main, stored);
+      else this.#position = { main, sub };
+      return isComplete;
+    });
+    return isComplete;
+  }
+
+  /** Gives the event of a row to the ranges that contain its key. */
+  #collect(revision: number, stored: Uint8Array): void {
+    const { coding, stepRowsMax, bytesMax } = this.#options;
+    const borrowed = rowOfStored(stored);
+    const key = rowKeyText(borrowed);
+    const kind = isTombstone(stored) ? "delete" : "put";
+    let event: KeyEvent | undefined;
+    this.#tree.visit(key, (span) => {
+      if (span.behind.length === 0) return;
+      if (event === undefined) this.#bytes += stored.length;
+      event ??= new KeyEvent({ revision, kind, key, row: Buffer.from(borrowed) });
+      let backlog = this.backlogs.get(span);
+      if (backlog === undefined) {
+        backlog = new Backlog([]);
+        this.backlogs.set(span, backlog);
+        if (span.needsPrevKv) this.#rangesWithPrevKv.add(span);
+      }
+      backlog.events.push(event);
+      this.#matches++;
+      // Encode now, since the previous pair counts for the size of the chunk.
+      const withPrevious = this.#rangesWithPrevKv.has(span);
+      if (withPrevious || this.isOversizedRevision)
+        this.#bytes += event.encoded(withPrevious, coding).length - event.row.length;
+      if (!this.isOversizedRevision) return;
+      if (backlog.events.length >= stepRowsMax || this.#bytes >= bytesMax)
+        backlog.pack(span.behind, coding);
+    });
+    this.#rows++;
+  }
+}

@@ -1,0 +1,170 @@
+// Watchers that are behind: how they take turns, and which work they share.
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { keptChangesMax } from "../../../src/state/watch/indexedCatchUp.ts";
+import type { WatchStream } from "../../../src/state/watch/stream.ts";
+import { spec, TestSink, WatchHarness } from "./support.ts";
+
+/** A stream that stalls after every message. */
+function openSlow(harness: WatchHarness): ReturnType<WatchHarness["open"]> {
+  const client = harness.open();
+  client.sink.open = false;
+  return client;
+}
+
+/** Counts the index lookups and the reads of history. */
+function countReads(t: TestContext, { store }: WatchHarness): () => [number, number] {
+  const lookups = t.mock.method(store.read, "keyChanges").mock;
+  const reads = t.mock.method(store, "history").mock;
+  return () => [lookups.callCount(), reads.callCount()];
+}
+
+for (const [source, changes] of [
+  ["the index", 1_000],
+  ["the history", 8_000],
+] as const) {
+  test(`a quiet watcher gets the next turn beside many that catch up from ${source}`, () => {
+    const harness = new WatchHarness();
+    for (let i = 0; i < changes; i++) harness.put(`k${i % 10}`);
+    const { sink, stream } = openSlow(harness);
+    stream.create(spec("quiet"));
+    for (let i = 0; i < 20; i++) stream.create(spec("k..l", { start: 2 }));
+    harness.settle();
+    const start = harness.put("quiet");
+    harness.settle();
+    stream.drained();
+    harness.settle();
+    assert.equal(sink.events(0).length, 1);
+    // A lock waiter starts at the revision that it has just read.
+    stream.create(spec("quiet", { start, id: 100 }));
+    stream.drained();
+    harness.settle();
+    assert.equal(sink.events(100).length, 1);
+  });
+
+  test(`the resumed watchers of a slow stream advance evenly through ${source}`, () => {
+    const harness = new WatchHarness();
+    for (let i = 0; i < changes; i++) for (const key of "abc") harness.put(key);
+    const { sink, stream } = openSlow(harness);
+    for (const key of "abc") stream.create(spec(key, { start: 2 }));
+    for (let i = 0; i < 9; i++) {
+      stream.drained();
+      harness.settle();
+    }
+    assert.deepEqual(
+      [0, 1, 2].map((id) => sink.record(id).messages.length),
+      [3, 3, 3],
+    );
+  });
+
+  test(`clients that resume one prefix share the reads of ${source}`, (t) => {
+    const readsFor = (count: number): number => {
+      const harness = new WatchHarness();
+      for (let i = 0; i < changes; i++) harness.put(`k${i % 10}`);
+      const counts = countReads(t, harness);
+      const clients = Array.from({ length: count }, () => harness.open());
+      for (const { stream } of clients) stream.create(spec("k..l", { start: 2 }));
+      harness.settle();
+      for (const { sink } of clients) assert.equal(sink.events(0).length, changes);
+      return counts()[1];
+    };
+    assert.equal(readsFor(12), readsFor(1));
+  });
+
+  test(`a slow stream that reads ${source} uses the index once`, (t) => {
+    const harness = new WatchHarness();
+    for (let i = 0; i < changes; i++) harness.put(`k${i % 10}`);
+    const counts = countReads(t, harness);
+    const { sink, stream } = openSlow(harness);
+    stream.create(spec("k..l", { start: 2 }));
+    for (; harness.hub.behindCount > 0; stream.drained()) harness.settle();
+    assert.equal(sink.events(0).length, changes);
+    assert.deepEqual(counts(), [1, source === "the index" ? changes : changes / 1_000]);
+  });
+}
+
+test("watchers that fall behind again and again do not starve one with a backlog", () => {
+  const harness = new WatchHarness();
+  for (let i = 0; i < 1_000; i++) harness.put("old");
+  const { sink, stream } = openSlow(harness);
+  stream.create(spec("old", { start: 2 }));
+  for (const key of "abc") stream.create(spec(key));
+  // It needs four passes through a queue of four watchers, each of which may be overtaken three times.
+  for (let i = 0; i < 4 * 4 * (1 + 3); i++) {
+    harness.settle();
+    for (const key of "abc") harness.put(key);
+    harness.settle();
+    stream.drained();
+  }
+  assert.equal(sink.events(0).length, 1_000);
+});
+
+test("chunks that were read for another client do not use up the turns of a stream", () => {
+  const harness = new WatchHarness();
+  harness.put("quiet");
+  for (let i = 0; i < 1_000; i++) harness.put("busy");
+  const [other, own] = [openSlow(harness), openSlow(harness)];
+  other.stream.create(spec("busy", { start: 2 }));
+  own.stream.create(spec("quiet", { start: 2 }));
+  own.stream.create(spec("busy", { start: 2 }));
+  for (let i = 0; i < 2; i++) {
+    harness.settle();
+    other.stream.drained();
+    own.stream.drained();
+  }
+  assert.equal(own.sink.record(1).messages.length, 1);
+  assert.equal(own.sink.events(0).length, 1);
+});
+
+test("users take turns, and so do the connections of one user", () => {
+  const harness = new WatchHarness();
+  const open = (group: string, connection: string, start: number): TestSink => {
+    const sink = Object.assign(new TestSink(), { queueClient: { group, connection } });
+    harness.hub.open(sink).create(spec("k..l", { start }));
+    return sink;
+  };
+  for (let i = 0; i < 22_000; i++) harness.put("k");
+  // The connections are so far apart that no chunk serves two of them.
+  const greedy = [0, 1, 2, 3].map(() => open("alice", "a", 2));
+  const [sameUser, otherUser] = [open("alice", "b", 6_000), open("bob", "c", 12_000)];
+  for (let turn = 0; turn < 16; turn++) harness.hub.turn();
+  const chunks = (sink: TestSink | undefined): number => sink?.record(0).messages.length ?? 0;
+  assert.deepEqual([greedy[0], sameUser, otherUser].map(chunks), [4, 4, 8]);
+});
+
+test("the index serves other clients while a long revision is read", () => {
+  const harness = new WatchHarness();
+  const start = harness.txn(Array.from({ length: 2_000 }, (_, i) => ({ put: `k${i}`, value: "" })));
+  const [wide, narrow] = [harness.open(), harness.open()];
+  wide.stream.create(spec("k..l", { start }));
+  harness.hub.turn();
+  narrow.stream.create(spec("k7", { start }));
+  harness.hub.turn();
+  assert.deepEqual([wide.sink.events(0).length, narrow.sink.events(0).length], [0, 1]);
+  harness.settle();
+  assert.equal(wide.sink.events(0).length, 2_000);
+});
+
+test("the changes that are kept for slow streams are limited, and released with their watchers", (t) => {
+  const harness = new WatchHarness();
+  const changes = 1_024;
+  for (let i = 0; i < changes; i++) harness.put("k");
+  const resume = (range: number): WatchStream => {
+    const { stream } = openSlow(harness);
+    stream.create(spec(`k..l${range}`, { start: 2 }));
+    harness.settle();
+    return stream;
+  };
+  const kept = Array.from({ length: keptChangesMax / changes }, (_, range) => resume(range));
+  const extra = resume(kept.length);
+  const counts = countReads(t, harness);
+  const lookupsOfNextChunk = (stream: WatchStream | undefined): number => {
+    const [before] = counts();
+    stream?.drained();
+    harness.settle();
+    return counts()[0] - before;
+  };
+  assert.deepEqual([kept.at(-1), extra].map(lookupsOfNextChunk), [0, 1]);
+  kept[0]?.close();
+  assert.deepEqual([extra, extra].map(lookupsOfNextChunk), [1, 0]);
+});
