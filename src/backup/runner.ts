@@ -337,6 +337,7 @@ export class BackupRunner {
 
   #isFatal(error: unknown): boolean {
     if (error instanceof DestinationError) {
+      if (error.kind === "expired") return true;
       return error.kind === "configuration" && this.#state === "starting";
     }
     if (error instanceof EtcdError) {

@@ -32,9 +32,10 @@ export interface Destination {
  * - `missing`: the object does not exist.
  * - `damaged`: the object cannot be decrypted, although the key is right.
  * - `configuration`: the location, credentials or key are wrong, so a retry does not help.
+ * - `expired`: the keys in the environment have expired, so only a new process can succeed.
  * - `unavailable`: a retry may succeed, as after a network error or with a full disk.
  */
-export type DestinationFault = "missing" | "damaged" | "configuration" | "unavailable";
+export type DestinationFault = "missing" | "damaged" | "configuration" | "expired" | "unavailable";
 
 export class DestinationError extends Error {
   override readonly name = "DestinationError";

@@ -15,7 +15,8 @@ import {
   UploadPartCommand,
 } from "@aws-sdk/client-s3";
 import { createClient } from "./s3Client.ts";
-import { credentialsErrorOf, requestErrorOf, S3RequestError } from "./s3Errors.ts";
+import type { CredentialSource } from "./s3Credentials.ts";
+import { credentialsErrorOf, mayNeedOtherKeys, requestErrorOf, S3RequestError } from "./s3Errors.ts";
 import { S3Handler } from "./s3Handler.ts";
 import type { S3Settings } from "./s3Settings.ts";
 
@@ -66,6 +67,7 @@ type Operation = keyof typeof permissions;
 interface Failures {
   count: number;
   timeouts: number;
+  hasReloadedKeys?: boolean;
 }
 
 /** Methods fail with an `S3RequestError`, or with the reason of the signal. */
@@ -75,7 +77,8 @@ export class S3Bucket {
   readonly #handler: S3Handler;
   readonly #client: S3Client;
   readonly #region: string;
-  readonly #credentialSource: string | undefined;
+  /** Undefined if the keys are in variables. */
+  readonly #credentialSource: CredentialSource | undefined;
   #hasCredentials = false;
   #hasResponded = false;
 
@@ -217,7 +220,7 @@ export class S3Bucket {
       try {
         // The SDK caches them. Asking first distinguishes their errors from those of the bucket.
         await this.#client.config.credentials().catch((cause: unknown) => {
-          throw credentialsErrorOf(cause, this.#credentialSource, this.#hasCredentials);
+          throw credentialsErrorOf(cause, this.#credentialSource?.name, this.#hasCredentials);
         });
         this.#hasCredentials = true;
         const result = await send(this.#client);
@@ -237,6 +240,14 @@ export class S3Bucket {
     const error = requestErrorOf(cause, context);
     // Only an error without a response is already converted.
     this.#hasResponded ||= error !== cause;
+    const source = this.#credentialSource;
+    if (source === undefined && error.code === "ExpiredToken") {
+      throw new S3RequestError("expired", error.code, error.message, cause);
+    }
+    if (source?.reload && mayNeedOtherKeys(error) && !failures.hasReloadedKeys) {
+      failures.hasReloadedKeys = true;
+      return source.reload();
+    }
     // A failure would discard a whole restore, or the earlier parts of an upload.
     const isPatient = this.#hasResponded && (!write || operation === "part");
     const delaysMs = isPatient ? limits.retryDelaysMs : limits.retryDelaysMs.slice(0, briefRetries);

@@ -1,7 +1,7 @@
 // Configures the client of the AWS SDK.
 import { S3Client } from "@aws-sdk/client-s3";
 import { getProfileName, loadSharedConfigFiles } from "@smithy/core/config";
-import { credentialSourceOf, type Profile } from "./s3Credentials.ts";
+import { type CredentialSource, credentialSourceOf, type Profile } from "./s3Credentials.ts";
 import { S3RequestError } from "./s3Errors.ts";
 import type { S3Handler } from "./s3Handler.ts";
 import type { S3Keys, S3Settings } from "./s3Settings.ts";
@@ -11,7 +11,7 @@ const defaultRegion = "us-east-1";
 export async function createClient(
   settings: S3Settings,
   requestHandler: S3Handler,
-): Promise<{ client: S3Client; region: string; credentialSource: string | undefined }> {
+): Promise<{ client: S3Client; region: string; credentialSource: CredentialSource | undefined }> {
   // The warning is about future versions of the SDK, which users of the bundle cannot install.
   process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED = "true";
   // Keys in variables do not belong to a profile, so its endpoint must not receive their backup.
@@ -43,7 +43,7 @@ export async function createClient(
     defaultsMode: "standard",
   });
   if (isForeignRegion) setSigningRegion(client, region);
-  return { client, region, credentialSource: source?.name };
+  return { client, region, credentialSource: source };
 }
 
 function setSigningRegion({ config }: S3Client, region: string): void {

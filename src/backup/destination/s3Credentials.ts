@@ -14,6 +14,8 @@ export interface CredentialSource {
   /** For messages. It is missing if the SDK selects the source. */
   readonly name?: string;
   readonly provider: ReturnType<typeof fromIni>;
+  /** Makes the provider read its files again. The SDK does that only for keys with an expiry time. */
+  readonly reload?: () => void;
 }
 
 const credentialField =
@@ -29,7 +31,17 @@ export function credentialSourceOf(profile: Profile, requestHandler: S3Handler):
   const { env } = process;
   const options = { clientConfig: { requestHandler } };
   if (Object.keys(profile.fields).some((field) => credentialField.test(field))) {
-    return { name: `the profile ${JSON.stringify(profile.name)}`, provider: fromIni(options) };
+    const load = (): CredentialSource["provider"] => fromIni({ ...options, ignoreCache: true });
+    let current = load();
+    const provider: CredentialSource["provider"] = (properties) => current(properties);
+    return {
+      name: `the profile ${JSON.stringify(profile.name)}`,
+      // Otherwise the client would keep the result.
+      provider: Object.assign(provider, { memoized: true }),
+      reload: () => {
+        current = load();
+      },
+    };
   }
   if (env.AWS_WEB_IDENTITY_TOKEN_FILE) {
     if (env.AWS_ROLE_ARN) return { provider: defaultProvider(options) };

@@ -1,11 +1,16 @@
 // Explains a failed S3 request, and decides whether repeating it can help.
 import { STATUS_CODES } from "node:http";
+import { isThrottlingError, isTransientError } from "@smithy/core/retry";
 import { errorMessage } from "../../base/builtins.ts";
 import { escapeControls } from "../../base/controlCharacters.ts";
 import type { DestinationFault } from "./destination.ts";
 
+/** Codes of S3 and of compatible services that the SDK does not retry. */
 const transientCode =
-  /^(RequestTimeout|InternalError|SlowDown|ConditionalRequestConflict|OperationAborted|NoSuchUpload|BadDigest|XAmzContentSHA256Mismatch|IncompleteBody|\w*QuotaExceeded)$/;
+  /^(InternalError|ConditionalRequestConflict|OperationAborted|NoSuchUpload|BadDigest|XAmzContentSHA256Mismatch|IncompleteBody|\w*QuotaExceeded)$/;
+/** Services differ in how they report a key that was replaced or has expired. */
+const rejectedKeyCode =
+  /^(ExpiredToken|InvalidToken|TokenRefreshRequired|InvalidAccessKeyId|SignatureDoesNotMatch|AccessDenied|401|403)$/;
 const certificateCode = /CERT|UNABLE_TO_VERIFY|UNABLE_TO_GET_ISSUER/;
 const detailLengthMax = 600;
 /** For a status without an error document. */
@@ -43,12 +48,13 @@ interface SdkError {
   readonly Code?: string;
   readonly Message?: string;
   readonly $response?: { readonly headers: Readonly<Record<string, string>> };
-  readonly $metadata?: {
-    readonly httpStatusCode?: number;
-    readonly clockSkewCorrected?: boolean;
-    readonly credentialsInvalidated?: boolean;
-  };
+  readonly $metadata?: { readonly httpStatusCode?: number };
 }
+
+const isRetriedBySdk = (error: unknown): boolean =>
+  isThrottlingError(Object(error)) || isTransientError(Object(error));
+
+export const mayNeedOtherKeys = ({ code }: S3RequestError): boolean => rejectedKeyCode.test(code);
 
 export interface RequestContext {
   /** The server, for messages. */
@@ -65,7 +71,7 @@ export function requestErrorOf(cause: unknown, context: RequestContext): S3Reque
     return new S3RequestError("configuration", "", errorMessage(cause), cause);
   }
   const { Code, $response, $metadata = {} }: SdkError = Object(cause);
-  const { httpStatusCode: status, clockSkewCorrected, credentialsInvalidated } = $metadata;
+  const { httpStatusCode: status } = $metadata;
   if (status === undefined) return networkErrorOf(cause, context.server);
   const code = Code ?? codesOfStatus[status] ?? `${status}`;
   const region = $response?.headers["x-amz-bucket-region"] ?? context.region;
@@ -73,10 +79,9 @@ export function requestErrorOf(cause: unknown, context: RequestContext): S3Reque
   const hint = region === context.region ? usualHint : `set AWS_REGION to ${region}`;
   const isTransient =
     (status >= 500 && status !== 501) ||
-    [200, 408, 429].includes(status) ||
+    [200, 408].includes(status) ||
     transientCode.test(code) ||
-    clockSkewCorrected ||
-    credentialsInvalidated;
+    isRetriedBySdk(cause);
   const text = errorMessage(cause).slice(0, detailLengthMax).replace(/\.$/, "");
   const detail = Code === undefined || text === "UnknownError" ? STATUS_CODES[status] : text;
   return new S3RequestError(
@@ -107,7 +112,7 @@ export function credentialsErrorOf(
   // The error of a profile's credential_process includes that program's output.
   const text = (Message ?? errorMessage(cause)).trim().replace(/\s*\n\s*/g, "; ");
   const isTransient =
-    hasWorked || kind === "unavailable" || ($metadata?.httpStatusCode ?? 0) >= 500;
+    hasWorked || kind === "unavailable" || ($metadata?.httpStatusCode ?? 0) >= 500 || isRetriedBySdk(cause);
   const message = text.includes("from any providers")
     ? "found no AWS credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, select a profile with AWS_PROFILE, or give this pod or machine a role"
     : `cannot get AWS credentials${source ? ` from ${source}` : ""}: ${Code ? `${Code} (${text})` : text}`;

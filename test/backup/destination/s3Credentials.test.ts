@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, type RequestListener } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { projectRoot } from "../../support/paths.ts";
-import { listen, listing } from "./scriptedS3.ts";
+import { failure, listen, listing } from "./scriptedS3.ts";
 
 const Expiration = new Date(Date.now() + 3_600_000).toISOString();
 const roleOf = (AccessKeyId: string): string =>
@@ -25,11 +25,13 @@ const documents: Readonly<Record<string, string>> = {
 
 /** The key and region of the last request to the bucket. */
 let signedWith = "";
+/** The next responses of the bucket. */
+const script: RequestListener[] = [];
 const server = createServer(async (request, response) => {
   const { url = "", headers } = request;
   if (url.startsWith("/backups")) {
     signedWith = `${/Credential=(\w+)\/\d+\/([\w-]+)/.exec(`${headers.authorization}`)?.slice(1)}`;
-    listing()(request, response);
+    (script.shift() ?? listing())(request, response);
   } else if (url in documents) response.end(documents[url]);
   else if ((await text(request)).includes("WebIdentityToken=valid")) response.end(webIdentity);
   else response.writeHead(403).end(denial);
@@ -92,6 +94,24 @@ for (const [source, expected, variables] of [
     assert.equal(signedWith, expected);
   });
 }
+
+test("after the bucket rejects the keys of a profile, their file is read again", async () => {
+  const issue = (key: string): string =>
+    fileWith("renewed", `[p]\naws_access_key_id = ${key}\naws_secret_access_key = s\n`);
+  const variables = { ...profile, AWS_SHARED_CREDENTIALS_FILE: issue("key0") };
+  const rejections = [failure(400, "ExpiredToken"), failure(403, "InvalidAccessKeyId")];
+  for (const [index, reject] of rejections.entries()) {
+    const renew: RequestListener = (request, response) => {
+      issue(`key${index + 1}`);
+      reject(request, response);
+    };
+    script.push(renew, listing());
+  }
+  assert.equal(await list(variables), "Error: s3://backups contains no backup\n");
+  assert.equal(signedWith, "key2,eu-west-1");
+  script.push(failure(400, "ExpiredToken"), failure(400, "ExpiredToken"));
+  assert.match(await list(variables), /responded with ExpiredToken/);
+});
 
 test("missing and rejected credentials are reported", async () => {
   assert.match(await list({}), /^Error: cannot open s3:\/\/backups: found no AWS credentials; set/);

@@ -1,4 +1,5 @@
 // The settings of an S3 destination, and its behaviour with a scripted server that fails.
+import { readObject } from "../../../src/backup/archive.ts";
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { EventEmitter, once } from "node:events";
@@ -232,4 +233,16 @@ test("a slow upload continues while it makes progress, and a stalled one is repe
   for await (const chunk of request) advance(chunk.length / 110);
   response.end();
   assert.ok(await creation);
+});
+
+test("a read is repeated after each error that the SDK classifies as throttling or transient", async () => {
+  for (const code of ["ThrottlingException", "RequestLimitExceeded", "RequestTimeout"]) {
+    const destination = await s3.open([listing(), failure(400, code), reply(200, "text")]);
+    assert.equal(`${await readObject(destination, "a")}`, "text", code);
+  }
+});
+
+test("an expired token in the environment is reported as permanent", async () => {
+  const destination = await s3.open([listing(), failure(400, "ExpiredToken")]);
+  await assert.rejects(destination.list(), { kind: "expired", message: /renew AWS_SESSION_TOKEN/ });
 });
