@@ -207,7 +207,7 @@ export class ArchiveWriter {
     const { timeline, idleIntervalMs } = this.#options;
     const previous = this.#manifest;
     const timeMs = timeline.nowMs();
-    const { host, scope } = timeline.clocks;
+    const { host, pid, scope } = timeline.clocks;
     const uptimeMs = Math.round(timeline.clocks.uptimeMs());
     timeline.forgetBefore(periods[0]?.snapshots[0]?.timeMs ?? 0);
     const checkpoints = (previous.checkpoints ?? []).filter((one) => this.#numbers?.includes(one));
@@ -221,7 +221,7 @@ export class ArchiveWriter {
       writer: {
         id: previous.writerId,
         host,
-        pid: process.pid,
+        pid,
         scope,
         timeMs,
         uptimeMs,

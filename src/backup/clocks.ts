@@ -1,6 +1,7 @@
-// The clocks of the host, and what identifies a process on it.
+// The clocks, pauses and randomness of a backup process, and what identifies it on its host.
 import { readFileSync, readlinkSync } from "node:fs";
 import { hostname } from "node:os";
+import { pause } from "../client/connection/retry.ts";
 
 export interface Clocks {
   /** Milliseconds since 1970. It can be wrong, and can step in both directions. */
@@ -10,6 +11,16 @@ export interface Clocks {
   /** Processes with the same scope share `uptimeMs` and their process IDs. "" if it is unknown. */
   readonly scope: string;
   readonly host: string;
+  readonly pid: number;
+}
+
+export interface Runtime extends Clocks {
+  /** Resolves early if the signal is aborted. */
+  pause(delayMs: number, signal: AbortSignal): Promise<void>;
+  /** In [0, 1). */
+  random(): number;
+  /** For a process of the same scope. */
+  processExists(pid: number): boolean;
 }
 
 function linuxScope(): string {
@@ -21,17 +32,21 @@ function linuxScope(): string {
   }
 }
 
-export const systemClocks = (): Clocks => ({
+export const systemRuntime = (): Runtime => ({
   wallMs: () => Date.now(),
   uptimeMs: () => Number(process.hrtime.bigint() / 1_000n) / 1_000,
   scope: linuxScope(),
   host: hostname(),
+  pid: process.pid,
+  pause,
+  random: Math.random,
+  processExists,
 });
 
 export const sharesScope = ({ scope }: Clocks, other: Pick<Clocks, "scope">): boolean =>
   scope !== "" && scope === other.scope;
 
-export function processExists(pid: number): boolean {
+function processExists(pid: number): boolean {
   try {
     return process.kill(pid, 0);
   } catch (error) {

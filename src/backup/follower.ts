@@ -5,7 +5,7 @@
 // stream therefore first repeats the last revisions, which must equal the recorded ones.
 import { EtcdError, errMalformed, StatusCode } from "../base/errors.ts";
 import { callAborted } from "../client/callError.ts";
-import { Backoff, errStreamEnded, pause } from "../client/connection/retry.ts";
+import { Backoff, errStreamEnded } from "../client/connection/retry.ts";
 import { messagesOf } from "../client/messages.ts";
 import { Malformed } from "../protocol/proto/reader.ts";
 import {
@@ -15,6 +15,7 @@ import {
 } from "../protocol/proto/watchCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import { ChangeBuffer, digestCount } from "./changeBuffer.ts";
+import type { Runtime } from "./clocks.ts";
 import { changeOf, extendDigest } from "./events.ts";
 import type { Period, RevisionDigest } from "./format.ts";
 import type { Head, Source } from "./source.ts";
@@ -125,6 +126,7 @@ export interface FollowerOptions {
 
 export class Follower {
   readonly #options: FollowerOptions;
+  readonly #runtime: Runtime;
   readonly #buffer: ChangeBuffer;
   /** Reads whose revision the watch has not reached. */
   readonly #heads: Head[] = [];
@@ -147,6 +149,7 @@ export class Follower {
 
   constructor(options: FollowerOptions) {
     this.#options = options;
+    this.#runtime = options.source.runtime;
     this.#buffer = options.buffer;
     this.historyId = options.period().historyId;
   }
@@ -175,20 +178,21 @@ export class Follower {
         this.#isVerified = false;
         this.#buffer.discardIncompleteRevision();
       }
-      await pause(backoff.failed(), signal);
+      await this.#runtime.pause(backoff.failed(), signal);
     }
   }
 
   /** Advances the confirmed time, also while nothing is written. @throws {HistoryGap} */
   async watchHead(signal: AbortSignal): Promise<void> {
     for (
-      await pause(headIntervalMs, signal);
+      await this.#runtime.pause(headIntervalMs, signal);
       !signal.aborted;
-      await pause(headIntervalMs, signal)
+      await this.#runtime.pause(headIntervalMs, signal)
     ) {
-      if (performance.now() > this.#replayDueMs) throw differentHistory(this.#buffer.revision);
+      if (this.#runtime.uptimeMs() > this.#replayDueMs)
+        throw differentHistory(this.#buffer.revision);
       const wasBehind = this.#heads.length > 0 && !this.#buffer.isFull;
-      if (wasBehind && performance.now() - this.#lastMessageMs > stallTimeoutMs) {
+      if (wasBehind && this.#runtime.uptimeMs() - this.#lastMessageMs > stallTimeoutMs) {
         this.#stream?.abort();
       }
       await this.#readHead(signal).catch((error: unknown) => {
@@ -207,7 +211,7 @@ export class Follower {
     const { revision } = await this.#readHead(signal);
     while (!this.#isVerified || this.#buffer.revision < revision) {
       if (signal.aborted || (untilFull && this.#buffer.isFull)) return false;
-      await pause(pollIntervalMs, signal);
+      await this.#runtime.pause(pollIntervalMs, signal);
     }
     return true;
   }
@@ -221,7 +225,7 @@ export class Follower {
     // The cluster was upgraded or replaced. A new stream shows which.
     if (this.#isVerified && head.historyId && !historyId) this.#stream?.abort();
     if (this.#heads.length >= headsMax) this.#heads.pop();
-    if (this.#heads.length === 0) this.#lastMessageMs = performance.now();
+    if (this.#heads.length === 0) this.#lastMessageMs = this.#runtime.uptimeMs();
     this.#heads.push(head);
     this.#confirm();
     return head;
@@ -298,7 +302,7 @@ export class Follower {
           const timeoutMs = lastRecorded === 1 ? 0 : replayTimeoutMs;
           replayTimer = setTimeout(() => this.#markVerified(), timeoutMs);
         } else if (response.created && startRevision === lastRecorded) {
-          this.#replayDueMs = performance.now() + compactedReplayTimeoutMs;
+          this.#replayDueMs = this.#runtime.uptimeMs() + compactedReplayTimeoutMs;
         }
         if (response.hasEvents) this.#replayDueMs = Infinity;
         for (const event of encodedEventsOf(message)) {
@@ -315,7 +319,7 @@ export class Follower {
         }
         if (!response.fragment && response.hasEvents) endRevision(nowMs);
         if (buffer.isFull && !(await this.#waitForSpace(signal))) return;
-        this.#lastMessageMs = performance.now();
+        this.#lastMessageMs = this.#runtime.uptimeMs();
       }
       throw errStreamEnded;
     } finally {
@@ -327,7 +331,7 @@ export class Follower {
   /** @returns false if the stream was aborted meanwhile. */
   async #waitForSpace(signal: AbortSignal): Promise<boolean> {
     await this.#options.whenFull();
-    this.#lastMessageMs = performance.now();
+    this.#lastMessageMs = this.#runtime.uptimeMs();
     return !signal.aborted;
   }
 
@@ -347,7 +351,7 @@ export class Follower {
     const allKeys = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) };
     const unused = { progressNotify: false, filters: [], prevKv: false, watchId: 0 };
     const create = { ...allKeys, ...unused, startRevision, fragment: this.#wantsFragments };
-    this.#lastMessageMs = performance.now();
+    this.#lastMessageMs = this.#runtime.uptimeMs();
     return messagesOf(this.#options.source.channel, {
       path: "/etcdserverpb.Watch/Watch",
       request: encodeWatchRequest(new Writer(), { kind: "create", create }),

@@ -1,11 +1,12 @@
 // Records one period: stores segments at short intervals, takes snapshots and applies retention.
 import { once, setMaxListeners } from "node:events";
 import { EtcdError } from "../base/errors.ts";
-import { Backoff, pause } from "../client/connection/retry.ts";
+import { Backoff } from "../client/connection/retry.ts";
 import { filesOf } from "./archive.ts";
 import type { ArchiveWriter, PeriodsChange } from "./archiveWriter.ts";
 import { type BundleSource, BundleWriter } from "./bundles.ts";
 import { ChangeBuffer, type SegmentContent } from "./changeBuffer.ts";
+import type { Runtime } from "./clocks.ts";
 import { Follower, HistoryGap } from "./follower.ts";
 import { type Period, type Position, type SnapshotRecord, snapshotName } from "./format.ts";
 import { findReleases, withoutHolds } from "./holds.ts";
@@ -68,6 +69,7 @@ const unchanged: PeriodsChange = (periods) => periods;
 export class Recording {
   readonly #options: RecordingOptions;
   readonly #writer: ArchiveWriter;
+  readonly #runtime: Runtime;
   readonly #buffer: ChangeBuffer;
   readonly #follower: Follower;
   /** Ends all loops. */
@@ -87,6 +89,7 @@ export class Recording {
     // Each loop and each of its requests listens.
     setMaxListeners(stopListenersMax, this.#stop.signal);
     this.#options = options;
+    this.#runtime = options.source.runtime;
     this.#writer = writer;
     this.#buffer = new ChangeBuffer(source, writer.period.end);
     this.#follower = new Follower({
@@ -158,11 +161,11 @@ export class Recording {
   async #flushPeriodically(): Promise<void> {
     const { signal } = this.#stop;
     while (!signal.aborted) {
-      const nextMs = performance.now() + this.#options.settings.flushIntervalMs;
+      const nextMs = this.#runtime.uptimeMs() + this.#options.settings.flushIntervalMs;
       // The cluster may be lost, so the last time at which it responded is stored at once.
       if (!(await this.#catchUpBriefly({ untilFull: true }))) this.#manifestDueMs = 0;
       await this.#attempt(() => this.#flush());
-      await pause(Math.max(0, nextMs - performance.now()), signal);
+      await this.#runtime.pause(Math.max(0, nextMs - this.#runtime.uptimeMs()), signal);
     }
   }
 
@@ -170,7 +173,8 @@ export class Recording {
     const { signal } = this.#stop;
     const backoff = new Backoff();
     while (this.#buffer.isFull && !signal.aborted) {
-      if (!(await this.#attempt(() => this.#flush()))) await pause(backoff.failed(), signal);
+      if (!(await this.#attempt(() => this.#flush())))
+        await this.#runtime.pause(backoff.failed(), signal);
     }
   }
 
@@ -195,7 +199,7 @@ export class Recording {
       const { idleIntervalMs, flushIntervalMs } = this.#options.settings;
       const { historyId } = this.#follower;
       const identified = changingLast(() => ({ historyId }));
-      const startMs = performance.now();
+      const startMs = this.#runtime.uptimeMs();
       this.#unstored = content;
       await writer.append(content, (periods) => (change ?? unchanged)(identified(periods)));
       const ends = this.#endsDuringSnapshot;
@@ -210,7 +214,9 @@ export class Recording {
     const { isUpToDate, period } = this.#writer;
     if (this.#unstored !== undefined || segment > period.end.segment) return true;
     if (!isUpToDate || this.#follower.historyId !== period.historyId) return true;
-    return confirmedMs !== period.end.confirmedMs && performance.now() >= this.#manifestDueMs;
+    return (
+      confirmedMs !== period.end.confirmedMs && this.#runtime.uptimeMs() >= this.#manifestDueMs
+    );
   }
 
   /** Snapshots and removals alternate, so a snapshot that is being stored is never removed. */
@@ -223,18 +229,18 @@ export class Recording {
     let releasesDueMs = 0;
     let snapshotAllowedMs = 0;
     const step = async (): Promise<void> => {
-      if (performance.now() >= releasesDueMs) {
+      if (this.#runtime.uptimeMs() >= releasesDueMs) {
         if (await this.#applyReleases()) inventoryDueMs = 0;
-        releasesDueMs = performance.now() + settings.idleIntervalMs;
+        releasesDueMs = this.#runtime.uptimeMs() + settings.idleIntervalMs;
       }
       const hasExpired = this.#retainedPeriods() !== writer.manifest.periods;
-      if (hasExpired || writer.hasLostFiles || performance.now() >= inventoryDueMs) {
+      if (hasExpired || writer.hasLostFiles || this.#runtime.uptimeMs() >= inventoryDueMs) {
         await this.#takeInventory();
-        inventoryDueMs = performance.now() + inventoryIntervalMs;
+        inventoryDueMs = this.#runtime.uptimeMs() + inventoryIntervalMs;
       }
       const auth = await this.#options.source.auth(signal);
       const reason = this.#snapshotReason(auth.version);
-      const startMs = performance.now();
+      const startMs = this.#runtime.uptimeMs();
       if (reason === undefined || startMs < snapshotAllowedMs) return;
       // Also after a failure, which may leave a file behind.
       inventoryDueMs = 0;
@@ -243,14 +249,18 @@ export class Recording {
       } catch (error) {
         throw namingScratchDirectory(error, settings.scratchDirectory);
       } finally {
-        snapshotAllowedMs = performance.now() + (performance.now() - startMs) * snapshotPauseFactor;
+        snapshotAllowedMs =
+          this.#runtime.uptimeMs() + (this.#runtime.uptimeMs() - startMs) * snapshotPauseFactor;
       }
     };
     while (!signal.aborted) {
       const isDone = await this.#attempt(step);
       if (bundles) await this.#attempt(() => this.#updateBundle(bundles));
       const isUrgent = !isDone || inventoryDueMs === 0 || writer.period.snapshots.length === 0;
-      await pause(Math.min(settings.flushIntervalMs, isUrgent ? 1_000 : Infinity), signal);
+      await this.#runtime.pause(
+        Math.min(settings.flushIntervalMs, isUrgent ? 1_000 : Infinity),
+        signal,
+      );
     }
   }
 

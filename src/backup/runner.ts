@@ -10,14 +10,14 @@ import {
 } from "../base/errors.ts";
 import type { Log } from "../base/ports.ts";
 import type { Channel } from "../client/connection/channel.ts";
-import { Backoff, pause } from "../client/connection/retry.ts";
+import { Backoff } from "../client/connection/retry.ts";
 import type { Archive } from "./archive.ts";
 import { ArchiveWriter, Superseded } from "./archiveWriter.ts";
 import type { BundleSource } from "./bundles.ts";
-import { type Clocks, systemClocks } from "./clocks.ts";
+import { type Runtime, systemRuntime } from "./clocks.ts";
 import { type Destination, DestinationError } from "./destination/destination.ts";
 import { needsOtherKey } from "./destination/encrypted.ts";
-import { HistoryGap } from "./follower.ts";
+import { findGap, HistoryGap } from "./follower.ts";
 import { BackupError, BackupFileError, endTimeOf, isHeld, type Manifest } from "./format.ts";
 import {
   checkCluster,
@@ -72,7 +72,7 @@ export interface BackupOptions {
   readonly newClusterId?: string | undefined;
   /** Provides the CAs. The destination must be encrypted. */
   readonly bundleSource?: BundleSource | undefined;
-  readonly clocks?: Clocks;
+  readonly runtime?: Runtime;
   readonly log: Log;
   readonly onTransfer?: OnTransfer;
 }
@@ -80,7 +80,7 @@ export interface BackupOptions {
 export class BackupRunner {
   readonly #options: BackupOptions;
   readonly #source: Source;
-  readonly #clocks: Clocks;
+  readonly #runtime: Runtime;
   readonly #startMs: number;
   /** The uptime before which each message is not logged again. */
   readonly #quietUntilMs = new Map<string, number>();
@@ -99,10 +99,10 @@ export class BackupRunner {
 
   constructor(options: BackupOptions) {
     this.#options = options;
-    this.#clocks = options.clocks ?? systemClocks();
-    this.#startMs = this.#clocks.uptimeMs();
-    this.#timeline = new Timeline(this.#clocks);
-    this.#source = new Source(options.channel, () => this.#timeline.nowMs());
+    this.#runtime = options.runtime ?? systemRuntime();
+    this.#startMs = this.#runtime.uptimeMs();
+    this.#timeline = new Timeline(this.#runtime);
+    this.#source = new Source(options.channel, this.#runtime, () => this.#timeline.nowMs());
   }
 
   get status(): BackupStatus {
@@ -127,7 +127,7 @@ export class BackupRunner {
 
   /** Until this process has confirmed a time, the age counts from what the destination holds. */
   #ageMs(): number {
-    const uptimeMs = this.#clocks.uptimeMs();
+    const uptimeMs = this.#runtime.uptimeMs();
     if (this.#confirmedMs !== undefined) return uptimeMs - this.#confirmedMs;
     const periods = this.#manifest?.periods ?? [];
     const recoverable = periods.filter(({ snapshots }) => snapshots.length > 0);
@@ -162,7 +162,7 @@ export class BackupRunner {
         else if (!signal.aborted) this.#onError(error);
         // The last changes could not be stored.
         else if (!(error instanceof EtcdError)) throw error;
-        await pause(backoff.failed(), signal);
+        await this.#runtime.pause(backoff.failed(), signal);
       }
     }
   }
@@ -170,8 +170,9 @@ export class BackupRunner {
   #newStandby(): Standby {
     return new Standby({
       source: this.#source,
+      findGap: (period, signal) => findGap(this.#source, period, signal),
       destination: this.#options.destination,
-      clocks: this.#clocks,
+      runtime: this.#runtime,
       flushIntervalMs: this.#options.settings.flushIntervalMs,
       written: this.#written,
       onArchive: (archive, timeline) => this.#onArchive(archive, timeline),
@@ -203,7 +204,7 @@ export class BackupRunner {
 
   #onConfirmed(timeMs: number): void {
     if (!this.#manifest?.periods.at(-1)?.snapshots.length) return;
-    const uptimeMs = this.#clocks.uptimeMs() - (this.#timeline.nowMs() - timeMs);
+    const uptimeMs = this.#runtime.uptimeMs() - (this.#timeline.nowMs() - timeMs);
     this.#confirmedMs = Math.max(this.#confirmedMs ?? uptimeMs, uptimeMs);
   }
 
@@ -309,7 +310,7 @@ export class BackupRunner {
 
   /** Whether a message may be logged now. If so, it is not logged again within the interval. */
   #isDue(message: string, intervalMs: number): boolean {
-    const nowMs = this.#clocks.uptimeMs();
+    const nowMs = this.#runtime.uptimeMs();
     if (nowMs < (this.#quietUntilMs.get(message) ?? nowMs)) return false;
     if (this.#quietUntilMs.size >= loggedMessagesMax) this.#quietUntilMs.clear();
     this.#quietUntilMs.set(message, nowMs + intervalMs);

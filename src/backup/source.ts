@@ -13,6 +13,7 @@ import {
   encodeLeaseTimeToLiveRequest,
 } from "../protocol/proto/leaseCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
+import type { Runtime } from "./clocks.ts";
 
 /** Long enough for an election. */
 const requestTimeoutMs = 3_000;
@@ -38,13 +39,15 @@ const isUnimplemented = (error: unknown): boolean =>
 /** Every method throws `EtcdError`. */
 export class Source {
   readonly channel: Channel;
+  readonly runtime: Runtime;
   /** The current time of the backup's timeline. */
   readonly nowMs: () => number;
   readonly #writer = new Writer();
   #historyIdDueMs = 0;
 
-  constructor(channel: Channel, nowMs: () => number) {
+  constructor(channel: Channel, runtime: Runtime, nowMs: () => number) {
     this.channel = channel;
+    this.runtime = runtime;
     this.nowMs = nowMs;
   }
 
@@ -61,14 +64,14 @@ export class Source {
   }
 
   async #readHead(signal: AbortSignal | undefined) {
-    if (performance.now() >= this.#historyIdDueMs) {
+    if (this.runtime.uptimeMs() >= this.#historyIdDueMs) {
       try {
         return parsed(
           historyIdResponse.decode(await this.#read(historyIdPath, emptyBytes, signal)),
         );
       } catch (error) {
         if (!isUnimplemented(error)) throw error;
-        this.#historyIdDueMs = performance.now() + historyIdRetryMs;
+        this.#historyIdDueMs = this.runtime.uptimeMs() + historyIdRetryMs;
       }
     }
     const response = await this.#read("/etcdserverpb.KV/Range", headRequest, signal);

@@ -17,7 +17,7 @@ import { Cluster } from "../../src/quorlet.ts";
 import { retryTransient } from "../support/turns.ts";
 import { servedKeys, TestBackup } from "./support.ts";
 import {
-  hostClocks,
+  otherHost,
   startRunner,
   withChannelMethods,
   withIds,
@@ -288,7 +288,7 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await using second = await startRunner(backup, production.endpoints, {
       channel: (real) =>
         withChannelMethods(real, { unary: (_path, _request, options) => hang(options) }),
-      clocks: hostClocks(() => hourMs),
+      runtime: otherHost(() => hourMs),
     });
     await second.until("it has read the backup", ({ revision }) => revision > 0);
     assert.ok(second.runner.status.ageMs >= hourMs);
@@ -307,7 +307,7 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await second.stop();
     for (const key of ["a", "b"]) await cluster.client.put(key, "");
     await cluster.client.compact(5);
-    await using _ = await startRunner(backup, cluster.endpoints, { clocks: hostClocks() });
+    await using _ = await startRunner(backup, cluster.endpoints, { runtime: otherHost() });
     await backup.until("a period began", ({ number }) => number === 3);
     const held = (await backup.periods()).map(({ heldRevision = 0 }) => heldRevision);
     assert.deepEqual(held, [0, 3, 0]);
@@ -353,8 +353,8 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     await using _ = await startRunner(backup, cluster.endpoints, { settings, destination });
     using _resumes = suspension;
     await backup.until("a snapshot is stored", () => true);
-    const clocks = hostClocks(() => -86_400_000);
-    await using standby = await startRunner(backup, cluster.endpoints, { settings, clocks });
+    const runtime = otherHost(() => -86_400_000);
+    await using standby = await startRunner(backup, cluster.endpoints, { settings, runtime });
     await standby.logged(/standing by/);
     await cluster.client.put("b", "");
     await standby.until("it has seen the write", ({ revision }) => revision === 3);

@@ -26,7 +26,7 @@ import { verifyBackup } from "../../src/backup/verify.ts";
 import { Cluster } from "../../src/quorlet.ts";
 import { retryTransient } from "../support/turns.ts";
 import { servedKeys, TestBackup } from "./support.ts";
-import { hostClocks, startRunner } from "./testRunner.ts";
+import { otherHost, startRunner } from "./testRunner.ts";
 
 const reading = { scratchDirectory: tmpdir(), onTransfer: () => {}, onWarning: assert.fail };
 
@@ -104,9 +104,9 @@ describe("a running backup", { concurrency: 4 }, () => {
     await using cluster = await Cluster.start({ members: 1 });
     const backup = new TestBackup();
     let shiftMs = 0;
-    const clocks = hostClocks(() => shiftMs);
+    const runtime = otherHost(() => shiftMs);
     const settings = { snapshotIntervalMs: 100, keepMs: 86_400_000 };
-    await using run = await startRunner(backup, cluster.endpoints, { clocks, settings });
+    await using run = await startRunner(backup, cluster.endpoints, { runtime, settings });
     for (const ms of [0, 30 * 86_400_000, 0]) {
       shiftMs = ms;
       const { header } = await cluster.client().put("key", `${ms}`);

@@ -8,7 +8,7 @@ import { type TestContext, test } from "node:test";
 import { Child } from "../../bench/harness/child.ts";
 import { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { type Program, quorlet as quorletProgram } from "../../bench/harness/programs.ts";
-import { systemClocks } from "../../src/backup/clocks.ts";
+import { systemRuntime } from "../../src/backup/clocks.ts";
 import { recoverablePeriods } from "../../src/backup/restorePoint.ts";
 import { EtcdError } from "../../src/base/errors.ts";
 import { Prng } from "../../src/base/prng.ts";
@@ -196,7 +196,7 @@ async function resetAndRestore(t: TestContext, program: Program): Promise<void> 
   let shiftMs = 0;
   const start = () =>
     startRunner(backup, cluster.endpoints, {
-      clocks: { ...systemClocks(), wallMs: () => Date.now() + shiftMs },
+      runtime: { ...systemRuntime(), wallMs: () => Date.now() + shiftMs },
       settings: { snapshotIntervalMs: 300, keepMs: 3_600_000 },
     });
   let run = await start();

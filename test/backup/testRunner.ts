@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Clocks } from "../../src/backup/clocks.ts";
+import { type Runtime, systemRuntime } from "../../src/backup/clocks.ts";
 import type { Destination } from "../../src/backup/destination/destination.ts";
 import { openDestination } from "../../src/backup/destination/open.ts";
 import type { BackupSettings } from "../../src/backup/recording.ts";
@@ -19,7 +19,7 @@ import type { TestBackup } from "./support.ts";
 const pollIntervalMs = 25;
 
 export interface RunnerChanges
-  extends Pick<BackupOptions, "clocks" | "bundleSource" | "newClusterId"> {
+  extends Pick<BackupOptions, "runtime" | "bundleSource" | "newClusterId"> {
   readonly channel?: (real: Channel) => Channel;
   readonly destination?: (real: Destination) => Destination;
   readonly settings?: Partial<BackupSettings>;
@@ -103,8 +103,9 @@ export const withIds =
 
 export const withoutHistoryId = withIds(() => ({ historyId: "" }));
 
-/** The clocks of a host that shares nothing with any other. */
-export const hostClocks = (shiftMs: () => number = () => 0): Clocks => ({
+/** A host that shares nothing with any other. */
+export const otherHost = (shiftMs: () => number = () => 0): Runtime => ({
+  ...systemRuntime(),
   wallMs: () => Date.now() + shiftMs(),
   uptimeMs: () => performance.now(),
   scope: "",

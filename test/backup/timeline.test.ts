@@ -11,6 +11,7 @@ const startMs = 1_800_000_000_000;
 const hourMs = 3_600_000;
 
 class Host implements Clocks {
+  readonly pid = 1;
   trueMs = startMs;
   errorMs = 0;
   scope = "first boot";

@@ -16,7 +16,12 @@ import {
 } from "@aws-sdk/client-s3";
 import { createClient } from "./s3Client.ts";
 import type { CredentialSource } from "./s3Credentials.ts";
-import { credentialsErrorOf, mayNeedOtherKeys, requestErrorOf, S3RequestError } from "./s3Errors.ts";
+import {
+  credentialsErrorOf,
+  mayNeedOtherKeys,
+  requestErrorOf,
+  S3RequestError,
+} from "./s3Errors.ts";
 import { S3Handler } from "./s3Handler.ts";
 import type { S3Settings } from "./s3Settings.ts";
 

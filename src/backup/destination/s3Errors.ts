@@ -112,7 +112,10 @@ export function credentialsErrorOf(
   // The error of a profile's credential_process includes that program's output.
   const text = (Message ?? errorMessage(cause)).trim().replace(/\s*\n\s*/g, "; ");
   const isTransient =
-    hasWorked || kind === "unavailable" || ($metadata?.httpStatusCode ?? 0) >= 500 || isRetriedBySdk(cause);
+    hasWorked ||
+    kind === "unavailable" ||
+    ($metadata?.httpStatusCode ?? 0) >= 500 ||
+    isRetriedBySdk(cause);
   const message = text.includes("from any providers")
     ? "found no AWS credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, select a profile with AWS_PROFILE, or give this pod or machine a role"
     : `cannot get AWS credentials${source ? ` from ${source}` : ""}: ${Code ? `${Code} (${text})` : text}`;

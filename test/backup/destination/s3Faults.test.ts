@@ -1,10 +1,11 @@
 // The settings of an S3 destination, and its behaviour with a scripted server that fails.
-import { readObject } from "../../../src/backup/archive.ts";
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { EventEmitter, once } from "node:events";
 import { createServer, type RequestListener } from "node:http";
 import { test } from "node:test";
+import { readObject } from "../../../src/backup/archive.ts";
 import { S3Bucket } from "../../../src/backup/destination/s3Bucket.ts";
 import { s3SettingsOf } from "../../../src/backup/destination/s3Settings.ts";
 import { namesIn, readAll } from "./contract.ts";
