@@ -124,7 +124,8 @@ export class SimDisk {
 
   /** It lost acknowledged data and is not repaired yet. */
   get isDamaged(): boolean {
-    if (this.#isStoreLost || this.#parts.durable.forgotten !== undefined) return true;
+    const { forgotten, hasRepairFloor } = this.#parts.durable;
+    if (this.#isStoreLost || forgotten !== undefined || hasRepairFloor) return true;
     return this.#store.log.initialState().repair !== undefined;
   }
 

@@ -5,6 +5,8 @@ import type { LogWrite, RaftLog } from "../storage/wal/log.ts";
 
 export class DurableRecord {
   wasRolledBack = false;
+  /** Whether a restart would find a repair floor. The write that removes it may not be synced yet. */
+  hasRepairFloor = false;
   /** Everything up to here is in a snapshot or in the store. */
   #base = 0;
   #baseTerm = Term(0);
@@ -39,7 +41,9 @@ export class DurableRecord {
   }
 
   /** The next save in order is on the disk. */
-  saved({ hardState, entries, snapshot, repair }: LogWrite): void {
+  saved({ hardState, entries, snapshot, repair, repaired }: LogWrite): void {
+    if (repair !== undefined) this.hasRepairFloor = true;
+    else if (repaired) this.hasRepairFloor = false;
     if (hardState !== undefined) this.#hardState = hardState;
     if (snapshot !== undefined) {
       this.#base = snapshot.index;
@@ -55,6 +59,7 @@ export class DurableRecord {
   /** What the log holds is durable, all of it: after a crash, and after an operation that syncs. */
   reload(log: RaftLog): void {
     this.#hardState = log.initialState().hardState;
+    this.hasRepairFloor = log.initialState().repair !== undefined;
     this.#base = log.base().index;
     this.#baseTerm = log.base().term;
     this.#terms = [];
