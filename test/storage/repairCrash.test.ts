@@ -5,10 +5,12 @@ import { test } from "node:test";
 import { LogIndex, MemberId, Term } from "../../src/base/brand.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import { Prng } from "../../src/base/prng.ts";
+import { encodeChange, type MembershipChange } from "../../src/raft/membership.ts";
+import { EntryKind } from "../../src/raft/types.ts";
 import { FaultyDisk, sector } from "../../src/simulator/faultyDisk.ts";
 import { type DiskRaftLog, openRaftLog } from "../../src/storage/wal/raftLog.ts";
 import { segmentHeadBytes } from "../../src/storage/wal/segment.ts";
-import { entries, hardState, never, options } from "./logFixture.ts";
+import { entries, entry, hardState, never, options } from "./logFixture.ts";
 
 const seed = Number(process.env.QUORLET_SEED ?? 1);
 const small = { segmentBytesMax: segmentHeadBytes + 8 * sector };
@@ -88,16 +90,23 @@ test("a repair that starts at run time logs its start once, and its end", () => 
   assert.match(lines.join("\n"), /^the log has lost acknowledged entries.*\nthe log is repaired$/);
 });
 
-test("the log of a member that began alone is repaired only if its base has another voter", () => {
+test("the log of a member that began alone is repaired only if it has another voter", () => {
   const [self, other] = [MemberId(0xa1n), MemberId(0xa2n)];
   const alone = { voters: [self], outgoing: [], learners: [] };
-  const reopenDamaged = (voters: MemberId[], learners: MemberId[]): DiskRaftLog => {
+  const reopenDamaged = (
+    voters: MemberId[],
+    learners: MemberId[],
+    change?: MembershipChange,
+  ): DiskRaftLog => {
     const disk = new FaultyDisk();
     const chosen = options(disk, { membership: alone, mayRepair: "ifOtherVoter" });
     const log = openRaftLog(chosen);
     log.save({ hardState: hardState(1, self, 3), entries: entries(1, 4) }, true, never);
     log.compact(LogIndex(3), { ...alone, voters, learners });
-    log.save({ entries: entries(4, 7, 1, 300) }, true, never);
+    const data = change && encodeChange(change, new Uint8Array());
+    const fourth = { ...entry(4), ...(data && { kind: EntryKind.membership, data }) };
+    log.save({ hardState: hardState(1, self, 4), entries: [fourth] }, true, never);
+    log.save({ entries: entries(5, 7, 1, 300) }, true, never);
     const offset = disk.writes.at(-1)?.offset ?? 0;
     log.close();
     disk.flip("0000000001.log", offset + 200, 1);
@@ -105,4 +114,10 @@ test("the log of a member that began alone is repaired only if its base has anot
   };
   assert.deepEqual(reopenDamaged([self, other], []).initialState().repair, { index: 6, term: 1 });
   assert.throws(() => reopenDamaged([self], [other]), /is damaged/);
+  // Changes after the last compaction count too.
+  assert.ok(reopenDamaged([self], [], { kind: "addVoter", id: other }).initialState().repair);
+  assert.throws(
+    () => reopenDamaged([self, other], [], { kind: "remove", id: other }),
+    /is damaged/,
+  );
 });

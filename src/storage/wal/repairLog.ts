@@ -10,7 +10,8 @@
 // If the batch of a note is missing, the next start repeats steps 2 to 4.
 import { LogIndex, MemberId, noMember, Term } from "../../base/brand.ts";
 import { crc32c } from "../../base/crc.ts";
-import type { RepairFloor } from "../../raft/types.ts";
+import { applyChange, decodeChange, everyVoter } from "../../raft/membership.ts";
+import type { Membership, RepairFloor } from "../../raft/types.ts";
 import { LogFault } from "./log.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
 import type { LogFileOptions } from "./logFile.ts";
@@ -41,7 +42,7 @@ export interface RecoveredForRepair extends Recovered {
 export interface RepairOptions extends LogFileOptions {
   /**
    * Whether another voter could replace what this log lost. If not, a damaged log is rejected.
-   * With "ifOtherVoter", the membership at the base of the log decides.
+   * With "ifOtherVoter", the last committed membership before the damage decides.
    */
   readonly mayRepair: boolean | "ifOtherVoter";
 }
@@ -75,9 +76,21 @@ export function repairOf(options: RepairOptions, recovered: Recovered): Recovere
   };
 }
 
-function isRepairable({ mayRepair, owner }: RepairOptions, { state }: Recovered): boolean {
+function isRepairable({ mayRepair, owner }: RepairOptions, recovered: Recovered): boolean {
   if (mayRepair !== "ifOtherVoter") return mayRepair;
-  return state.base.membership.voters.some((voter) => voter !== owner.memberId);
+  return everyVoter(committedMembership(recovered)).some((voter) => voter !== owner.memberId);
+}
+
+function committedMembership({ state, changes = [] }: Recovered): Membership {
+  let { index: applied, membership } = state.base;
+  for (const { index, term, data } of changes) {
+    if (index <= applied || index > state.hardState.commit || state.term(index) !== term) continue;
+    const decoded = decodeChange(data);
+    const next = decoded && applyChange(membership, decoded.change);
+    if (typeof next === "object") membership = next;
+    applied = index;
+  }
+  return membership;
 }
 
 function noteOf({ damage, state, nextBatchNumber: nextNumber }: Recovered): RepairNote {

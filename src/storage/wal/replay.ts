@@ -26,7 +26,7 @@
 // earlier ones, and the unused rest of a segment is no gap.
 import { LogIndex, noMember, Term } from "../../base/brand.ts";
 import type { OnProgress } from "../../base/ports.ts";
-import type { RepairFloor, SnapshotMeta } from "../../raft/types.ts";
+import { type Entry, EntryKind, type RepairFloor, type SnapshotMeta } from "../../raft/types.ts";
 import { type LogFailure, LogFault } from "./log.ts";
 import type { SegmentFile } from "./logDisk.ts";
 import { LogState } from "./logState.ts";
@@ -73,6 +73,8 @@ export interface Recovered {
   readonly torn: boolean;
   /** Set if acknowledged data are missing; the other fields then describe the log up to there. */
   readonly damage?: Damage | undefined;
+  /** The intact changes of membership in the order of writing, including those replaced later. */
+  readonly changes?: readonly Entry[];
 }
 
 export interface Damage {
@@ -108,6 +110,7 @@ class Walk {
   /** Summary in the last intact batch. */
   #summary: LogSummary | undefined;
   #damage: Damage | undefined;
+  readonly #changes: Entry[] = [];
 
   constructor(segments: readonly OpenSegment[], emptyBase: SnapshotMeta) {
     this.#segments = segments;
@@ -160,6 +163,7 @@ class Walk {
       isEmpty: this.#expectedBatchNumber === undefined,
       torn: this.#torn,
       damage: this.#damage,
+      changes: this.#changes,
     };
   }
 
@@ -226,6 +230,7 @@ class Walk {
     switch (record.type) {
       case RecordType.entry:
         this.#applyEntry(record, offset);
+        if (record.entryKind === EntryKind.membership) this.#keepChange(record, inWindow);
         break;
       case RecordType.hardState:
         this.#applyHardState(record, inWindow);
@@ -254,6 +259,17 @@ class Walk {
       kind: rejection,
       file: this.#currentSegment.file.name,
       index: record.index,
+    });
+  }
+
+  #keepChange({ index, term, payloadBytes }: RecordHead, inWindow: number): void {
+    const from = inWindow + recordHeadBytes;
+    const data = Buffer.from(this.#window.bytes.subarray(from, from + payloadBytes));
+    this.#changes.push({
+      index: LogIndex(index),
+      term: Term(term),
+      kind: EntryKind.membership,
+      data,
     });
   }
 
