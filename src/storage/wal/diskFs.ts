@@ -5,7 +5,7 @@ import path from "node:path";
 import { promisify } from "node:util";
 import type { Log } from "../../base/ports.ts";
 import { syncDirectory, syncDirectoryAsync } from "../syncDirectory.ts";
-import { DiskQueue, type Finish } from "./diskQueue.ts";
+import { DiskQueue } from "./diskQueue.ts";
 import { type Check, FsSegmentFile, writeAll, writeAsync } from "./fsSegmentFile.ts";
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
 import { useNativeCrc } from "./nativeCrc.ts";
@@ -166,8 +166,9 @@ export class FsLogDisk implements LogDisk {
     const temporary = this.#path(spare ? this.#spareName : file.name + temporarySuffix);
     const fd = spare?.fd ?? (await promisify(fs.open)(temporary, "w+", 0o600));
     try {
-      if (!spare)
-        await promisify((done: Finish) => new Fill(fd, file.bytes, done).step(() => false))();
+      // The appends are waiting, so the zeros share the sync of the head.
+      for (let offset = 0; !spare && offset < file.bytes; offset += chunkBytes)
+        await promisify(writeAsync)(fd, zeros.subarray(0, file.bytes - offset), offset);
       await promisify(writeAsync)(fd, head, 0);
       await promisify(fs.fsync)(fd);
       this.#check?.();
