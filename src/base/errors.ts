@@ -338,12 +338,35 @@ export const errServiceNotServed = (service: string): EtcdError =>
 /** RESOURCE_EXHAUSTED: a gRPC message above the receive limit; sizes in bytes. */
 export const errMessageTooLarge = (size: number, sizeMax: number): EtcdError =>
   statusError(resourceExhausted, `grpc: received message larger than max (${size} vs. ${sizeMax})`);
+const responseTooLarge = "grpc: trying to send message larger than max";
 /** RESOURCE_EXHAUSTED: a response above the send limit; sizes in bytes. */
 export const errResponseTooLarge = (size: number, sizeMax: number): EtcdError =>
-  statusError(
-    resourceExhausted,
-    `grpc: trying to send message larger than max (${size} vs. ${sizeMax})`,
-  );
+  statusError(resourceExhausted, `${responseTooLarge} (${size} vs. ${sizeMax})`);
+/** Not in grpc-go: too many bytes wait for a client that does not read them. */
+export const errResponseBacklog = statusError(
+  resourceExhausted,
+  "grpc: too many response bytes wait to be sent",
+);
 /** INTERNAL: the request bytes are not a message of the expected type. */
 export const errMalformed = (reason: string): EtcdError =>
   statusError(StatusCode.internal, `grpc: error unmarshalling request: ${reason}`);
+
+/** The lock and election services return the first three as UNKNOWN, so the code does not identify them. */
+const unknownOutcomeMessages = [
+  errTimeout.message,
+  errLeaderChanged.message,
+  errCanceled.message,
+  errResponseBacklog.message,
+  responseTooLarge,
+];
+
+/**
+ * Whether a write that failed with this error may have been applied, or may still be. Every other
+ * error promises that the write has no effect.
+ */
+export function isOutcomeUnknown({ code, message }: EtcdError): boolean {
+  if (message === errNoLeader.message) return false;
+  if (code === unavailable || code === StatusCode.deadlineExceeded || code === StatusCode.canceled)
+    return true;
+  return unknownOutcomeMessages.some((start) => message.startsWith(start));
+}

@@ -2,8 +2,8 @@
 import {
   EtcdError,
   errCompacted,
-  errNoLeader,
   errTooManyRequests,
+  isOutcomeUnknown,
   StatusCode,
 } from "../base/errors.ts";
 
@@ -100,14 +100,4 @@ function reasonOf({ code, message }: EtcdError): FailureReason {
   if (code === StatusCode.deadlineExceeded) return "deadline";
   if (code === StatusCode.canceled) return "aborted";
   return message.startsWith(errCompacted.message) ? "compacted" : "refused";
-}
-
-/**
- * Whether the operation may still be applied. After a timeout, the member does not know the result
- * of its proposal.
- */
-function isOutcomeUnknown({ code, message }: EtcdError): boolean {
-  const { unavailable, deadlineExceeded: late, canceled } = StatusCode;
-  if (message === errNoLeader.message) return false;
-  return code === unavailable || code === late || code === canceled || /timed out/.test(message);
 }

@@ -85,11 +85,14 @@ export class Admission {
   ): void => {
     const error = this.proposalError;
     if (error !== undefined) completion.onRejected(error);
-    else {
-      this.#parts.pending.add(kind, body, completion);
-      this.#context.turns.raftOnly.requestTurn();
-    }
+    else this.accept(kind, body, completion);
   };
+
+  /** The same for a command that has passed `rejectsWrite`. */
+  accept(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
+    this.#parts.pending.add(kind, body, completion);
+    this.#context.turns.raftOnly.requestTurn();
+  }
 
   /** Adds a read to the quorum round of this turn, or rejects it within the call. */
   readIndex(completion: ReadCompletion): void {

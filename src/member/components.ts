@@ -14,12 +14,13 @@ import { StoreMaintenance } from "./store/storeMaintenance.ts";
 import { BusyHeartbeat } from "./turn/busyHeartbeat.ts";
 import { LocalClients } from "./turn/localClients.ts";
 import { Outbox } from "./turn/outbox.ts";
-import { Pending } from "./turn/pending.ts";
+import { Pending, type PendingOptions } from "./turn/pending.ts";
 import { Pump, type PumpHooks } from "./turn/pump.ts";
 import { Reads } from "./turn/reads.ts";
 import { Rounds } from "./turn/rounds.ts";
 import { deferMsMax } from "./turn/writeSeries.ts";
 import { WatchDelivery } from "./watchDelivery.ts";
+import { mustWaitForStore, rejectsWrite } from "./writeChecks.ts";
 
 /** Writes slow down when this much waits behind the rows of a long deletion. */
 const congestedBytesMin = backlogBytesMax / 4;
@@ -54,10 +55,11 @@ export interface Components extends MemberContext {
 }
 
 export function createComponents(context: MemberContext, hooks: PumpHooks): Components {
-  const { ports, raft, state } = context;
-  // Waiting does not help a stalled store, and only a full backlog makes its member give up requests.
-  const isStoreBehind = (): boolean => state.isBacklogHigh && !admission.stalls.isDiskStalled;
-  const pending = createPending(context, isStoreBehind);
+  const { ports, raft } = context;
+  const pending = createPending(context, {
+    mustWait: (bytes) => mustWaitForStore(components, bytes),
+    rejects: ({ kind, body, completion }) => rejectsWrite(components, kind, body, completion),
+  });
   const reads = createReads(context);
   const rounds = createRounds(context, pending);
   const store = new StoreMaintenance(context, pending);
@@ -77,7 +79,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     onReplica: (id) => membership.changes.onReplica(id),
   });
   const heartbeat = new BusyHeartbeat(context, outbox, () => leases.onBusy());
-  return {
+  const components: Components = {
     ...context,
     pending,
     reads,
@@ -95,9 +97,13 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
     monitor,
     heartbeat,
   };
+  return components;
 }
 
-function createPending(context: MemberContext, isStoreBehind: () => boolean): Pending {
+function createPending(
+  context: MemberContext,
+  checks: Pick<PendingOptions, "mustWait" | "rejects">,
+): Pending {
   const { identity, settings, raft, counters, times, rateLimitedLog } = context;
   const { timing } = settings;
   return new Pending({
@@ -105,9 +111,10 @@ function createPending(context: MemberContext, isStoreBehind: () => boolean): Pe
     incarnation: identity.incarnation,
     waitTicksMax: requestTicksMax(timing),
     resendTicksMin: 2 * timing.electionTicks,
-    queueTicksMax: requestTicksMax(timing) - 2 * timing.electionTicks,
+    tickMs: timing.tickMs,
     window: settings.thresholds.writeWindow,
-    isStoreBehind,
+    memberCount: () => raft.membership.voters.length + raft.membership.learners.length,
+    ...checks,
     times,
     propose: (batches) => raft.propose(batches) === "accepted",
     onBatch: (commands) => counters.batchCommands.observe(commands),

@@ -1,8 +1,8 @@
 // Serves the requests of one caller. Each method is documented in `MemberService`.
 
 import type { MemberId, Term } from "../base/brand.ts";
-import { errDefragmentFailed, errNoSpace, errStopped } from "../base/errors.ts";
-import { type AlarmRecord, hasOnlyNestedPuts, wouldTakeSpace } from "../state/apply/alarms.ts";
+import { errDefragmentFailed, errStopped } from "../base/errors.ts";
+import type { AlarmRecord } from "../state/apply/alarms.ts";
 import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
 import { CommandKind } from "../state/apply/command.ts";
 import type { TimeLookup } from "../state/apply/revisionTimes.ts";
@@ -25,6 +25,7 @@ import type {
 import type { DownloadRequests } from "./snapshots/downloadRequests.ts";
 import { guarded, rejecting } from "./stateReaders.ts";
 import type { Watches } from "./watches.ts";
+import { rejectsWrite } from "./writeChecks.ts";
 
 export class RequestService implements MemberService {
   readonly clusterId: bigint;
@@ -184,13 +185,8 @@ export class RequestService implements MemberService {
   }
 
   #proposeWithinQuota(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
-    const { admission, maintenance, state } = this.#components;
-    const isOverQuota = !maintenance.quota.hasSpace(body.length) && wouldTakeSpace(kind, body);
-    if (isOverQuota && admission.proposalError === undefined)
-      maintenance.quota.reject((error) => completion.onRejected(error));
-    else if (state.current.alarms.isOutOfSpace && hasOnlyNestedPuts(kind, body))
-      completion.onRejected(admission.proposalError ?? errNoSpace);
-    else admission.propose(kind, body, completion);
+    if (!rejectsWrite(this.#components, kind, body, completion))
+      this.#components.admission.accept(kind, body, completion);
   }
 
   /** Rejects the request if the member has stopped, and otherwise requests a turn for it. */

@@ -11,6 +11,10 @@ export interface ClientCall {
   readonly connection?: object | undefined;
   /** Keeps the request's bytes from the client's flow-control window until the call ends. */
   withholdWindow?(bytes: number): void;
+  /** The time until the client's deadline; Infinity without one. */
+  remainingMs?(): number;
+  /** Called before the completion of a command that was applied, or that may still be. */
+  onPossibleEffect?(): void;
 }
 
 export interface Requester {

@@ -1,5 +1,6 @@
 // Submits one operation to a member and passes the response to the checkers.
 
+import { unreachable } from "../base/assert.ts";
 import {
   EtcdError,
   errCompacted,
@@ -7,15 +8,20 @@ import {
   errLeaderChanged,
   errNoLeader,
   errNoSpace,
-  errTooManyRequests,
   errUserEmpty,
+  isOutcomeUnknown,
 } from "../base/errors.ts";
 import { defaultTiming, requestTicksMax } from "../member/events.ts";
 import type { MemberService, ProposalCompletion } from "../member/service.ts";
+import { Writer } from "../protocol/proto/writer.ts";
 import { CheckedTxn } from "../server/api/checkedTxn.ts";
+import { Headers } from "../server/api/header.ts";
+import { KvService } from "../server/api/kv.ts";
 import { type Outcome, type RangeOutcome, unreadOf } from "../state/apply/outcome.ts";
 import type { CheckerSet } from "./checkerSet.ts";
+import { override } from "./doubles.ts";
 import type { Features } from "./features.ts";
+import { callHandler, rejectRead } from "./handlerCall.ts";
 import {
   describeOperation,
   isOldList,
@@ -72,6 +78,10 @@ export class Call {
       ? [{ kind: "txn", request: guardedRead(this.op, listRequest()) } as const]
       : [];
     const write = this.#parts.requests.write(action, more);
+    if (write !== undefined && this.#usesHandler) {
+      this.#callHandler(service, write.body);
+      return;
+    }
     if (write !== undefined) {
       const completion: ProposalCompletion = {
         call,
@@ -102,6 +112,42 @@ export class Call {
     }
   }
 
+  /** Half of these go through the KV service. The others read a long response in smaller steps. */
+  get #usesHandler(): boolean {
+    const { id, action } = this.op;
+    return id % 2 === 1 && (action.kind === "clear" || action.kind === "pair");
+  }
+
+  #callHandler(service: MemberService, message: Uint8Array): void {
+    const { id, client } = this.op;
+    let outcome: Outcome | undefined;
+    const member = override(service, {
+      propose: (kind, body, completion) => {
+        const onOutcome = (applied: Outcome): void => {
+          outcome = applied;
+          completion.onOutcome(applied);
+        };
+        service.propose(kind, body, override(completion, { onOutcome }));
+      },
+      readOn: (read) => {
+        if (id % 3 > 0) return service.readOn(read);
+        this.#parts.sites.count("write.responseLost");
+        rejectRead(read, id >> 1);
+      },
+    });
+    callHandler(member, {
+      path: "/etcdserverpb.KV/Txn",
+      handler: new KvService(member, new Headers(member), new Writer()).txn,
+      message,
+      address: `client ${client}`,
+      onEnd: (error) => {
+        if (outcome !== undefined && (error === undefined || outcome.kind === "rejected"))
+          this.#onOutcome(service, outcome);
+        else this.#onRejected(error ?? unreachable("a response needs an outcome"));
+      },
+    });
+  }
+
   get #readForm(): keyof typeof readForms {
     if (this.#parts.features.readForms === 0 || this.op.id % 3 === 0) return "range";
     return this.op.id % 3 === 1 ? "txn" : "stream";
@@ -126,9 +172,7 @@ export class Call {
 
   #onRejected(error: EtcdError): void {
     this.#recordResponse();
-    // Only this rejection guarantees that nothing was proposed.
-    const state = error === errTooManyRequests ? "failed" : "unknown";
-    this.#parts.onEnd(this, state, error);
+    this.#parts.onEnd(this, isOutcomeUnknown(error) ? "unknown" : "failed", error);
   }
 
   #onRead(result: RangeOutcome | EtcdError): void {
@@ -232,7 +276,9 @@ export class Call {
       if (outcome.deleted > 0) responses.previous(op, action.key, outcome.prevRows[0], revision);
     } else if (action.kind === "clear" && outcome.kind === "txn") {
       responses.cleared(op, markerKey, action.value, outcome);
-      if (this.#parts.features.clearPrevKv > 0) responses.clearedRows(op, outcome);
+      // The handler has taken the rows for its response.
+      if (this.#parts.features.clearPrevKv > 0 && !this.#usesHandler)
+        responses.clearedRows(op, outcome);
     } else if (action.kind === "pair" && outcome.kind === "txn") {
       for (const key of action.keys) responses.put(op, key, action.value, revision);
     } else if (action.kind === "swap" && outcome.kind === "txn") {

@@ -33,6 +33,8 @@ export const coverageMarks: readonly string[] = [
   "fairness.verified",
   "faultPair",
   "index.split",
+  "loneClient.distant",
+  "loneClient.slowDisk",
   "permission.granted",
   "permission.denied",
   "permission.watchCancelled",
@@ -53,6 +55,7 @@ export const coverageMarks: readonly string[] = [
   "watch.deferredProgress",
   "watch.fragment",
   "watch.turnAwaited",
+  "write.responseLost",
   "write.throttled",
 ];
 

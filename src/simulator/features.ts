@@ -39,8 +39,11 @@ const choices = {
   congestedBytes: [1],
   watchRows: [1, 3],
   watchBytes: [1],
-  /** The write window holds only a few commands. With the value 2, a client also floods it. */
-  smallWriteWindow: [1, 2],
+  /**
+   * The write window holds only a few commands. With the value 2, a client also floods it. With 3,
+   * it may grow, and a client that is alone sends a burst after the faults.
+   */
+  smallWriteWindow: [1, 2, 3],
   /** The ID of a member with a leader priority, and of one that is a read replica. */
   preferredLeader: [0, 1, 2],
   readReplica: [4, 6],
@@ -94,7 +97,9 @@ export function thresholdsOf(features: Features): Thresholds {
     deferMs: features.timers,
     // The checkers keep a record of every revision, so few are skipped.
     clockRevision: (timeMs) => 2 + (timeMs % features.restoreBump),
-    ...(features.smallWriteWindow > 0 && { writeWindow: { costMin: 1_500, costMax: 8_000 } }),
+    ...(features.smallWriteWindow > 0 && {
+      writeWindow: { costMin: 1_500, costMax: features.smallWriteWindow === 3 ? 1 << 20 : 8_000 },
+    }),
     ...(stepRows > 0 && { stepRows }),
     ...(changedKeys > 0 && { changedKeysMax: changedKeys }),
     ...(chunkKeys > 0 && { keysPerIndexChunk: chunkKeys, unsortedKeysMax: chunkKeys }),

@@ -2,13 +2,22 @@
 // lease alive, or lets it expire while it waits.
 
 import type { LeaseId, MemberId } from "../base/brand.ts";
-import { errMutexExpired } from "../base/errors.ts";
+import { emptyBytes, toLatin1 } from "../base/bytes.ts";
+import {
+  type EtcdError,
+  errMutexExpired,
+  errNoLeader,
+  errNoSpace,
+  errTooManyRequests,
+} from "../base/errors.ts";
+import { queueKey } from "../base/queueKeys.ts";
 import type { MemberService } from "../member/service.ts";
 import { QueueCommands } from "../server/api/queueCommands.ts";
-import { WaitQueue } from "../server/api/waitQueue.ts";
+import { type QueuePlace, WaitQueue } from "../server/api/waitQueue.ts";
 import { CommandKind } from "../state/apply/command.ts";
 import { type LockChecker, lockName } from "./checkers/locks.ts";
 import { override } from "./doubles.ts";
+import { callHandler, rejectRead } from "./handlerCall.ts";
 import { Leaseholder } from "./leaseholder.ts";
 import type { SimMember } from "./simMember.ts";
 import type { World } from "./world.ts";
@@ -20,6 +29,7 @@ const holdUsMax = 1_500_000;
 const pauseUsMax = 500_000;
 /** Once in so many a client does not keep its lease alive. */
 const abandonOneIn = 2;
+const rejectReadOneIn = 16;
 /** Between those of other clients and those that the servers pick. */
 const firstLease = 3n << 60n;
 
@@ -40,6 +50,9 @@ interface Waiting {
   /** The latest revision at its last quorum read, if any. */
   readIndexRevision: number | undefined;
 }
+
+const isSafeToRepeat = (error: EtcdError): boolean =>
+  [errNoLeader, errNoSpace, errTooManyRequests].some(({ message }) => message === error.message);
 
 export class LockClient {
   readonly #world: World;
@@ -121,12 +134,15 @@ export class LockClient {
     { waiting, lease }: { waiting: Waiting; lease: LeaseId },
   ): void {
     const { checker, latest } = this.#parts;
-    const { sites } = this.#world;
+    const { sites, random } = this.#world;
     if (this.#waiting !== waiting) return;
     const instrumented = override(service, {
       readIndex: (completion) => {
+        const isFirst = waiting.readIndexRevision === undefined && this.#waiting === waiting;
         waiting.readIndexRevision = latest();
-        service.readIndex(completion);
+        // Only the first read, since the removal of an abandoned key relies on the later ones.
+        if (isFirst && random.oneIn(rejectReadOneIn)) rejectRead(completion, random.integer(2));
+        else service.readIndex(completion);
       },
     });
     const defer = (run: () => void): void =>
@@ -144,17 +160,24 @@ export class LockClient {
     };
     const name = Buffer.from(lockName);
     const spec = { name, lease, value: undefined, errExpired: errMutexExpired };
-    queue.enter({ onCancel }, spec, {
-      onFirst: ({ key, createRevision }, revision) => {
-        sites.count(waiting.polls > 1 ? "lock.waited" : "lock.atOnce");
-        // After waiting, a grant needs a quorum read or equally recent state.
-        const floor = waiting.polls > 1 ? (waiting.readIndexRevision ?? latest()) : createRevision;
-        const text = Buffer.from(key).toString("latin1");
-        checker.onGrant({ key: text, createRevision, revision, floor });
-        if (this.#waiting === waiting) this.#hold(queue, waiting, key);
-      },
-      onRejected: (error) => {
+    const onFirst = ({ key, createRevision }: QueuePlace, revision: number): void => {
+      sites.count(waiting.polls > 1 ? "lock.waited" : "lock.atOnce");
+      // After waiting, a grant needs a quorum read or equally recent state.
+      const floor = waiting.polls > 1 ? (waiting.readIndexRevision ?? latest()) : createRevision;
+      checker.onGrant({ key: toLatin1(key), createRevision, revision, floor });
+      if (this.#waiting === waiting) this.#hold(queue, waiting, key);
+    };
+    callHandler(instrumented, {
+      path: "/v3lockpb.Lock/Lock",
+      handler: (call) =>
+        queue.enter(call, spec, { onFirst, onRejected: (error) => call.fail(error) }),
+      message: emptyBytes,
+      address: `lock client ${this.#parts.id}`,
+      onCancel,
+      onEnd: (error) => {
         sites.count(error === errMutexExpired ? "lock.expired" : "lock.rejected");
+        if (error !== undefined && isSafeToRepeat(error))
+          checker.onRejected(toLatin1(queueKey(name, lease)));
         if (this.#waiting !== waiting) return;
         this.#waiting = undefined;
         this.#restart();

@@ -3,6 +3,7 @@
 import { isError } from "../base/builtins.ts";
 import { Prng } from "../base/prng.ts";
 import { checkAvailability } from "./checkers/availability.ts";
+import { checkLoneClient } from "./checkers/loneClient.ts";
 import { checkProgress } from "./checkers/progress.ts";
 import { SimCluster } from "./cluster.ts";
 import type { Doubles } from "./doubles.ts";
@@ -53,6 +54,7 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedResult {
     cluster.heal();
     checkProgress(cluster);
     checkAvailability(cluster, random);
+    if (config.features.smallWriteWindow === 3) checkLoneClient(cluster, random);
     cluster.checkers.finish();
     const { operations, keys } = cluster.workload;
     checkRegisters(operations, keys, (op) => cluster.checkers.writes.revisionOf(op));

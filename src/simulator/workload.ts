@@ -1,6 +1,6 @@
 // Clients: each has one request at a time, at any member, and tries the next member when that fails.
 import type { MemberId } from "../base/brand.ts";
-import type { EtcdError } from "../base/errors.ts";
+import { type EtcdError, errNoLeader, errNoSpace } from "../base/errors.ts";
 import { ActionGenerator } from "./actionGenerator.ts";
 import { Call, type CallParts } from "./call.ts";
 import type { CheckerSet } from "./checkerSet.ts";
@@ -33,7 +33,7 @@ export class Workload {
   readonly #actions: ActionGenerator;
   readonly #callParts: CallParts;
   /** Pending calls and their callbacks. */
-  readonly #open = new Map<Call, (state: OperationState) => void>();
+  readonly #open = new Map<Call, (state: OperationState, error?: EtcdError) => void>();
   readonly #greedy: GreedyClient;
   #running = true;
 
@@ -106,8 +106,8 @@ export class Workload {
       retry();
       return;
     }
-    const onEnd = (state: OperationState, op: Operation): void => {
-      if (state === "unknown") retry();
+    const onEnd = (state: OperationState, op: Operation, error?: EtcdError): void => {
+      if (state === "unknown" || error === errNoLeader || error === errNoSpace) retry();
       else {
         this.#actions.learn(client.id, op);
         this.#think(client);
@@ -130,7 +130,7 @@ export class Workload {
     client: number;
     action: Action;
     member: SimMember;
-    onEnd: (state: OperationState, op: Operation) => void;
+    onEnd: (state: OperationState, op: Operation, error?: EtcdError) => void;
   }): void {
     const { client, action, member, onEnd } = parts;
     const { queue, trace, random, config } = this.#world;
@@ -152,7 +152,7 @@ export class Workload {
     if (trace.on)
       trace.line(`client ${client} sends m${member.id} #${op.id} ${describeAction(action)}`);
     const call = new Call(op, member, this.#callParts);
-    this.#open.set(call, (state) => onEnd(state, op));
+    this.#open.set(call, (state, error) => onEnd(state, op, error));
     member.later(0, () => member.withService((service) => call.begin(service)));
     if (client > prober && random.oneIn(config.load.giveUp)) {
       queue.after(random.integer(1_000_000), () => this.#settle(call, "unknown"));
@@ -179,6 +179,6 @@ export class Workload {
         `client ${op.client} receives #${op.id}: ${state}${revision}${error ? ` (${error.message})` : ""}`,
       );
     }
-    then(state);
+    then(state, error);
   }
 }

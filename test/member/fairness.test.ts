@@ -2,14 +2,13 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { MemberId, noLease } from "../../src/base/brand.ts";
-import { errCanceled, errTooManyRequests } from "../../src/base/errors.ts";
+import { errCanceled, errTimeout, errTooManyRequests } from "../../src/base/errors.ts";
 import { backlogBytesMax } from "../../src/member/appliedState.ts";
 import type { ReadCompletion } from "../../src/member/service.ts";
 import { Pending } from "../../src/member/turn/pending.ts";
 import { Reads } from "../../src/member/turn/reads.ts";
 import { ReadyReads } from "../../src/member/turn/readyReads.ts";
 import { queuedBytesMax } from "../../src/member/turn/writeQueue.ts";
-import { defaultWindowBounds, WriteWindow } from "../../src/member/turn/writeWindow.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { Applier } from "../../src/state/apply/applier.ts";
@@ -18,6 +17,12 @@ import { LocalCluster } from "../support/localCluster.ts";
 
 const large = new Uint8Array(500_000);
 const small = new Uint8Array(10);
+
+interface TestCall {
+  cancelled: boolean;
+  readonly address: string;
+  remainingMs?: () => number;
+}
 
 /** A member whose batches are applied one at a time, on request. */
 class Writes {
@@ -29,13 +34,13 @@ class Writes {
     self: MemberId(1n),
     incarnation: 1,
     waitTicksMax: 70,
-    queueTicksMax: 50,
+    tickMs: 100,
     resendTicksMin: 20,
   });
 
   /** @param address undefined for the member's own command. */
-  add(name: string, body: Uint8Array, address?: string, user = ""): { cancelled: boolean } {
-    const call = { cancelled: false, address: address ?? "" };
+  add(name: string, body: Uint8Array, address?: string, user = ""): TestCall {
+    const call: TestCall = { cancelled: false, address: address ?? "" };
     this.pending.add(CommandKind.put, body, {
       ...(address !== undefined && { call, user }),
       onOutcome: () => void this.applied.push(name),
@@ -50,11 +55,15 @@ class Writes {
     return names;
   }
 
+  tick(count: number): void {
+    for (let i = 0; i < count; i++) this.pending.tick();
+  }
+
   applyOne(): void {
     this.pending.proposeTurn();
     const batch = this.#proposed.shift() ?? assert.fail("no batch is in progress");
     for (const completion of this.pending.take(batch) ?? [])
-      completion.onOutcome({ kind: "rejected", error: errCanceled });
+      completion?.onOutcome({ kind: "rejected", error: errCanceled });
   }
 
   applyAll(): void {
@@ -95,17 +104,41 @@ test("a full queue rejects the newest writes of the heaviest client", () => {
   assert.deepEqual([...writes.rejected.keys()], [greedy.at(-1), greedy.at(-2)]);
 });
 
-test("a write is rejected behind a slow queue, and after a long wait in it", () => {
+test("one connection of a user does not delay the user's other connections", () => {
+  const writes = new Writes();
+  for (let i = 0; i < 20; i++) writes.add("loader", large, "first", "app");
+  writes.add("replica", large, "second", "app");
+  writes.applyAll();
+  assert.ok(writes.applied.indexOf("replica") <= 4);
+});
+
+test("a queued write is rejected only shortly before its own timeout", () => {
   const writes = new Writes();
   const greedy = writes.flood(5);
-  for (let tick = 0; tick < 26; tick++) writes.pending.tick();
-  writes.add("late", small, "greedy");
-  writes.add("other", large, "other");
-  assert.deepEqual([...writes.rejected], [["late", errTooManyRequests]]);
-  for (let tick = 26; tick < 50; tick++) writes.pending.tick();
+  writes.tick(40);
+  writes.add("later", large, "greedy");
+  writes.add("impatient", large, "greedy").remainingMs = () => 10;
+  writes.tick(25);
+  assert.equal(writes.rejected.size, 0);
+  writes.tick(3);
   writes.applyAll();
-  assert.deepEqual(writes.applied, [...greedy.slice(0, 3), "other"]);
-  for (const name of greedy.slice(3)) assert.equal(writes.rejected.get(name), errTooManyRequests);
+  assert.deepEqual(writes.applied, [...greedy.slice(0, 3), "later"]);
+  assert.deepEqual(
+    [...writes.rejected],
+    [...greedy.slice(3), "impatient"].map((name) => [name, errTooManyRequests]),
+  );
+});
+
+test("each command of a batch has its own timeout", () => {
+  const writes = new Writes();
+  writes.add("old", small, "a");
+  writes.tick(50);
+  writes.add("new", small, "b");
+  writes.pending.proposeTurn();
+  writes.tick(69);
+  assert.deepEqual([...writes.rejected], [["old", errTimeout]]);
+  writes.applyAll();
+  assert.deepEqual(writes.applied, ["new"]);
 });
 
 test("a queued write that its client has abandoned is not proposed", () => {
@@ -133,7 +166,7 @@ test("while the store is behind, large writes wait or expire, and small ones are
   const behind = t.mock.getter(Applier.prototype, "unflushedBytes", () => backlogBytesMax - 1);
   put("expired", large);
   put("bystander", small);
-  cluster.tick(60);
+  cluster.tick(70);
   put("delayed", large);
   cluster.tick(5);
   assert.deepEqual(results.splice(0), ["bystander", `expired: ${errTooManyRequests.message}`]);
@@ -142,40 +175,6 @@ test("while the store is behind, large writes wait or expire, and small ones are
   cluster.leader().turn();
   cluster.settle();
   assert.deepEqual(results, ["delayed"]);
-});
-
-test("the write window settles where queueing adds little to the latency", () => {
-  const cost = defaultWindowBounds.costMin / 4;
-  /** @returns the latency after many rounds on a path that carries `costPerMs`. */
-  const settle = (window: WriteWindow, baseMs: number, costPerMs: number): number => {
-    let [batches, latencyMs] = [0, 0];
-    for (let i = 0; i < 3_000; i++) {
-      for (; window.isOpen; batches++) window.take(cost);
-      latencyMs = Math.max(baseMs, (batches-- * cost) / costPerMs);
-      window.release(cost);
-      window.adapt({ cost, latencyMs, isLimiting: true });
-    }
-    for (; batches > 0; batches--) window.release(cost);
-    return latencyMs;
-  };
-  const window = new WriteWindow();
-  assert.ok(settle(window, 2, 200_000) < 30);
-  // A latency above that of the path shows that the window fills it.
-  const distantMs = settle(window, 100, 200_000);
-  assert.ok(distantMs > 100 && distantMs < 160, `${distantMs}`);
-});
-
-test("the write window follows a change of latency also while no command waits for it", () => {
-  const { costMin } = defaultWindowBounds;
-  const window = new WriteWindow();
-  const adapt = (batches: number, latencyMs: number, isLimiting: boolean): boolean => {
-    for (let i = 0; i < batches; i++) window.adapt({ cost: costMin, latencyMs, isLimiting });
-    return window.isOpen;
-  };
-  window.take(2 * costMin);
-  assert.equal(adapt(16, 2, true), true);
-  assert.equal(adapt(50, 200, false), false, "a flood that fits into the window shrinks it");
-  assert.equal(adapt(5, 200, true), true, "the slower path is known before the next burst");
 });
 
 function readOf(

@@ -55,6 +55,7 @@ const into =
 const options = {
   self,
   incarnation: 3,
+  tickMs: 100,
   waitTicksMax: 70,
   resendTicksMin: 20,
   propose: () => false,
@@ -86,7 +87,7 @@ test("the commands of one turn form one batch and receive their outcomes by posi
     seen.push(`${kind}:${Buffer.from(data.subarray(from, to))}`),
   );
   assert.deepEqual(seen, ["1:a", "3:bc"]);
-  assert.equal(pending.awaits(data), true);
+  assert.equal(pending.onCommitted(data), true);
   completeAll(pending.take(data) ?? [], [put(2), put(3)]);
   assert.deepEqual(
     callers.map((caller) => caller.outcome),
@@ -106,7 +107,7 @@ test("a batch of another member or an earlier incarnation completes no pending c
   ]) {
     other.add(CommandKind.put, body("x"), new Caller());
     other.proposeTurn();
-    assert.equal(other.awaits(at(proposed, 0)), false);
+    assert.equal(other.onCommitted(at(proposed, 0)), false);
   }
 });
 
@@ -153,10 +154,9 @@ test("other commands in flight do not extend the timeout of a command", () => {
     pending.tick();
     for (const each of callers) if (each.error && !endedAt.has(each)) endedAt.set(each, tick + 1);
   }
-  // Those that share a batch end with the first of it.
   assert.deepEqual(
     callers.map((caller) => endedAt.get(caller)),
-    [70, 71, 72, 72, 72],
+    [70, 71, 72, 73, 74],
   );
   assert.equal(pending.commands, 0);
 });

@@ -32,6 +32,7 @@ function setUp(isCongested = () => false) {
   const pending = new Pending({
     self,
     incarnation: 1,
+    tickMs: 100,
     waitTicksMax: 70,
     resendTicksMin: 20,
     propose: (datas) => {

@@ -184,6 +184,7 @@ test("a completed batch reports how long its first command waited", () => {
     propose: (datas) => proposed.push(...datas) > 0,
     self: MemberId(7n),
     incarnation: 3,
+    tickMs: 100,
     waitTicksMax: 70,
     resendTicksMin: 20,
     onOutcome: (commands, ticks) => void reported.push(`${commands} ${ticks}`),

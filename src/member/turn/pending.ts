@@ -2,12 +2,14 @@
 // applied, so that it can be proposed again after a change of leader. The applier ignores repeated
 // batches. While the write window is full, the commands of clients wait in a fair queue.
 
+import { assert } from "../../base/assert.ts";
 import type { MemberId } from "../../base/brand.ts";
 import {
   type EtcdError,
   errTimeout,
   errTimeoutLeaderFail,
   errTooManyRequests,
+  isOutcomeUnknown,
 } from "../../base/errors.ts";
 import type { ClientBacklog } from "../../base/fairQueue.ts";
 import {
@@ -21,8 +23,13 @@ import type { MemberObserver } from "../observer.ts";
 import { clientOf } from "../requester.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
 import { overlapsAfterMs } from "./overlap.ts";
-import { costOf, WriteQueue } from "./writeQueue.ts";
-import { defaultWindowBounds, type WindowBounds, WriteWindow } from "./writeWindow.ts";
+import { costOf, costOfBatch, type QueuedCommand, WriteQueue } from "./writeQueue.ts";
+import {
+  defaultWindowBounds,
+  type WindowBounds,
+  type WindowMark,
+  WriteWindow,
+} from "./writeWindow.ts";
 
 /** Largest batch in one raft entry, unless a single command is larger. */
 export const batchBytesMax = 1 << 20;
@@ -48,16 +55,25 @@ const pendingCommandsMax = 200_000;
 /** Bytes per tick on a slow link to the leader: 4 Mbit/s with ticks of 100 ms. */
 export const forwardBytesPerTick = 50_000;
 
+/** In the order of a batch's commands; undefined for those that have timed out. */
+type Completions = (ProposalCompletion | undefined)[];
+
+interface LateCommand {
+  readonly completion: ProposalCompletion;
+  readonly error: EtcdError;
+}
+
 interface Batch {
   sequence: number;
   data: Uint8Array;
-  readonly completions: readonly ProposalCompletion[];
+  readonly completions: Completions;
+  /** When each command arrived, which was before the batch opened if it waited in the queue. */
+  readonly arrivalTicks: readonly number[];
   /** Size of the commands' bodies, for the limit. */
   readonly bodyBytes: number;
   /** What the commands have taken from the write window. */
   readonly windowCost: number;
-  /** When its oldest command arrived, which was earlier if that waited in the queue. */
-  readonly createdTick: number;
+  readonly windowMark: WindowMark;
   readonly openedTick: number;
   readonly createdMs: number;
   sentTick: number;
@@ -77,6 +93,26 @@ interface Batch {
  */
 export type ProposeBatches = (datas: readonly Uint8Array[]) => boolean;
 
+export interface PendingOptions {
+  readonly propose: ProposeBatches;
+  readonly self: MemberId;
+  readonly incarnation: number;
+  readonly tickMs: number;
+  readonly waitTicksMax: number;
+  readonly resendTicksMin: number;
+  readonly window?: WindowBounds | undefined;
+  readonly times?: ReadTimes;
+  /** The members that share the log. Default: one. */
+  readonly memberCount?: () => number;
+  /** While it returns true for the bytes in batches, the window counts as full. */
+  readonly mustWait?: (bytes: number) => boolean;
+  /** Checks a command again when it leaves the queue. Returns true if it has rejected it. */
+  readonly rejects?: (command: QueuedCommand) => boolean;
+  readonly onBatch?: (commands: number) => void;
+  /** Called when commands are about to be answered, with the wait of the first one. */
+  readonly onOutcome?: (commands: number, waitedTicks: number) => void;
+}
+
 export class Pending {
   /** Set while a dashboard is open. */
   observer: MemberObserver | undefined = undefined;
@@ -88,9 +124,14 @@ export class Pending {
   readonly #builder = new BatchBuilder();
   readonly #window: WriteWindow;
   readonly #queue: WriteQueue;
-  readonly #isStoreBehind: () => boolean;
+  readonly #options: PendingOptions;
   #openWindowCost = 0;
-  #openBatchCompletions: ProposalCompletion[] = [];
+  /** The cost in progress before and after the last command joined the open batch. */
+  #openCostBefore = 0;
+  #openCostAfter = 0;
+  #openDeliveredCost = 0;
+  #openBatchCompletions: Completions = [];
+  #openArrivalTicks: number[] = [];
   /** Complete batches of this turn that are not proposed yet. */
   #sealedBatches: Batch[] = [];
   /** Proposed batches, in order of their sequence numbers. */
@@ -101,7 +142,6 @@ export class Pending {
   /** Tick of the first command in the open batch. */
   #batchOpenedAtTick = 0;
   #batchOpenedAtMs = 0;
-  #oldestArrivalTick = 0;
   /** Commands in batches. */
   commands = 0;
   #tick = 0;
@@ -109,32 +149,16 @@ export class Pending {
 
   #failedCount = 0;
   readonly #times: ReadTimes | undefined;
-  readonly #onBatch: ((commands: number) => void) | undefined;
-  readonly #onOutcome: ((commands: number, waitedTicks: number) => void) | undefined;
 
-  constructor(options: {
-    onBatch?: (commands: number) => void;
-    /** Called when commands are about to be answered, with the wait of the first one. */
-    onOutcome?: (commands: number, waitedTicks: number) => void;
-    times?: ReadTimes;
-    propose: ProposeBatches;
-    self: MemberId;
-    incarnation: number;
-    waitTicksMax: number;
-    resendTicksMin: number;
-    /** The part of `waitTicksMax` for which a command may wait in the queue. Default: all. */
-    queueTicksMax?: number;
-    window?: WindowBounds | undefined;
-    /** While it returns true, the window counts as full. */
-    isStoreBehind?: () => boolean;
-  }) {
-    const { queueTicksMax = options.waitTicksMax, window = defaultWindowBounds } = options;
-    this.#window = new WriteWindow(window);
-    this.#queue = new WriteQueue(queueTicksMax, window.costMin);
-    this.#isStoreBehind = options.isStoreBehind ?? (() => false);
+  constructor(options: PendingOptions) {
+    const { window = defaultWindowBounds, waitTicksMax, tickMs } = options;
+    this.#options = options;
+    this.#window = new WriteWindow(window, (waitTicksMax * tickMs) / 2);
+    this.#queue = new WriteQueue({
+      windowCostMin: window.costMin,
+      isTooLate: (command) => this.#isTooLate(command),
+    });
     this.#propose = options.propose;
-    this.#onBatch = options.onBatch;
-    this.#onOutcome = options.onOutcome;
     this.#times = options.times;
     this.#self = options.self;
     this.#incarnation = options.incarnation;
@@ -174,7 +198,9 @@ export class Pending {
   }
 
   get #isWindowOpen(): boolean {
-    return this.#window.isOpen && !this.#isStoreBehind();
+    return (
+      this.#window.cost < this.#window.limit && this.#options.mustWait?.(this.#bodyBytes) !== true
+    );
   }
 
   /** Fills the window from the queue. Call it in each turn, since the store may have caught up. */
@@ -183,9 +209,20 @@ export class Pending {
       const command = this.#queue.shift();
       if (command === undefined) return;
       const { kind, body, completion, arrivalTick } = command;
-      this.#addToBatch(kind, body, completion, costOf(body));
-      this.#oldestArrivalTick = Math.min(this.#oldestArrivalTick, arrivalTick);
+      if (this.#options.rejects?.(command) !== true)
+        this.#addToBatch(kind, body, completion, costOf(body), arrivalTick);
     }
+  }
+
+  /** The margin makes a rejection, after which a retry is safe, more likely than a timeout. */
+  #isTooLate({ completion, arrivalTick }: QueuedCommand): boolean {
+    const { tickMs } = this.#options;
+    const waitedMs = (this.#tick - arrivalTick) * tickMs;
+    const leftMs = Math.min(
+      this.#waitTicksMax * tickMs - waitedMs,
+      completion.call?.remainingMs?.() ?? Number.POSITIVE_INFINITY,
+    );
+    return leftMs <= 1.5 * this.#window.expectedLatencyMs + waitedMs / 32;
   }
 
   #addToBatch(
@@ -193,6 +230,7 @@ export class Pending {
     body: Uint8Array,
     completion: ProposalCompletion,
     windowCost: number,
+    arrivalTick = this.#tick,
   ): void {
     if (
       this.#openBatchCompletions.length > 0 &&
@@ -200,7 +238,8 @@ export class Pending {
     )
       this.#seal();
     if (this.#openBatchCompletions.length === 0) {
-      this.#batchOpenedAtTick = this.#oldestArrivalTick = this.#tick;
+      this.#batchOpenedAtTick = this.#tick;
+      this.#openDeliveredCost = this.#window.deliveredCost;
       this.#batchOpenedAtMs = this.#times?.nowMs() ?? 0;
     }
     this.#builder.add(kind, body);
@@ -209,7 +248,10 @@ export class Pending {
     this.#bodyBytes += body.length;
     this.#openBodyBytes += body.length;
     this.#openWindowCost += windowCost;
-    this.#window.take(windowCost);
+    this.#openArrivalTicks.push(arrivalTick);
+    this.#openCostBefore = this.#window.cost;
+    this.#window.cost += windowCost;
+    this.#openCostAfter = this.#window.cost;
   }
 
   /** Whether some commands are not proposed yet. */
@@ -265,7 +307,7 @@ export class Pending {
    * @param data may be a batch of any member.
    * @returns the callers of the batch; undefined if they do not wait here.
    */
-  take(data: Uint8Array): readonly ProposalCompletion[] | undefined {
+  take(data: Uint8Array): Readonly<Completions> | undefined {
     if (this.#waiting.size === 0) return undefined;
     const batch = this.#find(data);
     if (batch === undefined) return undefined;
@@ -273,13 +315,17 @@ export class Pending {
     this.#uncount(batch, { isApplied: true });
     this.#queue.onBatchApplied();
     this.admitQueued();
-    this.#onOutcome?.(batch.completions.length, this.#tick - batch.createdTick);
+    this.#options.onOutcome?.(batch.completions.length, this.#tick - (batch.arrivalTicks[0] ?? 0));
     this.observer?.onOutcome(batch.sequence);
     return batch.completions;
   }
 
-  /** Whether callers on this member wait for the outcome of this entry. */
-  awaits(data: Uint8Array): boolean {
+  /**
+   * Called before a batch of any member is applied.
+   * @returns whether callers on this member wait for its outcome.
+   */
+  onCommitted(data: Uint8Array): boolean {
+    this.#window.deliveredCost += costOfBatch(data);
     return this.#waiting.size > 0 && this.#find(data) !== undefined;
   }
 
@@ -329,24 +375,28 @@ export class Pending {
   }
 
   /**
-   * Rejects batches after their timeout, and repeats unanswered ones, oldest first.
+   * Rejects commands after their timeout, and repeats unanswered batches, oldest first.
    * @returns whether commands are still waiting.
    */
   tick(): boolean {
     this.#tick++;
     let resend = false;
+    const late: LateCommand[] = [];
     for (const batch of this.#waiting.values()) {
-      if (this.#isLate(batch.createdTick)) {
+      if (!this.#takeLate(batch.completions, batch.arrivalTicks, late)) {
         this.#waiting.delete(batch.sequence);
-        this.#rejectLate(batch);
+        this.#uncount(batch, { isApplied: false });
       } else if (!batch.isInLeaderLog && this.#tick - batch.sentTick >= batch.resendTicks) {
         resend = true;
       }
     }
     // The timeout also applies to commands that wait for a free batch.
-    if (this.#openBatchCompletions.length > 0 && this.#isLate(this.#oldestArrivalTick))
-      this.#rejectLate(this.#closeOpen());
-    this.#queue.expire(this.#tick);
+    const open = this.#openBatchCompletions;
+    if (open.length > 0 && !this.#takeLate(open, this.#openArrivalTicks, late))
+      this.#uncount(this.#closeOpen(), { isApplied: false });
+    this.#failedCount += late.length;
+    for (const { completion, error } of late) rejectAll([completion], error);
+    this.#queue.expire();
     this.admitQueued();
     if (resend) {
       const lost = [...this.#waiting.values()].filter(({ isInLeaderLog }) => !isInLeaderLog);
@@ -364,7 +414,7 @@ export class Pending {
     this.#sealedBatches = [];
     this.#bodyBytes = 0;
     this.commands = 0;
-    for (const batch of batches) this.#window.release(batch.windowCost);
+    this.#window.cost = 0;
     for (const batch of batches) rejectAll(batch.completions, error);
     this.#queue.rejectAll(error);
   }
@@ -380,7 +430,7 @@ export class Pending {
   }
 
   #closeOpen(): Batch {
-    this.#onBatch?.(this.#openBatchCompletions.length);
+    this.#options.onBatch?.(this.#openBatchCompletions.length);
     this.#sequence++;
     this.observer?.onBatch(this.#sequence, this.#openBatchCompletions.length);
     const origin = {
@@ -392,9 +442,14 @@ export class Pending {
       sequence: this.#sequence,
       data: this.#builder.finish(origin),
       completions: this.#openBatchCompletions,
+      arrivalTicks: this.#openArrivalTicks,
       bodyBytes: this.#openBodyBytes,
       windowCost: this.#openWindowCost,
-      createdTick: this.#oldestArrivalTick,
+      windowMark: {
+        costBefore: this.#openCostBefore,
+        costAfter: this.#openCostAfter,
+        deliveredCost: this.#openDeliveredCost,
+      },
       openedTick: this.#batchOpenedAtTick,
       createdMs: this.#batchOpenedAtMs,
       sentTick: this.#tick,
@@ -402,6 +457,7 @@ export class Pending {
       isInLeaderLog: false,
     };
     this.#openBatchCompletions = [];
+    this.#openArrivalTicks = [];
     this.#openBodyBytes = this.#openWindowCost = 0;
     return batch;
   }
@@ -412,22 +468,35 @@ export class Pending {
     return this.#waiting.get(origin.sequence);
   }
 
-  #isLate(createdTick: number): boolean {
-    return this.#tick - createdTick >= this.#waitTicksMax;
-  }
-
-  #rejectLate(batch: Batch): void {
-    this.#failedCount += batch.completions.length;
-    this.#uncount(batch, { isApplied: false });
-    rejectAll(batch.completions, this.#timeoutError(batch));
+  /**
+   * Moves the callers whose timeout has passed from a batch to `late`. Their commands stay in it.
+   * @returns whether the batch has callers left.
+   */
+  #takeLate(
+    completions: Completions,
+    arrivalTicks: readonly number[],
+    late: LateCommand[],
+  ): boolean {
+    for (const [i, completion] of completions.entries()) {
+      const arrivalTick = arrivalTicks[i] ?? 0;
+      if (completion === undefined || this.#tick - arrivalTick < this.#waitTicksMax) continue;
+      completions[i] = undefined;
+      const error = arrivalTick <= this.#electionTick ? errTimeoutLeaderFail : errTimeout;
+      late.push({ completion, error });
+    }
+    return completions.some((completion) => completion !== undefined);
   }
 
   #uncount(batch: Batch, { isApplied }: { readonly isApplied: boolean }): void {
-    const latencyMs = (this.#times?.nowMs() ?? 0) - batch.createdMs;
-    const cost = batch.windowCost;
-    this.#times?.requests.onBatch(batch.data, latencyMs, isApplied);
-    this.#window.release(cost);
-    if (isApplied) this.#window.adapt({ cost, latencyMs, isLimiting: this.#queue.length > 0 });
+    const { windowMark: mark, windowCost: cost, createdMs: startMs } = batch;
+    const endMs = this.#times?.nowMs() ?? 0;
+    this.#times?.requests.onBatch(batch.data, endMs - startMs, isApplied);
+    this.#window.cost -= cost;
+    if (isApplied) {
+      const memberCount = this.#options.memberCount?.() ?? 1;
+      const isLimiting = this.#queue.length > 0;
+      this.#window.adapt({ mark, cost, startMs, endMs, memberCount, isLimiting });
+    }
     this.commands -= batch.completions.length;
     this.#bodyBytes -= batch.bodyBytes;
   }
@@ -435,10 +504,6 @@ export class Pending {
   #proposeAgain(batches: readonly Batch[]): void {
     for (const batch of batches) batch.sentTick = this.#tick;
     proposeInGroups(batches, this.#propose);
-  }
-
-  #timeoutError(batch: Batch): EtcdError {
-    return batch.createdTick <= this.#electionTick ? errTimeoutLeaderFail : errTimeout;
   }
 }
 
@@ -460,15 +525,23 @@ function proposeInGroups(batches: readonly Batch[], propose: ProposeBatches): vo
 
 /** Passes the outcomes to the callers, which are in the same order. */
 export function completeAll(
-  completions: readonly ProposalCompletion[],
+  completions: Readonly<Completions>,
   outcomes: readonly Outcome[],
 ): void {
   for (let i = 0; i < completions.length; i++) {
     const outcome = outcomes[i];
-    if (outcome !== undefined) completions[i]?.onOutcome(outcome);
+    const completion = completions[i];
+    if (outcome === undefined || completion === undefined) continue;
+    if (outcome.kind !== "rejected") completion.call?.onPossibleEffect?.();
+    completion.onOutcome(outcome);
   }
 }
 
-function rejectAll(completions: readonly ProposalCompletion[], error: EtcdError): void {
-  for (const completion of completions) completion.onRejected(error);
+/** Rejects commands that may have been proposed. */
+function rejectAll(completions: Readonly<Completions>, error: EtcdError): void {
+  assert(isOutcomeUnknown(error), "the error of a proposed command promises nothing");
+  for (const completion of completions) {
+    completion?.call?.onPossibleEffect?.();
+    completion?.onRejected(error);
+  }
 }

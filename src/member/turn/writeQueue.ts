@@ -8,7 +8,7 @@ import {
   type ClientKey,
   FairQueue,
 } from "../../base/fairQueue.ts";
-import type { CommandKind } from "../../state/apply/command.ts";
+import { type CommandKind, commandCountOf } from "../../state/apply/command.ts";
 import { clientOf } from "../requester.ts";
 import type { ProposalCompletion } from "../service.ts";
 
@@ -16,6 +16,8 @@ import type { ProposalCompletion } from "../service.ts";
 const commandCost = 2_048;
 /** The cost of a command: its bytes, and a fixed amount. */
 export const costOf = (body: Uint8Array): number => body.length + commandCost;
+export const costOfBatch = (data: Uint8Array): number =>
+  data.length + commandCost * commandCountOf(data);
 
 /** The last accepted command may exceed this limit. */
 export const queuedBytesMax = 128 << 20;
@@ -31,17 +33,23 @@ export interface QueuedCommand {
   readonly arrivalTick: number;
 }
 
+export interface WriteQueueOptions {
+  /** A small window also lowers the cost that may pass the queue. */
+  readonly windowCostMin: number;
+  /** Whether the command could no longer finish within its timeout. */
+  readonly isTooLate: (command: QueuedCommand) => boolean;
+}
+
 export class WriteQueue {
   readonly #queue: FairQueue<QueuedCommand>;
-  readonly #waitTicksMax: number;
+  readonly #isTooLate: (command: QueuedCommand) => boolean;
   readonly #bypassCostMax: number;
   readonly #bypassed = new Map<ClientKey, number>();
   #bypassedCost = 0;
   #bytes = 0;
 
-  /** @param windowCostMin a smaller window also lowers the cost that may pass the queue. */
-  constructor(waitTicksMax: number, windowCostMin: number) {
-    this.#waitTicksMax = waitTicksMax;
+  constructor({ windowCostMin, isTooLate }: WriteQueueOptions) {
+    this.#isTooLate = isTooLate;
     this.#bypassCostMax = Math.min(bypassCostMax, windowCostMin);
     this.#queue = new FairQueue(this.#bypassCostMax, ({ body }) => costOf(body));
   }
@@ -83,10 +91,11 @@ export class WriteQueue {
     completion.call?.withholdWindow?.(body.length);
   }
 
-  /** @returns the next command whose client still waits for it. */
+  /** @returns the next command whose client still waits for it, and that can finish in time. */
   shift(): QueuedCommand | undefined {
     for (let command = this.#queue.shift(); command; command = this.#queue.shift()) {
       if (command.completion.call?.cancelled === true) this.#reject(command, errCanceled);
+      else if (this.#isTooLate(command)) this.#reject(command, errTooManyRequests);
       else {
         this.#bytes -= command.body.length;
         return command;
@@ -96,12 +105,10 @@ export class WriteQueue {
   }
 
   /** Rejects the commands that have waited too long. They were never proposed, so clients can retry. */
-  expire(tick: number): void {
+  expire(): void {
     if (this.#queue.length === 0) return;
-    const late = this.#queue.removeWhile(
-      ({ arrivalTick }) => tick - arrivalTick >= this.#waitTicksMax,
-    );
-    for (const command of late) this.#reject(command, errTooManyRequests);
+    for (const command of this.#queue.removeWhile(this.#isTooLate))
+      this.#reject(command, errTooManyRequests);
   }
 
   rejectAll(error: EtcdError): void {

@@ -1,6 +1,7 @@
 // Limits the cost of the clients' commands that a member has in progress, so that a new command is
-// not queued behind many others in the log. The limit follows the latency of batches: it grows while
-// that stays near the lowest one seen, which is the latency of the network and the disks alone.
+// not queued behind many others in the log. As in TCP BBR, the limit is a measured delivery rate
+// multiplied by a target latency (src/docs/internals/overload.md).
+import { BaseLatency } from "./baseLatency.ts";
 
 export interface WindowBounds {
   readonly costMin: number;
@@ -9,54 +10,101 @@ export interface WindowBounds {
 
 /** The minimum is enough for the full throughput between nearby members. */
 export const defaultWindowBounds: WindowBounds = { costMin: 1 << 20, costMax: 64 << 20 };
-/** The delay that queueing may add to a batch. With distant members, it is half their latency. */
-const queueingMsMax = 15;
+/** The window during a probe of the base latency, as a share of the minimum. */
+const probeShare = 1 / 8;
+/** The least delay that queueing may add to a batch. */
+const queueingMsMin = 15;
+/** The most by which the limit grows in one round trip. */
+const growthMax = 8;
+
+/** The window at the time when a batch received its last command. */
+export interface WindowMark {
+  /** The cost in progress before and after that command was added. */
+  readonly costBefore: number;
+  readonly costAfter: number;
+  /** `WriteWindow.deliveredCost` when the batch received its first command. */
+  readonly deliveredCost: number;
+}
+
+export interface WindowSample {
+  readonly mark: WindowMark;
+  /** What the batch has taken from the window. */
+  readonly cost: number;
+  readonly startMs: number;
+  readonly endMs: number;
+  /** The members that share the log, each with a window of its own. */
+  readonly memberCount: number;
+  /** Whether commands are waiting for the window. */
+  readonly isLimiting: boolean;
+}
 
 export class WriteWindow {
+  /** Of the commands in progress. The command that crosses the limit is still admitted. */
+  cost = 0;
+  limit: number;
+  /** Of all members' batches that were applied so far. */
+  deliveredCost = 0;
+  /** The latency that a batch can expect. A single slow round trip does not raise it. */
+  expectedLatencyMs = 0;
   readonly #bounds: WindowBounds;
-  #limit: number;
-  #cost = 0;
-  #lowestLatencyMs = Number.POSITIVE_INFINITY;
+  readonly #targetMsMax: number;
+  readonly #base = new BaseLatency();
+  /** The limit outside of probes. */
+  #size: number;
+  #lastRoundTripMs = 0;
+  #lastRoundTripEndMs = Number.NEGATIVE_INFINITY;
 
-  constructor(bounds = defaultWindowBounds) {
+  /** @param targetMsMax must be well below the timeout of a request. */
+  constructor(bounds: WindowBounds, targetMsMax: number) {
     this.#bounds = bounds;
-    this.#limit = bounds.costMin;
+    this.#targetMsMax = targetMsMax;
+    this.limit = this.#size = bounds.costMin;
   }
 
-  /** The command that crosses the limit is still admitted. */
-  get isOpen(): boolean {
-    return this.#cost < this.#limit;
+  /** Called when a batch of this member was applied. */
+  adapt({ mark, cost, startMs, endMs, memberCount, isLimiting }: WindowSample): void {
+    const base = this.#base;
+    const latencyMs = endMs - startMs;
+    const probeCost = probeShare * this.#bounds.costMin;
+    const deliveredCost = this.deliveredCost - mark.deliveredCost;
+    // If members took each other's queues for the base latency, their windows would keep growing.
+    const isUnloaded =
+      mark.costBefore < probeCost &&
+      deliveredCost <= memberCount * (probeCost + mark.costAfter - mark.costBefore);
+    const isProbe = base.probeRoundTripsLeft > 0 && mark.costBefore < probeCost;
+    base.add({ startMs, endMs, isUnloaded, deliveredCost });
+    if (startMs >= this.#lastRoundTripEndMs) {
+      this.expectedLatencyMs = Math.min(latencyMs, this.#lastRoundTripMs);
+      this.#lastRoundTripMs = latencyMs;
+      this.#lastRoundTripEndMs = endMs;
+      base.onRoundTrip(endMs);
+    }
+    const targetMs = Math.min(
+      this.#targetMsMax,
+      base.unqueuedMsMax + Math.max(queueingMsMin, base.ms),
+    );
+    if (isLimiting) base.probeIfDue(startMs, targetMs);
+    if (cost > 0 && !isProbe) this.#resize(this.#gainAt(latencyMs, targetMs), cost, mark.costAfter);
+    this.limit = base.probeRoundTripsLeft > 0 ? probeCost : this.#size;
   }
 
-  take(cost: number): void {
-    this.#cost += cost;
+  /** The factor by which the cost in progress must change for a batch to take the target latency. */
+  #gainAt(latencyMs: number, targetMs: number): number {
+    if (latencyMs >= targetMs) return targetMs / latencyMs;
+    const { unqueuedMsMax } = this.#base;
+    const queuedMs = latencyMs - unqueuedMsMax;
+    const gain = queuedMs > 0 ? (targetMs - unqueuedMsMax) / queuedMs : growthMax;
+    // If all of the latency grows with the window after all, requests must still finish in time.
+    return Math.min(gain, growthMax, this.#targetMsMax / latencyMs);
   }
 
-  release(cost: number): void {
-    this.#cost -= cost;
-  }
-
-  /**
-   * Called when a batch was applied. Within one round trip, the limit can grow by a quarter or halve.
-   * The delay shows one round trip later, so faster growth would exceed its target by far.
-   * @param isLimiting whether commands are waiting for the window. Only then can it grow.
-   */
-  adapt({
-    cost,
-    latencyMs,
-    isLimiting,
-  }: {
-    cost: number;
-    latencyMs: number;
-    isLimiting: boolean;
-  }): void {
-    const { costMin, costMax } = this.#bounds;
-    const lowestMs = Math.min(this.#lowestLatencyMs, latencyMs);
-    this.#lowestLatencyMs = lowestMs;
-    if (latencyMs <= lowestMs + Math.max(queueingMsMax, lowestMs / 2)) {
-      if (isLimiting) this.#limit = Math.min(costMax, this.#limit + cost / 4);
-    } else if (this.#limit > costMin) this.#limit = Math.max(costMin, this.#limit - cost / 2);
-    // The delay remains at the smallest window, so the network or a disk may have become slower.
-    else this.#lowestLatencyMs += (latencyMs - lowestMs) / 16;
+  /** The batches of one round trip together move the size to the suitable value. */
+  #resize(gain: number, batchCost: number, costInProgress: number): void {
+    const suitable = gain * costInProgress;
+    // A client that sends little does not show that the window is too large.
+    if (gain >= 1 && suitable <= this.#size) return;
+    const roundTripCost = gain >= 1 ? costInProgress : Math.max(costInProgress, this.#size);
+    const size = this.#size + (suitable - this.#size) * Math.min(1, batchCost / roundTripCost);
+    this.#size = Math.min(this.#bounds.costMax, Math.max(this.#bounds.costMin, size));
   }
 }

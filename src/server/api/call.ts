@@ -38,6 +38,8 @@ export interface UnaryCall extends CallMetadata {
   mustWait(isLong: boolean, read: { onCapacity(): void }): boolean;
   /** Keeps the request's bytes from the client's flow-control window until the call ends. */
   withholdWindow?(bytes: number): void;
+  /** The time until the client's deadline; Infinity without one. */
+  remainingMs?(): number;
   /**
    * Calls back when `cancelled` becomes true, unless the call is already answered or cancelled.
    * Only one listener is supported.

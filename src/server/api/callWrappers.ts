@@ -57,6 +57,10 @@ export abstract class UnaryWrapper extends CallWrapper<UnaryCall> implements Una
     this.call.withholdWindow?.(bytes);
   }
 
+  remainingMs(): number {
+    return this.call.remainingMs?.() ?? Number.POSITIVE_INFINITY;
+  }
+
   onCancel(listener: () => void): void {
     this.call.onCancel(listener);
   }

@@ -119,17 +119,19 @@ export class KvService {
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const rejection = checkSize(message, this.#limits.requestBytesMax);
     if (rejection !== undefined) return call.fail(rejection);
-    // The completion names no call, so that the compaction does not wait behind clients' writes.
-    const completion: ProposalCompletion = request.physical
-      ? new PhysicalCompaction(
-          (done) => this.#member.compactionSettled(request.revision, done),
-          this.#responses,
-          call,
-        )
-      : {
-          onOutcome: (outcome) => this.#responses.outcome(call, outcome),
-          onRejected: (error) => call.fail(error),
-        };
+    const { revision, physical } = request;
+    const completion: ProposalCompletion = {
+      onOutcome: (outcome) => {
+        const respond = (): void => this.#responses.outcome(call, outcome);
+        // A physical compaction waits for the store, even if the revision was compacted earlier.
+        const isCompacted = outcome.kind !== "rejected" || outcome.error === errCompacted;
+        if (physical && isCompacted) this.#member.compactionSettled(revision, respond);
+        else respond();
+      },
+      onRejected: (error) => call.fail(error),
+      // A compaction passes the queued writes, unless they may have to create its revision.
+      ...(revision > this.#member.status().revision && { call, user: this.#responses.user }),
+    };
     this.#member.propose(CommandKind.compact, message, completion);
   };
 
@@ -174,35 +176,6 @@ class Proposal implements ProposalCompletion {
 
   onRejected(error: EtcdError): void {
     this.call.fail(error);
-  }
-}
-
-/**
- * Responds when the store has deleted the compacted rows, even if the compaction was made earlier.
- */
-class PhysicalCompaction implements ProposalCompletion {
-  readonly #whenSettled: (done: () => void) => void;
-  readonly #responses: ResponseEncoder;
-  readonly #call: UnaryCall;
-
-  constructor(
-    whenSettled: (done: () => void) => void,
-    responses: ResponseEncoder,
-    call: UnaryCall,
-  ) {
-    this.#whenSettled = whenSettled;
-    this.#responses = responses;
-    this.#call = call;
-  }
-
-  onOutcome(outcome: Outcome): void {
-    const settled = () => this.#responses.outcome(this.#call, outcome);
-    if (outcome.kind === "rejected" && outcome.error !== errCompacted) settled();
-    else this.#whenSettled(settled);
-  }
-
-  onRejected(error: EtcdError): void {
-    this.#call.fail(error);
   }
 }
 

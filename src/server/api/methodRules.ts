@@ -12,6 +12,7 @@ import {
   type UnaryMethod,
 } from "./call.ts";
 import { leaderBoundStream } from "./requireLeader.ts";
+import { WriteCall } from "./writeCall.ts";
 
 type AccessCheck = () => EtcdError | undefined;
 
@@ -20,7 +21,7 @@ export function withMethodRules(member: MemberService, handlers: MethodTable): M
   const unary = new Map<string, UnaryMethod>();
   const stream = new Map<string, StreamMethod>();
   for (const [path, handler] of handlers.unary)
-    unary.set(path, checkedUnary(member, propertiesOf(path), handler));
+    unary.set(path, checkedUnary(member, propertiesOf(path), withTrueErrors(path, handler)));
   for (const [path, handler] of handlers.stream) {
     const check = accessCheckOf(member, propertiesOf(path));
     stream.set(path, leaderBoundStream(member, check ? checkedStream(check, handler) : handler));
@@ -47,6 +48,14 @@ function accessCheckOf(
     case "handler":
       return undefined;
   }
+}
+
+function withTrueErrors(path: string, handler: UnaryMethod): UnaryMethod {
+  const { effect, duration } = propertiesOf(path);
+  // A put is on the hot path, and nothing is left to do after its command.
+  if (effect === "read" || effect === "probe" || path === "/etcdserverpb.KV/Put") return handler;
+  const isWaiter = duration !== undefined;
+  return (call, message) => handler(new WriteCall(call, isWaiter), message);
 }
 
 function checkedUnary(

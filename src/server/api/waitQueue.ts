@@ -29,6 +29,7 @@ import {
   errTooManyRequests,
 } from "../../base/errors.ts";
 import { queueEnd, queueKey, queuePrefix } from "../../base/queueKeys.ts";
+import type { ClientCall } from "../../member/requester.ts";
 import type { MemberService } from "../../member/service.ts";
 import type { WatchCalls } from "../../member/watches.ts";
 import { SortOrder, SortTarget } from "../../protocol/proto/kv.ts";
@@ -120,12 +121,16 @@ export class WaitQueue implements WatchSink {
   }
 
   /** @param spec is kept, so it must own its bytes. */
-  enter(call: Pick<UnaryCall, "onCancel">, spec: QueueSpec, completion: WaiterCompletion): void {
+  enter(
+    call: ClientCall & Pick<UnaryCall, "onCancel">,
+    spec: QueueSpec,
+    completion: WaiterCompletion,
+  ): void {
     if (this.waitingCalls >= this.#waitingMax) {
       completion.onRejected(errTooManyRequests);
       return;
     }
-    const waiter = new Waiter(this, spec, completion);
+    const waiter = new Waiter(this, call, spec, completion);
     this.#waiters.add(waiter);
     call.onCancel(() => waiter.cancel());
     waiter.start();
@@ -283,6 +288,7 @@ const isPlace = (row: Uint8Array, { key, createRevision }: QueuePlace): boolean 
 /** One call that waits to become the first. */
 class Waiter {
   readonly #queue: WaitQueue;
+  readonly #call: ClientCall;
   readonly #spec: QueueSpec;
   readonly #completion: WaiterCompletion;
   #lease: LeaseId;
@@ -291,8 +297,9 @@ class Waiter {
   #isConfirming = false;
   #isOver = false;
 
-  constructor(queue: WaitQueue, spec: QueueSpec, completion: WaiterCompletion) {
+  constructor(queue: WaitQueue, call: ClientCall, spec: QueueSpec, completion: WaiterCompletion) {
     this.#queue = queue;
+    this.#call = call;
     this.#spec = spec;
     this.#completion = completion;
     this.#lease = spec.lease;
@@ -355,6 +362,7 @@ class Waiter {
     this.#queue.commands.enqueue(
       { key, value, lease: this.#lease },
       {
+        call: this.#call,
         onDone: (result) => this.#onEnqueued(key, result),
         onRejected: (error) => this.#reject(error),
       },
@@ -384,6 +392,7 @@ class Waiter {
       place,
       { value, lease: this.#lease },
       {
+        call: this.#call,
         onDone: ({ succeeded }) => {
           if (succeeded) this.#queue.scheduleCheck(this);
           else this.#reject(errElectionNotLeader);

@@ -82,6 +82,10 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
     return this.#reply.isOver;
   }
 
+  remainingMs(): number {
+    return this.#environment.deadlines.remainingMs(this.#deadline);
+  }
+
   mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
     return this.#reply.mustWait?.(isLong, read) === true;
   }

@@ -68,6 +68,11 @@ export class DeadlineWheel {
     return this.#startMs + tick * tickMs;
   }
 
+  /** @returns Infinity without a deadline. */
+  remainingMs(deadline: Deadline | undefined): number {
+    return deadline ? this.dueMs(deadline) - this.#timers.nowMs() : Number.POSITIVE_INFINITY;
+  }
+
   /** Disarms a deadline; does nothing if it was removed or has passed. */
   remove(deadline: Deadline): void {
     if (deadline.next === deadline) return;

@@ -17,11 +17,6 @@ export const errCompressedFlag = new EtcdError(
   internal,
   "grpc: compressed flag set with identity or empty encoding",
 );
-/** Not in grpc-go: too many bytes wait for a client that does not read them. */
-export const errResponseBacklog = new EtcdError(
-  resourceExhausted,
-  "grpc: too many response bytes wait to be sent",
-);
 
 /** Not in grpc-go: the connection has reached its limit of open calls. */
 export const errTooManyStreams = new EtcdError(

@@ -4,6 +4,7 @@ import { totalBytes } from "../../base/bytes.ts";
 import {
   type EtcdError,
   errDeadlineExceeded,
+  errResponseBacklog,
   errTooManyRequests,
   StatusCode,
 } from "../../base/errors.ts";
@@ -11,7 +12,7 @@ import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "./deadlines.ts";
-import { errResponseBacklog, errTruncatedMessage } from "./errors.ts";
+import { errTruncatedMessage } from "./errors.ts";
 import { type CallHead, messagePrefix, metadataOf, rejectionIn } from "./exchange.ts";
 import { MessageReader, type MessageSink } from "./messageReader.ts";
 

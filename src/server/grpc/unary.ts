@@ -5,6 +5,7 @@ import { totalBytes } from "../../base/bytes.ts";
 import {
   type EtcdError,
   errDeadlineExceeded,
+  errResponseBacklog,
   errTooManyRequests,
   StatusCode,
 } from "../../base/errors.ts";
@@ -15,12 +16,7 @@ import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts
 import { viewOf } from "../../protocol/proto/reader.ts";
 import type { UnaryCall, UnaryMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "./deadlines.ts";
-import {
-  errManyRequestMessages,
-  errNoRequestMessage,
-  errResponseBacklog,
-  errTruncatedMessage,
-} from "./errors.ts";
+import { errManyRequestMessages, errNoRequestMessage, errTruncatedMessage } from "./errors.ts";
 import { type CallHead, messagePrefix, metadataOf, rejectionIn } from "./exchange.ts";
 import {
   MessageReader,
@@ -64,6 +60,10 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
 
   get cancelled(): boolean {
     return this.#cancelled;
+  }
+
+  remainingMs(): number {
+    return this.#call.context.deadlines.remainingMs(this.#deadline);
   }
 
   onCancel(listener: () => void): void {

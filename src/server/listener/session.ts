@@ -5,6 +5,7 @@ import { copyBytes, totalBytes } from "../../base/bytes.ts";
 import {
   EtcdError,
   errNoLeader,
+  errResponseBacklog,
   errServiceNotServed,
   errTooManyRequests,
   errUnknownMethod,
@@ -31,7 +32,7 @@ import {
   singlePartBytesMax,
   type UnaryMethod,
 } from "../api/call.ts";
-import { errNotStream, errNotUnary, errResponseBacklog } from "../grpc/errors.ts";
+import { errNotStream, errNotUnary } from "../grpc/errors.ts";
 import { LargeResponses } from "./largeResponses.ts";
 import { type CallOwner, SessionCall, SessionStream } from "./sessionCalls.ts";
 import { postedBytesMax, type SessionPort } from "./sessionPort.ts";

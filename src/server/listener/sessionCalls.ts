@@ -2,10 +2,10 @@
 
 import { joinBytes, totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
+import { errResponseBacklog } from "../../base/errors.ts";
 import { messageCostBytes, type OpenHead, StreamFlag } from "../../protocol/batch/callBatch.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { StreamCall, StreamHandler, StreamMethod, UnaryCall } from "../api/call.ts";
-import { errResponseBacklog } from "../grpc/errors.ts";
 
 /** The session as its calls and streams see it. */
 export interface CallOwner {
@@ -62,6 +62,10 @@ export class SessionCall implements UnaryCall {
 
   get cancelled(): boolean {
     return this.#ended || this.#owner.nowMs() >= this.#deadlineMs;
+  }
+
+  remainingMs(): number {
+    return this.#deadlineMs - this.#owner.nowMs();
   }
 
   mustWait(isLong: boolean, read: CapacityWaiter): boolean {

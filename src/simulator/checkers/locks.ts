@@ -27,6 +27,8 @@ export interface LockGrant {
 
 export class LockChecker {
   readonly #waiters: Waiter[] = [];
+  /** The keys of calls whose error has promised that they have no effect. */
+  readonly #rejected = new Set<string>();
 
   /** Waiter keys that still exist. */
   get liveKeys(): readonly string[] {
@@ -46,8 +48,19 @@ export class LockChecker {
       if (state === undefined && live !== undefined) live.deleted = revision;
       if (state === undefined) continue;
       check(live === undefined, name, () => `${key} is queued twice, again at ${revision}`);
+      check(
+        !this.#rejected.has(key),
+        name,
+        () => `${key} was rejected but is queued at ${revision}`,
+      );
       this.#waiters.push({ key, created: revision, deleted: Infinity });
     }
+  }
+
+  onRejected(key: string): void {
+    const wasQueued = this.#waiters.some((waiter) => waiter.key === key);
+    check(!wasQueued, name, () => `${key} is rejected after it was queued`);
+    this.#rejected.add(key);
   }
 
   onGrant({ key, createRevision, revision, floor }: LockGrant): void {

@@ -152,13 +152,15 @@ export function batchOrigin(data: Uint8Array): BatchOrigin {
   };
 }
 
+export const commandCountOf = (data: Uint8Array): number => uint32LeAt(data, countAt);
+
 /** Visits the commands in order; their bodies are bytes [from, to) of `data`. */
 export function forEachCommand(
   data: Uint8Array,
   visit: (kind: CommandKind, from: number, to: number) => void,
 ): void {
   assert(data.length >= headerBytes, "a batch has a header");
-  const count = uint32LeAt(data, countAt);
+  const count = commandCountOf(data);
   let offset = headerBytes;
   for (let position = 0; position < count; position++) {
     const kind = data[offset] as CommandKind;

@@ -92,8 +92,8 @@ export const memberMutants: readonly Mutant[] = [
     name: "late batches are never rejected",
     trap: "own",
     file: "src/member/turn/pending.ts",
-    find: `    return this.#tick - createdTick >= this.#waitTicksMax;`,
-    replace: `    return this.#tick - createdTick >= 100 * this.#waitTicksMax;`,
+    find: `this.#tick - arrivalTick < this.#waitTicksMax`,
+    replace: `this.#tick - arrivalTick < 100 * this.#waitTicksMax`,
   },
   {
     name: "a lock is granted without checking that its lease is alive",

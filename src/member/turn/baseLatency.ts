@@ -1,0 +1,72 @@
+// Estimates the latency of a batch that meets no queue, which is that of the network and the disks
+// alone. A full write window hides it, so the window is drained from time to time, as in TCP BBR.
+
+/** A batch of this member that was applied. */
+export interface LatencySample {
+  readonly startMs: number;
+  readonly endMs: number;
+  /** Whether no member had more than a probe in progress. */
+  readonly isUnloaded: boolean;
+  /** Of all members' batches that were applied between start and end. */
+  readonly deliveredCost: number;
+}
+
+/** The time for a batch's own bytes, at this rate, is not part of the base latency. */
+const nominalCostPerMs = 32_768;
+/** A probe ends after this many round trips, since other members may keep the log busy. */
+const probeRoundTripsMax = 4;
+/** The pause between two probes in target latencies. It doubles while the estimate does not rise. */
+const probePauseMin = 2;
+const probePauseMax = 32;
+
+export class BaseLatency {
+  ms = 0;
+  /** While positive, the window admits only a probe. */
+  probeRoundTripsLeft = 0;
+  /** The result of the previous measurement. */
+  #measuredMs = Number.POSITIVE_INFINITY;
+  #measuredAtMs = Number.NEGATIVE_INFINITY;
+  #probePause = probePauseMin;
+  #confirmedAtMs = 0;
+
+  /** The latency without a queue: a batch may wait for the sync in progress, and then for its own. */
+  get unqueuedMsMax(): number {
+    return 2 * this.ms;
+  }
+
+  add({ startMs, endMs, isUnloaded, deliveredCost }: LatencySample): void {
+    const latencyMs = endMs - startMs;
+    this.ms = Math.min(this.ms, latencyMs);
+    if (latencyMs <= this.unqueuedMsMax) this.#confirmedAtMs = endMs;
+    if (!isUnloaded || startMs < this.#measuredAtMs) return;
+    // A pause of the thread can delay any batch, so the estimate rises only after two round trips.
+    const measuredMs = Math.max(0, latencyMs - deliveredCost / nominalCostPerMs);
+    const ms = Math.min(measuredMs, this.#measuredMs);
+    this.#probePause = isMuchHigher(ms, this.ms)
+      ? probePauseMin
+      : Math.min(probePauseMax, 2 * this.#probePause);
+    this.ms = ms;
+    this.#measuredMs = measuredMs;
+    this.#measuredAtMs = endMs;
+    this.#confirmedAtMs = isMuchHigher(measuredMs, ms) ? Number.NEGATIVE_INFINITY : endMs;
+    this.probeRoundTripsLeft = 0;
+  }
+
+  onRoundTrip(nowMs: number): void {
+    if (this.probeRoundTripsLeft > 0 && --this.probeRoundTripsLeft === 0)
+      this.#confirmedAtMs = nowMs;
+  }
+
+  /**
+   * Called for each sample while commands wait for the window.
+   * @param startMs the start of the batch, so that a single stall does not cause a probe.
+   */
+  probeIfDue(startMs: number, targetMs: number): void {
+    if (this.probeRoundTripsLeft > 0 || startMs - this.#confirmedAtMs < this.#probePause * targetMs)
+      return;
+    this.probeRoundTripsLeft = probeRoundTripsMax;
+  }
+}
+
+/** Unloaded batches differ by the phase of the syncs, and a few milliseconds do not affect the window. */
+const isMuchHigher = (ms: number, thanMs: number): boolean => ms > 3 * thanMs + 10;

@@ -1,0 +1,42 @@
+// The checks of a client's write. They run when it arrives, and again when it leaves the write queue.
+import { errNoSpace } from "../base/errors.ts";
+import { hasOnlyNestedPuts, wouldTakeSpace } from "../state/apply/alarms.ts";
+import type { CommandKind } from "../state/apply/command.ts";
+import type { Admission } from "./admission.ts";
+import type { AppliedState } from "./appliedState.ts";
+import type { ProposalCompletion } from "./service.ts";
+import type { Quota } from "./store/quota.ts";
+
+interface WriteCheckParts {
+  readonly admission: Admission;
+  readonly maintenance: { readonly quota: Quota };
+  readonly state: AppliedState;
+}
+
+/** @returns whether the write is rejected, within the call or when the NOSPACE alarm is active. */
+export function rejectsWrite(
+  { admission, maintenance: { quota }, state }: WriteCheckParts,
+  kind: CommandKind,
+  body: Uint8Array,
+  completion: ProposalCompletion,
+): boolean {
+  const error = admission.proposalError;
+  if (error !== undefined) completion.onRejected(error);
+  else if (!quota.hasSpace(body.length) && wouldTakeSpace(kind, body))
+    quota.reject((rejection) => completion.onRejected(rejection));
+  else if (state.current.alarms.isOutOfSpace && hasOnlyNestedPuts(kind, body))
+    completion.onRejected(errNoSpace);
+  else return false;
+  return true;
+}
+
+/** Whether further writes must wait until the store has received those of `bytesInProgress`. */
+export function mustWaitForStore(
+  { admission, maintenance: { quota }, state }: WriteCheckParts,
+  bytesInProgress: number,
+): boolean {
+  // Waiting does not help a stalled store, and only a full backlog makes its member give up requests.
+  if (state.isBacklogHigh && !admission.stalls.isDiskStalled) return true;
+  // The writes in progress may fill the quota, and it is not known yet whether they do.
+  return !quota.hasSpace(bytesInProgress) && quota.hasSpace(0);
+}

@@ -1,0 +1,66 @@
+// Keeps the errors of a write true. Some errors promise that a request had no effect, and clients
+// then send it again. The work that follows a command, such as reading a large response or waiting
+// for a lock, can fail with those errors too.
+import {
+  type EtcdError,
+  errAuthOldRevision,
+  errElectionExpired,
+  errElectionNotLeader,
+  errInvalidAuthToken,
+  errMutexExpired,
+  errPermissionDenied,
+  errTimeout,
+  errUserEmpty,
+  isOutcomeUnknown,
+} from "../../base/errors.ts";
+import type { UnaryCall } from "./call.ts";
+import { UnaryWrapper } from "./callWrappers.ts";
+
+/** A call that waits for a lock has lost its key or its permission, and its key is removed. */
+const lostPlaceMessages: ReadonlySet<string> = new Set(
+  [
+    errMutexExpired,
+    errElectionExpired,
+    errElectionNotLeader,
+    errPermissionDenied,
+    errUserEmpty,
+    errInvalidAuthToken,
+    errAuthOldRevision,
+  ].map(({ message }) => message),
+);
+
+export class WriteCall extends UnaryWrapper {
+  readonly #isWaiter: boolean;
+  #mayHaveEffect = false;
+
+  /** @param isWaiter whether the call waits for a lock or an election. */
+  constructor(call: UnaryCall, isWaiter: boolean) {
+    super(call);
+    this.#isWaiter = isWaiter;
+  }
+
+  /** See `ClientCall.onPossibleEffect`. */
+  onPossibleEffect(): void {
+    this.#mayHaveEffect = true;
+  }
+
+  get takesSharedParts(): boolean {
+    return this.call.takesSharedParts === true;
+  }
+
+  respond(message: Uint8Array): void {
+    this.call.respond(message);
+  }
+
+  respondInParts(parts: readonly Uint8Array[]): void {
+    this.call.respondInParts(parts);
+  }
+
+  override fail(error: EtcdError): void {
+    const isTrue =
+      !this.#mayHaveEffect ||
+      isOutcomeUnknown(error) ||
+      (this.#isWaiter && lostPlaceMessages.has(error.message));
+    this.call.fail(isTrue ? error : errTimeout);
+  }
+}

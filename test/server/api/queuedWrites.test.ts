@@ -1,0 +1,131 @@
+// Requests that meet the write queue, through the handlers of a whole member: their order and errors.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  type EtcdError,
+  errNoLeader,
+  errNoSpace,
+  errResponseBacklog,
+  errResponseTooLarge,
+  errTimeout,
+  isOutcomeUnknown,
+} from "../../../src/base/errors.ts";
+import { Reads } from "../../../src/member/turn/reads.ts";
+import { bindMethods } from "../../../src/server/api/methods.ts";
+import { LocalCluster, type LocalOptions } from "../../support/localCluster.ts";
+
+/** A protobuf message with the fields 1, 2, … A number must be below 128. */
+function message(...values: readonly (string | number)[]): Buffer {
+  const varint = (n: number): number[] => (n < 128 ? [n] : [(n & 127) | 128, ...varint(n >>> 7)]);
+  return Buffer.concat(
+    values.map((value, i) =>
+      typeof value === "number"
+        ? Buffer.from([8 * (i + 1), value])
+        : Buffer.concat([
+            Buffer.from([8 * (i + 1) + 2, ...varint(value.length)]),
+            Buffer.from(value),
+          ]),
+    ),
+  );
+}
+
+class Server {
+  readonly cluster: LocalCluster;
+  readonly #methods: ReturnType<typeof bindMethods>;
+
+  constructor(options: LocalOptions = {}) {
+    this.cluster = new LocalCluster(1, 1, options);
+    this.cluster.tick(30);
+    this.#methods = bindMethods(this.cluster.leader().service);
+  }
+
+  call(address: string, path: string, request: Buffer): { result: "waiting" | "ok" | EtcdError } {
+    const state: ReturnType<Server["call"]> = { result: "waiting" };
+    const end = (result: "ok" | EtcdError): void => {
+      state.result = result;
+    };
+    const method = this.#methods.unary.get(path) ?? assert.fail(path);
+    method(
+      {
+        address,
+        cancelled: false,
+        responseBytesMax: Number.POSITIVE_INFINITY,
+        metadata: () => undefined,
+        mustWait: () => false,
+        onCancel: () => {},
+        respond: () => end("ok"),
+        respondInParts: () => end("ok"),
+        fail: end,
+      },
+      request,
+    );
+    return state;
+  }
+
+  /** Sends more than the write window holds. */
+  flood(address: string, count = 8): ReturnType<Server["call"]>[] {
+    return Array.from({ length: count }, (_, i) =>
+      this.call(address, "/etcdserverpb.KV/Put", message(`key/${i}`, "x".repeat(400_000))),
+    );
+  }
+
+  async settle(): Promise<void> {
+    for (let i = 0; i < 3; i++) {
+      this.cluster.tick(1);
+      // Lock queues are checked in a microtask.
+      await Promise.resolve();
+    }
+  }
+}
+
+for (const acquire of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
+  test(`${acquire} does not pass an earlier release on its own connection`, async () => {
+    const server = new Server();
+    for (const id of [1, 2]) server.call("a", "/etcdserverpb.Lease/LeaseGrant", message(100, id));
+    server.call("a", acquire, message("job", 1));
+    await server.settle();
+    server.flood("a");
+    const release = server.call("a", "/v3lockpb.Lock/Unlock", message("job/1"));
+    const again = server.call("a", acquire, message("job", 1));
+    await server.settle();
+    const other = server.call("b", acquire, message("job", 2));
+    await server.settle();
+    assert.deepEqual([release.result, again.result, other.result], ["ok", "ok", "waiting"]);
+  });
+}
+
+test("a compaction waits for the queued writes that create its revision", async () => {
+  const server = new Server();
+  server.flood("a");
+  const compaction = server.call("a", "/etcdserverpb.KV/Compact", message(9));
+  await server.settle();
+  assert.equal(compaction.result, "ok");
+});
+
+test("queued writes do not exceed the quota by more than one of them", async () => {
+  const server = new Server({ quota: { bytes: 2_000_000 } });
+  const puts = server.flood("a", 40);
+  await server.settle();
+  const stored = puts.filter(({ result }) => result === "ok").length;
+  assert.ok(stored >= 4 && stored <= 5, `${stored} values of 400 kB were stored`);
+  assert.equal(puts.filter(({ result }) => result === errNoSpace).length, 40 - stored);
+});
+
+test("an applied write whose long response is rejected does not promise that it had no effect", async (t) => {
+  const server = new Server();
+  server.flood("a", 40);
+  await server.settle();
+  t.mock.method(Reads.prototype, "addLong", (read: Parameters<Reads["addLong"]>[0]) =>
+    read.onRejected(errNoLeader),
+  );
+  const deletion = server.call("a", "/etcdserverpb.KV/DeleteRange", message("key/", "key0", 1));
+  await server.settle();
+  assert.equal(deletion.result, errTimeout);
+});
+
+test("a write whose response cannot be sent may have been applied", () => {
+  assert.deepEqual(
+    [errResponseTooLarge(2, 1), errResponseBacklog, errNoLeader, errNoSpace].map(isOutcomeUnknown),
+    [true, true, false, false],
+  );
+});
