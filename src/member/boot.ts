@@ -62,7 +62,10 @@ export function bootMember(
     ports.onState(state.current);
     state.onReplaced(ports.onState);
   }
+  const { applied } = state.current;
+  const isStoreBehind = applied === 0 || applied < ports.raftLog.base().index;
   reconcileLogAndStore(identity.id, ports.raftLog, state.current);
+  const hasLostStore = isStoreBehind && ports.raftLog.initialState().repair !== undefined;
   if (identity.forceAlone) forceAlone(identity, ports, bootRaft(config, ports, state));
   const raft = bootRaft(config, ports, state);
   // Campaign at once: no other member's vote or leadership could be disturbed.
@@ -79,6 +82,7 @@ export function bootMember(
     counters,
     times,
     rateLimitedLog,
+    hasLostStore,
   });
 }
 

@@ -35,6 +35,8 @@ export interface MemberContext {
   readonly times: RequestTimes;
   /** For warnings that a peer or client could cause repeatedly. */
   readonly rateLimitedLog: RateLimitedLog;
+  /** Whether this start needs a repair because the store was damaged, missing or too old. */
+  readonly hasLostStore: boolean;
 }
 
 /** Describes one start of one member. */

@@ -159,6 +159,8 @@ export class RequestService implements MemberService {
       dbQuotaBytes: Number.isFinite(settings.quota.bytes) ? settings.quota.bytes : 0,
       isLearner: membership.directory.isLearner,
       isRepairing: raft.isRepairing,
+      isDiskFull: this.#components.admission.diskSpace.isFull,
+      hasLostStore: this.#components.hasLostStore,
     };
   }
 

@@ -80,6 +80,9 @@ export interface MemberStatus {
    * a leader has repaired them.
    */
   readonly isRepairing: boolean;
+  /** During a repair: whether the store caused it, and not the log. */
+  readonly hasLostStore?: boolean;
+  readonly isDiskFull?: boolean;
 }
 
 /** Synchronous local reads of the applied state. */

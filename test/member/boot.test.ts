@@ -79,6 +79,22 @@ test("a member that joined and knows no voters yet restarts during a log repair"
   assert.equal(boot(log, storeAt(0)).internals.writeObstacle, "log repair");
 });
 
+test("the status tells whether the store or the log has caused a repair", () => {
+  const voters = [id, MemberId(2n), MemberId(3n)];
+  const base = { index: LogIndex(4), term: Term(1), membership: { ...membership, voters } };
+  const causeOf = (log: MemoryLog, applied: number): string => {
+    const { isRepairing, hasLostStore } = boot(log, storeAt(applied)).service.status();
+    return isRepairing ? (hasLostStore ? "store" : "log") : "none";
+  };
+  const [intact, damaged] = [new MemoryLog({ membership }), new MemoryLog({ membership })];
+  intact.save({ entries: [], snapshot: base }, true, () => {});
+  damaged.restart(base, { index: LogIndex(9), term: Term(1) });
+  assert.equal(causeOf(intact, 4), "none");
+  assert.equal(causeOf(intact, 0), "store");
+  assert.equal(causeOf(intact, 0), "store", "also after a restart during the repair");
+  assert.equal(causeOf(damaged, 4), "log");
+});
+
 const rows = [
   { compacted: 0, last: 9, applied: 0, reason: "the store is new: all of it comes from the log" },
   { compacted: 4, last: 9, applied: 4, reason: "the log begins right behind the store" },

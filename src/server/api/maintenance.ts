@@ -15,6 +15,7 @@ import {
 import { etcdVersion, storageVersion } from "../../base/etcdVersion.ts";
 import type { KeySpaceHash, MemberService, MemberStatus } from "../../member/service.ts";
 import {
+  AlarmAction,
   AlarmKind,
   type AlarmReply,
   DowngradeAction,
@@ -77,14 +78,12 @@ export class MaintenanceService {
     call.respond(encodeStatusResponse(this.#writer, this.#headers.current(), response));
   };
 
-  /**
-   * Queries for alarms also enter the log, as in etcd, so the response reflects that position of the
-   * log.
-   */
+  /** Unlike in etcd, a query does not enter the log, so it works on a full disk. */
   readonly alarm: UnaryMethod = (call, message) => {
     const request = decodeAlarmRequest(message);
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     if (!isKnownAlarm(request)) return call.fail(errUnknownAlarm);
+    if (request.action === AlarmAction.get) return this.#listAlarms(call, request.alarm);
     this.#member.propose(CommandKind.alarm, message, {
       onOutcome: (outcome) => {
         if (outcome.kind === "rejected") return call.fail(outcome.error);
@@ -153,6 +152,20 @@ export class MaintenanceService {
     });
   };
 
+  #listAlarms(call: UnaryCall, kind: number): void {
+    const member = this.#member;
+    const respond = (): void => {
+      const rejection = member.access.rejection ?? member.access.anyUser();
+      const alarms = member.alarms().filter((one) => kind === AlarmKind.none || one.kind === kind);
+      if (rejection !== undefined) call.fail(rejection);
+      else call.respond(encodeAlarmResponse(this.#writer, this.#headers.current(), alarms));
+    };
+    // A member with a full disk may be unable to catch up, so it responds from its own state.
+    const { isDiskFull, isRepairing } = member.status();
+    if (isDiskFull && !isRepairing) respond();
+    else member.readIndex({ onReady: respond, onRejected: (error) => call.fail(error) });
+  }
+
   #hash(
     call: UnaryCall,
     revision: number,
@@ -188,11 +201,11 @@ function alarmText({ memberId, kind }: AlarmReply): string {
   return `${member}alarm:${kind === AlarmKind.corrupt ? "CORRUPT" : "NOSPACE"} `;
 }
 
-function errorsOf({ leader, isRepairing }: MemberStatus): readonly string[] {
+function errorsOf({ leader, isRepairing, hasLostStore }: MemberStatus): readonly string[] {
   const errors = leader === noMember ? [errNoLeader.message] : [];
   if (isRepairing)
     errors.push(
-      "the log was damaged and is being repaired; the member cannot vote or serve requests",
+      `the ${hasLostStore ? "store" : "log"} was damaged and is being repaired; the member cannot vote or serve requests`,
     );
   return errors;
 }

@@ -50,6 +50,7 @@ const common: Fields = {
 };
 const byType: Readonly<Record<string, Fields>> = {
   AuthUserAddRequest: { name: "new" },
+  AlarmRequest: { action: 2 },
   RangeRequest: { sort_order: 1 },
   DowngradeRequest: { version: "3.4" },
   LockRequest: { lease: 1 },

@@ -96,9 +96,24 @@ test("Status: is served locally, and reports a missing leader", () => {
   });
 });
 
-test("Alarm: a GET request is proposed too, and its response lists the alarms", () => {
+test("Alarm: a query is a linearizable read, or a local one on a full disk", () => {
+  for (const isDiskFull of [false, true]) {
+    const member = new FakeMember();
+    const status = member.status();
+    member.status = () => ({ ...status, isDiskFull });
+    member.raised = [1, 2].map((kind) => ({ memberId: 5n, kind }));
+    const message = encodeMessage("AlarmRequest", { alarm: 2 });
+    const call = run(member, "/etcdserverpb.Maintenance/Alarm", message);
+    assert.deepEqual([member.proposed.length, member.reads.length], [0, isDiskFull ? 0 : 1]);
+    member.reads[0]?.onReady();
+    const alarms = [{ memberID: "5", alarm: 2 }];
+    assert.deepEqual(responseOf(call, "AlarmResponse"), { header: headerNow, alarms });
+  }
+});
+
+test("Alarm: a change is proposed, and its response lists the alarms", () => {
   const path = "/etcdserverpb.Maintenance/Alarm";
-  for (const fields of [{}, { alarm: 1 }, { action: 1, alarm: 2, memberID: "5" }, { action: 2 }]) {
+  for (const fields of [{ action: 1, alarm: 2, memberID: "5" }, { action: 2 }]) {
     const member = new FakeMember();
     const message = encodeMessage("AlarmRequest", fields);
     const call = run(member, path, message);
