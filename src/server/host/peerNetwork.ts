@@ -109,7 +109,7 @@ export class PeerNetwork {
     connections?: OpenConnections,
   ): Promise<void> {
     this.#requiresTls = enrollment !== undefined;
-    const rejections = new RejectionLog(this.#log);
+    const rejections = new RejectionLog(this.#log, undefined, this.#requiresTls);
     const acceptor: PeerAcceptor = {
       onMisconfigured: (rejection) => rejections.note(rejection, false),
       accept: (request, stream, head) => {
@@ -152,6 +152,7 @@ export class PeerNetwork {
       log: this.#log,
       limits: { redialMsMax },
       local: this.#ports,
+      isEnrolled: this.#requiresTls,
       ...(this.#tls === undefined ? {} : { tls: this.#tls }),
       peerStatus: (id, { logId, peerUrls }) => {
         const status = peerStatus(id, logId);

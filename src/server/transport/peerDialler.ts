@@ -33,6 +33,8 @@ export interface DialTarget {
   readonly random: Random;
   readonly log: Log;
   readonly tls: PeerTls | undefined;
+  /** See `SocketLinkOptions`. */
+  readonly isEnrolled?: boolean | undefined;
   readonly peerStatus: PeerStatusOf;
   /** The peer reports that this member is permanently excluded. */
   readonly onExcluded: (reason: Exclusion) => void;
@@ -159,7 +161,7 @@ export class PeerDialler {
 
   #onFailure(address: string, reason: string): void {
     this.#addressIndex++;
-    const { log, peer } = this.#target;
+    const { log, peer, isEnrolled } = this.#target;
     const { connectionKind } = this.#options;
     // Log each address once for each reason, not once for each attempt: a peer may be down for
     // days.
@@ -169,7 +171,7 @@ export class PeerDialler {
       address,
       lane: connectionKind,
       why: reason,
-      ...outgoingHint(address, reason),
+      ...outgoingHint(address, reason, isEnrolled),
       failures: this.#failures,
     });
     this.#reasons.set(address, reason);

@@ -13,9 +13,11 @@ export interface Rejected {
 
 export class RejectionLog {
   readonly #log: Log;
+  readonly #isEnrolled: boolean;
   readonly #rateLimited: RateLimitedLog;
 
-  constructor(log: Log, clock: Clock = steadyClock) {
+  constructor(log: Log, clock: Clock = steadyClock, isEnrolled = false) {
+    this.#isEnrolled = isEnrolled;
     this.#log = log;
     this.#rateLimited = new RateLimitedLog(log, clock);
   }
@@ -32,7 +34,7 @@ export class RejectionLog {
     else
       this.#rateLimited.warn(`${sender} ${reason}`, message, {
         ...fields,
-        ...incomingHint(reason),
+        ...incomingHint(reason, this.#isEnrolled),
       });
   }
 

@@ -4,6 +4,7 @@ type Hints = readonly (readonly [error: RegExp, hint: string])[];
 
 const untrusted = /unable.to.(verify|get)|self.signed|signature.failure/i;
 const outOfDate = /has.expired|not.yet.valid/i;
+const renewal = "renew the certificate, or correct the system clock";
 
 const atBothEnds: Hints = [
   [
@@ -18,7 +19,20 @@ const atBothEnds: Hints = [
     /with 426|not a WebSocket upgrade/,
     "a proxy dropped the WebSocket upgrade: it must use HTTP/1.1 and forward the Upgrade and Connection headers",
   ],
-  [outOfDate, "renew the certificate, or correct the system clock"],
+  [outOfDate, renewal],
+];
+
+/** For a member of `init` or `join`, which has no flags for its membership or its CAs. */
+const enrolled: Hints = [
+  [
+    /cluster ID mismatch/,
+    "the members belong to different clusters, as after a recovery: stop the members of the previous cluster, empty their data directories, and run quorlet join on their hosts",
+  ],
+  [outOfDate, renewal],
+  [
+    new RegExp(`${untrusted.source}|failed to verify client certificate`, "i"),
+    "the members have different CAs, as after a recovery or a rotation: stop the member that has the previous CAs, empty its data directory, and run quorlet join on its host",
+  ],
 ];
 
 const outgoing: Hints = [
@@ -83,14 +97,18 @@ const joining: Hints = [
   ...outgoing,
 ];
 
-function find(hints: Hints, error: string): { readonly hint?: string } {
-  const hint = [...atBothEnds, ...hints].find(([pattern]) => pattern.test(error))?.[1];
+type Hint = { readonly hint?: string };
+
+function find(hints: Hints, error: string, isEnrolled = false): Hint {
+  const all = [...(isEnrolled ? enrolled : []), ...atBothEnds, ...hints];
+  const hint = all.find(([pattern]) => pattern.test(error))?.[1];
   return hint === undefined ? {} : { hint };
 }
 
-export const outgoingHint = (url: string, error: string): { readonly hint?: string } =>
-  find(outgoing, `${url} ${error}`);
+export const outgoingHint = (url: string, error: string, isEnrolled?: boolean): Hint =>
+  find(outgoing, `${url} ${error}`, isEnrolled);
 
-export const joinHint = (error: string): { readonly hint?: string } => find(joining, error);
+export const joinHint = (error: string): Hint => find(joining, error);
 
-export const incomingHint = (error: string): { readonly hint?: string } => find(incoming, error);
+export const incomingHint = (error: string, isEnrolled?: boolean): Hint =>
+  find(incoming, error, isEnrolled);

@@ -71,6 +71,8 @@ export interface SocketLinkOptions {
   readonly local?: PortLink;
   /** For peers with https addresses. */
   readonly tls?: PeerTls;
+  /** Whether `init` or `join` has set up this member. It selects the hints in the log. */
+  readonly isEnrolled?: boolean;
   /**
    * What this member knows about another one. Missing: the peers set with `setPeer` are members.
    */
@@ -102,7 +104,7 @@ export class SocketLink implements PeerLink {
   constructor(options: SocketLinkOptions) {
     this.#options = options;
     if (options.local) options.local.onFrame = (from, frame) => this.onFrame?.(from, frame);
-    this.#rejections = new RejectionLog(options.log);
+    this.#rejections = new RejectionLog(options.log, steadyClock, options.isEnrolled);
     this.#errors = new RateLimitedLog(options.log, steadyClock);
     this.#peerStatus = options.peerStatus ?? ((id) => (this.#peers.has(id) ? "member" : "unknown"));
     this.#limits = { ...defaultSocketLinkLimits, ...options.limits };
@@ -135,7 +137,7 @@ export class SocketLink implements PeerLink {
   setPeer(id: MemberId, ...addresses: readonly string[]): void {
     this.removePeer(id);
     this.#options.local?.detach(id);
-    const { self, random, log, tls, onExcluded } = this.#options;
+    const { self, random, log, tls, isEnrolled, onExcluded } = this.#options;
     const target = {
       self,
       peer: id,
@@ -143,6 +145,7 @@ export class SocketLink implements PeerLink {
       random,
       log,
       tls,
+      isEnrolled,
       peerStatus: this.#peerStatus,
       onExcluded: (reason: Exclusion) => onExcluded?.(reason, id),
     };
