@@ -1,6 +1,7 @@
 // The values of a member from which its metrics are written.
 
 import type { MemberId } from "../base/brand.ts";
+import type { RecoveryMethod } from "../state/apply/historyId.ts";
 import type { Components } from "./components.ts";
 import type { MemberCounters } from "./counters.ts";
 import type { MemberStatus } from "./service.ts";
@@ -31,6 +32,7 @@ export interface MemberNumbers {
   readonly nowMs: number;
   readonly quota: QuotaNumbers;
   readonly authRevision: number;
+  readonly recoveryMethod: RecoveryMethod | undefined;
   readonly keys: number;
   readonly compactedRevision: number;
   /** Applied bytes that are not written to the store yet. */
@@ -75,6 +77,7 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
     nowMs: ports.clock.nowMs(),
     quota: maintenance.quota.numbers,
     authRevision: applier.auth.revision,
+    recoveryMethod: applier.recoveryMethod,
     keys: applier.store.liveKeyCount,
     compactedRevision: applier.store.compactedRevision,
     unflushedBytes: applier.unflushedBytes,

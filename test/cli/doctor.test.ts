@@ -49,7 +49,7 @@ test("doctor reports the loss of etcd members", { skip: !program && noEtcdReason
   await loseMembers(cluster, "3");
 });
 
-test("doctor counts a voter with a hung or full disk as failed", async () => {
+test("doctor counts a voter with a hung or full disk as failed, and alarm list works there", async () => {
   await using cluster = await Cluster.start({ members: 3 });
   const client = cluster.client();
   const args = ["doctor", "--command-timeout=60s", `--endpoints=${cluster.endpoints}`];
@@ -66,6 +66,12 @@ test("doctor counts a voter with a hung or full disk as failed", async () => {
       assert.match(stdout, expected);
       assert.equal(code, 1);
     }, fault);
+    if (fault === "fillDisk") {
+      const at = [`--endpoints=${cluster.endpoints[2]}`, "--command-timeout=60s"];
+      assert.match((await ownCtl({ args: ["put", "a", "2", ...at] })).stderr, /space exceeded/);
+      const alarms = await ownCtl({ args: ["alarm", "list", ...at] });
+      assert.deepEqual([alarms.code, alarms.stderr], [0, ""]);
+    }
     cluster.faults.heal();
   }
 });
@@ -210,6 +216,20 @@ test("a voter under log repair is reported and does not count towards fault tole
   const { problems, failuresTolerated } = diagnose(membersWith({ errors }));
   assert.match(problems.flatMap(Object.values).join(" "), /m1 .*repaired.*Keep the other voters/);
   assert.equal(failuresTolerated, 0);
+});
+
+test("a recovery is unfinished until the cluster has three voters", () => {
+  for (const [recoveryMethod, isOfInit, count, expected] of [
+    ["restore", true, 1, /only one voter.*run join/],
+    ["restore", true, 2, /only 2 voters/],
+    ["restore", true, 3, /^$/],
+    ["restore", false, 1, /^$/],
+    ["force-new-cluster", false, 1, /only one voter.*member add/],
+    [undefined, true, 1, /^$/],
+  ] as const) {
+    const { problems } = diagnose(membersWith({ recoveryMethod }, count), undefined, { isOfInit });
+    assert.match(problems.flatMap(Object.values).join(" "), expected);
+  }
 });
 
 test("fault tolerance accounts for relays, learners and members that only peers reach", () => {

@@ -1,29 +1,52 @@
-// The command doctor: checks a cluster and prints each problem with its remedy.
+// The command doctor: checks a cluster or a stopped member, and prints each problem with its remedy.
 
 import { type Call, command } from "../command.ts";
+import type { Problem } from "../doctor/comparison.ts";
 import { diagnose } from "../doctor/diagnosis.ts";
 import { settingNotes, slowedClientNotes } from "../doctor/notes.ts";
 import { reportLines } from "../doctor/report.ts";
 import { surveySpace } from "../doctor/space.ts";
 import { survey } from "../doctor/survey.ts";
 import { badArguments, Failure } from "../failure.ts";
+import type { FlagTable } from "../flags/clientSyntax.ts";
 import { isInitAuthority } from "../setup/rotationAdvice.ts";
 
-export const doctor = command({}, async (call) => {
+const flags = {
+  "wal-dir": {
+    kind: "text",
+    help: "with --data-dir: the log of a stopped member, if it was moved",
+  },
+} as const satisfies FlagTable;
+
+export const doctor = command(flags, async (call) => {
   if (call.words.length > 0)
     throw badArguments(`doctor takes no arguments, got "${call.words[0]}"; use --endpoints`);
+  const { given } = call.line;
+  const dataDir = given.has("endpoints") ? undefined : given.get("data-dir");
+  const walDir = call.flags["wal-dir"] || undefined;
+  if (walDir && !dataDir) throw badArguments("--wal-dir requires --data-dir, without --endpoints");
+  const stopped =
+    dataDir && (await (await import("../doctor/stopped.ts")).diagnoseStopped(dataDir, walDir));
+  if (stopped) {
+    await call.print(stopped.report);
+    return failOn(stopped.problems);
+  }
   const cluster = await call.cluster();
   const members = await survey(cluster);
   const space = await surveySpace(cluster, members);
-  const diagnosis = diagnose(members, call.commandText, space);
-  const notes = [...slowedClientNotes(members), ...(isFromInit(call) ? settingNotes(members) : [])];
+  const isOfInit = isFromInit(call);
+  const diagnosis = diagnose(members, call.commandText, { space, isOfInit });
+  const notes = [...slowedClientNotes(members), ...(isOfInit ? settingNotes(members) : [])];
   await call.print({
     simple: () => reportLines(diagnosis, notes),
     json: () => ({ ...diagnosis, notes }),
   });
-  const { length } = diagnosis.problems;
-  if (length > 0) throw new Failure(`found ${length} ${length === 1 ? "problem" : "problems"}`);
+  failOn(diagnosis.problems);
 });
+
+function failOn({ length }: readonly Problem[]): void {
+  if (length > 0) throw new Failure(`found ${length} ${length === 1 ? "problem" : "problems"}`);
+}
 
 function isFromInit({ line, globals }: Pick<Call, "line" | "globals">): boolean {
   const { cacert } = globals();

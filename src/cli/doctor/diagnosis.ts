@@ -9,6 +9,7 @@ const roundTripMsMax = 500;
 /** etcd rejects writes at this gap between the commit index and the applied index. */
 const lagEntriesMax = 5_000;
 const skewMsMax = 1_000;
+const tolerantVotersMin = 3;
 const certificateDaysMin = 14;
 const quotaPercentMax = 100 * nearlyFullShare;
 
@@ -21,13 +22,17 @@ export type Diagnosis = {
   readonly problems: readonly Problem[];
 };
 
-/**
- * @param space what fills the fullest store, if that is known.
- */
+interface Context {
+  /** What fills the fullest store, if that is known. */
+  readonly space?: SpaceAdvice | undefined;
+  /** Whether `init` has set up the cluster. */
+  readonly isOfInit?: boolean;
+}
+
 export function diagnose(
   members: Members,
   unquoted: CommandText = (...words) => `quorlet ${words.join(" ")}`,
-  space?: SpaceAdvice,
+  { space, isOfInit = false }: Context = {},
 ): Diagnosis {
   const commandText: CommandText = (...words) => `"${unquoted(...words)}"`;
   const voters = members.filter(({ isLearner }) => !isLearner);
@@ -53,7 +58,7 @@ export function diagnose(
     });
   }
   problems.unshift(...historyProblems(members), ...copyProblems(members));
-  problems.push(...settingProblems(members));
+  problems.push(...recoveryProblems(voters, isOfInit), ...settingProblems(members));
   const versions = new Set(members.flatMap(({ status }) => status?.version ?? []));
   if (versions.size > 1) {
     problems.push({
@@ -62,6 +67,24 @@ export function diagnose(
     });
   }
   return { members, failuresTolerated, problems };
+}
+
+/**
+ * A recovery begins with one member, and is finished when the cluster can survive a failure again.
+ * With etcd's flags, a restore names all of its members, so their number is intended.
+ */
+function* recoveryProblems(voters: Members, isOfInit: boolean): Generator<Problem> {
+  const methods = voters.map(({ status }) => status?.recoveryMethod);
+  const beganAlone =
+    methods.includes("force-new-cluster") || (isOfInit && methods.includes("restore"));
+  if (!beganAlone || voters.length >= tolerantVotersMin) return;
+  const step = isOfInit
+    ? "Create a token, and run join on other hosts"
+    : "Add members with member add";
+  yield {
+    problem: `The cluster was recovered, but has only ${voters.length === 1 ? "one voter" : `${voters.length} voters`}, so it cannot survive a failure.`,
+    remedy: `${step} until it has at least ${tolerantVotersMin} voters.`,
+  };
 }
 
 export const lagOf = ({ appliedIndex }: Status, members: Members): number =>
@@ -202,8 +225,12 @@ function freeSpaceRemedy(
 function remedyOf(error: string, freeSpace: () => string, disarm: string): string {
   if (error.includes("NOSPACE")) return `${freeSpace()} Then run ${disarm}.`;
   if (error.includes("CORRUPT")) return `Replace that member, then run ${disarm}.`;
-  if (isRepairError(error))
-    return "Keep the other voters running until the leader has repaired it. Its log names the cause: a damaged disk, or a restored older copy of its data.";
+  if (isRepairError(error)) {
+    const cause = error.startsWith("the store")
+      ? "Then check its disk."
+      : "Its log names the cause: a damaged disk, or a restored older copy of its data.";
+    return `Keep the other voters running until the leader has repaired it. ${cause}`;
+  }
   return "Check its log and its links to the other voters.";
 }
 

@@ -3,6 +3,7 @@ import { escapeControls } from "../../base/controlCharacters.ts";
 import { wrap } from "../flags/helpLayout.ts";
 import { operationText } from "../operations.ts";
 import { alignedLines } from "../output/columns.ts";
+import type { Problem } from "./comparison.ts";
 import { type Diagnosis, lagOf, skewMsOf } from "./diagnosis.ts";
 import type { Link, MemberState } from "./survey.ts";
 
@@ -34,6 +35,14 @@ export function reportLines(
     lines.push("", `The cluster can survive ${failuresTolerated} more voter ${noun}.`);
   }
   if (problems.length === 0) lines.push("No problems found.");
+  return [...lines, ...problemLines(problems, notes)];
+}
+
+export function problemLines(
+  problems: readonly Problem[],
+  notes: readonly string[],
+): readonly string[] {
+  const lines: string[] = [];
   for (const { problem, remedy } of problems)
     lines.push(
       "",

@@ -27,6 +27,8 @@ export type Status = {
   readonly leader: string;
   readonly version: string;
   readonly historyId?: string | undefined;
+  /** How the history began, if not with an empty cluster: "restore" or "force-new-cluster". */
+  readonly recoveryMethod?: string | undefined;
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly errors: readonly string[];
@@ -157,6 +159,7 @@ function statusOf(
     commitIndex: message.number("raftIndex"),
     appliedIndex: message.number("raftAppliedIndex"),
     errors: message.texts("errors"),
+    recoveryMethod: /^quorlet_recovery_info\{method="([\w-]+)"\} 1$/m.exec(page?.text ?? "")?.[1],
     slowedClients: slowedClientsOf(page?.text ?? ""),
     compactableRevision: revision > compacted ? revision : undefined,
     links: Object.fromEntries(peers.map((peer) => [peer, linkOf(values, id, peer)])),

@@ -40,6 +40,13 @@ export function writeSettings(text: MetricsText, settings: ServerSettings): void
     text.sample(name, Object.entries({ flag, value: `${value}` }), 1);
 }
 
+export function writeRecovery(text: MetricsText, { recoveryMethod }: MemberNumbers): void {
+  if (recoveryMethod === undefined) return;
+  const name = "quorlet_recovery_info";
+  text.family(name, "gauge", "Present if the history began with a restore or --force-new-cluster.");
+  text.sample(name, [["method", recoveryMethod]], 1);
+}
+
 /** Prometheus reserves the label `instance`. */
 export function writeInstances(text: MetricsText, peers: readonly PeerInstance[]): void {
   const ageSec = (atMs: number): number => (performance.now() - atMs) / 1_000;

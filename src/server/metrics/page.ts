@@ -8,7 +8,7 @@ import type { PeerInstance } from "../transport/instances.ts";
 import { writeConstants } from "./constantFamilies.ts";
 import type { CountedLink } from "./countedLink.ts";
 import type { DiskCounters } from "./diskCounters.ts";
-import { writeInstances, writeOperations, writeSettings } from "./doctorFamilies.ts";
+import { writeInstances, writeOperations, writeRecovery, writeSettings } from "./doctorFamilies.ts";
 import { writeFeatures } from "./features.ts";
 import { writeClients, writeGrpc } from "./grpcFamilies.ts";
 import { writeHost } from "./hostFamilies.ts";
@@ -83,6 +83,7 @@ export class MetricsPage {
     writeSnapshots(text, numbers);
     writeDefrag(text, numbers);
     writeOperations(text, numbers);
+    writeRecovery(text, numbers);
     writeLeader(text, numbers);
     writeConstants(text);
     writeHost(text, this.#sources.peerCertFile);

@@ -54,7 +54,12 @@ import { bodyOfAuthenticated } from "./authenticatedCommand.ts";
 import { type BatchOrigin, batchOrigin, CommandKind, forEachCommand } from "./command.ts";
 import { Downgrade } from "./downgrade.ts";
 import { type Command, firstRejection, type Gate, type Gates, orderedGates } from "./gates.ts";
-import { historyIdAmong, isHistoryId } from "./historyId.ts";
+import {
+  historyIdAmong,
+  isHistoryId,
+  isRenewedHistoryId,
+  type RecoveryMethod,
+} from "./historyId.ts";
 import { type Checkpoints, decodeCheckpoints, decodeExpiry, type Expiry } from "./leaseCommands.ts";
 import { checkpoint, expire, grant, grantRejection, revoke } from "./leases.ts";
 import { hasLongCompares } from "./longCompares.ts";
@@ -207,6 +212,12 @@ export class Applier {
   /** Undefined until the entry with the ID is applied; see historyId.ts. */
   get historyId(): string | undefined {
     return this.#historyId;
+  }
+
+  /** How the current history began; undefined if it began with an empty cluster. */
+  get recoveryMethod(): RecoveryMethod | undefined {
+    if ([...this.#origins.all()].some(isRenewedHistoryId)) return "force-new-cluster";
+    return this.restored && "restore";
   }
 
   get revision(): Revision {

@@ -35,6 +35,12 @@ function randomOrigin(rank: number, random: Random): BatchOrigin {
 export const isHistoryId = (origin: BatchOrigin): boolean =>
   origin.incarnation === reservedIncarnation;
 
+export type RecoveryMethod = "restore" | "force-new-cluster";
+
+/** Whether the origin is an ID from `renewedHistoryId`. */
+export const isRenewedHistoryId = (origin: BatchOrigin): boolean =>
+  isHistoryId(origin) && origin.sequence > middleRank;
+
 /** @returns the ID in force as 16 hexadecimal digits; undefined if there is none yet. */
 export function historyIdAmong(origins: Iterable<BatchOrigin>): string | undefined {
   const [highest] = [...origins].filter(isHistoryId).sort((a, b) => b.sequence - a.sequence);

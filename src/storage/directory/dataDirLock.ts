@@ -9,7 +9,7 @@
 import { spawn, spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { closeSync, constants, openSync } from "node:fs";
+import { closeSync, constants, existsSync, openSync } from "node:fs";
 import fs from "node:fs/promises";
 import net from "node:net";
 import path from "node:path";
@@ -48,6 +48,24 @@ export async function lockDirectory(
   } catch (error) {
     throw DataDirError.from(directory, error);
   }
+}
+
+/** Whether a process holds the lock of a directory. Creates and changes no file. */
+export async function isLocked(directory: string): Promise<boolean> {
+  const file = path.join(directory, lockName);
+  if (!hasKernelLocks) return isHeld(file);
+  if (process.platform === "linux" && existsSync(file)) {
+    const shared = await lockForReading(file);
+    if (shared === undefined) return true;
+    await shared.release();
+  }
+  const socket = net.connect(await socketNameOf(directory));
+  return once(socket, "connect")
+    .then(
+      () => true,
+      () => false,
+    )
+    .finally(() => socket.destroy());
 }
 
 /**
@@ -168,18 +186,14 @@ async function flock(
 // Binding is atomic, and the kernel frees the name with the process. Device and inode make the
 // name, so that all paths to a directory share one. Linux keeps such names per network namespace.
 async function lockByName(directory: string, isThisProcess = false): Promise<DataDirLock> {
-  const { dev, ino } = await fs.stat(directory, { bigint: true });
-  const prefix = process.platform === "win32" ? "\\\\.\\pipe\\" : "\0";
+  const name = await socketNameOf(directory);
   const server = net.createServer((socket) => socket.destroy());
   await new Promise<void>((resolve, reject) => {
     server.once("error", (error) => {
       const inUse = "code" in error && error.code === "EADDRINUSE";
       reject(inUse ? new DataDirError({ kind: "inUse", directory, isThisProcess }) : error);
     });
-    server.listen(
-      `${prefix}quorlet-${dev}-${ino}${isThisProcess ? `-${process.pid}` : ""}`,
-      resolve,
-    );
+    server.listen(isThisProcess ? `${name}-${process.pid}` : name, resolve);
   });
   // The lock must not keep the process alive.
   server.unref();
@@ -187,6 +201,12 @@ async function lockByName(directory: string, isThisProcess = false): Promise<Dat
     isVisibleToAll: true,
     release: () => new Promise((resolve) => server.close(() => resolve())),
   };
+}
+
+async function socketNameOf(directory: string): Promise<string> {
+  const { dev, ino } = await fs.stat(directory, { bigint: true });
+  const prefix = process.platform === "win32" ? "\\\\.\\pipe\\" : "\0";
+  return `${prefix}quorlet-${dev}-${ino}`;
 }
 
 // 1. Link a file with our process id to the lock's name. This is atomic and fails if the name is

@@ -103,11 +103,20 @@ function setAside(directory: string): string {
 /** Completes or removes incoming stores that an earlier start left behind. */
 function settleIncoming({ directory, logBase }: StoreLocation): void {
   for (const incoming of siblings(directory, "incoming")) {
-    const isThere = fs.existsSync(path.join(incoming, dataName));
-    const finished = isThere ? readMarker(incoming) : undefined;
-    if (incomingOutcome(finished, logBase) === "take") replaceStoreFile(incoming, directory);
+    if (isAccepted(incoming, logBase)) replaceStoreFile(incoming, directory);
     fs.rmSync(incoming, { recursive: true, force: true });
   }
+}
+
+function isAccepted(incoming: string, logBase: StorePosition): boolean {
+  const isThere = fs.existsSync(path.join(incoming, dataName));
+  return incomingOutcome(isThere ? readMarker(incoming) : undefined, logBase) === "take";
+}
+
+/** The file that `recoverStoreFiles` would put in use. Changes nothing. */
+export function currentStoreFile({ directory, logBase }: StoreLocation): StoreFile {
+  const accepted = siblings(directory, "incoming").findLast((one) => isAccepted(one, logBase));
+  return storeFileIn(accepted ?? directory);
 }
 
 /** Atomic, so a crash leaves the old store or the new one. */

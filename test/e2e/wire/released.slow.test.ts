@@ -6,6 +6,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Child } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { contentsOf, stoppedReport } from "../../setup/support.ts";
 import { onEachEngine } from "../../storage/storeFixture.ts";
 import { projectRoot, serverEntry } from "../../support/paths.ts";
 
@@ -82,7 +83,7 @@ async function checkPermissions(endpoint: string): Promise<void> {
 }
 
 const releases = join(projectRoot, "test/e2e/wire/released");
-const archives = ["5093567", "14dae34", "46d0862f", "6301f553"].flatMap((release) =>
+const archives = ["5093567", "14dae34", "46d0862f", "6301f553", "68ed7424"].flatMap((release) =>
   ["dev-stopped", "dev-killed", "serve"].map((name) => `${release}/${name}`),
 );
 
@@ -102,6 +103,15 @@ for (const archive of archives) {
       : ["--client-ports", "0,0,0"];
     const verb = name.endsWith("serve") ? "serve" : "dev";
     const want = expectedOf(`${name}.expected`);
+    const before = contentsOf(place);
+    const { members } = await stoppedReport(dataDir);
+    assert.deepEqual(contentsOf(place), before, "doctor changes nothing");
+    assert.deepEqual(
+      members.map(({ revision, faults }) => [`${revision}`, faults]),
+      Array.from({ length: verb === "dev" ? 3 : 1 }, () => [want.revision, []]),
+    );
+    const hasIds = members.every(({ historyId }) => historyId !== undefined);
+    assert.equal(hasIds, archive.startsWith("68ed7424"));
     // Once as it was left, and once as this build left it.
     for (let incarnation = 0; incarnation < 2; incarnation++) {
       const child = new Child({

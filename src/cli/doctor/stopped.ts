@@ -1,0 +1,94 @@
+// `doctor --data-dir` for a member that is not running: its state, and the remedy for its phase.
+import { escapeControls } from "../../base/controlCharacters.ts";
+import { StartError } from "../../base/startError.ts";
+import { type Phase, phaseDescriptions } from "../../setup/phase.ts";
+import {
+  readStoppedDirectory,
+  type StoppedDirectory,
+  type StoppedMember,
+} from "../../setup/stoppedDirectory.ts";
+import { DataDirError } from "../../storage/directory/dataDirError.ts";
+import { Failure } from "../failure.ts";
+import { alignedLines } from "../output/columns.ts";
+import type { Report } from "../output/report.ts";
+import type { Problem } from "./comparison.ts";
+import { problemLines } from "./report.ts";
+
+const start = "Start it, unless you have stopped it for maintenance or a recovery.";
+const remedies: Readonly<Record<Phase, string>> = {
+  empty: "Run init or join.",
+  creating: "Repeat the init command.",
+  joining: "Repeat the join command.",
+  restoring: "Repeat the command with --from-backup, or empty the directory to discard it.",
+  unconfigured: "Run its init command to store the configuration.",
+  restored: "Stop any members of the previous cluster, and then start this one.",
+  member: start,
+  unmanaged: start,
+  dataLost:
+    "Mount its disk. If the data is lost, use join --replace while other members are running, and otherwise init --from-backup.",
+  keysLost: "Restore quorlet-pki, or run join --replace with an empty data directory.",
+  removed: "To add this host again, join with an empty data directory.",
+};
+
+const faultRemedy =
+  "Do not use --force-new-cluster on this member. While a majority of the others is running, start it so that the leader can repair it, or replace it. Otherwise continue with another member or a backup.";
+
+const comparisonNote =
+  "To choose among stopped members with the same history ID, compare their last log entries. The highest term decides, and then the highest index.";
+
+/** @returns undefined if a member is running, or if the directory has never had one. */
+export async function diagnoseStopped(
+  dataDir: string,
+  walDir: string | undefined,
+): Promise<{ readonly report: Report; readonly problems: readonly Problem[] } | undefined> {
+  const directory = await readStoppedDirectory(dataDir, walDir).catch((cause) => {
+    if (!(cause instanceof StartError || cause instanceof DataDirError)) throw cause;
+    const hint = cause.message.includes("EACCES") ? "; run this as root or as its owner" : "";
+    throw new Failure(cause.message + hint, undefined, { cause });
+  });
+  if (directory === undefined) return undefined;
+  const problems = [
+    { problem: `No member is running in ${dataDir}.`, remedy: remedies[directory.phase] },
+    ...directory.members.flatMap(faultProblems),
+  ];
+  const notes = directory.members.some(({ lastEntry }) => lastEntry) ? [comparisonNote] : [];
+  const report = {
+    simple: () => [...stateLines(directory), ...problemLines(problems, notes)],
+    json: () => ({ isRunning: false, ...directory, problems, notes }),
+  };
+  return { report, problems };
+}
+
+const faultProblems = ({ name, faults }: StoppedMember): readonly Problem[] =>
+  faults.map(({ part, reason }) => ({
+    problem: `The ${part} of ${name} cannot be used: ${reason}.`,
+    remedy: reason.includes("log is missing")
+      ? "Mount its disk, or pass its current location in --wal-dir. If it is lost, replace the member."
+      : faultRemedy,
+  }));
+
+function stateLines({ phase, clusterId, members }: StoppedDirectory): readonly string[] {
+  const rows = [
+    ["Phase:", `${phase} (${phaseDescriptions[phase]})`],
+    ...(clusterId === undefined ? [] : [["Cluster ID:", clusterId]]),
+    ...members.flatMap(memberRows),
+  ];
+  return alignedLines(rows).map((line) => escapeControls(line).trimEnd());
+}
+
+function memberRows(member: StoppedMember): readonly (readonly string[])[] {
+  const { name, id, logDirectory, historyId, lastEntry, revision, storeRevision, faults } = member;
+  const missing = faults.length > 0 ? "unknown" : "none";
+  const inStore =
+    storeRevision === undefined || storeRevision === revision
+      ? ""
+      : ` (the store alone has ${storeRevision})`;
+  return [
+    ["", ""],
+    ["Member:", `${name} (${id})`],
+    ["Log:", logDirectory],
+    ["History ID:", historyId ?? missing],
+    ["Last log entry:", lastEntry ? `term ${lastEntry.term}, index ${lastEntry.index}` : missing],
+    ["Revision:", `${revision ?? missing}${inStore}`],
+  ];
+}
