@@ -113,7 +113,7 @@ test("backup alerts fire for a stale, stopped or interrupted backup, but not for
     });
     const input_series = [...(pages.find(Boolean)?.keys() ?? [])].map((name) => ({
       series: `${name}{job="backup",instance="a"}`,
-      values: pages.map((page) => page?.get(name)?.samples[0]?.value ?? "_").join(" "),
+      values: pages.map((page) => page?.get(name)?.samples[0]?.value ?? "stale").join(" "),
     }));
     const exp_samples = firing.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 }));
     const expr = 'group by (alertname) (ALERTS{alertstate="firing"})';
@@ -125,6 +125,10 @@ test("backup alerts fire for a stale, stopped or interrupted backup, but not for
     scenario([], () => ({})),
     scenario([], () => ({ gaps: 1, clockSteps: 1 })),
     scenario(["QuorletBackupStale"], (nowMs) => ({ ageMs: nowMs })),
+    // A process that keeps restarting is scraped only sometimes.
+    ...[{ ageMs: 3_600_000 }, { revision: 0 }].map((changes) =>
+      scenario(["QuorletBackupStale"], (nowMs) => (nowMs % 180_000 === 0 ? changes : undefined)),
+    ),
     scenario(["QuorletBackupHoldsState"], () => ({ heldPeriods: 1 })),
     scenario(["QuorletBackupClockStepped"], (nowMs) => ({ clockSteps: +isLate(nowMs) })),
     scenario(["QuorletBackupStopped"], (nowMs) => (isLate(nowMs) ? undefined : {})),

@@ -98,7 +98,8 @@ groups:
 
       # The remaining rules need a scrape of `quorlet backup run --listen-metrics-urls`.
       - alert: QuorletBackupStale
-        expr: quorlet_backup_age_seconds > 120
+        # The ranges bridge the restarts of a process. Revision 0 means that nothing is recoverable.
+        expr: last_over_time(quorlet_backup_age_seconds[5m]) > 120 or (last_over_time(quorlet_backup_age_seconds[5m]) and last_over_time(quorlet_backup_revision[5m]) == 0)
         for: 5m
         labels:
           severity: critical
