@@ -24,7 +24,7 @@ export interface Side {
 }
 
 /** Rounds disagree if the highest ratio is more than this factor above the lowest. */
-export const agreementFactorMax = 1.25;
+const agreementFactorMax = 1.25;
 
 export const hasFailed = ({ error, runs }: Side): boolean =>
   error !== undefined || runs.some((run) => failedCount(run) > 0);

@@ -1,6 +1,7 @@
 // `bench conditions`: ordinary loads on slow disks, distant members and limited CPUs, against peers.
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type Program, quorlet } from "../harness/programs.ts";
+import { removeDir, tempDir } from "../harness/tempDir.ts";
 import { onInterruptedExit } from "../interrupt.ts";
 import {
   type BenchOptions,
@@ -22,7 +23,7 @@ import { startTarget } from "../targets/started.ts";
 import { type Cell, violationsOf } from "./cells.ts";
 import { measureCondition, type Server } from "./measure.ts";
 import { type Condition, conditions, type Load, loads } from "./plan.ts";
-import { conditionTables, figureText } from "./table.ts";
+import { cellText, conditionTables } from "./table.ts";
 
 interface Options extends Omit<BenchOptions, "peer"> {
   readonly peer: readonly string[];
@@ -44,7 +45,7 @@ export function addConditions(program: Command, commandLine: string): void {
     ).makeOptionMandatory(),
     selection("--loads <list>", "loads to run", loads),
     selection("--conditions <list>", "conditions to create", conditions),
-    duration("--duration <time>", "length of each run").default(2_000, "2s"),
+    duration("--duration <time>", "length of each run").default(1_500, "1.5s"),
     count("--rounds <n>", "runs per cell and server; one more if in doubt", 2),
     count(
       "--loss-max <percent>",
@@ -71,11 +72,15 @@ async function run(given: Options, commandLine: string): Promise<void> {
   const servers = serversOf(peers, options);
   if (flags.lossMax !== undefined && !servers.some(({ isBaseline }) => isBaseline))
     throw new Error("--loss-max requires --peer commit=REVISION or --peer build=DIR");
+  // An unusable directory would otherwise be reported as a failure of every cell.
+  removeDir(tempDir(flags.dataDir));
   const output = new Output({ name: "conditions", commandLine }, flags);
   const records: BenchResult[] = [];
   const cells: Cell[] = [];
+  let isFinished = false;
   const finish = (isPartial: boolean): void => {
-    if (cells.length === 0) return;
+    if (isFinished || cells.length === 0) return;
+    isFinished = true;
     const tables = conditionTables(cells, isPartial);
     const html = htmlPage({
       title: servers.map(({ name }) => name).join(" compared with "),
@@ -98,16 +103,16 @@ async function run(given: Options, commandLine: string): Promise<void> {
   };
   const onCell = (cell: Cell): void => {
     const position = `${cells.push(cell)}/${loads.length * conditions.length}`;
-    const reason = cell.sides[0]?.unavailable;
-    const figures = cell.sides.map((side) => figureText(cell, side)).join(" against ");
-    // With --json, this is the only place that has the reason.
-    const text = reason ? `not measured${flags.json ? `: ${reason}` : ""}` : figures;
-    console.error(wrap(`${position} ${cell.load}, ${cell.condition}: ${text}`).join("\n"));
+    console.error(wrap(`${position} ${cellText(cell)}`).join("\n"));
   };
   using _ = onInterruptedExit(() => finish(true));
-  for (const condition of conditions)
-    await measureCondition(condition, { options, servers, loads, onResult, onCell });
-  finish(false);
+  try {
+    for (const condition of conditions)
+      await measureCondition(condition, { options, servers, loads, onResult, onCell });
+    finish(false);
+  } finally {
+    finish(true);
+  }
   for (const violation of violationsOf(cells, flags.lossMax)) {
     console.error(wrap(`FAIL: ${violation}`).join("\n"));
     process.exitCode = 1;

@@ -24,8 +24,12 @@ export interface Measurement {
 
 /** Per condition. This bounds the duration of the command on a noisy machine. */
 const extraRoundsMax = 3;
-/** Enough concurrent requests to have the common code compiled, even if each takes 100 ms. */
-const warmUp = { clients: 500, reads: 1, keySpace: 500, durations: 2 };
+/** Runs of this load continue until V8 has optimised most of the request path. */
+const warmUp = {
+  options: { clients: 1_000, reads: 1, keySpace: 500, warmup: 0 },
+  requests: 20_000,
+  runsMax: 4,
+};
 /** Each load also warms up its own code, for this share of a run. */
 const loadWarmUpShare = 0.25;
 
@@ -121,11 +125,10 @@ class Runner implements AsyncDisposable {
   async #openWarm(server: Server): Promise<Target> {
     const target = await server.open(this.#condition);
     this.#targets.set(server, target);
-    const { options: base } = this.#measurement;
-    const { durations, ...requests } = warmUp;
-    const options = { ...base, ...requests, warmup: 0, duration: durations * base.duration };
+    const options = { ...this.#measurement.options, ...warmUp.options };
     // Errors are left to the measured runs, which attribute them to a load.
-    await this.#session.run({ verb: "mixed", options, target, round: 0 });
+    for (let [runs, done] = [0, 0]; runs < warmUp.runsMax && done < warmUp.requests; runs++)
+      done += (await this.#session.run({ verb: "mixed", options, target, round: 0 })).done;
     return target;
   }
 

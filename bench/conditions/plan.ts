@@ -38,7 +38,7 @@ export const loads: readonly Load[] = [
   },
   {
     name: "gets",
-    text: "100 clients read values of 256 bytes; of 4 kB if uncached",
+    text: "100 clients read values of 256 bytes; of 4 KiB if uncached",
     verb: "range",
     options: { clients: 100, keySpace: 1_000 },
   },
@@ -94,8 +94,8 @@ export const conditions: readonly Condition[] = [
   },
 ];
 
-/** Many more values than a member can read between two evictions. */
-const uncachedValues = { keySpace: 20_000, valSize: 4_000 };
+/** Many more values than a member can read between two evictions, and too large for Quorlet's row cache. */
+const uncachedValues = { keySpace: 20_000, valSize: 4_096 };
 
 export const optionsOf = (load: Load, condition: Condition): Partial<BenchOptions> => ({
   ...condition.options,

@@ -23,13 +23,13 @@ export function conditionTables(cells: readonly Cell[], isPartial = false): read
     ...cell.sides.slice(0, hasDetails ? 2 : 1).map((side) => figureText(cell, side)),
     ...cell.sides.slice(1).map((peer) => ratioText(cell, peer)),
   ]);
-  const used = new Set(
+  const used = new Set<string>(
     cells.flatMap((cell) =>
       cell.sides.slice(1).flatMap((peer) => (ratioOf(cell, peer) ? marksOf(cell, peer) : [])),
     ),
   );
   const legend = Object.entries(marks).flatMap(([mark, text]) =>
-    [...used].some((one) => one === mark) ? [`(${mark}) ${text}`] : [],
+    used.has(mark) ? [`(${mark}) ${text}`] : [],
   );
   const ratios: Table = {
     title: `${isPartial ? "PARTIAL: " : ""}Speed under each condition, worst first`,
@@ -53,14 +53,24 @@ export function conditionTables(cells: readonly Cell[], isPartial = false): read
     : [ratios, { title: "Failed or not measured", head, rows: reasons, isText: true }];
 }
 
-export function figureText(cell: Cell, side: Side): string {
+/** One sentence about a finished cell. With --json, nothing else says why figures are missing. */
+export function cellText(cell: Cell): string {
+  const sides = cell.sides[0]?.unavailable ? cell.sides.slice(0, 1) : cell.sides;
+  const texts = sides.map((side) => {
+    if (side.unavailable) return `not measured (${side.unavailable})`;
+    return hasFailed(side) ? `FAILED (${failureOf(side)})` : figureText(cell, side);
+  });
+  return `${cell.load}, ${cell.condition}: ${texts.join(" against ")}`;
+}
+
+function figureText(cell: Cell, side: Side): string {
   if (hasFailed(side)) return "FAILED";
   const median = medianOf(cell, side);
   if (median === undefined) return "-";
   return `${digits(median)}${cell.isFixedRate ? " ms" : "/s"}`;
 }
 
-export function ratioText(cell: Cell, peer: Side): string {
+function ratioText(cell: Cell, peer: Side): string {
   const ratio = ratioOf(cell, peer);
   if (ratio !== undefined) return [digits(ratio.median), ...marksOf(cell, peer)].join(" ");
   if (hasFailed(peer)) return "peer failed";

@@ -1,0 +1,114 @@
+// The table and the exit code of `bench conditions`.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  type Cell,
+  isInDoubt,
+  marksOf,
+  ratioOf,
+  type Side,
+  violationsOf,
+} from "../../bench/conditions/cells.ts";
+import { conditionTables } from "../../bench/conditions/table.ts";
+import { textTable } from "../../bench/report/table.ts";
+import type { BenchResult } from "../../bench/result.ts";
+import { targetsOf } from "../../bench/targets/openTarget.ts";
+import { resultOf } from "./support.ts";
+
+const side = (name: string, rates: readonly number[], more: Partial<BenchResult> = {}): Side => ({
+  name,
+  isBaseline: name === "old",
+  runs: rates.map((perSec) => resultOf({ perSec, ...more })),
+});
+
+const cell = (load: string, ...sides: Side[]): Cell => ({
+  condition: "quarter-core",
+  load,
+  isFixedRate: false,
+  sides,
+});
+
+const old = side("old", [100, 100]);
+const against = (rates: readonly number[], more = {}): Cell =>
+  cell("gets", side("quorlet", rates, more), old);
+
+test("a ratio above 1 means faster, for throughput and for latency at a fixed rate", () => {
+  assert.equal(ratioOf(against([200, 200]), old)?.median, 2);
+  const latencyMs = { ...resultOf().latencyMs, mean: 8 };
+  const slower = { ...against([100, 100], { latencyMs }), isFixedRate: true };
+  assert.equal(ratioOf(slower, old)?.median, 0.25);
+});
+
+test("a cell is marked if its rounds disagree or its runs were disturbed", () => {
+  assert.deepEqual(marksOf(against([100, 120]), old), []);
+  assert.deepEqual(marksOf(against([100, 130]), old), ["~"]);
+  assert.deepEqual(marksOf(against([100, 100], { stealCores: 0.5 }), old), ["!"]);
+  assert.deepEqual(marksOf(against([100, 100], { load: { cpuUs: 5, busy: 1 } }), old), ["g"]);
+  assert.equal(isInDoubt(against([100, 130]), undefined), true);
+  assert.equal(isInDoubt(against([70, 70]), undefined), false);
+  assert.equal(isInDoubt(against([70, 70]), 20), true);
+});
+
+test("--loss-max fails a loss in every round against another build, but not against etcd", () => {
+  assert.deepEqual(violationsOf([against([60, 70])], 20), [
+    "gets, quarter-core: 35% slower than old",
+  ]);
+  assert.deepEqual(violationsOf([against([60, 90])], 20), []);
+  assert.deepEqual(violationsOf([against([60, 70])], undefined), []);
+  const both = cell("gets", side("quorlet", [100, 100]), old, side("etcd", [900, 900]));
+  assert.deepEqual(violationsOf([both], 20), []);
+});
+
+test("Quorlet's failed requests and an empty comparison fail the command, and a peer's do not", () => {
+  const rejected = { errors: { "too many requests": 1 } };
+  assert.deepEqual(violationsOf([against([500, 500], rejected)], undefined), [
+    "gets, quarter-core: too many requests",
+  ]);
+  const fixed = cell("lock", side("quorlet", [1, 1]), side("old", [1], rejected));
+  assert.deepEqual(violationsOf([fixed, against([100, 100])], 20), []);
+  assert.deepEqual(violationsOf([fixed], 20), ["no cell could be compared"]);
+});
+
+test("the table starts with the worst cells, explains the missing ones and fits 80 columns", () => {
+  const [own, etcd] = [side("quorlet", [100, 100]), side("etcd 3.5.30", [50, 50])];
+  const none = (name: string): Side => side(name, []);
+  const tables = conditionTables([
+    cell(
+      "gets",
+      { ...none("quorlet"), unavailable: "root is required" },
+      none("old"),
+      none("etcd"),
+    ),
+    cell("small-puts", own, old, etcd),
+    cell("steady-first", own, old, side("etcd 3.5.30", [400, 200])),
+    cell("burst", { ...none("quorlet"), error: "no leader" }, old, etcd),
+  ]);
+  assert.deepEqual(
+    tables[0]?.rows.map((row) => row.slice(1)),
+    [
+      ["burst", "FAILED", "-", "-"],
+      ["steady-first", "100/s", "1.00", "0.38 ~"],
+      ["small-puts", "100/s", "1.00", "2.00"],
+      ["gets", "-", "not measured", "not measured"],
+    ],
+  );
+  const lines = tables.flatMap(textTable);
+  assert.match(lines.join("\n"), /\(~\).*not measured: root is required.*no leader/s);
+  assert.ok(lines.every(({ length }) => length <= 80));
+});
+
+test("a condition is rejected where it would have no effect on one side", () => {
+  const conditions = { syncDelay: 1, cpuLimit: 1, uncached: true, readIops: 9, readMbps: 1 };
+  for (const [name, value] of Object.entries(conditions))
+    for (const other of [
+      { endpoints: ["127.0.0.1:1"] },
+      { embedded: true },
+      { memory: true },
+      { transport: "port" as const },
+      { peer: "zookeeper" },
+    ])
+      assert.throws(
+        () => targetsOf({ members: 1, connection: { access: {} }, [name]: value, ...other }),
+        /^Error: --(sync|cpu|uncached|read)\S* cannot be used with/,
+      );
+});
