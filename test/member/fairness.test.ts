@@ -1,12 +1,12 @@
 // One client's writes and reads do not delay or displace those of the others.
 import assert from "node:assert/strict";
 import test from "node:test";
-import { MemberId, noLease } from "../../src/base/brand.ts";
+import { MemberId, noLease, Revision } from "../../src/base/brand.ts";
 import { errCanceled, errTimeout, errTooManyRequests } from "../../src/base/errors.ts";
 import { backlogBytesMax } from "../../src/member/appliedState.ts";
 import type { ReadCompletion } from "../../src/member/service.ts";
-import { Pending } from "../../src/member/turn/pending.ts";
-import { Reads } from "../../src/member/turn/reads.ts";
+import { completeAll, Pending } from "../../src/member/turn/pending.ts";
+import { Reads, readsMax, reservedReadsPerClient } from "../../src/member/turn/reads.ts";
 import { ReadyReads } from "../../src/member/turn/readyReads.ts";
 import { queuedBytesMax } from "../../src/member/turn/writeQueue.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
@@ -141,6 +141,17 @@ test("each command of a batch has its own timeout", () => {
   assert.deepEqual(writes.applied, ["new"]);
 });
 
+test("the rows that were kept for the response of a timed-out command are released", () => {
+  const unread = {
+    rows: [],
+    isRead: false,
+    read: () => 0,
+    close: () => void (unread.isRead = true),
+  };
+  completeAll([undefined], [{ kind: "put", revision: Revision(2), prevRow: undefined, unread }]);
+  assert.equal(unread.isRead, true);
+});
+
 test("a queued write that its client has abandoned is not proposed", () => {
   const writes = new Writes();
   const greedy = writes.flood(5);
@@ -214,6 +225,25 @@ test("reads that do not fit into a turn are shared between clients by their time
   assert.equal(served.filter((name) => name === "quick").length, 32);
   while (!ready.isEmpty) turn();
   assert.equal(served.length, 132);
+});
+
+test("at the limit of unanswered reads, a client that has sent few is still served", () => {
+  const reads = new Reads({
+    incarnation: 0,
+    waitTicksMax: 70,
+    retryTicks: 5,
+    nowMs: () => 0,
+    requestReadIndex: () => {},
+  });
+  const rejected: string[] = [];
+  const add = (address: string, count: number): void => {
+    const call = { address, cancelled: false };
+    const read = { call, onReady: () => {}, onRejected: () => void rejected.push(address) };
+    for (let i = 0; i < count; i++) reads.add(read);
+  };
+  add("greedy", readsMax + reservedReadsPerClient + 1);
+  add("bystander", reservedReadsPerClient);
+  assert.deepEqual(rejected, ["greedy"]);
 });
 
 test("a moderate read does not wait for large ones, and clients take turns with those", () => {

@@ -286,9 +286,11 @@ export class Leases implements LeaseRequests {
   }
 
   #addLocal(query: LocalQuery): void {
+    // Queries must not displace other clients' renewals.
+    const countMax = query.kind === "renew" ? leaseRequestsMax : leaseRequestsMax / 2;
     if (this.#isStopped) rejectLocal(query, errStopped);
     else if (this.#view.isRepairing) rejectLocal(query, errNoLeader);
-    else if (this.#count >= leaseRequestsMax) rejectLocal(query, errTooManyRequests);
+    else if (this.#count >= countMax) rejectLocal(query, errTooManyRequests);
     else {
       this.#count++;
       this.#queuedQueries.push(query);

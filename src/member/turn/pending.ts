@@ -18,7 +18,7 @@ import {
   type CommandKind,
   restampBatch,
 } from "../../state/apply/command.ts";
-import type { Outcome } from "../../state/apply/outcome.ts";
+import { closeUnread, type Outcome } from "../../state/apply/outcome.ts";
 import type { MemberObserver } from "../observer.ts";
 import { clientOf } from "../requester.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
@@ -531,7 +531,11 @@ export function completeAll(
   for (let i = 0; i < completions.length; i++) {
     const outcome = outcomes[i];
     const completion = completions[i];
-    if (outcome === undefined || completion === undefined) continue;
+    if (outcome === undefined) continue;
+    if (completion === undefined) {
+      closeUnread(outcome);
+      continue;
+    }
     if (outcome.kind !== "rejected") completion.call?.onPossibleEffect?.();
     completion.onOutcome(outcome);
   }

@@ -2,16 +2,19 @@
 // served once the index from that round is applied on this member.
 import type { LogIndex } from "../../base/brand.ts";
 import { EtcdError, errLeaderChanged, errTimeout, errTooManyRequests } from "../../base/errors.ts";
-import type { ClientBacklog } from "../../base/fairQueue.ts";
+import type { ClientBacklog, ClientKey } from "../../base/fairQueue.ts";
 import type { Task } from "../../base/task.ts";
 import type { ReadState } from "../../raft/ready.ts";
 import { Scans } from "../scans.ts";
+import { clientOf } from "../requester.ts";
 import type { ReadCompletion } from "../service.ts";
 import { isModerate, LongReads } from "./longReads.ts";
 import { ReadyReads } from "./readyReads.ts";
 
-/** Most unanswered reads; further ones are rejected. */
-const readsMax = 200_000;
+/** Most unanswered reads. Beyond this, each client may add only a few, up to half as many again in all. */
+export const readsMax = 200_000;
+/** Per connection and tick. */
+export const reservedReadsPerClient = 100;
 /** Steps of moderate reads per turn. With only one, the long turns of a flood would prolong them. */
 const moderateStepsMax = 4;
 
@@ -54,6 +57,7 @@ export class Reads {
   readonly #moderateReads = new LongReads();
   readonly #largeReads = new LongReads();
   readonly #scans = new Scans((scan) => this.#reject([scan], errTooManyRequests));
+  readonly #reserveUsed = new Map<ClientKey, number>();
   #lastRequestId: number;
   /** Unanswered reads. */
   count = 0;
@@ -100,7 +104,7 @@ export class Reads {
   }
 
   add(completion: ReadCompletion): void {
-    if (this.count >= readsMax) {
+    if (this.count >= readsMax && !this.#takeReserve(completion)) {
       completion.onRejected(errTooManyRequests);
       return;
     }
@@ -110,7 +114,7 @@ export class Reads {
 
   /** Adds a read that has already started and needs no quorum round. */
   addLong(completion: ReadCompletion): void {
-    if (this.count >= readsMax) {
+    if (this.count >= readsMax && !this.#takeReserve(completion)) {
       completion.onRejected(errTooManyRequests);
       return;
     }
@@ -190,6 +194,7 @@ export class Reads {
    */
   tick(): void {
     this.#tick++;
+    this.#reserveUsed.clear();
     this.#rejectLate();
     for (const [requestId, round] of [...this.#rounds]) {
       if (this.#isLate(round)) {
@@ -233,6 +238,14 @@ export class Reads {
     this.#rounds.clear();
     this.#confirmed = [];
     for (const completions of waiting) this.#reject(completions, error);
+  }
+
+  #takeReserve(read: ReadCompletion): boolean {
+    const { connection } = clientOf(read);
+    const used = this.#reserveUsed.get(connection) ?? 0;
+    if (used >= reservedReadsPerClient || this.count >= 1.5 * readsMax) return false;
+    this.#reserveUsed.set(connection, used + 1);
+    return true;
   }
 
   readonly #start = (read: ReadCompletion): void => {
