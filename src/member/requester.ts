@@ -15,6 +15,8 @@ export interface ClientCall {
   remainingMs?(): number;
   /** Called before the completion of a command that was applied, or that may still be. */
   onPossibleEffect?(): void;
+  /** Called when a write leaves the queue of the write window. Only observed calls need it. */
+  onAdmitted?(): void;
 }
 
 export interface Requester {

@@ -120,6 +120,7 @@ const table = {
   "/quorlet.Inspect/Harm": { access: "user", effect: "probe", servesLearner: true, isForDashboard: true },
   "/quorlet.Inspect/Order": { access: "root", effect: "write", servesLearner: true, isForDashboard: true },
   "/quorlet.Inspect/Usage": { access: "handler", effect: "read", isStream: true, isForDashboard: true },
+  "/quorlet.Inspect/Stages": { access: "root", effect: "read", isStream: true, duration: "unbounded" },
   "/quorlet.Inspect/Activity": { access: "user", effect: "read", isStream: true, duration: "untilCanceled", isForDashboard: true },
 } as const satisfies Record<string, MethodProperties>;
 

@@ -40,6 +40,8 @@ export interface UnaryCall extends CallMetadata {
   withholdWindow?(bytes: number): void;
   /** The time until the client's deadline; Infinity without one. */
   remainingMs?(): number;
+  /** Called when a write leaves the queue of the write window. Only observed calls need it. */
+  onAdmitted?(): void;
   /**
    * Calls back when `cancelled` becomes true, unless the call is already answered or cancelled.
    * Only one listener is supported.

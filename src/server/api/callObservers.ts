@@ -1,5 +1,5 @@
-// Lets the load report and tracing observe requests of all protocols. While neither is active, a
-// request costs one test of `isActive`.
+// Lets the load report, tracing and recordings of stages observe requests of all protocols. While none
+// is active, a request costs one test of `isActive`.
 
 import { totalBytes } from "../../base/bytes.ts";
 import { type EtcdError, errCanceled } from "../../base/errors.ts";
@@ -46,6 +46,8 @@ export interface LoadObserver extends RequestObserver {
 export interface CallTrace extends RequestObserver {
   /** A read is about to start. */
   onRead(): void;
+  /** A write has left the queue of the write window. */
+  onAdmitted(): void;
 }
 
 export interface CallTracer {
@@ -61,7 +63,7 @@ export class CallObservers {
   readonly leaseHolders: LeaseHolders;
   /** Returns the name of a call's user. */
   readonly userOf: (call: CallMetadata) => string;
-  #tracer: CallTracer | undefined;
+  #tracers: readonly CallTracer[] = [];
 
   constructor(member: MemberService, userOf: (call: CallMetadata) => string) {
     this.clock = member.times;
@@ -71,12 +73,17 @@ export class CallObservers {
 
   observeLoad(load: LoadObserver | undefined): void {
     this.load = load;
-    this.isActive = load !== undefined || this.#tracer !== undefined;
+    this.isActive = load !== undefined || this.#tracers.length > 0;
   }
 
-  trace(tracer: CallTracer): void {
-    this.#tracer = tracer;
+  /** @returns a function that removes the tracer. */
+  trace(tracer: CallTracer): () => void {
+    this.#tracers = [...this.#tracers, tracer];
     this.isActive = true;
+    return () => {
+      this.#tracers = this.#tracers.filter((other) => other !== tracer);
+      this.observeLoad(this.load);
+    };
   }
 
   /** @returns the call to pass to the method. */
@@ -94,10 +101,26 @@ export class CallObservers {
   }
 
   #begin(path: string, call: CallMetadata): ObservedRequest | undefined {
-    const trace = this.#tracer?.begin(call);
+    let trace: CallTrace | undefined;
+    for (const tracer of this.#tracers) trace = combinedTrace(trace, tracer.begin(call));
     if (trace === undefined && this.load === undefined) return undefined;
     return new ObservedRequest(this, path, call, trace);
   }
+}
+
+function combinedTrace(a: CallTrace | undefined, b: CallTrace | undefined): CallTrace | undefined {
+  if (a === undefined || b === undefined) return a ?? b;
+  return {
+    onRead: () => {
+      for (const trace of [a, b]) trace.onRead();
+    },
+    onAdmitted: () => {
+      for (const trace of [a, b]) trace.onAdmitted();
+    },
+    onRequest: (request) => {
+      for (const trace of [a, b]) trace.onRequest(request);
+    },
+  };
 }
 
 /** Identifies a client without its token, which may expire while a stream runs. */
@@ -186,6 +209,10 @@ class ObservedCall extends UnaryWrapper {
   override mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
     this.#request.trace?.onRead();
     return this.call.mustWait(isLong, read);
+  }
+
+  override onAdmitted(): void {
+    this.#request.trace?.onAdmitted();
   }
 
   override onCancel(listener: () => void): void {

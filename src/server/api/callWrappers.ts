@@ -61,6 +61,10 @@ export abstract class UnaryWrapper extends CallWrapper<UnaryCall> implements Una
     return this.call.remainingMs?.() ?? Number.POSITIVE_INFINITY;
   }
 
+  onAdmitted(): void {
+    this.call.onAdmitted?.();
+  }
+
   onCancel(listener: () => void): void {
     this.call.onCancel(listener);
   }

@@ -89,7 +89,7 @@ export function bindMethods(
 
 const simpleTokensOf = (member: MemberService): Tokens => new SimpleTokens(member);
 
-/** The methods of `server/inspect` and `server/grpc/reflection.ts`. */
+/** The methods of `server/inspect`, `server/tracing` and `server/grpc/reflection.ts`. */
 type BoundElsewhere =
   | Exclude<Extract<MethodPath, `/quorlet.Inspect/${string}`>, typeof usagePath>
   | `/grpc.reflection.${string}`;

@@ -26,6 +26,7 @@ import { EnrollmentService } from "../enrollment/service.ts";
 import { withReflection } from "../grpc/reflection.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import { type HttpFrontendOptions, openHttpFrontend } from "../listener/httpFrontend.ts";
+import { StageStreams } from "../tracing/stageStreams.ts";
 import { startTracing } from "../tracing/tracing.ts";
 import { AccessFile } from "./accessFile.ts";
 import { authOptionsOf } from "./authOptions.ts";
@@ -302,12 +303,14 @@ function serve(
     userLimits: openUserLimits(start, member),
     requiresKnownUser: host.trust !== undefined,
   });
-  if (settings.tracing !== undefined) {
-    const self = { name: host.data.name, incarnation: start.message.incarnation };
-    const parts = { ...self, member, observers: bound.observers, log: host.log };
-    lifecycle.onClose(startTracing(settings.tracing, parts));
-  }
-  const methods = withReflection(bound);
+  const self = { name: host.data.name, incarnation: start.message.incarnation };
+  const observed = { ...self, member, observers: bound.observers };
+  if (settings.tracing !== undefined)
+    lifecycle.onClose(startTracing(settings.tracing, { ...observed, log: host.log }));
+  const stages = new StageStreams({ ...observed, disk: host.pages.disk, link: host.peers.link });
+  lifecycle.onClose(() => stages.close());
+  const stream = new Map([...bound.stream, ...bound.bindMore(() => stages.methods).stream]);
+  const methods = withReflection({ unary: bound.unary, stream });
   const dashboard = openDashboard(start, member, bound);
   const pages = host.pages.open(member, member.id, {
     settings,

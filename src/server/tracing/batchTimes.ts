@@ -6,6 +6,7 @@ import type { MemberObserver } from "../../member/observer.ts";
 import { type Entry, EntryKind } from "../../raft/types.ts";
 import { batchOrigin } from "../../state/apply/command.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
+import { replaceMethod } from "./replaceMethod.ts";
 
 /** Far more than a member has in progress. */
 const timedBatchesMax = 256;
@@ -16,7 +17,9 @@ export interface BatchTime {
   /** When this member began to write the batch to its log, and when that was durable. */
   saveMs: number | undefined;
   syncedMs: number | undefined;
+  /** When this member began to apply the batch, and when it had finished. */
   applyMs: number | undefined;
+  appliedMs: number | undefined;
 }
 
 export class BatchTimes implements MemberObserver {
@@ -40,10 +43,9 @@ export class BatchTimes implements MemberObserver {
     return batch?.sequence === sequence ? batch : undefined;
   }
 
-  /** Replaces the log's `save`, so that the write path has no code for this while tracing is off. */
-  timeSaves(log: Pick<RaftLog, "save">): void {
-    const save = log.save.bind(log);
-    log.save = (write, mustSync, done) => {
+  /** @returns a function that ends it. */
+  timeSaves(log: Pick<RaftLog, "save">): () => void {
+    return replaceMethod(log, "save", (save) => (write, mustSync, done) => {
       const batches = write.entries.flatMap((entry) => this.#batchOf(entry) ?? []);
       if (batches.length === 0) return save(write, mustSync, done);
       const onSynced = (): void => {
@@ -56,7 +58,7 @@ export class BatchTimes implements MemberObserver {
       });
       if (isDurable) onSynced();
       return isDurable;
-    };
+    });
   }
 
   onMessages(): void {}
@@ -69,6 +71,7 @@ export class BatchTimes implements MemberObserver {
       saveMs: undefined,
       syncedMs: undefined,
       applyMs: undefined,
+      appliedMs: undefined,
     };
   }
 
@@ -78,7 +81,10 @@ export class BatchTimes implements MemberObserver {
 
   onOutcome(sequence: number): void {
     this.answering = this.get(sequence);
-    if (this.answering !== undefined) this.answering.applyMs = this.#applyMs;
+    if (this.answering !== undefined) {
+      this.answering.applyMs = this.#applyMs;
+      this.answering.appliedMs = this.#clock.nowMs();
+    }
     queueMicrotask(() => {
       this.answering = undefined;
     });

@@ -5,6 +5,7 @@ import { isFiniteMethod } from "../../protocol/methods.ts";
 import type { CallMetadata } from "../api/call.ts";
 import type { CallTrace, CallTracer, EndedRequest } from "../api/callObservers.ts";
 import type { BatchTime, BatchTimes } from "./batchTimes.ts";
+import { phasesOf, RequestProgress, type Steps } from "./requestProgress.ts";
 import type { Phase, TraceParent, TraceRecord } from "./traceRecord.ts";
 
 export interface TracerParts {
@@ -49,29 +50,14 @@ export class Tracer implements CallTracer {
   }
 }
 
-/** Each phase with its end; undefined if the request did not get that far. */
-type Steps = readonly (readonly [Phase["name"], number | undefined])[];
-
-class RequestTrace implements CallTrace {
+class RequestTrace extends RequestProgress {
   readonly #parts: TracerParts;
   readonly #parent: TraceParent | undefined;
-  /** The batch that was open when the request arrived. */
-  readonly #sequence: number;
-  /** False while the request is handled within the event that delivered it. */
-  #hasWaited = false;
-  #readMs: number | undefined;
 
   constructor(parts: TracerParts, parent: TraceParent | undefined) {
+    super(parts.clock, parts.batches);
     this.#parts = parts;
     this.#parent = parent;
-    this.#sequence = parts.batches.lastSequence + 1;
-    queueMicrotask(() => {
-      this.#hasWaited = true;
-    });
-  }
-
-  onRead(): void {
-    if (this.#hasWaited) this.#readMs ??= this.#parts.clock.nowMs();
   }
 
   onRequest(request: EndedRequest): void {
@@ -89,28 +75,19 @@ class RequestTrace implements CallTrace {
     });
   }
 
-  #stepsOf(request: EndedRequest): Steps {
+  #stepsOf(request: EndedRequest): Steps<Phase["name"]> {
     // A lock takes several writes, and mostly waits for another client.
-    if (!this.#hasWaited || !isFiniteMethod(request.path)) return [];
-    if (request.summary()?.kind === "write") return writeSteps(this.#batch());
-    if (this.#readMs === undefined) return [];
+    if (!this.hasWaited || !isFiniteMethod(request.path)) return [];
+    if (request.summary()?.kind === "write") return writeSteps(this.batch());
+    if (this.readMs === undefined) return [];
     return [
-      ["quorum", this.#readMs],
+      ["quorum", this.readMs],
       ["read", undefined],
     ];
   }
-
-  /** A request joins a later batch if the open one is full, or if it needs a check first. */
-  #batch(): BatchTime | undefined {
-    const { batches } = this.#parts;
-    const { answering } = batches;
-    return answering !== undefined && answering.sequence >= this.#sequence
-      ? answering
-      : batches.get(this.#sequence);
-  }
 }
 
-function writeSteps(batch: BatchTime | undefined): Steps {
+function writeSteps(batch: BatchTime | undefined): Steps<Phase["name"]> {
   if (batch === undefined) return [];
   const { closedMs, saveMs, syncedMs, applyMs } = batch;
   return [
@@ -121,19 +98,6 @@ function writeSteps(batch: BatchTime | undefined): Steps {
     ["quorum", applyMs],
     ["apply", undefined],
   ];
-}
-
-/** The phases follow each other without gaps. The first step without an end lasts to the response. */
-function phasesOf(steps: Steps, { startMs, endMs }: EndedRequest): readonly Phase[] {
-  const phases: Phase[] = [];
-  let fromMs = 0;
-  for (const [name, untilMs] of steps) {
-    const toMs = Math.max(fromMs, (untilMs ?? endMs) - startMs);
-    phases.push({ name, fromMs, toMs });
-    if (untilMs === undefined) break;
-    fromMs = toMs;
-  }
-  return phases;
 }
 
 /** More precise than `Date.now`, which takes over if the system's time was set since the start. */

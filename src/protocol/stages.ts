@@ -1,0 +1,72 @@
+// Inspect.Stages: where a member's requests spend their time. It is a stream of JSON messages. The first
+// request starts a recording, and each request is answered with what was recorded since the previous one.
+// All times are milliseconds; those that name a moment are of the member's monotonic clock.
+
+export const stagesPath = "/quorlet.Inspect/Stages";
+
+/** A client asks for the stages of a request with this header, whose value is `RECORDING.NUMBER`. */
+export const markHeader = "quorlet-mark";
+
+export interface StagesRequest {
+  /** Chosen by the client. Only the value in the first request counts. */
+  readonly recording: string;
+  /** Of the requests without a mark, how many in a million are recorded, for clients that cannot set headers. */
+  readonly samplesPerMillion: number;
+}
+
+export type MemberStage =
+  | "write window"
+  | "batching"
+  | "forwarding"
+  | "log sync"
+  | "quorum"
+  | "apply"
+  | "read"
+  | "lock wait"
+  | "response";
+
+/** One request. It contains no keys, values or users. */
+export interface StageSample {
+  /** The number of its mark, or else its random number in the range from 0 to a million. */
+  readonly id: number;
+  readonly startMs: number;
+  readonly durationMs: number;
+  /** They do not overlap, and are missing if the member cannot divide the duration. */
+  readonly stages: Readonly<Partial<Record<MemberStage, number>>>;
+}
+
+/** Work of a member that may delay requests. */
+export interface Activity {
+  readonly kind: "collection" | "store commit" | "compilation";
+  readonly startMs: number;
+  readonly durationMs: number;
+}
+
+/** Totals of a member's thread. Those that come from Linux's /proc are missing on other systems. */
+export interface ThreadTotals {
+  /** Outside of the event loop's wait for events. */
+  readonly activeMs: number;
+  readonly cpuMs?: number;
+  /** Ready to run, but without a processor. */
+  readonly runQueueMs?: number;
+  /** Pages that were read from a disk. */
+  readonly majorFaults?: number;
+  /** Scheduling periods of the process's control group, and those in which it reached its CPU limit. */
+  readonly periods?: number;
+  readonly throttledPeriods?: number;
+}
+
+export interface StagesReport {
+  /** In hexadecimal. */
+  readonly id: string;
+  readonly name: string;
+  readonly isLeader: boolean;
+  readonly nowMs: number;
+  readonly samples: readonly StageSample[];
+  readonly activities: readonly Activity[];
+  readonly thread: ThreadTotals;
+  /** Totals of the log: its syncs, and the time in them and in writes. */
+  readonly log: { readonly syncs: number; readonly syncMs: number; readonly writeMs: number };
+  /** The latest round trip to the nearest voters that form a majority with this member, if it is measured. */
+  readonly roundTripMs?: number;
+}

@@ -1,0 +1,46 @@
+// How the calling thread has spent its time, from Node and from Linux's /proc.
+
+import { readFileSync } from "node:fs";
+import type { ThreadTotals } from "../../protocol/stages.ts";
+
+export function threadTotals(read: (path: string) => string = readOrEmpty): ThreadTotals {
+  const [cpuNs, runQueueNs] = numbersOf(read("/proc/thread-self/schedstat"));
+  // The name in parentheses may contain spaces. Major faults are field 12.
+  const stat = read("/proc/thread-self/stat");
+  const majorFaults = numbersOf(stat.slice(stat.lastIndexOf(")") + 1))[9];
+  return {
+    activeMs: performance.eventLoopUtilization().active,
+    ...(cpuNs !== undefined && { cpuMs: cpuNs / 1e6 }),
+    ...(runQueueNs !== undefined && { runQueueMs: runQueueNs / 1e6 }),
+    ...(majorFaults !== undefined && { majorFaults }),
+    ...throttlingOf(read),
+  };
+}
+
+/** Of the nearest control group that has a CPU limit. In a container, that is the root of the mount. */
+function throttlingOf(
+  read: (path: string) => string,
+): Pick<ThreadTotals, "periods" | "throttledPeriods"> {
+  const groups = read("/proc/self/cgroup");
+  const [, version1] = /^\d+:(?:\w+,)*cpu(?:,\w+)*:(.*)$/m.exec(groups) ?? [];
+  const [, version2] = /^0::(.*)$/m.exec(groups) ?? [];
+  const root = version1 === undefined ? "/sys/fs/cgroup" : "/sys/fs/cgroup/cpu";
+  const names = (version1 ?? version2 ?? "").split("/").filter(Boolean);
+  for (let depth = names.length; depth >= 0; depth--) {
+    const stat = read([root, ...names.slice(0, depth), "cpu.stat"].join("/"));
+    const [, periods, throttled] = /^nr_periods ([1-9]\d*)\nnr_throttled (\d+)/m.exec(stat) ?? [];
+    if (periods !== undefined)
+      return { periods: Number(periods), throttledPeriods: Number(throttled) };
+  }
+  return {};
+}
+
+const numbersOf = (text: string): readonly number[] => text.match(/\S+/g)?.map(Number) ?? [];
+
+function readOrEmpty(path: string): string {
+  try {
+    return readFileSync(path, "latin1");
+  } catch {
+    return "";
+  }
+}
