@@ -9,6 +9,8 @@
 //   .build/bundle/member.cjs, load.js, …  worker threads
 //   .build/bundle/s3Bucket.cjs            the AWS SDK, for backups in S3
 //   .build/bundle/ui                      the dashboard, compressed
+//   .build/bundle/flameGraph.js, .css     the part of a benchmark report that runs in the browser
+//   .build/bundle/*.sources.json          where each source file starts, for the profiles of `bench --explain`
 //   .build/bundle/member-*.cjs, ctl-*.cjs scripts that run from cached bytecode
 //   .build/bundle/quorlet.cjs, …          the entry points for loaders that cannot require an ES module, such as Jest's
 //   .build/bundle/types, types/cjs        declarations for ES modules and for CommonJS
@@ -77,7 +79,7 @@ const externalS3 = {
 };
 
 /** Modules that are loaded on first use. A minimal member needs none of them, and none is on a hot path. */
-const lazyModules = /^(ws|piscina|yaml|node:(child_process|(dns|fs|stream|timers)\/promises|https?|os|tls|zlib))$/;
+const lazyModules = /^(ws|piscina|yaml|node:(child_process|(dns|fs|stream|timers)\/promises|https?|inspector\/promises|os|tls|zlib))$/;
 
 /** Prefers the installed ws. The copy serves applications that are bundled and shipped without node_modules. */
 const installedOrBundledWs = `(() => {
@@ -144,11 +146,7 @@ if (!isCurrent()) {
     ],
     { inject: [nodeGlobals] },
   );
-  await bundleForNode([
-    { in: ".build/bench/cli.js", out: "bench" },
-    ".build/workers/load.js",
-    ".build/bench/path/pipelineThread.js",
-  ]);
+  await bundleBenchmark();
   await bundleTraceExporter();
   await bundleS3();
   await bundleCommonJs();
@@ -181,7 +179,7 @@ function isCurrent() {
 }
 
 async function bundleForNode(entryPoints, { plugins = [], ...options } = {}) {
-  await bundle({
+  return await bundle({
     entryPoints,
     splitting: true,
     platform: "node",
@@ -195,6 +193,30 @@ async function bundleForNode(entryPoints, { plugins = [], ...options } = {}) {
     },
     ...options,
   });
+}
+
+async function bundleBenchmark() {
+  const files = await bundleForNode([
+    { in: ".build/bench/cli.js", out: "bench" },
+    ".build/workers/load.js",
+    ".build/workers/profilerAgent.js",
+    ".build/bench/path/pipelineThread.js",
+  ]);
+  for (const file of files.filter((name) => name.endsWith(".js"))) await writeSourceIndex(file);
+  await bundle({
+    entryPoints: { flameGraph: "bench/report/flameGraphPage.mjs" },
+    format: "iife",
+    platform: "browser",
+    target: "es2023",
+    minify: true,
+    sourcemap: false,
+  });
+}
+
+/** The package has no source maps, but a profile must still name each function's file. */
+async function writeSourceIndex(file) {
+  const { sourceIndexOf, sourceIndexSuffix } = await import("../.build/bench/explain/sourceFiles.js");
+  writeFileSync(file + sourceIndexSuffix, JSON.stringify(sourceIndexOf(readFileSync(`${file}.map`, "utf8"))));
 }
 
 /**
@@ -258,6 +280,7 @@ async function bundleS3() {
 async function bundleMember() {
   const entry = ".build/workers/member.js";
   const file = await bundleScript("member", entry);
+  await writeSourceIndex(join(folder, file));
   const contents = `
     import { runScript } from "./cachedScript.mjs";
     runScript(__dirname + "/${file}", process.getBuiltinModule("node:v8").cachedDataVersionTag());`;
@@ -341,6 +364,7 @@ async function bundleDashboard() {
   }
 }
 
+/** @returns the paths of the output files. */
 async function bundle(options) {
   const { build } = await import("esbuild");
   const { metafile } = await build({
@@ -354,6 +378,7 @@ async function bundle(options) {
     ...options,
   });
   for (const path of packagesIn(metafile)) bundledPackages.add(path);
+  return Object.keys(metafile.outputs);
 }
 
 /** Copies the declarations that the entry points import. They reference the library that `await using` needs. */

@@ -2,6 +2,7 @@
 // optional fields.
 
 import { maxOf } from "../src/base/extremes.ts";
+import type { Explanation } from "./explain/explanation.ts";
 import { failuresOf } from "./failures.ts";
 import type { LatencyMs, StoredLatencies } from "./load/histogram.ts";
 import type { Timeline } from "./load/timeline.ts";
@@ -49,6 +50,8 @@ export interface BenchResult {
   readonly server: ServerFigures | undefined;
   /** Of the servers' CPU time; only with --profile. */
   readonly shares?: Shares;
+  /** Only with --explain. */
+  readonly explanation?: Explanation | undefined;
   readonly load: LoadFigures;
   /** Cores busy with anything but servers and load; undefined when the servers are unknown. */
   readonly foreignCores: number | undefined;

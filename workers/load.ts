@@ -13,9 +13,8 @@ import { runLoad } from "../bench/load/generator.ts";
 import { type Access, addressOf, GrpcConnection } from "../bench/load/grpcConnection.ts";
 import type { LoadResult, LoadTask } from "../bench/load/loadTask.ts";
 import { untilDrained } from "../bench/load/scope.ts";
-import { runApply } from "../bench/path/apply.ts";
+import { type ApplyResult, runApply } from "../bench/path/apply.ts";
 import type { ApplyTask } from "../bench/path/applyPool.ts";
-import type { BenchResult } from "../bench/result.ts";
 import { type RangesResult, type RangesTask, takeRanges as take } from "../bench/scale/ranges.ts";
 import { webSocketUrl } from "../src/client/connection/memberUrl.ts";
 import { dialNode } from "../src/client/connection/nodeSocket.ts";
@@ -49,7 +48,7 @@ function openSockets(endpoints: readonly string[], access: Access): Promise<Call
 }
 
 /** Benchmark of applying commands. It opens and closes its LMDB environment within the task. */
-export function applyCommands({ options, round }: ApplyTask): Promise<BenchResult> {
+export function applyCommands({ options, round }: ApplyTask): Promise<ApplyResult> {
   return runApply(options, round);
 }
 

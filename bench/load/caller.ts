@@ -19,8 +19,11 @@ export interface MessageStream {
 export interface Caller {
   /** True once nothing can be called any more. */
   readonly isGone: boolean;
-  /** Queues a call; it leaves at the next flush, or automatically within a reply's callback. */
-  call(path: string, message: Uint8Array, onReply: OnReply): void;
+  /**
+   * Queues a call; it leaves at the next flush, or automatically within a reply's callback.
+   * @param mark asks the member to record the call's stages. Only gRPC connections send it.
+   */
+  call(path: string, message: Uint8Array, onReply: OnReply, mark?: string): void;
   /** @throws where only unary calls are carried. */
   stream(path: string, events: StreamEvents): MessageStream;
   flush(): void;

@@ -1,16 +1,17 @@
 // One load generator. In a closed loop, each client starts an operation when its last one completes.
 // In an open loop, operations are due at a fixed rate, and latency counts from the due time.
-import { readFileSync } from "node:fs";
 import { monitorEventLoopDelay, PerformanceObserver } from "node:perf_hooks";
 import { setTimeout as delay } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
 import { failingMsMax, isPersistent } from "../../src/cli/storeQuota.ts";
+import { threadTotals } from "../../src/server/tracing/threadTotals.ts";
 import { interruptedReason } from "../failures.ts";
 import { sampleUsage } from "../measure/usage.ts";
 import { WorkloadScenario } from "../workloads/scenario.ts";
 import type { Caller, OnReply } from "./caller.ts";
 import { type Latencies, newLatencies, recordMs } from "./histogram.ts";
 import type { LoadResult, LoadTask, LoadUsage } from "./loadTask.ts";
+import { OperationSampler } from "./operationSampler.ts";
 import { KeyPicker } from "./scenarios/keys.ts";
 import { kvScenario } from "./scenarios/kv.ts";
 import { leaseScenario } from "./scenarios/leaseKeepAlive.ts";
@@ -18,6 +19,7 @@ import type { Recorder, Scenario, ScenarioParts } from "./scenarios/scenario.ts"
 import { stmScenario } from "./scenarios/stm.ts";
 import { watchScenario } from "./scenarios/watch.ts";
 import { isClosed } from "./scope.ts";
+import { passGate } from "./startGate.ts";
 import { TimelineRecorder } from "./timeline.ts";
 
 /** Further reasons are counted as "other". */
@@ -60,6 +62,7 @@ class Generator implements Recorder {
   readonly #clients: readonly Client[];
   readonly #idle: Client[] = [];
   readonly #total: number;
+  readonly #sampler: OperationSampler | undefined;
   #startedMs = 0;
   #deadlineMs = 0;
   #startedCount = 0;
@@ -70,7 +73,8 @@ class Generator implements Recorder {
   #onEnd: (() => void) | undefined;
 
   constructor(task: LoadTask, callers: readonly Caller[]) {
-    const { seed, scenario, ratePerSec, durationMs } = task;
+    const { seed, scenario, ratePerSec, durationMs, recording } = task;
+    this.#sampler = recording ? new OperationSampler({ ...task, recording }) : undefined;
     this.#task = task;
     this.#callers = callers;
     const random = seed === undefined ? {} : { random: new Prng(seed) };
@@ -88,8 +92,9 @@ class Generator implements Recorder {
   }
 
   async run(): Promise<LoadResult> {
-    const { ratePerSec, durationMs, pids, scope, startAtMs = 0 } = this.#task;
+    const { ratePerSec, durationMs, pids, scope, gate, startAtMs = 0 } = this.#task;
     await this.#scenario.prepare?.(this.#clients.map(({ caller }) => caller));
+    if (gate !== undefined) await passGate(gate);
     while (Date.now() < startAtMs && !isClosed(scope))
       await delay(Math.min(pollMs, startAtMs - Date.now()));
     const before = sampleUsage(pids);
@@ -124,6 +129,7 @@ class Generator implements Recorder {
       usage: usage.end(),
       window: { before, after: sampleUsage(pids) },
       sendDelays: this.#sendDelays,
+      sampled: this.#sampler?.operations,
     };
   }
 
@@ -192,7 +198,8 @@ class Generator implements Recorder {
       if (this.#idle.length > 0) recordMs(this.#sendDelays, nowMs - dueMs);
       this.#startedCount++;
       client.dueMs = dueMs;
-      this.#scenario.run(client.number, client.caller, client.onReply, dueMs);
+      const { caller, onReply } = this.#sampler?.begin(client.caller, client.onReply, dueMs) ?? client;
+      this.#scenario.run(client.number, caller, onReply, dueMs);
     }
   }
 
@@ -223,7 +230,7 @@ class Generator implements Recorder {
 
 /** Measures this thread from construction until `end`. */
 class UsageMonitor {
-  readonly #cpuMs = threadCpuMs();
+  readonly #before = threadTotals();
   readonly #delay = monitorEventLoopDelay({ resolution: 10 });
   readonly #observer: PerformanceObserver;
   #gcMs = 0;
@@ -241,15 +248,13 @@ class UsageMonitor {
     this.#observer.disconnect();
     // The histogram holds whole timer periods.
     const loopDelayP99Ms = Math.max(0, this.#delay.percentile(99) / 1e6 - 10);
-    return { cpuMs: threadCpuMs() - this.#cpuMs, gcMs: this.#gcMs, loopDelayP99Ms };
-  }
-}
-
-/** Linux counts the run time of each thread in nanoseconds. Elsewhere, busy time approximates it. */
-function threadCpuMs(): number {
-  try {
-    return Number(readFileSync("/proc/thread-self/schedstat", "latin1").split(" ")[0]) / 1e6;
-  } catch {
-    return performance.eventLoopUtilization().active;
+    const [before, after] = [this.#before, threadTotals()];
+    return {
+      // Without Linux's count, busy time approximates CPU time.
+      cpuMs: (after.cpuMs ?? after.activeMs) - (before.cpuMs ?? before.activeMs),
+      runQueueMs: (after.runQueueMs ?? 0) - (before.runQueueMs ?? 0),
+      gcMs: this.#gcMs,
+      loopDelayP99Ms,
+    };
   }
 }

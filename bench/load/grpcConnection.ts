@@ -133,13 +133,13 @@ export class GrpcConnection implements Caller {
     return this.#closeReason !== undefined;
   }
 
-  call(path: string, message: Uint8Array, onReply: OnReply): void {
+  call(path: string, message: Uint8Array, onReply: OnReply, mark?: string): void {
     const isWrite = path === paths.put || path === paths.txn;
     if (isWrite && this.#scope && !spend(this.#scope.allowance, message.length)) {
       setImmediate(onReply, undefined, quotaReached);
       return;
     }
-    const stream = this.#open(path, undefined, onReply);
+    const stream = this.#open(path, undefined, onReply, mark);
     if (stream) this.#send(stream, message);
   }
 
@@ -197,7 +197,7 @@ export class GrpcConnection implements Caller {
     return true;
   }
 
-  #open(path: string, onData: Stream["onData"], onReply: OnReply): Stream | undefined {
+  #open(path: string, onData: Stream["onData"], onReply: OnReply, mark?: string): Stream | undefined {
     if (this.#closeReason !== undefined) {
       setImmediate(onReply, undefined, this.#closeReason);
       return undefined;
@@ -221,7 +221,8 @@ export class GrpcConnection implements Caller {
       age: -1,
     };
     this.#streams.set(id, stream);
-    this.#frame(FrameType.headers, Flag.endHeaders, id, this.#headers.of(path));
+    const headers = mark === undefined ? this.#headers.of(path) : this.#headers.marked(path, mark);
+    this.#frame(FrameType.headers, Flag.endHeaders, id, headers);
     return stream;
   }
 

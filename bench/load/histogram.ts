@@ -100,6 +100,18 @@ function quantileMs({ counts, count }: Latencies, share: number): number {
   return 0;
 }
 
+/** The mean of the latencies from this quantile on. */
+export function meanAbove({ counts, count }: Latencies, share: number): number {
+  const wanted = Math.max(1, count - Math.floor(count * share));
+  let [left, sumMs] = [wanted, 0];
+  for (let at = counts.length - 1; at >= 0 && left > 0; at--) {
+    const taken = Math.min(left, counts[at] ?? 0);
+    sumMs += taken * middleMs(at);
+    left -= taken;
+  }
+  return sumMs / wanted;
+}
+
 /** Pairs of lower bound in ms and count, eight to a doubling: enough to draw. */
 export function coarseBuckets({ counts }: Latencies): readonly (readonly [number, number])[] {
   const pairs: [number, number][] = [];

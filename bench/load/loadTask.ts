@@ -3,7 +3,9 @@ import type { UsageWindow } from "../measure/usage.ts";
 import type { LoadKind, ScenarioOptions } from "../options.ts";
 import type { Access } from "./grpcConnection.ts";
 import type { Latencies } from "./histogram.ts";
+import type { SampledOperation } from "./operationSampler.ts";
 import type { Scope } from "./scope.ts";
+import type { StartGate } from "./startGate.ts";
 import type { Timeline } from "./timeline.ts";
 
 export interface LoadTask {
@@ -35,6 +37,9 @@ export interface LoadTask {
   readonly generators: number;
   /** Completed operations by generator, in shared memory. */
   readonly progress: Float64Array;
+  /** For --explain: where to wait after the preparation, and the recording for which to mark requests. */
+  readonly gate?: StartGate | undefined;
+  readonly recording?: string | undefined;
 }
 
 export interface LoadResult {
@@ -51,11 +56,15 @@ export interface LoadResult {
   readonly window: UsageWindow;
   /** Open loop: how late requests were sent although a client was idle. */
   readonly sendDelays: Latencies;
+  /** Only if the task names a recording. */
+  readonly sampled?: readonly SampledOperation[] | undefined;
 }
 
 /** The cost of the generator's own thread. */
 export interface LoadUsage {
   readonly cpuMs: number;
+  /** Ready to run, but without a processor; 0 if unknown. */
+  readonly runQueueMs: number;
   readonly gcMs: number;
   readonly loopDelayP99Ms: number;
 }

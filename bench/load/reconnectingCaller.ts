@@ -38,15 +38,15 @@ export class ReconnectingCaller implements Caller {
     return caller;
   }
 
-  call(path: string, message: Uint8Array, onReply: OnReply): void {
+  call(path: string, message: Uint8Array, onReply: OnReply, mark?: string): void {
     if (this.#current?.isGone === false) {
-      this.#current.call(path, message, onReply);
+      this.#current.call(path, message, onReply, mark);
       if (this.#hasReconnected) this.#flushSoon();
       return;
     }
     const copy = Buffer.from(message);
     this.#afterReconnecting(
-      (connection) => connection.call(path, copy, onReply),
+      (connection) => connection.call(path, copy, onReply, mark),
       (reason) => onReply(undefined, reason),
     );
   }

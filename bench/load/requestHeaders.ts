@@ -4,6 +4,7 @@ import {
   literalFields,
   storedFields,
 } from "../../src/protocol/http2/responseBlocks.ts";
+import { markHeader } from "../../src/protocol/stages.ts";
 
 const defaultTableBytes = 4096;
 const entryOverheadBytes = 32;
@@ -44,6 +45,10 @@ export class RequestHeaders {
     // New entries renumber the old ones.
     else this.#blocks.clear();
     return block;
+  }
+
+  marked(path: string, mark: string): Buffer {
+    return Buffer.concat([this.of(path), literalFields([[markHeader, mark]])]);
   }
 
   #encode(field: FieldPair): Buffer {

@@ -10,6 +10,8 @@ import { Applier } from "../../src/state/apply/applier.ts";
 import type { Engine } from "../../src/storage/engine.ts";
 import { defaultMapBytes, LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { MemoryEngine } from "../../src/storage/memory/memoryEngine.ts";
+import { samplingIntervalUs } from "../explain/profiles.ts";
+import { profileOwnThread, type ThreadProfile } from "../explain/threadProfiler.ts";
 import { removeDir, tempDir } from "../harness/tempDir.ts";
 import { coarseBuckets, latencyMs, newLatencies, recordMs } from "../load/histogram.ts";
 import { timelineMs } from "../load/timeline.ts";
@@ -24,7 +26,10 @@ const ringCommandsMax = 200_000;
 /** Rows that wait for a slow store; then nothing is applied until it has caught up. */
 const waitingRowsMax = 16 * flushRows;
 
-export async function runApply(options: ApplyOptions, round: number): Promise<BenchResult> {
+/** The profile is present with --explain. */
+export type ApplyResult = readonly [BenchResult, ThreadProfile?];
+
+export async function runApply(options: ApplyOptions, round: number): Promise<ApplyResult> {
   const store = openStore(options);
   try {
     const path = new ApplyPath(store.engine, options.wanted);
@@ -36,7 +41,11 @@ export async function runApply(options: ApplyOptions, round: number): Promise<Be
     const entries = newKeys
       ? eachOnce(options, total)
       : atRandom(options, Math.min(total, ringCommandsMax));
-    return await measured(path, entries, options, round);
+    globalThis.gc?.();
+    const measure = () => measured(path, entries, options, round);
+    return options.explain
+      ? await profileOwnThread("m1", samplingIntervalUs(), measure)
+      : [await measure()];
   } finally {
     await store.close();
   }
@@ -128,7 +137,6 @@ async function measured(
   options: ApplyOptions,
   round: number,
 ): Promise<BenchResult> {
-  globalThis.gc?.();
   path.latencies.counts.fill(0);
   Object.assign(path.latencies, { count: 0, sumMs: 0, maxMs: 0 });
   path.timeline.length = 0;

@@ -1,7 +1,9 @@
 // The apply benchmark in a thread of its own, with the heap that a member's thread has.
 import { Piscina } from "piscina";
+import { withProfiles } from "../explain/profiles.ts";
 import type { ApplyOptions } from "../options.ts";
 import type { BenchResult } from "../result.ts";
+import type { ApplyResult } from "./apply.ts";
 
 export interface ApplyTask {
   readonly options: ApplyOptions;
@@ -10,7 +12,7 @@ export interface ApplyTask {
 
 /** A fresh thread each time: no round inherits another's heap. */
 export async function applyInThread(options: ApplyOptions, round: number): Promise<BenchResult> {
-  const pool = new Piscina<ApplyTask, BenchResult>({
+  const pool = new Piscina<ApplyTask, ApplyResult>({
     filename: new URL("../../workers/load.js", import.meta.url).href,
     name: "applyCommands",
     atomics: "disabled",
@@ -18,7 +20,8 @@ export async function applyInThread(options: ApplyOptions, round: number): Promi
     maxThreads: 1,
   });
   try {
-    return await pool.run({ options, round });
+    const [result, profile] = await pool.run({ options, round });
+    return profile === undefined ? result : withProfiles(result, [profile], options);
   } finally {
     await pool.close();
   }

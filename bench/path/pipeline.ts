@@ -3,6 +3,8 @@
 
 import { join } from "node:path";
 import { MessageChannel, Worker } from "node:worker_threads";
+import { samplingIntervalUs, withProfiles } from "../explain/profiles.ts";
+import { MemberThreadProfiler } from "../explain/threadProfiler.ts";
 import { removeDir, tempDir } from "../harness/tempDir.ts";
 import { coarseBuckets, latencyMs } from "../load/histogram.ts";
 import { timelineMs } from "../load/timeline.ts";
@@ -31,9 +33,12 @@ export async function runPipeline(options: PipelineOptions, round: number): Prom
     leader.post({ kind: "campaign" });
     await leader.received("leader");
     if (options.warmup > 0) await loaded(leader, { ...options, total: options.warmup });
+    const profiler = options.explain ? new MemberThreadProfiler() : undefined;
+    await profiler?.start(samplingIntervalUs());
     const before = { own: ownUsage(), machine: machineUsage(), atMs: performance.now() };
-    const result = await loaded(leader, options);
-    return summary(options, round, result, before);
+    const result = summary(options, round, await loaded(leader, options), before);
+    const [profiles] = (await profiler?.stop()) ?? [];
+    return profiles === undefined ? result : withProfiles(result, profiles.threads, options);
   } finally {
     await Promise.all(members.map((member) => member.stop()));
     if (folder !== undefined) removeDir(folder);
@@ -59,6 +64,7 @@ class MemberOfPipeline {
     this.id = data.id;
     this.#worker = new Worker(new URL("./pipelineThread.js", import.meta.url), {
       workerData: data,
+      name: `m${data.id}`,
     });
     this.#worker.on("message", (message: FromPipelineThread) => this.#onMessage(message));
     this.#worker.on("error", (error) =>

@@ -7,6 +7,7 @@ import { counted } from "../targets/setup.ts";
 import type { Limits } from "../thresholds.ts";
 import { type Answer, answersOf, thresholdAnswers } from "./answers.ts";
 import { latencyChart, latencyOverTimeChart, rateChart, summaryChart } from "./charts.ts";
+import { explanationSections } from "./explanationHtml.ts";
 import {
   failureTables,
   figureTables,
@@ -45,6 +46,7 @@ export function htmlReport(results: readonly BenchResult[], limits: Limits = {})
       ...setupTables(results).map(htmlTable),
       hasChart ? `<figure>${summaryChart(results)}</figure>` : "",
       ...figureTables(results).map(htmlTable),
+      ...explanationSections(results),
       ...unique(runs.map(({ row }) => row)).map((name) =>
         rowSection(
           runs.filter(({ row }) => row === name),
@@ -127,7 +129,7 @@ dd, td, .lines { white-space: pre-line; }
 .failure thead, .warning thead { display: none; } .failure td, .warning td { border: 0; padding: 2px 16px 2px 0; }
 table { border-collapse: collapse; width: 100%; font-variant-numeric: tabular-nums; font-size: 13px; }
 th, td { padding: 4px 8px; border-bottom: 1px solid var(--line); text-align: right; vertical-align: top; }
-th:first-child, td:first-child, .text th, .text td { text-align: left; } th { font-weight: 600; }
+th:first-child, td:first-child, .text th, .text td, td.text { text-align: left; } th { font-weight: 600; }
 td:first-child { width: 28%; } .table { overflow-x: auto; } summary { cursor: pointer; }
 figure { margin: 28px 0 0; }
 .charts { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(480px, 100%), 1fr)); gap: 16px; }

@@ -16,6 +16,7 @@ import type { OutputOptions } from "../options.ts";
 import type { BenchResult, OnResult } from "../result.ts";
 import { type Limits, violations } from "../thresholds.ts";
 import { summaryChart } from "./charts.ts";
+import { explanationTables } from "./explanationTables.ts";
 import { htmlReport } from "./html.ts";
 import { standaloneSvg } from "./picture.ts";
 import { briefLines, detailLines } from "./runText.ts";
@@ -112,7 +113,8 @@ export async function reportResults(
     if (isFinished || results.length === 0) return;
     isFinished = true;
     const records = isPartial ? results.map((result) => ({ ...result, isPartial })) : results;
-    const tables = summaryTables(records);
+    const explained = explanationTables(records);
+    const tables = [...explained, ...summaryTables(records)];
     const report = {
       records,
       tables,
@@ -121,7 +123,7 @@ export async function reportResults(
     };
     // The details of a single run are already on the screen.
     const isShown = !isBrief && results.length === 1 && (!isPartial || results[0]?.stopped);
-    output.finish(report, isShown ? setupTables(records) : tables);
+    output.finish(report, isShown ? [...explained, ...setupTables(records)] : tables);
   };
   using _ = onInterruptedExit(() => finish(true));
   try {

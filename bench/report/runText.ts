@@ -3,6 +3,7 @@ import { maxOf } from "../../src/base/extremes.ts";
 import { failuresOf, verdictOf } from "../failures.ts";
 import { type BenchResult, wasDisturbed } from "../result.ts";
 import { counted } from "../targets/setup.ts";
+import { explanationLines } from "./explanationTables.ts";
 import { cpuText, errorLines, operationsTable, otherWarnings } from "./summaryTables.ts";
 import { columns, columnsMax, digits, integerText, wrap } from "./table.ts";
 
@@ -49,9 +50,11 @@ export function briefLines(result: BenchResult): readonly string[] {
   const busy = wasDisturbed(result) ? "; the machine was busy" : "";
   const outcome = step ? ` (${step.outcome}${busy})` : "";
   const failures = failureLines(result);
-  return failures.length === 0
-    ? wrap(`${name}: ${row}: ${figures}${outcome}`)
-    : [...wrap(`${name}: ${row}${outcome}`), ...failures, ...indented([figures])];
+  const lines =
+    failures.length === 0
+      ? wrap(`${name}: ${row}: ${figures}${outcome}`)
+      : [...wrap(`${name}: ${row}${outcome}`), ...failures, ...indented([figures])];
+  return [...lines, ...indented([result.explanation?.limit?.sentence ?? ""])];
 }
 
 export function detailLines(result: BenchResult): readonly string[] {
@@ -73,6 +76,7 @@ export function detailLines(result: BenchResult): readonly string[] {
     ]),
     ...(rows.length > 0 ? ["", ...columns([head, ...rows]), ""] : []),
     ...indented(otherWarnings(result).map((text) => `do not trust: ${text}`)),
+    ...indented(explanationLines(result)),
   ];
 }
 

@@ -11,6 +11,8 @@ export interface Table {
   readonly note?: string;
   /** Aligns all columns left. */
   readonly isText?: boolean;
+  /** The number of leading columns that are aligned left otherwise. Default: 1. */
+  readonly textColumns?: number;
 }
 
 export const columnsMax = 80;
@@ -41,12 +43,16 @@ export function machineLine({
   return [parts, origin].flatMap((line) => wrap(line.filter(Boolean).join(", "))).join("\n");
 }
 
-export function textTable({ title, head, rows, isText, note = "" }: Table): readonly string[] {
-  return ["", ...wrap(title), ...columns([head, ...rows], isText), ...wrap(note)];
+const textColumnsOf = ({ head, isText, textColumns = 1 }: Table): number =>
+  isText ? head.length : textColumns;
+
+export function textTable(table: Table): readonly string[] {
+  const { title, head, rows, note = "" } = table;
+  return ["", ...wrap(title), ...columns([head, ...rows], textColumnsOf(table)), ...wrap(note)];
 }
 
 /** Aligns cells, and wraps the headings and then the widest columns until the table fits. */
-export function columns(rows: readonly (readonly string[])[], isText = false): readonly string[] {
+export function columns(rows: readonly (readonly string[])[], textColumns = 1): readonly string[] {
   const widthOf = (cell = ""): number => maxOf(cell.split("\n").map(({ length }) => length));
   const widths = (rows[0] ?? []).map((_, at) => maxOf([1, ...rows.map((row) => widthOf(row[at]))]));
   const [head = [], ...body] = rows;
@@ -68,7 +74,7 @@ export function columns(rows: readonly (readonly string[])[], isText = false): r
       cells
         .map(
           ({ width, lines }, at) =>
-            `  ${(lines[i] ?? "")[at === 0 || isText ? "padEnd" : "padStart"](width)}`,
+            `  ${(lines[i] ?? "")[at < textColumns ? "padEnd" : "padStart"](width)}`,
         )
         .join("")
         .trimEnd(),
@@ -82,20 +88,22 @@ export function wrap(text: string, width = columnsMax): readonly string[] {
   return text.replace(/\p{Cc}+/gu, " ").match(line) ?? [];
 }
 
-export function markdownTable({ title, head, rows, note, isText }: Table): string {
+export function markdownTable(table: Table): string {
+  const { title, head, rows, note } = table;
   const plain = (text: string) =>
     text
       .replace(/[\\|<&*_`[]/g, "\\$&")
       .replaceAll("\n", ", ")
       .replace(/\p{Cc}+/gu, " ");
-  const rule = head.map((_, at) => (at === 0 || isText ? "---" : "---:"));
+  const rule = head.map((_, at) => (at < textColumnsOf(table) ? "---" : "---:"));
   const lines = [head, rule, ...rows].map((row) => `| ${row.map(plain).join(" | ")} |`);
   return `### ${plain(title)}\n\n${lines.join("\n")}\n${note ? `\n${plain(note)}\n` : ""}`;
 }
 
-export function htmlTable({ title, head, rows, isText, note = "" }: Table): string {
+export function htmlTable({ title, head, rows, isText, textColumns = 1, note = "" }: Table): string {
+  const look = (at: number) => (at > 0 && at < textColumns ? ' class="text"' : "");
   const line = (tag: string, row: readonly string[]) =>
-    `<tr>${row.map((cell) => `<${tag}>${escapeHtml(cell)}</${tag}>`).join("")}</tr>`;
+    `<tr>${row.map((cell, at) => `<${tag}${look(at)}>${escapeHtml(cell)}</${tag}>`).join("")}</tr>`;
   return `<h3>${escapeHtml(title)}</h3><div class="table${isText ? " text" : ""}"><table><thead>${line("th", head)}</thead>
 <tbody>${rows.map((row) => line("td", row)).join("\n")}</tbody></table></div><p>${escapeHtml(note)}</p>`;
 }
@@ -107,5 +115,8 @@ export const escapeHtml = (text: string): string =>
 export function digits(value: number | undefined): string {
   return value === undefined ? "-" : value.toFixed(value >= 100 ? 0 : value >= 10 ? 1 : 2);
 }
+
+export const percentText = (share: number | undefined): string =>
+  share === undefined ? "-" : `${(100 * share).toFixed(0)}%`;
 
 export const integerText = (value: number | undefined): string => value?.toFixed(0) ?? "-";

@@ -37,7 +37,8 @@ const leaseReuse = { msMax: 60_000, keysMax: 1_000 };
 
 /** A simulated client, which runs one operation at a time. */
 export interface WorkloadClient {
-  readonly caller: Caller;
+  /** Of the current operation. */
+  caller: Caller;
   /** Granted only if the workload has `keep-alive` or `lock`. */
   session: LeaseId;
   keepAlive?: KeepAlive | undefined;

@@ -67,7 +67,9 @@ export class WorkloadScenario implements Scenario {
   run(client: number, caller: Caller, onReply: OnReply, dueMs: number): void {
     const point = (this.#random.bits32() / 2 ** 32) * this.#totalWeight;
     const { name, run } = this.#mix.find(({ upTo }) => point < upTo) ?? unreachable("a weight");
-    run(this.#clients[client] ?? unreachable("the client was prepared")).then(
+    const state = this.#clients[client] ?? unreachable("the client was prepared");
+    state.caller = caller;
+    run(state).then(
       () => {
         this.#parts.recorder.recordAs(name, performance.now() - dueMs);
         onReply(emptyBytes, "");

@@ -1,0 +1,72 @@
+// Finds the modules and functions whose cost per operation differs most between two builds.
+import { spreadOf } from "../pairs.ts";
+import { moduleOf } from "./cpu.ts";
+import type { CpuBreakdown, FunctionCost } from "./explanation.ts";
+
+export interface CpuChange {
+  readonly name: string;
+  /** Empty for a module. */
+  readonly file: string;
+  /** Medians over the rounds, in microseconds per operation. */
+  readonly firstUs: number;
+  readonly secondUs: number;
+  /** Whether sampling, or the differences between the rounds of one side, could explain the change. */
+  readonly isNoise: boolean;
+}
+
+type Side = readonly Pick<CpuBreakdown, "sampleUs" | "modules" | "functions">[];
+
+/** The code that records stages runs only with --explain, and only in builds that have it. */
+const recordingFiles = /^server\/(tracing\/|api\/(callObservers|requestSummary)\.ts)/;
+
+export function functionChanges(first: Side, second: Side): readonly CpuChange[] {
+  return changesOf(first, second, ({ functions }) =>
+    functions.filter(([, file]) => !recordingFiles.test(file)),
+  );
+}
+
+export function moduleChanges(first: Side, second: Side): readonly CpuChange[] {
+  return changesOf(first, second, ({ modules, functions }) => [
+    ...modules.map(([name, us]): FunctionCost => [name, "", us]),
+    ...functions
+      .filter(([, file]) => recordingFiles.test(file))
+      .map(([, file, us]): FunctionCost => [moduleOf(file), "", -us]),
+  ]);
+}
+
+/** Files move between folders, and the bundler numbers equal names differently in each build. */
+const keyOf = ([name, file]: FunctionCost): string =>
+  file === "" ? name : `${name.replace(/(?<=[a-z])\d(?= |$)/g, "")} ${file.split("/").at(-1)}`;
+
+/** @returns the largest change first. */
+function changesOf(
+  first: Side,
+  second: Side,
+  costsOf: (run: Side[number]) => readonly FunctionCost[],
+): readonly CpuChange[] {
+  const labels = new Map<string, FunctionCost>();
+  const [theirs = [], ours = []] = [second, first].map((side) =>
+    side.map((run) => {
+      const costs = new Map<string, number>();
+      for (const cost of costsOf(run)) {
+        costs.set(keyOf(cost), (costs.get(keyOf(cost)) ?? 0) + cost[2]);
+        labels.set(keyOf(cost), cost);
+      }
+      return { costs, sampleUs: run.sampleUs };
+    }),
+  );
+  const figuresOf = (runs: typeof ours, key: string) => {
+    const { median = 0, min = 0, max = 0 } = spreadOf(runs.map(({ costs }) => costs.get(key) ?? 0)) ?? {};
+    // The number of samples has a Poisson distribution, whose variance is its mean.
+    const variance = (Math.max(0, median) * (runs[0]?.sampleUs ?? 0)) / runs.length;
+    return { median, range: max - min, variance };
+  };
+  return [...labels]
+    .map(([key, [name, file]]) => {
+      const [a, b] = [figuresOf(ours, key), figuresOf(theirs, key)];
+      const noise = Math.max(a.range, b.range, 3 * Math.sqrt(a.variance + b.variance));
+      const isNoise = Math.abs(a.median - b.median) <= noise;
+      return { name, file, firstUs: a.median, secondUs: b.median, isNoise };
+    })
+    .sort((a, b) => Math.abs(b.firstUs - b.secondUs) - Math.abs(a.firstUs - a.secondUs));
+}

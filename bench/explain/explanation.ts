@@ -1,0 +1,115 @@
+// What --explain adds to the result of a run. It is plain data, so that `bench draw` can read it from a file.
+import type { Activity, MemberStage } from "../../src/protocol/stages.ts";
+
+export interface Explanation {
+  /** Absent for the benchmarks without clients. */
+  readonly limit?: Limit;
+  readonly stages?: StageBreakdown;
+  readonly members: readonly MemberEvidence[];
+  readonly cpu?: CpuBreakdown;
+  /** What could not be measured, and why. */
+  readonly notes: readonly string[];
+}
+
+export type Cause =
+  | "leader's thread"
+  | "follower's thread"
+  | "member's thread"
+  | "disk"
+  | "round trip"
+  | "number of clients"
+  | "CPU limit"
+  | "load generator"
+  | "lock contention"
+  | "requested rate"
+  | "unclear";
+
+export interface Limit {
+  readonly cause: Cause;
+  /** Names the cause and its evidence. */
+  readonly sentence: string;
+  readonly advice: string;
+}
+
+export const stageNames = [
+  "client and network",
+  "write window",
+  "batching",
+  "forwarding",
+  "log sync",
+  "quorum",
+  "apply",
+  "read",
+  "lock wait",
+  "response",
+  "unexplained",
+] as const satisfies readonly (MemberStage | "client and network" | "unexplained")[];
+export type Stage = (typeof stageNames)[number];
+
+/** Means over a group of operations with similar latency. */
+export interface Band {
+  readonly operations: number;
+  /** The sum of `stagesMs`. */
+  readonly latencyMs: number;
+  readonly stagesMs: Readonly<Partial<Record<Stage, number>>>;
+  /** The part of the latency during which an activity was in progress. */
+  readonly activitiesMs: Readonly<Partial<Record<Activity["kind"], number>>>;
+  /** The activity that overlaps these operations most. */
+  readonly mainActivity?: MemberActivity;
+}
+
+/** `startMs` counts from the start of the run. The member is unknown for a compilation in a shared process. */
+export interface MemberActivity extends Activity {
+  readonly member?: string | undefined;
+}
+
+export interface StageBreakdown {
+  readonly sampled: number;
+  readonly median: Band;
+  readonly slowest: Band;
+  /** The least time that any request waited for other members. No round trip can be longer. */
+  readonly replicationMsMin?: number;
+}
+
+/** A share is a part of the run's duration, from 0 to 1. Figures that a member did not report are absent. */
+export interface MemberEvidence {
+  readonly name: string;
+  readonly isLeader?: boolean | undefined;
+  /** The member's thread was outside the event loop's wait; on a processor; ready without a processor. */
+  readonly activeShare?: number | undefined;
+  readonly cpuShare?: number | undefined;
+  readonly runQueueShare?: number | undefined;
+  /** Of the scheduling periods of its control group, those in which it reached its CPU limit. */
+  readonly throttledShare?: number | undefined;
+  readonly majorFaultsPerSec?: number | undefined;
+  /** The mean duration of a sync of the log, and the share of writes and syncs. */
+  readonly syncMs?: number | undefined;
+  readonly logShare?: number | undefined;
+  /** The shortest round trip to a majority, and to the benchmark. */
+  readonly roundTripMs?: number | undefined;
+  readonly clientRoundTripMs?: number | undefined;
+}
+
+/** All times are microseconds of CPU per operation, summed over the members. */
+export interface CpuBreakdown {
+  readonly totalUs: number;
+  /** What one sample of the profiler stands for. */
+  readonly sampleUs: number;
+  /** Largest first. */
+  readonly modules: readonly (readonly [name: string, us: number])[];
+  readonly functions: readonly FunctionCost[];
+  readonly flameGraph: FlameNode;
+  /** The paths of the saved profiles. */
+  readonly files: readonly string[];
+}
+
+/** Without the functions that it calls. */
+export type FunctionCost = readonly [name: string, file: string, us: number];
+
+export interface FlameNode {
+  readonly name: string;
+  readonly file: string;
+  /** Including its children. */
+  readonly us: number;
+  readonly children: readonly FlameNode[];
+}

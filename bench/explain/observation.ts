@@ -1,0 +1,197 @@
+// Observes the members during the measured part of one run, and explains its result. What cannot be
+// observed becomes a note, and never fails the run.
+import { randomBytes } from "node:crypto";
+import { errorMessage } from "../../src/base/builtins.ts";
+import { maxOf, minOf } from "../../src/base/extremes.ts";
+import { meanAbove, restore } from "../load/histogram.ts";
+import type { LoadResult } from "../load/loadTask.ts";
+import type { BenchOptions } from "../options.ts";
+import type { BenchResult } from "../result.ts";
+import type { Target } from "../targets/target.ts";
+import { monotonicMs } from "./clock.ts";
+import type { MemberActivity, MemberEvidence, StageBreakdown } from "./explanation.ts";
+import { type Evidence, limitOf } from "./limit.ts";
+import { MemberRecording, type RecordedMember } from "./memberRecording.ts";
+import { samplingIntervalUs, saveProfiles } from "./profiles.ts";
+import { asOperation, breakDown, joinSamples, withLatency } from "./stages.ts";
+import type { ProcessProfile, ThreadProfile } from "./threadProfiler.ts";
+
+/** Unmarked requests are sampled at this rate at first. A member's limit per report is then seldom reached. */
+const initialSamplesPerMillion = 250_000;
+
+export class Observation {
+  /** The name of the members' recordings; undefined if the client cannot mark its requests. */
+  readonly marks: string | undefined;
+  readonly #target: Target;
+  readonly #options: BenchOptions;
+  readonly #notes = new Set<string>();
+  readonly #recordings = new Map<string, MemberRecording>();
+  #members: readonly RecordedMember[] = [];
+  #processes: readonly ProcessProfile[] = [];
+  #startMs = 0;
+
+  /** @param target with all its endpoints, even if the load uses only the leader. */
+  constructor(target: Target, options: BenchOptions) {
+    const { client = "node", embedded } = options;
+    this.#target = target;
+    this.#options = options;
+    const canMark = client === "node" && !embedded && !target.generator;
+    this.marks = canMark ? randomBytes(6).toString("hex") : undefined;
+  }
+
+  async start(): Promise<void> {
+    const { endpoints, profiler, generator } = this.#target;
+    if (generator) this.#notes.add(`No stages: ${notQuorlet}.`);
+    else await Promise.all(endpoints.map((endpoint) => this.#record(endpoint)));
+    if (profiler === undefined)
+      this.#notes.add(
+        "No CPU profile or compilations: only Quorlet members that the benchmark starts are profiled.",
+      );
+    await profiler?.start(samplingIntervalUs(this.#options.duration)).catch(this.#onProfilerError);
+    await Promise.all([...this.#recordings.values()].map((one) => one.resetTotals()));
+    this.#startMs = monotonicMs();
+  }
+
+  async stop(): Promise<void> {
+    const members = await Promise.all(
+      [...this.#recordings].map(async ([endpoint, recording]) => {
+        const member = await recording.stop();
+        if (recording.failure !== undefined)
+          this.#notes.add(`The stages from ${endpoint} are incomplete: ${recording.failure}.`);
+        return member ?? [];
+      }),
+    );
+    // Several endpoints may lead to one member, whose first recording then has all samples.
+    const bySamples = members.flat().sort((a, b) => a.samples.length - b.samples.length);
+    this.#members = [...new Map(bySamples.map((member) => [member.id, member])).values()];
+    this.#processes = (await this.#target.profiler?.stop().catch(this.#onProfilerError)) ?? [];
+  }
+
+  /** Observes the whole run of an external load generator. */
+  async around(run: () => Promise<BenchResult>): Promise<BenchResult> {
+    await this.start();
+    return this.explain(await run().finally(() => this.stop()), []);
+  }
+
+  explain(result: BenchResult, loads: readonly LoadResult[]): BenchResult {
+    const threads = this.#processes.flatMap((process) => process.threads);
+    const cpu = saveProfiles(threads, result, this.#options);
+    const members = this.#evidenceOfMembers(threads);
+    const stages = this.#stagesOf(result, loads);
+    const limit = limitOf({ ...runEvidence(result, loads, this.#options), members, stages, cpu });
+    const notes = [...this.#notes];
+    const explanation = { limit, members, notes, ...(stages && { stages }), ...(cpu && { cpu }) };
+    return { ...result, explanation };
+  }
+
+  readonly #onProfilerError = (error: unknown): undefined => {
+    this.#notes.add(`No CPU profile: ${errorMessage(error)}`);
+  };
+
+  async #record(endpoint: string): Promise<void> {
+    const request = {
+      recording: this.marks ?? randomBytes(6).toString("hex"),
+      samplesPerMillion: this.marks === undefined ? initialSamplesPerMillion : 0,
+    };
+    try {
+      const access = await (this.#target.adminAccess ?? this.#target.access)();
+      this.#recordings.set(endpoint, await MemberRecording.start(endpoint, access, request));
+    } catch (error) {
+      const reason = errorMessage(error);
+      if (/permission denied|user name is empty/.test(reason))
+        this.#notes.add("No stages: they require a user with the role root.");
+      else if (/unknown (method|service)/.test(reason))
+        this.#notes.add(`No stages: ${notQuorlet}.`);
+      else this.#notes.add(`No stages from ${endpoint}: ${reason}.`);
+    }
+  }
+
+  /** For an earlier release, the profiler's figures are all there is. */
+  #evidenceOfMembers(threads: readonly ThreadProfile[]): readonly MemberEvidence[] {
+    const fromProfile = ({ name, profile, cpuMs, runQueueMs }: ThreadProfile): MemberEvidence => {
+      const wallMs = (profile.endTime - profile.startTime) / 1000;
+      const share = (ms?: number) => (ms === undefined ? undefined : ms / wallMs);
+      return { name, cpuShare: share(cpuMs), runQueueShare: share(runQueueMs) };
+    };
+    const recorded = this.#members.map(({ evidence }) => evidence);
+    const members = recorded.length > 0 ? recorded : threads.map(fromProfile);
+    return members.toSorted((a, b) => a.name.localeCompare(b.name));
+  }
+
+  #stagesOf(result: BenchResult, loads: readonly LoadResult[]): StageBreakdown | undefined {
+    const members = this.#members;
+    if (members.length === 0) return undefined;
+    const samples = members.flatMap(({ samples, evidence }) =>
+      samples.map((sample) => ({ ...sample, member: evidence.name })),
+    );
+    // Members that sampled by themselves may have ended at different rates.
+    const samplesPerMillion = minOf(members.map((member) => member.samplesPerMillion));
+    const operations =
+      this.marks === undefined
+        ? samples.filter(({ id }) => id < samplesPerMillion).map(asOperation)
+        : joinSamples(
+            loads.flatMap(({ sampled = [] }) => sampled),
+            samples,
+          );
+    const leader = members.find(({ evidence }) => evidence.isLeader)?.evidence.name;
+    const activities = this.#activities();
+    const stages = breakDown(operations, { startMs: this.#startMs, activities, leader });
+    if (stages === undefined) {
+      this.#notes.add("No stages: members do not time the messages of streams.");
+      return undefined;
+    }
+    if (result.verb.startsWith("watch")) {
+      this.#notes.add("The stages are those of the puts. The delivery of events is not divided.");
+      return stages;
+    }
+    if (this.marks !== undefined) return stages;
+    this.#notes.add(
+      "This client cannot mark its requests. The members sampled all clients' requests, and the time in the client and the network is unexplained.",
+    );
+    const { histogram, latencyMs } = result;
+    const slowestMs = histogram ? meanAbove(restore(histogram), 0.99) : latencyMs.p99;
+    return {
+      ...stages,
+      median: withLatency(stages.median, latencyMs.p50),
+      slowest: withLatency(stages.slowest, slowestMs),
+    };
+  }
+
+  #activities(): readonly MemberActivity[] {
+    return [
+      ...this.#members.flatMap(({ activities, evidence }) =>
+        activities.map((activity) => ({ ...activity, member: evidence.name })),
+      ),
+      ...this.#processes.flatMap(({ threads, compilations }) => {
+        const member = threads.length === 1 ? threads[0]?.name : undefined;
+        return compilations.map((times) => ({ ...times, kind: "compilation" as const, member }));
+      }),
+    ];
+  }
+}
+
+const notQuorlet = "they require Quorlet 0.6.0 or later";
+
+function runEvidence(
+  result: BenchResult,
+  loads: readonly LoadResult[],
+  { rate, watchers }: BenchOptions,
+): Omit<Evidence, "members"> {
+  const { perSec, clients, done, errors, load, server, foreignCores = 0, stealCores = 0 } = result;
+  const failed = Object.values(errors).reduce((sum, count) => sum + count, 0);
+  const runQueueShares = loads.map(({ usage, elapsedMs }) => usage.runQueueMs / elapsedMs);
+  return {
+    // The result of a watch counts events, and the rate counts puts.
+    perSec: result.verb.startsWith("watch") ? perSec / watchers : perSec,
+    clients,
+    rate,
+    failedShare: failed / Math.max(1, failed + done),
+    generator: { cpuShare: load.busy, runQueueShare: maxOf([0, ...runQueueShares]) },
+    machine: server && {
+      cores: result.machine.cores,
+      members: (server.cpuUs * perSec) / 1e6,
+      generators: (load.cpuUs * perSec) / 1e6,
+      others: foreignCores + stealCores,
+    },
+  };
+}

@@ -1,0 +1,56 @@
+// Finds the source file of a position in a bundle. A checkout has source maps. The package has only the
+// small index that the build derives from each with `sourceIndexOf`.
+import { readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { decode } from "@jridgewell/sourcemap-codec";
+
+/** Where the code of each source file starts, in ascending order. Lines and columns count from 0. */
+type SourceIndex = readonly (readonly [line: number, column: number, file: string])[];
+
+export const sourceIndexSuffix = ".sources.json";
+
+export function sourceIndexOf(sourceMap: string): SourceIndex {
+  const { sources, mappings }: { sources: string[]; mappings: string } = JSON.parse(sourceMap);
+  const index: [number, number, string][] = [];
+  let current: number | undefined;
+  for (const [line, segments] of decode(mappings).entries())
+    for (const [column, source] of segments) {
+      if (source === undefined || source === current) continue;
+      current = source;
+      index.push([line, column, shortPath(sources[source] ?? "")]);
+    }
+  return index;
+}
+
+export class SourceFiles {
+  readonly #indexes = new Map<string, SourceIndex>();
+
+  /** @returns a path such as "state/mvcc/store.ts" or "node_modules/ws/lib/sender.js", or Node's own URL. */
+  fileAt(url: string, line: number, column: number): string {
+    if (url === "" || url.startsWith("node:")) return url;
+    const path = url.startsWith("file:") ? fileURLToPath(url) : url;
+    const index = this.#indexes.get(path) ?? readIndex(path);
+    this.#indexes.set(path, index);
+    const entry = index.findLast(([at, from]) => at < line || (at === line && from <= column));
+    return entry?.[2] ?? shortPath(path);
+  }
+}
+
+function readIndex(script: string): SourceIndex {
+  try {
+    return JSON.parse(readFileSync(script + sourceIndexSuffix, "utf8"));
+  } catch {
+    try {
+      return sourceIndexOf(readFileSync(`${script}.map`, "utf8"));
+    } catch {
+      return [];
+    }
+  }
+}
+
+function shortPath(path: string): string {
+  const posix = path.replaceAll("\\", "/");
+  if (posix.includes("/.build/bundle/")) return posix.replace(/^.*\/(?=bundle\/)/, "");
+  if (posix.includes("node_modules/")) return posix.replace(/^.*(?=node_modules\/)/, "");
+  return posix.replace(/^(\.\.?\/)+(src\/)?/, "");
+}

@@ -1,0 +1,174 @@
+// Runs V8's profiler in the member threads of this process. It works through an inspector session within
+// the process, so no port is opened, and the members need no code for it.
+import type { Profiler as V8Profiler } from "node:inspector";
+import { Session } from "node:inspector/promises";
+
+export interface ThreadProfile {
+  /** Of the member. */
+  readonly name: string;
+  readonly profile: V8Profiler.Profile;
+  /** While it was profiled; absent without Linux's /proc. */
+  readonly cpuMs?: number;
+  readonly runQueueMs?: number;
+}
+
+export interface ProcessProfile {
+  readonly threads: readonly ThreadProfile[];
+  /** By `monotonicMs`. */
+  readonly compilations: readonly Compilation[];
+}
+
+interface Compilation {
+  readonly startMs: number;
+  readonly durationMs: number;
+}
+
+export interface Profiler {
+  start(intervalUs: number): Promise<void>;
+  /** @returns one for each process. */
+  stop(): Promise<readonly ProcessProfile[]>;
+}
+
+/** Sends a command of the inspector protocol to one thread. */
+type Post = (method: string, params?: object) => Promise<unknown>;
+
+/** Later ones are dropped. A member compiles some thousand functions. */
+const compilationsMax = 50_000;
+const compilationEvent = /^V8\.(CompileCode|Optimize(Code|Background|ConcurrentFinalize)|Maglev(Task|Background))$/;
+/** The benchmark names its members m1, m2 and so on. */
+const memberTitle = /\b(m\d+)$/;
+
+export class MemberThreadProfiler implements Profiler {
+  #running: (() => Promise<ProcessProfile>) | undefined;
+
+  async start(intervalUs: number): Promise<void> {
+    const session = new Session();
+    session.connect();
+    const workers = await attachToMembers(session);
+    const stops = await Promise.all(
+      workers.map(({ name, post }) => startProfile(name, post, intervalUs)),
+    );
+    const stopTrace = await traceCompilations(session);
+    this.#running = async () => {
+      // A member that has crashed meanwhile has no profile.
+      const ended = await Promise.allSettled(stops.map((stop) => stop()));
+      const compilations = await stopTrace();
+      session.disconnect();
+      const threads = ended.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
+      return { threads, compilations };
+    };
+  }
+
+  async stop(): Promise<readonly ProcessProfile[]> {
+    const stop = this.#running;
+    this.#running = undefined;
+    return stop === undefined ? [] : [await stop()];
+  }
+}
+
+/** Profiles the calling thread while `work` runs. */
+export async function profileOwnThread<Result>(
+  name: string,
+  intervalUs: number,
+  work: () => Promise<Result>,
+): Promise<readonly [Result, ThreadProfile]> {
+  const session = new Session();
+  session.connect();
+  try {
+    const stop = await startProfile(name, (...command) => session.post(...command), intervalUs);
+    return [await work(), await stop()];
+  } finally {
+    session.disconnect();
+  }
+}
+
+async function startProfile(
+  name: string,
+  post: Post,
+  interval: number,
+): Promise<() => Promise<ThreadProfile>> {
+  await post("Profiler.enable");
+  await post("Profiler.setSamplingInterval", { interval });
+  await post("Profiler.start");
+  const before = await schedulerTimesMs(post);
+  return async () => {
+    const after = await schedulerTimesMs(post);
+    const { profile } = (await post("Profiler.stop")) as V8Profiler.StopReturnType;
+    await post("Profiler.disable");
+    const [cpuMs, runQueueMs] = after.map((ms, i) => ms - (before[i] ?? 0));
+    const isKnown = cpuMs !== undefined && runQueueMs !== undefined;
+    return { name, profile, ...(isKnown && { cpuMs, runQueueMs }) };
+  };
+}
+
+/** The thread's time on a processor and in the run queue; empty without Linux's /proc. */
+async function schedulerTimesMs(post: Post): Promise<readonly number[]> {
+  const expression = `process.getBuiltinModule("node:fs").readFileSync("/proc/thread-self/schedstat", "latin1")`;
+  const { result } = (await post("Runtime.evaluate", { expression, silent: true })) as {
+    result: { value?: unknown };
+  };
+  if (typeof result.value !== "string") return [];
+  return result.value.split(" ", 2).map((ns) => Number(ns) / 1e6);
+}
+
+async function attachToMembers(session: Session): Promise<readonly { name: string; post: Post }[]> {
+  const members = new Map<string, string>();
+  const waiting = new Map<number, { sessionId: string; settle(reply: Reply): void }>();
+  let lastId = 0;
+  interface Reply {
+    readonly id?: number;
+    readonly result?: unknown;
+    readonly error?: { readonly message: string };
+  }
+  const exited = { error: { message: "the thread has exited" } };
+  session.on("NodeWorker.attachedToWorker", ({ params: { sessionId, workerInfo } }) => {
+    const [, name] = memberTitle.exec(workerInfo.title) ?? [];
+    if (name !== undefined) members.set(sessionId, name);
+  });
+  session.on("NodeWorker.receivedMessageFromWorker", ({ params }) => {
+    const reply: Reply = JSON.parse(params.message);
+    waiting.get(reply.id ?? 0)?.settle(reply);
+  });
+  session.on("NodeWorker.detachedFromWorker", ({ params }) => {
+    members.delete(params.sessionId);
+    for (const { sessionId, settle } of waiting.values())
+      if (sessionId === params.sessionId) settle(exited);
+  });
+  await session.post("NodeWorker.enable", { waitForDebuggerOnStart: false });
+  const postTo =
+    (sessionId: string): Post =>
+    (method, params) =>
+      new Promise((resolve, reject) => {
+        const id = ++lastId;
+        const settle = ({ result, error }: Reply): void => {
+          waiting.delete(id);
+          if (error === undefined) resolve(result);
+          else reject(new Error(`${method}: ${error.message}`));
+        };
+        if (!members.has(sessionId)) return settle(exited);
+        waiting.set(id, { sessionId, settle });
+        const message = JSON.stringify({ id, method, params });
+        session.post("NodeWorker.sendMessageToWorker", { sessionId, message }).catch(reject);
+      });
+  return [...members].map(([sessionId, name]) => ({ name, post: postTo(sessionId) }));
+}
+
+/** Optimization runs in other threads, so the profiles do not show it. */
+async function traceCompilations(session: Session): Promise<() => Promise<readonly Compilation[]>> {
+  const compilations: Compilation[] = [];
+  session.on("NodeTracing.dataCollected", ({ params }) => {
+    for (const event of params.value) {
+      const { name = "", ts = 0, dur = 0 }: { name?: string; ts?: number; dur?: number } = event;
+      if (compilationEvent.test(name) && compilations.length < compilationsMax)
+        compilations.push({ startMs: ts / 1000, durationMs: dur / 1000 });
+    }
+  });
+  const traceConfig = { includedCategories: ["disabled-by-default-v8.compile"] };
+  await session.post("NodeTracing.start", { traceConfig });
+  return async () => {
+    const complete = new Promise((resolve) => session.once("NodeTracing.tracingComplete", resolve));
+    await session.post("NodeTracing.stop");
+    await complete;
+    return compilations;
+  };
+}

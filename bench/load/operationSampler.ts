@@ -1,0 +1,127 @@
+// For --explain: selects a uniform sample of a generator's operations, marks their requests, and times them.
+import { monotonicMs } from "../explain/clock.ts";
+import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
+import { paths } from "./requests.ts";
+
+/** At this size, half of the sample is dropped and the sampling rate is halved. */
+export const sampledOperationsMax = 6_000;
+
+export interface SampledOperation {
+  /** When it was due, by `monotonicMs`. */
+  readonly startMs: number;
+  readonly latencyMs: number;
+  /** From its due time to its start. */
+  readonly delayMs: number;
+  readonly requests: readonly SampledRequest[];
+}
+
+interface SampledRequest {
+  /** The number in its mark. */
+  readonly id: number;
+  readonly latencyMs: number;
+}
+
+export interface SamplerOptions {
+  readonly recording: string;
+  readonly generator: number;
+  readonly generators: number;
+}
+
+export class OperationSampler {
+  readonly #options: SamplerOptions;
+  readonly #clockOffsetMs = monotonicMs() - performance.now();
+  /** An operation is in the sample while its random number is below `#share`. */
+  #kept: (SampledOperation & { readonly draw: number })[] = [];
+  #share = 1;
+  #requestCount = 0;
+
+  constructor(options: SamplerOptions) {
+    this.#options = options;
+  }
+
+  get operations(): readonly SampledOperation[] {
+    return this.#kept;
+  }
+
+  /** @returns the caller and the callback to run the operation with; undefined if it is not sampled. */
+  begin(
+    caller: Caller,
+    onReply: OnReply,
+    dueMs: number,
+  ): { readonly caller: Caller; readonly onReply: OnReply } | undefined {
+    const draw = Math.random();
+    if (draw >= this.#share) return undefined;
+    const delayMs = performance.now() - dueMs;
+    const marking = new MarkingCaller(caller, this.#options.recording, this.#nextId);
+    return {
+      caller: marking,
+      onReply: (reply, reason) => {
+        const latencyMs = performance.now() - dueMs;
+        const [startMs, requests] = [dueMs + this.#clockOffsetMs, marking.end()];
+        if (reply !== undefined && draw < this.#share)
+          this.#kept.push({ draw, startMs, latencyMs, delayMs, requests });
+        if (this.#kept.length >= sampledOperationsMax) this.#halve();
+        onReply(reply, reason);
+      },
+    };
+  }
+
+  readonly #nextId = (): number =>
+    this.#options.generator + this.#options.generators * this.#requestCount++;
+
+  #halve(): void {
+    this.#share /= 2;
+    this.#kept = this.#kept.filter(({ draw }) => draw < this.#share);
+  }
+}
+
+/** Marks the requests of one operation. */
+class MarkingCaller implements Caller {
+  readonly #caller: Caller;
+  readonly #recording: string;
+  readonly #nextId: () => number;
+  #requests: SampledRequest[] | undefined = [];
+
+  constructor(caller: Caller, recording: string, nextId: () => number) {
+    this.#caller = caller;
+    this.#recording = recording;
+    this.#nextId = nextId;
+  }
+
+  get isGone(): boolean {
+    return this.#caller.isGone;
+  }
+
+  /** @returns the completed requests. Later ones are not marked. */
+  end(): readonly SampledRequest[] {
+    const requests = this.#requests ?? [];
+    this.#requests = undefined;
+    return requests;
+  }
+
+  call(path: string, message: Uint8Array, onReply: OnReply): void {
+    // An operation may start a compaction, but does not wait for it.
+    if (this.#requests === undefined || path === paths.compact) {
+      this.#caller.call(path, message, onReply);
+      return;
+    }
+    const [id, sentMs] = [this.#nextId(), performance.now()];
+    const onTimedReply: OnReply = (reply, reason) => {
+      this.#requests?.push({ id, latencyMs: performance.now() - sentMs });
+      onReply(reply, reason);
+    };
+    this.#caller.call(path, message, onTimedReply, `${this.#recording}.${id}`);
+  }
+
+  stream(path: string, events: StreamEvents): MessageStream {
+    return this.#caller.stream(path, events);
+  }
+
+  flush(): void {
+    this.#caller.flush();
+  }
+
+  close(): void {
+    this.#caller.close();
+  }
+}

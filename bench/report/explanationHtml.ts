@@ -1,0 +1,123 @@
+// The sections of --explain in the HTML report: the limit, the stages, and a flame graph.
+import { readFileSync } from "node:fs";
+import { type Band, type FlameNode, type Stage, stageNames } from "../explain/explanation.ts";
+import type { BenchResult } from "../result.ts";
+import {
+  changeTables,
+  cpuTables,
+  type ExplainedResult,
+  latencyTables,
+  runTitle,
+  typicalRuns,
+} from "./explanationTables.ts";
+import { digits, escapeHtml, htmlTable, percentText, type Table } from "./table.ts";
+
+/** The build bundles these from flameGraphPage.mjs. */
+const flameGraphScript = import.meta.url.endsWith(".ts")
+  ? new URL("../../.build/bundle/flameGraph.js", import.meta.url)
+  : new URL("../../bundle/flameGraph.js", import.meta.url);
+
+const stageColours: Readonly<Record<Stage, string>> = {
+  "client and network": "#3b82f6",
+  "write window": "#dc2626",
+  batching: "#d97706",
+  forwarding: "#0891b2",
+  "log sync": "#9333ea",
+  quorum: "#059669",
+  apply: "#db2777",
+  read: "#65a30d",
+  "lock wait": "#92400e",
+  response: "#4f46e5",
+  unexplained: "#8b949e",
+};
+
+/** Empty without --explain. */
+export function explanationSections(results: readonly BenchResult[]): readonly string[] {
+  const runs = typicalRuns(results);
+  if (runs.length === 0) return [];
+  const changes = [...new Set(runs.map(({ row }) => row))].flatMap((row) =>
+    changeTables(results.filter((result) => result.row === row)),
+  );
+  const read = (url: URL): string => readFileSync(url, "utf8");
+  const library = () =>
+    `<style>${read(new URL("flameGraph.css", flameGraphScript))}</style><script>${read(flameGraphScript)}</script>`;
+  return [
+    `<style>${style}</style>`,
+    changes.length > 0 ? `<section><h2>What changed</h2>${sideBySide(changes)}</section>` : "",
+    ...runs.map(runSection),
+    runs.some(({ explanation }) => explanation.cpu) ? library() : "",
+  ];
+}
+
+const sideBySide = (tables: readonly Table[]): string =>
+  `<div class="charts explained">${tables.map((table) => `<div>${htmlTable(table)}</div>`).join("")}</div>`;
+
+function runSection(run: ExplainedResult): string {
+  const { limit, notes, stages, cpu } = run.explanation;
+  const bars = stages && [
+    stageBar("Median", stages.median),
+    stageBar("Slowest 1%", stages.slowest),
+    legend([stages.median, stages.slowest]),
+  ];
+  return `<section><h2>Where the time goes: ${escapeHtml(runTitle(run))}</h2>
+${limit ? `<div class="limit"><b>${escapeHtml(limit.sentence)}</b> ${escapeHtml(limit.advice)}</div>` : ""}
+${notes.map((note) => `<p>${escapeHtml(note)}</p>`).join("")}
+${bars?.join("\n") ?? ""}
+${sideBySide([...latencyTables(run), ...memberTables(run)])}
+${sideBySide(cpuTables(run))}
+${cpu ? flameGraph(cpu.flameGraph, cpu.files) : ""}</section>`;
+}
+
+function stageBar(title: string, { stagesMs, latencyMs }: Band): string {
+  const parts = stageNames.map((name) => {
+    const share = (stagesMs[name] ?? 0) / latencyMs;
+    const label = `${name} ${digits(stagesMs[name] ?? 0)} ms`;
+    const look = `width:${(100 * share).toFixed(2)}%;background:${stageColours[name]}`;
+    return share > 0 ? `<span style="${look}" title="${label}">${share >= 0.15 ? label : ""}</span>` : "";
+  });
+  return `<h3>${title}: ${digits(latencyMs)} ms</h3><div class="stages">${parts.join("")}</div>`;
+}
+
+function legend(bands: readonly Band[]): string {
+  const items = stageNames
+    .filter((name) => bands.some(({ stagesMs }) => stagesMs[name]))
+    .map((name) => `<span><i style="background:${stageColours[name]}"></i>${name}</span>`);
+  return `<p class="legend">${items.join(" ")}</p>`;
+}
+
+function memberTables({ explanation: { members } }: ExplainedResult): readonly Table[] {
+  if (members.length === 0) return [];
+  return [
+    {
+      title: "Members",
+      head: ["", "thread running", "waiting for a core", "log busy", "sync ms", "round trip ms"],
+      rows: members.map((member) => [
+        member.isLeader ? `${member.name} (leader)` : member.name,
+        ...[member.cpuShare, member.runQueueShare, member.logShare].map(percentText),
+        ...[member.syncMs, member.roundTripMs].map(digits),
+      ]),
+      note: "Shares of the run's duration, the mean sync, and the shortest round trip to a majority.",
+    },
+  ];
+}
+
+function flameGraph(root: FlameNode, files: readonly string[]): string {
+  return `<h3>Flame graph</h3>
+<p>The width is CPU time, and callers are above the functions they call. Select a function to zoom in.</p>
+<div class="flame"><input type="search" placeholder="Highlight a function or file" aria-label="Highlight a function or file">
+<p class="details"></p><div class="graph"></div>
+<script type="application/json">${JSON.stringify(root).replaceAll("<", "\\u003c")}</script></div>
+<p>For Chrome DevTools or speedscope: ${files.map((file) => `<code>${escapeHtml(file)}</code>`).join(", ")}</p>`;
+}
+
+const style = `
+.limit { margin: 12px 0; padding: 14px 16px; border-radius: 8px; background: var(--card); } .limit b { display: block; font-size: 16px; }
+.stages { display: flex; height: 28px; margin-top: 4px; border-radius: 4px; overflow: hidden; }
+.stages span { overflow: hidden; color: #fff; font-size: 12px; line-height: 28px; text-indent: 6px; white-space: nowrap; }
+.legend { margin-top: 10px; } .legend span { margin-right: 12px; white-space: nowrap; }
+.legend i { display: inline-block; width: 10px; height: 10px; margin-right: 5px; border-radius: 2px; }
+.explained { column-gap: 32px; } .explained > div { min-width: 0; } .explained td:first-child { width: auto; }
+.flame input { width: 260px; max-width: 100%; padding: 4px 8px; font: inherit; }
+.flame .details { min-height: 1.5em; overflow: hidden; text-overflow: ellipsis; white-space: nowrap; }
+.flame .d3-flame-graph rect { stroke: var(--paper); fill-opacity: 1; } .flame .d3-flame-graph-label { font-family: inherit; }
+`;

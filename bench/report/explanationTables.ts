@@ -1,0 +1,155 @@
+// The tables of --explain. The terminal, Markdown and HTML show the same ones.
+import { dirname } from "node:path";
+import { type CpuChange, functionChanges, moduleChanges } from "../explain/cpuChanges.ts";
+import { type Band, type Explanation, stageNames } from "../explain/explanation.ts";
+import { sidesOf } from "../pairs.ts";
+import type { BenchResult } from "../result.ts";
+import { digits, percentText, type Table } from "./table.ts";
+
+export type ExplainedResult = BenchResult & { readonly explanation: Explanation };
+
+const rowsMax = 10;
+
+const isExplained = (result: BenchResult): result is ExplainedResult =>
+  result.explanation !== undefined;
+
+const byRow = (results: readonly BenchResult[]): readonly (readonly BenchResult[])[] =>
+  [...new Set(results.map(({ row }) => row))].map((row) =>
+    results.filter((result) => result.row === row),
+  );
+
+/** For each row and side, the run with the median throughput. Of a capacity search, the lowest rate that failed. */
+export function typicalRuns(results: readonly BenchResult[]): readonly ExplainedResult[] {
+  return byRow(results)
+    .flatMap(sidesOf)
+    .flatMap((side) => {
+      const rateOf = ({ step, perSec }: BenchResult): number => step?.rate ?? perSec;
+      const runs = side.filter(isExplained).sort((a, b) => rateOf(a) - rateOf(b));
+      if (runs[0]?.step === undefined) return runs[Math.floor(runs.length / 2)] ?? [];
+      const lastMet = runs.findLastIndex(({ step }) => step?.outcome === "met");
+      return runs[lastMet + 1] ?? runs[lastMet] ?? [];
+    });
+}
+
+export const runTitle = ({ name, row, step }: BenchResult): string =>
+  `${name}: ${row}${step ? ` at ${step.rate}/s` : ""}`;
+
+/** In a comparison, the changes in CPU time replace each side's own tables of it. */
+export function explanationTables(results: readonly BenchResult[]): readonly Table[] {
+  const runs = typicalRuns(results);
+  return byRow(results).flatMap((ofRow) => {
+    const changes = changeTables(ofRow);
+    const tables = runs
+      .filter((run) => ofRow.includes(run))
+      .flatMap((run) =>
+        [...latencyTables(run), ...(changes.length > 0 ? [] : cpuTables(run))].map((table) =>
+          results.length > 1 ? { ...table, title: `${table.title} (${runTitle(run)})` } : table,
+        ),
+      );
+    return [...tables, ...changes];
+  });
+}
+
+/** The limit and the notes, for the end of each run. */
+export function explanationLines({ explanation }: BenchResult): readonly string[] {
+  const { limit, notes = [], cpu } = explanation ?? {};
+  const [file] = cpu?.files ?? [];
+  return [
+    ...(limit ? [`${limit.sentence} ${limit.advice}`] : []),
+    ...notes,
+    ...(file === undefined ? [] : [`The .cpuprofile files are in ${dirname(file)}`]),
+  ];
+}
+
+export function latencyTables({ explanation: { stages } }: ExplainedResult): readonly Table[] {
+  if (stages === undefined) return [];
+  const { median, slowest, sampled } = stages;
+  const row = (name: string, of: (band: Band) => number | undefined): readonly string[] => [
+    name,
+    ...[median, slowest].flatMap((band) => [
+      digits(of(band) ?? 0),
+      percentText((of(band) ?? 0) / band.latencyMs),
+    ]),
+  ];
+  const activities = (["collection", "compilation", "store commit"] as const)
+    .filter((kind) => median.activitiesMs[kind] || slowest.activitiesMs[kind])
+    .map((kind) => row(`during ${kind}s`, (band) => band.activitiesMs[kind]));
+  return [
+    {
+      title: "Latency by stage",
+      head: ["", "median ms", "share", "slowest 1% ms", "share"],
+      rows: [
+        ...stageNames
+          .filter((name) => (median.stagesMs[name] ?? slowest.stagesMs[name]) !== undefined)
+          .map((name) => row(name, (band) => band.stagesMs[name])),
+        row("total", (band) => band.latencyMs),
+        ...activities,
+      ],
+      note: `Means of ${median.operations} and ${slowest.operations} of ${sampled} sampled operations. ${coincidenceText(slowest)}`,
+    },
+  ];
+}
+
+function coincidenceText({ mainActivity }: Band): string {
+  if (mainActivity === undefined)
+    return "No collection, compilation or store commit was seen during the slowest.";
+  const { kind, member, durationMs, startMs } = mainActivity;
+  const when = `${(Math.max(0, startMs) / 1000).toFixed(1)} s into the run`;
+  return `The slowest coincided most with a ${kind} of ${digits(durationMs)} ms${member ? ` on ${member}` : ""}, ${when}.`;
+}
+
+export function cpuTables({ explanation: { cpu }, server }: ExplainedResult): readonly Table[] {
+  if (cpu === undefined) return [];
+  const figures = (us: number) => [digits(us), percentText(us / cpu.totalUs)];
+  const restUs = cpu.modules.slice(rowsMax).reduce((sum, [, us]) => sum + us, 0);
+  const outsideUs = (server?.cpuUs ?? 0) - cpu.totalUs;
+  const outside = `Other threads used ${digits(outsideUs)} µs more, for compilation, collection, the store, syncs and the profiler.`;
+  return [
+    {
+      title: "CPU per operation by module, in the members' threads",
+      head: ["", "µs", "share"],
+      rows: [
+        ...cpu.modules.slice(0, rowsMax).map(([name, us]) => [name, ...figures(us)]),
+        ...(restUs > 0 ? [["other modules", ...figures(restUs)]] : []),
+        ["total", ...figures(cpu.totalUs)],
+      ],
+      note: outsideUs > 0 ? outside : "",
+    },
+    {
+      title: "CPU per operation by function",
+      head: ["", "", "µs", "share"],
+      textColumns: 2,
+      rows: cpu.functions.slice(0, rowsMax).map(([name, file, us]) => [name, file, ...figures(us)]),
+      note: '"a > b" is the time in b, a function of Node.js or native code, when a calls it.',
+    },
+  ];
+}
+
+/** @param results of one row. */
+export function changeTables(results: readonly BenchResult[]): readonly Table[] {
+  const [first = [], second = []] = sidesOf(results.filter(({ step }) => step === undefined));
+  const [ours = [], theirs = []] = [first, second].map((side) =>
+    side.flatMap(({ explanation }) => explanation?.cpu ?? []),
+  );
+  if (ours.length === 0 || theirs.length === 0) return [];
+  const head = ["", first[0]?.name ?? "", second[0]?.name ?? "", "change"];
+  const rowsOf = (changes: readonly CpuChange[]) =>
+    changes
+      .slice(0, rowsMax)
+      .map(({ name, file, firstUs, secondUs, isNoise }) => [
+        file === "" ? name : `${name}\n${file}`,
+        digits(firstUs),
+        digits(secondUs),
+        `${isNoise ? "~ " : ""}${firstUs < secondUs ? "-" : "+"}${digits(Math.abs(firstUs - secondUs))}`,
+      ]);
+  const title = (what: string) => `${what} that changed most, in µs per operation (${first[0]?.row})`;
+  return [
+    { title: title("Modules"), head, rows: rowsOf(moduleChanges(ours, theirs)) },
+    {
+      title: title("Functions"),
+      head,
+      rows: rowsOf(functionChanges(ours, theirs)),
+      note: "Medians of the rounds. ~ marks a change within the noise. A renamed function appears as one that was removed and one that was added.",
+    },
+  ];
+}
