@@ -36,6 +36,7 @@ import { applyInThread } from "./path/applyPool.ts";
 import { runPipeline } from "./path/pipeline.ts";
 import { fitDefaults } from "./plannedWrites.ts";
 import { warnOfRepeatedFlags } from "./repeatedFlags.ts";
+import { explanationTables } from "./report/explanationTables.ts";
 import { htmlReport } from "./report/html.ts";
 import { checkWritable, reportResults } from "./report/output.ts";
 import { ratioPicture } from "./report/picture.ts";
@@ -205,7 +206,7 @@ function benchCommand(commandLine: string): Command {
     },
   );
   const effective =
-    "clients total warmup seed key-size val-size key-space members memory data-dir json report out label".split(
+    "clients total warmup seed key-size val-size key-space members memory data-dir explain json report out label".split(
       " ",
     );
   const unsupported = ["duration", "warmup-time", "tls", "auth", "start-at"].concat(
@@ -296,7 +297,9 @@ function addCompare(program: Command): void {
     .action((first: string, second: string, { report }: { report?: string }) => {
       const results = sidesOfFiles(first, second);
       if (report !== undefined) checkWritable("--report", report);
-      console.log(summaryTables(results).flatMap(textTable).join("\n"));
+      console.log(
+        [...explanationTables(results), ...summaryTables(results)].flatMap(textTable).join("\n"),
+      );
       if (report !== undefined) writeOutput(report, htmlReport(results));
     });
 }

@@ -51,6 +51,8 @@ export interface ClusterOptions extends ConditionOptions {
   readonly transport?: "port" | "ws";
   readonly tls?: boolean;
   readonly auth?: boolean;
+  /** The members must be started in a way that allows profiling. */
+  readonly explain?: boolean;
 }
 
 /** The hardware that such a cluster appears to run on. The flags' help describes each field. */
@@ -127,7 +129,7 @@ export interface ApplyOptions
   extends OutputOptions,
     Pick<
       BenchOptions,
-      "seed" | "rounds" | "total" | "keySize" | "valSize" | "keySpace" | "dataDir"
+      "seed" | "rounds" | "total" | "keySize" | "valSize" | "keySpace" | "dataDir" | "explain"
     > {
   readonly batch: number;
   readonly newKeys: boolean;
@@ -162,7 +164,12 @@ export function loadFlags(kind: LoadKind): readonly Option[] {
     new Option("--start-at <time>", "start measuring at this ISO 8601 or Unix time")
       .argParser(futureTime)
       .conflicts(["peer", "against", "rounds", "profile"]),
-    new Option("--profile", "profile the servers with Linux perf").conflicts(["peer", "against"]),
+    explainFlag("show the limit, the latency by stage and the CPU time by function"),
+    new Option("--profile", "profile the servers with Linux perf").conflicts([
+      "peer",
+      "against",
+      "explain",
+    ]),
   ]);
 }
 
@@ -265,6 +272,7 @@ export function applyFlags(): readonly Option[] {
     dataDirFlag(),
     count("--seed <n>", "random seed", 1, 0),
     count("--rounds <n>", "number of runs", 1),
+    explainFlag("show the CPU time by module and function"),
     ...only(outputFlags(), "json report out"),
   ];
 }
@@ -311,6 +319,8 @@ function cores(text: string): number {
   if (/^\d*\.?\d+$/.test(text) && Number(text) >= 0.01 && Number(text) <= 1024) return Number(text);
   throw new InvalidArgumentError("It must be a number of cores from 0.01 to 1024, such as 0.25.");
 }
+
+const explainFlag = (text: string): Option => new Option("--explain", text);
 
 const toggle = (flags: string, text: string): Option =>
   new Option(flags, text).default(false, "off");

@@ -1,12 +1,14 @@
 // One run: fill, warm up, measure. The generators run in a Piscina pool.
 import { setTimeout as delay } from "node:timers/promises";
 import { Piscina } from "piscina";
+import type { Observation } from "./explain/observation.ts";
 import { exitTasks, interrupted } from "./interrupt.ts";
 import { runLoad } from "./load/generator.ts";
 import { GrpcConnection } from "./load/grpcConnection.ts";
 import type { LoadResult, LoadTask } from "./load/loadTask.ts";
 import { range, verificationFailed } from "./load/requests.ts";
 import { closeScope } from "./load/scope.ts";
+import { newStartGate, openGate, type StartGate, waitingAt } from "./load/startGate.ts";
 import { countersOf } from "./measure/counters.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import { showProgress } from "./report/progress.ts";
@@ -24,16 +26,28 @@ export interface RunPlan {
   /** Whether the keys already exist. */
   readonly isFilled: boolean;
   readonly pool: LoadPool | undefined;
+  /** With --explain. */
+  readonly observation?: Observation | undefined;
 }
 
 type Phase = Pick<
   LoadTask,
-  "verb" | "total" | "durationMs" | "seed" | "ratePerSec" | "access" | "startAtMs"
+  | "verb"
+  | "total"
+  | "durationMs"
+  | "seed"
+  | "ratePerSec"
+  | "access"
+  | "startAtMs"
+  | "gate"
+  | "recording"
 >;
 
 const defaultTimeoutMs = 15_000;
 /** After an interrupt, the longest wait for the partial result. */
 const partialResultMsMax = 4_000;
+/** An observation starts this long before --start-at, because it needs time to connect. */
+const observationLeadMs = 500;
 
 /** The threads hold sockets, so they must not block while they wait for a task. */
 export function loadPool(generators: number): LoadPool {
@@ -79,7 +93,7 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
   }
   const before = await countersOf(target.endpoints, access);
   const eviction = await target.evict?.();
-  const results = await runPhase(plan, "measuring", {
+  const results = await measure(plan, {
     verb,
     access,
     seed: sequential ? undefined : seed,
@@ -91,8 +105,46 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
   const hasStopped = results.some(({ stopped }) => stopped !== undefined);
   const after = hasStopped ? undefined : await countersOf(target.endpoints, access);
   const result = summarize(plan, results, { before, after });
-  return { ...result, warnings: [...result.warnings, ...notes] };
+  const noted = { ...result, warnings: [...result.warnings, ...notes] };
+  return plan.observation?.explain(noted, results) ?? noted;
 }
+
+/** An observation starts when all generators have written their keys and opened their streams. */
+async function measure(plan: RunPlan, phase: Phase): Promise<readonly LoadResult[]> {
+  const { observation } = plan;
+  if (observation === undefined) return await runPhase(plan, "measuring", phase);
+  const gate = newStartGate();
+  const running = runPhase(plan, "measuring", { ...phase, gate, recording: observation.marks });
+  try {
+    await untilReady(gate, plan, running);
+    if (!interrupted.aborted) await observation.start();
+    openGate(gate);
+    return await running;
+  } finally {
+    openGate(gate);
+    await observation.stop();
+  }
+}
+
+/** @throws if a generator fails first. */
+async function untilReady(
+  gate: StartGate,
+  plan: RunPlan,
+  running: Promise<unknown>,
+): Promise<void> {
+  const { startAt = 0 } = plan.options;
+  const isReady = (): boolean =>
+    waitingAt(gate) === generatorsOf(plan) && Date.now() >= startAt - observationLeadMs;
+  let failure: { readonly error: unknown } | undefined;
+  running.catch((error: unknown) => {
+    failure = { error };
+  });
+  while (!isReady() && !interrupted.aborted && failure === undefined) await delay(2);
+  if (failure !== undefined) throw failure.error;
+}
+
+const generatorsOf = ({ pool, options }: RunPlan): number =>
+  pool ? Math.min(options.generators, options.clients) : 1;
 
 /** A read of a missing key is cheaper than a real one. */
 async function checkGivenRange({ options, target }: RunPlan): Promise<readonly string[]> {
@@ -104,14 +156,15 @@ async function checkGivenRange({ options, target }: RunPlan): Promise<readonly s
 }
 
 async function runPhase(
-  { verb, options, target, pool }: RunPlan,
+  plan: RunPlan,
   title: string,
   phase: Phase,
 ): Promise<readonly LoadResult[]> {
+  const { verb, options, target, pool } = plan;
   const { clients, conns, client = "node", keySpace } = options;
   const { endpoints, scope, pids } = target;
   const { total, seed, ratePerSec, access } = phase;
-  const generators = pool ? Math.min(options.generators, clients) : 1;
+  const generators = generatorsOf(plan);
   const progress = new Float64Array(new SharedArrayBuffer(8 * generators));
   const tasks = Array.from({ length: generators }, (_, i): LoadTask => {
     const start = (count: number, at = i) => Math.floor((count * at) / generators);

@@ -1,6 +1,7 @@
 // The targets and generator threads of one command. Two targets are measured alternately, so that
 // changes in the machine's speed affect both.
 import { setTimeout as delay } from "node:timers/promises";
+import { Observation } from "./explain/observation.ts";
 import { verdictOf } from "./failures.ts";
 import { runGoClient } from "./load/goClient.ts";
 import { profiled } from "./measure/profile.ts";
@@ -83,8 +84,11 @@ export class Session implements AsyncDisposable {
       pool: this.#pool,
     };
     await untilIdle(others.flatMap((other) => (other === target ? [] : other.pids)));
-    const run = options.client === "go" || target.generator ? runGoClient : runBench;
-    if (!options.profile) return await run(plan);
+    const isExternal = options.client === "go" || target.generator !== undefined;
+    const run = isExternal ? runGoClient : runBench;
+    const observation = options.explain ? new Observation(target, options) : undefined;
+    if (!options.profile && !(isExternal && observation))
+      return await run({ ...plan, observation });
     // An extra run keeps the fill and the warm-up out of the profile.
     if (!plan.isFilled || (options.warmupTime ?? options.warmup) > 0) await run(plan);
     const warm = {
@@ -92,7 +96,7 @@ export class Session implements AsyncDisposable {
       options: { ...options, warmup: 0, warmupTime: undefined },
       isFilled: true,
     };
-    return await profiled(target.pids, () => run(warm));
+    return await (observation?.around(() => run(warm)) ?? profiled(target.pids, () => run(warm)));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -55,7 +55,7 @@ function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<st
     // Only the first round has a timed warm-up.
     "warm-up": warmupTime === undefined ? warmup : "timed",
     ...flags("clients conns rate generators client batch store"),
-    ...flags("targetLeader compact profile", false),
+    ...flags("targetLeader compact profile explain", false),
     ...(verb !== "run" && flags("keySize valSize keySpace sequential serializable limit")),
     ...(verb !== "run" && flags("reads txnOps watchers streams totalStreams")),
     "workload definition":

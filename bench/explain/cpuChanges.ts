@@ -56,7 +56,11 @@ function changesOf(
     }),
   );
   const figuresOf = (runs: typeof ours, key: string) => {
-    const { median = 0, min = 0, max = 0 } = spreadOf(runs.map(({ costs }) => costs.get(key) ?? 0)) ?? {};
+    const {
+      median = 0,
+      min = 0,
+      max = 0,
+    } = spreadOf(runs.map(({ costs }) => costs.get(key) ?? 0)) ?? {};
     // The number of samples has a Poisson distribution, whose variance is its mean.
     const variance = (Math.max(0, median) * (runs[0]?.sampleUs ?? 0)) / runs.length;
     return { median, range: max - min, variance };

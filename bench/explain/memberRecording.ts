@@ -104,7 +104,10 @@ export class MemberRecording {
 
   async #poll(): Promise<void> {
     const { signal } = this.#stopping;
-    while (this.failure === undefined && (await delay(reportEveryMs, true, { signal }).catch(() => false)))
+    while (
+      this.failure === undefined &&
+      (await delay(reportEveryMs, true, { signal }).catch(() => false))
+    )
       await this.#fetch();
   }
 

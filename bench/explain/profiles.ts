@@ -32,7 +32,10 @@ export function saveProfiles(
   if (cpu === undefined) return undefined;
   defaultFolder ??= out ?? (report ? dirname(report) : mkdtempSync(join(tmpdir(), "profiles-")));
   const folder = defaultFolder;
-  const stem = `${name} ${row}`.replace(/[^a-z\d]+/gi, "-").replace(/^-|-$/g, "").slice(0, 100);
+  const stem = `${name} ${row}`
+    .replace(/[^a-z\d]+/gi, "-")
+    .replace(/^-|-$/g, "")
+    .slice(0, 100);
   const run = (savedRuns.get(stem) ?? 0) + 1;
   savedRuns.set(stem, run);
   const files = threads.map((thread) => {

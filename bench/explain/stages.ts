@@ -75,7 +75,9 @@ export function breakDown(
       sorted.slice(Math.floor(from * sorted.length), Math.ceil(to * sorted.length)),
       surroundings,
     );
-  const waitsMs = operations.map(({ stagesMs }) => replicationMsOf(stagesMs)).filter((ms) => ms > 0);
+  const waitsMs = operations
+    .map(({ stagesMs }) => replicationMsOf(stagesMs))
+    .filter((ms) => ms > 0);
   return {
     sampled: sorted.length,
     median: band(0.45, 0.55),

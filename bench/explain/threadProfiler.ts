@@ -34,7 +34,8 @@ type Post = (method: string, params?: object) => Promise<unknown>;
 
 /** Later ones are dropped. A member compiles some thousand functions. */
 const compilationsMax = 50_000;
-const compilationEvent = /^V8\.(CompileCode|Optimize(Code|Background|ConcurrentFinalize)|Maglev(Task|Background))$/;
+const compilationEvent =
+  /^V8\.(CompileCode|Optimize(Code|Background|ConcurrentFinalize)|Maglev(Task|Background))$/;
 /** The benchmark names its members m1, m2 and so on. */
 const memberTitle = /\b(m\d+)$/;
 

@@ -15,6 +15,8 @@ interface ChildOptions {
   readonly command: string;
   readonly args: readonly string[];
   readonly env?: Environment;
+  /** Opens Node's channel for messages; see `ask`. */
+  readonly hasChannel?: boolean;
 }
 
 interface LineWait {
@@ -30,11 +32,11 @@ export class Child {
   readonly #killOnExit = () => this.#process.kill("SIGKILL");
   #exit: string | undefined;
 
-  constructor({ command, args, env = {} }: ChildOptions) {
+  constructor({ command, args, env = {}, hasChannel }: ChildOptions) {
     this.#title = [command, ...args].join(" ");
     this.#process = spawn(command, args, {
       env: { ...process.env, ...env },
-      stdio: ["ignore", "pipe", "pipe"],
+      stdio: ["ignore", "pipe", "pipe", ...(hasChannel ? ["ipc" as const] : [])],
     });
     for (const stream of [this.#process.stdout, this.#process.stderr]) {
       if (stream) createInterface({ input: stream }).on("line", (line) => this.#onLine(line));
@@ -90,6 +92,24 @@ export class Child {
       for (const line of [...this.#lines]) onLine(line);
       if (!this.running) onClose();
     });
+  }
+
+  /** Sends a message over the channel. @returns the next message of the process. */
+  async ask(message: object, timeoutMs: number): Promise<unknown> {
+    const done = new AbortController();
+    const timer = setTimeout(() => done.abort(), timeoutMs);
+    const onClose = () => done.abort();
+    this.#process.once("close", onClose);
+    try {
+      const reply = once(this.#process, "message", { signal: done.signal });
+      this.#process.send(message, (error) => error && done.abort());
+      return (await reply)[0];
+    } catch {
+      throw new Error(`process ${this.pid} did not respond; ${this.#exit ?? "still running"}`);
+    } finally {
+      clearTimeout(timer);
+      this.#process.off("close", onClose);
+    }
   }
 
   /** @returns `ending`, once it has exited. @throws when it does not in time. */

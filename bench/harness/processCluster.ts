@@ -29,6 +29,8 @@ export interface ProcessClusterOptions {
   readonly scheme?: "http" | "https";
   readonly peerScheme?: "http" | "https";
   readonly env?: (member: number) => Environment;
+  /** A module that each Quorlet process loads first. It receives the messages of `Child.ask`. */
+  readonly agent?: URL;
   /** Runs as soon as the process of a member exists. */
   readonly onSpawn?: (member: number, pid: number) => void;
   /** Starts a proxy for a member's peer port, and returns the port to advertise. */
@@ -125,12 +127,14 @@ export class ProcessCluster implements AsyncDisposable {
   spawn(at: number): void {
     if (this.#isThreaded && at > 0) return;
     const { kind, path } = this.#program;
-    const { flags = [], env, onSpawn } = this.#options;
+    const { flags = [], env, onSpawn, agent } = this.#options;
     // The user's variables describe another server, possibly with its data directory.
     const unset = Object.keys(process.env).filter((name) => name.startsWith("ETCD_"));
     this.member(at).child = new Child({
       command: kind === "etcd" ? path : process.execPath,
+      hasChannel: agent !== undefined,
       args: [
+        ...(agent ? ["--import", agent.href] : []),
         ...(kind === "etcd" ? ["--logger=zap", "--log-outputs=stderr"] : [path]),
         ...(this.#isThreaded ? this.#devArguments() : this.#serverFlags(at)),
         ...flags,

@@ -74,7 +74,9 @@ class Generator implements Recorder {
 
   constructor(task: LoadTask, callers: readonly Caller[]) {
     const { seed, scenario, ratePerSec, durationMs, recording } = task;
-    this.#sampler = recording ? new OperationSampler({ ...task, recording }) : undefined;
+    const progress = (): number =>
+      Math.max(this.#startedCount / task.total, (performance.now() - this.#startedMs) / durationMs);
+    this.#sampler = recording ? new OperationSampler({ ...task, recording, progress }) : undefined;
     this.#task = task;
     this.#callers = callers;
     const random = seed === undefined ? {} : { random: new Prng(seed) };
@@ -198,7 +200,8 @@ class Generator implements Recorder {
       if (this.#idle.length > 0) recordMs(this.#sendDelays, nowMs - dueMs);
       this.#startedCount++;
       client.dueMs = dueMs;
-      const { caller, onReply } = this.#sampler?.begin(client.caller, client.onReply, dueMs) ?? client;
+      const { caller, onReply } =
+        this.#sampler?.begin(client.caller, client.onReply, dueMs) ?? client;
       this.#scenario.run(client.number, caller, onReply, dueMs);
     }
   }

@@ -197,7 +197,12 @@ export class GrpcConnection implements Caller {
     return true;
   }
 
-  #open(path: string, onData: Stream["onData"], onReply: OnReply, mark?: string): Stream | undefined {
+  #open(
+    path: string,
+    onData: Stream["onData"],
+    onReply: OnReply,
+    mark?: string,
+  ): Stream | undefined {
     if (this.#closeReason !== undefined) {
       setImmediate(onReply, undefined, this.#closeReason);
       return undefined;

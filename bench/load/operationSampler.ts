@@ -3,8 +3,10 @@ import { monotonicMs } from "../explain/clock.ts";
 import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
 import { paths } from "./requests.ts";
 
-/** At this size, half of the sample is dropped and the sampling rate is halved. */
-export const sampledOperationsMax = 6_000;
+/** Whenever the sample is about to outgrow this, half of it is dropped and the sampling rate is halved. */
+export const sampledOperationsMax = 5_000;
+/** An earlier rate says too little about the rest of a run. */
+const progressMin = 0.05;
 
 export interface SampledOperation {
   /** When it was due, by `monotonicMs`. */
@@ -25,6 +27,8 @@ export interface SamplerOptions {
   readonly recording: string;
   readonly generator: number;
   readonly generators: number;
+  /** The part of the run that is over, from 0 to 1. */
+  readonly progress: () => number;
 }
 
 export class OperationSampler {
@@ -60,7 +64,8 @@ export class OperationSampler {
         const [startMs, requests] = [dueMs + this.#clockOffsetMs, marking.end()];
         if (reply !== undefined && draw < this.#share)
           this.#kept.push({ draw, startMs, latencyMs, delayMs, requests });
-        if (this.#kept.length >= sampledOperationsMax) this.#halve();
+        const progress = Math.min(1, Math.max(progressMin, this.#options.progress()));
+        if (this.#kept.length > progress * sampledOperationsMax) this.#halve();
         onReply(reply, reason);
       },
     };

@@ -12,11 +12,11 @@ const parts = [
   ["LMDB", /lmdb|\bmdb_/],
   ["JavaScript", /\[JIT\]|perf-\d+\.map|Builtins_/],
   ["compilers", /compiler::|maglev::|baseline::|interpreter::|Parser|Zone|Assembler/],
-  ["collector", /Scaveng|Marking|MarkCompact|Sweep|Evacuat|Heap::|heap::/],
+  ["collector", /Scaveng|Marking|MarkCompact|Sweep|Evacuat|Heap::|heap::|Worklist|RememberedSet|SlotSet|BodyDescriptor|GCTracer|RootVisitor|SemiSpace/],
   ["Node and libc", /./],
 ] as const;
 
-/** Percent of all samples. */
+/** Percent of all samples, with one decimal. */
 export type Shares = Readonly<Record<string, number>>;
 
 const reportBytesMax = 64 << 20;
@@ -31,8 +31,14 @@ export function sharesOf(report: string): Shares {
     all += Number(samples);
   }
   if (all === 0) throw new Error("perf took no sample: use a larger --total");
-  return Object.fromEntries([...counts].map(([name, n]) => [name, Math.round((100 * n) / all)]));
+  return Object.fromEntries([...counts].map(([name, n]) => [name, Math.round((1000 * n) / all) / 10]));
 }
+
+/** A part without samples was too small to be seen, which does not mean that it took no time. */
+export const sharesText = (shares: Shares): string =>
+  Object.entries(shares)
+    .map(([part, percent]) => `${part} ${percent > 0 ? `${percent}%` : "below the resolution"}`)
+    .join(", ");
 
 /** Samples the processes while `work` runs. */
 export async function profiled<Result>(
@@ -76,7 +82,7 @@ async function record(pids: readonly number[], file: string): Promise<() => Prom
   });
   const ended = once(perf, "close").then(() => output, String);
   const failure = await Promise.race([once(perf.stdout, "data").then(() => undefined), ended]);
-  if (failure !== undefined) throw new Error(`--profile needs Linux's perf: ${failure.trim()}`);
+  if (failure !== undefined) throw new Error(`--profile needs Linux's perf, which --explain does not: ${failure.trim()}`);
   return () => {
     perf.stdin.end();
     return ended;

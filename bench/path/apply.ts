@@ -41,8 +41,9 @@ export async function runApply(options: ApplyOptions, round: number): Promise<Ap
     const entries = newKeys
       ? eachOnce(options, total)
       : atRandom(options, Math.min(total, ringCommandsMax));
+    const identity = { round, machine: machineFacts() };
     globalThis.gc?.();
-    const measure = () => measured(path, entries, options, round);
+    const measure = () => measured(path, entries, options, identity);
     return options.explain
       ? await profileOwnThread("m1", samplingIntervalUs(), measure)
       : [await measure()];
@@ -135,7 +136,7 @@ async function measured(
   path: ApplyPath,
   entries: readonly Uint8Array[],
   options: ApplyOptions,
-  round: number,
+  { round, machine }: Pick<BenchResult, "round" | "machine">,
 ): Promise<BenchResult> {
   path.latencies.counts.fill(0);
   Object.assign(path.latencies, { count: 0, sumMs: 0, maxMs: 0 });
@@ -180,7 +181,7 @@ async function measured(
     foreignCores: Math.max(0, busyMs - cpuMs) / wallMs,
     stealCores: (after.machine.stealMs - before.machine.stealMs) / wallMs,
     options,
-    machine: machineFacts(),
+    machine,
   };
   return { ...result, warnings: warningsOf(result, { total: options.total, rate: 0 }) };
 }

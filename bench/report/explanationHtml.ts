@@ -73,7 +73,9 @@ function stageBar(title: string, { stagesMs, latencyMs }: Band): string {
     const share = (stagesMs[name] ?? 0) / latencyMs;
     const label = `${name} ${digits(stagesMs[name] ?? 0)} ms`;
     const look = `width:${(100 * share).toFixed(2)}%;background:${stageColours[name]}`;
-    return share > 0 ? `<span style="${look}" title="${label}">${share >= 0.15 ? label : ""}</span>` : "";
+    return share > 0
+      ? `<span style="${look}" title="${label}">${share >= 0.15 ? label : ""}</span>`
+      : "";
   });
   return `<h3>${title}: ${digits(latencyMs)} ms</h3><div class="stages">${parts.join("")}</div>`;
 }

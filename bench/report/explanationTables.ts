@@ -142,7 +142,8 @@ export function changeTables(results: readonly BenchResult[]): readonly Table[] 
         digits(secondUs),
         `${isNoise ? "~ " : ""}${firstUs < secondUs ? "-" : "+"}${digits(Math.abs(firstUs - secondUs))}`,
       ]);
-  const title = (what: string) => `${what} that changed most, in µs per operation (${first[0]?.row})`;
+  const title = (what: string) =>
+    `${what} that changed most, in µs per operation (${first[0]?.row})`;
   return [
     { title: title("Modules"), head, rows: rowsOf(moduleChanges(ours, theirs)) },
     {

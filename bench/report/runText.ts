@@ -1,6 +1,7 @@
 // The lines that the terminal shows after each run.
 import { maxOf } from "../../src/base/extremes.ts";
 import { failuresOf, verdictOf } from "../failures.ts";
+import { sharesText } from "../measure/profile.ts";
 import { type BenchResult, wasDisturbed } from "../result.ts";
 import { counted } from "../targets/setup.ts";
 import { explanationLines } from "./explanationTables.ts";
@@ -62,7 +63,6 @@ export function detailLines(result: BenchResult): readonly string[] {
   const conns = Math.min(result.conns, result.clients);
   const { p50, p90, p99, p999, max } = latencyMs;
   const { head, rows } = operationsTable(result);
-  const profile = Object.entries(shares ?? {}).map(([part, percent]) => `${part} ${percent}%`);
   return [
     ...wrap(`${name}: ${row}${conns > 0 ? ` on ${counted(conns, "connection")}` : ""}`),
     ...failureLines(result),
@@ -72,7 +72,7 @@ export function detailLines(result: BenchResult): readonly string[] {
       `latency in ms: p50 ${digits(p50)}, p90 ${digits(p90)}, p99 ${digits(p99)}, p99.9 ${digits(p999)}, max ${digits(max)}`,
       costLine(result),
       counterLine(result),
-      shares ? `server CPU profile: ${profile.join(", ")}` : "",
+      shares ? `server CPU profile: ${sharesText(shares)}` : "",
     ]),
     ...(rows.length > 0 ? ["", ...columns([head, ...rows]), ""] : []),
     ...indented(otherWarnings(result).map((text) => `do not trust: ${text}`)),
@@ -92,7 +92,7 @@ function counterLine({ server }: BenchResult): string {
   const counters = {
     "operations per fsync": server?.opsPerSync,
     "per log entry": server?.opsPerEntry,
-    "ms of GC": server?.gcMs,
+    "ms of GC pauses": server?.gcMs,
     "ms p99 event loop delay": server?.loopDelayP99Ms,
   };
   return Object.entries(counters)

@@ -100,7 +100,14 @@ export function markdownTable(table: Table): string {
   return `### ${plain(title)}\n\n${lines.join("\n")}\n${note ? `\n${plain(note)}\n` : ""}`;
 }
 
-export function htmlTable({ title, head, rows, isText, textColumns = 1, note = "" }: Table): string {
+export function htmlTable({
+  title,
+  head,
+  rows,
+  isText,
+  textColumns = 1,
+  note = "",
+}: Table): string {
   const look = (at: number) => (at > 0 && at < textColumns ? ' class="text"' : "");
   const line = (tag: string, row: readonly string[]) =>
     `<tr>${row.map((cell, at) => `<${tag}${look(at)}>${escapeHtml(cell)}</${tag}>`).join("")}</tr>`;

@@ -1,4 +1,5 @@
 import { Cluster } from "../../src/quorlet.ts";
+import { MemberThreadProfiler } from "../explain/threadProfiler.ts";
 import { tempDir } from "../harness/tempDir.ts";
 import { EmbeddedCaller } from "../load/embedded.ts";
 import { newScope } from "../load/scope.ts";
@@ -19,6 +20,7 @@ export async function embeddedTarget(options: TargetOptions): Promise<Target> {
     sharesProcess: true,
     scope: newScope(),
     access: async () => ({}),
+    ...(options.explain && { profiler: new MemberThreadProfiler() }),
     embedded: () => new EmbeddedCaller(cluster.connect()),
     [Symbol.asyncDispose]: () => cluster.close(),
   };

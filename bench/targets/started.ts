@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { makeCertificate } from "../../src/server/tls/selfSigned.ts";
 import { Hardware } from "../conditions/hardware.ts";
 import { keepEvicting } from "../conditions/pageCache.ts";
+import { processProfiler, profilerAgent } from "../explain/processProfiler.ts";
 import { ProcessCluster } from "../harness/processCluster.ts";
 import type { Program } from "../harness/programs.ts";
 import { tempDir } from "../harness/tempDir.ts";
@@ -27,6 +28,7 @@ export async function startTarget(
 ): Promise<Target> {
   const { members, transport, memory, dataDir, tls } = options;
   const { flags, access } = tls ? tlsSettings() : { flags: [], access: {} };
+  const isProfiled = options.explain === true && program.kind === "quorlet";
   const hardware = new Hardware(program, options);
   let cluster: ProcessCluster | undefined;
   const close = async (): Promise<void> => {
@@ -42,6 +44,7 @@ export async function startTarget(
       threads: transport !== "ws",
       flags: [...flags, ...quotaFlags(program), ...(memory ? ["--memory"] : [])],
       ...(tls && { scheme: "https", peerScheme: "https" }),
+      ...(isProfiled && { agent: profilerAgent }),
       ...hardware.clusterOptions,
     });
     const { name, endpoint, pids, folder } = cluster;
@@ -60,6 +63,8 @@ export async function startTarget(
       // Compaction requires the root role.
       scope: { ...scope, mayCompact: scope.mayCompact && !options.auth },
       access: () => logIn(endpoint, access, credentials),
+      adminAccess: () => logIn(endpoint, access, credentials && { ...credentials, user: "root" }),
+      ...(isProfiled && { profiler: processProfiler(cluster) }),
       ...(options.uncached && { evict: () => keepEvicting(folder, pids) }),
       [Symbol.asyncDispose]: close,
     };

@@ -1,4 +1,5 @@
 // The cluster that a benchmark measures.
+import type { Profiler } from "../explain/threadProfiler.ts";
 import type { Caller } from "../load/caller.ts";
 import { type Access, GrpcConnection } from "../load/grpcConnection.ts";
 import { callMethod, paths } from "../load/requests.ts";
@@ -26,6 +27,10 @@ export interface Target extends AsyncDisposable {
   evict?(): Promise<AsyncDisposable>;
   /** Logs in if the cluster has users. Each run calls it, because tokens expire. */
   access(): Promise<Access>;
+  /** The same for a user with the role root, if the load runs as another one. */
+  adminAccess?(): Promise<Access>;
+  /** With --explain, for Quorlet members that the benchmark started. */
+  readonly profiler?: Profiler;
   /** Connects through message ports, if the cluster runs in this process. */
   embedded?(): Caller;
 }

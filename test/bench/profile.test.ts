@@ -1,7 +1,7 @@
 // Samples of `perf`, summed by the part of the process that they fell into.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { sharesOf } from "../../bench/measure/profile.ts";
+import { sharesOf, sharesText } from "../../bench/measure/profile.ts";
 
 test("each profile sample is attributed to exactly one category", () => {
   const report = `
@@ -22,4 +22,9 @@ test("each profile sample is attributed to exactly one category", () => {
     "Node and libc": 13,
   });
   assert.throws(() => sharesOf("\n"), /no sample/);
+});
+
+test("a small share is not printed as zero", () => {
+  const report = "996 node [.] Builtins_LoadIC\n4 node [.] v8::internal::Scavenger::Process";
+  assert.match(sharesText(sharesOf(report)), /LMDB below the resolution, .*collector 0\.4%/);
 });

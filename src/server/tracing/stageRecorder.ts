@@ -89,7 +89,7 @@ export class StageRecorder implements CallTracer {
       batches.timeSaves(internals.raftLog),
       internals.observe(batches),
       observers.trace(this),
-      replaceMethod(storeFlushSec, "observe", (observe) => (seconds, times) => {
+      replaceMethod(storeFlushSec, "observe", (observe) => (seconds, times = 1) => {
         observe(seconds, times);
         this.#onActivity("store commit", 1000 * seconds, 1000 * seconds);
       }),

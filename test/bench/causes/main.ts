@@ -1,0 +1,71 @@
+// Plants each cause of a limit in a real cluster, and checks that `bench --explain` names it. The results
+// depend on timing, so this needs an idle machine and is not part of CI. Arguments select cases by name.
+import { spawnSync } from "node:child_process";
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Cause } from "../../../bench/explain/explanation.ts";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import type { BenchResult } from "../../../bench/result.ts";
+import { projectRoot } from "../../support/paths.ts";
+
+interface Case {
+  readonly name: string;
+  readonly args: string;
+  readonly cause: Cause;
+  /** Must occur in the sentence or the advice. */
+  readonly mentions?: string;
+  readonly hasBusyLoop?: true;
+}
+
+// biome-ignore format: one row per case
+const cases: readonly Case[] = [
+  { name: "slow sync", args: "put --sync-delay 20ms", cause: "disk" },
+  { name: "slow sync, one client", args: "put --sync-delay 10ms --clients 1", cause: "disk" },
+  { name: "long round trip", args: "put --rtt 80ms", cause: "round trip" },
+  { name: "busy loop", args: "put --members 1", cause: "leader's thread", mentions: "plantedBusyLoop", hasBusyLoop: true },
+  { name: "busy loop, three members", args: "put", cause: "leader's thread", mentions: "plantedBusyLoop", hasBusyLoop: true },
+  { name: "too few clients", args: "put --clients 1", cause: "number of clients" },
+  { name: "saturated generator", args: "watch --members 1 --watchers 1000 --clients 10", cause: "load generator" },
+  { name: "CPU limit, as root", args: "put --cpu-limit 0.25", cause: "CPU limit" },
+];
+
+const bundle = join(projectRoot, ".build", "bundle");
+
+/** Copies the build, and makes its members spend some 300 µs on each put that they apply. */
+function withBusyLoop(folder: string): string {
+  cpSync(bundle, folder, { recursive: true, filter: (path) => !/\.(cache|map)$/.test(path) });
+  const [name = ""] = readdirSync(folder).filter((file) => /^member-\w+\.cjs$/.test(file));
+  const script = readFileSync(join(folder, name), "utf8");
+  const loop = "(function plantedBusyLoop(){let n=0;for(let i=0;i<2e5;i++)n=n*31+i|0;globalThis.sum=n})();";
+  // On the same line, so that the index of source files stays valid.
+  const planted = script.replace(/WriteTxn\s*=\s*class\s*\{[^]*?[;}\n]put\([^)]*\)\s*\{/, `$&${loop}`);
+  if (planted === script) throw new Error(`${name} has no method WriteTxn.put`);
+  writeFileSync(join(folder, name), planted);
+  return folder;
+}
+
+function isNamed({ name, args, cause, mentions = "" }: Case, build: string): boolean {
+  const flags = [..."--explain --json --duration 3s --warmup-time 3s --out".split(" "), tempDir()];
+  const command = [join(build, "main.js"), "bench", ...args.split(" "), ...flags];
+  const { stdout, stderr } = spawnSync(process.execPath, command, { encoding: "utf8" });
+  const result: Partial<BenchResult> = JSON.parse(stdout || "{}");
+  const limit = result.explanation?.limit;
+  const text = limit === undefined ? stderr.trim() : `${limit.sentence} ${limit.advice}`;
+  const isRight = limit?.cause === cause && text.includes(mentions);
+  console.log(`${isRight ? "ok  " : "FAIL"} ${name} (bench ${args})\n     ${text}`);
+  return isRight;
+}
+
+const filters = process.argv.slice(2);
+const selected = cases.filter(
+  ({ name }) => filters.length === 0 || filters.some((text) => name.includes(text)),
+);
+if (selected.length === 0) throw new Error(`no case matches ${filters.join(" or ")}`);
+// Within the project, so that the copy finds the installed packages.
+const copy = mkdtempSync(join(projectRoot, ".build", "planted-"));
+try {
+  for (const one of selected)
+    if (!isNamed(one, one.hasBusyLoop ? withBusyLoop(copy) : bundle)) process.exitCode = 1;
+} finally {
+  rmSync(copy, { recursive: true });
+}

@@ -1,0 +1,223 @@
+// The analysis of --explain, on given evidence. `npm run test:causes` plants the causes in real clusters.
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import type { Profiler } from "node:inspector";
+import { join } from "node:path";
+import { test } from "node:test";
+import { encode } from "@jridgewell/sourcemap-codec";
+import { cpuBreakdown } from "../../bench/explain/cpu.ts";
+import { functionChanges } from "../../bench/explain/cpuChanges.ts";
+import type {
+  Band,
+  Cause,
+  FunctionCost,
+  MemberEvidence,
+  StageBreakdown,
+} from "../../bench/explain/explanation.ts";
+import { type Evidence, limitOf } from "../../bench/explain/limit.ts";
+import { SourceFiles } from "../../bench/explain/sourceFiles.ts";
+import { breakDown, joinSamples } from "../../bench/explain/stages.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import type { Caller } from "../../bench/load/caller.ts";
+import { OperationSampler, sampledOperationsMax } from "../../bench/load/operationSampler.ts";
+import { explanationTables } from "../../bench/report/explanationTables.ts";
+import { htmlReport } from "../../bench/report/html.ts";
+import { detailLines } from "../../bench/report/runText.ts";
+import { textTable } from "../../bench/report/table.ts";
+import { resultOf } from "./support.ts";
+
+function stagesOf(stagesMs: Band["stagesMs"], replicationMsMin = 0.3): StageBreakdown {
+  const latencyMs = Object.values(stagesMs).reduce((sum, ms) => sum + ms, 0);
+  const band = { operations: 10, latencyMs, stagesMs, activitiesMs: {} };
+  return { sampled: 100, median: band, slowest: band, replicationMsMin };
+}
+
+type Figures = Partial<MemberEvidence>;
+
+/** Three members with spare capacity. The first one leads. */
+function membersOf(all: Figures = {}, ...each: Figures[]): readonly MemberEvidence[] {
+  const idle = { cpuShare: 0.2, runQueueShare: 0, syncMs: 0.3, logShare: 0.2, roundTripMs: 0.2 };
+  return [0, 1, 2].map((i) => ({ name: `m${i + 1}`, isLeader: i === 0, ...idle, ...all, ...each[i] }));
+}
+
+const local: Evidence = {
+  perSec: 1_000,
+  rate: 0,
+  clients: 1,
+  failedShare: 0,
+  generator: { cpuShare: 0.1 },
+  machine: { cores: 8, members: 0.6, generators: 0.1, others: 0 },
+  members: membersOf(),
+  stages: stagesOf({ "client and network": 0.3, "log sync": 0.4, quorum: 0.3 }),
+};
+const slowSync = stagesOf({ batching: 9, "log sync": 10, quorum: 1 });
+const distant = stagesOf({ batching: 10, "log sync": 0.4, quorum: 81 }, 80.5);
+const busyLoop = { totalUs: 100, functions: [["spin", "state/apply/applier.ts", 90] as const] };
+
+// biome-ignore format: one row per case
+const cases: readonly (readonly [string, Partial<Evidence>, Cause, RegExp])[] = [
+  ["one client", {}, "number of clients", /1 client waited 1.00 ms.*--clients 20/],
+  ["a slow sync", { members: membersOf({ syncMs: 10 }), stages: slowSync }, "disk", /takes 10.0 ms/],
+  ["a slow sync at a given rate", { rate: 1_000, members: membersOf({ syncMs: 10 }), stages: slowSync }, "disk", /faster syncs/],
+  ["one slow disk of three", { members: membersOf({}, {}, { syncMs: 50, logShare: 1 }) }, "number of clients", /nothing was saturated/],
+  ["reads beside a slow sync", { members: membersOf({ syncMs: 10 }), stages: stagesOf({ quorum: 0.5 }) }, "number of clients", /./],
+  ["a store that is not in memory", { members: membersOf({ activeShare: 0.95, majorFaultsPerSec: 200 }) }, "disk", /200 pages/],
+  ["a long round trip", { members: membersOf({ roundTripMs: 80 }), stages: distant }, "round trip", /takes 80.0 ms/],
+  ["a round trip that was measured during a pause", { members: membersOf({ roundTripMs: 80 }) }, "number of clients", /./],
+  ["a distant client", { members: membersOf({ clientRoundTripMs: 30 }), stages: stagesOf({ "client and network": 31 }) }, "round trip", /to the members/],
+  ["a busy loop in all members", { members: membersOf({ cpuShare: 0.97 }, { cpuShare: 0.93 }), cpu: busyLoop }, "leader's thread", /m1 ran for 93%.*90% .* spin \(state/],
+  ["a busy follower", { members: membersOf({}, {}, {}, { cpuShare: 0.95 }) }, "follower's thread", /m3 ran for 95%/],
+  ["a busy member of an earlier release", { members: [{ name: "m2", cpuShare: 0.9 }], stages: undefined }, "member's thread", /m2/],
+  ["a busy leader without /proc", { members: membersOf({ cpuShare: undefined, logShare: 0.05 }, { activeShare: 0.99 }) }, "leader's thread", /94%/],
+  ["a saturated generator", { generator: { cpuShare: 0.96 } }, "load generator", /96%.*--generators/],
+  ["a CPU quota", { members: membersOf({ throttledShare: 0.9, syncMs: 20 }), stages: slowSync }, "CPU limit", /quota in 90%/],
+  ["a full machine, where syncs look slow", { machine: { cores: 2, members: 1.5, generators: 0.4, others: 0 }, members: membersOf({ syncMs: 10 }), stages: slowSync }, "CPU limit", /2 cores were 95% busy/],
+  ["a remote member that waits for a core", { machine: undefined, members: membersOf({ cpuShare: 0.3, runQueueShare: 0.6 }) }, "CPU limit", /waited for a core for 60%/],
+  ["a contended lock", { stages: stagesOf({ "lock wait": 40, quorum: 1 }) }, "lock contention", /40.0 of its 41.0 ms/],
+  ["a rate that is reached", { rate: 1_000 }, "requested rate", /omit --rate/],
+  ["a nearly saturated leader", { members: membersOf({}, { cpuShare: 0.78 }) }, "unclear", /busiest member 78%/],
+  ["a long wait without a cause", { stages: stagesOf({ unexplained: 50 }) }, "unclear", /"unexplained"/],
+  ["no view of the leader", { members: membersOf().slice(1) }, "unclear", /List all members/],
+  ["no view of any member", { members: [], stages: undefined }, "unclear", /no stages/],
+  ["failed operations", { failedShare: 0.5, generator: { cpuShare: 1 } }, "unclear", /50% of the operations failed/],
+];
+
+test("the limit is named with its evidence, or called unclear", () => {
+  for (const [name, changes, cause, pattern] of cases) {
+    const limit = limitOf({ ...local, ...changes });
+    assert.equal(limit.cause, cause, `${name}: ${limit.sentence}`);
+    assert.match(`${limit.sentence} ${limit.advice}`, pattern, name);
+  }
+});
+
+test("the stages add up to the latency, and activities are attributed to the operations that they overlap", () => {
+  const operations = Array.from({ length: 100 }, (_, id) => {
+    const latencyMs = id === 99 ? 40 : 4;
+    // The member has no sample of the second request.
+    const requests = [id, -1].map((n) => ({ id: n, latencyMs: n < 0 ? 0.5 : latencyMs - 1 }));
+    return { startMs: 1_000 + 100 * id, latencyMs, delayMs: 0.5, requests };
+  });
+  const samples = operations.map(({ startMs, latencyMs }, id) => {
+    const durationMs = latencyMs - 2;
+    return { id, member: "m2", startMs, durationMs, stages: { apply: 1, quorum: durationMs - 1 } };
+  });
+  const collection = { kind: "collection", member: "m1", startMs: 10_895, durationMs: 35 } as const;
+  const activities = [
+    collection,
+    { ...collection, member: "m2", durationMs: 20 },
+    { ...collection, kind: "store commit", member: "m3" } as const,
+  ];
+  const surroundings = { startMs: 1_000, leader: "m1", activities };
+  const { median, slowest } = breakDown(joinSamples(operations, samples), surroundings) ?? {};
+  assert.deepEqual(slowest, {
+    operations: 1,
+    latencyMs: 40,
+    stagesMs: { "client and network": 1.5, quorum: 37, apply: 1, unexplained: 0.5 },
+    activitiesMs: { collection: 30 },
+    mainActivity: { ...collection, startMs: 9_895 },
+  });
+  assert.deepEqual([median?.latencyMs.toFixed(6), median?.activitiesMs], ["4.000000", {}]);
+  assert.equal(breakDown(joinSamples(operations, []), surroundings), undefined);
+});
+
+test("the sample of operations is limited, and covers the whole run", () => {
+  const total = 20 * sampledOperationsMax;
+  let [done, marked] = [0, 0];
+  const options = { recording: "r", generator: 1, generators: 2, progress: () => done / total };
+  const sampler = new OperationSampler(options);
+  const call: Caller["call"] = (_path, message, onReply, mark) => {
+    assert.equal(mark, `r.${1 + 2 * marked++}`);
+    onReply(message, "");
+  };
+  for (; done < total; done++) {
+    const sampled = sampler.begin({ call } as Caller, () => {}, done);
+    sampled?.caller.call("/put", Buffer.of(), sampled.onReply);
+  }
+  const { operations } = sampler;
+  assert.ok(operations.length <= sampledOperationsMax && marked < 2 * sampledOperationsMax);
+  // A uniform sample of at least a thousand spans nearly all of the run.
+  assert.ok(operations.length > 1_000);
+  assert.ok((operations.at(-1)?.startMs ?? 0) - (operations[0]?.startMs ?? 0) > 0.95 * total);
+});
+
+/** @param stacks "name@url" of each frame, with a number of samples of 1 ms each. */
+function profileOf(stacks: Readonly<Record<string, number>>): Profiler.Profile {
+  const frameOf = (text: string) => {
+    const [functionName = "", url = ""] = text.split("@");
+    return { functionName, url, scriptId: "1", lineNumber: 0, columnNumber: 0 };
+  };
+  const root = { id: 1, callFrame: frameOf("(root)"), children: [] as number[] };
+  const nodes = [root];
+  const samples = Object.entries(stacks).flatMap(([stack, count]) => {
+    let parent = root;
+    for (const frame of stack.split(",")) {
+      parent.children.push(nodes.length + 1);
+      parent = { id: nodes.length + 1, callFrame: frameOf(frame), children: [] };
+      nodes.push(parent);
+    }
+    return Array<number>(count).fill(parent.id);
+  });
+  return { nodes, samples, startTime: 0, endTime: 1000 * samples.length };
+}
+
+const profile = profileOf({
+  "(idle)": 500,
+  "(garbage collector)": 20,
+  "turn@member/member.ts,put@state/mvcc/store.ts": 120,
+  "turn@member/member.ts,sync@storage/wal/file.ts,fdatasyncSync@node:fs,fdatasync": 360,
+});
+const thread = { name: "m1", profile, cpuMs: 100, runQueueMs: 100 };
+const cpu = cpuBreakdown([thread], 1_000, { fileAt: (url) => url }) ?? assert.fail();
+
+test("a profile is scaled to the thread's CPU time, without idle and blocked time", () => {
+  assert.deepEqual(cpu.modules, [
+    ["state/mvcc", 60],
+    ["storage/wal", 30],
+    ["garbage collection", 10],
+  ]);
+  assert.deepEqual(cpu.functions[1], ["sync > fdatasyncSync", "storage/wal/file.ts", 30]);
+  const [turn] = cpu.flameGraph.children[0]?.children.filter(({ name }) => name === "turn") ?? [];
+  assert.deepEqual([cpu.flameGraph.us, turn?.us, turn?.children.length], [100, 90, 2]);
+});
+
+test("a position in a bundle has the file that its source map names", () => {
+  const script = join(tempDir(), "member.cjs");
+  const sources = ["../../src/raft/node.ts", "../../../node_modules/ws/lib/sender.js"];
+  const mappings = encode([[[0, 0, 0, 0]], [[40, 1, 0, 0]]]);
+  writeFileSync(`${script}.map`, JSON.stringify({ sources, mappings }));
+  const files = new SourceFiles();
+  assert.equal(files.fileAt(script, 1, 39), "raft/node.ts");
+  assert.equal(files.fileAt(script, 1, 40), "node_modules/ws/lib/sender.js");
+});
+
+test("functions are compared across moves and the bundler's numbers, and noise is marked", () => {
+  const run = (...functions: FunctionCost[]) => ({ sampleUs: 0.001, modules: [], functions });
+  const recorder: FunctionCost = ["begin", "server/tracing/stageRecorder.ts", 9];
+  const changes = functionChanges(
+    [5, 7].map((us) => run(["put2", "b/store.ts", 8], ["send", "link.ts", us], recorder)),
+    [5, 5].map((us) => run(["put", "a/store.ts", 4], ["send", "link.ts", us])),
+  );
+  assert.deepEqual(changes, [
+    { name: "put2", file: "b/store.ts", firstUs: 8, secondUs: 4, isNoise: false },
+    { name: "send", file: "link.ts", firstUs: 6, secondUs: 5, isNoise: true },
+  ]);
+});
+
+test("an explanation fits into 80 columns, and a member's name stays text", () => {
+  const name = "</script><b>\u001b[2J";
+  const members = membersOf({}, { name, cpuShare: 1 });
+  const flameGraph = { ...cpu.flameGraph, name };
+  const explanation = {
+    limit: limitOf({ ...local, members }),
+    members,
+    stages: slowSync,
+    notes: [name],
+    cpu: { ...cpu, flameGraph, functions: [[name, "x".repeat(90), 1] as const], files: [name] },
+  };
+  const results = [resultOf({ explanation }), resultOf({ explanation, name: "b" })];
+  for (const some of [results.slice(1), results]) {
+    const lines = [...some.flatMap(detailLines), ...explanationTables(some).flatMap(textTable)];
+    for (const line of lines) assert.match(line, /^\P{Cc}{0,80}$/u);
+    assert.ok(!htmlReport(some).includes("</script><b>"));
+  }
+});

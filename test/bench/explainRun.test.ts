@@ -1,0 +1,54 @@
+// `bench --explain` with real members. It asserts what is reported, and nothing that depends on speed.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import type { Explanation } from "../../bench/explain/explanation.ts";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { startMutualTls } from "../support/mutualTls.ts";
+import { serverEntry } from "../support/paths.ts";
+
+async function explain(line: string, variables = {}): Promise<Explanation> {
+  const args = [serverEntry, "bench", ...line.split(" "), "--explain", "--json", "--out", tempDir()];
+  const env = { ...process.env, ...variables };
+  const { stdout } = await promisify(execFile)(process.execPath, args, { env });
+  return JSON.parse(stdout).explanation;
+}
+
+const load = "put --total 200 --warmup 0 --clients 4 --conns 2";
+
+function assertStages({ stages }: Explanation): void {
+  assert.equal(stages?.sampled, 200);
+  for (const { latencyMs, stagesMs } of [stages.median, stages.slowest]) {
+    const sumMs = Object.values(stagesMs).reduce((sum, ms) => sum + ms, 0);
+    assert.ok(Math.abs(sumMs - latencyMs) < 0.01, `${sumMs} of ${latencyMs} ms`);
+    assert.ok(stagesMs["log sync"] !== undefined && stagesMs["client and network"] !== undefined);
+  }
+}
+
+test("members that the benchmark starts report their stages and are profiled", async () => {
+  const explanation = await explain(`${load} --members 2`);
+  assertStages(explanation);
+  const { members, cpu, notes } = explanation;
+  assert.deepEqual([members.map(({ name }) => name), notes], [["m1", "m2"], []]);
+  assert.equal(cpu?.files.length, 2);
+  for (const file of cpu.files)
+    assert.equal(JSON.parse(readFileSync(file, "utf8")).nodes[0].callFrame.functionName, "(root)");
+});
+
+test("the apply benchmark names modules of the source", async () => {
+  const { cpu } = await explain("apply --total 50000 --key-space 100");
+  assert.ok(cpu?.modules.some(([name]) => name === "state/mvcc"));
+});
+
+test("an existing cluster reports stages only to an administrator, and is not profiled", async () => {
+  const { cluster, variablesOf } = await startMutualTls({ members: 1 });
+  await using _ = cluster;
+  const ofRoot = await explain(load, variablesOf("root"));
+  assertStages(ofRoot);
+  assert.equal(ofRoot.cpu, undefined);
+  const ofUser = await explain(`${load} --key-prefix app/`, variablesOf("alice"));
+  assert.deepEqual([ofUser.stages, ofUser.members], [undefined, []]);
+  assert.ok(ofUser.notes.includes("No stages: they require a user with the role root."));
+});

@@ -1,0 +1,210 @@
+// Inspect.Stages on members with a virtual clock. test/bench/explainRun.test.ts covers users and TLS.
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import type { EtcdError } from "../../../src/base/errors.ts";
+import { encode } from "../../../src/cli/message.ts";
+import { markHeader, type StagesReport, stagesPath } from "../../../src/protocol/stages.ts";
+import type { StreamHandler } from "../../../src/server/api/call.ts";
+import { bindMethods } from "../../../src/server/api/methods.ts";
+import { DiskCounters } from "../../../src/server/metrics/diskCounters.ts";
+import { replaceMethod } from "../../../src/server/tracing/replaceMethod.ts";
+import {
+  pendingActivitiesMax,
+  pendingSamplesMax,
+} from "../../../src/server/tracing/stageRecorder.ts";
+import {
+  StageStreams,
+  stageIdleMsMax,
+  stageStreamsMax,
+} from "../../../src/server/tracing/stageStreams.ts";
+import { threadTotals } from "../../../src/server/tracing/threadTotals.ts";
+import { LocalCluster } from "../../support/localCluster.ts";
+
+const [putPath, rangePath] = ["/etcdserverpb.KV/Put", "/etcdserverpb.KV/Range"];
+const put = encode("etcdserverpb.PutRequest", { key: "secret", value: "secret" });
+const read = (serializable: boolean) =>
+  encode("etcdserverpb.RangeRequest", { key: "secret", serializable });
+
+function setUp(t: TestContext) {
+  const cluster = new LocalCluster(3);
+  cluster.tick(50);
+  const member = cluster.leader();
+  const { unary, observers } = bindMethods(member.service);
+  const parts = { member, observers, incarnation: 1, name: "m", disk: new DiskCounters() };
+  const streams = new StageStreams({ ...parts, link: {} });
+  t.after(() => streams.close());
+  const call = (path: string, message: Uint8Array, mark?: string): void =>
+    unary.get(path)?.(
+      {
+        metadata: (name) => (name === markHeader ? mark : undefined),
+        responseBytesMax: Infinity,
+        cancelled: false,
+        mustWait: () => false,
+        onCancel() {},
+        respond() {},
+        respondInParts() {},
+        fail: (error) => assert.fail(error),
+      },
+      message,
+    );
+  /** The requests wait this long for the member's next turn. */
+  const finish = async (ms: number): Promise<void> => {
+    await Promise.resolve();
+    cluster.paused.add(member.id);
+    cluster.pass(ms);
+    cluster.paused.clear();
+    cluster.settle();
+  };
+  return { member, observers, call, finish, open: (name = "r") => new Client(streams, name) };
+}
+
+class Client {
+  readonly handler: StreamHandler;
+  error: EtcdError | undefined;
+  backlogBytes = 0;
+  readonly cancelled = false;
+  readonly #recording: string;
+  #text = "null";
+
+  constructor(streams: StageStreams, recording: string) {
+    this.#recording = recording;
+    this.handler = streams.methods.stream.get(stagesPath)?.(this) ?? assert.fail();
+  }
+
+  report(samplesPerMillion = 0): StagesReport {
+    const request = { recording: this.#recording, samplesPerMillion };
+    this.handler.onMessage(Buffer.from(JSON.stringify(request)));
+    assert.doesNotMatch(this.#text, /secret/);
+    return JSON.parse(this.#text);
+  }
+
+  write(message: Uint8Array): boolean {
+    this.#text = Buffer.from(message).toString();
+    return true;
+  }
+
+  fail(error: EtcdError): void {
+    this.error = error;
+  }
+
+  metadata(): undefined {}
+
+  end(): void {}
+}
+
+test("a recording has the stages of the requests that are marked for it", async (t) => {
+  const { call, finish, open } = setUp(t);
+  const [mine, other] = [open("mine"), open("other")];
+  assert.equal(mine.report().isLeader, true);
+  other.report();
+  call(putPath, put, "mine.1");
+  for (const mark of [undefined, "other.9", "nobody.1", "mine.x"]) call(putPath, put, mark);
+  await finish(7);
+  call(rangePath, read(false), "mine.2");
+  call(rangePath, read(true), "mine.3");
+  await finish(3);
+
+  const samples = mine.report().samples.toSorted((a, b) => a.id - b.id);
+  const instant = { forwarding: 0, "log sync": 0, quorum: 0, apply: 0, response: 0 };
+  assert.deepEqual(
+    samples.map(({ id, durationMs, stages }) => [id, durationMs, stages]),
+    [
+      [1, 7, { "write window": 0, batching: 7, ...instant }],
+      [2, 3, { quorum: 3, read: 0 }],
+      [3, 0, { quorum: 0, read: 0 }],
+    ],
+  );
+  assert.deepEqual(
+    other.report().samples.map(({ id }) => id),
+    [9],
+  );
+  assert.deepEqual(mine.report().samples, []);
+});
+
+test("a member is observed only while a recording is open", (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { member, observers, open } = setUp(t);
+  const { raftLog } = member.internals;
+  const { storeFlushSec } = member.internals.numbers().counters;
+  const state = () => [observers.isActive, raftLog.save, storeFlushSec.observe];
+  const before = state();
+  const endings: readonly ((client: Client) => void)[] = [
+    ({ handler }) => handler.onCancel(),
+    ({ handler }) => handler.onHalfClose(),
+    (client) => {
+      t.mock.timers.tick(stageIdleMsMax);
+      assert.match(`${client.error}`, /no report was requested for 30 s/);
+    },
+    (client) => {
+      client.handler.onMessage(Buffer.from("{}"));
+      assert.match(`${client.error}`, /samplesPerMillion must be a non-negative integer/);
+    },
+    (client) => {
+      client.backlogBytes = Infinity;
+      client.report();
+      assert.match(`${client.error}`, /too many requests/);
+    },
+  ];
+  for (const end of endings) {
+    const client = open();
+    client.report();
+    for (const [i, part] of state().entries()) assert.notEqual(part, before[i]);
+    end(client);
+    client.report();
+    assert.deepEqual(state(), before);
+  }
+});
+
+test("recordings, and their samples and activities, are limited", (t) => {
+  const { member, call, open } = setUp(t);
+  const clients = Array.from({ length: stageStreamsMax + 1 }, () => open());
+  assert.equal(
+    clients.findIndex(({ error }) => error),
+    stageStreamsMax,
+  );
+  const [client = assert.fail()] = clients;
+  client.report(1_000_000);
+  const message = read(true);
+  for (let i = 0; i <= pendingSamplesMax; i++) call(rangePath, message);
+  const { storeFlushSec } = member.internals.numbers().counters;
+  for (let i = 0; i <= pendingActivitiesMax; i++) storeFlushSec.observe(0.004);
+  const { samples, activities, nowMs } = client.report();
+  assert.deepEqual([samples.length, activities.length], [pendingSamplesMax, pendingActivitiesMax]);
+  assert.deepEqual(activities[0], { kind: "store commit", startMs: nowMs - 4, durationMs: 4 });
+});
+
+test("the end of a replacement keeps a later one", () => {
+  const object = { next: (n: number) => n };
+  const restore = replaceMethod(object, "next", (next) => (n) => next(n) + 1);
+  replaceMethod(object, "next", (next) => (n) => next(n) + 10);
+  assert.equal(object.next(0), 11);
+  restore();
+  assert.equal(object.next(0), 10);
+});
+
+test("a thread's totals include the nearest CPU limit in both versions of control groups", () => {
+  const totalsOf = (files: Readonly<Record<string, string>>) => {
+    const { activeMs: _, ...totals } = threadTotals((path) => files[path] ?? "");
+    return totals;
+  };
+  const limited = "usage_usec 1\nnr_periods 40\nnr_throttled 30\n";
+  const throttling = { periods: 40, throttledPeriods: 30 };
+  assert.deepEqual(totalsOf({}), {});
+  assert.deepEqual(
+    totalsOf({
+      "/proc/thread-self/schedstat": "5000000 2000000 9\n",
+      "/proc/thread-self/stat": "7 (a) b) R 1 1 1 0 -1 64 100 0 12 0",
+      "/proc/self/cgroup": "0::/pod/member\n",
+      "/sys/fs/cgroup/pod/member/cpu.stat": "nr_periods 0\nnr_throttled 0\n",
+      "/sys/fs/cgroup/pod/cpu.stat": limited,
+    }),
+    { cpuMs: 5, runQueueMs: 2, majorFaults: 12, ...throttling },
+  );
+  assert.deepEqual(
+    totalsOf({
+      "/proc/self/cgroup": "3:cpuset:/\n2:cpu,cpuacct:/docker/1\n0::/\n",
+      "/sys/fs/cgroup/cpu/cpu.stat": limited,
+    }),
+    throttling,
+  );
+});
