@@ -19,6 +19,9 @@ import type { ProcessProfile, ThreadProfile } from "./threadProfiler.ts";
 /** Unmarked requests are sampled at this rate at first. A member's limit per report is then seldom reached. */
 const initialSamplesPerMillion = 250_000;
 
+/** If compilations overlap more of the median operation, the run does not show the speed of warm members. */
+const compilingShareMax = 0.25;
+
 export class Observation {
   /** The name of the members' recordings; undefined if the client cannot mark its requests. */
   readonly marks: string | undefined;
@@ -79,6 +82,9 @@ export class Observation {
     const members = this.#evidenceOfMembers(threads);
     const stages = this.#stagesOf(result, loads);
     const limit = limitOf({ ...runEvidence(result, loads, this.#options), members, stages, cpu });
+    const { activitiesMs, latencyMs = 0 } = stages?.median ?? {};
+    if ((activitiesMs?.compilation ?? 0) > compilingShareMax * latencyMs)
+      this.#notes.add("The members were still compiling their code; see --warmup-time.");
     const notes = [...this.#notes];
     const explanation = { limit, members, notes, ...(stages && { stages }), ...(cpu && { cpu }) };
     return { ...result, explanation };

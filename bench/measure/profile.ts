@@ -12,7 +12,10 @@ const parts = [
   ["LMDB", /lmdb|\bmdb_/],
   ["JavaScript", /\[JIT\]|perf-\d+\.map|Builtins_/],
   ["compilers", /compiler::|maglev::|baseline::|interpreter::|Parser|Zone|Assembler/],
-  ["collector", /Scaveng|Marking|MarkCompact|Sweep|Evacuat|Heap::|heap::|Worklist|RememberedSet|SlotSet|BodyDescriptor|GCTracer|RootVisitor|SemiSpace/],
+  [
+    "collector",
+    /Scaveng|Marking|MarkCompact|Sweep|Evacuat|Heap::|heap::|Worklist|RememberedSet|SlotSet|BodyDescriptor|GCTracer|RootVisitor|SemiSpace/,
+  ],
   ["Node and libc", /./],
 ] as const;
 
@@ -31,7 +34,9 @@ export function sharesOf(report: string): Shares {
     all += Number(samples);
   }
   if (all === 0) throw new Error("perf took no sample: use a larger --total");
-  return Object.fromEntries([...counts].map(([name, n]) => [name, Math.round((1000 * n) / all) / 10]));
+  return Object.fromEntries(
+    [...counts].map(([name, n]) => [name, Math.round((1000 * n) / all) / 10]),
+  );
 }
 
 /** A part without samples was too small to be seen, which does not mean that it took no time. */
@@ -82,7 +87,8 @@ async function record(pids: readonly number[], file: string): Promise<() => Prom
   });
   const ended = once(perf, "close").then(() => output, String);
   const failure = await Promise.race([once(perf.stdout, "data").then(() => undefined), ended]);
-  if (failure !== undefined) throw new Error(`--profile needs Linux's perf, which --explain does not: ${failure.trim()}`);
+  if (failure !== undefined)
+    throw new Error(`--profile needs Linux's perf, which --explain does not: ${failure.trim()}`);
   return () => {
     perf.stdin.end();
     return ended;

@@ -37,7 +37,13 @@ type Figures = Partial<MemberEvidence>;
 /** Three members with spare capacity. The first one leads. */
 function membersOf(all: Figures = {}, ...each: Figures[]): readonly MemberEvidence[] {
   const idle = { cpuShare: 0.2, runQueueShare: 0, syncMs: 0.3, logShare: 0.2, roundTripMs: 0.2 };
-  return [0, 1, 2].map((i) => ({ name: `m${i + 1}`, isLeader: i === 0, ...idle, ...all, ...each[i] }));
+  return [0, 1, 2].map((i) => ({
+    name: `m${i + 1}`,
+    isLeader: i === 0,
+    ...idle,
+    ...all,
+    ...each[i],
+  }));
 }
 
 const local: Evidence = {

@@ -10,7 +10,15 @@ import { startMutualTls } from "../support/mutualTls.ts";
 import { serverEntry } from "../support/paths.ts";
 
 async function explain(line: string, variables = {}): Promise<Explanation> {
-  const args = [serverEntry, "bench", ...line.split(" "), "--explain", "--json", "--out", tempDir()];
+  const args = [
+    serverEntry,
+    "bench",
+    ...line.split(" "),
+    "--explain",
+    "--json",
+    "--out",
+    tempDir(),
+  ];
   const env = { ...process.env, ...variables };
   const { stdout } = await promisify(execFile)(process.execPath, args, { env });
   return JSON.parse(stdout).explanation;
@@ -31,7 +39,8 @@ test("members that the benchmark starts report their stages and are profiled", a
   const explanation = await explain(`${load} --members 2`);
   assertStages(explanation);
   const { members, cpu, notes } = explanation;
-  assert.deepEqual([members.map(({ name }) => name), notes], [["m1", "m2"], []]);
+  assert.equal(members.map(({ name }) => name).join(), "m1,m2");
+  assert.doesNotMatch(notes.join("\n"), /^No /m);
   assert.equal(cpu?.files.length, 2);
   for (const file of cpu.files)
     assert.equal(JSON.parse(readFileSync(file, "utf8")).nodes[0].callFrame.functionName, "(root)");

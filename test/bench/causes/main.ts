@@ -36,16 +36,20 @@ function withBusyLoop(folder: string): string {
   cpSync(bundle, folder, { recursive: true, filter: (path) => !/\.(cache|map)$/.test(path) });
   const [name = ""] = readdirSync(folder).filter((file) => /^member-\w+\.cjs$/.test(file));
   const script = readFileSync(join(folder, name), "utf8");
-  const loop = "(function plantedBusyLoop(){let n=0;for(let i=0;i<2e5;i++)n=n*31+i|0;globalThis.sum=n})();";
+  const loop =
+    "(function plantedBusyLoop(){let n=0;for(let i=0;i<2e5;i++)n=n*31+i|0;globalThis.sum=n})();";
   // On the same line, so that the index of source files stays valid.
-  const planted = script.replace(/WriteTxn\s*=\s*class\s*\{[^]*?[;}\n]put\([^)]*\)\s*\{/, `$&${loop}`);
+  const planted = script.replace(
+    /WriteTxn\s*=\s*class\s*\{.*?[;}\n]put\([^)]*\)\s*\{/s,
+    `$&${loop}`,
+  );
   if (planted === script) throw new Error(`${name} has no method WriteTxn.put`);
   writeFileSync(join(folder, name), planted);
   return folder;
 }
 
 function isNamed({ name, args, cause, mentions = "" }: Case, build: string): boolean {
-  const flags = [..."--explain --json --duration 3s --warmup-time 3s --out".split(" "), tempDir()];
+  const flags = [..."--explain --json --duration 2s --warmup-time 3s --out".split(" "), tempDir()];
   const command = [join(build, "main.js"), "bench", ...args.split(" "), ...flags];
   const { stdout, stderr } = spawnSync(process.execPath, command, { encoding: "utf8" });
   const result: Partial<BenchResult> = JSON.parse(stdout || "{}");

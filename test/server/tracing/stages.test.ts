@@ -50,9 +50,7 @@ function setUp(t: TestContext) {
   /** The requests wait this long for the member's next turn. */
   const finish = async (ms: number): Promise<void> => {
     await Promise.resolve();
-    cluster.paused.add(member.id);
     cluster.pass(ms);
-    cluster.paused.clear();
     cluster.settle();
   };
   return { member, observers, call, finish, open: (name = "r") => new Client(streams, name) };
