@@ -69,6 +69,8 @@ export interface StageBreakdown {
   readonly slowest: Band;
   /** The least time that any request waited for other members. No round trip can be longer. */
   readonly replicationMsMin?: number;
+  /** The same for writes alone, each of which includes a sync. */
+  readonly commitMsMin?: number;
 }
 
 /** A share is a part of the run's duration, from 0 to 1. Figures that a member did not report are absent. */

@@ -6,6 +6,7 @@ import { digits, integerText, percentText } from "../report/table.ts";
 import { generatorBusyMax } from "../result.ts";
 import { counted } from "../targets/setup.ts";
 import {
+  type Band,
   type Cause,
   type CpuBreakdown,
   type Limit,
@@ -21,6 +22,7 @@ export interface Evidence {
   /** The requested rate; 0 for a closed loop. */
   readonly rate: number;
   readonly clients: number;
+  readonly medianMs: number;
   /** The part of the operations that failed. */
   readonly failedShare: number;
   /** Of the busiest generator thread, as in `MemberEvidence`. */
@@ -48,6 +50,8 @@ const throttledShareMin = 0.25;
 const runQueueShareMin = 0.4;
 /** Shorter syncs and round trips are those of a local disk and network, which more clients can share. */
 const slowMsMin = 2;
+/** Waiting for a core does not make even the fastest commit of a run take this long. */
+const certainlySlowMsMin = 5;
 /** A write waits for up to two rounds, each with two syncs or round trips. */
 const waitsPerWriteMax = 5;
 const rateShareMin = 0.95;
@@ -62,6 +66,7 @@ const rules: readonly Rule[] = [
   cpuQuota,
   busyThread,
   storeReads,
+  alwaysSlowDiskOrNetwork,
   busyMachine,
   slowDiskOrNetwork,
   distantClient,
@@ -182,12 +187,21 @@ function busyMachine(evidence: Evidence): Limit | undefined {
       "CPU limit",
       "the machine's CPU",
       `its ${counted(machine.cores, "core")} ${machine.cores === 1 ? "was" : "were"} ${percentText(busyShareOf(machine))} busy (members ${digits(machine.members)}, load generator ${digits(machine.generators)}${others})`,
-      advice,
+      machine.others > machine.members ? "Stop the other work, and repeat the run." : advice,
     );
   }
   const member = most(members, ({ runQueueShare }) => runQueueShare);
   if (member === undefined || (member.runQueueShare ?? 0) < runQueueShareMin) return undefined;
   return limit("CPU limit", "the members' CPU", `${member.name} ${threadText(member)}`, advice);
+}
+
+/** A busy machine lengthens the mean sync and round trip, but hardly the shortest ones. */
+function alwaysSlowDiskOrNetwork(evidence: Evidence): Limit | undefined {
+  const { median, commitMsMin, replicationMsMin = 0 } = evidence.stages ?? {};
+  const fastestMs = commitMsMin ?? replicationMsMin;
+  const isCertain =
+    fastestMs >= certainlySlowMsMin && waitsPerWriteMax * fastestMs >= (median?.latencyMs ?? 0);
+  return isCertain ? slowDiskOrNetwork(evidence) : undefined;
 }
 
 function slowDiskOrNetwork({ members, stages }: Evidence): Limit | undefined {
@@ -251,7 +265,7 @@ function lockContention({ stages }: Evidence): Limit | undefined {
 }
 
 function spareCapacity(evidence: Evidence): Limit | undefined {
-  const { rate, perSec, clients, members, stages, generator, machine } = evidence;
+  const { rate, perSec, clients, medianMs, members, stages, generator, machine } = evidence;
   if (rate > 0 && perSec >= rateShareMin * rate)
     return limit(
       "requested rate",
@@ -259,9 +273,9 @@ function spareCapacity(evidence: Evidence): Limit | undefined {
       `${rate} operations per second were reached (${usageText(evidence)})`,
       "Raise or omit --rate to find the cluster's limit, or use `bench capacity`.",
     );
-  if (members.length === 0 || stages === undefined)
+  if (members.every(({ isLeader }) => isLeader === undefined))
     return unclear(
-      `no thread that was observed was saturated, and the members reported no stages (${usageText(evidence)})`,
+      `no observed thread was saturated, and the members reported no stages (${usageText(evidence)})`,
       "The notes say what could not be measured.",
     );
   if (!members.some(({ isLeader }) => isLeader))
@@ -269,7 +283,10 @@ function spareCapacity(evidence: Evidence): Limit | undefined {
       `the leader was not observed (${usageText(evidence)})`,
       "List all members in --endpoints.",
     );
-  const { latencyMs, stagesMs } = stages.median;
+  const { latencyMs, stagesMs }: Pick<Band, "latencyMs" | "stagesMs"> = stages?.median ?? {
+    latencyMs: medianMs,
+    stagesMs: { unexplained: medianMs },
+  };
   const busyShares = [
     generator.cpuShare,
     machine === undefined ? 0 : busyShareOf(machine) - (saturatedShare - relaxedShare),
@@ -300,13 +317,12 @@ const busyShareOf = ({ cores, members, generators, others }: MachineEvidence): n
 
 function usageText({ members, generator, machine }: Evidence): string {
   const shares = members.flatMap(({ cpuShare, activeShare }) => cpuShare ?? activeShare ?? []);
-  return [
+  const parts = [
     ...(shares.length > 0 ? [`busiest member ${percentText(maxOf(shares))}`] : []),
     `load generator ${percentText(generator.cpuShare)}`,
     ...(machine ? [`machine ${percentText(busyShareOf(machine))}`] : []),
-  ]
-    .join(", ")
-    .replace(/^/, "CPU: ");
+  ];
+  return `CPU: ${parts.join(", ")}`;
 }
 
 /** A further sentence, or nothing. */

@@ -46,6 +46,8 @@ export class MemberRecording {
   #peerRoundTripMs: number | undefined;
   readonly #stopping = new AbortController();
   #polling: Promise<void> | undefined;
+  /** One request is in progress at a time. */
+  #queue = Promise.resolve();
 
   private constructor(connection: GrpcConnection, request: StagesRequest) {
     this.#connection = connection;
@@ -110,9 +112,6 @@ export class MemberRecording {
     )
       await this.#fetch();
   }
-
-  /** One request is in progress at a time. */
-  #queue = Promise.resolve();
 
   #fetch(): Promise<void> {
     this.#queue = this.#queue.then(async () => {

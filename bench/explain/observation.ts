@@ -191,6 +191,7 @@ function runEvidence(
     perSec: result.verb.startsWith("watch") ? perSec / watchers : perSec,
     clients,
     rate,
+    medianMs: result.latencyMs.p50,
     failedShare: failed / Math.max(1, failed + done),
     generator: { cpuShare: load.busy, runQueueShare: maxOf([0, ...runQueueShares]) },
     machine: server && {

@@ -75,14 +75,14 @@ export function breakDown(
       sorted.slice(Math.floor(from * sorted.length), Math.ceil(to * sorted.length)),
       surroundings,
     );
-  const waitsMs = operations
-    .map(({ stagesMs }) => replicationMsOf(stagesMs))
-    .filter((ms) => ms > 0);
+  const replicated = operations.map(({ stagesMs }) => stagesMs).filter(replicationMsOf);
+  const writes = replicated.filter((stagesMs) => stagesMs["log sync"] !== undefined);
   return {
     sampled: sorted.length,
     median: band(0.45, 0.55),
     slowest: band(0.99, 1),
-    ...(waitsMs.length > 0 && { replicationMsMin: minOf(waitsMs) }),
+    ...(replicated.length > 0 && { replicationMsMin: minOf(replicated.map(replicationMsOf)) }),
+    ...(writes.length > 0 && { commitMsMin: minOf(writes.map(replicationMsOf)) }),
   };
 }
 

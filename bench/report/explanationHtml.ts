@@ -12,7 +12,7 @@ import {
 } from "./explanationTables.ts";
 import { digits, escapeHtml, htmlTable, percentText, type Table } from "./table.ts";
 
-/** The build bundles these from flameGraphPage.mjs. */
+/** The build bundles it, and a style sheet beside it, from flameGraphPage.mjs. */
 const flameGraphScript = import.meta.url.endsWith(".ts")
   ? new URL("../../.build/bundle/flameGraph.js", import.meta.url)
   : new URL("../../bundle/flameGraph.js", import.meta.url);

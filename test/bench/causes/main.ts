@@ -22,8 +22,8 @@ const cases: readonly Case[] = [
   { name: "slow sync", args: "put --sync-delay 20ms", cause: "disk" },
   { name: "slow sync, one client", args: "put --sync-delay 10ms --clients 1", cause: "disk" },
   { name: "long round trip", args: "put --rtt 80ms", cause: "round trip" },
-  { name: "busy loop", args: "put --members 1", cause: "leader's thread", mentions: "plantedBusyLoop", hasBusyLoop: true },
-  { name: "busy loop, three members", args: "put", cause: "leader's thread", mentions: "plantedBusyLoop", hasBusyLoop: true },
+  { name: "busy loop", args: "put --members 1", cause: "leader's thread", mentions: "put (state/mvcc/writeTxn.ts)", hasBusyLoop: true },
+  { name: "busy loop, three members", args: "put", cause: "leader's thread", mentions: "put (state/mvcc/writeTxn.ts)", hasBusyLoop: true },
   { name: "too few clients", args: "put --clients 1", cause: "number of clients" },
   { name: "saturated generator", args: "watch --members 1 --watchers 1000 --clients 10", cause: "load generator" },
   { name: "CPU limit, as root", args: "put --cpu-limit 0.25", cause: "CPU limit" },
@@ -37,7 +37,7 @@ function withBusyLoop(folder: string): string {
   const [name = ""] = readdirSync(folder).filter((file) => /^member-\w+\.cjs$/.test(file));
   const script = readFileSync(join(folder, name), "utf8");
   const loop =
-    "(function plantedBusyLoop(){let n=0;for(let i=0;i<2e5;i++)n=n*31+i|0;globalThis.sum=n})();";
+    "{let n=0;for(let i=0;i<2e5;i++)n=n*31+i|0;globalThis.sum=n}";
   // On the same line, so that the index of source files stays valid.
   const planted = script.replace(
     /WriteTxn\s*=\s*class\s*\{.*?[;}\n]put\([^)]*\)\s*\{/s,
