@@ -36,8 +36,7 @@ function withBusyLoop(folder: string): string {
   cpSync(bundle, folder, { recursive: true, filter: (path) => !/\.(cache|map)$/.test(path) });
   const [name = ""] = readdirSync(folder).filter((file) => /^member-\w+\.cjs$/.test(file));
   const script = readFileSync(join(folder, name), "utf8");
-  const loop =
-    "{let n=0;for(let i=0;i<2e5;i++)n=n*31+i|0;globalThis.sum=n}";
+  const loop = "{let n=0;for(let i=0;i<2e5;i++)n=n*31+i|0;globalThis.sum=n}";
   // On the same line, so that the index of source files stays valid.
   const planted = script.replace(
     /WriteTxn\s*=\s*class\s*\{.*?[;}\n]put\([^)]*\)\s*\{/s,
