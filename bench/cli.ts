@@ -10,6 +10,7 @@ import { readResults, sidesOfFiles } from "./compare.ts";
 import { benchCompletions } from "./completion.ts";
 import { addConditions } from "./conditions/command.ts";
 import { addEtcdSyntax, normalizeArguments } from "./etcdSyntax.ts";
+import { prepareForProfiling } from "./explain/threadProfiler.ts";
 import { addFailover } from "./failover/command.ts";
 import { addInterference } from "./interference/command.ts";
 import { handleInterrupts, interrupted, reportError } from "./interrupt.ts";
@@ -114,6 +115,7 @@ function benchCommand(commandLine: string): Command {
     for (const flag of flags) command.addOption(flag);
     return command.action(() => {
       adjustToComparison(command);
+      if (command.getOptionValue("explain")) prepareForProfiling();
       const options = command.opts<Options>();
       return reportResults({ name, commandLine }, options, (onResult) =>
         run(options, onResult, command),

@@ -2,9 +2,10 @@
 // of an earlier release. It takes commands only from its parent process.
 import { isMainThread } from "node:worker_threads";
 import type { AgentReply, AgentRequest } from "../bench/explain/processProfiler.ts";
-import { MemberThreadProfiler } from "../bench/explain/threadProfiler.ts";
+import { MemberThreadProfiler, prepareForProfiling } from "../bench/explain/threadProfiler.ts";
 
 if (isMainThread && process.channel !== undefined) {
+  prepareForProfiling();
   const profiler = new MemberThreadProfiler();
   const perform = async (request: AgentRequest): Promise<AgentReply> => {
     if (request.kind === "stop") return { profiles: await profiler.stop() };

@@ -2,6 +2,7 @@
 // the process, so no port is opened, and the members need no code for it.
 import type { Profiler as V8Profiler } from "node:inspector";
 import { Session } from "node:inspector/promises";
+import { setFlagsFromString } from "node:v8";
 
 export interface ThreadProfile {
   /** Of the member. */
@@ -38,6 +39,12 @@ const compilationEvent =
   /^V8\.(CompileCode|Optimize(Code|Background|ConcurrentFinalize)|Maglev(Task|Background))$/;
 /** The benchmark names its members m1, m2 and so on. */
 const memberTitle = /\b(m\d+)$/;
+
+/**
+ * Call it before the threads start. Otherwise the time of a function that was inlined during the warm-up
+ * may count for its caller.
+ */
+export const prepareForProfiling = (): void => setFlagsFromString("--detailed-line-info");
 
 export class MemberThreadProfiler implements Profiler {
   #running: (() => Promise<ProcessProfile>) | undefined;

@@ -209,6 +209,7 @@ export class Pending {
       const command = this.#queue.shift();
       if (command === undefined) return;
       const { kind, body, completion, arrivalTick } = command;
+      completion.call?.onAdmitted?.();
       if (this.#options.rejects?.(command) !== true)
         this.#addToBatch(kind, body, completion, costOf(body), arrivalTick);
     }

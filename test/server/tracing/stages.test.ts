@@ -53,7 +53,14 @@ function setUp(t: TestContext) {
     cluster.pass(ms);
     cluster.settle();
   };
-  return { member, observers, call, finish, open: (name = "r") => new Client(streams, name) };
+  return {
+    cluster,
+    member,
+    observers,
+    call,
+    finish,
+    open: (name = "r") => new Client(streams, name),
+  };
 }
 
 class Client {
@@ -117,6 +124,20 @@ test("a recording has the stages of the requests that are marked for it", async 
     [9],
   );
   assert.deepEqual(mine.report().samples, []);
+});
+
+test("a write's wait for the write window is a stage of its own", (t) => {
+  const { cluster, call, open } = setUp(t);
+  const client = open();
+  client.report();
+  const large = encode("etcdserverpb.PutRequest", { key: "k", value: Buffer.alloc(1 << 20) });
+  for (let id = 0; id < 40; id++) call(putPath, large, `r.${id}`);
+  cluster.pass(7);
+  cluster.settle();
+  const waits = client
+    .report()
+    .samples.map(({ stages }) => [stages["write window"], stages.batching]);
+  assert.deepEqual([waits.length, waits[0]?.[0], waits.at(-1)], [40, 0, [7, 0]]);
 });
 
 test("a member is observed only while a recording is open", (t) => {
