@@ -141,6 +141,7 @@ if (!isCurrent()) {
       ".build/src/client.js",
       ".build/src/testing.js",
       ...hookEntries.map((path) => `.build/src/${path}.js`),
+      ".build/workers/fetchRows.js",
       ".build/workers/passwords.js",
       ".build/workers/storeCheck.js",
     ],

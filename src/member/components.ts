@@ -123,13 +123,17 @@ function createPending(
   });
 }
 
-function createReads({ identity, settings: { timing }, raft, times }: MemberContext): Reads {
+function createReads(context: MemberContext): Reads {
+  const { identity, settings, ports, raft, state, times } = context;
+  const { timing } = settings;
   return new Reads({
     incarnation: identity.incarnation,
     waitTicksMax: requestTicksMax(timing),
     retryTicks: Math.ceil(readRetryMs / timing.tickMs),
     nowMs: () => times.nowMs(),
     requestReadIndex: (requestId) => raft.readIndex(requestId),
+    rows: () => state.current.store.rows,
+    requestTurn: () => ports.requestTurn(),
   });
 }
 

@@ -88,6 +88,13 @@ export interface MemberStatus {
 /** Synchronous local reads of the applied state. */
 export interface StateReader {
   readonly revision: Revision;
+  /** Whether reads wait for the disk, so that they should call `wantRows` first. */
+  readonly isCold?: boolean;
+  /**
+   * Asks for the first rows of a range, which the member fetches before the read's next `onReady`.
+   * @returns false if there is nothing to fetch.
+   */
+  wantRows?(request: RangeRequest): boolean;
   /**
    * Reads at once; for a few small rows.
    * @throws {EtcdError} if the revision is compacted or in the future.

@@ -13,6 +13,10 @@ export function guarded(now: () => StateReader, access: Access): StateReader {
     get revision() {
       return now().revision;
     },
+    get isCold() {
+      return now().isCold === true;
+    },
+    wantRows: (request) => access.read(request) === undefined && now().wantRows?.(request) === true,
     range: (request) => {
       reject(access.read(request));
       return now().range(request);

@@ -270,7 +270,7 @@ export class Call {
     const { revision } = outcome;
     if (action.kind === "put" && outcome.kind === "put") {
       responses.put(op, action.key, action.value, revision);
-      responses.previous(op, action.key, outcome.prevRow, revision);
+      responses.previous(op, action.key, outcome.prevRow ?? outcome.unread?.rows[0], revision);
     } else if (action.kind === "delete" && outcome.kind === "deleteRange") {
       responses.deleted(op, action.key, { count: outcome.deleted, revision });
       if (outcome.deleted > 0) responses.previous(op, action.key, outcome.prevRows[0], revision);

@@ -179,6 +179,7 @@ export class SimCluster {
         sites,
         durable,
         config: config.disk,
+        coldReadUs: config.features.coldReadUs,
         later: (delayUs, run) => member.later(delayUs, run),
         onSave: (write, log) => checkers.onSave(id, write, log),
         onStoreWrite: () => {

@@ -39,6 +39,8 @@ export const coverageMarks: readonly string[] = [
   "permission.denied",
   "permission.watchCancelled",
   "quota.recovered",
+  "read.fetched",
+  "read.waited",
   "read.txn",
   "read.stream",
   "read.prevKv",

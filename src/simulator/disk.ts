@@ -11,6 +11,7 @@ import { MemoryBackend } from "../storage/memory/memoryBackend.ts";
 import { MemoryEngine } from "../storage/memory/memoryEngine.ts";
 import type { StoreBackend } from "../storage/storeBackend.ts";
 import { LogFault, type LogWrite, type RaftLog } from "../storage/wal/log.ts";
+import { SimColdReads } from "./coldReads.ts";
 import { damageKinds } from "./damage.ts";
 import type { DurableRecord } from "./durableRecord.ts";
 import type { EventQueue } from "./eventQueue.ts";
@@ -26,6 +27,8 @@ export interface DiskParts {
   readonly random: Prng;
   readonly sites: Sites;
   readonly config: DiskConfig;
+  /** See `Features.coldReadUs`. */
+  readonly coldReadUs?: number;
   readonly durable: DurableRecord;
   /** Runs later, unless the member crashes first. */
   readonly later: (delayUs: number, run: () => void) => void;
@@ -238,8 +241,13 @@ export class SimDisk {
 
   #instrumentEngine(engine: Engine): Engine {
     const pass = (site: CrashSite) => this.#parts.sites.pass(this.#parts.id, site);
+    const cold = this.#parts.coldReadUs ? new SimColdReads(this.#parts) : undefined;
     return {
-      get: (table, key) => engine.get(table, key),
+      cold,
+      get: (table, key) => {
+        if (table === Table.key) cold?.onRead();
+        return engine.get(table, key);
+      },
       rowCount: (table) => engine.rowCount(table),
       scan: (range, visit) => engine.scan(range, visit),
       submit: (batch, done) => {

@@ -32,6 +32,8 @@ const choices = {
   fastWatchers: [1],
   /** Members can request a turn after a delay, and a leader defers messages for so many ms. */
   timers: [5, 60],
+  /** Some rows are not in memory, and fetching them takes up to so long. */
+  coldReadUs: [200, 20_000],
   fragmentBytes: [60],
   stepRows: [4, 32],
   changedKeys: [2, 20],

@@ -53,7 +53,25 @@ export interface ScanRange {
   readonly isBulk?: boolean;
 }
 
+/** Most calls of `ColdReads.fetch` that make progress at the same time. */
+export const parallelFetchesMax = 4;
+
+/** For rows of the key table that are not in memory. No result may depend on any of this. */
+export interface ColdReads {
+  /** Whether reads have recently waited for the disk. */
+  readonly isCold: boolean;
+  /** Grows with each such read on this thread. */
+  readonly waitCount: number;
+  /**
+   * Brings rows into memory without blocking. `done` is called in a later turn, also after a failure.
+   * @param keys consecutive keys of `keyBytes` each.
+   */
+  fetch(keys: Uint8Array, keyBytes: number, done: () => void): void;
+}
+
 export interface Engine {
+  /** Missing if all rows are always in memory. */
+  readonly cold?: ColdReads | undefined;
   /** Value of `key` after the last completed batch; the bytes belong to the caller. */
   get(table: Table, key: Uint8Array): Uint8Array | undefined;
   /**

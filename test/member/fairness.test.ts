@@ -146,7 +146,9 @@ test("the rows that were kept for the response of a timed-out command are releas
     rows: [],
     isRead: false,
     read: () => 0,
-    close: () => void (unread.isRead = true),
+    close: (): void => {
+      unread.isRead = true;
+    },
   };
   completeAll([undefined], [{ kind: "put", revision: Revision(2), prevRow: undefined, unread }]);
   assert.equal(unread.isRead, true);
@@ -229,6 +231,8 @@ test("reads that do not fit into a turn are shared between clients by their time
 
 test("at the limit of unanswered reads, a client that has sent few is still served", () => {
   const reads = new Reads({
+    rows: () => ({ takeWanted: () => undefined, fetch: () => {} }),
+    requestTurn: () => {},
     incarnation: 0,
     waitTicksMax: 70,
     retryTicks: 5,
@@ -249,6 +253,8 @@ test("at the limit of unanswered reads, a client that has sent few is still serv
 test("a moderate read does not wait for large ones, and clients take turns with those", () => {
   const served: string[] = [];
   const reads = new Reads({
+    rows: () => ({ takeWanted: () => undefined, fetch: () => {} }),
+    requestTurn: () => {},
     incarnation: 0,
     waitTicksMax: 70,
     retryTicks: 5,

@@ -30,6 +30,8 @@ function setUp(incarnation = 0): { reads: Reads; asked: number[] } {
   const requestReadIndex = (id: number): void => void requested.push(id);
   return {
     reads: new Reads({
+      rows: () => ({ takeWanted: () => undefined, fetch: () => {} }),
+      requestTurn: () => {},
       incarnation,
       waitTicksMax: 70,
       retryTicks: 5,

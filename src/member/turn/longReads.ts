@@ -23,6 +23,11 @@ export class LongReads {
     return this.#running === undefined && this.#waiting.length === 0;
   }
 
+  /** The read that has started and not finished. */
+  get running(): ReadCompletion | undefined {
+    return this.#running;
+  }
+
   backlogs(): readonly ClientBacklog[] {
     return this.#waiting.backlogs();
   }

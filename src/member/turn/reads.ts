@@ -5,11 +5,12 @@ import { EtcdError, errLeaderChanged, errTimeout, errTooManyRequests } from "../
 import type { ClientBacklog, ClientKey } from "../../base/fairQueue.ts";
 import type { Task } from "../../base/task.ts";
 import type { ReadState } from "../../raft/ready.ts";
-import { Scans } from "../scans.ts";
 import { clientOf } from "../requester.ts";
+import { Scans } from "../scans.ts";
 import type { ReadCompletion } from "../service.ts";
 import { isModerate, LongReads } from "./longReads.ts";
 import { ReadyReads } from "./readyReads.ts";
+import { RowFetches, type RowSource } from "./rowFetches.ts";
 
 /** Most unanswered reads. Beyond this, each client may add only a few, up to half as many again in all. */
 export const readsMax = 200_000;
@@ -58,6 +59,8 @@ export class Reads {
   readonly #largeReads = new LongReads();
   readonly #scans = new Scans((scan) => this.#reject([scan], errTooManyRequests));
   readonly #reserveUsed = new Map<ClientKey, number>();
+  readonly #fetches: RowFetches;
+  readonly #requestTurn: () => void;
   #lastRequestId: number;
   /** Unanswered reads. */
   count = 0;
@@ -73,7 +76,11 @@ export class Reads {
     retryTicks: number;
     nowMs: () => number;
     requestReadIndex: RequestReadIndex;
+    rows: RowSource;
+    requestTurn: () => void;
   }) {
+    this.#fetches = new RowFetches(options.rows);
+    this.#requestTurn = options.requestTurn;
     this.#ready = new ReadyReads(options.nowMs);
     this.#requestReadIndex = options.requestReadIndex;
     this.#lastRequestId = (options.incarnation % incarnationsMax) * idsPerIncarnation;
@@ -173,11 +180,11 @@ export class Reads {
   *serveLong(hasTime: () => boolean = () => false): Task {
     while (this.hasLong) {
       let steps = 0;
-      do this.#moderateReads.step(this.#step);
-      while (!this.#moderateReads.isEmpty && ++steps < moderateStepsMax && hasTime());
-      this.#largeReads.step(this.#step);
+      do this.#stepLong(this.#moderateReads);
+      while (this.#mayStep(this.#moderateReads) && ++steps < moderateStepsMax && hasTime());
+      this.#stepLong(this.#largeReads);
       this.#scans.step(this.#step);
-      if (this.hasLong) yield;
+      if (this.hasLong) yield this.#mayStepAny;
     }
   }
 
@@ -225,7 +232,9 @@ export class Reads {
   }
 
   rejectAll(error: EtcdError = errLeaderChanged): void {
+    const running = [this.#moderateReads.running, this.#largeReads.running];
     const waiting = [
+      this.#fetches.removeAll().filter((read) => !running.includes(read)),
       this.#queuedReads,
       ...[...this.#rounds.values()].map((round) => round.completions),
       ...this.#confirmed.map((read) => read.completions),
@@ -252,7 +261,30 @@ export class Reads {
     if (this.#step(read)) this.#continue(read);
   };
 
+  /** A read that has partial results keeps its place while it waits for rows. */
+  #stepLong(reads: LongReads): void {
+    if (!this.#mayStep(reads)) return;
+    reads.step(this.#step);
+    if (reads.running !== undefined) this.#fetches.begin(reads.running, this.#requestTurn);
+  }
+
+  #mayStep({ isEmpty, running }: LongReads): boolean {
+    return running === undefined ? !isEmpty : !this.#fetches.has(running);
+  }
+
+  readonly #mayStepAny = (): boolean =>
+    !this.hasLong ||
+    !this.#scans.isEmpty ||
+    this.#mayStep(this.#moderateReads) ||
+    this.#mayStep(this.#largeReads);
+
+  readonly #onFetched = (read: ReadCompletion): void => {
+    this.#ready.add([read]);
+    this.#requestTurn();
+  };
+
   #continue(read: ReadCompletion): void {
+    if (this.#fetches.begin(read, this.#onFetched)) return;
     if (read.isScan !== true) (isModerate(read) ? this.#moderateReads : this.#largeReads).add(read);
     else this.#scans.add(read);
   }

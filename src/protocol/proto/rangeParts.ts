@@ -85,11 +85,13 @@ export function encodeTxnParts(
 /** The encoded rows of those operations that were read in steps. */
 export type RowParts = ReadonlyMap<OpReply, readonly Uint8Array[]>;
 
-/** Like `encodeRangeParts`, for a deletion or any txn. */
+type WriteReply = Extract<OpReply, { readonly kind: "put" }> | DeleteRangeReply | TxnReply;
+
+/** Like `encodeRangeParts`, for a deletion, any txn, or a put whose previous row is in `rows`. */
 export function encodeWriteParts(
   writer: Writer,
   header: ReplyHeader,
-  reply: DeleteRangeReply | TxnReply,
+  reply: WriteReply,
   rows: RowParts,
 ): readonly Uint8Array[] {
   const rest = beginWrite(writer, reply, rows);
@@ -98,11 +100,8 @@ export function encodeWriteParts(
 }
 
 /** Writes the field after the header. @returns the parts that follow it. */
-function beginWrite(
-  writer: Writer,
-  reply: DeleteRangeReply | TxnReply,
-  rows: RowParts,
-): readonly Uint8Array[] {
+function beginWrite(writer: Writer, reply: WriteReply, rows: RowParts): readonly Uint8Array[] {
+  if (reply.kind === "put") return rows.get(reply) ?? [];
   if (reply.kind === "deleteRange") {
     writer.integer(0x10, reply.deleted);
     return rows.get(reply) ?? [encodeDeletedRows(reply.prevRows)];

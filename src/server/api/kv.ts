@@ -37,6 +37,7 @@ import { mayHaveLongCompares } from "../../state/apply/longCompares.ts";
 import {
   type DeleteRangeOutcome,
   type Outcome,
+  type PutOutcome,
   type RejectedResult,
   rowBytesOf,
   type TxnOutcome,
@@ -50,6 +51,9 @@ import { RangeStream } from "./rangeStream.ts";
 import { type ReadContext, readNow, rejectionOf } from "./read.ts";
 import { type RowsCallback, UnreadOutcome } from "./unreadOutcome.ts";
 import { checkDeleteRange, checkPut, checkRange, checkSize, checkTxn } from "./validate.ts";
+import { WriteCall } from "./writeCall.ts";
+
+type WriteOutcome = PutOutcome | DeleteRangeOutcome | TxnOutcome;
 
 /** Shared, since it keeps its last request in memory and each user has a service. */
 const plainPut = new PlainPut();
@@ -88,8 +92,9 @@ export class KvService {
 
   readonly put: UnaryMethod = (call, message) => {
     // A put of only a key and a value is valid.
-    const isPlain = plainPut.read(message, 0, message.length);
-    this.#propose(call, CommandKind.put, message, isPlain ? undefined : putRejection(message));
+    if (plainPut.read(message, 0, message.length))
+      this.#propose(call, CommandKind.put, message, undefined);
+    else this.#propose(new WriteCall(call, false), CommandKind.put, message, putRejection(message));
   };
 
   readonly deleteRange: UnaryMethod = (call, message) => {
@@ -196,12 +201,15 @@ class ResponseEncoder {
   }
 
   outcome(call: UnaryCall, outcome: Outcome): void {
-    const hasRows = outcome.kind === "deleteRange" || outcome.kind === "txn";
+    const hasRows =
+      outcome.kind === "deleteRange" ||
+      outcome.kind === "txn" ||
+      (outcome.kind === "put" && outcome.unread !== undefined);
     if (hasRows && unreadOf(outcome) !== undefined) this.#respondInSteps(call, outcome);
     else this.#respondAtOnce(call, outcome);
   }
 
-  #respondInSteps(call: UnaryCall, outcome: DeleteRangeOutcome | TxnOutcome): void {
+  #respondInSteps(call: UnaryCall, outcome: WriteOutcome): void {
     const onRows: RowsCallback = (rows) => {
       const parts = encodeWriteParts(
         this.#writer,
@@ -213,7 +221,10 @@ class ResponseEncoder {
       if (bytes > call.responseBytesMax) throw errResponseTooLarge(bytes, call.responseBytesMax);
       call.respondInParts(parts);
     };
-    this.#member.readOn(new UnreadOutcome(call, outcome, onRows, this.user));
+    const read = new UnreadOutcome(call, outcome, onRows, this.user);
+    // In a cold store, the first step asks for the rows. A few of them need not wait for large reads.
+    if (this.#member.state.isCold === true) readNow(read, { member: this.#member });
+    else this.#member.readOn(read);
   }
 
   #respondAtOnce(call: UnaryCall, outcome: Outcome): void {

@@ -2,7 +2,7 @@
 
 import { unreachable } from "../../base/assert.ts";
 import { totalBytes } from "../../base/bytes.ts";
-import type { RequestDetails } from "../../member/service.ts";
+import type { RequestDetails, StateReader } from "../../member/service.ts";
 import { decodeTxnRequest } from "../../protocol/proto/decodeRequests.ts";
 import { encodeRangeResponse, encodeTxnResponse } from "../../protocol/proto/encodeResponses.ts";
 import type { RangeRequest, TxnRequest } from "../../protocol/proto/kv.ts";
@@ -26,9 +26,9 @@ export class RangeRead extends Read {
     this.#request = request;
   }
 
-  protected override begin(): ReadReply | LongRead {
+  protected override begin(state: StateReader): ReadReply | LongRead {
     const { headers, writer, member } = this.readContext;
-    const started = member.state.beginRange(this.#request, this.call.responseBytesMax);
+    const started = state.beginRange(this.#request, this.call.responseBytesMax);
     if ("kind" in started) return this.#encode(started);
     const step = (): ReadReply | undefined => {
       const result = member.state.step(started);
@@ -37,6 +37,10 @@ export class RangeRead extends Read {
       return { parts, counts: () => countText(result.rowCount) };
     };
     return { step, end: () => started.end(), keysToVisit: started.keysToVisit };
+  }
+
+  protected override ranges(): readonly RangeRequest[] {
+    return [this.#request];
   }
 
   protected override count(isDone: boolean, tookMs: number, readMs: number | undefined): void {
@@ -71,9 +75,9 @@ export class TxnRead extends Read {
     this.#message = message;
   }
 
-  protected override begin(): ReadReply | LongRead {
+  protected override begin(state: StateReader): ReadReply | LongRead {
     const { member, headers, writer } = this.readContext;
-    const started = member.state.beginTxn(this.#decoded(), this.call.responseBytesMax);
+    const started = state.beginTxn(this.#decoded(), this.call.responseBytesMax);
     if ("kind" in started) {
       const bytes = encodeTxnResponse(writer, headers.at(started.revision), started);
       return { bytes, counts: () => countsText(txnCounts(started)) };
@@ -93,6 +97,11 @@ export class TxnRead extends Read {
 
   protected override count(isDone: boolean, tookMs: number): void {
     this.readContext.member.times.requests.readOnlyTxns.observe(tookMs, isDone);
+  }
+
+  protected override ranges(): readonly RangeRequest[] {
+    const { success, failure } = this.#decoded();
+    return [...success, ...failure].flatMap((op) => (op.kind === "range" ? [op.request] : []));
   }
 
   #decoded(): TxnRequest {

@@ -52,7 +52,7 @@ function accessCheckOf(
 
 function withTrueErrors(path: string, handler: UnaryMethod): UnaryMethod {
   const { effect, duration } = propertiesOf(path);
-  // A put is on the hot path, and nothing is left to do after its command.
+  // A plain put is on the hot path, and nothing follows its command. The handler wraps the other puts.
   if (effect === "read" || effect === "probe" || path === "/etcdserverpb.KV/Put") return handler;
   const isWaiter = duration !== undefined;
   return (call, message) => handler(new WriteCall(call, isWaiter), message);

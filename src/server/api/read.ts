@@ -2,7 +2,13 @@
 // served. Slow reads are logged; the duration includes the wait.
 import { totalBytes } from "../../base/bytes.ts";
 import { EtcdError, errCanceled } from "../../base/errors.ts";
-import type { MemberService, ReadCompletion, RequestDetails } from "../../member/service.ts";
+import type {
+  MemberService,
+  ReadCompletion,
+  RequestDetails,
+  StateReader,
+} from "../../member/service.ts";
+import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
 import type { UnaryCall } from "./call.ts";
 import type { Headers } from "./header.ts";
@@ -27,6 +33,7 @@ export abstract class Read implements ReadCompletion {
    */
   #longRead: LongRead | undefined;
   #hasStarted = false;
+  #hasWantedRows = false;
 
   constructor(readContext: ReadContext, call: UnaryCall) {
     this.readContext = readContext;
@@ -43,7 +50,11 @@ export abstract class Read implements ReadCompletion {
   }
 
   /** @throws {EtcdError} */
-  protected abstract begin(): ReadReply | LongRead;
+  protected abstract begin(state: StateReader): ReadReply | LongRead;
+  /** The ranges that it may read. */
+  protected ranges(): readonly RangeRequest[] {
+    return [];
+  }
   /**
    * Description of the request, without values; undefined if slow reads of this kind are not
    * logged.
@@ -86,7 +97,7 @@ export abstract class Read implements ReadCompletion {
 
   onCapacity(): void {
     if (this.#longRead === undefined) this.onReady();
-    if (this.#longRead !== undefined) this.readContext.member.readOn(this);
+    if (this.#longRead !== undefined || this.hasMore) this.readContext.member.readOn(this);
   }
 
   onRejected(error: EtcdError): void {
@@ -98,7 +109,9 @@ export abstract class Read implements ReadCompletion {
   /** @returns undefined if not everything is read yet. */
   #nextResponse(): ReadReply | undefined {
     if (this.#longRead === undefined) {
-      const started = this.begin();
+      const { state } = this.readContext.member;
+      if (state.isCold === true && this.#wantRows(state)) return undefined;
+      const started = this.begin(state);
       if (!("step" in started)) return started;
       this.#longRead = started;
       return undefined;
@@ -107,6 +120,13 @@ export abstract class Read implements ReadCompletion {
     const response = this.#longRead.step();
     if (response !== undefined) this.#longRead.end();
     return response;
+  }
+
+  /** @returns whether rows must be fetched first. That happens at most once. */
+  #wantRows(state: StateReader): boolean {
+    if (this.#hasWantedRows) return false;
+    this.#hasWantedRows = true;
+    return this.ranges().filter((range) => state.wantRows?.(range)).length > 0;
   }
 
   #finish(isDone: boolean, more: () => Pick<RequestDetails, "response" | "error">): void {
@@ -120,9 +140,9 @@ export abstract class Read implements ReadCompletion {
 }
 
 /** Starts a read that needs no quorum round. */
-export function readNow(read: Read, { member }: ReadContext): void {
+export function readNow(read: ReadCompletion, { member }: Pick<ReadContext, "member">): void {
   read.onReady();
-  if (read.hasMore) member.readOn(read);
+  if (read.hasMore === true) member.readOn(read);
 }
 
 /** `counts` describes the response for the log. */

@@ -83,7 +83,14 @@ import {
 import { RevisionTimes } from "./revisionTimes.ts";
 import type { ApplyTimes } from "./slowCommand.ts";
 import { txn } from "./txn.ts";
-import { deleteRange, keyRejection, leaseRejection, put, putPlain } from "./writes.ts";
+import {
+  deleteRange,
+  keyRejection,
+  leaseRejection,
+  put,
+  putPlain,
+  putWithPrevious,
+} from "./writes.ts";
 
 export interface ApplierOptions extends StoreOptions {
   /** It has been given all leases of the engine. */
@@ -255,6 +262,14 @@ export class Applier {
   /** The same for a txn that only reads. */
   beginTxn(request: TxnRequest, bytesMax = sendBytesMax): TxnOutcome | LongTxn {
     return beginTxn(this.store, request, { bytesMax, bounds: this.#readBounds });
+  }
+
+  get isCold(): boolean {
+    return this.store.rows.isCold;
+  }
+
+  wantRows(request: RangeRequest): boolean {
+    return this.store.read.wantRows(request);
   }
 
   hasLongCompares(request: TxnRequest): boolean {
@@ -456,7 +471,10 @@ export class Applier {
       keyRejection(store, request);
     if (error !== undefined) return rejected(error);
     store.write.begin();
-    const result = put(store, request, wanted);
+    const result =
+      wanted && request.prevKv && store.rows.isCold
+        ? putWithPrevious(store, request, new ReadBudget(this.#readBounds))
+        : put(store, request, wanted);
     store.write.end();
     return result;
   }

@@ -43,7 +43,7 @@ export interface PutOutcome {
   readonly kind: "put";
   readonly revision: Revision;
   readonly prevRow: Uint8Array | undefined;
-  /** In a txn that has read much already: the previous row, in place of `prevRow`. */
+  /** In a txn that has read much already, or in a cold store: the previous row, in place of `prevRow`. */
   readonly unread?: Unread;
 }
 

@@ -5,7 +5,7 @@ import { Revision } from "../../base/brand.ts";
 import { type EtcdError, errCompacted, errFutureRevision } from "../../base/errors.ts";
 import type { RangeRequest, RequestOp, TxnRequest } from "../../protocol/proto/kv.ts";
 import { ReadBudget } from "../mvcc/readBudget.ts";
-import { ReadBytes, type ResponseBytes } from "../mvcc/responseBytes.ts";
+import { ReadBytes, ResponseBytes } from "../mvcc/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import { byCompareResults, type Decide } from "./checkedCompares.ts";
 import { allHold } from "./compare.ts";
@@ -152,9 +152,11 @@ function executeStep(store: Store, step: Step, options: PlanOptions): OpOutcome 
 function rangeWithin(store: Store, request: RangeRequest, options: PlanOptions): OpOutcome {
   const { responseBytes, bounds, allowance } = options;
   if (bounds === undefined || allowance === undefined) return range(store, request, responseBytes);
-  if (allowance.takeKeys(keysToScan(store, request))) {
-    const isOneKey = request.rangeEnd.length === 0;
-    const read = new ReadBytes(isOneKey ? Number.POSITIVE_INFINITY : allowance.bytes);
+  const isOneKey = request.rangeEnd.length === 0;
+  if ((isOneKey || !store.rows.isCold) && allowance.takeKeys(keysToScan(store, request))) {
+    const read = isOneKey
+      ? new ResponseBytes(Number.POSITIVE_INFINITY)
+      : new ReadBytes(allowance.bytes);
     try {
       return range(store, request, read);
     } catch (error) {

@@ -47,7 +47,7 @@ export function put(store: Store, request: PutRequest, wanted: boolean): PutOutc
   };
 }
 
-/** A put whose previous row is wanted, among other operations that return rows. */
+/** A put whose previous row is wanted, and may have to be read after the write. */
 export function putWithPrevious(
   store: Store,
   request: PutRequest,

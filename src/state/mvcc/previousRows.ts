@@ -4,7 +4,9 @@
 
 import { errTimeoutLeaderFail } from "../../base/errors.ts";
 import type { SlotList } from "./deletedKeys.ts";
+import type { KeyVersion } from "./keyHistory.ts";
 import type { ReadBudget } from "./readBudget.ts";
+import { wantedRowsMax } from "./rows.ts";
 import type { StoreState } from "./state.ts";
 
 interface Unread {
@@ -16,6 +18,8 @@ interface Unread {
   readonly sub: number;
   readonly release: () => void;
   next: number;
+  /** The rows before this position were asked for. */
+  wantedEnd: number;
 }
 
 export class PreviousRows {
@@ -41,7 +45,10 @@ export class PreviousRows {
     change: { readonly main: number; readonly sub: number },
   ): void {
     if (this.#slots !== undefined) this.#slots.push(slot);
-    else if (this.#allowance?.takeKeys(1) === false) {
+    else if (
+      this.#allowance !== undefined &&
+      (mayWait(state, slot) || !this.#allowance.takeKeys(1))
+    ) {
       this.#slots = [slot];
       this.addLong(state, this.#slots, change);
     } else {
@@ -58,7 +65,7 @@ export class PreviousRows {
     first: { readonly main: number; readonly sub: number },
   ): void {
     const release = state.holds.hold(first.main - 1);
-    this.#unread = { state, slots, ...first, release, next: 0 };
+    this.#unread = { state, slots, ...first, release, next: 0, wantedEnd: 0 };
   }
 
   /**
@@ -71,16 +78,21 @@ export class PreviousRows {
   read(rowsMax: number, bytesMax: number): number {
     const unread = this.#unread;
     if (unread === undefined) return 0;
-    const { state, slots, main, sub } = unread;
+    const { state, slots } = unread;
     if (state.isReplaced) {
       this.close();
       throw errTimeoutLeaderFail;
     }
-    const end = Math.min(slots.length, unread.next + rowsMax);
+    const { isCold, waitCount } = state.rows;
+    if (isCold && unread.next >= unread.wantedEnd && wantRows(unread)) return 0;
+    const end = Math.min(isCold ? unread.wantedEnd : slots.length, unread.next + rowsMax);
     let bytes = 0;
-    for (; unread.next < end && bytes < bytesMax; unread.next++) {
-      const change = { main, sub: sub + unread.next };
-      const version = state.index.before(slots.at(unread.next) ?? 0, change);
+    for (
+      ;
+      unread.next < end && bytes < bytesMax && state.rows.waitCount === waitCount;
+      unread.next++
+    ) {
+      const version = versionAt(unread, unread.next);
       if (version === undefined) continue;
       const row = state.rows.readInBulk(version.modified, version.sub);
       bytes += row.length;
@@ -95,4 +107,22 @@ export class PreviousRows {
     this.#unread?.release();
     this.#unread = undefined;
   }
+}
+
+const mayWait = ({ rows, index }: StoreState, slot: number): boolean =>
+  rows.isCold && !rows.isAtHand(index.main(slot), index.sub(slot));
+
+const versionAt = ({ state, slots, main, sub }: Unread, at: number): KeyVersion | undefined =>
+  state.index.before(slots.at(at) ?? 0, { main, sub: sub + at });
+
+/** @returns whether any of the next rows must be fetched. */
+function wantRows(unread: Unread): boolean {
+  unread.wantedEnd = Math.min(unread.slots.length, unread.next + wantedRowsMax);
+  let hasWanted = false;
+  for (let at = unread.next; at < unread.wantedEnd; at++) {
+    const version = versionAt(unread, at);
+    if (version !== undefined && unread.state.rows.want(version.modified, version.sub))
+      hasWanted = true;
+  }
+  return hasWanted;
 }

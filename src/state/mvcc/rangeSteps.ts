@@ -5,6 +5,7 @@ import { copyOf } from "../../base/bytes.ts";
 import { rowValue, withoutValue } from "../../protocol/proto/row.ts";
 import type { KeyVersion } from "./keyHistory.ts";
 import { hasFilter, keyRange, Order, passes, type RangeQuery, Target } from "./rangeQuery.ts";
+import { wantedRowsMax } from "./rows.ts";
 import type { KeyBounds } from "./sortedKeys.ts";
 import { Match, rankOf } from "./sortedRuns.ts";
 import type { StoreState } from "./state.ts";
@@ -42,6 +43,10 @@ export class RangeSteps {
   /** Counted within a step. */
   #rowsRead = 0;
   #bytesRead = 0;
+  /** `Rows.waitCount` at the start of the step. */
+  #waitCount = 0;
+  /** Keys from `#nextKey` on whose rows were asked for. */
+  #wantedKeys = 0;
 
   /**
    * @param revision must not be compacted or in the future.
@@ -90,6 +95,8 @@ export class RangeSteps {
   step(bounds: StepBounds, rows: Uint8Array[]): boolean {
     this.#rowsRead = 0;
     this.#bytesRead = 0;
+    this.#waitCount = this.#state.rows.waitCount;
+    if (this.#state.rows.isCold && this.#wantedKeys <= 0 && this.wantRows()) return true;
     const best = this.#topResults;
     if (best?.needsPruning === true) best.pick(bounds.rows);
     else if (this.#nextKey !== undefined) this.#scan(this.#nextKey, bounds, rows);
@@ -97,25 +104,57 @@ export class RangeSteps {
     return this.#nextKey !== undefined || best !== undefined;
   }
 
+  /**
+   * Asks for the rows that the next steps will read while they visit the keys.
+   * @returns whether any must be fetched.
+   */
+  wantRows(): boolean {
+    const { index, rows } = this.#state;
+    const isSorted = this.#topResults !== undefined;
+    if (this.#nextKey === undefined || (isSorted && this.#query.sortTarget !== Target.value))
+      return false;
+    let rowsLeft = (isSorted ? this.#matchingKeysMax : this.#rowsMax) - this.#matched;
+    let hasWanted = false;
+    this.#wantedKeys = 0;
+    index.visit({ from: this.#nextKey, to: this.#range.to }, (slot) => {
+      const version = rowsLeft > 0 ? this.#versionOf(slot) : undefined;
+      if (version !== undefined && (!this.#hasFilter || passes(this.#query, version))) {
+        rowsLeft--;
+        hasWanted = rows.want(version.modified, version.sub) || hasWanted;
+      }
+      this.#wantedKeys++;
+      return rowsLeft > 0 && this.#wantedKeys < wantedRowsMax;
+    });
+    // After the last row, keys are only counted.
+    if (rowsLeft <= 0) this.#wantedKeys = Number.POSITIVE_INFINITY;
+    return hasWanted;
+  }
+
+  #versionOf(slot: number): KeyVersion | undefined {
+    const { index } = this.#state;
+    return this.#subRevisionEnd === undefined
+      ? index.at(slot, this.#revision)
+      : index.before(slot, { main: this.#revision, sub: this.#subRevisionEnd });
+  }
+
   #scan(from: Uint8Array, bounds: StepBounds, rows: Uint8Array[]): void {
     const { index } = this.#state;
     const matches: Match[] = [];
+    const keysMax = this.#wantedKeys > 0 ? Math.min(bounds.keys, this.#wantedKeys) : bounds.keys;
     let seen = 0;
     this.#nextKey = undefined;
     index.visit({ from, to: this.#range.to }, (slot) => {
       if (this.#wasCountedAtStart && this.#matched >= this.#matchingKeysMax) return false;
-      if (seen === bounds.keys || this.#isFull(bounds)) {
+      if (seen === keysMax || this.#isFull(bounds)) {
         this.#nextKey = copyOf(index.key(slot));
         return false;
       }
       seen++;
-      const version =
-        this.#subRevisionEnd === undefined
-          ? index.at(slot, this.#revision)
-          : index.before(slot, { main: this.#revision, sub: this.#subRevisionEnd });
+      const version = this.#versionOf(slot);
       if (version !== undefined) this.#take(version, rows, matches);
       return true;
     });
+    this.#wantedKeys -= seen;
     this.#topResults?.add(matches);
   }
 
@@ -169,7 +208,11 @@ export class RangeSteps {
   }
 
   #read(main: number, sub: number): Uint8Array {
-    return this.#countRow(this.#state.rows.readInBulk(main, sub));
+    const { rows } = this.#state;
+    const row = rows.readInBulk(main, sub);
+    // A wait for the disk ends the step.
+    if (rows.waitCount !== this.#waitCount) this.#rowsRead = Number.POSITIVE_INFINITY;
+    return this.#countRow(row);
   }
 
   #countRow(row: Uint8Array): Uint8Array {

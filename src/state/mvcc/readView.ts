@@ -56,6 +56,7 @@ export class ReadView {
     const rejection = this.rejectionAt(query.revision);
     if (rejection !== undefined) throw rejection;
     this.#state.counters.ranges++;
+    this.#state.rows.attempt = responseBytes;
     const revision = query.revision <= 0 ? current : query.revision;
     if (query.rangeEnd.length === 0) return this.#point(query, revision, responseBytes);
     const range = keyRange(query.key, query.rangeEnd);
@@ -72,6 +73,12 @@ export class ReadView {
    */
   steps(query: RangeQuery, revision: number, subEnd?: number): RangeSteps {
     return new RangeSteps(this.#state, query, revision, subEnd);
+  }
+
+  /** Asks for the first rows of a range. @returns whether any must be fetched. */
+  wantRows(query: RangeQuery): boolean {
+    if (this.rejectionAt(query.revision) !== undefined) return false;
+    return this.steps(query, query.revision > 0 ? query.revision : this.#state.revision).wantRows();
   }
 
   /** Counts the stored bytes by prefix in steps, at the current revision. */

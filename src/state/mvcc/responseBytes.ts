@@ -35,15 +35,29 @@ export class ResponseBytes {
     if (this.#read + bytes > this.#max) throw errResponseTooLarge(this.#read + bytes, this.#max);
   }
 
+  /** Called when a row had to be read from the disk. */
+  onWait(): void {}
+
   /** A copy, for rows that are read before they become a part of the response. */
   fork(): ResponseBytes {
     return new ResponseBytes(this.#max, this.#read);
   }
 }
 
-/** Limits the work of a read: values count even if the response leaves them out. */
+/** Limits the work of a read: values count even if the response leaves them out, and so does the disk. */
 export class ReadBytes extends ResponseBytes {
+  #hasWaited = false;
+
   override add(row: Uint8Array, read = row): void {
     super.add(read);
+    if (this.#hasWaited) throw errResponseTooLarge(this.bytes, this.bytes);
+  }
+
+  override get isOver(): boolean {
+    return this.#hasWaited || super.isOver;
+  }
+
+  override onWait(): void {
+    this.#hasWaited = true;
   }
 }

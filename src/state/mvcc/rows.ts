@@ -1,9 +1,10 @@
 // Finds a row by its revision: in the recent rows, in a small cache, or in the engine.
 import { unreachable } from "../../base/assert.ts";
 import { rowValue } from "../../protocol/proto/row.ts";
-import { type Engine, Table } from "../../storage/engine.ts";
+import { type ColdReads, type Engine, Table } from "../../storage/engine.ts";
 import { LargeRows } from "./largeRows.ts";
 import type { RecentRows } from "./recentRows.ts";
+import type { ResponseBytes } from "./responseBytes.ts";
 import { revisionKeyBytes, writeKeyOf } from "./revision.ts";
 import { rowOfStored } from "./row.ts";
 
@@ -13,6 +14,8 @@ const cachedRowBytesMax = 4096;
 const largeRowBytesMin = 65_536;
 
 const slabBytes = 65_536;
+/** While the store is cold, a read asks for up to so many rows before it reads the first. */
+export const wantedRowsMax = 512;
 
 interface RowCache {
   readonly rows: (Uint8Array | undefined)[];
@@ -28,7 +31,12 @@ const newCache = (): RowCache => ({
 
 export class Rows {
   readonly recent: RecentRows;
+  /** The read that runs in one step. It is told when it waits for the disk. */
+  attempt: ResponseBytes | undefined;
   readonly #engine: Engine;
+  readonly #cold: ColdReads | undefined;
+  /** Main and sub revisions of the rows that the current read has asked for. */
+  #wanted: number[] = [];
   readonly #key = Buffer.alloc(revisionKeyBytes);
   readonly #largeRows = new LargeRows();
   /** Created by the first read of an older row, since many stores have none. */
@@ -40,7 +48,48 @@ export class Rows {
 
   constructor(engine: Engine, recent: RecentRows) {
     this.#engine = engine;
+    this.#cold = engine.cold;
     this.recent = recent;
+  }
+
+  /** Whether reads should `want` their rows, and continue in a later step. */
+  get isCold(): boolean {
+    return this.#cold?.isCold === true;
+  }
+
+  /** See `ColdReads.waitCount`. A step ends when it changes. */
+  get waitCount(): number {
+    return this.#cold?.waitCount ?? 0;
+  }
+
+  /** Whether the row can be read without the engine. */
+  isAtHand(main: number, sub: number): boolean {
+    return (this.recent.get(main, sub) ?? this.#cached(main, sub)) !== undefined;
+  }
+
+  /** Asks the member to fetch a row before the read's next step. @returns false if that is not needed. */
+  want(main: number, sub: number): boolean {
+    return !this.isAtHand(main, sub) && this.#wanted.push(main, sub) > 0;
+  }
+
+  /** @returns the keys of the rows that were asked for since the last call; undefined without any. */
+  takeWanted(): Uint8Array | undefined {
+    const wanted = this.#wanted;
+    if (wanted.length === 0) return undefined;
+    this.#wanted = [];
+    const keys = Buffer.alloc((wanted.length / 2) * revisionKeyBytes);
+    for (let i = 0; i < wanted.length; i += 2)
+      writeKeyOf(keys, (i / 2) * revisionKeyBytes, wanted[i] ?? 0, wanted[i + 1] ?? 0);
+    return keys;
+  }
+
+  /** @param keys parts of results of `takeWanted`. */
+  fetch(keys: Uint8Array, done: () => void): void {
+    (this.#cold ?? unreachable("only a cold store asks for rows")).fetch(
+      keys,
+      revisionKeyBytes,
+      done,
+    );
   }
 
   /** The row of a revision in the index. The bytes may be shared and must not be changed. */
@@ -78,26 +127,32 @@ export class Rows {
 
   #get(main: number, sub: number): Uint8Array {
     writeKeyOf(this.#key, 0, main, sub);
-    return (
-      this.#engine.get(Table.key, this.#key) ??
-      unreachable(`the store lacks revision ${main}.${sub} that the index knows`)
-    );
+    const waitCount = this.#cold?.waitCount;
+    const stored = this.#engine.get(Table.key, this.#key);
+    if (this.#cold?.waitCount !== waitCount) this.attempt?.onWait();
+    return stored ?? unreachable(`the store lacks revision ${main}.${sub} that the index knows`);
+  }
+
+  #cached(main: number, sub: number): Uint8Array | undefined {
+    this.#cache ??= newCache();
+    const { rows, mainRevisions: mains, subRevisions: subs } = this.#cache;
+    const slot = slotOf(main, sub);
+    const isHit = mains[slot] === main && subs[slot] === sub;
+    return (isHit ? rows[slot] : undefined) ?? this.#largeRows.get(main, sub);
   }
 
   #readWritten(main: number, sub: number): Uint8Array {
-    this.#cache ??= newCache();
-    const { rows, mainRevisions: mains, subRevisions: subs } = this.#cache;
-    const slot = (main + 31 * sub) & (cachedRows - 1);
-    const cached = rows[slot];
-    if (cached !== undefined && mains[slot] === main && subs[slot] === sub) return cached;
-    const large = this.#largeRows.get(main, sub);
-    if (large !== undefined) return large;
+    const cached = this.#cached(main, sub);
+    if (cached !== undefined) return cached;
     const row = rowOfStored(this.#get(main, sub));
-    if (row.length <= cachedRowBytesMax) {
-      rows[slot] = row;
-      mains[slot] = main;
-      subs[slot] = sub;
+    if (row.length <= cachedRowBytesMax && this.#cache !== undefined) {
+      const slot = slotOf(main, sub);
+      this.#cache.rows[slot] = row;
+      this.#cache.mainRevisions[slot] = main;
+      this.#cache.subRevisions[slot] = sub;
     } else if (row.length >= largeRowBytesMin) this.#largeRows.add(main, sub, row);
     return row;
   }
 }
+
+const slotOf = (main: number, sub: number): number => (main + 31 * sub) & (cachedRows - 1);

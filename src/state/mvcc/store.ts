@@ -59,6 +59,7 @@ interface Staged {
 
 export class Store {
   /** Reads of the present state and of history. */
+  readonly rows: Pick<Rows, "isCold" | "takeWanted" | "fetch">;
   readonly read: ReadView;
   /** The only transaction object: call `begin`, make changes, call `end`. */
   readonly write: WriteTxn;
@@ -101,6 +102,7 @@ export class Store {
     this.#uncommittedRevisions = leftovers;
     this.#partialBatchRowsMax = state.longDeletes.batchRowsMax;
     this.#sweptRevisionInEngine = this.#sweptRevisionInBatch = state.swept;
+    this.rows = state.rows;
     this.read = new ReadView(state);
     this.write = new WriteTxn(state);
     this.#compaction = new Compaction(state);

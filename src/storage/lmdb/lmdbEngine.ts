@@ -20,6 +20,7 @@ import {
 import { checkBatch } from "../engineBatch.ts";
 import { EngineFault } from "../engineFault.ts";
 import type { StoreEngine } from "../engineNames.ts";
+import { LmdbColdReads } from "./coldReads.ts";
 import { chooseAddon } from "./engineChoice.ts";
 import type { LmdbAddon, LmdbCursor, LmdbEnv, LmdbReader } from "./lmdbAddon.ts";
 import { planBatch } from "./lmdbAppend.ts";
@@ -65,6 +66,7 @@ export const trimmedRowsMin = 10_000;
 type Done = (error: Error | undefined) => void;
 
 export class LmdbEngine implements Engine {
+  readonly cold: LmdbColdReads;
   readonly #options: LmdbOptions;
   readonly #addon: LmdbAddon;
   readonly #directory: string;
@@ -94,6 +96,7 @@ export class LmdbEngine implements Engine {
   constructor(options: LmdbOptions) {
     this.#options = options;
     this.#directory = options.directory;
+    this.cold = new LmdbColdReads(this.#file);
     this.#pages = new LmdbFile(this.#file);
     this.#gate = options.gate ?? new ThreadGate();
     this.#checked = new Set(options.isChecked === true ? Object.values(Table) : []);
@@ -107,14 +110,16 @@ export class LmdbEngine implements Engine {
   }
 
   get(table: Table, key: Uint8Array): Uint8Array | undefined {
-    const framed = this.#reader.get(table, key);
+    const framed =
+      this.cold.untimedReads-- > 0 ? this.#reader.get(table, key) : this.#timedGet(table, key);
     return framed && unframeValue(table, key, framed);
   }
 
   peekKeyRow(key: Uint8Array, isScattered = false): Uint8Array | undefined {
     if (this.#closed) return undefined;
     this.#lookup ??= LmdbLookup.open(this.#file, Table.key);
-    return this.#lookup?.find(key, isScattered);
+    if (this.cold.untimedReads-- > 0) return this.#lookup?.find(key, isScattered);
+    return this.#timedFind(key, isScattered);
   }
 
   rowCount(table: Table): number {
@@ -205,6 +210,7 @@ export class LmdbEngine implements Engine {
     if (this.#closed) return;
     this.#closed = true;
     this.#closeLookup();
+    this.cold.close();
     this.#pages.close();
     this.#closePins();
     this.#endReader();
@@ -236,6 +242,17 @@ export class LmdbEngine implements Engine {
         resolve();
       });
     });
+  }
+
+  #timedGet(table: Table, key: Uint8Array): Buffer | undefined {
+    return this.cold.timed(() => this.#reader.get(table, key));
+  }
+
+  #timedFind(key: Uint8Array, isScattered: boolean): Uint8Array | undefined {
+    const row = this.cold.timed(() => this.#lookup?.find(key, isScattered));
+    // The `get` that follows takes this sample's place.
+    if (row === undefined) this.cold.untimedReads = 0;
+    return row;
   }
 
   /** A damaged page is left for LMDB and the checksums to report. */

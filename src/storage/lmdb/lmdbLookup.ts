@@ -6,7 +6,7 @@ import fs from "node:fs";
 import { crc32c } from "../../base/crc.ts";
 import type { Table } from "../engine.ts";
 import { rowHeadBytes } from "../tables.ts";
-import { depthMax, nodeHeadBytes } from "./lmdbPages.ts";
+import { depthMax, NodeFlag, nodeHeadBytes, readNumber } from "./lmdbPages.ts";
 import { LmdbTrees, readU16, readU32, type TreeLayout } from "./lmdbTree.ts";
 import { PageReader } from "./pageReader.ts";
 
@@ -18,6 +18,9 @@ const pageCost = 3;
 const creditMax = 64;
 /** Lookups that are left to LMDB when the credit is spent, because rows are scattered or large. */
 const skippedLookups = 2_048;
+
+/** Most bytes of a long value that `load` reads at once. */
+const loadBytesMax = 256 << 10;
 
 interface Page {
   number: number;
@@ -70,6 +73,21 @@ export class LmdbLookup {
     this.#lookupsToSkip = this.#credit < 0 ? skippedLookups : 0;
     if (this.#lookupsToSkip > 0) this.#credit = creditMax;
     return value;
+  }
+
+  /** Reads the pages of a row, including those of a long value, so that the system caches them. */
+  load(key: Uint8Array): void {
+    if (this.#search(key) !== undefined || this.#leaf === undefined) return;
+    const { bytes } = this.#leaf;
+    const at = this.#nodeAt(bytes, this.#next);
+    if (readU16(bytes, at + 4) !== NodeFlag.big || compareKey(bytes, at, key) !== 0) return;
+    const { pageBytes, fileBytes, layout } = this.#tree;
+    const from = readNumber(bytes, at + nodeHeadBytes + key.length) * pageBytes;
+    const to = Math.min(fileBytes, from + layout.headBytes + readU32(bytes, at));
+    if (from >= to) return;
+    const buffer = Buffer.allocUnsafe(Math.min(loadBytesMax, to - from));
+    for (let offset = from; offset < to; offset += buffer.length)
+      fs.readSync(this.#fd, buffer, 0, Math.min(buffer.length, to - offset), offset);
   }
 
   close(): void {

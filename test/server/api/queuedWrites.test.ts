@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  type EtcdError,
   errNoLeader,
   errNoSpace,
   errResponseBacklog,
@@ -11,76 +10,11 @@ import {
   isOutcomeUnknown,
 } from "../../../src/base/errors.ts";
 import { Reads } from "../../../src/member/turn/reads.ts";
-import { bindMethods } from "../../../src/server/api/methods.ts";
-import { LocalCluster, type LocalOptions } from "../../support/localCluster.ts";
-
-/** A protobuf message with the fields 1, 2, … A number must be below 128. */
-function message(...values: readonly (string | number)[]): Buffer {
-  const varint = (n: number): number[] => (n < 128 ? [n] : [(n & 127) | 128, ...varint(n >>> 7)]);
-  return Buffer.concat(
-    values.map((value, i) =>
-      typeof value === "number"
-        ? Buffer.from([8 * (i + 1), value])
-        : Buffer.concat([
-            Buffer.from([8 * (i + 1) + 2, ...varint(value.length)]),
-            Buffer.from(value),
-          ]),
-    ),
-  );
-}
-
-class Server {
-  readonly cluster: LocalCluster;
-  readonly #methods: ReturnType<typeof bindMethods>;
-
-  constructor(options: LocalOptions = {}) {
-    this.cluster = new LocalCluster(1, 1, options);
-    this.cluster.tick(30);
-    this.#methods = bindMethods(this.cluster.leader().service);
-  }
-
-  call(address: string, path: string, request: Buffer): { result: "waiting" | "ok" | EtcdError } {
-    const state: ReturnType<Server["call"]> = { result: "waiting" };
-    const end = (result: "ok" | EtcdError): void => {
-      state.result = result;
-    };
-    const method = this.#methods.unary.get(path) ?? assert.fail(path);
-    method(
-      {
-        address,
-        cancelled: false,
-        responseBytesMax: Number.POSITIVE_INFINITY,
-        metadata: () => undefined,
-        mustWait: () => false,
-        onCancel: () => {},
-        respond: () => end("ok"),
-        respondInParts: () => end("ok"),
-        fail: end,
-      },
-      request,
-    );
-    return state;
-  }
-
-  /** Sends more than the write window holds. */
-  flood(address: string, count = 8): ReturnType<Server["call"]>[] {
-    return Array.from({ length: count }, (_, i) =>
-      this.call(address, "/etcdserverpb.KV/Put", message(`key/${i}`, "x".repeat(400_000))),
-    );
-  }
-
-  async settle(): Promise<void> {
-    for (let i = 0; i < 3; i++) {
-      this.cluster.tick(1);
-      // Lock queues are checked in a microtask.
-      await Promise.resolve();
-    }
-  }
-}
+import { LocalServer, message } from "./localServer.ts";
 
 for (const acquire of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
   test(`${acquire} does not pass an earlier release on its own connection`, async () => {
-    const server = new Server();
+    const server = new LocalServer();
     for (const id of [1, 2]) server.call("a", "/etcdserverpb.Lease/LeaseGrant", message(100, id));
     server.call("a", acquire, message("job", 1));
     await server.settle();
@@ -95,7 +29,7 @@ for (const acquire of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]
 }
 
 test("a compaction waits for the queued writes that create its revision", async () => {
-  const server = new Server();
+  const server = new LocalServer();
   server.flood("a");
   const compaction = server.call("a", "/etcdserverpb.KV/Compact", message(9));
   await server.settle();
@@ -103,7 +37,7 @@ test("a compaction waits for the queued writes that create its revision", async 
 });
 
 test("queued writes do not exceed the quota by more than one of them", async () => {
-  const server = new Server({ quota: { bytes: 2_000_000 } });
+  const server = new LocalServer({ quota: { bytes: 2_000_000 } });
   const puts = server.flood("a", 40);
   await server.settle();
   const stored = puts.filter(({ result }) => result === "ok").length;
@@ -112,7 +46,7 @@ test("queued writes do not exceed the quota by more than one of them", async () 
 });
 
 test("an applied write whose long response is rejected does not promise that it had no effect", async (t) => {
-  const server = new Server();
+  const server = new LocalServer();
   server.flood("a", 40);
   await server.settle();
   t.mock.method(Reads.prototype, "addLong", (read: Parameters<Reads["addLong"]>[0]) =>

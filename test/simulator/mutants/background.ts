@@ -33,6 +33,20 @@ export const backgroundMutants: readonly Mutant[] = [
     replace: `        onDone: (result)`,
   },
   {
+    name: "a read is forgotten when its rows have been fetched",
+    trap,
+    file: "src/member/turn/reads.ts",
+    find: `    this.#ready.add([read]);\n`,
+    replace: ``,
+  },
+  {
+    name: "a read that has waited for the disk fails instead of continuing in steps",
+    trap,
+    file: "src/state/mvcc/responseBytes.ts",
+    find: `this.#hasWaited || super.isOver`,
+    replace: `super.isOver`,
+  },
+  {
     name: "an applied batch does not free the write window",
     trap,
     file: "src/member/turn/pending.ts",

@@ -1,0 +1,75 @@
+// Calls the handlers of a whole member, in one thread and with a virtual clock.
+import assert from "node:assert/strict";
+import type { EtcdError } from "../../../src/base/errors.ts";
+import { bindMethods } from "../../../src/server/api/methods.ts";
+import { LocalCluster, type LocalOptions } from "../../support/localCluster.ts";
+
+export interface CallState {
+  result: "waiting" | "ok" | EtcdError;
+  response?: Buffer;
+}
+
+/** A protobuf message with the fields 1, 2, … A number must be below 128. */
+export function message(...values: readonly (string | number)[]): Buffer {
+  const varint = (n: number): number[] => (n < 128 ? [n] : [(n & 127) | 128, ...varint(n >>> 7)]);
+  return Buffer.concat(
+    values.map((value, i) =>
+      typeof value === "number"
+        ? Buffer.from([8 * (i + 1), value])
+        : Buffer.concat([
+            Buffer.from([8 * (i + 1) + 2, ...varint(value.length)]),
+            Buffer.from(value),
+          ]),
+    ),
+  );
+}
+
+export class LocalServer {
+  readonly cluster: LocalCluster;
+  readonly #methods: ReturnType<typeof bindMethods>;
+
+  constructor(options: LocalOptions = {}) {
+    this.cluster = new LocalCluster(1, 1, options);
+    this.cluster.tick(30);
+    this.#methods = bindMethods(this.cluster.leader().service);
+  }
+
+  call(address: string, path: string, request: Buffer): CallState {
+    const state: CallState = { result: "waiting" };
+    const end = (result: "ok" | EtcdError, parts: readonly Uint8Array[] = []): void => {
+      state.response = Buffer.concat(parts);
+      state.result = result;
+    };
+    const method = this.#methods.unary.get(path) ?? assert.fail(path);
+    method(
+      {
+        address,
+        cancelled: false,
+        responseBytesMax: Number.POSITIVE_INFINITY,
+        metadata: () => undefined,
+        mustWait: () => false,
+        onCancel: () => {},
+        respond: (response) => end("ok", [response]),
+        respondInParts: (parts) => end("ok", parts),
+        fail: end,
+      },
+      request,
+    );
+    return state;
+  }
+
+  /** Sends more than the write window holds. */
+  flood(address: string, count = 8): CallState[] {
+    return Array.from({ length: count }, (_, i) =>
+      this.call(address, "/etcdserverpb.KV/Put", message(`key/${i}`, "x".repeat(400_000))),
+    );
+  }
+
+  async settle(): Promise<void> {
+    for (let i = 0; i < 3; i++) {
+      this.cluster.tick(1);
+      // Lock queues are checked in a microtask.
+      await Promise.resolve();
+    }
+  }
+}

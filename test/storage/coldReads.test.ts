@@ -1,0 +1,54 @@
+// The detection of a store that is not in memory, and the loading of its pages.
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import path from "node:path";
+import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { Table } from "../../src/storage/engine.ts";
+import { LmdbColdReads, warmRowsMin } from "../../src/storage/lmdb/coldReads.ts";
+import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
+import { fetchRows } from "../../workers/fetchRows.ts";
+
+test("a store is cold after two slow reads from the disk, and warm after fetches without one", async (t) => {
+  let [nowMs, diskReads] = [0, 0];
+  const cold = new LmdbColdReads("missing.mdb", { nowMs: () => nowMs, diskReads: () => diskReads });
+  t.after(() => cold.close());
+  const read = (ms: number, pages: number): boolean => {
+    cold.timed(() => {
+      nowMs += ms;
+      diskReads += pages;
+    });
+    return cold.isCold;
+  };
+  const fetch = (rows: number): Promise<void> =>
+    new Promise((resolve) => cold.fetch(new Uint8Array(12 * rows), 12, resolve));
+  assert.deepEqual([read(50, 0), read(50, 0)], [false, false], "pauses of the thread");
+  assert.deepEqual([read(2, 1), read(0, 0), read(2, 1)], [false, false, true]);
+  await fetch(warmRowsMin - 1);
+  assert.equal(cold.isCold, true);
+  await fetch(1);
+  assert.equal(cold.isCold, false);
+});
+
+test("a fetch reads the leaf of a small row, and all pages of a long value", async (t) => {
+  const directory = tempDir();
+  const engine = new LmdbEngine({ directory, mapBytes: 1 << 26 });
+  const keyOf = (i: number): Buffer => Buffer.from(String(i).padStart(12, "0"));
+  const puts = Array.from({ length: 500 }, (_, i) => ({
+    table: Table.key,
+    key: keyOf(i),
+    value: Buffer.alloc(i === 300 ? 600_000 : 1_000, `<${i}>`),
+  }));
+  assert.equal(await new Promise((done) => engine.submit({ puts, deletes: [] }, done)), undefined);
+  await engine.close();
+  const readSync = t.mock.method(fs, "readSync");
+  const bytesReadFor = (i: number): number => {
+    readSync.mock.resetCalls();
+    fetchRows({ file: path.join(directory, "data.mdb"), keys: keyOf(i), keyBytes: 12 });
+    const last = readSync.mock.calls.at(-1)?.arguments[1];
+    assert.ok(Buffer.isBuffer(last) && last.includes(`<${i}><${i}>`));
+    return readSync.mock.calls.reduce((sum, { result = 0 }) => sum + result, 0);
+  };
+  const smallBytes = bytesReadFor(7);
+  assert.ok(bytesReadFor(300) - smallBytes >= 600_000);
+});
