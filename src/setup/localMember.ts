@@ -131,10 +131,13 @@ export class LocalMember {
 
   async phase(): Promise<Phase> {
     const record = await this.record();
+    // A command that needs the data reports why it cannot be read.
+    const found = await inspectDataDir(this.dataDir).catch(() => undefined);
     return phaseOf({
       record: this.hasRecord ? record : undefined,
       hasAuthorities: this.pki.hasAuthorities,
       hasData: isInUse(this.dataDir),
+      clusterId: found?.kind === "ours" ? found.marker.clusterId : undefined,
       isMarkedSecured: isMarkedSecured(this.dataDir),
     });
   }

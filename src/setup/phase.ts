@@ -1,5 +1,6 @@
 // Classifies a data directory. Commands act on the phase (actions.ts), and do not interpret the
 // progress fields of the record themselves. docs/internals/enrollment.md lists the transitions.
+import { parseMembers } from "../cluster/joining.ts";
 import type { SetupRecord } from "./setupRecord.ts";
 
 export interface DirectoryFacts {
@@ -9,6 +10,8 @@ export interface DirectoryFacts {
   readonly hasAuthorities: boolean;
   /** Whether quorlet.json exists. */
   readonly hasData: boolean;
+  /** From quorlet.json, if it can be read. */
+  readonly clusterId?: bigint | undefined;
   /** Whether a member has started on the data with its keys. A restore does not set this. */
   readonly isMarkedSecured: boolean;
 }
@@ -34,7 +37,8 @@ export function phaseOf(facts: DirectoryFacts): Phase {
   return facts.hasData ? phaseWithData(facts) : phaseWithoutData(facts);
 }
 
-function phaseWithData({ record = {}, hasAuthorities, isMarkedSecured }: DirectoryFacts): Phase {
+function phaseWithData(facts: DirectoryFacts): Phase {
+  const { record = {}, hasAuthorities, isMarkedSecured, clusterId } = facts;
   if (record.localUrl === undefined) {
     if (hasAuthorities || record.isRecovering) return "unconfigured";
     return isMarkedSecured ? "keysLost" : "unmanaged";
@@ -42,7 +46,8 @@ function phaseWithData({ record = {}, hasAuthorities, isMarkedSecured }: Directo
   // Releases that stored no configuration did not mark the data either.
   if (isMarkedSecured || record.config === undefined) return "member";
   // The first start creates the data, marks it, and only then removes `firstStart`.
-  return record.firstStart === undefined ? "restored" : "member";
+  const planned = parseMembers(record.firstStart);
+  return planned !== undefined && planned.clusterId === clusterId ? "member" : "restored";
 }
 
 function phaseWithoutData({ record, hasAuthorities }: DirectoryFacts): Phase {

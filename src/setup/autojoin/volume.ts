@@ -40,7 +40,10 @@ export async function checkNotMoved(
  * Deletes what a removed member left, now that its cluster has shown a quorum. The record of the
  * removal is deleted last, so an interrupted call is repeated.
  */
-export async function discardRemoved({ local, reporter }: Container, listed: Json): Promise<void> {
+export async function discardRemoved(
+  { local, reporter }: Pick<Container, "local" | "reporter">,
+  listed: Json,
+): Promise<void> {
   const { dataDir } = local;
   await local.lock();
   const found = await inspectDataDir(dataDir);
