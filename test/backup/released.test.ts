@@ -11,10 +11,11 @@ import { projectRoot } from "../support/paths.ts";
 import { quorlet, servedKeys, TestBackup } from "./support.ts";
 import { startRunner, withIds } from "./testRunner.ts";
 
-const release = join(projectRoot, "test/e2e/wire/released/6301f553");
+const releases = join(projectRoot, "test/e2e/wire/released");
+const release = join(releases, "6301f553");
 
-function expectedKeys(revision: number): string[] {
-  const file = join(release, `backup-${revision}.expected`);
+function expectedKeys(revision: number, folder = release): string[] {
+  const file = join(folder, `backup-${revision}.expected`);
   const pairs: Record<string, string>[] = JSON.parse(readFileSync(file, "utf8"));
   const text = (base64 = ""): string => Buffer.from(base64, "base64").toString("latin1");
   return pairs
@@ -66,4 +67,15 @@ test("a backup of 6301f553 is restored, verified and continued in the same perio
   const periods = [period, ...reasons.map((gapReason) => ({ ...period, gapReason }))];
   const held = withInferredHolds(periods).map(({ heldRevision }) => heldRevision);
   assert.deepEqual(held, [period.end.revision, 0, undefined], "resets that it recorded are held");
+});
+
+test("a backup of 0.5.0 is verified and restored", async () => {
+  const [backup, folder] = [new TestBackup(), join(releases, "68ed7424")];
+  const archive = join(folder, "backup.tgz");
+  execFileSync("tar", ["-xzf", archive, "--strip-components=1", "-C", backup.directory]);
+  assert.equal((await backup.command("verify")).code, 0);
+  for (const revision of [13, 24]) {
+    const keys = await backup.restoredKeys(`--to-revision=${revision}`);
+    assert.deepEqual(keys, expectedKeys(revision, folder));
+  }
 });
