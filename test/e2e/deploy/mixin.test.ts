@@ -5,11 +5,10 @@ import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { Child } from "../../../bench/harness/child.ts";
+import { ProcessCluster } from "../../../bench/harness/processCluster.ts";
 import { ownCtl } from "../../cli/testEnvironment.ts";
-import { MemberProcesses } from "../../support/memberProcesses.ts";
 import { type Family, numberOf, parseMetrics } from "../../support/metricsPage.ts";
-import { projectRoot, serverEntry } from "../../support/paths.ts";
+import { projectRoot } from "../../support/paths.ts";
 import { retryTransient } from "../../support/turns.ts";
 
 type Page = ReadonlyMap<string, Family>;
@@ -48,24 +47,13 @@ const firingOwnAlerts = (alerts: string): string =>
 
 test("alert expressions evaluate, stay inactive in a healthy cluster, and fire when a member dies", {
   skip,
-}, async (t) => {
-  await using processes = await MemberProcesses.unstarted(2);
-  const children = processes.names.map((name) => spawnMember(processes, name));
-  t.after(() => Promise.all(children.map((child) => child.kill9())));
-  const members = await Promise.all(
-    children.map(async (child) => {
-      const ready = await child.line({
-        pattern: /^ready ETCDCTL_ENDPOINTS=(?:http:..)?(\S+)$/,
-        timeoutMs: 60_000,
-      });
-      return { child, endpoint: ready[1] ?? "" };
-    }),
-  );
+}, async () => {
+  await using cluster = await ProcessCluster.start({ members: 2, flags: ["--metrics=extensive"] });
   const { endpoint, before, healthy } = await retryTransient(
-    () => Promise.any(members.map((member) => scrapeActiveLeader(member.endpoint))),
+    () => Promise.any(cluster.endpoints.map(scrapeActiveLeader)),
     "a leader serves without an election",
   );
-  await members.find((member) => member.endpoint !== endpoint)?.child.kill9();
+  await cluster.kill9(cluster.endpoints.findIndex((other) => other !== endpoint));
   const alone = await retryTransient(async () => {
     const page = await scrape(endpoint);
     assert.equal(numberOf(page, "etcd_server_has_leader"), 0);
@@ -90,7 +78,7 @@ test("alert expressions evaluate, stay inactive in a healthy cluster, and fire w
       none: [condition("etcdDatabaseQuotaLowSpace"), firingOwnAlerts("Quota.*|Alarm")],
     }),
   ];
-  const file = join(processes.folder, "alerts.json");
+  const file = join(cluster.folder, "alerts.json");
   writeFileSync(
     file,
     JSON.stringify({ rule_files: [join(projectRoot, ".deploy/alerts.yml")], tests }),
@@ -100,21 +88,6 @@ test("alert expressions evaluate, stay inactive in a healthy cluster, and fire w
   });
   assert.equal(status, 0, stdout + stderr);
 });
-
-function spawnMember(processes: MemberProcesses, name: string): Child {
-  const peerUrl = processes.peerUrl(processes.names.indexOf(name));
-  const flags = [
-    `--name=${name}`,
-    `--data-dir=${processes.dataDir(name)}`,
-    `--initial-cluster=${processes.initialCluster(name)}`,
-    `--initial-advertise-peer-urls=${peerUrl}`,
-    `--listen-peer-urls=${peerUrl}`,
-    "--listen-client-urls=http://127.0.0.1:0",
-    "--advertise-client-urls=http://127.0.0.1:0",
-    "--metrics=extensive",
-  ];
-  return new Child({ command: process.execPath, args: [serverEntry, ...flags] });
-}
 
 async function scrape(endpoint: string): Promise<Page> {
   return parseMetrics(await (await fetch(`http://${endpoint}/metrics`)).text());

@@ -8,7 +8,7 @@ import { join, normalize } from "node:path";
 import { test } from "node:test";
 import { Child } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
-import { BothListeners } from "../../support/bothProtocols.ts";
+import { startBothListeners } from "../../support/bothProtocols.ts";
 import { hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 import { projectRoot } from "../../support/paths.ts";
 
@@ -63,8 +63,8 @@ test("a browser page can put, watch and read keys", { skip }, async () => {
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   try {
-    await using both = await BothListeners.start(["--cors", origin]);
-    await using strict = await BothListeners.start(["--cors", "http://other.example"]);
+    await using both = await startBothListeners(["--cors", origin]);
+    await using strict = await startBothListeners(["--cors", "http://other.example"]);
     for (const [i, { name, endpoint, caFile }] of both.listeners.entries()) {
       const s = caFile === undefined ? "" : "s";
       const foreign = strict.listeners[i]?.endpoint;

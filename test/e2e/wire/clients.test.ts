@@ -6,7 +6,11 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 import { Client, credentials } from "@grpc/grpc-js";
-import { BothListeners, type TestListener } from "../../support/bothProtocols.ts";
+import {
+  type BothListeners,
+  startBothListeners,
+  type TestListener,
+} from "../../support/bothProtocols.ts";
 import { hasOpenssl, noOpensslReason } from "../../support/certificates.ts";
 import { goClient, noGo } from "../../support/goClient.ts";
 import { decodeMessage, encodeMessage } from "../../support/messages.ts";
@@ -21,7 +25,7 @@ const noGateway = hasModule("etcd3gw");
 const noGrpcio = hasModule("etcd3");
 const kept: { both?: BothListeners } = {};
 before(async () => {
-  if (noTls === false) kept.both = await BothListeners.start();
+  if (noTls === false) kept.both = await startBothListeners();
 });
 after(() => kept.both?.[Symbol.asyncDispose]());
 
