@@ -93,6 +93,8 @@ recovery:
   # The flags --period and --newest-period of `quorlet autojoin`.
   period: ""
   newestPeriod: ""
+  # Only tests the recovery, in another installation. That cluster cannot take over the backup.
+  drill: false
   # A PersistentVolumeClaim to mount at /backup in every member's pod. If only one node can mount
   # it, recover with one replica, and scale up when you clear "from".
   claim: ""

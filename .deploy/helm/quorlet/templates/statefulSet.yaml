@@ -86,6 +86,9 @@ spec:
             - {{ printf "--%s=%s" $flag (include "quorlet.text" .) | quote }}
             {{- end }}
             {{- end }}
+            {{- if $recovery.drill }}
+            - --drill
+            {{- end }}
             {{- if $recovery.keySecret }}
             - --key-file=/etc/quorlet-recovery/key.txt
             {{- end }}
