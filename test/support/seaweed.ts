@@ -1,4 +1,4 @@
-// A real S3 server on loopback: SeaweedFS, from the program $QUORLET_WEED or `weed` on the path.
+// A real S3 server on this machine: SeaweedFS, from the program $QUORLET_WEED or `weed` on the path.
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
@@ -22,8 +22,11 @@ export interface Seaweed {
   stop(): Promise<void>;
 }
 
-/** SeaweedFS delays some writes during its first 15 seconds. */
-export async function startSeaweed(tls?: Issued): Promise<Seaweed> {
+/**
+ * SeaweedFS delays some writes during its first 15 seconds.
+ * @param s3Address the address of this machine at which it serves S3.
+ */
+export async function startSeaweed(tls?: Issued, s3Address = "127.0.0.1"): Promise<Seaweed> {
   const folder = tempDir();
   const [accessKeyId, secretAccessKey] = ["test-key", "test-secret"];
   const credentials = [{ accessKey: accessKeyId, secretKey: secretAccessKey }];
@@ -38,6 +41,7 @@ export async function startSeaweed(tls?: Issued): Promise<Seaweed> {
     ..."-dir=. -s3.config=s3.json -s3.port.iceberg=0 -master.peers=none".split(" "),
     ..."-s3.localSocket=s3.sock -filer.localSocket=filer.sock".split(" "),
     ..."-master.volumeSizeLimitMB=1024 -volume.max=32 -volume.minFreeSpace=0".split(" "),
+    `-s3.ip.bind=${s3Address}`,
     ...portFlags,
     ...(tls
       ? [`-s3.port.https=${httpsPort}`, `-s3.cert.file=${tls.cert}`, `-s3.key.file=${tls.key}`]
@@ -52,7 +56,7 @@ export async function startSeaweed(tls?: Issued): Promise<Seaweed> {
     child.kill("SIGKILL");
     await exited;
   };
-  const url = `http://127.0.0.1:${ports[0]}`;
+  const url = `http://${s3Address}:${ports[0]}`;
   const environment = {
     AWS_ENDPOINT_URL: url,
     AWS_ACCESS_KEY_ID: accessKeyId,
@@ -67,5 +71,5 @@ export async function startSeaweed(tls?: Issued): Promise<Seaweed> {
     await stop();
     throw error;
   });
-  return { environment, httpsUrl: `https://127.0.0.1:${httpsPort}`, stop };
+  return { environment, httpsUrl: `https://${s3Address}:${httpsPort}`, stop };
 }

@@ -1,0 +1,192 @@
+// Follows guide/production.md and then each runbook of guide/recovery.md, as an operator would. The commands come from the pages.
+// S3 and Prometheus are real servers; only systemctl is a mock.
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { hasSeaweed, noSeaweedReason, startSeaweed } from "../../../support/seaweed.ts";
+import { retryTransient } from "../../../support/turns.ts";
+import { Lab, noLabReason } from "../../hosts/lab.ts";
+import { Hosts, hostNames } from "./hosts.ts";
+import { type Step, sections, stepsOf } from "./pages.ts";
+
+const members = ["host1", "host2", "host3"];
+const checkSection = "production.md#check-the-cluster";
+/** These do not continue from the walkthrough's cluster. */
+const otherClusters = ["recovery.md#with-etcds-flags", "recovery.md#containers"];
+const local = "--data-dir /var/lib/quorlet";
+const backup = "--from s3://backups/main --key-file /etc/quorlet/backup-key.txt";
+/** The words in capitals whose values the reader takes from an earlier command's output. */
+const printedValues = { TOKEN: /(qjt1\.\S+)/, ID: /^Cluster ID: +(\w+)/m };
+const pollMs = 300;
+
+/** With the pages' intervals, the test would wait for minutes. */
+const withShortIntervals = (script: string): string =>
+  script
+    .replace(/^BACKUP_ARGS=/m, "$&--flush-interval 500ms --idle-interval 1s ")
+    .replace(/(scrape_interval:) \w+/, "$1 1s");
+
+const missing = ["age-keygen", "prometheus", "promtool"].find(
+  (program) => spawnSync(program, ["--version"]).error !== undefined,
+);
+const skip = noLabReason() || (!hasSeaweed() && noSeaweedReason) || (missing && `needs ${missing}`);
+
+/** Does what the pages leave to the reader: copies files, fills in the words in capitals, and reads the result of the check. */
+class Operator {
+  readonly values = new Map<string, string>();
+  readonly followed = new Set<string>();
+  readonly #hosts: Hosts;
+  /** Copies that survive the loss of all hosts. */
+  readonly #files = new Map<string, Buffer>();
+
+  constructor(hosts: Hosts) {
+    this.#hosts = hosts;
+  }
+
+  /** @returns the output, except that of the check. */
+  async follow(steps: readonly Step[]): Promise<string> {
+    let output = "";
+    for (const step of steps.filter(({ section }) => section !== checkSection)) {
+      output += `${await this.#run(step)}\n`;
+    }
+    if (steps.some(({ section }) => section === checkSection)) await this.#check();
+    return output;
+  }
+
+  /** Runs a command with the application's certificate. */
+  asClient(line: string): Promise<string> {
+    return this.#hosts.run("client", `. ./app.env; quorlet ${line}`);
+  }
+
+  async #run({ section, hosts, copiedFile, script }: Step): Promise<string> {
+    this.followed.add(section);
+    if (copiedFile !== undefined) {
+      const archive = this.#files.get(copiedFile) ?? this.#hosts.read("host1", copiedFile);
+      assert.ok(archive, `host1 has no ${copiedFile}`);
+      this.#files.set(copiedFile, archive);
+      for (const host of hosts) this.#hosts.write(host, archive);
+    }
+    const filled = withShortIntervals(script).replace(
+      /\b[A-Z]+\b/g,
+      (word) => this.values.get(word) ?? word,
+    );
+    const output = (await Promise.all(hosts.map((host) => this.#hosts.run(host, filled)))).join(
+      "\n",
+    );
+    for (const [word, pattern] of Object.entries(printedValues)) {
+      const [, value] = pattern.exec(output) ?? [];
+      if (value !== undefined) this.values.set(word, value);
+    }
+    return output;
+  }
+
+  #waitForMetric(query: string, expected: number): Promise<void> {
+    const url = `http://${this.#hosts.address("monitor")}:9090/api/v1/query?query=${query}`;
+    return retryTransient(async () => {
+      await sleep(pollMs);
+      const { data } = JSON.parse(await (await fetch(url)).text());
+      assert.equal(data.result[0]?.value[1], `${expected}`);
+    }, `${query} is ${expected}`);
+  }
+
+  async #check(): Promise<void> {
+    const [onClient, onMonitor, onMember, ...more] = stepsOf(checkSection);
+    assert.ok(onClient && onMonitor && onMember && more.length === 0);
+    assert.match(await this.#run(onClient), /^hello$/m);
+    const { header } = JSON.parse(await this.asClient("get /app/check -w json"));
+    await assert.rejects(this.asClient("get /other"), /permission denied/);
+    await this.#waitForMetric("max(quorlet_backup_revision)", header.revision);
+    await this.#waitForMetric("sum(up)", 2 * members.length);
+    assert.equal((await this.#run(onMonitor)).match(/=> 3 @/g)?.length, 2);
+    const report = await this.#run(onMember);
+    assert.match(report, new RegExp(`revision ${header.revision}\\b`));
+    assert.match(report, /No problems found/);
+    assert.match(report, /survive/);
+    assert.doesNotMatch(report, /--auto-compaction-retention|--quota-backend-bytes/);
+  }
+}
+
+async function followPages(context: TestContext, hosts: Hosts): Promise<void> {
+  const operator = new Operator(hosts);
+  const follow = (section: string): Promise<string> => operator.follow(stepsOf(section));
+  /** Each part continues from the previous one, so the first failure ends the test. */
+  const part = async (title: string, run: () => Promise<unknown>): Promise<void> => {
+    let hasPassed = false;
+    await context.test(title, async () => {
+      await run();
+      hasPassed = true;
+    });
+    if (!hasPassed) assert.fail(await hosts.logs());
+  };
+  /** Also checks that the last write before the loss survives it. */
+  const recovers = async (lost: readonly string[], section: string): Promise<string> => {
+    const before = await operator.asClient("get /app/check");
+    const steps = stepsOf(section);
+    const checkAt = steps.findIndex((step) => step.section === checkSection);
+    assert.ok(checkAt > 0, `${section} ends with the check`);
+    await hosts.replace(lost);
+    const output = await operator.follow(steps.slice(0, checkAt));
+    assert.equal(await operator.asClient("get /app/check"), before);
+    await operator.follow(steps.slice(checkAt));
+    return output;
+  };
+
+  await part("the walkthrough creates a monitored cluster with users and a backup", async () => {
+    const walkthrough = [...sections.keys()].filter((name) => name.startsWith("production.md"));
+    await operator.follow(
+      walkthrough.slice(0, walkthrough.indexOf(checkSection) + 1).flatMap(stepsOf),
+    );
+  });
+  // Taken before the drill, because members know the time of a write only to within a second.
+  operator.values.set("TIME", new Date().toISOString());
+  await part("a drill restores the data beside the running cluster", async () => {
+    const [restore, ...erase] = stepsOf("production.md#practise-a-recovery");
+    assert.match(await operator.follow(restore ? [restore] : []), /^hello$/m);
+    await operator.follow(erase);
+    assert.equal(await hosts.run("spare", "find . /var/lib/quorlet -type f"), "");
+  });
+  await part("deleted keys return from the history, and from the backup", async () => {
+    const [revert, ...rest] = stepsOf("recovery.md#some-keys");
+    await operator.asClient("del --prefix /app/");
+    await operator.follow(revert ? [revert] : []);
+    assert.match(await operator.asClient("get /app/greeting"), /hello/);
+    const { header } = JSON.parse(await operator.asClient("del --prefix /app/ -w json"));
+    await hosts.run("host1", `quorlet compaction ${header.revision} ${local}`);
+    await operator.follow(rest);
+  });
+  await part("a lost host is replaced", () => recovers(["host3"], "recovery.md#one-host"));
+  await part("one member survives", async () => {
+    const output = await recovers(["host2", "host3"], "recovery.md#the-majority");
+    assert.match(output, /^Last log entry: +term \d+, index \d+$/m);
+  });
+  await part("all hosts are lost", () => recovers(members, "recovery.md#everything"));
+  await part("the state before the loss is released", async () => {
+    const list = (): Promise<string> => hosts.run("host1", `quorlet backup list ${backup}`);
+    operator.values.set("PERIOD", "1");
+    assert.equal(
+      (await follow("recovery.md#the-state-before-the-loss")).match(/held:/g)?.length,
+      2,
+    );
+    assert.equal((await list()).match(/held:/g)?.length, 1);
+  });
+  await part("a snapshot file is restored, with and without the CAs", async () => {
+    await hosts.run("host1", `quorlet snapshot save state.db ${local}`);
+    await recovers([], "recovery.md#from-a-snapshot-file");
+    assert.match(await follow("recovery.md#without-the-cas"), /^hello$/m);
+  });
+
+  const notFollowed = [...sections]
+    .filter(([name, text]) => text.includes("```") && !operator.followed.has(name))
+    .map(([name]) => name);
+  assert.deepEqual(notFollowed, otherClusters);
+}
+
+test("the walkthrough and the runbooks work as written", { skip }, async (context) => {
+  await using lab = await Lab.start(hostNames.length);
+  // The test itself has the last address of the hosts' network.
+  const s3 = await startSeaweed(undefined, lab.address(254));
+  context.after(() => s3.stop());
+  await using hosts = new Hosts(lab, s3.environment);
+  await hosts.replace(hostNames);
+  await followPages(context, hosts);
+});
