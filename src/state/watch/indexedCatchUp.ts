@@ -43,7 +43,9 @@ export class IndexReader {
   /** @param from must not be compacted. */
   read(store: Store, span: WatchedRange, from: number): IndexedRead {
     const kept = this.#lists.get(span);
-    if (kept !== undefined && kept.from <= from && from <= kept.last)
+    // A compaction removes a put from its own revision if that revision also deletes the key.
+    const hasAllRows = from > store.compactedRevision;
+    if (kept !== undefined && hasAllRows && kept.from <= from && from <= kept.last)
       return this.#readRows(store, span, from, kept);
     const { rowsMax, stepRowsMax } = this.#options;
     const revisions = store.revision - from + 1;

@@ -168,3 +168,19 @@ test("the changes that are kept for slow streams are limited, and released with 
   kept[0]?.close();
   assert.deepEqual([extra, extra].map(lookupsOfNextChunk), [1, 0]);
 });
+
+test("a slow stream continues at a compacted revision that has put and deleted a key", () => {
+  const harness = new WatchHarness();
+  for (let i = 0; i < 256; i++) harness.put("k");
+  const revision = harness.txn([{ put: "k", value: "v" }, { del: "k" }]);
+  harness.put("k");
+  const { sink, stream } = openSlow(harness);
+  stream.create(spec("k", { start: 2 }));
+  harness.settle();
+  assert.equal(sink.events(0).at(-1)?.revision, revision - 1);
+  harness.compact(revision);
+  stream.drained();
+  harness.settle();
+  const kinds = sink.events(0).map(({ kind }) => kind);
+  assert.deepEqual(kinds.slice(256), ["delete", "put"]);
+});
