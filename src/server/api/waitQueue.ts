@@ -99,6 +99,8 @@ export class WaitQueue implements WatchSink {
   readonly #waitingMax: number;
   readonly #defer: (run: () => void) => void;
   readonly #waiters = new Set<Waiter>();
+  /** Calls with the same name and lease share a key. */
+  readonly #waitersByKey = new Map<string, Set<Waiter>>();
   /** Calls that have ended but whose keys are not deleted yet. */
   #pendingDeletes = 0;
   /** Views of the queues in which calls are waiting on this member, by name. */
@@ -170,8 +172,21 @@ export class WaitQueue implements WatchSink {
     this.#stream?.cancel(found.id);
   }
 
-  forget(waiter: Waiter): void {
+  /** Called before the call proposes to create its key. */
+  register(waiter: Waiter, key: string): void {
+    this.#waitersByKey.set(key, (this.#waitersByKey.get(key) ?? new Set<Waiter>()).add(waiter));
+  }
+
+  /** A call in progress that uses this key. */
+  waiterWith(key: string): Waiter | undefined {
+    const [waiter] = this.#waitersByKey.get(key) ?? [];
+    return waiter;
+  }
+
+  forget(waiter: Waiter, key: string): void {
     this.#waiters.delete(waiter);
+    const waiters = this.#waitersByKey.get(key);
+    if (waiters?.delete(waiter) && waiters.size === 0) this.#waitersByKey.delete(key);
   }
 
   /**
@@ -292,7 +307,11 @@ class Waiter {
   readonly #spec: QueueSpec;
   readonly #completion: WaiterCompletion;
   #lease: LeaseId;
+  /** In latin1; empty until the lease is known. */
+  #key = "";
   #place: QueuePlace | undefined;
+  /** What this call must delete if it fails: its own place, or one that a failed call has left to it. */
+  #placeToDelete: QueuePlace | undefined;
   #hasWaited = false;
   #isConfirming = false;
   #isOver = false;
@@ -359,6 +378,8 @@ class Waiter {
   #enqueue(): void {
     const { name, value = emptyBytes } = this.#spec;
     const key = queueKey(name, this.#lease);
+    this.#key = toLatin1(key);
+    this.#queue.register(this, this.#key);
     this.#queue.commands.enqueue(
       { key, value, lease: this.#lease },
       {
@@ -380,6 +401,7 @@ class Waiter {
       return;
     }
     this.#place = place;
+    this.#adopt(place);
     const { value } = this.#spec;
     if (found === undefined || value === undefined || equalBytes(rowValue(found), value)) {
       this.#queue.scheduleCheck(this);
@@ -437,14 +459,15 @@ class Waiter {
     if (!this.#finish()) return;
     this.#leave();
     // A second run could find the key that is being deleted, and take it for its own.
-    this.#completion.onRejected(toClientError(error, { mayRunAgain: this.#place === undefined }));
+    const mayRunAgain = this.#placeToDelete === undefined;
+    this.#completion.onRejected(toClientError(error, { mayRunAgain }));
   }
 
   #finish(): boolean {
     if (this.#isOver) return false;
     this.#isOver = true;
     if (this.#place !== undefined) this.#queue.leave(this, this.#place);
-    this.#queue.forget(this);
+    this.#queue.forget(this, this.#key);
     return true;
   }
 
@@ -454,11 +477,20 @@ class Waiter {
     const lease = this.#lease;
     if (this.#spec.lease === noLease) {
       if (lease !== noLease) this.#queue.retry((done) => commands.forCleanup().revoke(lease, done));
-    } else if (this.#place !== undefined) this.#dequeue(this.#place);
+    } else if (this.#placeToDelete !== undefined) this.#dequeue(this.#placeToDelete);
   }
 
+  // A client that repeats its call finds this key, and would lose the lock right after acquiring it.
   #dequeue(place: QueuePlace): void {
-    this.#queue.retry((done) => this.#queue.commands.forCleanup().dequeue(place, done));
+    const other = this.#queue.waiterWith(this.#key);
+    if (other !== undefined) other.#adopt(place);
+    else this.#queue.retry((done) => this.#queue.commands.forCleanup().dequeue(place, done));
+  }
+
+  /** Of several generations of the key, only the newest can still exist. */
+  #adopt(place: QueuePlace): void {
+    if (place.createRevision > (this.#placeToDelete?.createRevision ?? 0))
+      this.#placeToDelete = place;
   }
 }
 

@@ -265,6 +265,36 @@ test("a waiter cancelled without a leader is removed from the queue after the ne
   assert.deepEqual([holder.status, cancelled.status, last.status], ["ours", "waits", "ours"]);
 });
 
+test("a cancelled Lock does not delete the key of its repetition", async () => {
+  const cluster = started(3);
+  const queue = queueOf(followerOf(cluster).service);
+  grant(cluster, 1, 2);
+  enter(queue, 1).cancel();
+  const [repeated, other] = [enter(queue, 1), enter(queue, 2)];
+  await settle(cluster, 5);
+  assert.deepEqual([repeated.status, other.status], ["ours", "waits"]);
+  const last = enter(queue, 2);
+  other.cancel();
+  await settle(cluster, 5);
+  revoke(cluster, 1);
+  await settle(cluster, 5);
+  assert.equal(last.status, "ours");
+});
+
+test("the last of the cancelled calls with one lease deletes their key", async () => {
+  const cluster = started(3);
+  const queue = queueOf(followerOf(cluster).service);
+  grant(cluster, 1, 2, 3);
+  const [, first, other] = [enter(queue, 1), enter(queue, 2), enter(queue, 3)];
+  await settle(cluster, 5);
+  const repeated = enter(queue, 2);
+  first.cancel();
+  repeated.cancel();
+  revoke(cluster, 1);
+  await settle(cluster, 5);
+  assert.deepEqual([other.status, queue.waitingCalls], ["ours", 0]);
+});
+
 test("a waiter acquires the lock after its member installs a snapshot", async () => {
   const cluster = started(3, { compaction: { snapshotEntries: 4, catchUpEntries: 2 } });
   const away = followerOf(cluster);
