@@ -69,7 +69,8 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
       ? { total: operations, durationMs: Infinity }
       : { total: Infinity, durationMs: ms };
   const prepare = async (title: string, phase: Phase, fatal: string): Promise<void> => {
-    const results = await runPhase(plan, title, phase);
+    const observation = plan.observation?.forWarmUp();
+    const results = await runObserved({ ...plan, observation }, title, phase);
     interrupted.throwIfAborted();
     const reason =
       results.find(({ stopped }) => stopped)?.stopped ??
@@ -93,7 +94,7 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
   }
   const before = await countersOf(target.endpoints, access);
   const eviction = await target.evict?.();
-  const results = await measure(plan, {
+  const results = await runObserved(plan, "measuring", {
     verb,
     access,
     seed: sequential ? undefined : seed,
@@ -110,13 +111,17 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
 }
 
 /** An observation starts when all generators have written their keys and opened their streams. */
-async function measure(plan: RunPlan, phase: Phase): Promise<readonly LoadResult[]> {
+async function runObserved(
+  plan: RunPlan,
+  title: string,
+  phase: Phase,
+): Promise<readonly LoadResult[]> {
   const { observation } = plan;
-  if (observation === undefined) return await runPhase(plan, "measuring", phase);
+  if (observation === undefined) return await runPhase(plan, title, phase);
   const gate = newStartGate();
-  const running = runPhase(plan, "measuring", { ...phase, gate, recording: observation.marks });
+  const running = runPhase(plan, title, { ...phase, gate, recording: observation.marks });
   try {
-    await untilReady(gate, plan, running);
+    await untilReady(gate, generatorsOf(plan), phase, running);
     if (!interrupted.aborted) await observation.start();
     openGate(gate);
     return await running;
@@ -129,12 +134,12 @@ async function measure(plan: RunPlan, phase: Phase): Promise<readonly LoadResult
 /** @throws if a generator fails first. */
 async function untilReady(
   gate: StartGate,
-  plan: RunPlan,
+  generators: number,
+  { startAtMs = 0 }: Phase,
   running: Promise<unknown>,
 ): Promise<void> {
-  const { startAt = 0 } = plan.options;
   const isReady = (): boolean =>
-    waitingAt(gate) === generatorsOf(plan) && Date.now() >= startAt - observationLeadMs;
+    waitingAt(gate) === generators && Date.now() >= startAtMs - observationLeadMs;
   let failure: { readonly error: unknown } | undefined;
   running.catch((error: unknown) => {
     failure = { error };

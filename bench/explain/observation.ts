@@ -42,6 +42,15 @@ export class Observation {
     this.marks = canMark ? randomBytes(6).toString("hex") : undefined;
   }
 
+  /**
+   * For the warm-up, without a profiler. V8 would otherwise discard the optimized request path when the
+   * first request is recorded, and compile it again during the measurement.
+   */
+  forWarmUp(): Observation {
+    const { profiler: _, ...target } = this.#target;
+    return new Observation(target, this.#options);
+  }
+
   async start(): Promise<void> {
     const { endpoints, profiler, generator } = this.#target;
     if (generator) this.#notes.add(`No stages: ${notQuorlet}.`);
