@@ -12,7 +12,8 @@ import type { ThreadProfile } from "./threadProfiler.ts";
 
 /** Longer runs are sampled less often, so that a profile stays below a few megabytes. */
 const samplesPerThreadMax = 60_000;
-const intervalUsMin = 2_000;
+/** Each sample interrupts the thread, which is expensive in a virtual machine. */
+const intervalUsMin = 5_000;
 
 export const samplingIntervalUs = (durationMs = 0): number =>
   Math.max(intervalUsMin, Math.ceil((1000 * durationMs) / samplesPerThreadMax));

@@ -4,7 +4,7 @@ import type { Caller, MessageStream, OnReply, StreamEvents } from "./caller.ts";
 import { paths } from "./requests.ts";
 
 /** Whenever the sample is about to outgrow this, half of it is dropped and the sampling rate is halved. */
-export const sampledOperationsMax = 5_000;
+export const sampledOperationsMax = 2_500;
 /** An earlier rate says too little about the rest of a run. */
 const progressMin = 0.05;
 

@@ -47,7 +47,7 @@ test("members that the benchmark starts report their stages and are profiled", a
 });
 
 test("the apply benchmark names modules of the source", async () => {
-  const { cpu } = await explain("apply --total 50000 --key-space 100");
+  const { cpu } = await explain("apply --total 100000 --key-space 100");
   assert.ok(cpu?.modules.some(([name]) => name === "state/mvcc"));
 });
 
