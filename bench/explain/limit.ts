@@ -187,7 +187,9 @@ function busyMachine(evidence: Evidence): Limit | undefined {
       "CPU limit",
       "the machine's CPU",
       `its ${counted(machine.cores, "core")} ${machine.cores === 1 ? "was" : "were"} ${percentText(busyShareOf(machine))} busy (members ${digits(machine.members)}, load generator ${digits(machine.generators)}${others})`,
-      machine.others > machine.members ? "Stop the other work, and repeat the run." : advice,
+      machine.others > machine.members
+        ? `Stop the other work, and repeat the run.${hotFunction(evidence)}`
+        : advice,
     );
   }
   const member = most(members, ({ runQueueShare }) => runQueueShare);
