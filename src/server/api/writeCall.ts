@@ -21,7 +21,6 @@ const lostPlaceMessages: ReadonlySet<string> = new Set(
   [
     errMutexExpired,
     errElectionExpired,
-    errElectionNotLeader,
     errPermissionDenied,
     errUserEmpty,
     errInvalidAuthToken,
@@ -60,6 +59,8 @@ export class WriteCall extends UnaryWrapper {
     const isTrue =
       !this.#mayHaveEffect ||
       isOutcomeUnknown(error) ||
+      // The command was applied, but its comparison failed.
+      error.message === errElectionNotLeader.message ||
       (this.#isWaiter && lostPlaceMessages.has(error.message));
     this.call.fail(isTrue ? error : errTimeout);
   }
