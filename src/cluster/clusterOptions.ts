@@ -15,7 +15,10 @@ import type { ClusterTls } from "./clusterTls.ts";
 import type { MemberState } from "./memberState.ts";
 
 export interface ClusterOptions {
-  /** Number of Raft members, at least 1. Default 3. */
+  /**
+   * Number of Raft members, at least 1. It must match an existing data directory. Default: the
+   * stored number, or 3.
+   */
   readonly members?: number;
   /** Data directory, created if missing. Without it, everything stays in memory. */
   readonly dataDir?: string;
@@ -31,15 +34,19 @@ export interface ClusterOptions {
   readonly cors?: readonly string[];
   /**
    * TLS for clients, with a certificate that is created at the start (see `ca`) or one from files.
+   * Default: no TLS.
    */
   readonly tls?: "self-signed" | ClusterTls;
   /** The dashboard under /ui/ of each member; "write" allows edits and faults. Default "off". */
   readonly ui?: UiMode;
-  /** The Raft tick interval, and the election timeout and heartbeat interval in ticks. */
+  /**
+   * The Raft tick interval, and the election timeout and heartbeat interval in ticks. Default:
+   * `{ tickMs: 100, electionTicks: 10, heartbeatTicks: 1 }`.
+   */
   readonly timing?: MemberTiming;
   /**
-   * When to reject membership changes, and whether learners must have caught up before promotion.
-   * Defaults are etcd's.
+   * When to reject membership changes, and whether learners are promoted automatically. The defaults
+   * are etcd's: `{ strict: true, learnersMax: 1, promoteLearners: false }`.
    */
   readonly changePolicy?: Partial<Omit<ChangePolicy, "addsLearnersWhileDegraded" | "requiresTls">>;
   /**
@@ -56,11 +63,14 @@ export interface ClusterOptions {
    * Default: off.
    */
   readonly autoCompaction?: AutoCompaction;
-  /** Size limit of each store in bytes; writes beyond it are rejected. Default: none. */
+  /**
+   * Size limit of each store in bytes; writes beyond it are rejected. With `isManual`, an operator
+   * must clear the alarm. Default: none.
+   */
   readonly quota?: QuotaSettings;
-  /** Limits for requests. Defaults are etcd's. */
+  /** Limits for requests. The defaults are etcd's: 128 operations per transaction, and 1.5 MiB. */
   readonly requests?: Partial<RequestLimits>;
-  /** Password hashing and token settings. Defaults are etcd's. */
+  /** Password hashing and tokens. The defaults are etcd's: cost 10, and simple tokens for 300 s. */
   readonly auth?: AuthSettings;
   /** Interval of progress messages to an idle watcher. Default 10 minutes. */
   readonly watchProgressMs?: number;
@@ -73,13 +83,13 @@ export interface ClusterOptions {
    * snapshot. Default 10,000.
    */
   readonly catchUpEntries?: number;
-  /** Level of the log on stderr. Default "silent". */
+  /** Minimum level of the log on stderr. Default "silent". */
   readonly logLevel?: LogLevel;
   /** Default "json"; "text" is easier to read for people. */
   readonly logFormat?: LogFormat;
   /** Receives the lines of the log instead of stderr. */
   readonly onLog?: (line: string) => void;
-  /** Called when a member goes down, serves again or fails permanently. */
+  /** Called when a member goes down, serves again, fails permanently or is removed. */
   readonly onMember?: (event: MemberNotice) => void;
   /** Called periodically with a progress message during a slow startup. */
   readonly onWaiting?: (awaited: string) => void;
