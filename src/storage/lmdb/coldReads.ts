@@ -20,7 +20,7 @@ export interface ColdReadsOptions {
 /** A read from memory takes a few microseconds, unless the thread is paused. */
 const waitMsMin = 0.1;
 /** While the store is in memory, only one read in so many is timed. */
-export const readsPerSample = 16;
+const readsPerSample = 16;
 /** One wait may be a pause of the thread, so a second one must follow within this time. */
 const secondWaitMsMax = 5_000;
 /** The store counts as in memory again after so many fetched rows, or so long, without a disk read. */
