@@ -98,7 +98,7 @@ function printMainCommands(program: Command): void {
   program.configureHelp({ ...program.configureHelp(), visibleCommands }).outputHelp();
 }
 
-function benchCommand(commandLine: string): Command {
+export function benchCommand(commandLine: string): Command {
   const program = new Command("quorlet bench")
     .description(introduction)
     .helpCommand(false)

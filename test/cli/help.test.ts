@@ -1,7 +1,7 @@
 // Command lines that print help or a version instead of running a command.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readFileSync, symlinkSync } from "node:fs";
+import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
@@ -10,7 +10,7 @@ import { overview } from "../../src/cli/help.ts";
 import { helpOf } from "../../src/cli/serve/help.ts";
 import { setupCommands } from "../../src/cli/setup/commandTable.ts";
 import { runSetup } from "../../src/cli/setup/run.ts";
-import { projectRoot, serverEntry } from "../support/paths.ts";
+import { serverEntry } from "../support/paths.ts";
 import { ownCtl } from "./testEnvironment.ts";
 
 for (const [line, expected] of [
@@ -67,7 +67,7 @@ test("etcdctl --version prints etcdctl's version first", async () => {
   assert.match((await ownCtl({ args: ["--version"] })).stdout, /^etcdctl version: 3\.5\./);
 });
 
-test("the help fits on one screen, and it and the manual list every command", () => {
+test("the help fits on one screen and lists every command", () => {
   const help = overview();
   assert.ok(help.split("\n").length <= 24);
   assert.doesNotMatch(help, /^.{81}/m);
@@ -75,12 +75,6 @@ test("the help fits on one screen, and it and the manual list every command", ()
   const names = Object.keys(treeOf("quorlet"));
   const words = new Set(names.map((name) => name.split(" ")[0]));
   assert.deepEqual(new Set(listed), words);
-  const page = readFileSync(join(projectRoot, "src/docs/reference/command-line.md"), "utf8");
-  const table = page.split("\n## ").find((section) => section.startsWith("Commands")) ?? "";
-  for (const name of names) {
-    const pattern = `^\\|.*\`${name.split(" ").join("`.*`")}\``;
-    assert.match(table, new RegExp(pattern, "m"), `command-line.md must list ${name}`);
-  }
 });
 
 test("under the name etcd, --help lists the server's flags", () => {

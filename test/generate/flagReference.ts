@@ -2,6 +2,7 @@
 import type { FlagTable } from "../../src/cli/flags/flag.ts";
 import { globalFlags } from "../../src/cli/globals.ts";
 import { devFlags, memberAliasFlags, serverFlagGroups } from "../../src/cli/serve/flags.ts";
+import { flagTable } from "./markdown.ts";
 
 const head = `# Flags
 
@@ -9,13 +10,8 @@ This page is generated from the flag definitions. The sections before [quorlet d
 which can also be set by [environment variables or a configuration file](configuration.md).
 `;
 
-function section([title, flags]: readonly [string, FlagTable]): string {
-  const rows = Object.entries(flags).map(([name, { kind, choices, fallback, help }]) => {
-    const value = choices?.map((choice) => `\`${choice}\``).join(", ") ?? kind;
-    return `| \`--${name}\` | ${value} | ${fallback ? `\`${fallback}\`` : ""} | ${help} |\n`;
-  });
-  return `\n## ${title}\n\n| Flag | Value | Default | Description |\n|---|---|---|---|\n${rows.join("")}`;
-}
+const section = ([title, flags]: readonly [string, FlagTable]): string =>
+  `\n## ${title}\n\n${flagTable(flags)}`;
 
 const groups = {
   ...serverFlagGroups,

@@ -5,5 +5,5 @@ import { projectRoot } from "../support/paths.ts";
 import { generatedFiles } from "./files.ts";
 
 for (const [path, generate] of Object.entries(generatedFiles)) {
-  writeFileSync(join(projectRoot, path), generate());
+  writeFileSync(join(projectRoot, path), await generate());
 }

@@ -65,12 +65,12 @@ export function writeProcess(text: MetricsText, numbers: ProcessNumbers | undefi
   const network = "process_network";
   text.counter(
     `${network}_receive_bytes_total`,
-    "Bytes transferred on all network interfaces.",
+    "Bytes received on all network interfaces.",
     numbers.networkIn,
   );
   text.counter(
     `${network}_transmit_bytes_total`,
-    "Bytes transferred on all network interfaces.",
+    "Bytes sent on all network interfaces.",
     numbers.networkOut,
   );
   text.gauge("process_start_time_seconds", "Unix time at which the process started.", startSec);

@@ -1,0 +1,51 @@
+// Generates the manual's list of commands from the tree that `--help` also uses.
+import type { CommandRow } from "../../src/cli/command.ts";
+import { treeOf } from "../../src/cli/commandTree.ts";
+import type { FlagTable } from "../../src/cli/flags/flag.ts";
+import { blocks, code, codeList, flagTable, plain } from "./markdown.ts";
+
+const head = `# Commands
+
+This page is generated from the definitions that \`quorlet COMMAND --help\` prints. Commands that connect to a cluster with etcdctl's
+syntax also accept the [connection and output flags](flags.md#client-commands). The [command line reference](command-line.md)
+describes their behaviour, and \`quorlet bench\` has [a page of its own](bench.md).
+`;
+
+const baseFlagLinks = {
+  server: "the [server's flags](flags.md)",
+  dev: "the [flags of a local cluster](flags.md#quorlet-dev)",
+};
+
+async function ownFlags(row: CommandRow): Promise<FlagTable> {
+  if (row.syntax === "delegated") return {};
+  return row.syntax === "server" ? row.flags : (await row.load()).flags;
+}
+
+async function section([name, row]: readonly [string, CommandRow]): Promise<string> {
+  const flags = await ownFlags(row);
+  const base = row.syntax === "server" ? row.baseFlags : undefined;
+  const sentences = [
+    `${plain(row.summary)}.`,
+    row.aliases && `Also available as ${codeList(row.aliases)}.`,
+    base && `It accepts ${baseFlagLinks[base]}.`,
+  ];
+  const usage = `${name} ${row.usage}`.trim();
+  return blocks(
+    `## ${name}`,
+    sentences.filter(Boolean).join(" "),
+    [
+      row.usage && `- Usage: ${code(`quorlet ${usage}`)}\n`,
+      row.example !== name && `- Example: ${code(`quorlet ${row.example}`)}\n`,
+    ]
+      .filter(Boolean)
+      .join(""),
+    Object.keys(flags).length === 0 ? "" : flagTable(flags),
+  );
+}
+
+export async function commandReference(): Promise<string> {
+  const rows = Object.entries(treeOf("quorlet")).sort(([a], [b]) => (a < b ? -1 : 1));
+  const words = new Map(rows.toReversed().map(([name]) => [name.split(" ")[0], name]));
+  const index = [...words].map(([word, first]) => `[${word}](#${first.replaceAll(" ", "-")})`);
+  return blocks(head, index.toReversed().join(" ·\n"), ...(await Promise.all(rows.map(section))));
+}
