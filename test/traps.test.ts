@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { projectRoot } from "./support/paths.ts";
 
 test("every known trap names an existing test", () => {
-  const text = readFileSync(join(projectRoot, "src/docs/internals/traps.md"), "utf8");
+  const text = readFileSync(join(projectRoot, "test/traps.md"), "utf8");
   const rows = text.split("\n").filter((line) => /^\| (?!trap \||-)/.test(line));
   assert.notEqual(rows.length, 0);
   for (const row of rows) {

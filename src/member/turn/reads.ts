@@ -40,7 +40,7 @@ interface Confirmed {
 
 /**
  * Starts one quorum round. Every attempt needs a new id, since raft never confirms a repeated one
- * (see src/docs/internals/traps.md).
+ * (see test/traps.md).
  */
 type RequestReadIndex = (requestId: number) => void;
 

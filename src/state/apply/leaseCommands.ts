@@ -1,6 +1,6 @@
 // Commands that a leader proposes for leases, and their format in the log. Each contains the term
 // of that leader. Applied in a later term it does nothing, since another leader may meanwhile have
-// extended the leases (src/docs/internals/traps.md: a deposed leader revokes leases). It also contains the index
+// extended the leases (test/traps.md: a deposed leader revokes leases). It also contains the index
 // that the leader had applied: leases that changed later are skipped.
 //
 //   leaseExpire      | term u48 | seen u48 | count u32 | count × lease i64                   |
