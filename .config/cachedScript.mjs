@@ -1,6 +1,7 @@
 // Runs a bundled script with the bytecode that an earlier run cached next to it. Anyone who can
 // modify the cache can also modify the script, so it needs no extra trust. Node's compile cache is
 // unavailable in Node 20, and uses a directory shared by all users.
+// There is one `*.cache` file per Node version and set of flags. A damaged one is replaced.
 const fs = process.getBuiltinModule("node:fs");
 
 /**

@@ -54,7 +54,10 @@ type Phase = "preface" | "settings" | "open" | "ending" | "closed";
 const settingsCost = 50;
 const drainProbe = Buffer.from("drained?");
 const aliveProbe = Buffer.from("anybody?");
-/** Bounds for the estimate of unread output: the kernel's buffers, and the slowest client. */
+/**
+ * Bounds for the estimate of unread output: the kernel's buffers, and the slowest client. The estimate
+ * falls with time, so a client that has been idle for some time does not delay a shutdown.
+ */
 const kernelBytesMax = 8 << 20;
 const slowBytesPerMs = 64;
 

@@ -1,6 +1,8 @@
 // Delays responses to PING until there is other output. Clients such as Go's send a PING for each
 // response, to measure the path. An immediate reply would cost an extra write and wake-up for every
-// call; here it is sent together with the call's response (src/docs/internals/runtime.md).
+// call; here it is sent together with the call's response. It follows that output, which would
+// otherwise trigger another PING. Keep-alive timeouts of gRPC clients are at least a second, so the
+// delay (`pingHoldMs`) is harmless.
 import type { Frame } from "./frames.ts";
 import type { Timers } from "./timers.ts";
 

@@ -1,5 +1,6 @@
 // Writes the access log to a file or stdout. Lines are collected here and written by libuv's thread
-// pool, so that they never block this thread.
+// pool, so that they never block this thread. The waiting lines are written as one batch, which is
+// retried until the target accepts it. Lines are dropped and counted only above `waitingCharsMax`.
 import { setTimeout as sleep } from "node:timers/promises";
 import type { LeaseId } from "../../base/brand.ts";
 import { errorCode, errorMessage } from "../../base/builtins.ts";

@@ -6,9 +6,15 @@ import { formatLine, type LogFormat } from "../../base/system.ts";
 import { type AsyncOutput, outputOf } from "./logFile.ts";
 import { droppedLinesAt, type LogFeed, type LogOutputs, waitingBytesAt } from "./outputs.ts";
 
-/** Longest wait for a reader that is stuck. After a dropped line, the following ones do not wait. */
+/**
+ * How long a write to a full pipe is retried. After that, each line gets one attempt until the pipe
+ * accepts data again.
+ */
 const readerWaitMsMax = 1_000;
-/** Longest time that `stop` and `flush` each delay the end of the process. */
+/**
+ * Longest time that `stop` and `flush` each delay the end of the process. A write that the kernel
+ * blocks delays it until that write returns, because Node waits for its threads.
+ */
 const flushMsMax = 500;
 
 export class LogWriter {
