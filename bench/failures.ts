@@ -20,7 +20,7 @@ export function stallsOf(run: Run): ReturnType<typeof periodsOf> {
   if (everyMs === 0) return [];
   const { rate = 0 }: { rate?: number } = options;
   const usualMs = rate > 0 ? 1000 / rate : latencyMs.p50;
-  // In files of earlier releases, the timeline ends with the last completed operation.
+  // In files of releases before 0.4.0, the timeline ends with the last completed operation.
   const length = Math.floor((1000 * elapsedSec) / everyMs);
   const padded = Array.from({ length }, (_, i) => counts[i] ?? 0);
   return periodsOf(everyMs, padded, (count) => count === 0).filter(

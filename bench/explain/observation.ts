@@ -121,7 +121,7 @@ export class Observation {
     }
   }
 
-  /** For an earlier release, the profiler's figures are all there is. */
+  /** For a release before 0.6.0, the profiler's figures are all there is. */
   #evidenceOfMembers(threads: readonly ThreadProfile[]): readonly MemberEvidence[] {
     const fromProfile = ({ name, profile, cpuMs, runQueueMs }: ThreadProfile): MemberEvidence => {
       const wallMs = (profile.endTime - profile.startTime) / 1000;

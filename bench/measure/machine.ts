@@ -13,7 +13,7 @@ export interface MachineFacts {
   readonly load: number;
   /** Short hash, with a plus when files differ from it; empty outside of a checkout. */
   readonly commit: string;
-  /** Of the benchmark, and when its command started. Files of earlier releases have neither. */
+  /** Of the benchmark, and when its command started. Files from before 0.4.0 have neither. */
   readonly version?: string;
   readonly date?: string;
 }

@@ -61,7 +61,7 @@ export function rateChart(sides: readonly Side[]): string {
   return lineChart({ title, sides, series, ...axis, y: linearAxis(valuesOf(series, 1), "/s") });
 }
 
-/** Empty for results of earlier releases. */
+/** Empty for results of releases before 0.4.0. */
 export function latencyOverTimeChart(sides: readonly Side[]): string {
   const series = sides.flatMap((runs, side) =>
     runs.flatMap(({ timeline: { latency }, latencyMs: { max }, elapsedSec }) => {

@@ -103,7 +103,7 @@ export interface Manifest {
   readonly periods: readonly Period[];
 }
 
-/** Earlier releases write no record, and carry over that of their predecessor. */
+/** Releases before 0.5.0 write no record, and carry over that of their predecessor. */
 export const writerOf = ({ writer, writerId }: Manifest): WriterRecord | undefined =>
   writer?.id === writerId ? writer : undefined;
 

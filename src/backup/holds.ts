@@ -16,7 +16,7 @@ import {
 /** The reasons with which releases without holds recorded a possible reset. */
 const resetReasons = /restored|replaced|changed|no events/;
 
-/** Gives each period but the last its `heldRevision`, if an earlier release ended it. */
+/** Gives each period but the last its `heldRevision`, if a release before 0.5.0 ended it. */
 export const withInferredHolds = (periods: readonly Period[]): Period[] =>
   periods.map((period, at) => {
     const next = periods[at + 1];

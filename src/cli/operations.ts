@@ -19,7 +19,7 @@ export type OperationState = {
   readonly remainingSec?: number | undefined;
 };
 
-/** None for etcd and for earlier releases. */
+/** None for etcd and for releases before 0.5.0. */
 export function operationsOf(metrics: string): readonly OperationState[] {
   const values = metricValues(metrics);
   const series = /^quorlet_operation_progress_ratio(\{operation="(\w+)",peer="(\w*)"\}) (\S+)$/gm;

@@ -162,7 +162,7 @@ class DiskLocation implements DataLocation {
     await this.#directory.release();
   }
 
-  /** After the last store was converted, earlier releases can use the directory again. */
+  /** After the last store was converted, release 0.1.0 can use the directory again. */
   async #onOpened(member: MemberId): Promise<void> {
     this.#opened.add(member);
     const { marker } = this.#directory;

@@ -59,7 +59,7 @@ function returning(wanted: WantedMember, marker: DataMarker): PlannedMember {
   const configured = seedMembers(wanted.members, tokenFor(wanted.token, begunWith));
   const matchesFlags =
     configured.clusterId === clusterId || own.joined === true || configured.members.length === 0;
-  // Directories of earlier releases do not contain the other members.
+  // Directories of release 0.1.0 do not contain the other members.
   const known = peers ?? (configured.clusterId === clusterId ? configured.members : []);
   const others = known.filter(({ id }) => id !== own.id);
   return {

@@ -84,7 +84,7 @@ export class RequestService implements MemberService {
 
   propose(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
     const { auth } = this;
-    // Older releases cannot decode the caller of a command, so it is left out while authentication is
+    // Release 0.1.0 cannot decode the caller of a command, so it is left out while authentication is
     // disabled.
     if (this.#commandWriter === undefined || !auth.isEnabled) {
       this.#proposeWithinQuota(kind, body, completion);

@@ -22,7 +22,7 @@ export async function checkStoppedAt(local: LocalMember, urls: readonly string[]
   for (const url of urls) {
     const query = async () => send({ ...local.target(url), timeoutMs: oldAddressMsMax }, "members");
     const response = await query().catch(() => undefined);
-    // Earlier releases do not send their ID.
+    // Releases before 0.4.0 do not send their ID.
     if (response === undefined || (response.memberId ?? id) !== id) continue;
     throw new StartError(
       `the member in ${local.dataDir} is still running at ${url}: stop it before you move it; to add a member, join with an empty data directory`,

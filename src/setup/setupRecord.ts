@@ -20,7 +20,7 @@ export interface MemberUrls {
 
 /** The contents of member.json. */
 export interface SetupRecord {
-  /** From the latest `init` or `join`. Earlier releases do not write it. */
+  /** From the latest `init` or `join`. Releases before 0.4.0 do not write it. */
   readonly config?: MemberConfig;
   /** The cluster ID and members, for `parseMembers`. Removed once the member has its data. */
   readonly firstStart?: Json | undefined;

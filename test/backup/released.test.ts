@@ -26,7 +26,7 @@ function expectedKeys(revision: number, folder = release): string[] {
     .sort();
 }
 
-test("a backup of 6301f553 is restored, verified and continued in the same period", async (t) => {
+test("a backup of 0.4.1 is restored, verified and continued in the same period", async (t) => {
   const backup = new TestBackup();
   const archive = join(release, "backup.tgz");
   execFileSync("tar", ["-xzf", archive, "--strip-components=1", "-C", backup.directory]);

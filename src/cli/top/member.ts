@@ -24,7 +24,7 @@ export interface MemberStatus {
   readonly readMs: number;
   /** Empty if the page of metrics cannot be read. */
   readonly samples: Samples;
-  /** Undefined for etcd, for older releases, and after an error. */
+  /** Undefined for etcd, for releases before 0.4.0, and after an error. */
   readonly load: MemberLoad | undefined;
   readonly slowedClients: readonly SlowedClient[];
   readonly errors: readonly string[];

@@ -39,7 +39,7 @@ const Kind = {
 /** Longest interval between two messages of a member to a client behind a socket. */
 export const heartbeatMs = 10_000;
 
-/** Flags for opening a stream. Clients of earlier releases take messages only whole. */
+/** Flags for opening a stream. Clients of release 0.1.0 take messages only whole. */
 export const StreamFlag = { requiresLeader: 1, takesParts: 2 } as const;
 
 const capacityBytesMin = 16_384;

@@ -2,7 +2,7 @@
 //
 //   | 1 | kind | JSON: { id, isResponse, tokens, digest, trust } |
 //
-// Earlier releases ignore `digest` and `trust`, and send neither.
+// Releases before 0.4.0 ignore `digest` and `trust`, and send neither.
 
 import { randomUUID } from "node:crypto";
 import type { MemberId } from "../../base/brand.ts";

@@ -72,7 +72,7 @@ export class PeerNetwork {
   readonly #ports = new PortLink();
   #listeners: readonly PeerListener[] = [];
   #tls: PeerTls | undefined;
-  /** Set in a cluster that `init` created. An earlier release may have stored URLs without TLS. */
+  /** Set in a cluster that `init` created. A release before 0.4.0 may have stored URLs without TLS. */
   #requiresTls = false;
   #sockets: SocketLink | undefined;
   /** Only between processes: an injected partition between threads must not be bypassed. */
@@ -195,7 +195,7 @@ export class PeerNetwork {
     for (const [id, own] of this.#unlistedPeers) urls.set(id, own);
     for (const id of [...this.#remotes.keys()]) if (!urls.has(id)) this.#leave(id);
     for (const [id, own] of urls) this.#dial(id, own);
-    // A relay of an earlier release would forward frames to a URL without TLS.
+    // A relay of a release before 0.4.0 would forward frames to a URL without TLS.
     const relayed = [...this.#remotes].filter(
       ([id, own]) => !this.#unlistedPeers.has(id) && own.every(this.#mayDial),
     );

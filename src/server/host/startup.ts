@@ -148,7 +148,7 @@ function openLog(
 ): Pick<OpenData, "raftLog" | "logDisk"> {
   const { id, clusterId } = host.data;
   const { folders, members, initialVoters, mayCreate } = message;
-  // Without a lock, a takeover by an earlier release, which does not wait, is likely enough to check every time.
+  // Without a lock, a takeover by a release before 0.4.0, which does not wait, is likely enough to check every time.
   const check = folders?.isLocked ? guard?.checkIfExpired : () => guard?.check();
   const logDisk = folders && new FsLogDisk(folders.log, check);
   const hasConfiguredPeer =

@@ -22,7 +22,7 @@ const idsText = ({ clusterId, historyId }: ClusterIds): string =>
 export const differ = (a: ClusterIds, b: ClusterIds): boolean =>
   a.clusterId !== b.clusterId || (a.historyId ?? b.historyId) !== (b.historyId ?? a.historyId);
 
-/** @returns undefined if no cluster has served, or an earlier release recorded it without IDs. */
+/** @returns undefined if no cluster has served, or a release before 0.5.0 recorded it without IDs. */
 export async function recordedCluster(platform: Platform): Promise<ClusterIds | undefined> {
   const text = (await platform.read("created")) ?? "";
   const [, clusterId, historyId] = /^cluster (\w+)(?: with history (\w+))?$/.exec(text) ?? [];

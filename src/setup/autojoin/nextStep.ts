@@ -26,7 +26,7 @@ async function markerOf(local: LocalMember): Promise<DataMarker | undefined> {
   return found?.kind === "ours" ? found.marker : undefined;
 }
 
-/** The response to the question `state`. Earlier releases send no cluster ID. */
+/** The response to the question `state`. Releases before 0.5.0 send no cluster ID. */
 export async function stateOf(local: LocalMember): Promise<Json> {
   const marker = await markerOf(local);
   return { isEmpty: marker === undefined, clusterId: marker?.clusterId.toString(16) };

@@ -24,7 +24,7 @@ export async function checkNotMoved(
   const from = moveFrom.replace("{}", `${group.ordinal}`).toLowerCase();
   const [old = ""] = stored.map((url) => url.replace("https://", ""));
   if (stored.join() === wanted.join()) {
-    // An earlier release may have begun a move that nobody requested.
+    // A release before 0.5.0 may have begun a move that nobody requested.
     if (!isMoving || from !== "") return;
     throw new StartError(
       `the member in ${local.dataDir} has not finished its move to ${old}. If the volume is a copy, delete it. Otherwise, pass --move-from with the old address`,

@@ -114,7 +114,7 @@ const withoutSpace: Gate = {
 };
 
 /**
- * Earlier releases apply puts in nested transactions during an alarm, so every member must. Such
+ * Releases before 0.5.0 apply puts in nested transactions during an alarm, so every member must. Such
  * transactions are rejected before they enter the log instead.
  */
 function takesSpace(command: Command): boolean {

@@ -1,5 +1,5 @@
 // Decides the compares of a txn from the findings in its command and the changes since (decision
-// 0024). The result is always that of `holds`, which members of earlier releases use.
+// 0024). The result is always that of `holds`, which members of release 0.1.0 use.
 
 import { fromLatin1 } from "../../base/bytes.ts";
 import { decodeCompareResults } from "../../protocol/proto/compareResults.ts";

@@ -7,7 +7,7 @@
 //   command: | kind u8 | length u32 | body |        all integers little endian
 //
 // All releases read version 1. Only batches that contain commands on users, or commands with a
-// caller, have version 2: a member of an older release then stops, instead of ignoring what it does
+// caller, have version 2: a member of release 0.1.0 then stops, instead of ignoring what it does
 // not know. For the same reason, the batch that raises the revision after a restore has version 3.
 //
 // The body of a KV command is the client's protobuf request, unchanged. (origin, incarnation)

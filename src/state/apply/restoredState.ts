@@ -70,7 +70,7 @@ export function restoredRow({ revision, isProvisional }: RestoredState): EngineR
   return { key: rowKey, value };
 }
 
-/** @returns undefined if the cluster was not restored, or by an earlier release. */
+/** @returns undefined if the cluster was not restored, or by a release before 0.5.0. */
 export function loadRestoredState(engine: Engine): RestoredState | undefined {
   const row = engine.get(Table.meta, rowKey);
   return row && { revision: asBuffer(row).readDoubleBE(0), isProvisional: row[8] === 1 };

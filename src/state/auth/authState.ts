@@ -86,7 +86,7 @@ export class AuthState implements AuthTables {
   }
 
   /**
-   * Whether users or roles were ever changed. Then the store has rows that older releases do not
+   * Whether users or roles were ever changed. Then the store has rows that release 0.1.0 does not
    * know.
    */
   get isUsed(): boolean {

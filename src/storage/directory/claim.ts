@@ -65,7 +65,7 @@ export async function claimDataDir(
     const root = isNewNested ? path.join(absolute, nestedName) : stateDirectory(absolute);
     if (isNewNested) await fs.mkdir(root, { recursive: true, mode: 0o700 });
     if (root !== absolute) await syncDirectoryAsync(absolute);
-    // After a rollback, an earlier release uses the inner directory as its data directory.
+    // After a rollback, a release before 0.3.0 uses the inner directory as its data directory.
     if (root !== absolute) lock = bothLocks(lock, await acquire(root));
     // Another process may have claimed it between the check and the lock.
     const state = await inspectDataDir(absolute);
@@ -91,7 +91,7 @@ const bothLocks = (outer: DataDirLock, inner: DataDirLock): DataDirLock => ({
 });
 
 /**
- * An earlier release in another container neither sees this lock nor holds one that we see, but its
+ * Release 0.1.0 in another container neither sees this lock nor holds one that we see, but its
  * stores are open.
  */
 async function hasOpenStore(directory: string, { isVisibleToAll }: DataDirLock): Promise<boolean> {

@@ -13,7 +13,7 @@ export interface Identity {
   /** 0 before the first start. */
   readonly birth: number;
   readonly started: boolean;
-  /** The last start held a lock that all processes see. Earlier releases do not write this. */
+  /** The last start held a lock that all processes see. Release 0.1.0 does not write this. */
   readonly locked: boolean;
   /**
    * Folder of the log, if it is not the default one; relative to the data directory if inside it.
@@ -31,7 +31,7 @@ export const initialIdentity: Identity = {
 export async function readIdentity(directory: string): Promise<Identity> {
   const file = path.join(directory, identityName);
   const json = await readJson(file);
-  // Earlier releases write neither `birth` (the log ID) nor `locked`.
+  // Release 0.1.0 does not write `locked`, and builds before it do not write `birth` (the log ID).
   const { incarnation, birth = 0, started, locked = false, log } = json ?? {};
   if (!isIncarnation(incarnation) || !isIncarnation(birth) || typeof started !== "boolean") {
     throw new DataDirError({ kind: "damaged", file });

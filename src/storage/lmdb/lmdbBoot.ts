@@ -13,7 +13,7 @@ import { checkLmdbFile } from "./lmdbCheck.ts";
 
 export const dataName = "data.mdb";
 export const markerName = "complete.json";
-/** An earlier release leaves its index of keys here. */
+/** Some builds between 0.1.0 and 0.2.0 left their index of keys here. */
 const savedIndexName = "keys.cache";
 /** Older stores set aside beyond this number are removed: each may be as large as half the disk. */
 export const damagedStoresMax = 1;

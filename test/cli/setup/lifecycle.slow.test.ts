@@ -267,7 +267,7 @@ test("three hosts are operated under continuous writes, and no acknowledged writ
   await load.progress();
 
   await step(
-    "writes get times only from an upgraded leader, and members of 46d0862f follow it",
+    "writes get times only from an upgraded leader, and members of 0.3.0 follow it",
     async () => {
       const putUnder = async (leader: SetupHost, value: string): Promise<void> => {
         const [, id] = (await ctl(leader, "endpoint status")).split(", ");
@@ -291,11 +291,11 @@ test("three hosts are operated under continuous writes, and no acknowledged writ
       assert.ok(later.includes(`put "new" ${time}`), later);
       assert.match(later, /^\d+ put "rolledBack"$/m);
     },
-    release === undefined && "the checkout lacks the commit 46d0862f",
+    release === undefined && "the checkout lacks release 0.3.0 (commit 46d0862f)",
   );
 
   await step(
-    "a rotation waits for members of 46d0862f, and completes after their upgrade",
+    "a rotation waits for members of 0.3.0, and completes after their upgrade",
     async () => {
       await restart(b);
       await fails(a.quorlet(["credentials", "revoke", "nobody"]), /earlier release .*: c/);
@@ -306,7 +306,7 @@ test("three hosts are operated under continuous writes, and no acknowledged writ
         "the rotation",
       );
     },
-    release === undefined && "the checkout lacks the commit 46d0862f",
+    release === undefined && "the checkout lacks release 0.3.0 (commit 46d0862f)",
   );
 
   await step("a revocation reaches a member that was down", async () => {
