@@ -72,8 +72,12 @@ export function writeOperations(text: MetricsText, { operations, nowMs }: Member
   write("quorlet_operation_progress_ratio", "Completed share of a long operation.", (one) =>
     Math.min(1, one.done / one.total),
   );
-  write("quorlet_operation_remaining_seconds", "Estimated time left of a long operation.", (one) => {
-    const ms = remainingMsOf(one, nowMs - one.startMs);
-    return ms && ms / 1_000;
-  });
+  write(
+    "quorlet_operation_remaining_seconds",
+    "Estimated time left of a long operation.",
+    (one) => {
+      const ms = remainingMsOf(one, nowMs - one.startMs);
+      return ms && ms / 1_000;
+    },
+  );
 }
