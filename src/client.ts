@@ -19,6 +19,10 @@ export type {
 export type { WaitOptions } from "./client/connection/retry.ts";
 export type { TlsOptions } from "./client/connection/tlsOptions.ts";
 export type { FollowBatch, FollowOptions, PageOptions } from "./client/follow.ts";
+export type { HelperOptions } from "./client/helpers/backgroundTask.ts";
+export type { LeaderLoop, LeaderTerm, LeadOptions } from "./client/helpers/leaderLoop.ts";
+export type { LiveView, ViewChange, ViewEvents, ViewOptions } from "./client/helpers/liveView.ts";
+export type { RegisterOptions, Registration } from "./client/helpers/registration.ts";
 export type { HistoryEvent, HistoryOptions } from "./client/history.ts";
 export type { Alarm, HashResult, Maintenance } from "./client/maintenance.ts";
 export type { ObservedCall, Span, Tracer } from "./client/observe.ts";

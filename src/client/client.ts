@@ -31,6 +31,9 @@ import {
   pageOptions,
   pagesOf,
 } from "./follow.ts";
+import type { HelperStore } from "./helpers/helperStore.ts";
+import { LiveView, type ViewOptions } from "./helpers/liveView.ts";
+import { type RegisterOptions, Registration } from "./helpers/registration.ts";
 import { type HistoryEvent, type HistoryOptions, readHistory } from "./history.ts";
 import { allKeys, type KeyScope } from "./keyScope.ts";
 import { KvCalls } from "./kvCalls.ts";
@@ -353,7 +356,7 @@ export class Client implements KeyStore, Disposable {
    */
   watch(range: KeyRange, options: WatchOptions = {}): Watch {
     warnUnknownOptions("client.watch", options, watchOptions);
-    return this.#watches.watch(range, { ...options, scope: this.#scope });
+    return this.#watches.watch(range, { ...options, scope: this.#scope, resumes: true });
   }
 
   /**
@@ -469,6 +472,38 @@ export class Client implements KeyStore, Disposable {
    */
   election(name: Bytes): Election {
     return new Election(this, name);
+  }
+
+  /**
+   * Writes a key and keeps it present until the registration is closed or the process ends. If the
+   * key is attached to another client's lease, this waits until it is released.
+   * @example
+   * await using registration = await client.register("web/host-1", "10.0.0.1:80");
+   */
+  register(key: Bytes, value: Bytes, options: RegisterOptions = {}): Promise<Registration> {
+    return Registration.start(this.#helperStore(), key, value, options);
+  }
+
+  /**
+   * Loads the keys below a prefix into a read-only map, and keeps it current.
+   * @example
+   * await using limits = await client.view("limits/", { codec: json(z.number()) });
+   * console.log(limits.get("requests")); // the value of limits/requests
+   */
+  view<T = string>(prefix: Bytes, options: ViewOptions<T> = {}): Promise<LiveView<T>> {
+    return LiveView.start(this.#helperStore(), prefix, options);
+  }
+
+  #helperStore(): HelperStore {
+    return {
+      getAll: this.getAll.bind(this),
+      txn: this.txn.bind(this),
+      lease: this.lease.bind(this),
+      revokeLease: this.revokeLease.bind(this),
+      historyId: this.historyId.bind(this),
+      watch: (range, options) =>
+        this.#watches.watch(range, { ...options, scope: this.#scope, resumes: false }),
+    };
   }
 
   /**

@@ -74,7 +74,7 @@ export async function* pagesOf(
 }
 
 export async function* followRange(
-  store: KeyStore,
+  store: Pick<KeyStore, "getAll" | "watch">,
   range: KeyRange,
   { from, signal }: FollowOptions,
 ): AsyncGenerator<FollowBatch, void> {
@@ -103,7 +103,7 @@ export async function* followRange(
 }
 
 async function snapshotOf(
-  store: KeyStore,
+  store: Pick<KeyStore, "getAll">,
   range: KeyRange,
   options: { readonly signal: AbortSignal } | undefined,
 ): Promise<FollowBatch> {

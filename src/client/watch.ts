@@ -30,6 +30,13 @@ export interface WatchOptions extends IterationOptions {
   readonly bufferBytesMax?: number;
 }
 
+/** @internal */
+export interface WatchSettings extends WatchOptions {
+  readonly scope: KeyScope;
+  /** If false, the watch fails when its stream ends or its member stops responding. */
+  readonly resumes: boolean;
+}
+
 const bufferBytesMaxDefault = 8 << 20;
 
 /** Keeps the watch open at the members. */
@@ -48,6 +55,8 @@ interface Waiter {
 }
 
 export class Watch implements AsyncIterable<WatchEvent> {
+  /** @internal */
+  readonly resumes: boolean;
   readonly #host: WatchHost;
   readonly #options: WatchOptions;
   readonly #filters: readonly number[];
@@ -73,11 +82,8 @@ export class Watch implements AsyncIterable<WatchEvent> {
   readonly #readyWaiters: Waiter[] = [];
 
   /** @internal */
-  constructor(
-    range: KeyRange,
-    { scope, ...options }: WatchOptions & { readonly scope: KeyScope },
-    host: WatchHost,
-  ) {
+  constructor(range: KeyRange, { scope, resumes, ...options }: WatchSettings, host: WatchHost) {
+    this.resumes = resumes;
     this.#scope = scope;
     this.#range = scope.keys(rangeOf(range));
     this.#filters = (options.filters ?? []).map((name) => oneOf("filters", WatchFilter, name));

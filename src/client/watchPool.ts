@@ -17,18 +17,18 @@ import { clientClosed } from "./callError.ts";
 import { isLoggedOut } from "./connection/authChannel.ts";
 import type { Channel, ClientStream } from "./connection/channel.ts";
 import { Backoff, errStreamEnded, isTransient, retryTransient } from "./connection/retry.ts";
-import type { KeyScope } from "./keyScope.ts";
 import { realTime } from "./platform.ts";
 import type { KeyRange } from "./requests.ts";
 import { rangeRequest } from "./requests.ts";
 import { ownResponse } from "./results.ts";
 import { unaryCall } from "./unaryCall.ts";
-import { Watch, type WatchHost, type WatchOptions } from "./watch.ts";
+import { Watch, type WatchHost, type WatchSettings } from "./watch.ts";
 import { CompactedError } from "./watchEvent.ts";
 
 const path = "/etcdserverpb.Watch/Watch";
 /** Watch id for messages about the whole stream. */
 const streamWatchId = -1;
+const errSilent = new EtcdError(StatusCode.unavailable, "the member does not respond");
 
 export class WatchPool implements WatchHost {
   readonly #channel: Channel;
@@ -50,7 +50,7 @@ export class WatchPool implements WatchHost {
     this.#channel = channel;
   }
 
-  watch(range: KeyRange, options: WatchOptions & { readonly scope: KeyScope }): Watch {
+  watch(range: KeyRange, options: WatchSettings): Watch {
     return new Watch(range, options, this);
   }
 
@@ -124,6 +124,10 @@ export class WatchPool implements WatchHost {
         onEnd: (error) => {
           if (isCurrent()) this.#onEnd(error ?? errStreamEnded);
         },
+        onSilent: () => {
+          for (const watch of [...this.#live.values()])
+            if (!watch.resumes) watch.onFailed(errSilent);
+        },
       },
       { followsLeader: true },
     );
@@ -189,10 +193,14 @@ export class WatchPool implements WatchHost {
       this.#failAll(this.#channel.closed ? clientClosed() : error);
       return;
     }
-    for (const watch of this.#live.values()) this.#waiting.add(watch);
+    const interrupted = [...this.#live.values()];
     this.#live.clear();
     this.#ids.clear();
     this.#unconfirmed = [];
+    for (const watch of interrupted) {
+      if (watch.resumes) this.#waiting.add(watch);
+      else watch.onFailed(error);
+    }
     if (this.#waiting.size === 0) return;
     this.#timer = realTime.start(() => {
       this.#timer = undefined;

@@ -28,6 +28,9 @@ const types: readonly [type: string, file: string, instance?: string][] = [
   ["Lock", "client/concurrency/lock"],
   ["Election", "client/concurrency/election"],
   ["Leadership", "client/concurrency/election"],
+  ["Registration", "client/helpers/registration"],
+  ["LeaderLoop", "client/helpers/leaderLoop", "loop"],
+  ["LiveView", "client/helpers/liveView", "view"],
   ["Cluster", "cluster/cluster"],
   ["MemberHandle", "cluster/clusterOptions", "member"],
   ["Faults", "cluster/faults"],
@@ -37,7 +40,7 @@ const types: readonly [type: string, file: string, instance?: string][] = [
   ["TestCluster", "cluster/testing/testCluster", "run"],
   ["Fault", "cluster/testing/namedFaults"],
 ];
-const method = /(\/\*\*(?:(?!\*\/).)*\*\/)?\n {2}(?:static |async |\*)*(get )?(\w+)[(<]/gs;
+const method = /(\/\*\*(?:(?!\*\/).)*\*\/)?\n {2}(?:private |static |async |\*)*(get )?(\w+)[(<]/gs;
 
 test("every public method is in the reference, and those of Client and Cluster have examples", async () => {
   const reference = read("docs/reference/client.md") + read("docs/reference/cluster.md");
@@ -48,7 +51,7 @@ test("every public method is in the reference, and those of Client and Cluster h
     ),
   ];
   for (const [type, file, instance = type] of types) {
-    const body = new RegExp(`^export (class|interface) ${type} .*?^}`, "ms").exec(
+    const body = new RegExp(`^export (class|interface) ${type}[ <].*?^}`, "ms").exec(
       read(`${file}.ts`),
     );
     const methods = [...(body?.[0] ?? "").matchAll(method)];

@@ -10,12 +10,12 @@ const buildMsMax = 270_000;
 const built = process.env.QUORLET_GO_TEST_CLIENT;
 const goPath = "/usr/share/gocode";
 
-const mayBuild = existsSync(`${goPath}/src/go.etcd.io/etcd/clientv3`) && hasGo();
+export const mayBuildGo = existsSync(`${goPath}/src/go.etcd.io/etcd/clientv3`) && hasGo();
 
 /** Reason to give when a test is skipped for want of it. */
 export const noGo =
   built === undefined &&
-  !mayBuild &&
+  !mayBuildGo &&
   "no go with etcd's client (Debian: golang-go, golang-etcd-server-dev), nor $QUORLET_GO_TEST_CLIENT";
 
 function hasGo(): boolean {
@@ -30,9 +30,15 @@ function hasGo(): boolean {
 /** The first time takes most of a minute of CPU; Go keeps the parts. @returns the command. */
 export async function goClient(folder: string): Promise<string> {
   if (built !== undefined) return built;
-  const out = join(folder, "goClient");
+  return await buildGo(
+    join(projectRoot, "test/e2e/wire/goClient/main.go"),
+    join(folder, "goClient"),
+  );
+}
+
+/** Builds a program against Debian's packages. @returns `out`. */
+export async function buildGo(source: string, out: string): Promise<string> {
   const env = { ...process.env, GO111MODULE: "off", GOPATH: goPath };
-  const source = join(projectRoot, "test/e2e/wire/goClient/main.go");
   await promisify(execFile)("go", ["build", "-o", out, source], { timeout: buildMsMax, env });
   return out;
 }

@@ -12,6 +12,7 @@ import {
   withItemTimeout,
   within,
 } from "../connection/retry.ts";
+import { LeaderLoop, type LeaderTerm, type LeadOptions } from "../helpers/leaderLoop.ts";
 import { callOptions, onlyCallOptions, waitOptions } from "../options.ts";
 import { type Bytes, toBytes } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
@@ -52,6 +53,18 @@ export class Election {
       ownership.monitor(await awaitFirst(client, name, { entry, signal }));
       return leadership;
     });
+  }
+
+  /**
+   * Calls `run` whenever this client becomes the leader. When `run` returns, or ends because its
+   * signal has aborted, the client resigns and campaigns again. Any other error of `run` ends the
+   * loop and rejects `done`.
+   * @example
+   * await using loop = client.election("scheduler").lead("host-1", ({ signal }) => runJobs(signal));
+   * await loop.done;
+   */
+  lead(value: Bytes, run: (term: LeaderTerm) => unknown, options: LeadOptions = {}): LeaderLoop {
+    return new LeaderLoop({ store: this.#client, election: this, value, run }, options);
   }
 
   /** The leader's key and value; undefined if there is no leader. */

@@ -71,9 +71,7 @@ export class LeaseKeeper implements LeaseHost {
     // would fail because the lease exists.
     const lease = await (id === undefined ? retryTransient(grant, signal) : grant());
     if (this.#channel.closed) throw clientClosed(true);
-    this.#leases.set(lease.id, lease);
-    this.#arm();
-    return lease;
+    return this.#keep(lease);
   }
 
   /** Checks that the lease exists, reads its remaining time, and renews it at once. */
@@ -87,7 +85,13 @@ export class LeaseKeeper implements LeaseHost {
     const lease = new Lease(this, { id, ttl: grantedTtl, sentMs });
     lease.deadlineMs = sentMs + ttl * 1_000;
     lease.nextKeepAliveMs = sentMs;
-    this.#leases.set(id, lease);
+    return this.#keep(lease);
+  }
+
+  #keep(lease: Lease): Lease {
+    this.#leases.set(lease.id, lease);
+    // The cluster has just responded, so an earlier rejection of the stream may no longer apply.
+    this.#reopenMs = 0;
     this.#arm();
     return lease;
   }

@@ -31,7 +31,7 @@ export const lockOptions: OptionsOf<LockOptions> = { ttl: true, lease: true, ...
 const tryTimeoutMsDefault = 5_000;
 const leaveMsMax = 2_000;
 /** Seconds. */
-const ttlDefault = 10;
+export const ttlDefault = 10;
 
 export class Lock implements AsyncDisposable {
   readonly key: Uint8Array;

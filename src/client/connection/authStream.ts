@@ -92,6 +92,7 @@ export class UserStream implements ClientStream {
         this.#reader.onMessage(message);
       },
       onEnd: (error) => this.#onEnd(error),
+      onSilent: () => this.#reader.onSilent?.(),
     });
     this.#stream = stream;
     for (const message of this.#messagesBeforeFirstResponse ?? []) stream.send(message);

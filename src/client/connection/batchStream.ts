@@ -80,6 +80,10 @@ export class BatchStream implements ClientStream {
     if (this.#finish()) this.#spec.reader.onEnd(error);
   }
 
+  onSilent(): void {
+    if (!this.#over) this.#spec.reader.onSilent?.();
+  }
+
   // Return credit in steps of half a window, not for each message, so that the member can keep
   // sending.
   #giveCredit(): void {

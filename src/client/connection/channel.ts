@@ -41,6 +41,8 @@ export interface StreamReader {
    * UNAVAILABLE if the connection was lost.
    */
   onEnd(error: EtcdError | undefined): void;
+  /** The member has stopped responding. The stream ends only if another member can take it over. */
+  onSilent?(): void;
 }
 
 /** The sending side of a stream. Calls after its end have no effect. */

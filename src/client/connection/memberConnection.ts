@@ -191,7 +191,9 @@ export class MemberConnection implements TransportListener {
       this.#define(method);
       this.#write((transport) => transport.call({ id, method, timeoutMs: 1_000 }, emptyBytes));
     }
-    return this.#checksSinceActivity === 2 * quietChecksMax + 1;
+    if (this.#checksSinceActivity !== 2 * quietChecksMax + 1) return false;
+    for (const stream of [...this.#streams.values()]) stream.onSilent();
+    return true;
   }
 
   /** Ends the connection when heartbeats stop. Parts of an incomplete batch count as heartbeats. */

@@ -1,12 +1,12 @@
 // The examples, while everything goes wrong that can be given a name.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { CallError, type Client } from "../../../src/quorlet.ts";
+import { CallError } from "../../../src/quorlet.ts";
 import { type FaultName, type TestCluster, testCluster } from "../../../src/testing.ts";
 import { turnsUntil } from "../../support/turns.ts";
 import { type Cron, cron } from "./cron.ts";
 import { addressesOf, announce } from "./discovery.ts";
-import { changeSettings, followSettings, type Settings } from "./liveConfig.ts";
+import { changeSettings, type Settings, viewSettings } from "./liveConfig.ts";
 
 const faults: readonly FaultName[] = [
   "leaderCrash",
@@ -36,52 +36,28 @@ async function runDuringFaults(meanwhile: (name: FaultName) => Promise<void>): P
   }
 }
 
-/** Runs `work` until the test is over; what its own signal ended is no failure. */
-function background(
-  work: (client: Client, signal: AbortSignal) => Promise<void>,
-): () => Promise<void> {
-  const ending = new AbortController();
-  const client = run.client();
-  const done = work(client, ending.signal).catch((error: unknown) => {
-    if (!(error instanceof CallError && error.reason === "aborted")) throw error;
-  });
-  return async () => {
-    ending.abort();
-    await done;
-    client.close();
-  };
-}
-
 test("the discovery example lists the live services during cluster faults", async () => {
-  const service = "web";
   const names = ["10.0.0.1:80", "10.0.0.2:80"];
-  const services = names.map((address) =>
-    background((client, signal) => announce(client, { service, address }, signal)),
-  );
-  let seen: readonly string[] = [];
-  const reader = background(async (client, signal) => {
-    for await (const addresses of addressesOf(client, service, signal)) seen = [...addresses];
-  });
+  const services = await Promise.all(names.map((name) => announce(run.client(), "web", name)));
+  await using addresses = await addressesOf(run.client(), "web");
   const sees = (wanted: readonly string[], when: string): Promise<void> =>
-    turnsUntil(() => seen.toSorted().join() === wanted.join(), when);
+    turnsUntil(() => [...addresses.keys()].toSorted().join() === wanted.join(), when);
   await sees(names, "all are there");
   await runDuringFaults(async (name) => {
     const address = `10.0.1.${faults.indexOf(name)}:80`;
-    const leave = background((client, signal) => announce(client, { service, address }, signal));
+    const added = await announce(run.client(), "web", address);
     await sees([...names, address], `${name}: one comes`);
-    await leave();
+    await added.close();
     await sees(names, `${name}: one leaves`);
   });
-  for (const leave of services) await leave();
+  for (const service of services) await service.close();
   await sees([], "all are gone");
-  await reader();
 });
 
 test("the configuration example delivers every change in order during cluster faults", async () => {
   const seen: Settings[] = [];
-  const reader = background((client, signal) =>
-    followSettings(client, (settings) => void seen.push(settings), signal),
-  );
+  await using view = await viewSettings(run.client());
+  view.on("change", () => seen.push(view.get("web") ?? assert.fail("no settings")));
   const client = run.client();
   let changes = 0;
   let unsure = 0;
@@ -109,7 +85,6 @@ test("the configuration example delivers every change in order during cluster fa
     last >= changes && last <= changes + unsure,
     `${last}: ${changes} and ${unsure} unsure`,
   );
-  await reader();
   client.close();
 });
 
@@ -122,15 +97,13 @@ test("the cron example runs no job twice when its leader changes", async () => {
     next: async () => new Date(++minutes * 60_000).toISOString(),
     run: async (at) => void runs.push(at),
   });
-  const workers = ["a", "b", "c"].map((worker) =>
-    background((client, signal) => cron(client, job(worker), signal)),
-  );
+  const workers = await Promise.all(["a", "b", "c"].map((name) => cron(run.client(), job(name))));
   const goesOn = async (when: string): Promise<void> => {
     const wanted = runs.length + 5;
     await turnsUntil(() => runs.length >= wanted, when);
   };
   await goesOn("the first runs");
   await runDuringFaults(goesOn);
-  for (const leave of workers) await leave();
+  for (const worker of workers) await worker.close();
   assert.deepEqual(runs, [...new Set(runs)].toSorted());
 });

@@ -1,5 +1,5 @@
 // Live configuration: typed, validated settings that stay current, without lost updates.
-import { type Client, json } from "../../../src/quorlet.ts";
+import { type Client, json, type LiveView } from "../../../src/quorlet.ts";
 
 export interface Settings {
   readonly color: string;
@@ -9,16 +9,9 @@ export interface Settings {
 const key = "config/web";
 const settings = json<Settings>();
 
-/** Calls `use` with the settings of now and with all later ones, until `signal` is aborted. */
-export async function followSettings(
-  client: Client,
-  use: (settings: Settings) => void,
-  signal: AbortSignal,
-): Promise<void> {
-  for await (const { events } of client.follow(key, { signal })) {
-    for (const { kind, pair } of events) if (kind === "put") use(pair.as(settings));
-  }
-}
+/** The current settings of each service: `view.get("web")`. */
+export const viewSettings = (client: Client): Promise<LiveView<Settings>> =>
+  client.view("config/", { codec: settings });
 
 /** Updates the current value, and retries after a concurrent change. */
 export async function changeSettings(

@@ -6,9 +6,7 @@ const idleSec = 30 * 60;
 
 export async function logIn(client: Client, user: string): Promise<string> {
   const id = randomUUID();
-  const lease = await client.lease({ ttl: idleSec });
-  await client.put(`sessions/${id}`, user, { lease: lease.id });
-  lease.letGo();
+  await client.put(`sessions/${id}`, user, { ttl: idleSec });
   return id;
 }
 

@@ -204,7 +204,8 @@ test("the type declarations resolve from ES modules, CommonJS and browser code",
     const text: Promise<string | undefined> = client.get("a").then((pair) => pair?.text());
     // @ts-expect-error: a value is missing
     client.put("a");
-    void text;`;
+    const map: Promise<ReadonlyMap<string, string>> = client.view("a/");
+    void [text, map];`;
   const cluster = "export const one: Promise<Cluster> = Cluster.start({ members: 1 });";
   for (const module of ["node16", "nodenext"]) {
     await compile(["--module", module, "--lib", "es2022", "--types", "node"], {
@@ -250,7 +251,7 @@ test("the README program also works as TypeScript and as CommonJS", async () => 
     "--isolatedModules",
   ];
   await compile(["--module", "nodenext", "--lib", "esnext", "--types", "node", ...strict], {
-    "readme.mts": text,
+    "readme.mts": `${text}\nexport const map: ReadonlyMap<string, string> = await client.view("");`,
   });
   const required = `const { Cluster } = require("quorlet");\n(async () => {${rest.join("\n")}})();`;
   assert.deepEqual(await program("readme.cjs", required), ["hello"]);

@@ -1,0 +1,13 @@
+// The part of the client that registrations and live views use.
+import type { KeyStore } from "../concurrency/keyStore.ts";
+import type { CallOptions } from "../connection/channel.ts";
+
+export interface HelperStore extends Pick<KeyStore, "getAll" | "txn" | "lease"> {
+  /**
+   * This watch fails when it is interrupted, instead of resuming. The helper can then report the
+   * outage, and check that the cluster was not restored to an earlier revision meanwhile.
+   */
+  readonly watch: KeyStore["watch"];
+  historyId(options: CallOptions): Promise<string | undefined>;
+  revokeLease(id: bigint, options: CallOptions): Promise<void>;
+}

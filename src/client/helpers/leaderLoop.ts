@@ -1,0 +1,135 @@
+// Campaigns in an election again and again, and runs a function while this process leads.
+import { copyBytes } from "../../base/bytes.ts";
+import type { Compare } from "../../protocol/proto/kv.ts";
+import { isClosed } from "../callError.ts";
+import type { Election, Leadership } from "../concurrency/election.ts";
+import type { KeyStore } from "../concurrency/keyStore.ts";
+import type { Lease } from "../concurrency/lease.ts";
+import { ttlDefault } from "../concurrency/lock.ts";
+import { anyOf } from "../concurrency/queue.ts";
+import { type Bytes, toBytes } from "../requests.ts";
+import { checkWriteOptions, type OptionsOf } from "../unknownOptions.ts";
+import {
+  BackgroundTask,
+  grantTimeoutMs,
+  type HelperOptions,
+  helperOptions,
+  requireFunction,
+  revokeTimeoutMs,
+} from "./backgroundTask.ts";
+
+export interface LeadOptions extends HelperOptions {
+  /** Seconds until another process takes over if this one fails. Default 10. */
+  readonly ttl?: number;
+}
+
+const leadOptions: OptionsOf<LeadOptions> = { ttl: true, ...helperOptions };
+
+/** One period of leadership. */
+export interface LeaderTerm {
+  /** Aborts when the leadership is lost or the loop is closed. The function must then end. */
+  readonly signal: AbortSignal;
+  /** A condition for transactions that only this leader may commit: `txn().if(held)`. */
+  readonly held: Compare;
+  /** A fencing token for other systems, which increases from leader to leader. */
+  readonly revision: number;
+}
+
+interface LoopParts {
+  readonly store: Pick<KeyStore, "lease">;
+  readonly election: Election;
+  readonly value: Bytes;
+  readonly run: (term: LeaderTerm) => unknown;
+}
+
+export class LeaderLoop implements AsyncDisposable {
+  readonly #parts: LoopParts;
+  readonly #ttl: number;
+  readonly #task: BackgroundTask;
+  /** The lease of the latest campaign, until it has been revoked. */
+  #lease: Lease | undefined;
+  #term: LeaderTerm | undefined;
+
+  /** @internal */
+  constructor(parts: LoopParts, options: LeadOptions) {
+    checkWriteOptions("election.lead", options, leadOptions);
+    requireFunction("run", parts.run);
+    this.#parts = { ...parts, value: copyBytes(toBytes(parts.value, "value")) };
+    this.#ttl = options.ttl ?? ttlDefault;
+    this.#task = new BackgroundTask(
+      {
+        name: "leader loop",
+        attempt: (signal) => this.#campaign(signal),
+        cleanUp: () => this.#resign(),
+      },
+      options,
+    );
+  }
+
+  /** Whether the function is running and its signal has not aborted. */
+  get isLeader(): boolean {
+    return this.#term?.signal.aborted === false;
+  }
+
+  /**
+   * Resolves when the loop or its client is closed and the function has ended. Rejects with the
+   * function's error, or after a permanent error.
+   */
+  get done(): Promise<void> {
+    return this.#task.done;
+  }
+
+  /**
+   * Aborts the function's signal, waits for the function to end, and resigns. The function itself
+   * must therefore not await this call.
+   */
+  close(): Promise<void> {
+    return this.#task.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  async #campaign(signal: AbortSignal): Promise<void> {
+    const { store, election, value } = this.#parts;
+    // Unlike the later steps, this read does not retry, so it reports the cause of an outage.
+    await election.leader({ signal });
+    // A lost lease can outlive an outage. Its key would block the election for another TTL.
+    await this.#resign();
+    const lease = await store.lease({ ttl: this.#ttl, timeoutMs: grantTimeoutMs, signal });
+    this.#lease = lease;
+    const leadership = await election.campaign(value, { lease, signal });
+    await this.#lead(leadership, signal);
+    leadership.lost.throwIfAborted();
+    if (!signal.aborted) await this.#resign();
+  }
+
+  async #lead({ lost, held, revision }: Leadership, closed: AbortSignal): Promise<void> {
+    const { run } = this.#parts;
+    const returned = new AbortController();
+    const { signal, dispose } = anyOf([closed, lost, returned.signal]);
+    this.#term = { signal, held, revision };
+    try {
+      if (!signal.aborted) await run(this.#term);
+    } catch (error) {
+      if (!isCausedBy(signal, error)) this.#task.fail(error);
+    } finally {
+      // Stops any work that the function has left running.
+      returned.abort();
+      dispose();
+    }
+  }
+
+  async #resign(): Promise<void> {
+    await this.#lease?.revoke({ timeoutMs: revokeTimeoutMs });
+    this.#lease = undefined;
+  }
+}
+
+/** Whether the error only says that the signal has aborted, as those of `fetch` and this client do. */
+function isCausedBy(signal: AbortSignal, error: unknown): boolean {
+  if (!signal.aborted) return false;
+  const { name, cause }: Partial<Error> = Object(error);
+  return [error, cause].includes(signal.reason) || name === "AbortError" || isClosed(error);
+}

@@ -1,0 +1,229 @@
+// Keeps one key present, on a lease, while the process lives.
+import { noLease } from "../../base/brand.ts";
+import { copyBytes, equalBytes } from "../../base/bytes.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
+import type { Lease } from "../concurrency/lease.ts";
+import { ttlDefault } from "../concurrency/lock.ts";
+import { anyOf, isLeaseGone, reasonOf } from "../concurrency/queue.ts";
+import type { WaitOptions } from "../connection/retry.ts";
+import { waitOptions } from "../options.ts";
+import { type Bytes, quoteKey, toBytes } from "../requests.ts";
+import type { KeyValue } from "../results.ts";
+import { compare, op } from "../txn.ts";
+import { checkWriteOptions, type OptionsOf } from "../unknownOptions.ts";
+import {
+  BackgroundTask,
+  grantTimeoutMs,
+  type HelperOptions,
+  helperOptions,
+  isPermanent,
+  revokeTimeoutMs,
+} from "./backgroundTask.ts";
+import type { HelperStore } from "./helperStore.ts";
+
+export interface RegisterOptions extends HelperOptions {
+  /** Seconds until the key disappears if the process fails. Default 10. */
+  readonly ttl?: number;
+  /** Limits the wait until the key is first written. Default: no limit. */
+  readonly timeoutMs?: number;
+}
+
+const registerOptions: OptionsOf<RegisterOptions> = {
+  ttl: true,
+  timeoutMs: true,
+  ...helperOptions,
+};
+
+interface Value {
+  readonly bytes: Uint8Array;
+  /** Counts the calls of `update`. */
+  readonly sequence: number;
+}
+
+export class Registration implements AsyncDisposable {
+  readonly #store: HelperStore;
+  readonly #key: Uint8Array;
+  readonly #ttl: number;
+  readonly #task: BackgroundTask;
+  #updates = 0;
+  #wanted: Value;
+  #stored: Value | undefined;
+  #rejected: { readonly sequence: number; readonly error: unknown } | undefined;
+  #updated = new AbortController();
+  #lease: Lease | undefined;
+  /** Our leases that the key may be attached to. A lost lease can outlive an outage. */
+  #leaseIds: readonly bigint[] = [];
+  #isPresent = false;
+  #revision = 0;
+
+  private constructor(store: HelperStore, key: Bytes, value: Bytes, options: RegisterOptions) {
+    this.#store = store;
+    this.#key = copyBytes(toBytes(key, "key"));
+    this.#wanted = { bytes: copyBytes(toBytes(value, "value")), sequence: 0 };
+    this.#ttl = options.ttl ?? ttlDefault;
+    this.#task = new BackgroundTask(
+      {
+        name: "registration",
+        attempt: (signal) => this.#keep(signal),
+        cleanUp: () => this.#revoke(),
+      },
+      options,
+    );
+  }
+
+  /** @internal */
+  static async start(
+    store: HelperStore,
+    key: Bytes,
+    value: Bytes,
+    options: RegisterOptions,
+  ): Promise<Registration> {
+    checkWriteOptions("client.register", options, registerOptions);
+    const registration = new Registration(store, key, value, options);
+    await registration.#task.untilStarted(() => registration.#stored !== undefined, options);
+    return registration;
+  }
+
+  /** Whether the key was ours when it was last seen, and its lease has not been lost since. */
+  get isRegistered(): boolean {
+    return this.#isPresent && this.#task.isRunning && this.#lease?.lost.aborted === false;
+  }
+
+  /** The revision at which the registration last wrote its key, for `view.waitFor`. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /** Resolves when the registration or its client is closed. Rejects after a permanent error. */
+  get done(): Promise<void> {
+    return this.#task.done;
+  }
+
+  /**
+   * Changes the value, and resolves when it or a later one is stored. After a timeout or abort,
+   * the registration continues to write it.
+   * @throws {CallError} if the cluster rejects the value, which leaves the previous one in place.
+   */
+  async update(value: Bytes, options: WaitOptions = {}): Promise<void> {
+    checkWriteOptions("registration.update", options, waitOptions);
+    const bytes = copyBytes(toBytes(value, "value"));
+    const sequence = ++this.#updates;
+    this.#wanted = { bytes, sequence };
+    this.#updated.abort();
+    const isStored = (): boolean => (this.#stored?.sequence ?? 0) >= sequence;
+    const isRejected = (): boolean => (this.#rejected?.sequence ?? 0) >= sequence;
+    await this.#task.until(() => isStored() || isRejected(), options);
+    if (!isStored()) throw this.#rejected?.error;
+  }
+
+  /** Deletes the key. If that takes over five seconds, it is left to expire with its lease. */
+  close(): Promise<void> {
+    return this.#task.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** Returns if another client wrote the key first, or has given it up. */
+  async #keep(signal: AbortSignal): Promise<void> {
+    for (;;) {
+      const { pairs, header } = await this.#store.getAll(this.#key, { signal });
+      const [pair] = pairs;
+      this.#leaseIds = this.#leaseIds.filter((id) => id === pair?.lease);
+      this.#isPresent = this.#leaseIds.length > 0;
+      if (pair !== undefined && pair.lease !== noLease && !this.#isPresent) {
+        return await this.#waitForOwner(pair.lease, header.revision, signal);
+      }
+      const lease = await this.#liveLease(signal);
+      const ended = anyOf([signal, lease.lost]);
+      try {
+        this.#updated = new AbortController();
+        const revision = await this.#write(pair, lease, ended.signal);
+        if (revision === undefined) return;
+        await this.#waitForUpdate(Math.max(revision, header.revision), ended.signal);
+      } catch (error) {
+        throw reasonOf(error, lease);
+      } finally {
+        ended.dispose();
+      }
+    }
+  }
+
+  async #liveLease(signal: AbortSignal): Promise<Lease> {
+    if (this.#lease === undefined || this.#lease.lost.aborted) {
+      this.#lease = await this.#store.lease({ ttl: this.#ttl, timeoutMs: grantTimeoutMs, signal });
+    }
+    return this.#lease;
+  }
+
+  /** @returns the revision of the key, or undefined if the wanted value was not written. */
+  async #write(
+    pair: KeyValue | undefined,
+    lease: Lease,
+    signal: AbortSignal,
+  ): Promise<number | undefined> {
+    const value = this.#wanted;
+    let revision = pair?.modRevision ?? 0;
+    if (pair?.lease !== lease.id || !equalBytes(pair.value, value.bytes)) {
+      this.#leaseIds = [...new Set([...this.#leaseIds, lease.id])];
+      const result = await this.#store
+        .txn()
+        .if(compare(this.#key).modRevision("=", revision))
+        .then(op.put(this.#key, value.bytes, { lease: lease.id }))
+        .commit({ signal })
+        .catch((error: unknown) => this.#onWriteFailed(error, value, lease));
+      if (!result?.succeeded) return undefined;
+      revision = result.header.revision;
+    }
+    this.#stored = value;
+    this.#revision = revision;
+    this.#isPresent = true;
+    this.#task.notify();
+    return revision;
+  }
+
+  /** A rejected update fails only its caller. All other errors end the attempt. */
+  #onWriteFailed(error: unknown, value: Value, lease: Lease): undefined {
+    if (isLeaseGone(error)) {
+      lease.stopKeepAlive();
+      this.#lease = undefined;
+    }
+    if (!isPermanent(error) || this.#stored === undefined || value === this.#stored) throw error;
+    this.#rejected = { sequence: value.sequence, error };
+    if (this.#wanted === value) this.#wanted = this.#stored;
+    this.#task.notify();
+    return undefined;
+  }
+
+  /** @throws {EtcdError} if another client changes the key first. */
+  async #waitForUpdate(revision: number, signal: AbortSignal): Promise<void> {
+    const updated = this.#updated.signal;
+    if (updated.aborted) return;
+    const watch = this.#store.watch(this.#key, { from: revision + 1, signal });
+    updated.addEventListener("abort", () => watch.close());
+    for await (const { kind } of watch) {
+      this.#isPresent = false;
+      const change = kind === "delete" ? "deleted" : "overwritten";
+      throw new EtcdError(StatusCode.aborted, `key ${quoteKey(this.#key)} was ${change}`);
+    }
+  }
+
+  /** Overwriting the key would make its owner write it again, and so on without end. */
+  async #waitForOwner(owner: bigint, revision: number, signal: AbortSignal): Promise<void> {
+    const message = `key ${quoteKey(this.#key)} belongs to lease ${owner.toString(16)}; waiting until it is released`;
+    this.#task.report(new EtcdError(StatusCode.alreadyExists, message));
+    for await (const { pair } of this.#store.watch(this.#key, { from: revision + 1, signal })) {
+      if (pair.lease !== owner) return;
+    }
+  }
+
+  async #revoke(): Promise<void> {
+    const options = { timeoutMs: revokeTimeoutMs };
+    const earlier = this.#leaseIds.filter((id) => id !== this.#lease?.id);
+    await Promise.all([
+      this.#lease?.revoke(options),
+      ...earlier.map((id) => this.#store.revokeLease(id, options)),
+    ]);
+  }
+}
