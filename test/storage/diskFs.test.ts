@@ -280,3 +280,13 @@ test("in the background, an earlier sync does not acknowledge a save whose own s
   assert.equal(disk.list().length, 1, "nothing is created after a failure");
   log.close();
 });
+
+test("in the background, entries in a new segment are not acknowledged unless its name is durable", async (t) => {
+  const { log } = backgroundLog(freshPath());
+  await save(log, 1, 2, 10);
+  t.mock.method(fs, "fsync", (fd: number, done: (error: Error | null) => void) => {
+    setImmediate(done, fs.fstatSync(fd).isDirectory() ? new Error("EIO") : null);
+  });
+  await assert.rejects(save(log, 2, 3, 70_000), /EIO/);
+  log.close();
+});

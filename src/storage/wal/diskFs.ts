@@ -85,7 +85,7 @@ export class FsLogDisk implements LogDisk {
     const spare = this.#takeSpare(bytes);
     if (this.isBackground) {
       const file = this.#file(name, -1, bytes);
-      this.#enqueue(() => this.#createAsync(file, head, spare));
+      this.#createInBackground(file, head, spare);
       return file;
     }
     const temporary = this.#path(spare ? this.#spareName : name + temporarySuffix);
@@ -158,28 +158,39 @@ export class FsLogDisk implements LogDisk {
     this.#queue.add({ run: (finish) => void operation().then(() => finish(), finish) });
   }
 
-  async #createAsync(
-    file: FsSegmentFile,
-    head: Uint8Array,
-    spare: Spare | undefined,
-  ): Promise<void> {
+  /** The temporary file is written and synced while the queue still syncs the previous segment. */
+  #createInBackground(file: FsSegmentFile, head: Uint8Array, spare: Spare | undefined): void {
     const temporary = this.#path(spare ? this.#spareName : file.name + temporarySuffix);
-    const fd = spare?.fd ?? (await promisify(fs.open)(temporary, "w+", 0o600));
-    try {
+    let fd = spare?.fd;
+    const write = async (): Promise<number> => {
+      fd ??= await promisify(fs.open)(temporary, "w+", 0o600);
       // The appends are waiting, so the zeros share the sync of the head.
       for (let offset = 0; !spare && offset < file.bytes; offset += chunkBytes)
         await promisify(writeAsync)(fd, zeros.subarray(0, file.bytes - offset), offset);
       await promisify(writeAsync)(fd, head, 0);
       await promisify(fs.fsync)(fd);
-      this.#check?.();
-      await fs.promises.rename(temporary, this.#path(file.name));
-      await syncDirectoryAsync(this.#directory);
-    } catch (error) {
-      fs.closeSync(fd);
-      await fs.promises.rm(temporary, { force: true });
-      throw error;
-    }
-    file.fd = fd;
+      return fd;
+    };
+    const written = write();
+    // The queue reports its error later.
+    written.catch(() => {});
+    const install = async (): Promise<void> => {
+      try {
+        const writtenFd = await written;
+        if (this.#queue.failure !== undefined) throw this.#queue.failure;
+        this.#check?.();
+        await fs.promises.rename(temporary, this.#path(file.name));
+        file.onRenamed(writtenFd, syncDirectoryAsync(this.#directory));
+      } catch (error) {
+        if (fd !== undefined) fs.closeSync(fd);
+        await fs.promises.rm(temporary, { force: true });
+        throw error;
+      }
+    };
+    this.#queue.add({
+      isCleanup: true,
+      run: (finish) => void install().then(() => finish(), finish),
+    });
   }
 
   async #removeAsync(name: string): Promise<void> {

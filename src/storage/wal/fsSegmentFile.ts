@@ -32,6 +32,8 @@ export class FsSegmentFile implements SegmentFile {
   readonly #writes: QueuedWrite[] = [];
   #syncedMs = Number.NEGATIVE_INFINITY;
   #closed = false;
+  /** The sync of the directory with the new name, until a sync of the file has waited for it. */
+  #nameSync: Promise<Error | undefined> | undefined;
 
   constructor(parts: {
     name: string;
@@ -45,6 +47,15 @@ export class FsSegmentFile implements SegmentFile {
     this.fd = parts.fd;
     this.#check = parts.check;
     this.#queue = parts.queue;
+  }
+
+  /** The first sync of the file runs beside that of its name, and ends when both have. */
+  onRenamed(fd: number, nameSync: Promise<void>): void {
+    this.fd = fd;
+    this.#nameSync = nameSync.then(
+      () => undefined,
+      (error: Error) => error,
+    );
   }
 
   read(into: Uint8Array, offset: number): number {
@@ -92,7 +103,14 @@ export class FsSegmentFile implements SegmentFile {
   readonly #sync = (finish: Finish): void => {
     fs.fdatasync(this.fd, (error) => {
       this.#syncedMs = systemClock.nowMs();
-      finish(error ?? (this.#check && failureOf(this.#check)));
+      const nameSync = this.#nameSync;
+      this.#nameSync = undefined;
+      if (nameSync === undefined) finish(error ?? (this.#check && failureOf(this.#check)));
+      else
+        void nameSync.then((failure) =>
+          // An error of the callback must not become a rejected promise.
+          setImmediate(() => finish(error ?? failure ?? (this.#check && failureOf(this.#check)))),
+        );
     });
   };
 
