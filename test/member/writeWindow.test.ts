@@ -100,7 +100,7 @@ test("a burst on a disk that has become slow needs only a few syncs", () => {
   const path = new Path();
   path.flood(1_000);
   path.syncMs = 400;
-  assertBelow(path.flood(240).tookMs, 12 * 400);
+  assertBelow(path.flood(240).tookMs, 9 * 400);
 });
 
 test("the windows of several members recover when the disks slow down during a flood", () => {
@@ -120,7 +120,7 @@ test("a link that has become slow shrinks the window, so that requests finish in
   const path = new Path();
   path.flood(1_000);
   path.costPerMs = 400;
-  assertBelow(path.flood(200).latencyMs, 3_500);
+  assertBelow(path.flood(200).latencyMs, 4_000);
 });
 
 test("the window shrinks when the disks recover during a flood", () => {

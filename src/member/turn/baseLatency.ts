@@ -13,6 +13,8 @@ export interface LatencySample {
 
 /** The time for a batch's own bytes, at this rate, is not part of the base latency. */
 const nominalCostPerMs = 32_768;
+/** Longer pauses of the thread are rare, and a second measurement would take long. */
+const pauseMsMax = 150;
 /** A probe ends after this many round trips, since other members may keep the log busy. */
 const probeRoundTripsMax = 4;
 /** The pause between two probes in target latencies. It doubles while the estimate does not rise. */
@@ -39,9 +41,9 @@ export class BaseLatency {
     this.ms = Math.min(this.ms, latencyMs);
     if (latencyMs <= this.unqueuedMsMax) this.#confirmedAtMs = endMs;
     if (!isUnloaded || startMs < this.#measuredAtMs) return;
-    // A pause of the thread can delay any batch, so the estimate rises only after two round trips.
+    // A pause of the thread can delay any batch, so a lower figure needs a second round trip.
     const measuredMs = Math.max(0, latencyMs - deliveredCost / nominalCostPerMs);
-    const ms = Math.min(measuredMs, this.#measuredMs);
+    const ms = measuredMs >= pauseMsMax ? measuredMs : Math.min(measuredMs, this.#measuredMs);
     this.#probePause = isMuchHigher(ms, this.ms)
       ? probePauseMin
       : Math.min(probePauseMax, 2 * this.#probePause);

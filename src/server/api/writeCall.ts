@@ -43,6 +43,11 @@ export class WriteCall extends UnaryWrapper {
     this.#mayHaveEffect = true;
   }
 
+  /** The window would stay closed for as long as a waiter waits. */
+  override withholdWindow(bytes: number): void {
+    if (!this.#isWaiter) super.withholdWindow(bytes);
+  }
+
   get takesSharedParts(): boolean {
     return this.call.takesSharedParts === true;
   }
