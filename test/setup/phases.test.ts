@@ -1,6 +1,7 @@
 // Runs every setup command on a real directory in every phase.
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
+import fs from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
@@ -11,6 +12,7 @@ import { reporter } from "../../src/cli/setup/reporter.ts";
 import { parseSetupLine } from "../../src/cli/setup/setupLine.ts";
 import { exportBundle } from "../../src/setup/authorityBundle.ts";
 import { nextStep } from "../../src/setup/autojoin/nextStep.ts";
+import { checkNotMoved } from "../../src/setup/autojoin/volume.ts";
 import type { Phase } from "../../src/setup/phase.ts";
 import { runPrinted } from "../cli/testEnvironment.ts";
 import {
@@ -168,4 +170,27 @@ test("a resumed restore never removes the log of another member from --wal-dir",
   writeFileSync(join(local.dataDir, ".restoring", "quorlet.json"), marker);
   await assert.rejects(init(...source, walDir), /--wal-dir must be empty/);
   assert.deepEqual(only(readTree(root), /^log.*(log|json)$/), log);
+});
+
+test("a restore that fails removes its log from a --wal-dir that existed before", async (t) => {
+  const walDir = join(root, "log");
+  await derive(empty, () => mkdirSync(walDir));
+  const { rename } = fs;
+  const failing = t.mock.method(fs, "rename", (from: string, to: string) =>
+    from.endsWith(".restoring") ? Promise.reject(new Error("the disk failed")) : rename(from, to),
+  );
+  await assert.rejects(init(...source, `--wal-dir=${walDir}`), /the disk failed/);
+  failing.mock.restore();
+  await init(...source, `--wal-dir=${walDir}`);
+  assert.equal(await local.phase(), "restored");
+});
+
+test("autojoin continues an unfinished move only with --move-from", async () => {
+  await derive(member, () => local.update({ isMoving: true }));
+  const words = ["--hosts=m{}", "--advertise=m0", "--size=1", `--shared-dir=${tempDir()}`];
+  const group = groupOf(parseSetupLine("autojoin", words, {}).settings);
+  const container = { local, group, recovery: undefined, reporter };
+  const { peerUrls = [] } = await local.record();
+  await assert.rejects(checkNotMoved(container, peerUrls, ""), /has not finished its move/);
+  await checkNotMoved(container, peerUrls, "old{}");
 });
