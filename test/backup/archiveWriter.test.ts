@@ -1,0 +1,83 @@
+// What a writer does when the destination changes under it.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { tempDir } from "../../bench/harness/tempDir.ts";
+import { findArchive, manifestNumbers, openArchive } from "../../src/backup/archive.ts";
+import { ArchiveWriter, Superseded } from "../../src/backup/archiveWriter.ts";
+import { systemRuntime } from "../../src/backup/clocks.ts";
+import type { Destination } from "../../src/backup/destination/destination.ts";
+import { openDestination } from "../../src/backup/destination/open.ts";
+import { withMethods } from "../../src/backup/destination/plain.ts";
+import { manifestName, snapshotName } from "../../src/backup/format.ts";
+import { Timeline } from "../../src/backup/timeline.ts";
+
+const newDestination = (): Promise<Destination> => openDestination(tempDir(), { write: true });
+
+async function startWriter(destination: Destination): Promise<ArchiveWriter> {
+  const archive = await findArchive(destination);
+  const timeline = new Timeline(systemRuntime(), archive?.manifest);
+  const options = { timeline, idleIntervalMs: 1_000, onRemovalError: assert.fail };
+  const writer = new ArchiveWriter(destination, archive, options);
+  await writer.commit([]);
+  return writer;
+}
+
+test("a writer that was suspended until its next number is free again is superseded", async () => {
+  const real = await newDestination();
+  let suspension: (() => Promise<void>) | undefined;
+  const create: Destination["create"] = async (name, content) => {
+    await suspension?.();
+    return await real.create(name, content);
+  };
+  const writer = await startWriter(withMethods(real, { create }));
+  suspension = async () => {
+    const successor = await startWriter(real);
+    while ((await manifestNumbers(real)).includes(2)) await successor.commit([]);
+  };
+  await assert.rejects(writer.commit([]), Superseded);
+  assert.notEqual((await openArchive(real)).manifest.writerId, writer.manifest.writerId);
+});
+
+test("a writer removes its manifest from a backup that was mounted directly before it", async () => {
+  const [own, mounted] = [await newDestination(), await newDestination()];
+  await startWriter(mounted);
+  let [current, mounts] = [own, false];
+  const writer = await startWriter({
+    location: own.location,
+    list: (prefix) => current.list(prefix),
+    read: (name) => current.read(name),
+    remove: (name) => current.remove(name),
+    create: (name, content) => {
+      if (mounts) current = mounted;
+      return current.create(name, content);
+    },
+  });
+  // The other backup has a number that this writer no longer has.
+  const other = await startWriter(mounted);
+  while ((await manifestNumbers(own)).includes(2) || (await manifestNumbers(own)).length < 2) {
+    await writer.commit([]);
+  }
+  mounts = true;
+  await assert.rejects(writer.commit([]), Superseded);
+  assert.equal((await openArchive(mounted)).manifest.writerId, other.manifest.writerId);
+});
+
+test("a writer whose manifests were deleted continues, unless it finds another's snapshot", async () => {
+  const destination = await newDestination();
+  const writer = await startWriter(destination);
+  await destination.remove(manifestName(1));
+  await writer.commit([]);
+  assert.equal(writer.hasLostFiles, true);
+  await destination.remove(manifestName(2));
+  await destination.create(snapshotName(1, 1, 1), []);
+  await assert.rejects(writer.commit([]), Superseded);
+  assert.deepEqual(await manifestNumbers(destination), []);
+});
+
+test("a writer does not continue after a newer manifest that it cannot read", async () => {
+  const destination = await newDestination();
+  const writer = await startWriter(destination);
+  await destination.create(manifestName(2), [Buffer.from("damaged")]);
+  await assert.rejects(writer.commit([]), Superseded);
+  assert.deepEqual(await manifestNumbers(destination), [2, 1]);
+});
