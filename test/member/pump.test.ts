@@ -39,6 +39,7 @@ function follower(delay?: (complete: () => void) => void, committedBytesMax = 1 
   /** What the pump did, in order. */
   const done: string[] = [];
   const wakes: true[] = [];
+  const failures: Error[] = [];
   const link = {
     send: (to: MemberId, bytes: Uint8Array) => {
       const frame = decodeFrame({ from: self, to, bytes });
@@ -61,15 +62,16 @@ function follower(delay?: (complete: () => void) => void, committedBytesMax = 1 
       onReads: () => {},
       onSnapshotSaved: () => void done.push(`saved ${log.base().index}`),
       wake: () => void wakes.push(true),
-      fail: (error) => assert.fail(error),
+      fail: (error) => void failures.push(error),
     },
   });
   const turn = (hasTime?: () => boolean): readonly string[] => {
     pump.drain(hasTime);
     outbox.flush();
+    assert.deepEqual(failures, []);
     return done.splice(0);
   };
-  return { raft, log, pump, turn, wakes };
+  return { raft, log, pump, turn, wakes, failures };
 }
 
 const indexOf = (message: Message): number | string => ("index" in message ? message.index : "");
@@ -165,4 +167,26 @@ test("a backlog is applied over several turns, and messages are handled between 
     ["apply 1", "apply 2", "apply 3", "apply 4"],
   );
   assert.ok(wakes.length >= 3, "somebody has to go on");
+});
+
+test("entries are not acknowledged after a failed write, even if a later write succeeds", (t) => {
+  const { raft, log, turn, failures } = follower();
+  const save = log.save.bind(log);
+  const writes: ((error?: Error) => void)[] = [];
+  t.mock.method(log, "save", (...[write, mustSync, done]: Parameters<typeof save>) => {
+    save(write, mustSync, done);
+    writes.push(done);
+    return false;
+  });
+  const uncommitted = { kind: "append", ...from, commit: LogIndex(0) } as const;
+  raft.step({ ...uncommitted, prevIndex: LogIndex(0), prevTerm: Term(0), entries: [entry(1)] });
+  assert.deepEqual(turn(), []);
+  raft.step({ ...uncommitted, prevIndex: LogIndex(1), prevTerm: term, entries: [entry(2)] });
+  assert.deepEqual(turn(), []);
+  assert.equal(writes.length, 2);
+  const error = new Error("EIO");
+  writes[0]?.(error);
+  writes[1]?.();
+  assert.deepEqual(failures.splice(0), [error]);
+  assert.deepEqual(turn(), []);
 });
