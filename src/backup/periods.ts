@@ -76,7 +76,7 @@ function gapReasonOf(periods: readonly Period[], { head, gap, reclaim }: PeriodS
   if (reclaim) return "another cluster had taken over the backup";
   const last = periods.at(-1);
   const own = periods.findLast((period) => isSameHistory(period, head));
-  if (own === undefined || own === last) return gap?.message ?? "";
+  if (!own || !last || isSameHistory(own, last)) return gap?.message ?? "";
   return `the cluster of period ${own.number} returned after another one had taken over the backup`;
 }
 
@@ -87,10 +87,12 @@ function gapReasonOf(periods: readonly Period[], { head, gap, reclaim }: PeriodS
  * it is released, the operator has decided, and only the surrounded periods remain in doubt.
  */
 export function rivalOf(periods: readonly Period[], period: Period): Period | undefined {
-  const has = (identity: Identity, from: number, to: number): boolean =>
-    periods.some((one) => one.number > from && one.number < to && isSameHistory(one, identity));
   return periods.findLast((other) => {
     if (isSameHistory(other, period) || other.snapshots.length === 0) return false;
+    // A period without a history ID can match both, and then proves nothing.
+    const clear = periods.filter((one) => isSameHistory(one, other) !== isSameHistory(one, period));
+    const has = (identity: Identity, from: number, to: number): boolean =>
+      clear.some((one) => one.number > from && one.number < to && isSameHistory(one, identity));
     const isSurrounded = has(other, 0, period.number) && has(other, period.number, Infinity);
     const isReplaced = other.number < period.number && has(period, 0, other.number);
     return isSurrounded || (isReplaced && isHeld(other));
