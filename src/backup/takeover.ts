@@ -330,16 +330,20 @@ function pause(state: TakeoverState, head?: Head): Transition {
     kind: "pause",
     delayMs: Math.min(self.flushIntervalMs, takeoverDelayMs / 2),
     isStandingBy: head !== undefined,
-    conflict:
-      standing.name === "conflict" ? conflictText(backup.manifest, standing.gap) : undefined,
+    conflict: standing.name === "conflict" ? conflictText(backup, standing.gap, head) : undefined,
     confirmedMs: isOtherHistory ? undefined : Math.max(endTimeOf(period), hasAllKeysMs),
   };
   return { state, action };
 }
 
-function conflictText(manifest: Manifest, gap: HistoryGap | undefined): string {
-  const writer = writerOf(manifest);
+/** This process cannot know which of the two clusters matters, so the text favors neither. */
+function conflictText(backup: StoredBackup, gap: HistoryGap | undefined, head?: Head): string {
+  const writer = writerOf(backup.manifest);
+  const { clusterId } = lastPeriodOf(backup);
   const other = writer ? `process ${writer.pid} on ${writer.host}` : "another process";
-  const reason = gap?.message ?? "it lacks this cluster's writes";
-  return `${other} backs up a different cluster with it (${reason}). Use another destination, or stop that process and restart this one`;
+  const reason =
+    head && head.clusterId !== clusterId
+      ? `${clusterId}, while this one is ${head.clusterId}`
+      : (gap?.message ?? "it lacks this cluster's writes");
+  return `${other} backs up a different cluster with it (${reason}). Use another destination, or shut down this cluster if that one has replaced it. If that one is obsolete or a test, stop that process and restart this one`;
 }

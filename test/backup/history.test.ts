@@ -263,6 +263,7 @@ describe("the history of a backup", { concurrency: 4 }, () => {
     const during = `--to-time=${new Date((await backup.caughtUp()).end.confirmedMs).toISOString()}`;
     await using early = await startRunner(backup, production.endpoints);
     await early.logged(/not backed up .* stop that process and restart this one/);
+    await early.logged(/\(\w+, while this one is \w+\).* shut down this cluster if that one has/);
     await Promise.all([early.stop(), recovered.stop()]);
 
     await using _ = await startRunner(backup, production.endpoints);
