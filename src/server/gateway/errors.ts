@@ -26,6 +26,11 @@ const httpStatuses: Readonly<Record<StatusCode, number>> = {
 export const errContextCanceled = new EtcdError(StatusCode.canceled, "context canceled");
 export const errNotFound = new EtcdError(StatusCode.notFound, "Not Found");
 export const errMethodNotAllowed = new EtcdError(StatusCode.unimplemented, "Method Not Allowed");
+/** Not in etcd: too many incomplete bodies at once. */
+export const errBodyBacklog = new EtcdError(
+  StatusCode.resourceExhausted,
+  "too many bytes of unfinished requests",
+);
 /** Complete answer to data that is not HTTP/1.1, or to a request that is not complete in time. */
 export const badRequest =
   "HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";

@@ -4,11 +4,11 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { Socket } from "node:net";
 import { Duplex, Readable } from "node:stream";
 import { addressOf, remoteHostOf } from "../../base/addressOf.ts";
-import { type EtcdError, errMessageTooLarge, errTooManyRequests } from "../../base/errors.ts";
+import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
 import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
 import { immediateBytesMax } from "../../protocol/http2/limits.ts";
 import { certificateUsers } from "./clientCertificate.ts";
-import { badRequest, rejectRequest } from "./errors.ts";
+import { badRequest, errBodyBacklog, rejectRequest } from "./errors.ts";
 import {
   type Fields,
   type HttpReply,
@@ -290,7 +290,7 @@ export class Http1Server {
     const hold = (more: number): boolean => {
       account ??= this.#held.open({
         group: remoteHostOf(incoming.socket) ?? "",
-        reclaim: () => rejectBody(errTooManyRequests),
+        reclaim: () => rejectBody(errBodyBacklog),
       });
       return account.take(more);
     };
@@ -300,7 +300,7 @@ export class Http1Server {
         rejectBody(errMessageTooLarge(Math.max(announced, bytes), messageBytesMax));
       // The part that completes a body is not kept for long.
       else if (bytes === announced || hold(chunk.length)) parts.push(chunk);
-      else rejectBody(errTooManyRequests);
+      else rejectBody(errBodyBacklog);
     });
     incoming.on("end", () => {
       account?.close();

@@ -1,5 +1,5 @@
 // HTTP/2 for the gateway: requests without gRPC's content type, on the listener's own server.
-import { type EtcdError, errMessageTooLarge, errTooManyRequests } from "../../base/errors.ts";
+import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { RequestHead } from "../../protocol/http2/requestHead.ts";
 import { literalFields } from "../../protocol/http2/responseBlocks.ts";
@@ -9,7 +9,7 @@ import type {
   Route,
   StreamReceiver,
 } from "../../protocol/http2/stream.ts";
-import { rejectRequest } from "./errors.ts";
+import { errBodyBacklog, rejectRequest } from "./errors.ts";
 import {
   type Fields,
   type HttpReply,
@@ -106,7 +106,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
   }
 
   onEvicted(): void {
-    this.#rejectBody(errTooManyRequests);
+    this.#rejectBody(errBodyBacklog);
   }
 
   onDrain(): void {
@@ -202,7 +202,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     const { bodyBytesMax, messageBytesMax } = this.#gateway.limits;
     if (this.#bytes + part.length > bodyBytesMax) {
       this.#rejectBody(errMessageTooLarge(this.#bytes + part.length, messageBytesMax));
-    } else if (!this.#stream.hold(part.length)) this.#rejectBody(errTooManyRequests);
+    } else if (!this.#stream.hold(part.length)) this.#rejectBody(errBodyBacklog);
     else {
       this.#bytes += part.length;
       this.#parts.push(Buffer.from(part));

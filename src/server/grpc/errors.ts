@@ -18,6 +18,11 @@ export const errCompressedFlag = new EtcdError(
   "grpc: compressed flag set with identity or empty encoding",
 );
 
+/** Not in grpc-go: too many unfinished request messages at once. */
+export const errRequestBacklog = new EtcdError(
+  resourceExhausted,
+  "grpc: too many bytes of unfinished request messages",
+);
 /** Not in grpc-go: the connection has reached its limit of open calls. */
 export const errTooManyStreams = new EtcdError(
   resourceExhausted,

@@ -2,13 +2,14 @@
 // anywhere.
 import { gunzipSync } from "node:zlib";
 import { isRangeError } from "../../base/builtins.ts";
-import { EtcdError, errMessageTooLarge, errTooManyRequests } from "../../base/errors.ts";
+import { EtcdError, errMessageTooLarge } from "../../base/errors.ts";
 import type { Http2Stream } from "../../protocol/http2/stream.ts";
 import {
   errCompressedFlag,
   errDecompress,
   errDecompressedTooLarge,
   errPayloadFormat,
+  errRequestBacklog,
 } from "./errors.ts";
 
 export const messagePrefixBytes = 5;
@@ -96,7 +97,7 @@ export class MessageReader {
         continue;
       }
       const count = Math.min(this.#length - this.#bodyBytesRead, to - at);
-      if (!this.#reserve(this.#bodyBytesRead + count, parts.stream)) return errTooManyRequests;
+      if (!this.#reserve(this.#bodyBytesRead + count, parts.stream)) return errRequestBacklog;
       bytes.copy(this.#body, this.#bodyBytesRead, at, at + count);
       this.#bodyBytesRead += count;
       at += count;

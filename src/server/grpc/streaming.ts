@@ -5,14 +5,13 @@ import {
   type EtcdError,
   errDeadlineExceeded,
   errResponseBacklog,
-  errTooManyRequests,
   StatusCode,
 } from "../../base/errors.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "./deadlines.ts";
-import { errTruncatedMessage } from "./errors.ts";
+import { errRequestBacklog, errTruncatedMessage } from "./errors.ts";
 import { type CallHead, messagePrefix, metadataOf, rejectionIn } from "./exchange.ts";
 import { MessageReader, type MessageSink } from "./messageReader.ts";
 
@@ -140,7 +139,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   }
 
   onEvicted(): void {
-    this.#abort(errTooManyRequests);
+    this.#abort(errRequestBacklog);
   }
 
   onAborted(): void {

@@ -6,7 +6,6 @@ import {
   type EtcdError,
   errDeadlineExceeded,
   errResponseBacklog,
-  errTooManyRequests,
   StatusCode,
 } from "../../base/errors.ts";
 import { uint32BeAt } from "../../base/integers.ts";
@@ -16,7 +15,12 @@ import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts
 import { viewOf } from "../../protocol/proto/reader.ts";
 import type { UnaryCall, UnaryMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "./deadlines.ts";
-import { errManyRequestMessages, errNoRequestMessage, errTruncatedMessage } from "./errors.ts";
+import {
+  errManyRequestMessages,
+  errNoRequestMessage,
+  errRequestBacklog,
+  errTruncatedMessage,
+} from "./errors.ts";
 import { type CallHead, messagePrefix, metadataOf, rejectionIn } from "./exchange.ts";
 import {
   MessageReader,
@@ -132,7 +136,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     } else if (this.#stream.hold(message.length)) {
       this.#waiting = isOwned ? message : Buffer.from(message);
     } else {
-      this.fail(errTooManyRequests);
+      this.fail(errRequestBacklog);
     }
     return !this.#hasResponded;
   }
@@ -142,7 +146,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
   }
 
   onEvicted(): void {
-    this.fail(errTooManyRequests);
+    this.fail(errRequestBacklog);
   }
 
   onAborted(): void {

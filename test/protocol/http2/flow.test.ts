@@ -252,7 +252,7 @@ test("incomplete requests above the memory limit are rejected", async (t) => {
   peer.call(15, "/test.T/Echo", "behind");
   assert.equal(
     (await peer.heads(15)).get(13)?.get("grpc-message"),
-    "etcdserver: too many requests",
+    "grpc: too many bytes of unfinished request messages",
   );
   peer.destroy();
 });

@@ -13,7 +13,7 @@ import { frameBytes, grpcHeaders, grpcMessage, RawPeer, setting, u32 } from "./r
 import { openListener, pattern } from "./testListener.ts";
 
 const mib = 1 << 20;
-const tooManyRequests = "etcdserver: too many requests";
+const requestBacklog = "grpc: too many bytes of unfinished request messages";
 const idsOf = (count: number, first = 1): number[] =>
   Array.from({ length: count }, (_, i) => first + 2 * i);
 
@@ -109,11 +109,11 @@ for (const path of ["/test.T/Echo", "/test.T/Talk"]) {
     const { port } = await openListener(t, { http2: { heldBytesServerMax: 100_000 } });
     const [heavy, light] = [await RawPeer.start(port), await RawPeer.start(port)];
     startRequests(heavy, idsOf(11), path);
-    assert.equal((await heavy.response(21)).trailers.get("grpc-message"), tooManyRequests);
+    assert.equal((await heavy.response(21)).trailers.get("grpc-message"), requestBacklog);
     startRequests(light, [1]);
     light.data(1, pattern(20_000).subarray(10_000), Flag.endStream);
     assert.deepEqual((await light.response(1)).body, grpcMessage(pattern(20_000)));
-    assert.equal((await heavy.response(19)).trailers.get("grpc-message"), tooManyRequests);
+    assert.equal((await heavy.response(19)).trailers.get("grpc-message"), requestBacklog);
     for (const peer of [heavy, light]) peer.destroy();
   });
 }

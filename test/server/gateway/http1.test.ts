@@ -132,7 +132,7 @@ test("request bodies are limited individually and in total", async (t) => {
   await echo.until(/200 OK/);
   const second = new Raw(port);
   second.send(started.slice(0, -4));
-  await second.until(/^HTTP\/1\.1 500 .*too many requests/s);
+  await second.until(/^HTTP\/1\.1 429 .*unfinished requests/s);
   // A body's memory is released when its request completes or is aborted.
   first.send(started.slice(-4));
   await first.until(/200 OK/);
@@ -150,7 +150,7 @@ test("the largest unfinished body makes space for a smaller one", async (t) => {
   echo.send(put);
   await echo.until(/200 OK/);
   small.send(putOf(100).slice(0, -4));
-  await large.until(/too many requests/);
+  await large.until(/unfinished requests/);
   small.send(putOf(100).slice(-4));
   await small.until(/200 OK/);
 });
