@@ -41,6 +41,7 @@ type Phase = Pick<
   | "startAtMs"
   | "gate"
   | "recording"
+  | "isWarmUp"
 >;
 
 const defaultTimeoutMs = 15_000;
@@ -70,7 +71,10 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
       : { total: Infinity, durationMs: ms };
   const prepare = async (title: string, phase: Phase, fatal: string): Promise<void> => {
     const observation = plan.observation?.forWarmUp();
-    const results = await runObserved({ ...plan, observation }, title, phase);
+    const results = await runObserved({ ...plan, observation }, title, {
+      ...phase,
+      isWarmUp: true,
+    });
     interrupted.throwIfAborted();
     const reason =
       results.find(({ stopped }) => stopped)?.stopped ??

@@ -40,6 +40,8 @@ export interface LoadTask {
   /** For --explain: where to wait after the preparation, and the recording for which to mark requests. */
   readonly gate?: StartGate | undefined;
   readonly recording?: string | undefined;
+  /** Nothing is measured: the task writes the keys or warms up the servers. */
+  readonly isWarmUp?: boolean;
 }
 
 export interface LoadResult {

@@ -7,6 +7,11 @@ import { paths } from "./requests.ts";
 export const sampledOperationsMax = 2_500;
 /** An earlier rate says too little about the rest of a run. */
 const progressMin = 0.05;
+/**
+ * V8 optimizes the members' code for marked requests only after each has received many thousands. A warm-up
+ * therefore marks more than a measurement, which would otherwise pay for that compilation.
+ */
+export const warmUpMarks = { share: 0.25, operationsMax: 50_000 };
 
 export interface SampledOperation {
   /** When it was due, by `monotonicMs`. */
@@ -27,6 +32,8 @@ export interface SamplerOptions {
   readonly recording: string;
   readonly generator: number;
   readonly generators: number;
+  /** The operations are marked, but not kept. */
+  readonly isWarmUp?: boolean | undefined;
   /** The part of the run that is over, from 0 to 1. */
   readonly progress: () => number;
 }
@@ -37,10 +44,13 @@ export class OperationSampler {
   /** An operation is in the sample while its random number is below `#share`. */
   #kept: (SampledOperation & { readonly draw: number })[] = [];
   #share = 1;
+  #warmUpMarksLeft: number;
   #requestCount = 0;
 
   constructor(options: SamplerOptions) {
     this.#options = options;
+    this.#warmUpMarksLeft = warmUpMarks.operationsMax / options.generators;
+    if (options.isWarmUp) this.#share = warmUpMarks.share;
   }
 
   get operations(): readonly SampledOperation[] {
@@ -55,6 +65,8 @@ export class OperationSampler {
   ): { readonly caller: Caller; readonly onReply: OnReply } | undefined {
     const draw = Math.random();
     if (draw >= this.#share) return undefined;
+    const { isWarmUp } = this.#options;
+    if (isWarmUp && --this.#warmUpMarksLeft <= 0) this.#share = 0;
     const delayMs = performance.now() - dueMs;
     const marking = new MarkingCaller(caller, this.#options.recording, this.#nextId);
     return {
@@ -62,7 +74,7 @@ export class OperationSampler {
       onReply: (reply, reason) => {
         const latencyMs = performance.now() - dueMs;
         const [startMs, requests] = [dueMs + this.#clockOffsetMs, marking.end()];
-        if (reply !== undefined && draw < this.#share)
+        if (!isWarmUp && reply !== undefined && draw < this.#share)
           this.#kept.push({ draw, startMs, latencyMs, delayMs, requests });
         const progress = Math.min(1, Math.max(progressMin, this.#options.progress()));
         if (this.#kept.length > progress * sampledOperationsMax) this.#halve();
