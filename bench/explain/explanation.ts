@@ -84,6 +84,8 @@ export interface MemberEvidence {
   /** Of the scheduling periods of its control group, those in which it reached its CPU limit. */
   readonly throttledShare?: number | undefined;
   readonly majorFaultsPerSec?: number | undefined;
+  /** Of the member's process. */
+  readonly diskReadBytesPerSec?: number | undefined;
   /** The mean duration of a sync of the log, and the share of writes and syncs. */
   readonly syncMs?: number | undefined;
   readonly logShare?: number | undefined;

@@ -54,6 +54,10 @@ const slowMsMin = 2;
 const certainlySlowMsMin = 5;
 /** A write waits for up to two rounds, each with two syncs or round trips. */
 const waitsPerWriteMax = 5;
+/** One page for every tenth operation. */
+const fetchedBytesPerOperationMin = 400;
+/** If the slowest 1% take this many times the median, the clients spend much of their time in them. */
+const stallFactorMin = 10;
 const rateShareMin = 0.95;
 const failedShareMax = 0.01;
 /** The advice names a function that takes this share of the members' CPU time. */
@@ -66,6 +70,7 @@ const rules: readonly Rule[] = [
   cpuQuota,
   busyThread,
   storeReads,
+  storeFetches,
   alwaysSlowDiskOrNetwork,
   busyMachine,
   slowDiskOrNetwork,
@@ -174,9 +179,33 @@ function storeReads({ members }: Evidence): Limit | undefined {
     "disk",
     "the disk",
     `the thread of ${member.name} was blocked for ${percentText(blockedShareOf(member))} of the time, while it read ${integerText(member.majorFaultsPerSec)} pages per second that were not in memory`,
-    "Add memory for the page cache, or use a disk with faster reads.",
+    readAdvice,
   );
 }
+
+/** Once a member has noticed such faults, other threads fetch the rows, and only the reads wait. */
+function storeFetches({ members, stages, perSec }: Evidence): Limit | undefined {
+  const member = most(members, ({ diskReadBytesPerSec }) => diskReadBytesPerSec);
+  const bytesPerSec = member?.diskReadBytesPerSec ?? 0;
+  if (member === undefined || stages === undefined) return undefined;
+  if (bytesPerSec < fetchedBytesPerOperationMin * perSec) return undefined;
+  const { median, slowest } = stages;
+  // A volume with a limit serves most reads at once, and then none until its next period.
+  const bands =
+    slowest.latencyMs >= stallFactorMin * median.latencyMs ? [median, slowest] : [median];
+  const band = bands.find(
+    ({ latencyMs, stagesMs: { read = 0 } }) => read >= Math.max(slowMsMin, latencyMs / 2),
+  );
+  if (band === undefined) return undefined;
+  return limit(
+    "disk",
+    "the disk",
+    `${member.name} read ${digits(bytesPerSec / 1e6)} MB per second that were not in memory, and ${band === median ? "the median operation" : "the slowest operations"} waited ${digits(band.stagesMs.read)} of ${digits(band.latencyMs)} ms for rows`,
+    readAdvice,
+  );
+}
+
+const readAdvice = "Add memory for the page cache, or use a disk with faster reads.";
 
 function busyMachine(evidence: Evidence): Limit | undefined {
   const { machine, members } = evidence;

@@ -178,6 +178,7 @@ function evidenceOf(first: StagesReport, last: StagesReport): MemberEvidence {
   };
   const per = (amount: number | undefined, whole = last.nowMs - first.nowMs) =>
     amount === undefined || whole <= 0 ? undefined : amount / whole;
+  const elapsedSec = (last.nowMs - first.nowMs) / 1000;
   const syncMs = last.log.syncMs - first.log.syncMs;
   return {
     name: last.name,
@@ -186,7 +187,8 @@ function evidenceOf(first: StagesReport, last: StagesReport): MemberEvidence {
     cpuShare: per(change("cpuMs")),
     runQueueShare: per(change("runQueueMs")),
     throttledShare: per(change("throttledPeriods"), change("periods") ?? 0),
-    majorFaultsPerSec: per(change("majorFaults"), (last.nowMs - first.nowMs) / 1000),
+    majorFaultsPerSec: per(change("majorFaults"), elapsedSec),
+    diskReadBytesPerSec: per(change("diskReadBytes"), elapsedSec),
     syncMs: per(syncMs, last.log.syncs - first.log.syncs),
     logShare: per(syncMs + last.log.writeMs - first.log.writeMs),
   };

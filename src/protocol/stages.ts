@@ -51,6 +51,8 @@ export interface ThreadTotals {
   readonly runQueueMs?: number;
   /** Pages that were read from a disk. */
   readonly majorFaults?: number;
+  /** By all threads of the process, without what the page cache had. */
+  readonly diskReadBytes?: number;
   /** Scheduling periods of the process's control group, and those in which it reached its CPU limit. */
   readonly periods?: number;
   readonly throttledPeriods?: number;

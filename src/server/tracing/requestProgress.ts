@@ -18,6 +18,7 @@ export abstract class RequestProgress implements CallTrace {
   readonly #batches: BatchTimes;
   /** The batch that was open when the request arrived. */
   readonly #sequence: number;
+  #hasRead = false;
 
   constructor(clock: Clock, batches: BatchTimes) {
     this.#clock = clock;
@@ -31,7 +32,9 @@ export abstract class RequestProgress implements CallTrace {
   abstract onRequest(request: EndedRequest): void;
 
   onRead(): void {
-    if (this.hasWaited) this.readMs ??= this.#clock.nowMs();
+    // A read that waits for rows or takes several steps reports each attempt.
+    if (this.hasWaited && !this.#hasRead) this.readMs = this.#clock.nowMs();
+    this.#hasRead = true;
   }
 
   onAdmitted(): void {

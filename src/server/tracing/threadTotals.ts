@@ -8,11 +8,13 @@ export function threadTotals(read: (path: string) => string = readOrEmpty): Thre
   // The name in parentheses may contain spaces. Major faults are field 12.
   const stat = read("/proc/thread-self/stat");
   const majorFaults = numbersOf(stat.slice(stat.lastIndexOf(")") + 1))[9];
+  const [, diskReadBytes] = /^read_bytes: (\d+)/m.exec(read("/proc/self/io")) ?? [];
   return {
     activeMs: performance.eventLoopUtilization().active,
     ...(cpuNs !== undefined && { cpuMs: cpuNs / 1e6 }),
     ...(runQueueNs !== undefined && { runQueueMs: runQueueNs / 1e6 }),
     ...(majorFaults !== undefined && { majorFaults }),
+    ...(diskReadBytes !== undefined && { diskReadBytes: Number(diskReadBytes) }),
     ...throttlingOf(read),
   };
 }

@@ -4,7 +4,7 @@ import { type TestContext, test } from "node:test";
 import type { EtcdError } from "../../../src/base/errors.ts";
 import { encode } from "../../../src/cli/message.ts";
 import { markHeader, type StagesReport, stagesPath } from "../../../src/protocol/stages.ts";
-import type { StreamHandler } from "../../../src/server/api/call.ts";
+import type { StreamHandler, UnaryCall } from "../../../src/server/api/call.ts";
 import { bindMethods } from "../../../src/server/api/methods.ts";
 import { DiskCounters } from "../../../src/server/metrics/diskCounters.ts";
 import { replaceMethod } from "../../../src/server/tracing/replaceMethod.ts";
@@ -25,6 +25,17 @@ const put = encode("etcdserverpb.PutRequest", { key: "secret", value: "secret" }
 const read = (serializable: boolean) =>
   encode("etcdserverpb.RangeRequest", { key: "secret", serializable });
 
+const callWith = (mark?: string): UnaryCall => ({
+  metadata: (name) => (name === markHeader ? mark : undefined),
+  responseBytesMax: Infinity,
+  cancelled: false,
+  mustWait: () => false,
+  onCancel() {},
+  respond() {},
+  respondInParts() {},
+  fail: (error) => assert.fail(error),
+});
+
 function setUp(t: TestContext) {
   const cluster = new LocalCluster(3);
   cluster.tick(50);
@@ -34,19 +45,7 @@ function setUp(t: TestContext) {
   const streams = new StageStreams({ ...parts, link: {} });
   t.after(() => streams.close());
   const call = (path: string, message: Uint8Array, mark?: string): void =>
-    unary.get(path)?.(
-      {
-        metadata: (name) => (name === markHeader ? mark : undefined),
-        responseBytesMax: Infinity,
-        cancelled: false,
-        mustWait: () => false,
-        onCancel() {},
-        respond() {},
-        respondInParts() {},
-        fail: (error) => assert.fail(error),
-      },
-      message,
-    );
+    unary.get(path)?.(callWith(mark), message);
   /** The requests wait this long for the member's next turn. */
   const finish = async (ms: number): Promise<void> => {
     await Promise.resolve();
@@ -124,6 +123,20 @@ test("a recording has the stages of the requests that are marked for it", async 
     [9],
   );
   assert.deepEqual(mine.report().samples, []);
+});
+
+test("a serializable read that waits for rows has not waited for a quorum", async (t) => {
+  const { cluster, observers, open } = setUp(t);
+  const client = open();
+  client.report();
+  const call = observers.unary(rangePath, callWith("r.1"), read(true));
+  const attempt = () => call.mustWait(false, { onCapacity() {} });
+  attempt();
+  await Promise.resolve();
+  cluster.pass(9);
+  attempt();
+  call.respond(Buffer.of());
+  assert.deepEqual(client.report().samples[0]?.stages, { quorum: 0, read: 9 });
 });
 
 test("a write's wait for the write window is a stage of its own", (t) => {
@@ -213,11 +226,12 @@ test("a thread's totals include the nearest CPU limit in both versions of contro
     totalsOf({
       "/proc/thread-self/schedstat": "5000000 2000000 9\n",
       "/proc/thread-self/stat": "7 (a) b) R 1 1 1 0 -1 64 100 0 12 0",
+      "/proc/self/io": "rchar: 9000\nread_bytes: 4096\nwrite_bytes: 1\n",
       "/proc/self/cgroup": "0::/pod/member\n",
       "/sys/fs/cgroup/pod/member/cpu.stat": "nr_periods 0\nnr_throttled 0\n",
       "/sys/fs/cgroup/pod/cpu.stat": limited,
     }),
-    { cpuMs: 5, runQueueMs: 2, majorFaults: 12, ...throttling },
+    { cpuMs: 5, runQueueMs: 2, majorFaults: 12, diskReadBytes: 4096, ...throttling },
   );
   assert.deepEqual(
     totalsOf({
