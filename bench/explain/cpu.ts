@@ -113,6 +113,9 @@ function stacksOf(
  * outside of them, under a name such as "flush > writev".
  */
 function ownerOf(frames: readonly Frame[]): Frame {
+  // Observers decode a request a second time, which must not count for the request path's decoder.
+  const observer = frames.find(({ file }) => file === "server/api/requestSummary.ts");
+  if (observer !== undefined) return observer;
   const at = frames.findLastIndex(({ file }) => file !== "" && !file.startsWith("node:"));
   const [caller, callee] = [frames[at], frames[at + 1]];
   if (caller !== undefined)

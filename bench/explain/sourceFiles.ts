@@ -29,6 +29,8 @@ export class SourceFiles {
   fileAt(url: string, line: number, column: number): string {
     if (url === "" || url.startsWith("node:")) return url;
     const path = url.startsWith("file:") ? fileURLToPath(url) : url;
+    // The paths in a dependency's own source map do not name the dependency.
+    if (shortPath(path).startsWith("node_modules/")) return shortPath(path);
     const index = this.#indexes.get(path) ?? readIndex(path);
     this.#indexes.set(path, index);
     const entry = index.findLast(([at, from]) => at < line || (at === line && from <= column));

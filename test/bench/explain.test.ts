@@ -1,6 +1,6 @@
 // The analysis of --explain, on given evidence. `npm run test:causes` plants the causes in real clusters.
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import type { Profiler } from "node:inspector";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -19,7 +19,11 @@ import { SourceFiles } from "../../bench/explain/sourceFiles.ts";
 import { breakDown, joinSamples } from "../../bench/explain/stages.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import type { Caller } from "../../bench/load/caller.ts";
-import { OperationSampler, sampledOperationsMax } from "../../bench/load/operationSampler.ts";
+import {
+  OperationSampler,
+  sampledOperationsMax,
+  warmUpMarks,
+} from "../../bench/load/operationSampler.ts";
 import { explanationTables } from "../../bench/report/explanationTables.ts";
 import { htmlReport } from "../../bench/report/html.ts";
 import { detailLines } from "../../bench/report/runText.ts";
@@ -69,6 +73,9 @@ const cases: readonly (readonly [string, Partial<Evidence>, Cause, RegExp])[] = 
   ["one slow disk of three", { members: membersOf({}, {}, { syncMs: 50, logShare: 1 }) }, "number of clients", /nothing was saturated/],
   ["reads beside a slow sync", { members: membersOf({ syncMs: 10 }), stages: stagesOf({ quorum: 0.5 }) }, "number of clients", /./],
   ["a store that is not in memory", { members: membersOf({ activeShare: 0.95, majorFaultsPerSec: 200 }) }, "disk", /200 pages/],
+  ["rows that other threads fetch", { members: membersOf({ diskReadBytesPerSec: 12e6 }), stages: stagesOf({ quorum: 1, read: 30 }) }, "disk", /12.0 MB .* 30.0 of 31.0 ms/],
+  ["a volume that stalls some reads", { members: membersOf({ diskReadBytesPerSec: 12e6 }), stages: { ...stagesOf({ quorum: 1 }), slowest: stagesOf({ read: 90 }).slowest } }, "disk", /slowest operations waited 90.0/],
+  ["long reads from memory", { members: membersOf({ diskReadBytesPerSec: 4096 }), stages: stagesOf({ read: 30 }) }, "unclear", /"read"/],
   ["a long round trip", { members: membersOf({ roundTripMs: 80 }), stages: distant }, "round trip", /takes 80.0 ms/],
   ["a round trip that was measured during a pause", { members: membersOf({ roundTripMs: 80 }) }, "number of clients", /./],
   ["a distant client", { members: membersOf({ clientRoundTripMs: 30 }), stages: stagesOf({ "client and network": 31 }) }, "round trip", /to the members/],
@@ -150,6 +157,17 @@ test("the sample of operations is limited, and covers the whole run", () => {
 });
 
 /** @param stacks "name@url" of each frame, with a number of samples of 1 ms each. */
+test("a warm-up marks a limited number of operations, and keeps none", () => {
+  const options = { recording: "r", generator: 0, generators: 10, progress: () => 0 };
+  const sampler = new OperationSampler({ ...options, isWarmUp: true });
+  let marked = 0;
+  for (let i = 0; i < warmUpMarks.operationsMax; i++) {
+    const sampled = sampler.begin({} as Caller, () => marked++, 0);
+    sampled?.onReply(Buffer.of(), "");
+  }
+  assert.deepEqual([marked, sampler.operations], [warmUpMarks.operationsMax / 10, []]);
+});
+
 function profileOf(stacks: Readonly<Record<string, number>>): Profiler.Profile {
   const frameOf = (text: string) => {
     const [functionName = "", url = ""] = text.split("@");
@@ -189,6 +207,13 @@ test("a profile is scaled to the thread's CPU time, without idle and blocked tim
   assert.deepEqual([cpu.flameGraph.us, turn?.us, turn?.children.length], [100, 90, 2]);
 });
 
+test("decoding for an observer counts for the observer", () => {
+  const file = "server/api/requestSummary.ts";
+  const observed = { name: "m1", profile: profileOf({ [`sum@${file},readPut@decode.ts`]: 1 }) };
+  const { functions } = cpuBreakdown([observed], 1, { fileAt: (url) => url }) ?? assert.fail();
+  assert.deepEqual(functions, [["sum", file, 1_000]]);
+});
+
 test("a position in a bundle has the file that its source map names", () => {
   const script = join(tempDir(), "member.cjs");
   const sources = ["../../src/raft/node.ts", "../../../node_modules/ws/lib/sender.js"];
@@ -197,6 +222,14 @@ test("a position in a bundle has the file that its source map names", () => {
   const files = new SourceFiles();
   assert.equal(files.fileAt(script, 1, 39), "raft/node.ts");
   assert.equal(files.fileAt(script, 1, 40), "node_modules/ws/lib/sender.js");
+});
+
+test("a dependency's own source map is ignored", () => {
+  const folder = join(tempDir(), "node_modules", "pool");
+  mkdirSync(folder, { recursive: true });
+  const map = { sources: ["../src/index.ts"], mappings: encode([[[0, 0, 0, 0]]]) };
+  writeFileSync(join(folder, "a.js.map"), JSON.stringify(map));
+  assert.equal(new SourceFiles().fileAt(join(folder, "a.js"), 0, 0), "node_modules/pool/a.js");
 });
 
 test("functions are compared across moves and the bundler's numbers, and noise is marked", () => {
