@@ -60,10 +60,11 @@ test("the package contains the targets of the README's links", () => {
 
 test("the package contains only code, types, the manual and the listed files", () => {
   const others = files.filter(
-    (path) => !/^(src\/docs\/|\.build\/bundle\/.*\.(c?js|d\.ts)$)/.test(path),
+    (path) => !/^(src\/docs\/|\.build\/bundle\/.*\.(c?js|d\.ts|sources\.json)$)/.test(path),
   );
   assert.deepEqual(others.toSorted(), [
     ".build/bundle/LICENSES.txt",
+    ".build/bundle/flameGraph.css",
     ".build/bundle/sbom.cdx.json",
     ".build/bundle/types/cjs/package.json",
     ".build/bundle/types/package.json",
