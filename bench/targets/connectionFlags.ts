@@ -86,28 +86,21 @@ export async function resolveConnection(command: Command): Promise<void> {
 
 /**
  * As in the CLI, --data-dir with the directory of a member from `init` or `join` selects that member.
- * The data directory of a server is never taken as the place for a new cluster.
+ * If the command or another flag asks for a new cluster, the directory only selects the disk.
  */
 function takeMemberDirectory(command: Command): string | undefined {
   const { dataDir } = command.opts<{ dataDir?: string }>();
-  if (dataDir === undefined) return undefined;
-  const hasKeys = existsSync(join(dataDir, pkiName));
-  if (!hasKeys && !isInUse(dataDir) && !existsSync(join(dataDir, nestedName, "snap")))
-    return undefined;
-  const reject = (reason: string): never => {
+  const canConnect = command.options.some(({ long, hidden }) => long === "--endpoints" && !hidden);
+  const startsCluster = startOptions.some(
+    (key) => key !== "dataDir" && command.getOptionValueSource(key) === "cli",
+  );
+  if (dataDir === undefined || !canConnect || startsCluster) return undefined;
+  if (!existsSync(join(dataDir, pkiName))) {
+    if (!isInUse(dataDir) && !existsSync(join(dataDir, nestedName, "snap"))) return undefined;
     throw new Error(
-      `--data-dir ${dataDir} belongs to a member, ${reason}. To measure a new cluster on that disk, name another directory.`,
+      `--data-dir ${dataDir} belongs to a member, but has no keys from init or join: connect with --endpoints instead. To measure a new cluster on that disk, add --members 3.`,
     );
-  };
-  if (!command.options.some(({ long, hidden }) => long === "--endpoints" && !hidden))
-    reject(`but bench ${command.name()} cannot measure an existing cluster`);
-  if (!hasKeys) reject("but has no keys from init or join: connect with --endpoints instead");
-  const other = command.options.find((flag) => {
-    const key = flag.attributeName();
-    const isGiven = command.getOptionValueSource(key) === "cli";
-    return isGiven && key !== "dataDir" && startOptions.includes(key);
-  });
-  if (other) reject(`but ${other.long} requires a new cluster`);
+  }
   command.setOptionValue("dataDir", undefined);
   return dataDir;
 }

@@ -30,13 +30,11 @@ test("the directory of a member from init selects its cluster", () => {
   assert.doesNotMatch(stdout, /PRIVATE KEY/);
 });
 
-test("the directory of a server is never used for a new cluster", () => {
+test("the directory of a server without keys is rejected, unless a flag asks for a new cluster", () => {
   const [served, etcd] = [tempDir(), tempDir()];
   writeFileSync(join(served, "quorlet.json"), "{}");
   mkdirSync(join(etcd, "member", "snap"), { recursive: true });
   for (const [line, dataDir, reason] of [
-    ["put --sync-delay=1ms", host.dataDir, /--sync-delay requires a new cluster/],
-    ["pipeline", host.dataDir, /cannot measure an existing cluster/],
     ["put", served, /connect with --endpoints/],
     ["run", etcd, /connect with --endpoints/],
   ] as const) {
