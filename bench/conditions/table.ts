@@ -42,7 +42,7 @@ export function conditionTables(cells: readonly Cell[], isPartial = false): read
     rows,
     isText: true,
     note: [
-      `Above 1, ${own?.name} is faster. The steady loads compare the mean latency, and the others the throughput.`,
+      `Above 1, ${own?.name} is faster. Each ratio is the median of those of the rounds. The steady loads compare the mean latency, and the others the throughput.`,
       ...(legend.length > 0 ? [`Marks: ${legend.join("; ")}.`] : []),
     ].join(" "),
   };
