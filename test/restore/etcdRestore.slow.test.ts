@@ -60,12 +60,20 @@ test("a new cluster restored from an etcd snapshot continues with its data", {
   await using theirs = await Etcd.start({ binary: etcd, snapshot: file });
   const other = new Gateway(theirs.endpoints[0] ?? "");
   t.after(() => other.close());
-  const wanted = await dumpState(other, filled);
+  // Unlike etcd, the new cluster clears the NOSPACE alarms, because it has space.
+  const wanted = (await dumpState(other, filled)).map((line) =>
+    line.replace(/^alarms .*/, "alarms "),
+  );
   const members = processes.names.map((name) => new Gateway(processes.member(name).endpoint));
   t.after(() => {
     for (const member of members) member.close();
   });
-  for (const member of members) assert.deepEqual(await dumpState(member, filled), wanted);
+  for (const member of members) {
+    await retryTransient(async () => {
+      assert.equal((await member.request("/v3/maintenance/alarm", {})).alarms, undefined);
+    }, "the alarms are cleared");
+    assert.deepEqual(await dumpState(member, filled), wanted);
+  }
 
   // The last write of each side, and what follows from it, is the same too.
   const [first] = members;

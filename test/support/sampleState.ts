@@ -18,7 +18,7 @@ export interface Response {
   readonly ID: string;
   readonly grantedTTL: string;
   readonly keys?: readonly string[];
-  readonly alarms: readonly object[];
+  readonly alarms?: readonly object[];
   readonly leases: readonly object[];
 }
 
@@ -130,7 +130,7 @@ export async function dumpState(
     const { grantedTTL, keys } = await gateway.request("/v3/lease/timetolive", { ID, keys: true });
     output.push(`${ID} ${grantedTTL} ${keys?.toSorted()}`);
   }
-  const { alarms } = await gateway.request("/v3/maintenance/alarm", { action: "GET" });
+  const { alarms = [] } = await gateway.request("/v3/maintenance/alarm", { action: "GET" });
   output.push(`alarms ${alarms.map((alarm) => JSON.stringify(alarm)).toSorted()}`);
   output.push(`${(await gateway.request("/v3/lease/leases", {})).leases.length} leases`);
   return output;

@@ -67,7 +67,7 @@ test("etcd's tools accept a snapshot, and etcd starts from it", {
   for (const side of [ours, theirs]) {
     for (const memberID of ["7", "18446744073709551615"]) {
       const alarm = { action: "DEACTIVATE", alarm: "NOSPACE", memberID };
-      assert.equal((await side.request("/v3/maintenance/alarm", alarm)).alarms.length, 1);
+      assert.equal((await side.request("/v3/maintenance/alarm", alarm)).alarms?.length, 1);
     }
     await side.put("k2", "anew");
   }
