@@ -63,7 +63,10 @@ async function output(result: Promise<EtcdctlResponse>): Promise<string> {
   return stdout.trim();
 }
 
-/** Runs the backup until its last period has this number, a snapshot and the CAs. */
+/** The newest bundle of the previous run. Each run stores one of its own. */
+let lastBundle: string | undefined;
+
+/** Runs the backup until its last period has this number, a snapshot and the current CAs. */
 async function backUp({ dataDir }: SetupHost, period: number): Promise<void> {
   const [interrupt, startMs] = [new AbortController(), Date.now()];
   const where = [`--to=${backup.directory}`, `--key-file=${keyFile}`, `--data-dir=${dataDir}`];
@@ -73,8 +76,11 @@ async function backUp({ dataDir }: SetupHost, period: number): Promise<void> {
     await sleep(pollIntervalMs);
     const archive = await findArchive(await openDestination(backup.directory, { keyFile }));
     const last = archive?.manifest.periods.at(-1);
-    const isComplete = last?.number === period && last.snapshots.length > 0 && last.bundles;
+    const bundle = last?.bundles?.at(-1) ?? lastBundle;
+    const isComplete =
+      last?.number === period && last.snapshots.length > 0 && bundle !== lastBundle;
     assert.ok(isComplete && last.end.confirmedMs > startMs, JSON.stringify(last ?? "no period"));
+    lastBundle = bundle;
   };
   const stored = retryTransient(isStored, "the backup").finally(() => interrupt.abort());
   await stored.catch(async (cause) => {
