@@ -2,6 +2,7 @@
 // depend on timing, so this needs an idle machine and is not part of CI. Arguments select cases by name.
 import { spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import type { Cause } from "../../../bench/explain/explanation.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
@@ -17,13 +18,18 @@ interface Case {
   readonly hasBusyLoop?: true;
 }
 
+/** On fewer cores, three busy members saturate the machine before any one thread. */
+const threeBusyThreads: Cause = availableParallelism() > 3 ? "leader's thread" : "CPU limit";
+/** V8 may count the time of `WriteTxn.put` for `putPlain`, into which it inlines it. */
+const inPut = "CPU time is in put";
+
 // biome-ignore format: one row per case
 const cases: readonly Case[] = [
   { name: "slow sync", args: "put --sync-delay 20ms", cause: "disk" },
   { name: "slow sync, one client", args: "put --sync-delay 10ms --clients 1", cause: "disk" },
   { name: "long round trip", args: "put --rtt 80ms", cause: "round trip" },
-  { name: "busy loop", args: "put --members 1", cause: "leader's thread", mentions: "put (state/mvcc/writeTxn.ts)", hasBusyLoop: true },
-  { name: "busy loop, three members", args: "put", cause: "leader's thread", mentions: "put (state/mvcc/writeTxn.ts)", hasBusyLoop: true },
+  { name: "busy loop", args: "put --members 1", cause: "leader's thread", mentions: inPut, hasBusyLoop: true },
+  { name: "busy loop, three members", args: "put", cause: threeBusyThreads, mentions: inPut, hasBusyLoop: true },
   { name: "too few clients", args: "put --clients 1", cause: "number of clients" },
   { name: "saturated generator", args: "watch --members 1 --watchers 1000 --clients 10", cause: "load generator" },
   { name: "CPU limit, as root", args: "put --cpu-limit 0.25", cause: "CPU limit" },
