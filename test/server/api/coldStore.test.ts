@@ -13,6 +13,8 @@ class Disk implements ColdReads {
   isCold = false;
   waitCount = 0;
   blockingReads = 0;
+  /** The next read waits for the disk, which shows that the store is cold. */
+  isEvicted = false;
   readonly fetches: (() => void)[] = [];
   readonly #fetched = new Set<string>();
 
@@ -25,6 +27,11 @@ class Disk implements ColdReads {
   }
 
   onRead(key: Uint8Array): void {
+    if (this.isEvicted) {
+      this.isEvicted = false;
+      this.isCold = true;
+      this.waitCount++;
+    }
     if (this.isCold && !this.#fetched.has(toLatin1(key))) this.blockingReads++;
   }
 }
@@ -86,6 +93,24 @@ for (const [name, method, request] of requests) {
     assert.equal(disk.blockingReads, 0);
   });
 }
+
+test("a list that finds the store cold fetches its remaining rows", async () => {
+  const disk = new Disk();
+  const server = await filledServer(disk);
+  disk.isEvicted = true;
+  const list = server.call("a", "/etcdserverpb.KV/Range", range);
+  await server.settle();
+  for (let fetch = disk.fetches.shift(); fetch; fetch = disk.fetches.shift()) {
+    fetch();
+    server.cluster.tick(1);
+  }
+  await server.settle();
+  assert.equal(disk.blockingReads, 1);
+  disk.isCold = false;
+  const again = server.call("a", "/etcdserverpb.KV/Range", range);
+  await server.settle();
+  assert.deepEqual([list.result, list.response], ["ok", again.response]);
+});
 
 test("another client's put and get do not wait for all rows of a list", async () => {
   const disk = new Disk();
