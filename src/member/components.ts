@@ -58,7 +58,8 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
   const { ports, raft } = context;
   const pending = createPending(context, {
     mustWait: (bytes) => mustWaitForStore(components, bytes),
-    rejects: ({ kind, body, completion }) => rejectsWrite(components, kind, body, completion),
+    rejects: ({ kind, body, completion }, hasWaited) =>
+      rejectsWrite(components, kind, body, completion, hasWaited),
   });
   const reads = createReads(context);
   const rounds = createRounds(context, pending);

@@ -13,18 +13,23 @@ interface WriteCheckParts {
   readonly state: AppliedState;
 }
 
-/** @returns whether the write is rejected, within the call or when the NOSPACE alarm is active. */
+/**
+ * @param hasWaited whether a part of its timeout has passed. Raising the alarm can take a whole one.
+ * @returns whether the write is rejected, within the call or when the NOSPACE alarm is active.
+ */
 export function rejectsWrite(
   { admission, maintenance: { quota }, state }: WriteCheckParts,
   kind: CommandKind,
   body: Uint8Array,
   completion: ProposalCompletion,
+  hasWaited = false,
 ): boolean {
   const error = admission.proposalError;
   if (error !== undefined) completion.onRejected(error);
-  else if (!quota.hasSpace(body.length) && wouldTakeSpace(kind, body))
-    quota.reject((rejection) => completion.onRejected(rejection));
-  else if (state.current.alarms.isOutOfSpace && hasOnlyNestedPuts(kind, body))
+  else if (!quota.hasSpace(body.length) && wouldTakeSpace(kind, body)) {
+    quota.reject(hasWaited ? () => {} : (rejection) => completion.onRejected(rejection));
+    if (hasWaited) completion.onRejected(errNoSpace);
+  } else if (state.current.alarms.isOutOfSpace && hasOnlyNestedPuts(kind, body))
     completion.onRejected(errNoSpace);
   else return false;
   return true;

@@ -107,7 +107,7 @@ export interface PendingOptions {
   /** While it returns true for the bytes in batches, the window counts as full. */
   readonly mustWait?: (bytes: number) => boolean;
   /** Checks a command again when it leaves the queue. Returns true if it has rejected it. */
-  readonly rejects?: (command: QueuedCommand) => boolean;
+  readonly rejects?: (command: QueuedCommand, hasWaited: boolean) => boolean;
   readonly onBatch?: (commands: number) => void;
   /** Called when commands are about to be answered, with the wait of the first one. */
   readonly onOutcome?: (commands: number, waitedTicks: number) => void;
@@ -210,7 +210,7 @@ export class Pending {
       if (command === undefined) return;
       const { kind, body, completion, arrivalTick } = command;
       completion.call?.onAdmitted?.();
-      if (this.#options.rejects?.(command) !== true)
+      if (this.#options.rejects?.(command, arrivalTick < this.#tick) !== true)
         this.#addToBatch(kind, body, completion, costOf(body), arrivalTick);
     }
   }

@@ -9,7 +9,10 @@ import {
   errTimeout,
   isOutcomeUnknown,
 } from "../../../src/base/errors.ts";
+import { backlogBytesMax } from "../../../src/member/appliedState.ts";
+import { Quota } from "../../../src/member/store/quota.ts";
 import { Reads } from "../../../src/member/turn/reads.ts";
+import { Applier } from "../../../src/state/apply/applier.ts";
 import { LocalServer, message } from "./localServer.ts";
 
 for (const acquire of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
@@ -43,6 +46,20 @@ test("queued writes do not exceed the quota by more than one of them", async () 
   const stored = puts.filter(({ result }) => result === "ok").length;
   assert.ok(stored >= 4 && stored <= 5, `${stored} values of 400 kB were stored`);
   assert.equal(puts.filter(({ result }) => result === errNoSpace).length, 40 - stored);
+});
+
+test("a write that has waited in the queue does not also wait for the NOSPACE alarm", async (t) => {
+  const server = new LocalServer({ quota: { bytes: 100_000_000 } });
+  const unflushed = t.mock.getter(Applier.prototype, "unflushedBytes", () => backlogBytesMax - 1);
+  const hasSpace = t.mock.method(Quota.prototype, "hasSpace", () => true);
+  const [put] = server.flood("a", 1);
+  await server.settle();
+  assert.equal(put?.result, "waiting");
+  t.mock.method(Quota.prototype, "reject", () => {});
+  hasSpace.mock.mockImplementation(() => false);
+  unflushed.mock.restore();
+  await server.settle();
+  assert.equal(put?.result, errNoSpace);
 });
 
 test("an applied write whose long response is rejected does not promise that it had no effect", async (t) => {
