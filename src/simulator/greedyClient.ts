@@ -45,12 +45,12 @@ export class GreedyClient {
     const service = member?.member?.service;
     if (!this.#isRunning || member?.isUp !== true || service === undefined) return;
     const [{ ticks }, { term, leader }] = [member, service.status()];
-    let served = 0;
+    const revisions: number[] = [];
     for (let i = 0; i < burstPuts; i++)
-      this.#send(greedyClientId, member, (state) => {
-        if (state === "done") served++;
+      this.#send(greedyClientId, member, (state, op) => {
+        if (state === "done") revisions.push(op.revision);
       });
-    this.#send(bystanderId, member, (state) => {
+    this.#send(bystanderId, member, (state, op) => {
       // On a follower, the network can lose or reorder a batch, so that later ones overtake it.
       const isUndisturbed =
         leader === member.id &&
@@ -58,6 +58,8 @@ export class GreedyClient {
         member.ticks - ticks < defaultTiming.electionTicks;
       if (state !== "done" || !isUndisturbed) return;
       this.#world.sites.count("fairness.verified");
+      // The order of revisions counts, since a response can wait for its previous row to be fetched.
+      const served = revisions.filter((revision) => revision < op.revision).length;
       check(
         served <= overtakingPutsMax,
         "fairness",
