@@ -3,6 +3,8 @@
 // The typed client's watch is not used, because it reconnects invisibly. A restored cluster can have
 // the same ID and reuse revisions, and a copy of a cluster even has the same history ID. Every new
 // stream therefore first repeats the last revisions, which must equal the recorded ones.
+// Compacted revisions are not repeated. The last recorded revision must be repeated, or must still
+// have no events if it was bumped.
 import { EtcdError, errMalformed, StatusCode } from "../base/errors.ts";
 import { callAborted } from "../client/callError.ts";
 import { Backoff, errStreamEnded } from "../client/connection/retry.ts";

@@ -1,4 +1,5 @@
-// The names and records of a continuous backup. src/docs/internals/backup-format.md describes them.
+// The names and records of a continuous backup. src/docs/internals/backup-format.md has an overview.
+// A manifest is the JSON of `Manifest`, without a body.
 import { createHash } from "node:crypto";
 
 /** Version 2 has the same layout. It marks manifests that a reader of version 1 would misuse. */
@@ -52,9 +53,15 @@ export interface Period {
   readonly end: Position;
   /** The files with the cluster's CAs, oldest first. Earlier ones stay for copies in progress. */
   readonly bundles?: readonly string[];
-  /** Set when the period ends. Unless it is 0, retention keeps this revision and the later ones. */
+  /**
+   * Set when the period ends. Unless it is 0, retention keeps this revision and the later ones. If
+   * an ended period lacks it, the `gapReason` of the next one decides.
+   */
   readonly heldRevision?: number;
-  /** This revision and the later ones are those of another cluster, whose process had taken over. */
+  /**
+   * This revision and the later ones are those of another cluster, whose process had taken over; 1 if
+   * all are. It is set by the writer that takes the destination back.
+   */
   readonly foreignRevision?: number;
   /** The writer of another cluster from which this period's writer took the destination back. */
   readonly reclaimedFrom?: string;
@@ -76,7 +83,7 @@ export interface WriterRecord {
   readonly id: string;
   readonly host: string;
   readonly pid: number;
-  /** See `Clocks`. */
+  /** Processes with the same scope share their monotonic clock and process IDs. See `Clocks`. */
   readonly scope: string;
   /** When it wrote the manifest, as a recorded time and by its monotonic clock. */
   readonly timeMs: number;

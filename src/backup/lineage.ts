@@ -1,4 +1,7 @@
 // Lets a cluster that was created from a backup prove its origin, without writing to that backup.
+//
+// `init --from-backup` chooses a cluster ID of 32 random bits and 32 bits of their SHA-256 with the
+// `backupId`. With --drill, the hash is of "drill ", followed by the `backupId`.
 import { createHash, randomBytes } from "node:crypto";
 import type { Manifest } from "./format.ts";
 

@@ -1,5 +1,6 @@
 // Writes a snapshot file from an earlier snapshot and the changes after it. etcd orders its rows by
-// revision, so the changes are appended, and no key is held in memory.
+// revision, so the changes are appended, and no key is held in memory. The leases are merged, and
+// the other buckets are copied.
 import { createHash } from "node:crypto";
 import type { FileHandle } from "node:fs/promises";
 import { noLease } from "../base/brand.ts";

@@ -1,4 +1,8 @@
 // Decides which snapshots are kept, and which files are no longer needed.
+//
+// The order of removal matters. Files are listed, then a manifest without the expired ones is
+// committed, and only then are the listed files removed that it does not need. The commit stops any
+// other writer from recording a listed snapshot.
 import { endTimeOf, isHeld, type Manifest, type Period, parseName, releaseName } from "./format.ts";
 
 /** A snapshot is kept if either rule keeps it. 0 disables a rule; without rules, all are kept. */

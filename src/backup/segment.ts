@@ -1,4 +1,8 @@
 // A segment: the events of consecutive, complete revisions, with their times and lease TTLs.
+//
+// Its body (format.ts) is Brotli of:
+//
+//   | one line of JSON: SegmentTables | length u32 BE | mvccpb.Event | length | mvccpb.Event | …
 import { promisify } from "node:util";
 import { brotliDecompress, constants, createBrotliCompress } from "node:zlib";
 import { decodeFile, encodeFile, type Position } from "./format.ts";

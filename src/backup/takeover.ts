@@ -1,6 +1,21 @@
 // Decides when a process may write to a destination that already has a backup. This is a pure state
 // machine: standby.ts performs each action, and passes its result to `next`.
-// src/docs/internals/backup-format.md has the table of states.
+//
+// A process takes over in these states (`Standing`), and never while `comparing` or in `conflict`:
+//
+//   following  when the writer has stopped or exited, or has missed its idle interval
+//   behind     the same, or when a writer that was seen to back up this cluster is silent for a
+//              flush interval
+//   diverged   when the writer has stopped or exited, or this process has seen it stay silent for an
+//              idle interval; the manifest's age at the start is ignored, since it rests on wall clocks
+//
+// A process leaves `conflict` if the period comes to match its cluster. Each timeout includes a
+// random delay. Directly before a takeover, a process compares its cluster again and checks that the
+// manifest has not changed.
+//
+// A displaced writer takes the destination back at once if the last period has its cluster ID but
+// another history, and its cluster still continues its own last manifest. `reclaimedFrom` keeps the
+// other process from doing the same.
 import { unreachable } from "../base/assert.ts";
 import type { Archive } from "./archive.ts";
 import { gapInHead, HistoryGap } from "./follower.ts";

@@ -1,5 +1,10 @@
 // The time that a backup records. It follows the wall clock, but continues evenly when that clock
 // steps, so recorded times never decrease. Each step starts a span with a new offset.
+//
+// A new writer continues the timeline. In the same scope (`WriterRecord`), it measures the
+// downtime. Otherwise only its wall clock shows the downtime, which then becomes `unmeasuredMs` and
+// is not included in ages. A clock that is behind the last recorded time counts as a step, and so
+// does one that is ahead of a manifest which a standby saw appear.
 import { type Clocks, sharesScope } from "./clocks.ts";
 import { type ClockSpan, type Manifest, spansOf, writerOf } from "./format.ts";
 

@@ -1,5 +1,10 @@
 // Detects that a member's disk hangs or that its writes do not commit. Time is counted in ticks, so a
 // paused or overloaded process does not blame its disk.
+//
+// A member whose log hangs while a quorum is faster rejects requests and new entries after two
+// election timeouts. If no quorum is faster, as when shared storage pauses, it does so only after
+// the request timeout. A store that has hung `storeFactor` times as long has the same effect once
+// the changes that wait for it have reached their limit, and a leader then steps down.
 import type { Log } from "../base/ports.ts";
 import { type MemberTiming, requestTicksMax } from "./events.ts";
 

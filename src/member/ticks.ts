@@ -1,5 +1,8 @@
 // Advances the timeouts of a member. Raft counts every tick. The other components get a tick only while
 // they may have a timeout running, so that an idle member does almost no work.
+// They get the first tick after each call of `ports.requestTurn`, and otherwise one per election
+// timeout, but at least one per second. The timeouts of proposals and of the disk get every tick
+// while a write is unfinished.
 
 import type { Components } from "./components.ts";
 import { fullTickIntervalMsMax } from "./events.ts";

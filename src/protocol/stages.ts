@@ -1,6 +1,9 @@
 // Inspect.Stages: where a member's requests spend their time. It is a stream of JSON messages. The first
 // request starts a recording, and each request is answered with what was recorded since the previous one.
 // All times are milliseconds; those that name a moment are of the member's monotonic clock.
+//
+// The load generator marks a sample of its requests with a header, so that it can subtract the
+// member's time from its own for each of them.
 
 export const stagesPath = "/quorlet.Inspect/Stages";
 

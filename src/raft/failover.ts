@@ -1,5 +1,14 @@
 // Orders the first election after a leader is lost, so that it needs no random delay. These rules
 // decide only when pre-votes are sent; safety does not depend on them (docs/internals/failover.md).
+//
+// When their leader stickiness ends, the voters start a pre-vote in order of their IDs, and the
+// first starts immediately. Four rules, here and in election.ts, help this attempt to succeed:
+// - A voter remembers the last pre-vote request that it ignored, and responds when its own
+//   stickiness ends. Any message from the leader discards the request.
+// - A voter that grants a pre-vote postpones its own campaign by half an election timeout, once.
+// - A voter that rejects a pre-vote because its own log is newer campaigns one tick earlier.
+// - Of two simultaneous pre-candidates, the one with the older log withdraws. With equal logs, the
+//   one with the higher ID does.
 import { type MemberId, noMember } from "../base/brand.ts";
 import type { Core } from "./core.ts";
 import type { VoteMessage } from "./message.ts";

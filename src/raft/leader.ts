@@ -323,9 +323,15 @@ export function onOwnPersisted(core: Core, leadership: LeaderState): void {
 
 /**
  * A sole voter that adds a second one commits that entry alone, and nothing after it: the
- * operator may start the second member only once the addition is confirmed. Every quorum of the two
- * includes this leader, and a member that uses a later configuration already holds this entry, so
- * no future leader can lack it.
+ * operator may start the second member only once the addition is confirmed. The same applies to the
+ * promotion of a learner. If A adds B in entry k, no member without k can become leader:
+ *
+ * - Only A could use the configuration {A}, and it has used {A, B} since it appended k.
+ * - B learns that it is a voter from k or a later snapshot. It needs A's vote, and A rejects
+ *   shorter logs.
+ * - A member with a later configuration also has k, and its quorums intersect those of {A, B}.
+ *
+ * If A crashes before k is durable, nothing was acknowledged, and A may replace the entry.
  */
 function secondVoterIndex(core: Core, { acked, membershipIndex }: LeaderState): LogIndex {
   const { configurations, log, id } = core;

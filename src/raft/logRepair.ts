@@ -1,5 +1,9 @@
 // Log repair: a member that lost acknowledged entries receives them from the leader, and does not
 // vote until it has every entry that it may have acknowledged (src/docs/internals/consensus.md).
+//
+// The same repair follows a rollback of the disk, which a heartbeat reveals (`detectRollback`). A
+// leader that first learns of the loss from a rejected append therefore sends one more heartbeat
+// before it lowers its match index.
 import { LogIndex, type MemberId, Term } from "../base/brand.ts";
 import type { Core } from "./core.ts";
 import { higherFloor, type RepairFloor } from "./types.ts";

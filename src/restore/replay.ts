@@ -1,5 +1,8 @@
 // Writes the database that an etcd would have after its next start: the state machine takes the old
 // one, applies the rest of the log, and finishes the last compaction.
+//
+// A crashed etcd has its last writes only in its log. They are applied to a copy of the database in
+// `.replaying`, which is then restored.
 import { closeSync, openSync, writeFileSync, writeSync } from "node:fs";
 import path from "node:path";
 import { setImmediate as nextTurn } from "node:timers/promises";

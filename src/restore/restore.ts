@@ -3,6 +3,9 @@
 // back to, so a member without this state gets it from the others.
 //
 //   <directory>/.restoring/    built here; becomes <directory>/member when all files are durable
+//
+// The staging folder is inside the data directory, because that may be a mount point. quorlet.json
+// is written last, so no member starts on an incomplete restore, and the next restore replaces it.
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import fs from "node:fs/promises";

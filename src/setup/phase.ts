@@ -1,5 +1,5 @@
 // Classifies a data directory. Commands act on the phase (actions.ts), and do not interpret the
-// progress fields of the record themselves. docs/internals/enrollment.md lists the transitions.
+// progress fields of the record themselves. See docs/internals/enrollment.md.
 import { parseMembers } from "../cluster/joining.ts";
 import type { SetupRecord } from "./setupRecord.ts";
 

@@ -1,5 +1,16 @@
 // `--from-backup`: fills a data directory from a continuous backup, as the only member of a new
 // cluster (docs/internals/enrollment.md).
+//
+// The steps can be repeated after a crash at any point:
+// 1. Restore a snapshot file inside the data directory, and merge the bundles of that period and of
+//    all later ones that descend from the same first CA. The directory's own CAs must descend from
+//    it too.
+// 2. Reset member.json to `isRecovering`, with which no server starts and `init` creates no empty
+//    cluster, and write recovery.json.
+// 3. Write the trust state, then the CAs, and then build the member's data in `.restoring`, which
+//    appears with one rename. A repeated command first removes that directory, and the log in
+//    --wal-dir if it belongs to the member that `.restoring` names (unfinishedRestore.ts).
+// 4. `init` adopts the data and stores the configuration.
 
 import { randomUUID } from "node:crypto";
 import { open, rm } from "node:fs/promises";

@@ -1,5 +1,6 @@
 // Faults that last, for pairs in a cluster of five voters. A pair leaves three voters that are
-// healthy and reach each other.
+// healthy and reach each other. Half of the seeds with five voters end with a pair. Large writes at a
+// healthy voter must then regain their normal latency within 16 s and three elections.
 
 import type { PartialFaults } from "./partialFaults.ts";
 import { slowLinkUs, slowSyncUs } from "./scenarios.ts";

@@ -1,6 +1,16 @@
 // Measures how well this member reaches a quorum. All voters do so while the leader requests it,
 // which lets the leader compare its links with theirs. A healthy local cluster sends no probes.
+//
 // An echo stands for an acknowledgement of entries, so it counts only if one could be given.
+// Otherwise a second fault could hide the first. These members do not count towards the quorum of a
+// probe, not even of their own:
+// - For a large probe, a member whose disk is full, or has completed no write for an election
+//   timeout.
+// - For a small probe, a member whose syncs take longer than a tick, unless every quorum includes
+//   such a member.
+// - For a small probe of the leader, a peer that has lacked committed entries for an election
+//   timeout without acknowledging any.
+// A member of a release before 0.4.0 does not report the state of its disk.
 import type { MemberId } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { RaftNode } from "../../raft/node.ts";

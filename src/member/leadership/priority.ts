@@ -1,5 +1,12 @@
 // Leader priority: a follower offers to lead, and the leader observes it until it is clear that no
 // rule in transferRules.ts would reverse the transfer.
+//
+// The follower sends an offer on every tick, with the duration of its last log sync. While an offer
+// exceeds its own priority, the leader requests small and large probes. A candidate is healthy if:
+// - it responds, has the entries that were committed half an election timeout ago, and reaches a
+//   quorum with large probes;
+// - its sync time and its round trip to a quorum are within three quarters of "much worse",
+//   compared with the commit time and with the best voter.
 import type { LogIndex, MemberId } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { PeerStatus, RaftNode } from "../../raft/node.ts";

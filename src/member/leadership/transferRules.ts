@@ -1,5 +1,15 @@
 // The rules that decide, within one term, whether another voter would be a much better leader. Each
 // compares the leader with a peer, so a fault that affects all members triggers none of them.
+//
+// A leader is busier than its followers, and its successor would be equally busy. The comparison of
+// links therefore subtracts four times the lateness of the leader's own ticks, and the time that
+// its uncommitted entries would take at `bytesPerMsMin`. It ignores periods in which the chunks of
+// a snapshot are reaching a peer.
+//
+// Small probes are sent on every tick once a commit takes longer than `marginMs`, or a quorum
+// misses heartbeats. Large probes are added while writes are stalled: the commit index does not
+// advance, or a follower reports that its forwarded writes are overdue. If an urgent probe blocks
+// the heartbeats, the followers elect a new leader as they would for a silent one.
 import type { MemberId } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { PeerStatus, RaftNode } from "../../raft/node.ts";

@@ -1,6 +1,5 @@
 // Frames in which a member asks the leader for a change of membership, and the leader rejects it.
-// Success
-// needs no response, since the member applies the entry itself.
+// Success needs no response, since the member applies the entry itself.
 //
 //   0       1      2    3             9          15
 //   | ver 1 | kind | op | incarnation | sequence | body |          all integers big endian

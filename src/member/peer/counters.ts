@@ -1,6 +1,8 @@
 // The header of a frame: one flat msgpack array of counters. It is parsed by hand, in one pass,
 // to reject maps, extensions, nesting, records and lengths beyond the end of the header. Only the
 // packer of msgpackr is imported, because its main module loads native code for strings.
+//
+// Counters are integers from 0 to 2^53 - 1 in their shortest form, and float 64 from 2^32 on.
 
 import { Packr, RESET_BUFFER_MODE, REUSE_BUFFER_MODE } from "msgpackr/pack";
 import type { ByteSpan } from "../../base/bytes.ts";

@@ -1,4 +1,21 @@
 // Encodes each raft message as counters and payload; frame.ts puts them into a frame.
+//
+// Each message starts with its `Kind` and term. These counters follow:
+//
+//   append          previous index, previous term, commit, entries (see `writeEntries`)
+//   appendReply     rejected, index, hint index, hint term
+//   heartbeat       commit, read id
+//   heartbeatReply  read id
+//   vote            pre, last index, last term, transfer
+//   voteReply       pre, granted
+//   forward         proposals, total bytes, lengths
+//   readIndex       request id
+//   readIndexReply  request id, index
+//   timeoutNow
+//   snapshot        index, term, voters, outgoing, learners; the ids are u64 in the payload
+//
+// A snapshot message is never accepted from a peer. The receiver creates it when all chunks have
+// arrived.
 import { LogIndex, MemberId, Term } from "../../base/brand.ts";
 import { asBuffer, totalBytes } from "../../base/bytes.ts";
 import type { AppendMessage, Message } from "../../raft/message.ts";

@@ -8,6 +8,11 @@
 // the leader. A heartbeat proves them to the follower, unless the leader also pings repeatedly, which
 // it does when it receives no replies. Between two followers, the pings of the lower ID take the place
 // of heartbeats while each confirms the previous pong.
+//
+// The higher ID treats a ping that does not confirm as a repeated ping. After repeated pings, a
+// follower discounts the heartbeats of the last two ping intervals, so a one-way failure is
+// detected as early as with pings. Releases up to 0.4.0 neither set nor read `confirms`, so both
+// ends of their links ping.
 import type { MemberId } from "../../base/brand.ts";
 import type { Clock, Log } from "../../base/ports.ts";
 import { defaultFrameLimits, firstMessageKind } from "./frame.ts";

@@ -1,6 +1,5 @@
 // Decides when the log removes its oldest entries, whose changes are in the store. It keeps a
-// margin for
-// peers that lag; a peer that lags more gets a snapshot of the store.
+// margin for peers that lag; a peer that lags more gets a snapshot of the store.
 //
 //   base              to = what may go                  sure            applied     last
 //    |---- forgotten ----|---- catch-up margin -----------|--- being written ---|-----|

@@ -1,5 +1,7 @@
 // Estimates the latency of a batch that meets no queue, which is that of the network and the disks
 // alone. A full write window hides it, so the window is drained from time to time, as in TCP BBR.
+// Such a probe follows soon after the estimate has risen, and otherwise after `probePauseMax`.
+// Below `pauseMsMax`, the estimate rises only after two unloaded batches in a row.
 
 /** A batch of this member that was applied. */
 export interface LatencySample {

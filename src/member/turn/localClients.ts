@@ -1,5 +1,9 @@
 // A follower's side of quorum-first replication (raft/deferral.ts). The leader sees forwarded writes
 // and linearizable reads, but must be told about clients that are served from the local state.
+//
+// A follower of a release before 0.4.0 reports no local reads, and reports watchers only at the
+// first tick at which it sees a series, if at all. Until then, its events can be a heartbeat
+// interval late.
 import { noMember } from "../../base/brand.ts";
 import type { Admission } from "../admission.ts";
 import type { MemberContext } from "../context.ts";

@@ -1,6 +1,10 @@
 // Limits the cost of the clients' commands that a member has in progress, so that a new command is
 // not queued behind many others in the log. As in TCP BBR, the limit is a measured delivery rate
 // multiplied by a target latency (src/docs/internals/overload.md).
+//
+// The target is three times the base latency (baseLatency.ts), but at least `queueingMsMin` more
+// than twice the base, and at most half of the request timeout. Each applied batch shows how much
+// cost can be in progress at the target, and the limit moves there within a round trip.
 import { BaseLatency } from "./baseLatency.ts";
 
 export interface WindowBounds {

@@ -16,6 +16,17 @@
 // The client numbers the paths that it uses (1) before the first call of each. Records 3, 4, 5 and
 // the member's 18 end a call or stream. Only messages are `bin`; texts are `str`, everything else
 // is unsigned.
+//
+// Any msgpack library can read and write batches. The member's decoder accepts only short flat
+// arrays of these types, and copies nothing. Any other input closes that client's connection.
+//
+// The client chooses the IDs of calls, and opening a stream has no acknowledgement. A message of a
+// stream costs its length plus 64 bytes of credit, and the client returns half a window at a time.
+// Direct responses are still sent without credit, up to a limit that ends the stream.
+//
+// Large responses are sent in parts (8), one per turn, alternating between calls. Messages of a
+// stream are split only if the client set the flag for it in record 16. Record 6 carries the term,
+// so that a stale one is ignored.
 
 import { allocateBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { StatusCode } from "../../base/errors.ts";

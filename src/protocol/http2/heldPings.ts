@@ -2,7 +2,7 @@
 // response, to measure the path. An immediate reply would cost an extra write and wake-up for every
 // call; here it is sent together with the call's response. It follows that output, which would
 // otherwise trigger another PING. Keep-alive timeouts of gRPC clients are at least a second, so the
-// delay (`pingHoldMs`) is harmless.
+// delay (`pingHoldMs`) is harmless. This halves the socket writes for Go's client.
 import type { Frame } from "./frames.ts";
 import type { Timers } from "./timers.ts";
 

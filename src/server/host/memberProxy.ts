@@ -3,6 +3,8 @@
 // without decrypting TLS. The listener has its own method table, which sees the outcome of each write
 // and can reset the connection before the response is sent. The members share the count of responses
 // to lose through atomic memory.
+//
+// A proxy runs in the members' threads, so it works while a test blocks the main thread.
 
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { listenOn } from "../../protocol/net/listen.ts";

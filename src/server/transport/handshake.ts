@@ -1,4 +1,24 @@
 // Headers of the upgrade to a peer connection, and the reasons to reject it.
+//
+//   x-quorlet-protocol   supported versions: "1", or a range such as "1-2"
+//   x-quorlet-cluster    cluster ID, hexadecimal
+//   x-quorlet-from, -to  member IDs of sender and receiver, hexadecimal
+//   x-quorlet-lane       "bulk"; omitted for the main connection
+//   x-quorlet-birth      optional: the sender's log ID, hexadecimal
+//   x-quorlet-instance   optional: 16 random hexadecimal digits, new at each start (instances.ts)
+//   x-quorlet-peer-url   the sender's peer URLs, separated by commas
+//
+// The response carries the same headers, and the dialling member validates them. A rejection gives
+// its reason in x-quorlet-refused, with one of these statuses:
+//
+//   400  no common protocol version, an unknown lane or a malformed ID
+//   403  an Origin header, an unknown sender, a duplicate connection, a dial by the higher ID in
+//        version 1, or a certificate that does not match the sender's address
+//   404  unknown path
+//   409  the sender is known with a different log ID, so it has lost its data; it stops permanently
+//   410  the sender was removed from the cluster; it stops permanently
+//   412  the cluster ID or the receiver's ID does not match
+//   503  the member is starting
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { MemberId } from "../../base/brand.ts";
 import { instanceHeader, ownInstance } from "./instances.ts";

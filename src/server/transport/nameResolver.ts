@@ -3,6 +3,8 @@
 // getaddrinfo runs in libuv's pool, cannot be cancelled, and gets only two of its threads. It stays
 // the first choice, since only it knows all of the system's name services, but at most one call is
 // in flight. A lookup that it does not complete quickly is also made without the pool.
+// If that fails too, the last known addresses are used. A name that has resolved before is queried
+// directly first, because a call of getaddrinfo in progress delays the exit of the process.
 import type { LookupAddress } from "node:dns";
 import { lookup } from "node:dns/promises";
 import { lookupDirectly } from "./directLookup.ts";

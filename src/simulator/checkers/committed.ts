@@ -1,5 +1,6 @@
 // What is committed stays: on a majority of disks at that moment, the same for every member, and in
 // the log of every later leader.
+// A leader changes the membership one step at a time, and only after a commit in its term.
 import { LogIndex, type MemberId, type Term } from "../../base/brand.ts";
 import type { MemberStatus } from "../../member/service.ts";
 import { applyChange, decodeChange } from "../../raft/membership.ts";

@@ -1,4 +1,5 @@
 // A member may grant a vote or accept an append only once it is durable (Raft paper, 5.1).
+// A crash alone never starts a log repair.
 import type { MemberId } from "../../base/brand.ts";
 import { decodeFrame, FrameKind, frameKind } from "../../member/peer/frame.ts";
 import type { Message } from "../../raft/message.ts";

@@ -1,5 +1,9 @@
 // Builds the index from the rows of a store, which arrive in the order of revisions: from the
 // engine, from the check of its file, or from a snapshot (src/docs/internals/storage.md).
+//
+// At startup, the keys are sorted at the end, which takes up to 32 bytes per key. Those of a
+// snapshot are sorted in steps, at the end or after 4,000,000 keys; later keys are sorted on
+// insertion.
 import { assert } from "../../base/assert.ts";
 import { LeaseId, noLease } from "../../base/brand.ts";
 import type { OnProgress } from "../../base/ports.ts";

@@ -1,4 +1,9 @@
 // Slots in the order of their keys, divided into chunks, so that a new key moves only one chunk.
+//
+// In a large index, each comparison misses the processor's cache. A new key is therefore placed
+// with copies of the chunks' first keys (firstKeys.ts) and one comparison within its chunk
+// (keyDifferences.ts). For 1,000,000 Kubernetes keys in random order, this cuts the CPU time of the
+// index from 5.2 s to 3.5 s.
 
 import { assert } from "../../base/assert.ts";
 import { type ByteSpan, spanOf } from "../../base/bytes.ts";

@@ -1,6 +1,15 @@
 // Serves the watchers that are behind. Streams that accept messages take turns, and so do the watchers
 // of each stream. A turn reads one chunk from the watcher's next revision: from the key index if that
 // is cheap, and otherwise from the history. Every other watcher that needs the chunk receives it too.
+//
+// A stream that accepts no messages leaves the queue until it drains. If a chunk fills a stream out
+// of turn, that stream's first watcher is served next. Each source has its own queue, so the index
+// serves other streams while a large revision is read.
+//
+// By default, the index is used for up to 1,024 keys with up to 1,024 changes, or with up to 8,192
+// changes if there is at most one per `seekRows` revisions. Its chunks have 256 events or 1 MiB of
+// one range. All other watchers use the history until they have caught up. Its chunks have 1,000
+// revisions, 8,192 rows or 1 MiB, and serve all ranges.
 import { FairQueue } from "../../base/fairQueue.ts";
 import type { RangeTree } from "../../base/rangeTree.ts";
 import type { Store } from "../mvcc/store.ts";

@@ -8,6 +8,9 @@
 // the same transaction deletes it:
 //
 //   | A B C spacer | + D   →   | A B C |  | spacer D |   →   | A B C |  | D E F |
+//
+// Without either method, a row of 1,100 bytes takes 2,063 bytes instead of 1,376. The file format
+// is the same in all cases.
 import { emptyBytes, precedes } from "../../base/bytes.ts";
 import { type EngineBatch, Table, type TableRow } from "../engine.ts";
 import { engineKeyBytesMax } from "../engineBatch.ts";

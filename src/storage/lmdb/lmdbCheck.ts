@@ -1,6 +1,8 @@
 // Checks an LMDB file before LMDB maps it: LMDB trusts every page, and a damaged one can lead it
 // out of its map, which ends the process with all its members. The check reads each reachable page
 // once: tree, order of keys, page counts, and the frame of each row (tables.ts).
+// It also checks the meta pages, the free list and the set of tables, since LMDB would silently
+// recreate a missing table.
 import fs from "node:fs";
 import { crc32c } from "../../base/crc.ts";
 import type { OnProgress } from "../../base/ports.ts";

@@ -1,4 +1,12 @@
 // LogDisk on real files. A file gets its final name only once its contents are durable.
+//
+// The next segment is filled with zeros as a spare file, and obsolete segments are deleted
+// (removalQueue.ts), outside the queue of the log's operations. All members reach this work at the
+// same time, so every write would otherwise wait for it.
+//
+// A change of segments needs four syncs, which run in two pairs: the old segment beside the new
+// one's head, and then, after the rename, the directory beside the first entries. Nothing in the
+// new segment is acknowledged before its name is durable.
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import path from "node:path";

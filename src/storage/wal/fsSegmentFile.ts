@@ -11,7 +11,10 @@ export type Check = () => void;
 /**
  * For this long after a sync has shown that the device responds, a write to the page cache is made
  * on the calling thread. An append then takes one pool operation instead of two, and a device that
- * hangs blocks the next sync rather than the write.
+ * hangs blocks the next sync rather than the write. A frozen file system does block the write.
+ *
+ * A single O_DIRECT|O_DSYNC write costs about the same CPU, but tools that trace or delay fdatasync
+ * would not see it, and disks with 4 KiB sectors would reject the log's 512-byte alignment.
  */
 const responsiveMs = 50;
 

@@ -1,5 +1,6 @@
 // Deletes obsolete segments while the log continues. One compaction makes hundreds of megabytes
 // obsolete on all members at once, and freeing them without pauses would delay the log's syncs.
+// After a crash, the next compaction of the log deletes the rest.
 
 /** The pause after each file. */
 export const removalPauseMs = 150;

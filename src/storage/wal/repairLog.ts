@@ -8,6 +8,14 @@
 //    place;
 // 4. the note is removed.
 // If the batch of a note is missing, the next start repeats steps 2 to 4.
+//
+// Every batch head contains the floor, the term and the vote, so the newest head after the damage
+// supplies them. If no head survives, the member refuses to start. The commit index is taken from
+// before the damage, because a later one may refer to entries that replaced ours.
+//
+// If the log is damaged again during a repair, the two floors can combine into one that no entry
+// reaches. The member then enters the next term without voting, and the resulting election commits
+// an entry above the floor.
 import { LogIndex, MemberId, noMember, Term } from "../../base/brand.ts";
 import { crc32c } from "../../base/crc.ts";
 import { applyChange, decodeChange, everyVoter } from "../../raft/membership.ts";
