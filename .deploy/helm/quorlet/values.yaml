@@ -96,7 +96,7 @@ recovery:
   # Only tests the recovery, in another installation. That cluster cannot take over the backup.
   drill: false
   # A PersistentVolumeClaim to mount at /backup in every member's pod. If only one node can mount
-  # it, recover with one replica, and scale up when you clear "from".
+  # it, recover with one replica and backup.enabled=false, and scale up when you clear "from".
   claim: ""
   # A Secret with environment variables, such as AWS_ACCESS_KEY_ID and HTTPS_PROXY. If "from" equals
   # backup.to, the members also get the proxy, endpoint, region and CA variables of backup.extraEnv.
