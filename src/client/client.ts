@@ -471,7 +471,7 @@ export class Client implements KeyStore, Disposable {
    * const leadership = await client.election("scheduler").campaign("host-1");
    */
   election(name: Bytes): Election {
-    return new Election(this, name);
+    return new Election(this, name, this.#helperStore());
   }
 
   /**
@@ -496,7 +496,9 @@ export class Client implements KeyStore, Disposable {
 
   #helperStore(): HelperStore {
     return {
+      get: this.get.bind(this),
       getAll: this.getAll.bind(this),
+      delete: this.delete.bind(this),
       txn: this.txn.bind(this),
       lease: this.lease.bind(this),
       revokeLease: this.revokeLease.bind(this),

@@ -3,7 +3,10 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, before, describe, test } from "node:test";
 import { freePorts } from "../../bench/harness/ports.ts";
+import { errMessageTooLarge, errNoSpace, errResponseBacklog } from "../../src/base/errors.ts";
+import { isPermanent } from "../../src/client/helpers/backgroundTask.ts";
 import { type Client, Cluster, connect, type LeaderTerm, op } from "../../src/quorlet.ts";
+import { errTooManyStreams } from "../../src/server/grpc/errors.ts";
 import { type FaultName, type TestCluster, testCluster } from "../../src/testing.ts";
 import { retryTransient, turnsUntil } from "../support/turns.ts";
 
@@ -134,6 +137,11 @@ test("the helpers recover when the cluster returns with other data and lower rev
   await second.client().put("hosts/found", "up");
   await service.leadsWith({ a: "up", found: "up" });
   await service.close();
+});
+
+test("a full disk and an overloaded member are temporary, and an oversized request is not", () => {
+  const errors = [errNoSpace, errResponseBacklog, errTooManyStreams, errMessageTooLarge(2, 1)];
+  assert.deepEqual(errors.map(isPermanent), [false, false, false, true]);
 });
 
 test("the helpers need only their own keys, and stop when a permission is denied", async (t) => {

@@ -1,12 +1,19 @@
 // Registrations, leader loops and live views, with Quorlet and with etcd.
 import assert from "node:assert/strict";
-import { once } from "node:events";
+import { getEventListeners, once } from "node:events";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { z } from "zod";
-import { type Client, json, type LeaderTerm, op, type ViewChange } from "../../src/quorlet.ts";
+import {
+  type CallError,
+  type Client,
+  json,
+  type LeaderTerm,
+  op,
+  type ViewChange,
+} from "../../src/quorlet.ts";
 import { withEachServer } from "../support/clientServers.ts";
-import { turnsUntil } from "../support/turns.ts";
+import { retryTransient, turnsUntil } from "../support/turns.ts";
 
 withEachServer(({ server, client: root }) => {
   let spaces = 0;
@@ -59,7 +66,12 @@ withEachServer(({ server, client: root }) => {
     const waiting = client.register("k", "second", collect(errors));
     await turnsUntil(() => errors.length > 0, "the conflict is reported");
     assert.match(errors.join(), /^key "k" belongs to lease \w+; waiting until it is released$/);
-    await assert.rejects(client.register("k", "third", { timeoutMs: 20 }), { reason: "deadline" });
+    await retryTransient(async () => {
+      await assert.rejects(client.register("k", "third", { timeoutMs: 50 }), (error: CallError) => {
+        assert.match(`${error.reason} ${error.cause}`, /^deadline .* belongs to lease/);
+        return true;
+      });
+    }, "a timeout has the conflict as its cause");
     assert.equal((await client.get("k"))?.version, 1);
     await first.close();
     await using second = await waiting;
@@ -88,6 +100,18 @@ withEachServer(({ server, client: root }) => {
     await loop.close();
     await loop.done;
     assert.equal(await election.leader(), undefined);
+  });
+
+  test("a leader loop deletes its key if that was overwritten without the lease", async () => {
+    const client = newSpace();
+    let terms = 0;
+    const election = client.election("e");
+    await using loop = election.lead("a", ({ signal }) => ++terms && once(signal, "abort"));
+    await turnsUntil(() => loop.isLeader, "the first term");
+    const { key } = (await election.leader()) ?? assert.fail();
+    await client.put(key, "without a lease");
+    await turnsUntil(() => terms === 2, "the second term");
+    assert.equal(await client.get(key), undefined);
   });
 
   test("a leader loop repeats a function that returns, and ends with its error", async () => {
@@ -127,9 +151,25 @@ withEachServer(({ server, client: root }) => {
     const { header } = await client.put("outside the view", "");
     await view.waitFor(header.revision);
     assert.equal(view.revision, header.revision);
-    await assert.rejects(view.waitFor(header.revision + 9, { timeoutMs: 1 }), {
+    await view.waitFor((await client.delete("n/absent")).header.revision);
+    const { signal } = new AbortController();
+    await assert.rejects(view.waitFor(header.revision + 9, { timeoutMs: 1, signal }), {
       reason: "deadline",
     });
+    assert.deepEqual(getEventListeners(signal, "abort"), []);
+  });
+
+  test("a view does not call a listener that was removed", async () => {
+    const client = newSpace();
+    await using view = await client.view("");
+    const calls: string[] = [];
+    view.on("change", () => {
+      calls.push("first");
+      removeSecond();
+    });
+    const removeSecond = view.on("change", () => calls.push("second"));
+    await view.waitFor((await client.put("k", "")).header.revision);
+    assert.deepEqual(calls, ["first"]);
   });
 
   test("the helpers end without an error when their signal aborts or their client closes", async () => {
@@ -156,12 +196,11 @@ withEachServer(({ server, client: root }) => {
     await assert.rejects(root().register("k", "v", { ttl: -1 }), RangeError);
     await assert.rejects(root().view("v", { signal: AbortSignal.abort() }), { reason: "aborted" });
     await assert.rejects(root().view("v", { codec: json as never }), TypeError);
-    assert.throws(
-      () =>
-        root()
-          .election("e")
-          .lead("v", undefined as never),
-      /run must be a function/,
-    );
+    await assert.rejects(root().view("v", { timeoutMs: Number.NaN }), /timeoutMs must be/);
+    const signal = new AbortController() as never;
+    await assert.rejects(root().view("v", { signal }), /signal must be an AbortSignal/);
+    const election = root().election("e");
+    assert.throws(() => election.lead("v", () => {}, { ttl: -1 }), RangeError);
+    assert.throws(() => election.lead("v", undefined as never), /run must be a function/);
   });
 });

@@ -31,11 +31,16 @@ const errNotElected = new EtcdError(StatusCode.failedPrecondition, "election: no
 export class Election {
   readonly #client: KeyStore;
   readonly #name: Bytes;
+  readonly #helperStore: KeyStore;
 
-  /** @internal */
-  constructor(client: KeyStore, name: Bytes) {
+  /**
+   * @param helperStore the same client for leader loops, whose watches do not resume.
+   * @internal
+   */
+  constructor(client: KeyStore, name: Bytes, helperStore: KeyStore = client) {
     this.#client = client;
     this.#name = name;
+    this.#helperStore = helperStore;
   }
 
   /** Waits until this client is the leader. `value` is published then. */
@@ -64,7 +69,9 @@ export class Election {
    * await loop.done;
    */
   lead(value: Bytes, run: (term: LeaderTerm) => unknown, options: LeadOptions = {}): LeaderLoop {
-    return new LeaderLoop({ store: this.#client, election: this, value, run }, options);
+    const store = this.#helperStore;
+    const election = new Election(store, toBytes(this.#name, "name"));
+    return new LeaderLoop({ store, election, value, run }, options);
   }
 
   /** The leader's key and value; undefined if there is no leader. */

@@ -6,18 +6,18 @@ import {
   errCompacted,
   errFutureRevision,
   errInvalidAuthToken,
-  errNoSpace,
   StatusCode,
 } from "../../base/errors.ts";
 import { CallError, callAborted, isClosed } from "../callError.ts";
-import { Backoff, pause, type WaitOptions, within } from "../connection/retry.ts";
+import { Backoff, pause, type WaitOptions, within, withTimeout } from "../connection/retry.ts";
 import { describe } from "../numbers.ts";
 import { realTime } from "../platform.ts";
 
 export interface HelperOptions {
   /**
    * Receives each error after which the helper continues, such as an outage, a full disk or a lost
-   * lease. An error that stops the helper rejects `done` instead.
+   * lease. An error that stops the helper rejects `done` instead. Without this function, such errors
+   * are not shown anywhere. If it throws, that is an uncaught exception.
    */
   readonly onError?: (error: Error) => void;
   /** Aborting it closes the helper. */
@@ -37,22 +37,17 @@ const permanentCodes: readonly StatusCode[] = [
   StatusCode.invalidArgument,
   StatusCode.permissionDenied,
   StatusCode.unauthenticated,
-  StatusCode.resourceExhausted,
   StatusCode.outOfRange,
   StatusCode.unimplemented,
 ];
 /** These have one of the codes above, but a later attempt can succeed. */
-const temporaryErrors = [
-  errNoSpace,
-  errCompacted,
-  errFutureRevision,
-  errInvalidAuthToken,
-  errAuthOldRevision,
-];
+const temporaryErrors = [errCompacted, errFutureRevision, errInvalidAuthToken, errAuthOldRevision];
 
 /** Whether the request itself is invalid or forbidden, so that repeating it cannot help. */
 export function isPermanent(error: unknown): boolean {
   if (!(error instanceof EtcdError)) return true;
+  // The other errors with this code are a full disk and the limits of an overloaded member.
+  if (error.code === StatusCode.resourceExhausted) return error.message.includes("larger than max");
   if (temporaryErrors.some(({ message }) => error.message.startsWith(message))) return false;
   return permanentCodes.includes(error.code);
 }
@@ -76,9 +71,14 @@ export class BackgroundTask {
   /** Like `done`, but never rejects. Waiting for it does not hide an unhandled failure. */
   readonly #ended: Promise<void>;
   #failure: { readonly error: unknown } | undefined;
+  #lastReported: Error | undefined;
 
   constructor(steps: TaskSteps, options: HelperOptions) {
     if (options.onError !== undefined) requireFunction("onError", options.onError);
+    const { signal } = options;
+    if (signal && typeof signal.addEventListener !== "function") {
+      throw new TypeError(`signal must be an AbortSignal; received ${describe(signal)}`);
+    }
     this.#name = steps.name;
     this.#options = options;
     // The first attempt must not start before the owner's constructor has finished.
@@ -106,6 +106,7 @@ export class BackgroundTask {
 
   report(error: unknown): void {
     const reported = isError(error) ? error : new Error(String(error), { cause: error });
+    this.#lastReported = reported;
     // An exception in the callback must not be taken for a failure of the attempt.
     queueMicrotask(() => this.#options.onError?.(reported));
   }
@@ -116,17 +117,19 @@ export class BackgroundTask {
   }
 
   /** Waits for a condition, and rejects if the task stops first. */
-  async until(isMet: () => boolean, options: WaitOptions): Promise<void> {
-    let check = (): void => {};
-    const met = new Promise<void>((resolve, reject) => {
-      check = () => {
-        if (isMet()) resolve();
-        else if (!this.isRunning) reject(this.#stopReason());
-      };
+  until(isMet: () => boolean, options: WaitOptions): Promise<void> {
+    return withTimeout(options, async (wait) => {
+      let check = (): void => {};
+      const met = new Promise<void>((resolve, reject) => {
+        check = () => {
+          if (isMet()) resolve();
+          else if (!this.isRunning) reject(this.#stopReason());
+        };
+      });
+      this.#waiters.add(check);
+      check();
+      await within(met, wait).finally(() => this.#waiters.delete(check));
     });
-    this.#waiters.add(check);
-    check();
-    await within(met, options).finally(() => this.#waiters.delete(check));
   }
 
   /** Like `until`, but closes the task on failure, because the caller will not receive the helper. */
@@ -134,6 +137,8 @@ export class BackgroundTask {
     try {
       await this.until(isMet, timeoutMs === undefined ? {} : { timeoutMs });
     } catch (error) {
+      const isLate = error instanceof CallError && error.reason === "deadline";
+      if (isLate && this.#lastReported !== undefined) error.cause = this.#lastReported;
       this.done.catch(() => {});
       await this.close();
       throw error;

@@ -1,8 +1,8 @@
-// The part of the client that registrations and live views use.
+// The part of the client that registrations, leader loops and live views use.
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import type { CallOptions } from "../connection/channel.ts";
 
-export interface HelperStore extends Pick<KeyStore, "getAll" | "txn" | "lease"> {
+export interface HelperStore extends KeyStore {
   /**
    * This watch fails when it is interrupted, instead of resuming. The helper can then report the
    * outage, and check that the cluster was not restored to an earlier revision meanwhile.

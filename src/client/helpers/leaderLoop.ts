@@ -7,7 +7,10 @@ import type { KeyStore } from "../concurrency/keyStore.ts";
 import type { Lease } from "../concurrency/lease.ts";
 import { ttlDefault } from "../concurrency/lock.ts";
 import { anyOf } from "../concurrency/queue.ts";
+import type { CallOptions } from "../connection/channel.ts";
+import { ttlSecOf } from "../numbers.ts";
 import { type Bytes, toBytes } from "../requests.ts";
+import { op } from "../txn.ts";
 import { checkWriteOptions, type OptionsOf } from "../unknownOptions.ts";
 import {
   BackgroundTask,
@@ -31,12 +34,15 @@ export interface LeaderTerm {
   readonly signal: AbortSignal;
   /** A condition for transactions that only this leader may commit: `txn().if(held)`. */
   readonly held: Compare;
-  /** A fencing token for other systems, which increases from leader to leader. */
+  /**
+   * A fencing token for other systems. It increases from leader to leader, unless the cluster is
+   * restored to a lower revision.
+   */
   readonly revision: number;
 }
 
 interface LoopParts {
-  readonly store: Pick<KeyStore, "lease">;
+  readonly store: Pick<KeyStore, "lease" | "txn">;
   readonly election: Election;
   readonly value: Bytes;
   readonly run: (term: LeaderTerm) => unknown;
@@ -48,6 +54,8 @@ export class LeaderLoop implements AsyncDisposable {
   readonly #task: BackgroundTask;
   /** The lease of the latest campaign, until it has been revoked. */
   #lease: Lease | undefined;
+  /** The leadership that was won with that lease. */
+  #leadership: Leadership | undefined;
   #term: LeaderTerm | undefined;
 
   /** @internal */
@@ -55,7 +63,7 @@ export class LeaderLoop implements AsyncDisposable {
     checkWriteOptions("election.lead", options, leadOptions);
     requireFunction("run", parts.run);
     this.#parts = { ...parts, value: copyBytes(toBytes(parts.value, "value")) };
-    this.#ttl = options.ttl ?? ttlDefault;
+    this.#ttl = ttlSecOf(options.ttl ?? ttlDefault);
     this.#task = new BackgroundTask(
       {
         name: "leader loop",
@@ -100,6 +108,7 @@ export class LeaderLoop implements AsyncDisposable {
     const lease = await store.lease({ ttl: this.#ttl, timeoutMs: grantTimeoutMs, signal });
     this.#lease = lease;
     const leadership = await election.campaign(value, { lease, signal });
+    this.#leadership = leadership;
     await this.#lead(leadership, signal);
     leadership.lost.throwIfAborted();
     if (!signal.aborted) await this.#resign();
@@ -122,8 +131,17 @@ export class LeaderLoop implements AsyncDisposable {
   }
 
   async #resign(): Promise<void> {
-    await this.#lease?.revoke({ timeoutMs: revokeTimeoutMs });
+    const options = { timeoutMs: revokeTimeoutMs };
+    await Promise.all([this.#deleteLostKey(options), this.#lease?.revoke(options)]);
     this.#lease = undefined;
+    this.#leadership = undefined;
+  }
+
+  /** A key that was overwritten without its lease would block the election for ever. */
+  async #deleteLostKey(options: CallOptions): Promise<void> {
+    if (!this.#leadership?.lost.aborted) return;
+    const { held, key } = this.#leadership;
+    await this.#parts.store.txn().if(held).then(op.delete(key)).commit(options);
   }
 }
 

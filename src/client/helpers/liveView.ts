@@ -29,7 +29,10 @@ export interface ViewOptions<T> extends HelperOptions {
    * error and the key keeps its last valid value. Default: UTF-8 text.
    */
   readonly codec?: Pick<Codec<T>, "decode">;
-  /** Limits the wait until the keys are first loaded. Default: no limit. */
+  /**
+   * Limits the wait until the keys are first loaded. The error's `cause` is then the last error that
+   * was retried. Default: no limit.
+   */
   readonly timeoutMs?: number;
 }
 
@@ -50,7 +53,10 @@ export interface ViewChange<T> {
 
 /** The events of a view, with the argument of their listeners. */
 export interface ViewEvents<T> {
-  /** The view has applied one transaction, or the differences that it found by reloading. */
+  /**
+   * The view has applied one transaction, or the differences that it found by reloading. A write of
+   * the same value is not a change.
+   */
   readonly change: readonly ViewChange<T>[];
   /** The new value of `isConnected`. */
   readonly connection: boolean;
@@ -71,10 +77,11 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   readonly #stored = new Map<string, string>();
   readonly #listeners: Listeners<T> = { change: new Set(), connection: new Set() };
   #revision = 0;
-  /** Identifies the data that `#revision` belongs to. */
-  #history: string | undefined;
+  /** The ID of the data that `#revision` belongs to. */
+  #historyId: string | undefined;
   #isConnected = false;
-  #check: Promise<void> | undefined;
+  /** The running call of `#skipAhead`, which all waiters share. */
+  #skipping: Promise<void> | undefined;
 
   private constructor(store: HelperStore, prefix: Bytes, options: ViewOptions<T>) {
     this.#store = store;
@@ -151,7 +158,10 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     for (const [key, value] of this.#values) visit.call(thisArg, value, key, this);
   }
 
-  /** @returns a function that removes the listener. */
+  /**
+   * Adds a listener. If it throws, that is an uncaught exception, as with an `EventTarget`.
+   * @returns a function that removes the listener.
+   */
   on<E extends keyof ViewEvents<T>>(
     event: E,
     listener: (event: ViewEvents<T>[E]) => void,
@@ -165,15 +175,17 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   }
 
   /**
-   * Waits until the view has reached a revision, such as the `header.revision` of a write. The
-   * write need not have changed a key of the view.
+   * Waits until the view is connected and has reached a revision, such as the `header.revision` of a
+   * write. The write need not have changed a key of the view.
    */
   async waitFor(revision: number, options: WaitOptions = {}): Promise<void> {
     warnUnknownOptions("view.waitFor", options, waitOptions);
     requiredInteger("revision", revision);
     const ended = new AbortController();
-    void this.#checkUntil(ended.signal);
-    await this.#task.until(() => this.#revision >= revision, options).finally(() => ended.abort());
+    void this.#skipAheadUntil(ended.signal);
+    // The revision of a disconnected view may be from before a restore, and thus too high.
+    const isReached = (): boolean => this.#isConnected && this.#revision >= revision;
+    await this.#task.until(isReached, options).finally(() => ended.abort());
   }
 
   /** Stops following changes. The contents remain readable. */
@@ -192,15 +204,16 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
       this.#store.historyId({ signal }),
     ]);
     // A cluster that was restored or has lost its data may repeat revisions, so read it again.
-    const history = `${header.clusterId}/${historyId}`;
-    const resumes = history === this.#history && header.revision >= this.#revision;
-    if (!resumes) this.#history = undefined;
+    // etcd has no history ID, so it may have been restored during any interruption.
+    const isSameHistory = historyId !== undefined && historyId === this.#historyId;
+    const resumes = isSameHistory && header.revision >= this.#revision;
+    if (!resumes) this.#historyId = undefined;
     this.#setConnected(resumes);
     const options = { signal, ...(resumes && { from: this.#revision + 1 }) };
     for await (const batch of followRange(this.#store, range, options)) {
       // `#skipAhead` may have passed this batch.
       if (this.#isConnected && batch.revision <= this.#revision) continue;
-      this.#history = history;
+      this.#historyId = historyId;
       this.#apply(batch);
       this.#setConnected(true);
     }
@@ -255,14 +268,14 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     return equalBytes(utf8Bytes(name), bytes) ? name : undefined;
   }
 
-  async #checkUntil(signal: AbortSignal): Promise<void> {
+  async #skipAheadUntil(signal: AbortSignal): Promise<void> {
     for (const backoff = new Backoff(); ; ) {
       await pause(eventWaitMs + backoff.failed(), signal);
       if (signal.aborted) return;
       // An outage also ends the watch, which reports it.
-      this.#check ??= this.#skipAhead().catch(() => {});
-      await this.#check;
-      this.#check = undefined;
+      this.#skipping ??= this.#skipAhead().catch(() => {});
+      await this.#skipping;
+      this.#skipping = undefined;
     }
   }
 
@@ -284,10 +297,14 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     if (isConnected === this.#isConnected) return;
     this.#isConnected = isConnected;
     this.#emit("connection", isConnected);
+    this.#task.notify();
   }
 
   /** The listeners run before the next batch is applied, and their exceptions do not stop the view. */
   #emit<E extends keyof ViewEvents<T>>(name: E, event: ViewEvents<T>[E]): void {
-    for (const listener of this.#listeners[name]) queueMicrotask(() => listener(event));
+    const listeners = this.#listeners[name];
+    for (const listener of listeners) {
+      queueMicrotask(() => listeners.has(listener) && listener(event));
+    }
   }
 }

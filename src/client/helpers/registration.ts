@@ -6,6 +6,7 @@ import type { Lease } from "../concurrency/lease.ts";
 import { ttlDefault } from "../concurrency/lock.ts";
 import { anyOf, isLeaseGone, reasonOf } from "../concurrency/queue.ts";
 import type { WaitOptions } from "../connection/retry.ts";
+import { ttlSecOf } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import { type Bytes, quoteKey, toBytes } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
@@ -24,7 +25,10 @@ import type { HelperStore } from "./helperStore.ts";
 export interface RegisterOptions extends HelperOptions {
   /** Seconds until the key disappears if the process fails. Default 10. */
   readonly ttl?: number;
-  /** Limits the wait until the key is first written. Default: no limit. */
+  /**
+   * Limits the wait until the key is first written. The error's `cause` is then the last error that
+   * was retried. Default: no limit.
+   */
   readonly timeoutMs?: number;
 }
 
@@ -51,8 +55,8 @@ export class Registration implements AsyncDisposable {
   #rejected: { readonly sequence: number; readonly error: unknown } | undefined;
   #updated = new AbortController();
   #lease: Lease | undefined;
-  /** Our leases that the key may be attached to. A lost lease can outlive an outage. */
-  #leaseIds: readonly bigint[] = [];
+  /** Our lease that the key was last seen with. It may be a lost one that outlived an outage. */
+  #keyLeaseId: bigint | undefined;
   #isPresent = false;
   #revision = 0;
 
@@ -60,7 +64,7 @@ export class Registration implements AsyncDisposable {
     this.#store = store;
     this.#key = copyBytes(toBytes(key, "key"));
     this.#wanted = { bytes: copyBytes(toBytes(value, "value")), sequence: 0 };
-    this.#ttl = options.ttl ?? ttlDefault;
+    this.#ttl = ttlSecOf(options.ttl ?? ttlDefault);
     this.#task = new BackgroundTask(
       {
         name: "registration",
@@ -102,7 +106,8 @@ export class Registration implements AsyncDisposable {
   /**
    * Changes the value, and resolves when it or a later one is stored. After a timeout or abort,
    * the registration continues to write it.
-   * @throws {CallError} if the cluster rejects the value, which leaves the previous one in place.
+   * @throws {CallError} if the cluster rejects the value, or a later one that replaced it before it
+   * was written. The last stored value then stays.
    */
   async update(value: Bytes, options: WaitOptions = {}): Promise<void> {
     checkWriteOptions("registration.update", options, waitOptions);
@@ -125,13 +130,13 @@ export class Registration implements AsyncDisposable {
     return this.close();
   }
 
-  /** Returns if another client wrote the key first, or has given it up. */
+  /** Returns to start again after a failed write, or when another owner has released the key. */
   async #keep(signal: AbortSignal): Promise<void> {
     for (;;) {
       const { pairs, header } = await this.#store.getAll(this.#key, { signal });
       const [pair] = pairs;
-      this.#leaseIds = this.#leaseIds.filter((id) => id === pair?.lease);
-      this.#isPresent = this.#leaseIds.length > 0;
+      this.#keyLeaseId = [this.#lease?.id, this.#keyLeaseId].find((id) => id === pair?.lease);
+      this.#isPresent = this.#keyLeaseId !== undefined;
       if (pair !== undefined && pair.lease !== noLease && !this.#isPresent) {
         return await this.#waitForOwner(pair.lease, header.revision, signal);
       }
@@ -166,7 +171,6 @@ export class Registration implements AsyncDisposable {
     const value = this.#wanted;
     let revision = pair?.modRevision ?? 0;
     if (pair?.lease !== lease.id || !equalBytes(pair.value, value.bytes)) {
-      this.#leaseIds = [...new Set([...this.#leaseIds, lease.id])];
       const result = await this.#store
         .txn()
         .if(compare(this.#key).modRevision("=", revision))
@@ -176,6 +180,7 @@ export class Registration implements AsyncDisposable {
       if (!result?.succeeded) return undefined;
       revision = result.header.revision;
     }
+    this.#keyLeaseId = lease.id;
     this.#stored = value;
     this.#revision = revision;
     this.#isPresent = true;
@@ -220,10 +225,10 @@ export class Registration implements AsyncDisposable {
 
   async #revoke(): Promise<void> {
     const options = { timeoutMs: revokeTimeoutMs };
-    const earlier = this.#leaseIds.filter((id) => id !== this.#lease?.id);
+    const earlier = this.#keyLeaseId === this.#lease?.id ? undefined : this.#keyLeaseId;
     await Promise.all([
       this.#lease?.revoke(options),
-      ...earlier.map((id) => this.#store.revokeLease(id, options)),
+      earlier !== undefined && this.#store.revokeLease(earlier, options),
     ]);
   }
 }
