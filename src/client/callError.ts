@@ -28,7 +28,10 @@ interface CallErrorDetails {
   readonly cause?: unknown;
 }
 
-/** `code` and `message` are etcd's. The first line of `stack` also names the operation. */
+/**
+ * `code` and `message` are etcd's, except for the message of an abort, whose `cause` is the reason
+ * of the signal. The first line of `stack` also names the operation.
+ */
 export class CallError extends EtcdError {
   readonly reason: FailureReason;
   /** Whether a write may have taken effect or may still do so. */

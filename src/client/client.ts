@@ -274,6 +274,7 @@ export class Client implements KeyStore, Disposable {
 
   /**
    * Returns the changes of a key since the last compaction, oldest first, including deletions.
+   * This also works with etcd, which records no times.
    * @example
    * for (const { time, pair } of await client.history("port")) console.log(time, pair.text());
    */
@@ -297,7 +298,11 @@ export class Client implements KeyStore, Disposable {
 
   /**
    * Restores a range to an earlier revision or time: modified and deleted keys get their old values,
-   * and newer keys are deleted. Keys that are written concurrently are left unchanged.
+   * and newer keys are deleted. Keys that are written concurrently are left unchanged, and so are
+   * keys with leases unless `includeLeased` is set.
+   *
+   * A revert is not atomic. It first reads all changes, up to a limit of 1 GiB, and then writes up
+   * to 100 keys per transaction. A timeout or abort does not roll back committed transactions.
    * @example
    * await client.revert({ prefix: "config/" }, { revision: 42 });
    */
@@ -360,7 +365,8 @@ export class Client implements KeyStore, Disposable {
   }
 
   /**
-   * Grants a lease and keeps it alive.
+   * Grants a lease and keeps it alive. If a lease is granted despite a timeout or abort, it expires
+   * after its TTL.
    * @example
    * const lease = await client.lease({ ttl: 10 });
    * await client.put("web/1", "up", { lease: lease.id });
@@ -382,7 +388,7 @@ export class Client implements KeyStore, Disposable {
   }
 
   /**
-   * Renews a lease once for its whole TTL.
+   * Renews a lease once for its whole TTL. After a timeout or abort, it may have been renewed.
    * @returns the TTL in seconds; -1 if the lease does not exist.
    * @example
    * const hasExpired = (await client.renewLease(id)) === -1;
@@ -393,7 +399,8 @@ export class Client implements KeyStore, Disposable {
   }
 
   /**
-   * Revokes a lease, which also deletes its keys. Succeeds if the lease no longer exists.
+   * Revokes a lease, which also deletes its keys. Succeeds if the lease no longer exists. After a
+   * timeout or abort, it may have been revoked.
    * @example
    * await client.revokeLease(id);
    */
@@ -426,7 +433,7 @@ export class Client implements KeyStore, Disposable {
   }
 
   /**
-   * Acquires a lock without waiting.
+   * Acquires a lock without waiting for its holder. The default timeout is five seconds.
    * @returns undefined if the lock is held.
    * @example
    * await using lock = await client.tryLock("job");
@@ -476,7 +483,8 @@ export class Client implements KeyStore, Disposable {
 
   /**
    * Writes a key and keeps it present until the registration is closed or the process ends. If the
-   * key is attached to another client's lease, this waits until it is released.
+   * key is attached to another client's lease, this waits until it is released. A timeout or abort
+   * closes the registration.
    * @example
    * await using registration = await client.register("web/host-1", "10.0.0.1:80");
    */
@@ -485,7 +493,8 @@ export class Client implements KeyStore, Disposable {
   }
 
   /**
-   * Loads the keys below a prefix into a read-only map, and keeps it current.
+   * Loads the keys below a prefix into a read-only map, and keeps it current. The keys of the map
+   * omit the prefix, and must be UTF-8. A timeout or abort closes the view.
    * @example
    * await using limits = await client.view("limits/", { codec: json(z.number()) });
    * console.log(limits.get("requests")); // the value of limits/requests
@@ -530,7 +539,8 @@ export class Client implements KeyStore, Disposable {
 
   /**
    * Returns the random ID of the cluster's data, which changes when the cluster is restored or starts
-   * empty. It is undefined for etcd, and until a member of release 0.5.0 has led the cluster.
+   * empty. It is undefined for etcd, and until a member of release 0.5.0 has led the cluster. The
+   * read is linearizable.
    * @example
    * const historyId = await client.historyId();
    */

@@ -34,7 +34,13 @@ interface SchemaInput<Input> {
 /**
  * Creates a JSON codec, optionally validated by a Standard Schema (Zod, Valibot, ArkType).
  * `encode` takes the schema's input and `decode` returns its output, so a transform takes effect
- * once. `encode` throws a TypeError for a value that `decode` could not read back.
+ * once: if the schema converts seconds to milliseconds, you write 5 and read 5000. Convert such a
+ * value back before you write it again.
+ *
+ * The codec stores the schema's output, with defaults filled in and unknown fields stripped, if
+ * reading it yields the same value. Otherwise it stores the input. `encode` throws a TypeError for a
+ * value that `decode` could not read back, such as a `Date` for `z.date()`. Validation errors name
+ * the path within the value, and `pair.as(codec)` adds the key.
  * @example
  * const config = json(z.object({ port: z.number() }));
  * await client.put("config", config.encode({ port: 80 }));

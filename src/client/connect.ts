@@ -41,7 +41,10 @@ const connectOptions: OptionsOf<ConnectOptions> = {
 /**
  * Connects to members of Quorlet or any etcd cluster. An address is `host:port` or a URL. With http
  * and https, the client uses a WebSocket if the server supports it, otherwise gRPC. With ws and
- * wss, it uses only a WebSocket. Lost connections are opened again automatically.
+ * wss, it uses only a WebSocket. `addresses` can also be one comma-separated string.
+ *
+ * The client connects in the background, and opens lost connections again. Close it with `close` or
+ * a `using` declaration.
  *
  * @throws {TypeError} if an address is invalid, and OpenSSL's errors for invalid certificates.
  */

@@ -70,10 +70,12 @@ export class Maintenance {
     );
   }
 
+  /** Removes a member permanently. */
   async removeMember(id: bigint, options?: CallOptions): Promise<readonly ClusterMember[]> {
     return await this.#changeMembers("MemberRemove", { id, peerUrls: [] }, options);
   }
 
+  /** Changes the peer URLs of a member. */
   async updateMember(
     id: bigint,
     peerUrls: readonly string[],
@@ -97,6 +99,7 @@ export class Maintenance {
     await this.#call("Defragment", emptyBytes, options);
   }
 
+  /** Hashes the keys up to a revision, by default the current one, for comparing members. */
   async hash(revision = 0, options?: CallOptions): Promise<HashResult> {
     const request = encodeHashKvRequest(this.#writer, {
       revision: integerOf("revision", revision),
@@ -106,6 +109,7 @@ export class Maintenance {
     return { hash, compactRevision };
   }
 
+  /** Lists the active alarms. */
   alarms(options?: CallOptions): Promise<readonly Alarm[]> {
     return this.#alarm({ action: AlarmAction.get, memberId: 0n, alarm: AlarmKind.none }, options);
   }

@@ -13,10 +13,17 @@ import {
 import { describe, integerOf, oneOf } from "./numbers.ts";
 import { suggestName, warnUnknownOptions } from "./unknownOptions.ts";
 
-/** A key or a value. Strings are encoded as UTF-8. */
+/**
+ * A key or a value. Strings are encoded as UTF-8, in which unpaired surrogates become U+FFFD, so
+ * pass binary keys as bytes.
+ */
 export type Bytes = string | Uint8Array | ArrayBuffer;
 
-/** A single key or a range of keys in byte order. The forms cannot be combined. */
+/**
+ * A single key or a range of keys in byte order. An empty prefix matches every key. A range that
+ * mixes forms, misspells a field or has an undefined bound causes a TypeError, as do
+ * `{ prefix: "a/", all: false }` and `{ from: "a", to: undefined }`.
+ */
 export type KeyRange =
   | Bytes
   | { readonly prefix: Bytes }
@@ -35,15 +42,22 @@ export interface RangeOptions {
   readonly order?: keyof typeof SortOrder;
   /** Read from the connected member without a quorum. The result may be stale. */
   readonly serializable?: boolean;
+  /** Omit the values. */
   readonly keysOnly?: boolean;
+  /** Return only `count`, and no pairs. */
   readonly countOnly?: boolean;
+  /** Select the keys that were last modified at or after this revision. */
   readonly minModRevision?: number;
+  /** Select the keys that were last modified at or before this revision. */
   readonly maxModRevision?: number;
+  /** Select the keys that were created at or after this revision. */
   readonly minCreateRevision?: number;
+  /** Select the keys that were created at or before this revision. */
   readonly maxCreateRevision?: number;
 }
 
 export interface PutOptions {
+  /** Attach the key to the lease with this ID. */
   readonly lease?: bigint;
   /** Return the previous pair. */
   readonly previous?: boolean;
@@ -54,7 +68,10 @@ export interface PutOptions {
 }
 
 export interface WriteOptions extends PutOptions {
-  /** Seconds until the key expires. It gets a new lease, which is not kept alive. */
+  /**
+   * Seconds until the key expires. It gets a new lease, which takes one extra request and is not
+   * kept alive. Writing the key again without `ttl` makes it permanent. This also works with etcd.
+   */
   readonly ttl?: number;
 }
 

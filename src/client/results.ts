@@ -116,6 +116,7 @@ function readable(name: string, bytes: Uint8Array): Readonly<Record<string, stri
   }
 }
 
+/** `JSON.stringify` writes the 64-bit IDs of all results as decimal strings. */
 export interface Header {
   readonly clusterId: bigint;
   /** The member that responded. */

@@ -19,7 +19,10 @@ import { parsed } from "./results.ts";
 export type PointInTime = Date | string;
 
 export interface TimeOptions {
-  /** Use the revision that was current at this time, to within a second. Excludes `revision`. */
+  /**
+   * Use the revision that was current at this time, to within a second, instead of `revision`. This
+   * takes one extra request, and does not work with etcd or inside a transaction.
+   */
   readonly at?: PointInTime;
 }
 

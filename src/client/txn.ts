@@ -51,7 +51,10 @@ export interface Comparison {
   lease(relation: Relation, value: bigint): Compare;
 }
 
-/** Starts a condition on one key, for `txn().if()`. */
+/**
+ * Starts a condition on one key, for `txn().if()`. An undefined operand causes a TypeError; to test
+ * for a missing key, compare its version with 0.
+ */
 export function compare(key: Bytes): Comparison {
   const row = (
     target: keyof typeof CompareTarget,

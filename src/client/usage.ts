@@ -1,5 +1,5 @@
-// Reads the stored bytes by prefix. A member counts them itself. For etcd and older members, which
-// lack that call, the client reads the current keys and values and counts those.
+// Reads the stored bytes by prefix. A member counts them itself. For etcd and releases before 0.4.0,
+// which lack that call, the client reads the current keys and values and counts those.
 import { base64Of, fromLatin1, spanOf, toLatin1, utf8Bytes, utf8Text } from "../base/bytes.ts";
 import { EtcdError, StatusCode } from "../base/errors.ts";
 import {
@@ -40,7 +40,7 @@ export const usageOptions: OptionsOf<UsageOptions> = {
   ...waitOptions,
 };
 
-/** Bytes are those of keys and values. The history is unknown for etcd and older members. */
+/** Bytes are those of keys and values. The history is unknown for etcd and before 0.4.0. */
 export interface UsageTotal {
   readonly keys: number;
   readonly liveBytes: number;

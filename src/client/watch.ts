@@ -21,6 +21,7 @@ export interface WatchOptions extends IterationOptions {
   readonly from?: number;
   /** Include the previous pair in events. */
   readonly previous?: boolean;
+  /** Omit puts or deletions. */
   readonly filters?: readonly (keyof typeof WatchFilter)[];
   /** Periodically yield a batch without events from `batches` while nothing changes. */
   readonly progress?: boolean;
@@ -107,7 +108,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   }
 
   /**
-   * Waits until a member has accepted the watch.
+   * Waits until a member has accepted the watch. After a timeout or abort, the watch stays open.
    *
    * @returns the first revision that is guaranteed to be received. A watch without `from` starts
    * there, so it receives everything that is written after this resolves.

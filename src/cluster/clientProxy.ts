@@ -36,7 +36,10 @@ interface Binding {
 const noFaults: ProxyConditions = { isIsolated: false, delay: undefined };
 const newCounter = (): Int32Array => new Int32Array(new SharedArrayBuffer(4));
 
-/** Each method resolves when its fault has taken effect. Faults last until `heal`. */
+/**
+ * Each method resolves when its fault has taken effect. Faults last until `heal`. A member list
+ * requested through a proxy has the proxy's endpoints, so clients that discover members stay on it.
+ */
 export class ClientProxy implements AsyncDisposable {
   readonly name: string;
   readonly #parts: ClientProxyParts;
@@ -64,7 +67,7 @@ export class ClientProxy implements AsyncDisposable {
     return this.#requestedLosses - Atomics.load(this.#pendingLosses, 0);
   }
 
-  /** Creates a client that connects through this proxy and closes with it. */
+  /** Creates a client that uses this proxy and closes with it. It trusts a self-signed cluster. */
   client(options: ConnectOptions = {}): Client {
     this.#checkOpen();
     const { tls, credentials } = this.#parts;
@@ -81,13 +84,14 @@ export class ClientProxy implements AsyncDisposable {
 
   /**
    * Stops all traffic without closing a connection, like a network partition. As with TCP, the data
-   * of connections that are still open arrives after `heal`.
+   * of connections that are still open arrives after `heal`. A write that timed out can therefore
+   * still be applied.
    */
   async isolate(): Promise<void> {
     await this.#set({ ...this.#conditions, isIsolated: true });
   }
 
-  /** Delays the traffic in each direction. It replaces an earlier delay. */
+  /** Delays the traffic in each direction, and keeps its order. It replaces an earlier delay. */
   async delay(options: LinkConditions): Promise<void> {
     const delay = conditionsOf("proxy.delay", options);
     if (delay === undefined) throw noConditions("proxy.delay");
@@ -110,7 +114,11 @@ export class ClientProxy implements AsyncDisposable {
 
   /**
    * Applies the next write, and then resets its connection instead of responding. Each call affects
-   * one more write. Requests that fail or write no key do not count.
+   * one more write.
+   *
+   * A write is a successful put, delete, lock or election request, or a transaction whose executed
+   * branch has a put or delete. Reads, watches, lease requests, logins and rejected requests do not
+   * count.
    */
   async loseResponse(): Promise<void> {
     this.#checkOpen();

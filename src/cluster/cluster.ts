@@ -51,7 +51,8 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Starts a cluster in this process and resolves when it accepts writes.
+   * Starts a cluster in this process and resolves when it accepts writes. Startup times out only
+   * after two minutes without progress. An unknown option causes a process warning.
    * @throws {RangeError} if an option has an invalid value.
    * @throws {StartError} or DataDirError if a port or directory cannot be used. All threads are
    * stopped in that case.
@@ -194,7 +195,8 @@ export class Cluster implements AsyncDisposable {
   }
 
   /**
-   * Opens dedicated endpoints for one client, to inject faults between it and the cluster.
+   * Opens dedicated endpoints for one client, to inject faults between it and the cluster. A cluster
+   * can have 64 proxies, each with 256 connections per member.
    * @throws {RangeError} if a member is down or paused, or a port is in use.
    * @example
    * await (await cluster.proxy()).isolate();

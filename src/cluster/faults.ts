@@ -27,6 +27,10 @@ export interface SlowLinkOptions extends LinkConditions {
 /**
  * Members are identified by name, such as "m1", or by index. An unknown member is a RangeError.
  * Faults take effect asynchronously: await `applied` before a request that depends on them.
+ *
+ * Link and disk faults last until `heal`, even across restarts. Disk faults affect the Raft log,
+ * also in memory. Delays are limited to 60,000 ms. A fault that can have no effect, such as a pause
+ * of a member that is down, is a RangeError.
  */
 export class Faults {
   /** @internal */
@@ -95,7 +99,10 @@ export class Faults {
       this.#links.set(link, { isPartitioned: true });
   }
 
-  /** Delays the messages between two members. It replaces earlier conditions of that link. */
+  /**
+   * Delays the messages between two members, and keeps their order. It replaces earlier conditions
+   * of that link.
+   */
   slowLink(from: MemberSelector, to: MemberSelector, options: SlowLinkOptions): void {
     const known = { ...conditionOptions, direction: true } as const;
     const slow = conditionsOf("faults.slowLink", options, known);
@@ -105,7 +112,7 @@ export class Faults {
     for (const link of links) this.#links.set(link, { slow: slow ?? {} });
   }
 
-  /** Partitions two members for the first half of every period. */
+  /** Partitions two members for the first half of every period, by default of 4,000 ms. */
   flap(from: MemberSelector, to: MemberSelector, periodMs = 4_000): void {
     checkDuration("periodMs", periodMs, flapMsMin);
     for (const link of this.#linksOf(from, to, "both")) this.#links.flap(link, periodMs);

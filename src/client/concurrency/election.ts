@@ -169,7 +169,7 @@ export class Leadership implements AsyncDisposable {
   }
 
   /**
-   * Publishes a new value.
+   * Publishes a new value. After a timeout or abort, it may have been published.
    * @throws {EtcdError} if this client is no longer the leader.
    */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
@@ -186,7 +186,10 @@ export class Leadership implements AsyncDisposable {
     throw errNotElected;
   }
 
-  /** Ends the leadership. The next client in the queue becomes the leader. */
+  /**
+   * Ends the leadership. The next client in the queue becomes the leader. After a timeout or abort,
+   * the release continues in the background.
+   */
   resign(options: WaitOptions = {}): Promise<void> {
     return within(this.#ownership.release(), options);
   }

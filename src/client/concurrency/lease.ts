@@ -79,14 +79,20 @@ export class Lease implements AsyncDisposable {
     return this.#lost.signal;
   }
 
-  /** Revokes the lease. When this resolves, the lease and its keys no longer exist. */
+  /**
+   * Revokes the lease. When this resolves, the lease and its keys no longer exist. After a timeout
+   * or abort, it may have been revoked.
+   */
   revoke(options: CallOptions = {}): Promise<void> {
     checkWriteOptions("lease.revoke", options, callOptions);
     for (const dependent of this.dependents) dependent.onLost(errLeaseNotFound);
     return this.#host.revoke(this, options);
   }
 
-  /** Stops keeping the lease alive. It expires unless another client keeps it. */
+  /**
+   * Stops keeping the lease alive. It expires unless another client keeps it. Locks on this lease no
+   * longer watch their keys, and are lost when the TTL elapses.
+   */
   stopKeepAlive(): void {
     this.#host.stopKeepAlive(this);
     for (const dependent of this.dependents) dependent.onKeepAliveStopped();
@@ -102,6 +108,7 @@ export class Lease implements AsyncDisposable {
     this.stopKeepAlive();
   }
 
+  /** Returns the remaining time, and with `keys` also the attached keys. */
   timeToLive(options: { readonly keys?: boolean } & CallOptions = {}): Promise<TimeToLive> {
     warnUnknownOptions("lease.timeToLive", options, timeToLiveOptions);
     return this.#host.timeToLive(this.id, { ...options, keys: options.keys ?? false });

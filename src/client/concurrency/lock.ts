@@ -18,6 +18,10 @@ import type { Lease } from "./lease.ts";
 import { Ownership, type QueueLease } from "./ownership.ts";
 import { anyOf, awaitFirst, enterQueue, isFirst, isLeaseGone, reasonOf } from "./queue.ts";
 
+/**
+ * After a timeout or abort, the client leaves the queue, and waits up to two more seconds for that.
+ * A lock or leadership that is already held is unaffected.
+ */
 export interface LockOptions extends WaitOptions {
   /** Seconds until others can acquire the lock if the holder fails. Default 10. */
   readonly ttl?: number;
@@ -65,7 +69,10 @@ export class Lock implements AsyncDisposable {
     return this.#ownership.held;
   }
 
-  /** Releases the lock. The next client in the queue acquires it. */
+  /**
+   * Releases the lock. The next client in the queue acquires it. After a timeout or abort, the
+   * release continues in the background.
+   */
   async unlock(options: WaitOptions = {}): Promise<void> {
     await within(this.#ownership.release(), options);
   }

@@ -55,14 +55,14 @@ export interface BatchChannelLimits {
   readonly attemptsMax: number;
   /**
    * Default timeout of calls. It is longer than a member's own limit, so that the member can report
-   * the reason.
+   * the reason. Default: 30,000.
    */
   readonly timeoutMsDefault: number;
   /** Default window of streams. */
   readonly windowBytesDefault: number;
   /**
    * Time without a response after which a member counts as silent. Reads and watches then move to
-   * another member or a new connection.
+   * another member or a new connection. Default: 2,000.
    */
   readonly idleTimeoutMs?: number;
   /** @deprecated Use `idleTimeoutMs`. */

@@ -3,14 +3,17 @@ import type { EtcdError } from "../../base/errors.ts";
 import type { Tracer } from "../observe.ts";
 
 export interface CallOptions {
-  /** Milliseconds until the call fails with DEADLINE_EXCEEDED. The channel has a default. */
+  /**
+   * Milliseconds until an attempt fails with DEADLINE_EXCEEDED. Zero or less expires immediately.
+   * Default: the client's `limits.timeoutMsDefault`, which is 30,000 unless it is set.
+   */
   readonly timeoutMs?: number;
   /** Aborting it fails the call with CANCELLED. A request that was sent may still take effect. */
   readonly signal?: AbortSignal;
   /**
    * Milliseconds for which a call is repeated if it failed temporarily and had no effect. This
-   * applies to reads, and to writes that no member accepted. Each attempt has its own timeout. The
-   * channel has a default.
+   * applies to reads, and to writes that no member accepted. Each attempt has its own timeout.
+   * Default: the client's `retryForMs`.
    */
   readonly retryForMs?: number;
   /**
@@ -60,7 +63,7 @@ export interface ClientStream {
   resume(): void;
 }
 
-/** The user for a cluster with authentication. */
+/** The user for a cluster with authentication. The client logs in again when its token expires. */
 export interface Credentials {
   readonly user: string;
   readonly password: string;

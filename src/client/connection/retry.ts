@@ -134,7 +134,11 @@ export async function withTimeout<T>(
 }
 
 export interface IterationOptions extends WaitOptions {
-  /** Limits each wait for the next item, including retries. Time in the loop body does not count. */
+  /**
+   * Limits each wait for the next item, including retries. Time in the loop body does not count. To
+   * limit the total duration, pass `AbortSignal.timeout(ms)` as `signal`. After a timeout or abort,
+   * the iteration fails and its stream is closed.
+   */
   readonly timeoutMs?: number;
 }
 

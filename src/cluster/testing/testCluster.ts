@@ -48,18 +48,23 @@ export interface TestCluster extends AsyncDisposable {
   readonly cluster: Cluster;
   /** Makes leases expire and compacts history without waiting: `await clock.advance("1h")`. */
   readonly clock: ClusterClock;
+  /** Plain data for `keySpace(t, { cluster: handle })` in another process. */
   readonly handle: TestClusterHandle;
   /**
    * Creates a client. With authentication, its user is `who`, by default `root`. It closes with the
    * cluster.
    */
   client(who?: Credentials): Client;
-  /** Opens dedicated endpoints for one client, to inject faults between it and the cluster. */
+  /**
+   * Opens dedicated endpoints for one client, to inject faults between it and the cluster. The
+   * proxy's clients have the same default user as those of `client`.
+   */
   proxy(options?: ProxyOptions): Promise<ClientProxy>;
   /**
    * Injects a fault, which lasts until its `heal` method is called. A leader fault resolves after
    * the failover if the cluster has at least three members.
-   * @throws {RangeError} if the fault can have no effect, such as a partition of a single member.
+   * @throws {RangeError} if the fault can have no effect: `leaderPartition`, `leaderFlap` or
+   * `slowNetwork` with one member, `leaseExpiry` without a lease, or `compaction` without a history.
    */
   injectFault(name: FaultName | LegacyFaultName): Promise<Fault>;
   /** @deprecated Use `injectFault`. */
@@ -71,8 +76,8 @@ export interface TestCluster extends AsyncDisposable {
 const closedHandles = new Set<string>();
 
 /**
- * Starts the cluster of a test run in a global set-up; `keySpace` then uses it. If `close` is not
- * called, the process still ends, with a warning.
+ * Starts the cluster of a test run in a global set-up; `keySpace` then uses it. Test processes find
+ * it through an environment variable. If `close` is not called, the process still ends, with a warning.
  */
 export async function startTestCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   const started = await startCluster(options);
