@@ -1,6 +1,7 @@
 // Help texts: the list of commands, the flags of each one, and suggestions for misspelled words.
 import { type ClientLine, toolAliases } from "./clientLine.ts";
 import type { Topic } from "./command.ts";
+import { detailSections } from "./commandDetails.ts";
 import { groupHelp, groups, unknownCommand } from "./commandGroups.ts";
 import { commandsOf, treeOf } from "./commandTree.ts";
 import type { CommandIo } from "./environment.ts";
@@ -102,6 +103,7 @@ export function commandHelp(
     `Usage:\n  ${wrap([tool, name, row.usage, "[flags]"].filter(Boolean).join(" "), 4)}\n`,
     `Example:\n  ${tool} ${row.example}\n`,
     ...(Object.keys(flags).length === 0 ? [] : [flagSection("Flags", flags)]),
+    ...detailSections(name),
     flagSection(
       "Global flags (also environment variables, such as ETCDCTL_ENDPOINTS)",
       globalFlags,

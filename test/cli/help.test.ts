@@ -5,6 +5,7 @@ import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
+import { commandDetails } from "../../src/cli/commandDetails.ts";
 import { treeOf } from "../../src/cli/commandTree.ts";
 import { overview } from "../../src/cli/help.ts";
 import { helpOf } from "../../src/cli/serve/help.ts";
@@ -45,6 +46,17 @@ test("every setup command has help that fits 80 columns, and a group lists its c
     assert.ok(help.startsWith(summary), name);
     assert.doesNotMatch(help, /^.{81}/m);
     assert.ok(helpOf([name.split(" ")[0] ?? "", "--help"]).includes(name), name);
+  }
+});
+
+test("the details of each command appear in its help, which fits 80 columns", async () => {
+  for (const [name, details] of Object.entries(commandDetails)) {
+    assert.ok(name in treeOf("quorlet"), name);
+    const args = [...name.split(" "), "--help"];
+    const help =
+      name in setupCommands ? helpOf(args) : (await ownCtl({ tool: "quorlet", args })).stdout;
+    assert.doesNotMatch(help, /^.{81}/m);
+    for (const text of details.flat(2)) assert.ok(help.replace(/\s+/g, " ").includes(text), text);
   }
 });
 

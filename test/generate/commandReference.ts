@@ -1,14 +1,15 @@
 // Generates the manual's list of commands from the tree that `--help` also uses.
 import type { CommandRow } from "../../src/cli/command.ts";
+import { commandDetails, type Detail } from "../../src/cli/commandDetails.ts";
 import { treeOf } from "../../src/cli/commandTree.ts";
 import type { FlagTable } from "../../src/cli/flags/flag.ts";
-import { blocks, code, codeList, flagTable, plain } from "./markdown.ts";
+import { blocks, code, codeList, flagTable, plain, table } from "./markdown.ts";
 
 const head = `# Commands
 
 This page is generated from the definitions that \`quorlet COMMAND --help\` prints. Commands that connect to a cluster with etcdctl's
 syntax also accept the [connection and output flags](flags.md#client-commands). The [command line reference](command-line.md)
-describes their behaviour, and \`quorlet bench\` has [a page of its own](bench.md).
+describes what they have in common, and \`quorlet bench\` has [a page of its own](bench.md).
 `;
 
 const baseFlagLinks = {
@@ -19,6 +20,12 @@ const baseFlagLinks = {
 async function ownFlags(row: CommandRow): Promise<FlagTable> {
   if (row.syntax === "delegated") return {};
   return row.syntax === "server" ? row.flags : (await row.load()).flags;
+}
+
+function detailBlock(detail: Detail): string {
+  if (typeof detail === "string") return plain(detail);
+  const rows = detail.map(([term, meaning]) => [codeList(term.split(", ")), plain(meaning)]);
+  return table(["Name", "Details"], rows);
 }
 
 async function section([name, row]: readonly [string, CommandRow]): Promise<string> {
@@ -40,6 +47,7 @@ async function section([name, row]: readonly [string, CommandRow]): Promise<stri
       .filter(Boolean)
       .join(""),
     Object.keys(flags).length === 0 ? "" : flagTable(flags),
+    ...(commandDetails[name] ?? []).map(detailBlock),
   );
 }
 

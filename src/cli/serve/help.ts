@@ -1,6 +1,7 @@
 // The help of the commands with the server's flag syntax.
 
 import type { CommandRow, CommandTable } from "../command.ts";
+import { detailSections } from "../commandDetails.ts";
 import { commandList, groupHelp } from "../commandGroups.ts";
 import { flagSection, wrap } from "../flags/helpLayout.ts";
 import { splitOperands } from "../flags/serverSyntax.ts";
@@ -25,6 +26,7 @@ export function helpOf([first = "", ...rest]: readonly string[]): string {
     `Example:\n  quorlet ${row.example}\n`,
     flagSection("Flags", row.flags),
     ...(row.baseFlags ? ["Other flags are passed to the server; see quorlet serve --help.\n"] : []),
+    ...detailSections(name),
     ...(related ? [`Related commands:\n${related}`] : []),
   ].join("\n");
 }

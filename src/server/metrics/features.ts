@@ -22,7 +22,11 @@ export function writeFeatures(text: MetricsText, checks: GatedChecks | undefined
     ["TxnModeWriteWithSharedBuffer", "BETA", true],
   ] as const;
   const family = "etcd_server_feature_enabled";
-  text.family(family, "gauge", "1 if the member behaves as etcd does with this feature gate.");
+  text.family(
+    family,
+    "gauge",
+    "1 if the member behaves as etcd does with this feature gate. Only InitialCorruptCheck and CompactHashCheck can be switched.",
+  );
   for (const [name, stage, isOn] of gates) {
     text.sample(family, Object.entries({ name, stage }), isOn ? 1 : 0);
   }

@@ -40,10 +40,15 @@ export function writeApply(text: MetricsText, { counters }: MemberNumbers): void
 
 export function writeRequests(text: MetricsText, { counters: { requests } }: MemberNumbers): void {
   const range = "etcd_server_range_duration_seconds";
-  text.family(range, "histogram", "Seconds to read a range, or a part of a stream.");
+  text.family(
+    range,
+    "histogram",
+    "Seconds to read a range outside a transaction, or a part of a stream.",
+  );
   writeBySuccess(text, range, [], requests.rangeReads);
   const request = "etcd_server_request_duration_seconds";
-  const help = "Request latency in seconds; all writes of a batch are timed from the first.";
+  const help =
+    "Request latency in seconds; all writes of a batch are timed from the first. Changes to users and roles have the type Auth.";
   text.family(request, "histogram", help);
   writeBySuccess(text, request, [["type", "Range"]], requests.ranges);
   writeBySuccess(text, request, [["type", "ReadonlyTxn"]], requests.readOnlyTxns);
