@@ -1,5 +1,5 @@
-// The result of one run, which --json prints as one line. Files of earlier releases lack the
-// optional fields.
+// The result of one run, which --json prints as one line. Optional fields can be missing,
+// because the files of all releases must remain readable.
 
 import { maxOf } from "../src/base/extremes.ts";
 import type { Explanation } from "./explain/explanation.ts";

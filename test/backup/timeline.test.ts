@@ -92,7 +92,7 @@ test("after a wrong clock was corrected, only the times at which it was wrong ar
     host.trueMs += 10_000;
     return formatOf(manifestOf(timeline));
   });
-  assert.deepEqual(formats, [1, 2, 1], "earlier releases must not continue with another offset");
+  assert.deepEqual(formats, [1, 2, 1], "release 0.4.1 must not continue with another offset");
   assert.deepEqual(timeline.takeSteps(), [hourMs, -hourMs]);
   const clock = new WallClock(manifestOf(timeline));
   const doubts = [5_000, 15_000, 25_000].map((ms) => clock.doubtAbout(startMs + ms, startMs + ms));
@@ -138,7 +138,7 @@ test("the clock of another host is a step if it is behind, or ahead of a manifes
   assert.deepEqual(stepsWith(hourMs), []);
 });
 
-test("a future time that an earlier release recorded does not age the backup", () => {
+test("a future time that release 0.4.1 recorded does not age the backup", () => {
   const host = new Host();
   host.trueMs += 720 * hourMs;
   const { backupId, writerId, periods } = manifestOf(new Timeline(host));

@@ -81,7 +81,7 @@ const cases: readonly (readonly [string, Partial<Evidence>, Cause, RegExp])[] = 
   ["a distant client", { members: membersOf({ clientRoundTripMs: 30 }), stages: stagesOf({ "client and network": 31 }) }, "round trip", /to the members/],
   ["a busy loop in all members", { members: membersOf({ cpuShare: 0.97 }, { cpuShare: 0.93 }), cpu: busyLoop }, "leader's thread", /m1 ran for 93%.*90% .* spin \(state/],
   ["a busy follower", { members: membersOf({}, {}, {}, { cpuShare: 0.95 }) }, "follower's thread", /m3 ran for 95%/],
-  ["a busy member of an earlier release", { members: [{ name: "m2", cpuShare: 0.9 }], stages: undefined }, "member's thread", /m2/],
+  ["a busy member of release 0.5.0", { members: [{ name: "m2", cpuShare: 0.9 }], stages: undefined }, "member's thread", /m2/],
   ["a busy leader without /proc", { members: membersOf({ cpuShare: undefined, logShare: 0.05 }, { activeShare: 0.99 }) }, "leader's thread", /94%/],
   ["a saturated generator", { generator: { cpuShare: 0.96 } }, "load generator", /96%.*--generators/],
   ["a CPU quota", { members: membersOf({ throttledShare: 0.9, syncMs: 20 }), stages: slowSync }, "CPU limit", /quota in 90%/],

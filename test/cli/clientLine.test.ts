@@ -1,4 +1,4 @@
-// Which command lines select the client. Lines that started a server in earlier releases still do.
+// Which command lines select the client. Lines that started a server in any release still do.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { clientLine, isKeyValueLine } from "../../src/cli/clientLine.ts";

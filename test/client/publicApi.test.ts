@@ -1,4 +1,4 @@
-// The reference covers every public method, and the names of earlier releases still work.
+// The reference covers every public method, and the names of release 0.2.0 still work.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -94,7 +94,7 @@ const three = ["n1", "n2", "n3"].map((name) => ({ name, peerUrls: [url(name)] })
 const first = seedMembers(three, "first");
 const [n1, ...others] = first.members;
 assert.ok(n1);
-/** As its first start wrote it, and as earlier releases do. */
+/** As its first start wrote it, and as release 0.1.0 does. */
 const earlier: DataMarker = { clusterId: first.clusterId, members: [n1] };
 const marker: DataMarker = { ...earlier, peers: first.members };
 

@@ -54,7 +54,7 @@ test("a cluster switches store engines and back, and its directory records the e
   const stays = await live(dataDir, "c");
   assert.deepEqual(stays, { names: ["a", "b", "c"], ...fresh }, "the directory names it");
   const back = await live(dataDir, "d", "node-lmdb");
-  assert.deepEqual(back, { names: ["a", "b", "c", "d"], ...old }, "earlier releases may have it");
+  assert.deepEqual(back, { names: ["a", "b", "c", "d"], ...old }, "release 0.1.0 can read it");
 });
 
 test("an unknown store engine is rejected before any file is created", async () => {

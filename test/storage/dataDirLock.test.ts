@@ -74,7 +74,7 @@ suite("containers with one volume", { skip: noContainers() }, () => {
   });
 
   const withoutNodeLmdb = engines.includes("node-lmdb") ? {} : { skip: "node-lmdb does not load" };
-  test("a running earlier release is detected by its open store", withoutNodeLmdb, async () => {
+  test("a running release 0.1.0 is detected by its open store", withoutNodeLmdb, async () => {
     const directory = freshDirectory();
     const id = MemberId(1n);
     const marker = { clusterId: 1n, members: [{ name: "m1", id }] };

@@ -1,6 +1,7 @@
 // The calls that the page has beside etcd's. They travel as JSON within the typed client's batches,
 // and in gRPC messages between `quorlet ui` and a member.
-// Keys are latin1 strings: one character for each byte. Optional fields are missing in older releases.
+// Keys are latin1 strings: one character for each byte. Optional fields can be missing, because
+// the members of all releases must be understood.
 
 import type { Interval } from "../../base/rangeTree.ts";
 import type { DashboardAction } from "../../protocol/faultActions.ts";

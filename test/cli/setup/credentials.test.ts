@@ -29,7 +29,7 @@ const token = parseToken(printedToken(await ready(host.quorlet(init.split(" ")))
 const local = new LocalMember(host.dataDir);
 const run = (line: string): Promise<string> => succeeds(host.quorlet(line.split(" ")));
 
-/** The member has no record of these credentials, as with those of earlier releases. */
+/** The member has no record of these credentials, as with those issued before 0.4.0. */
 const issue = (name: string) => ({
   ...local.pki.issueClientCertificate(name, 86_400_000),
   ca: local.pki.read("client-ca").cert,

@@ -1,4 +1,4 @@
-// The index of times: lookups, gaps, wrong clocks, compaction, and stores that an earlier release used.
+// The index of times: lookups, gaps, wrong clocks, compaction, and stores of releases before 0.4.0.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LogIndex } from "../../../src/base/brand.ts";
@@ -123,7 +123,7 @@ test("a restart keeps the times, and the timestamp of the following entries", ()
   assert.equal(machine.applier.takeBatch(), undefined, "an idle member writes nothing");
 });
 
-test("revisions that an earlier release applied to the store have no time", () => {
+test("revisions that a release before 0.4.0 applied to the store have no time", () => {
   const machine = new TimedMachine();
   machine.write(10_000);
   machine.reopen();

@@ -166,7 +166,7 @@ test("hashes equal those of etcd 3.5.30 for the same writes", () => {
   assert.equal(hash(), 3584256279);
 });
 
-test("the hash that members compare equals that of earlier releases", () => {
+test("the hash that members compare is the same in all releases", () => {
   const { store } = fill(new StoreHarness());
   store.compact(23);
   assert.equal(finish(store.hash(0, "peer")).hash, 3902007862);
