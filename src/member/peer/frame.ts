@@ -38,7 +38,7 @@ export const FrameKind = {
   lease: 3,
   /** Requests to change the membership and their responses; see member/membership/changeFrames.ts. */
   membership: 4,
-  /** Frames for comparing data; see member/store/hashFrames.ts. Older members ignore them. */
+  /** Frames for comparing data; see member/store/hashFrames.ts. Release 0.1.0 ignores them. */
   hash: 5,
   /** Link measurements, since protocol version 2; see member/leadership/probeFrames.ts. */
   probe: 6,

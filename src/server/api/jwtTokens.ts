@@ -132,7 +132,7 @@ function verifierOf(method: JwtMethod, key: Buffer): (token: string) => Claims |
       const isMismatch =
         error instanceof TokenError && error.code === TokenError.codes.invalidSignature;
       if (!isMismatch || !method.startsWith("PS")) return undefined;
-      // Older members sign with a longer salt than RFC 7518 allows. Like etcd, accept any length.
+      // Release 0.2.0 signs with a longer salt than RFC 7518 allows. Like etcd, accept any length.
       return verifyLeniently(token);
     }
   };

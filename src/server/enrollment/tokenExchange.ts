@@ -5,7 +5,7 @@
 // Releases before 0.4.0 ignore `digest` and `trust`, and send neither.
 //
 // Periodic frames carry only the digest of the trust state, and the state follows if the digests
-// differ. It is sent only to listed members. A frame without a digest identifies an older release.
+// differ. It is sent only to listed members. A frame without a digest identifies a release before 0.4.0.
 
 import { randomUUID } from "node:crypto";
 import type { MemberId } from "../../base/brand.ts";

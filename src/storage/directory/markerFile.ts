@@ -31,7 +31,7 @@ export interface DataMarker {
   readonly members: readonly DataMember[];
   /**
    * All members that the cluster had when the directory was made; missing if `members` are all of
-   * them, or in older directories.
+   * them, or in directories of release 0.1.0.
    */
   readonly peers?: readonly DataPeer[];
   /** The state with which the members began, if that is a part of their ids. */

@@ -30,7 +30,7 @@ const measures: readonly Measure[] = [
   { title: "Log sync", unit: "ms", of: (second) => mean(second, "syncMs") },
 ];
 
-/** Older members report only how many commands they proposed. */
+/** Members before 0.5.0 report only how many commands they proposed. */
 const writesOf = (work: Work): number => work.writes ?? work.batchCommands.total;
 
 type SumName = Exclude<keyof Work, "writes">;
