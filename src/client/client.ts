@@ -499,7 +499,17 @@ export class Client implements KeyStore, Disposable {
    * await using limits = await client.view("limits/", { codec: json(z.number()) });
    * console.log(limits.get("requests")); // the value of limits/requests
    */
-  view<T = string>(prefix: Bytes, options: ViewOptions<T> = {}): Promise<LiveView<T>> {
+  view<T>(
+    prefix: Bytes,
+    options: ViewOptions<T> & { readonly codec: object },
+  ): Promise<LiveView<T>>;
+  /**
+   * Loads the keys below a prefix into a read-only map of text values, and keeps it current.
+   * @example
+   * await using hosts = await client.view("hosts/");
+   */
+  view(prefix: Bytes, options?: ViewOptions<string>): Promise<LiveView<string>>;
+  view<T>(prefix: Bytes, options: ViewOptions<T> = {}): Promise<LiveView<T>> {
     return LiveView.start(this.#helperStore(), prefix, options);
   }
 

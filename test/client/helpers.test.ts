@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { getEventListeners, once } from "node:events";
 import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
+import { inspect } from "node:util";
 import { z } from "zod";
 import {
   type CallError,
@@ -145,6 +146,7 @@ withEachServer(({ server, client: root }) => {
       [[change("b", 2), change("a", undefined, 1)], { b: 2 }],
       [[change("c", 4)], { b: 2, c: 4 }],
     ]);
+    assert.equal(inspect(view), "Map(2) { 'b' => 2, 'c' => 4 }");
     assert.equal(errors.length, 2);
     assert.match(errors.join("\n"), /^cannot decode the value of key "n\/b".*\n.*valid UTF-8$/);
 
@@ -161,7 +163,8 @@ withEachServer(({ server, client: root }) => {
 
   test("a view does not call a listener that was removed", async () => {
     const client = newSpace();
-    await using view = await client.view("");
+    // @ts-expect-error Values other than text require a codec.
+    await using view = await client.view<number>("");
     const calls: string[] = [];
     view.on("change", () => {
       calls.push("first");

@@ -58,6 +58,8 @@ test("every public method is in the reference, and those of Client and Cluster h
     assert.ok(methods.length > 0, type);
     for (const [, comment = "", getter, name] of methods) {
       if (name === "constructor" || /@internal|@deprecated/.test(comment)) continue;
+      // Editors do not show the implementation that follows the overloads of a method.
+      if (comment === "" && expected.includes(`${instance}.${name}`)) continue;
       expected.push(`${instance}.${name}`);
       if (!getter && ["Client", "Cluster"].includes(type)) assert.match(comment, /@example/, name);
     }

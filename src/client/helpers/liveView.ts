@@ -86,7 +86,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   private constructor(store: HelperStore, prefix: Bytes, options: ViewOptions<T>) {
     this.#store = store;
     this.#prefix = copyBytes(toBytes(prefix, "prefix"));
-    // Without a codec, T has its default, which is string.
+    // The overloads of `client.view` make T a string if there is no codec.
     this.#codec = options.codec ?? { decode: (bytes) => utf8Text(bytes) as T };
     requireFunction("codec.decode", this.#codec.decode);
     const attempt = (signal: AbortSignal): Promise<void> =>
@@ -149,6 +149,14 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
 
   [Symbol.iterator](): ReturnType<ReadonlyMap<string, T>["entries"]> {
     return this.entries();
+  }
+
+  /**
+   * Makes `console.log` show the contents.
+   * @internal
+   */
+  [Symbol.for("nodejs.util.inspect.custom")](): ReadonlyMap<string, T> {
+    return this.#values;
   }
 
   forEach(
