@@ -1,6 +1,7 @@
 // An in-memory LogDisk with injectable lost, torn and failed writes.
+
 import { assert } from "../base/assert.ts";
-import { emptyBytes } from "../base/bytes.ts";
+import { emptyBytes, joinBytes } from "../base/bytes.ts";
 import type { LogDisk, SegmentFile } from "../storage/wal/logDisk.ts";
 
 export const sector = 512;
@@ -256,6 +257,11 @@ class FaultyFile implements SegmentFile {
     if (offset + count > this.bytes) throw systemError("EFBIG");
     this.#disk.writes.push({ name: this.name, offset, bytes: count });
     this.#file.write(from, count, offset);
+  }
+
+  writeParts(parts: readonly Uint8Array[], offset: number): void {
+    const bytes = joinBytes(parts);
+    this.write(bytes, bytes.length, offset);
   }
 
   syncNow(): void {

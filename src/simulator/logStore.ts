@@ -76,7 +76,8 @@ export class MemoryStore implements LogStore {
 
 /** Small, so that a run fills several. */
 const segmentBytesMax = 64 * 1024;
-const recentBytesMax = 16 * 1024;
+const recentBytesMax = 2 * 1024;
+const uncopiedBytesMin = 100;
 const clusterId = 9n;
 
 export class SegmentStore implements LogStore {
@@ -173,6 +174,7 @@ export class SegmentStore implements LogStore {
       defer,
       segmentBytesMax,
       recentBytesMax,
+      uncopiedBytesMin,
       sync: this.#sync,
     });
   }

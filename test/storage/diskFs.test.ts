@@ -178,9 +178,9 @@ test("in the background, saving, rotating and compacting never block", async (t)
   // No sync is recent enough to allow a direct write.
   let nowMs = 0;
   t.mock.method(systemClock, "nowMs", () => (nowMs += 100));
-  const blocking = (["writeSync", "fsyncSync", "fdatasyncSync", "renameSync"] as const).map(
-    (name) => t.mock.method(fs, name),
-  );
+  const blocking = (
+    ["writeSync", "writevSync", "fsyncSync", "fdatasyncSync", "renameSync"] as const
+  ).map((name) => t.mock.method(fs, name));
   const saves = Array.from({ length: 60 }, (_, i) => save(log, i + 1, i + 2, 5_000));
   const queued = contentsOf(log);
   await Promise.all(saves);
@@ -251,7 +251,7 @@ test("in the background, a save takes one pool operation under load and two afte
   let nowMs = 0;
   t.mock.method(systemClock, "nowMs", () => nowMs);
   await save(log, 1, 2, 10);
-  const [writes, syncs] = [t.mock.method(fs, "write").mock, t.mock.method(fs, "fdatasync").mock];
+  const [writes, syncs] = [t.mock.method(fs, "writev").mock, t.mock.method(fs, "fdatasync").mock];
   for (const [pauseMs, bytes, pooledWrites] of [
     [49, 10, 0],
     [50, 10, 1],

@@ -4,7 +4,7 @@ import type { EngineBatch, EngineRow, Table } from "../engine.ts";
 import { EngineFault } from "../engineFault.ts";
 import { rowHeadBytes } from "../tables.ts";
 
-/** Buffers up to this size are kept for the next batch. */
+/** A larger buffer is released with the next batch that needs less than a quarter of this size. */
 const keptBytesMax = 4 * 1024 * 1024;
 
 /** Bytes of all framed values of a batch. */
@@ -26,10 +26,10 @@ export class RowFramer {
   start(bytes: number): void {
     this.#length = 0;
     const have = this.#arena.length;
-    if (bytes <= have && (have <= keptBytesMax || bytes > keptBytesMax)) return;
+    if (bytes <= have && (have <= keptBytesMax || bytes > keptBytesMax / 4)) return;
     let want = 64 * 1024;
     while (want < bytes) want *= 2;
-    this.#arena = Buffer.allocUnsafeSlow(want > keptBytesMax ? bytes : want);
+    this.#arena = Buffer.allocUnsafeSlow(want);
     this.#memory = this.#arena.buffer;
     this.#view = new DataView(this.#memory);
   }

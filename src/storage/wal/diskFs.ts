@@ -174,8 +174,8 @@ export class FsLogDisk implements LogDisk {
       fd ??= await promisify(fs.open)(temporary, "w+", 0o600);
       // The appends are waiting, so the zeros share the sync of the head.
       for (let offset = 0; !spare && offset < file.bytes; offset += chunkBytes)
-        await promisify(writeAsync)(fd, zeros.subarray(0, file.bytes - offset), offset);
-      await promisify(writeAsync)(fd, head, 0);
+        await promisify(writeAsync)(fd, [zeros.subarray(0, file.bytes - offset)], offset);
+      await promisify(writeAsync)(fd, [head], 0);
       await promisify(fs.fsync)(fd);
       return fd;
     };

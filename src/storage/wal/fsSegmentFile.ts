@@ -1,6 +1,7 @@
 // One segment of the log as a real file.
 import fs from "node:fs";
 import { isError } from "../../base/builtins.ts";
+import { totalBytes } from "../../base/bytes.ts";
 import { systemClock } from "../../base/system.ts";
 import type { DiskQueue, Finish, Step } from "./diskQueue.ts";
 import type { SegmentFile } from "./logDisk.ts";
@@ -21,7 +22,7 @@ const responsiveMs = 50;
 /** Adjacent writes that wait in the queue, or are in progress. */
 interface QueuedWrite extends Step {
   readonly offset: number;
-  readonly parts: Buffer[];
+  readonly parts: Uint8Array[];
   end: number;
 }
 
@@ -66,7 +67,8 @@ export class FsSegmentFile implements SegmentFile {
     for (const write of this.#writes) {
       let at = write.offset - offset;
       for (const part of write.parts) {
-        if (at < count && at + part.length > 0) part.copy(into, Math.max(0, at), Math.max(0, -at));
+        if (at < count && at + part.length > 0)
+          into.set(part.subarray(Math.max(0, -at), count - at), Math.max(0, at));
         at += part.length;
       }
     }
@@ -74,11 +76,18 @@ export class FsSegmentFile implements SegmentFile {
   }
 
   write(from: Uint8Array, count: number, offset: number): void {
-    const mayBlock = !this.#queue.isBackground || (this.#queue.isIdle && this.#isResponsive);
-    if (!mayBlock) this.#enqueue(Buffer.from(from.subarray(0, count)), offset);
+    if (!this.#mayBlock) this.#enqueue([Buffer.from(from.subarray(0, count))], offset);
     else {
       this.#check?.();
       writeAll(this.fd, from, count, offset);
+    }
+  }
+
+  writeParts(parts: readonly Uint8Array[], offset: number): void {
+    if (!this.#mayBlock) this.#enqueue([...parts], offset);
+    else {
+      this.#check?.();
+      writeAllParts(this.fd, parts, offset);
     }
   }
 
@@ -117,6 +126,10 @@ export class FsSegmentFile implements SegmentFile {
     });
   };
 
+  get #mayBlock(): boolean {
+    return !this.#queue.isBackground || (this.#queue.isIdle && this.#isResponsive);
+  }
+
   get #isResponsive(): boolean {
     return systemClock.nowMs() - this.#syncedMs < responsiveMs;
   }
@@ -132,26 +145,25 @@ export class FsSegmentFile implements SegmentFile {
     return got;
   }
 
-  #enqueue(part: Buffer, offset: number): void {
+  #enqueue(parts: Uint8Array[], offset: number): void {
+    const end = offset + totalBytes(parts);
     const last = this.#writes.at(-1);
     if (last?.end === offset && this.#queue.isWaitingLast(last)) {
-      last.parts.push(part);
-      last.end += part.length;
+      for (const part of parts) last.parts.push(part);
+      last.end = end;
       return;
     }
-    const parts = [part];
     const run = (finish: Finish): void => {
-      const bytes = parts.length === 1 ? part : Buffer.concat(parts);
       const done: Finish = (error) => {
         if (!error) this.#writes.shift();
         finish(error);
       };
       const lost = this.#check && failureOf(this.#check);
       if (lost !== undefined) done(lost);
-      else if (!this.#isResponsive) writeAsync(this.fd, bytes, offset, done);
-      else done(failureOf(() => writeAll(this.fd, bytes, bytes.length, offset)));
+      else if (!this.#isResponsive) writeAsync(this.fd, parts, offset, done);
+      else done(failureOf(() => writeAllParts(this.fd, parts, offset)));
     };
-    const write = { offset, end: offset + part.length, parts, run };
+    const write = { offset, end, parts, run };
     this.#writes.push(write);
     this.#queue.add(write);
   }
@@ -173,10 +185,35 @@ export function writeAll(fd: number, from: Uint8Array, count: number, offset: nu
   }
 }
 
+function writeAllParts(fd: number, parts: readonly Uint8Array[], offset: number): void {
+  for (let rest = parts, at = offset; rest.length > 0; ) {
+    const written = fs.writevSync(fd, rest, at);
+    rest = partsAfter(rest, written);
+    at += written;
+  }
+}
+
 /** The same, off the event loop. */
-export function writeAsync(fd: number, bytes: Uint8Array, offset: number, finish: Finish): void {
-  fs.write(fd, bytes, 0, bytes.length, offset, (error, written) => {
-    if (error || written === bytes.length) finish(error);
-    else writeAsync(fd, bytes.subarray(written), offset + written, finish);
+export function writeAsync(
+  fd: number,
+  parts: readonly Uint8Array[],
+  offset: number,
+  finish: Finish,
+): void {
+  fs.writev(fd, parts, offset, (error, written) => {
+    const rest = error ? [] : partsAfter(parts, written);
+    if (rest.length === 0) finish(error);
+    else writeAsync(fd, rest, offset + written, finish);
   });
+}
+
+/** What remains of the parts after a write of `count` bytes. */
+function partsAfter(parts: readonly Uint8Array[], count: number): readonly Uint8Array[] {
+  const rest: Uint8Array[] = [];
+  let skipped = count;
+  for (const part of parts) {
+    if (skipped < part.length) rest.push(part.subarray(skipped));
+    skipped = Math.max(0, skipped - part.length);
+  }
+  return rest;
 }

@@ -46,6 +46,8 @@ export interface SegmentFile {
    * @throws {Error} unless all were written.
    */
   write(from: Uint8Array, count: number, offset: number): void;
+  /** The same for consecutive parts. They never change, so the file may keep them instead of a copy. */
+  writeParts(parts: readonly Uint8Array[], offset: number): void;
   /**
    * Makes all writes so far durable; blocks.
    * @throws {Error} on failure.

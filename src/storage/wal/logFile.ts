@@ -137,7 +137,9 @@ export class LogFile {
     const { clock, counters } = this.#options;
     const startMs = clock.nowMs();
     try {
-      this.#active.file.write(batch.bytes, batch.length, offset);
+      const parts = batch.parts();
+      if (parts === undefined) this.#active.file.write(batch.bytes, batch.length, offset);
+      else this.#active.file.writeParts(parts, offset);
     } catch (error) {
       this.#fail(error);
       return undefined;

@@ -24,8 +24,10 @@ export interface RaftLogOptions extends RepairOptions {
   readonly membership: Membership;
   /** False for a member that ran before: a missing log is then a fault. */
   readonly mayCreate: boolean;
-  /** Limit for entries kept in memory. */
+  /** Limit for committed entries kept in memory. */
   readonly recentBytesMax: number;
+  /** Entries of this size are written without a copy. The simulator lowers it. */
+  readonly uncopiedBytesMin?: number;
   /** Called with the number of segments read. */
   readonly onRead?: OnProgress;
 }

@@ -56,7 +56,7 @@ export class DiskRaftLog implements RaftLog {
   readonly #state: LogState;
   readonly #file: LogFile;
   readonly #log: Log;
-  readonly #batch = new RecordBuilder();
+  readonly #batch: RecordBuilder;
   readonly #recent: RecentEntries;
   readonly #reader: EntryReader;
   /** A hard state that only moved `commit` waits until something else is written. */
@@ -75,6 +75,7 @@ export class DiskRaftLog implements RaftLog {
       nextBatchNumber: nextNumber,
       offset: tailOffset,
     });
+    this.#batch = new RecordBuilder(options.uncopiedBytesMin);
     this.#recent = new RecentEntries(options.recentBytesMax);
     this.#reader = new EntryReader(state.entries, (sequence) => this.#segment(sequence));
     this.#sealTail();
@@ -201,7 +202,7 @@ export class DiskRaftLog implements RaftLog {
     const hardState =
       write.hardState ?? (this.#hasUnwrittenHardState ? this.#state.hardState : undefined);
     const isVote = isNewVote(hardState, this.#state.hardState);
-    this.#begin(recordsBytes(write, hardState !== undefined));
+    this.#begin(recordsBytes(write, hardState !== undefined), entries);
     if (snapshot) this.#batch.addBase(RecordType.snapshot, snapshot);
     if (hardState) this.#batch.addHardState(hardState);
     if (repair || repaired) this.#batch.addRepair(repair);
@@ -219,7 +220,7 @@ export class DiskRaftLog implements RaftLog {
     for (const entry of entries) {
       const rejection = this.#state.append(entry.index, entry.term, { sequence, offset });
       assert(rejection === undefined, "the entries were checked");
-      this.#recent.push(entry);
+      this.#recent.push(entry, this.#state.hardState.commit);
       offset += entryRecordBytes(entry);
     }
     if (isVote) this.#repeatVote();
@@ -252,13 +253,13 @@ export class DiskRaftLog implements RaftLog {
 
   // Opens a batch in a segment with enough space. A new segment starts with a checkpoint, so that
   // older ones can be removed.
-  #begin(bytes: number): void {
+  #begin(bytes: number, entries?: readonly Entry[]): void {
     if (!this.#file.fits(batchHeadBytes + bytes)) {
       const roomBytes =
         padToSector(batchHeadBytes + this.#checkpointBytes()) + batchHeadBytes + bytes;
       if (this.#file.rotate(roomBytes)) this.#checkpoint();
     }
-    this.#batch.start(bytes, this.#file.active.seed);
+    this.#batch.start(bytes, this.#file.active.seed, entries);
   }
 
   #checkpointBytes(): number {

@@ -41,6 +41,7 @@ const discardingFile = (name: string, bytes: number): SegmentFile => ({
   bytes,
   read: () => 0,
   write: ignore,
+  writeParts: ignore,
   syncNow: ignore,
   sync: ignore,
   close: ignore,

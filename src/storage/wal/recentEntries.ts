@@ -3,6 +3,8 @@ import type { Entry } from "../../raft/types.ts";
 
 /** Memory of an entry besides its data. */
 const entryOverheadBytes = 128;
+/** Uncommitted entries will be read when they are applied, so they may exceed the limit by this factor. */
+export const uncommittedFactor = 8;
 
 export class RecentEntries {
   #bytesMax: number;
@@ -16,13 +18,15 @@ export class RecentEntries {
   }
 
   /** Adds an entry after the last one, in place of everything from its index on. */
-  push(entry: Entry): void {
+  push(entry: Entry, commit: number = entry.index): void {
     if (entry.index <= (this.#entries.at(-1)?.index ?? 0)) this.truncateFrom(entry.index);
     this.#entries.push(entry);
     this.#bytes += costOf(entry);
     // Always keep the newest entry, whatever its size.
-    while (this.#bytes > this.#bytesMax && this.#entries.length - this.#head > 1)
+    while (this.#bytes > this.#bytesMax && this.#entries.length - this.#head > 1) {
+      if (this.first > commit && this.#bytes <= uncommittedFactor * this.#bytesMax) return;
       this.#dropOldest();
+    }
   }
 
   /** Lowest index held; infinite if empty. */

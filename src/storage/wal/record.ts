@@ -179,48 +179,66 @@ export function readMembership(view: DataView, at: number): Membership {
 
 const bufferBytesMin = 8 * 1024;
 
-/** Builds batches one after the other in its own buffer. */
+/** Below this size, copying an entry costs less than writing it as a part of its own. */
+const defaultUncopiedBytesMin = 32 * 1024;
+
+/** Builds batches one after the other in its own buffer. The data of large entries is not copied. */
 export class RecordBuilder {
-  /** The batch so far; only the first `length` bytes are to be written. */
+  /** The batch so far, without the data of large entries. Valid up to `#end`. */
   bytes = new Uint8Array(bufferBytesMin);
   #view = dataViewOf(this.bytes);
-  /** A multiple of the sector size after `finish`. */
+  #end = 0;
+  /** Each belongs before the byte at its position in `bytes`. */
+  #uncopied: { readonly position: number; readonly data: Uint8Array }[] = [];
+  readonly #uncopiedBytesMin: number;
+  /** Of the whole batch. A multiple of the sector size after `finish`. */
   length = 0;
   #recordCount = 0;
   #seed = 0;
 
+  constructor(uncopiedBytesMin = defaultUncopiedBytesMin) {
+    this.#uncopiedBytesMin = uncopiedBytesMin;
+  }
+
   /**
    * @param recordsBytes total size of the records to come.
    * @param seed of their segment.
+   * @param entries the entries among those records.
    */
-  start(recordsBytes: number, seed: number): void {
-    const bytes = padToSector(batchHeadBytes + recordsBytes);
+  start(recordsBytes: number, seed: number, entries?: readonly Entry[]): void {
+    let bytes = padToSector(batchHeadBytes + recordsBytes);
+    assert(bytes <= recordBatchBytesMax, "a log batch is too large");
+    if (entries !== undefined && bytes > this.#uncopiedBytesMin)
+      for (const { data } of entries) if (this.#isUncopied(data)) bytes -= data.length;
     const have = this.bytes.length;
     // A rare huge buffer is released with the next batch of ordinary size.
     if (bytes > have || (have > keptBytesMax && bytes <= keptBytesMax)) this.#allocate(bytes);
-    this.length = batchHeadBytes;
+    this.length = this.#end = batchHeadBytes;
     this.#recordCount = 0;
+    if (this.#uncopied.length > 0) this.#uncopied = [];
     // Signed, so that V8 sees the same type of number in every segment.
     this.#seed = seed | 0;
   }
 
   addEntry(entry: Entry): void {
-    const at = this.length;
+    const position = this.#end + recordHeadBytes;
     const { data } = entry;
-    this.bytes.set(data, at + recordHeadBytes);
-    this.#view.setUint8(at + 13, entry.kind);
-    this.#endRecord(RecordType.entry, entry.index, entry.term, data.length);
+    const uncopied = this.#isUncopied(data) ? data : undefined;
+    if (uncopied === undefined) this.bytes.set(data, position);
+    else this.#uncopied.push({ position, data });
+    this.#view.setUint8(this.#end + 13, entry.kind);
+    this.#endRecord(RecordType.entry, entry.index, entry.term, data.length, uncopied);
   }
 
   addHardState(state: HardState): void {
-    const at = this.length;
+    const at = this.#end;
     this.#view.setBigUint64(at + recordHeadBytes, state.vote, true);
     this.#view.setUint8(at + 13, 0);
     this.#endRecord(RecordType.hardState, state.commit, state.term, 8);
   }
 
   addBase(type: RecordType, meta: SnapshotMeta): void {
-    const at = this.length;
+    const at = this.#end;
     const { voters, outgoing, learners } = meta.membership;
     let to = at + recordHeadBytes;
     this.#view.setUint16(to, voters.length, true);
@@ -239,7 +257,7 @@ export class RecordBuilder {
 
   /** @param floor undefined ends the repair. */
   addRepair(floor: RepairFloor | undefined): void {
-    this.#view.setUint8(this.length + 13, 0);
+    this.#view.setUint8(this.#end + 13, 0);
     this.#endRecord(RecordType.repair, floor?.index ?? 0, floor?.term ?? 0, 0);
   }
 
@@ -256,31 +274,64 @@ export class RecordBuilder {
     view.setBigUint64(40, vote, true);
     writeFloor(view, 48, last);
     view.setUint32(4, crc32c(this.bytes, 8, batchHeadBytes, this.#seed), true);
-    const padded = padToSector(this.length);
-    this.bytes.fill(0, this.length, padded);
-    this.length = padded;
+    const paddingBytes = padToSector(this.length) - this.length;
+    this.bytes.fill(0, this.#end, this.#end + paddingBytes);
+    this.#end += paddingBytes;
+    this.length += paddingBytes;
+  }
+
+  /**
+   * The finished batch in parts that never change.
+   * @returns undefined if the whole batch is in `bytes`.
+   */
+  parts(): readonly Uint8Array[] | undefined {
+    if (this.#uncopied.length === 0) return undefined;
+    const copy = this.bytes.slice(0, this.#end);
+    const parts: Uint8Array[] = [];
+    let from = 0;
+    for (const { position, data } of this.#uncopied) {
+      parts.push(copy.subarray(from, position), data);
+      from = position;
+    }
+    if (from < copy.length) parts.push(copy.subarray(from));
+    return parts;
+  }
+
+  #isUncopied(data: Uint8Array): boolean {
+    return data.length >= this.#uncopiedBytesMin;
   }
 
   // Completes a record: its head except the entry kind, the padding after its payload, and both
   // checksums.
-  #endRecord(type: RecordType, index: number, term: number, payloadBytes: number): void {
-    const at = this.length;
+  #endRecord(
+    type: RecordType,
+    index: number,
+    term: number,
+    payloadBytes: number,
+    uncopied?: Uint8Array,
+  ): void {
+    const at = this.#end;
     const view = this.#view;
-    const payloadTo = at + recordHeadBytes + payloadBytes;
-    view.setUint32(at + 4, crc32c(this.bytes, at + recordHeadBytes, payloadTo, this.#seed), true);
+    const payloadTo = at + recordHeadBytes + (uncopied === undefined ? payloadBytes : 0);
+    const payloadCrc =
+      uncopied === undefined
+        ? crc32c(this.bytes, at + recordHeadBytes, payloadTo, this.#seed)
+        : crc32c(uncopied, 0, payloadBytes, this.#seed);
+    view.setUint32(at + 4, payloadCrc, true);
     view.setUint32(at + 8, payloadBytes, true);
     view.setUint8(at + 12, type);
     view.setUint16(at + 14, 0, true);
     writeInteger(view, at + 16, index);
     writeInteger(view, at + 24, term);
     view.setUint32(at, crc32c(this.bytes, at + 4, at + recordHeadBytes, this.#seed), true);
-    this.length = at + recordHeadBytes + padTo8(payloadBytes);
-    for (let pad = payloadTo; pad < this.length; pad++) this.bytes[pad] = 0;
+    const paddedBytes = padTo8(payloadBytes);
+    this.length += recordHeadBytes + paddedBytes;
+    this.#end = payloadTo + paddedBytes - payloadBytes;
+    for (let pad = payloadTo; pad < this.#end; pad++) this.bytes[pad] = 0;
     this.#recordCount++;
   }
 
   #allocate(bytes: number): void {
-    assert(bytes <= recordBatchBytesMax, `a log batch of ${bytes} bytes`);
     let want = bufferBytesMin;
     while (want < bytes) want *= 2;
     this.bytes = new Uint8Array(want);

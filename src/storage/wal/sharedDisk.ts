@@ -84,6 +84,14 @@ class SharedSegment implements SegmentFile {
     this.#memory.set(from.subarray(0, count), offset);
   }
 
+  writeParts(parts: readonly Uint8Array[], offset: number): void {
+    let at = offset;
+    for (const part of parts) {
+      this.#memory.set(part, at);
+      at += part.length;
+    }
+  }
+
   /** Shared memory has no sync: a write survives the thread at once. */
   syncNow(): void {}
 
