@@ -82,7 +82,7 @@ const command = ({ dataDir }: LocalMember, name: string): string =>
 
 const obstacles = ({ unreachable, outdated }: Unconfirmed): readonly string[] => [
   ...unreachable.map((name) => `Member ${name} does not respond: start it or remove it.`),
-  ...outdated.map((name) => `Member ${name} runs an earlier release: upgrade it.`),
+  ...outdated.map((name) => `Member ${name} runs a release before 0.4.0: upgrade it.`),
 ];
 
 function describe(local: LocalMember, status: RotationStatus): string {

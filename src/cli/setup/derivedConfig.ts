@@ -66,7 +66,7 @@ export function derivedConfigWarning(
     ...(hasDefaultTtl ? [] : ["--cert-ttl", `${certTtlMs / 1000}s`]),
   ];
   return [
-    `${dataDir} was set up by an earlier release, which did not store its flags.`,
+    `${dataDir} was set up by a release before 0.4.0, which did not store its flags.`,
     "Any access restrictions that it was started with are NOT in effect, unless this start repeats them:",
     "allowed certificate names (--client-cert-allowed-hostname, --peer-cert-allowed-cn, --peer-cert-allowed-hostname),",
     "revocation lists (--client-crl-file, --peer-crl-file), --tls-min-version, --cipher-suites, --cors, --host-whitelist,",

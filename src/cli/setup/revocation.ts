@@ -35,7 +35,7 @@ export async function revokeCredentials(local: LocalMember, target: string): Pro
   }
   if (outdated.length > 0) {
     throw new StartError(
-      `the revocation is stored, but members that run an earlier release ignore it until you upgrade them: ${outdated.join(", ")}`,
+      `the revocation is stored, but members that run a release before 0.4.0 ignore it until you upgrade them: ${outdated.join(", ")}`,
     );
   }
   if (response.hasMajority !== true) {

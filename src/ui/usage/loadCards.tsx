@@ -159,8 +159,7 @@ async function surveyOf(session: Session, request: LoadRequest): Promise<Survey>
   const reports = session.directory.map(async ({ id }) => {
     const link = session.links.of(id);
     try {
-      // The dashboard also has no link to a member of a release before 0.4.0.
-      if (!link?.isResponsive) throw new Error("it is unreachable or runs an earlier release");
+      if (!link?.isResponsive) throw new Error("it is unreachable or runs a release before 0.4.0");
       return [await inspect(link.channel, "Load", request)];
     } catch (error) {
       const isOlder = error instanceof EtcdError && error.code === StatusCode.unimplemented;

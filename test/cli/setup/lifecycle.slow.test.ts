@@ -298,8 +298,11 @@ test("three hosts are operated under continuous writes, and no acknowledged writ
     "a rotation waits for members of 0.3.0, and completes after their upgrade",
     async () => {
       await restart(b);
-      await fails(a.quorlet(["credentials", "revoke", "nobody"]), /earlier release .*: c/);
-      await fails(a.quorlet(["ca", "rotate", "--timeout", "1s"]), /c runs an earlier release/);
+      await fails(a.quorlet(["credentials", "revoke", "nobody"]), /before 0\.4\.0 .*: c/);
+      await fails(
+        a.quorlet(["ca", "rotate", "--timeout", "1s"]),
+        /c runs a release before 0\.4\.0/,
+      );
       await restart(c);
       await retryTransient(
         async () => assert.match(await run(c, "ca status"), /use CA generation 2/),
