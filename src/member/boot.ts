@@ -13,6 +13,7 @@ import { MemberCounters } from "./counters.ts";
 import { Member } from "./member.ts";
 import { forceAlone } from "./membership/forceAlone.ts";
 import { openingEntry } from "./openingEntry.ts";
+import { RowFetches } from "./rowFetches.ts";
 import { Scheduler } from "./scheduler.ts";
 import { RequestTimes } from "./turn/requestTimes.ts";
 import { TurnRequests } from "./turn/turnRequests.ts";
@@ -70,7 +71,8 @@ export function bootMember(
   const raft = bootRaft(config, ports, state);
   // Campaign at once: no other member's vote or leadership could be disturbed.
   if (isAlone(raft, identity.id)) raft.campaign();
-  const scheduler = new Scheduler(ports, stepRows);
+  const fetches = new RowFetches(() => state.current.store.rows);
+  const scheduler = new Scheduler(ports, { stepRowsMax: stepRows, fetches });
   const rateLimitedLog = new RateLimitedLog(ports.log, ports.clock);
   return new Member({
     ...config,
@@ -79,6 +81,7 @@ export function bootMember(
     raft,
     state,
     scheduler,
+    fetches,
     counters,
     times,
     rateLimitedLog,

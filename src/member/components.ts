@@ -125,7 +125,7 @@ function createPending(
 }
 
 function createReads(context: MemberContext): Reads {
-  const { identity, settings, ports, raft, state, times } = context;
+  const { identity, settings, ports, raft, fetches, times } = context;
   const { timing } = settings;
   return new Reads({
     incarnation: identity.incarnation,
@@ -133,7 +133,7 @@ function createReads(context: MemberContext): Reads {
     retryTicks: Math.ceil(readRetryMs / timing.tickMs),
     nowMs: () => times.nowMs(),
     requestReadIndex: (requestId) => raft.readIndex(requestId),
-    rows: () => state.current.store.rows,
+    fetches,
     requestTurn: () => ports.requestTurn(),
   });
 }

@@ -17,6 +17,7 @@ import type {
   PublishedAttributes,
 } from "./membership/memberInfo.ts";
 import type { PeerLink } from "./peer/link.ts";
+import type { RowFetches } from "./rowFetches.ts";
 import type { Scheduler } from "./scheduler.ts";
 import type { MemberStatus } from "./service.ts";
 import type { MemberSettings } from "./settings.ts";
@@ -31,6 +32,7 @@ export interface MemberContext {
   readonly raft: RaftNode;
   readonly state: AppliedState;
   readonly scheduler: Scheduler;
+  readonly fetches: RowFetches;
   readonly counters: MemberCounters;
   readonly times: RequestTimes;
   /** For warnings that a peer or client could cause repeatedly. */

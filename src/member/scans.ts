@@ -19,19 +19,34 @@ interface ClientScans {
 
 export class Scans {
   readonly #reject: (scan: ReadCompletion) => void;
+  readonly #paused: ReadonlySet<ReadCompletion>;
   readonly #budget = new SharedBudget(scansMax);
   readonly #clients = new Set<ClientScans>();
   /** Each client is in one of these two queues. */
   readonly #running = new FairQueue<ClientScans>(1, () => 1);
   readonly #waiting = new FairQueue<ClientScans>(1, () => 1);
 
-  /** @param reject receives the scans for which there is no space. */
-  constructor(reject: (scan: ReadCompletion) => void) {
+  /**
+   * @param reject receives the scans for which there is no space.
+   * @param paused contains the scans that wait for rows.
+   */
+  constructor(reject: (scan: ReadCompletion) => void, paused: ReadonlySet<ReadCompletion>) {
     this.#reject = reject;
+    this.#paused = paused;
   }
 
   get isEmpty(): boolean {
     return this.#clients.size === 0;
+  }
+
+  /** Whether `step` has something to do. */
+  get mayStep(): boolean {
+    const { length } = this.#running;
+    if (length < runningScansMax && this.#waiting.length > 0) return true;
+    let pausedCount = 0;
+    for (const { scans } of this.#clients)
+      if (scans[0] !== undefined && this.#paused.has(scans[0])) pausedCount++;
+    return pausedCount < length;
   }
 
   add(scan: ReadCompletion): void {
@@ -53,7 +68,7 @@ export class Scans {
     const own = this.#running.shift();
     if (own === undefined) return;
     const [scan] = own.scans;
-    if (scan !== undefined && step(scan)) {
+    if (scan !== undefined && (this.#paused.has(scan) || step(scan))) {
       this.#running.push(own.client, own);
       return;
     }

@@ -1,8 +1,10 @@
 // Runs the member's background tasks. In each turn, every task that is ready takes one step and gets
-// an equal share of the remaining time budget.
+// an equal share of the remaining time budget. A step that asks for rows of a cold store is followed by
+// the next when they are fetched.
 
 import type { Clock } from "../base/ports.ts";
 import type { Task, Wait } from "../base/task.ts";
+import type { RowFetches } from "./rowFetches.ts";
 
 /** Time for all tasks in one turn. A step always makes some progress, even after it. */
 export const backgroundBudgetMs = 5;
@@ -18,6 +20,8 @@ export interface Job {
 interface Running {
   readonly task: Task;
   wait: Wait;
+  isFetching: boolean;
+  readonly onFetched: () => void;
 }
 
 /** See `MemberPorts`. */
@@ -27,18 +31,28 @@ interface Ports {
   readonly requestTurnIn?: (ms: number) => void;
 }
 
+export interface SchedulerOptions {
+  /** Also ends a step after so many rows, for clocks that stand still in a turn. */
+  readonly stepRowsMax?: number | undefined;
+  readonly fetches?: RowFetches;
+}
+
+/** Tasks belong to no client. */
+const ownRequester = {};
+
 export class Scheduler {
   readonly #ports: Ports;
+  readonly #fetches: RowFetches | undefined;
   readonly #stepRowsMax: number;
   readonly #running = new Set<Running>();
   #current: Running | undefined;
   #deadlineMs = 0;
   #rows = 0;
 
-  /** @param stepRowsMax also ends a step after so many rows, for clocks that stand still in a turn. */
-  constructor(ports: Ports, stepRowsMax = Number.POSITIVE_INFINITY) {
+  constructor(ports: Ports, { stepRowsMax, fetches }: SchedulerOptions = {}) {
     this.#ports = ports;
-    this.#stepRowsMax = stepRowsMax;
+    this.#fetches = fetches;
+    this.#stepRowsMax = stepRowsMax ?? Number.POSITIVE_INFINITY;
   }
 
   /** Called by a task after each row: whether its step may continue. */
@@ -55,7 +69,7 @@ export class Scheduler {
     return {
       start: () => {
         if (running !== undefined && this.#running.has(running)) return;
-        running = { task: create(), wait: undefined };
+        running = this.#newRunning(create());
         this.#running.add(running);
         this.#ports.requestTurn();
       },
@@ -88,7 +102,8 @@ export class Scheduler {
       // An earlier step may have taken what this task needs.
       if (isReady(running)) this.#step(running);
     }
-    for (const { wait } of this.#running) {
+    for (const { wait, isFetching } of this.#running) {
+      if (isFetching) continue;
       if (typeof wait === "number") {
         if (Number.isFinite(wait)) requestTurnIn(wait);
       } else if (wait === undefined || wait()) requestTurn();
@@ -99,6 +114,16 @@ export class Scheduler {
   /** Cancels all tasks. */
   stop(): void {
     for (const running of this.#running) this.#cancel(running);
+    this.#fetches?.stop();
+  }
+
+  #newRunning(task: Task): Running {
+    const onFetched = (): void => {
+      running.isFetching = false;
+      if (this.#running.has(running)) this.#ports.requestTurn();
+    };
+    const running: Running = { task, wait: undefined, isFetching: false, onFetched };
+    return running;
   }
 
   #step(running: Running): void {
@@ -106,6 +131,7 @@ export class Scheduler {
     this.#current = running;
     const step = running.task.next();
     this.#current = undefined;
+    running.isFetching = this.#fetches?.begin(ownRequester, running.onFetched) === true;
     if (step.done || !this.#running.has(running)) this.#cancel(running);
     else running.wait = step.value;
   }
@@ -116,4 +142,5 @@ export class Scheduler {
   }
 }
 
-const isReady = ({ wait }: Running): boolean => typeof wait !== "function" || wait();
+const isReady = ({ wait, isFetching }: Running): boolean =>
+  !isFetching && (typeof wait !== "function" || wait());

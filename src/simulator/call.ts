@@ -13,10 +13,13 @@ import {
 } from "../base/errors.ts";
 import { defaultTiming, requestTicksMax } from "../member/events.ts";
 import type { MemberService, ProposalCompletion } from "../member/service.ts";
+import { decodeTxnRequest } from "../protocol/proto/decodeRequests.ts";
+import { Malformed } from "../protocol/proto/reader.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import { CheckedTxn } from "../server/api/checkedTxn.ts";
+import { CheckedTxn, wantComparedRows } from "../server/api/checkedTxn.ts";
 import { Headers } from "../server/api/header.ts";
 import { KvService } from "../server/api/kv.ts";
+import { CommandKind } from "../state/apply/command.ts";
 import { type Outcome, type RangeOutcome, unreadOf } from "../state/apply/outcome.ts";
 import type { CheckerSet } from "./checkerSet.ts";
 import { override } from "./doubles.ts";
@@ -92,6 +95,10 @@ export class Call {
         this.#parts.sites.count("read.compares");
         const message = Buffer.from(write.body);
         service.readIndex(new CheckedTxn({ member: service, call, message, completion }));
+      } else if (wantsComparedRows(service, write)) {
+        this.#parts.sites.count("read.fetchedCompares");
+        const parts = { member: service, call, message: Buffer.from(write.body), completion };
+        service.readOn(new CheckedTxn({ ...parts, hasWantedRows: true }));
       } else service.propose(write.kind, write.body, completion);
       return;
     }
@@ -292,4 +299,13 @@ export class Call {
       );
     }
   }
+}
+
+function wantsComparedRows(
+  { state }: MemberService,
+  { kind, body }: { readonly kind: CommandKind; readonly body: Uint8Array },
+): boolean {
+  if (kind !== CommandKind.txn || state.isCold !== true) return false;
+  const request = decodeTxnRequest(body);
+  return !(request instanceof Malformed) && wantComparedRows(state, request);
 }

@@ -1,10 +1,13 @@
 // A store whose rows are sometimes not in memory, and whose fetches take time.
-import type { ColdReads } from "../storage/engine.ts";
+import { copyBytes } from "../base/bytes.ts";
+import { type ColdReads, type Engine, Table } from "../storage/engine.ts";
 import type { DiskParts } from "./disk.ts";
 
 /** One read in so many waits for the disk, and one fetch in so many finds the store in memory again. */
 const waitOneIn = 8;
 const warmOneIn = 16;
+/** Runs are short, so that a small store has several. */
+const runRowsMax = 64;
 
 type Parts = Pick<DiskParts, "random" | "sites" | "later" | "coldReadUs">;
 
@@ -12,9 +15,11 @@ export class SimColdReads implements ColdReads {
   isCold = false;
   waitCount = 0;
   readonly #parts: Parts;
+  readonly #engine: Engine;
 
-  constructor(parts: Parts) {
+  constructor(parts: Parts, engine: Engine) {
     this.#parts = parts;
+    this.#engine = engine;
   }
 
   onRead(): void {
@@ -25,8 +30,23 @@ export class SimColdReads implements ColdReads {
   }
 
   fetch(_keys: Uint8Array, _keyBytes: number, done: () => void): void {
-    const { random, sites, later, coldReadUs = 1 } = this.#parts;
-    sites.count("read.fetched");
+    this.#parts.sites.count("read.fetched");
+    this.#finishLater(done);
+  }
+
+  fetchRun(from: Uint8Array, done: (end: Uint8Array | undefined) => void): void {
+    let rowsLeft = 1 + this.#parts.random.integer(runRowsMax);
+    let end: Uint8Array | undefined;
+    this.#engine.scan({ table: Table.key, from }, (key) => {
+      if (rowsLeft-- === 0) end = copyBytes(key);
+      return end === undefined;
+    });
+    this.#parts.sites.count("read.fetchedRun");
+    this.#finishLater(() => done(end));
+  }
+
+  #finishLater(done: () => void): void {
+    const { random, later, coldReadUs = 1 } = this.#parts;
     if (random.oneIn(warmOneIn)) this.isCold = false;
     later(1 + random.integer(coldReadUs), done);
   }

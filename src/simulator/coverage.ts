@@ -40,6 +40,8 @@ export const coverageMarks: readonly string[] = [
   "permission.watchCancelled",
   "quota.recovered",
   "read.fetched",
+  "read.fetchedCompares",
+  "read.fetchedRun",
   "read.waited",
   "read.txn",
   "read.stream",

@@ -241,7 +241,7 @@ export class SimDisk {
 
   #instrumentEngine(engine: Engine): Engine {
     const pass = (site: CrashSite) => this.#parts.sites.pass(this.#parts.id, site);
-    const cold = this.#parts.coldReadUs ? new SimColdReads(this.#parts) : undefined;
+    const cold = this.#parts.coldReadUs ? new SimColdReads(this.#parts, engine) : undefined;
     return {
       cold,
       get: (table, key) => {
@@ -249,7 +249,10 @@ export class SimDisk {
         return engine.get(table, key);
       },
       rowCount: (table) => engine.rowCount(table),
-      scan: (range, visit) => engine.scan(range, visit),
+      scan: (range, visit) => {
+        if (range.table === Table.key) cold?.onRead();
+        engine.scan(range, visit);
+      },
       submit: (batch, done) => {
         pass("store.submit");
         this.#parts.onStoreWrite();

@@ -55,6 +55,8 @@ export interface ScanRange {
 
 /** Most calls of `ColdReads.fetch` that make progress at the same time. */
 export const parallelFetchesMax = 4;
+/** Size of the rows that `ColdReads.fetchRun` fetches. */
+export const runBytes = 1 << 20;
 
 /** For rows of the key table that are not in memory. No result may depend on any of this. */
 export interface ColdReads {
@@ -67,6 +69,11 @@ export interface ColdReads {
    * @param keys consecutive keys of `keyBytes` each.
    */
   fetch(keys: Uint8Array, keyBytes: number, done: () => void): void;
+  /**
+   * The same for consecutive rows of `runBytes`, from a key on.
+   * @param done receives a higher key, at which the run ends; undefined if no more can be fetched.
+   */
+  fetchRun(from: Uint8Array, done: (end: Uint8Array | undefined) => void): void;
 }
 
 export interface Engine {

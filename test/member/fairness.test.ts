@@ -6,7 +6,7 @@ import { errCanceled, errTimeout, errTooManyRequests } from "../../src/base/erro
 import { backlogBytesMax } from "../../src/member/appliedState.ts";
 import type { ReadCompletion } from "../../src/member/service.ts";
 import { completeAll, Pending } from "../../src/member/turn/pending.ts";
-import { Reads, readsMax, reservedReadsPerClient } from "../../src/member/turn/reads.ts";
+import { readsMax, reservedReadsPerClient } from "../../src/member/turn/reads.ts";
 import { ReadyReads } from "../../src/member/turn/readyReads.ts";
 import { queuedBytesMax } from "../../src/member/turn/writeQueue.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
@@ -14,6 +14,7 @@ import { Writer } from "../../src/protocol/proto/writer.ts";
 import { Applier } from "../../src/state/apply/applier.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
 import { LocalCluster } from "../support/localCluster.ts";
+import { newReads } from "./newReads.ts";
 
 const large = new Uint8Array(500_000);
 const small = new Uint8Array(10);
@@ -230,15 +231,7 @@ test("reads that do not fit into a turn are shared between clients by their time
 });
 
 test("at the limit of unanswered reads, a client that has sent few is still served", () => {
-  const reads = new Reads({
-    rows: () => ({ takeWanted: () => undefined, fetch: () => {} }),
-    requestTurn: () => {},
-    incarnation: 0,
-    waitTicksMax: 70,
-    retryTicks: 5,
-    nowMs: () => 0,
-    requestReadIndex: () => {},
-  });
+  const reads = newReads();
   const rejected: string[] = [];
   const add = (address: string, count: number): void => {
     const call = { address, cancelled: false };
@@ -252,15 +245,7 @@ test("at the limit of unanswered reads, a client that has sent few is still serv
 
 test("a moderate read does not wait for large ones, and clients take turns with those", () => {
   const served: string[] = [];
-  const reads = new Reads({
-    rows: () => ({ takeWanted: () => undefined, fetch: () => {} }),
-    requestTurn: () => {},
-    incarnation: 0,
-    waitTicksMax: 70,
-    retryTicks: 5,
-    nowMs: () => 0,
-    requestReadIndex: () => {},
-  });
+  const reads = newReads();
   for (let i = 0; i < 3; i++) reads.addLong(readOf("greedy", served, 100_000, 50));
   reads.addLong(readOf("other", served, 100_000, 50));
   reads.addLong(readOf("moderate", served, 2_000, 8));

@@ -10,7 +10,8 @@ import {
 } from "../../src/base/errors.ts";
 import { runningScansMax, scansMax } from "../../src/member/scans.ts";
 import type { ReadCompletion } from "../../src/member/service.ts";
-import { Reads } from "../../src/member/turn/reads.ts";
+import type { Reads } from "../../src/member/turn/reads.ts";
+import { newReads } from "./newReads.ts";
 
 class Reader implements ReadCompletion {
   served = 0;
@@ -29,15 +30,7 @@ function setUp(incarnation = 0): { reads: Reads; asked: number[] } {
   const requested: number[] = [];
   const requestReadIndex = (id: number): void => void requested.push(id);
   return {
-    reads: new Reads({
-      rows: () => ({ takeWanted: () => undefined, fetch: () => {} }),
-      requestTurn: () => {},
-      incarnation,
-      waitTicksMax: 70,
-      retryTicks: 5,
-      nowMs: () => 0,
-      requestReadIndex,
-    }),
+    reads: newReads({ incarnation, requestReadIndex }),
     asked: requested,
   };
 }

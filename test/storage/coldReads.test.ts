@@ -4,10 +4,12 @@ import fs from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
-import { Table } from "../../src/storage/engine.ts";
+import { runBytes, Table } from "../../src/storage/engine.ts";
 import { LmdbColdReads, warmRowsMin } from "../../src/storage/lmdb/coldReads.ts";
+import { fetchPages } from "../../src/storage/lmdb/fetchPages.ts";
+import { FetchThreads } from "../../src/storage/lmdb/fetchThreads.ts";
 import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
-import { fetchRows } from "../../workers/fetchRows.ts";
+import { engines } from "./storeFixture.ts";
 
 test("a store is cold after two slow reads from the disk, and warm after fetches without one", async (t) => {
   let [nowMs, diskReads] = [0, 0];
@@ -44,11 +46,57 @@ test("a fetch reads the leaf of a small row, and all pages of a long value", asy
   const readSync = t.mock.method(fs, "readSync");
   const bytesReadFor = (i: number): number => {
     readSync.mock.resetCalls();
-    fetchRows({ file: path.join(directory, "data.mdb"), keys: keyOf(i), keyBytes: 12 });
+    fetchPages({ file: path.join(directory, "data.mdb"), keys: keyOf(i), keyBytes: 12 });
     const last = readSync.mock.calls.at(-1)?.arguments[1];
     assert.ok(Buffer.isBuffer(last) && last.includes(`<${i}><${i}>`));
     return readSync.mock.calls.reduce((sum, { result = 0 }) => sum + result, 0);
   };
   const smallBytes = bytesReadFor(7);
   assert.ok(bytesReadFor(300) - smallBytes >= 600_000);
+});
+
+test("a scan notices each wait for the disk before it ends", () => {
+  let [nowMs, diskReads] = [0, 0];
+  const cold = new LmdbColdReads("missing.mdb", { nowMs: () => nowMs, diskReads: () => diskReads });
+  const waitCounts = cold.timedScan((onRow) =>
+    [1, 0, 1, 0, 1].map((pages) => {
+      nowMs += 2 * pages;
+      diskReads += pages;
+      onRow(new Uint8Array(65_536));
+      return cold.waitCount;
+    }),
+  );
+  assert.deepEqual(waitCounts, [0, 0, 1, 1, 2]);
+});
+
+for (const name of engines) {
+  test(`the threads fetch a table in runs, also after its file was reopened (${name})`, async (t) => {
+    const engine = new LmdbEngine({ directory: tempDir(), mapBytes: 1 << 26, engine: name });
+    t.after(() => engine.close());
+    const value = Buffer.alloc(runBytes / 4);
+    const puts = Array.from({ length: 9 }, (_, i) => ({
+      table: Table.key,
+      key: Buffer.of(i + 1),
+      value,
+    }));
+    assert.equal(
+      await new Promise((done) => engine.submit({ puts, deletes: [] }, done)),
+      undefined,
+    );
+    const endOf = (from: number): Promise<number | undefined> =>
+      new Promise((done) => engine.cold.fetchRun(Buffer.of(from), (end) => done(end?.[0])));
+    const interrupted = endOf(0);
+    engine.reopen(() => {});
+    assert.equal(await interrupted, undefined);
+    assert.deepEqual(await Promise.all([0, 4, 7].map(endOf)), [4, 7, undefined]);
+  });
+}
+
+test("fetches end even if no thread can start", async (t) => {
+  const threads = new FetchThreads(new URL("missing.js", import.meta.url));
+  t.after(() => threads.close());
+  const fetch = (): Promise<unknown> =>
+    new Promise((done) => threads.run({ file: "missing.mdb", from: Buffer.of(0) }, done));
+  assert.deepEqual(await Promise.all([fetch(), fetch()]), [undefined, undefined]);
+  assert.equal(await fetch(), undefined);
 });

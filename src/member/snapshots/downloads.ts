@@ -17,6 +17,7 @@ import { type Operation, rowCountOf } from "../store/operations.ts";
 import type { StoreLocks } from "../store/storeLocks.ts";
 import { DownloadFile } from "./downloadFile.ts";
 import type { DownloadRequests, DownloadRun, DownloadSink } from "./downloadRequests.ts";
+import { ReadAheadPin } from "./readAheadPin.ts";
 
 /**
  * Most files at the same time; further ones are rejected. Each keeps pages of the store from being
@@ -140,7 +141,7 @@ export class Downloads implements DownloadRequests {
     while (this.#runs.has(run)) {
       if (!canPin()) yield canPin;
       const sinceMs = clock.nowMs();
-      const rows = backend.engine.pin();
+      const rows = new ReadAheadPin(backend.engine.pin(), state.current.store.rows);
       run.rows = rows;
       const total = (1 + writtenRowCost) * rowCountOf(backend.engine);
       run.progress = { done: 0, total, startMs: sinceMs };

@@ -11,6 +11,7 @@ import type { Job } from "../scheduler.ts";
 import { beginIncoming } from "../store/defragment.ts";
 import type { Operation } from "../store/operations.ts";
 import type { StoreLocks } from "../store/storeLocks.ts";
+import { ReadAheadPin } from "./readAheadPin.ts";
 import { SnapshotCounters } from "./snapshotCounters.ts";
 import {
   decodeSnapshotFrame,
@@ -176,6 +177,7 @@ export class SnapshotTransfers {
   #startWanted(): void {
     const {
       raft,
+      state,
       identity: { id: self },
       ports: { backend, link, log, clock },
     } = this.#context;
@@ -192,7 +194,7 @@ export class SnapshotTransfers {
       const sender = new SnapshotSender({
         peer,
         transfer: this.#lastTransfer,
-        snapshot,
+        snapshot: { ...snapshot, rows: new ReadAheadPin(snapshot.rows, state.current.store.rows) },
         leaderTerm: raft.term,
         startMs: clock.nowMs(),
         sendBulk: (frame) => link.sendBulk(peer, frame),

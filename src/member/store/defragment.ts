@@ -22,11 +22,14 @@ export const defragmentsMax = 64;
  */
 export const copyRestartsMax = 3;
 
-interface DefragmentParts extends Omit<StoreCopyParts, "engine" | "incoming"> {
+interface DefragmentParts extends Omit<StoreCopyParts, "engine" | "readAhead" | "incoming"> {
   readonly backend: StoreBackend;
   readonly log: Log;
   readonly state: {
-    readonly current: { readonly store: Pick<Store, "compactedRevision" | "sweptRevision"> };
+    readonly current: {
+      readonly store: Pick<Store, "compactedRevision" | "sweptRevision"> &
+        Partial<Pick<Store, "rows">>;
+    };
   };
   /** Records the duration of each successful defragmentation. */
   readonly tookSec: Histogram;
@@ -116,7 +119,8 @@ export class Defragment {
     const incoming = beginIncoming(backend);
     if (isError(incoming)) return incoming;
     try {
-      this.#copy = new StoreCopy({ ...this.#parts, engine: backend.engine, incoming });
+      const readAhead = this.#parts.state.current.store.rows?.readAhead();
+      this.#copy = new StoreCopy({ ...this.#parts, engine: backend.engine, readAhead, incoming });
       const error = yield* this.#copy.run();
       if (error !== undefined) return error;
     } finally {

@@ -6,6 +6,7 @@
 import { compareBytes, copyBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
 import { started, type Task } from "../../base/task.ts";
+import type { ReadAhead } from "../../state/mvcc/readAhead.ts";
 import { decodeSavedState, freshState, savedStateKey } from "../../state/mvcc/savedState.ts";
 import { type Engine, type EngineBatch, Table, type TableRow } from "../../storage/engine.ts";
 import type { IncomingStore } from "../../storage/storeBackend.ts";
@@ -31,6 +32,8 @@ const catchUpStepsMax = 64;
 
 export interface StoreCopyParts {
   readonly engine: Engine;
+  /** Missing if the engine's rows are always in memory. */
+  readonly readAhead?: ReadAhead | undefined;
   readonly incoming: IncomingStore;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -45,6 +48,7 @@ export interface StoreCopyParts {
 type CopyTask = Task<Error | undefined>;
 
 const tables = Object.values(Table);
+const lowestKey = Uint8Array.of(0);
 
 export class StoreCopy {
   readonly #parts: StoreCopyParts;
@@ -114,6 +118,7 @@ export class StoreCopy {
     while (this.#tableIndex < tables.length) {
       // After the rows that existed at the start, new ones may be written as fast as they are read.
       if (this.#rowsLeft < 0 || this.#isFull) locks.exclude("sweep", "write");
+      while (this.#wantsRows()) yield;
       const batch = this.#readNext(reading);
       const error = written && (yield* written);
       if (error !== undefined) return error;
@@ -195,6 +200,14 @@ export class StoreCopy {
     return this.#lastKey !== undefined && compareBytes(key, this.#lastKey) <= 0;
   }
 
+  /** @returns whether the rows of the next batch must be fetched first. */
+  #wantsRows(): boolean {
+    const table = tables[this.#tableIndex];
+    if (table === undefined || table > Table.key) return false;
+    const key = table === Table.key ? this.#lastKey : undefined;
+    return this.#parts.readAhead?.want(key ?? lowestKey) === true;
+  }
+
   #readNext(buffer: RowBuffer): EngineBatch {
     const { scheduler, engine } = this.#parts;
     const rows: TableRow[] = [];
@@ -208,7 +221,7 @@ export class StoreCopy {
       table = tables[++this.#tableIndex]
     ) {
       const last = this.#lastKey;
-      const from = last ?? Buffer.of(0);
+      const from = last ?? lowestKey;
       let isCut = false;
       engine.scan({ table, from, isBulk: true }, (key, value) => {
         if (rows.length === 0 && last !== undefined && compareBytes(key, last) === 0) return true;

@@ -6,11 +6,11 @@ import type { ClientBacklog, ClientKey } from "../../base/fairQueue.ts";
 import type { Task } from "../../base/task.ts";
 import type { ReadState } from "../../raft/ready.ts";
 import { clientOf } from "../requester.ts";
+import type { RowFetches } from "../rowFetches.ts";
 import { Scans } from "../scans.ts";
 import type { ReadCompletion } from "../service.ts";
 import { isModerate, LongReads } from "./longReads.ts";
 import { ReadyReads } from "./readyReads.ts";
-import { RowFetches, type RowSource } from "./rowFetches.ts";
 
 /** Most unanswered reads. Beyond this, each client may add only a few, up to half as many again in all. */
 export const readsMax = 200_000;
@@ -57,7 +57,11 @@ export class Reads {
   readonly #ready: ReadyReads;
   readonly #moderateReads = new LongReads();
   readonly #largeReads = new LongReads();
-  readonly #scans = new Scans((scan) => this.#reject([scan], errTooManyRequests));
+  /** Reads that wait for rows and are in no queue. */
+  readonly #fetching = new Set<ReadCompletion>();
+  /** Reads that wait for rows and keep their place, because they have partial results. */
+  readonly #paused = new Set<ReadCompletion>();
+  readonly #scans = new Scans((scan) => this.#reject([scan], errTooManyRequests), this.#paused);
   readonly #reserveUsed = new Map<ClientKey, number>();
   readonly #fetches: RowFetches;
   readonly #requestTurn: () => void;
@@ -76,10 +80,10 @@ export class Reads {
     retryTicks: number;
     nowMs: () => number;
     requestReadIndex: RequestReadIndex;
-    rows: RowSource;
+    fetches: RowFetches;
     requestTurn: () => void;
   }) {
-    this.#fetches = new RowFetches(options.rows);
+    this.#fetches = options.fetches;
     this.#requestTurn = options.requestTurn;
     this.#ready = new ReadyReads(options.nowMs);
     this.#requestReadIndex = options.requestReadIndex;
@@ -183,7 +187,7 @@ export class Reads {
       do this.#stepLong(this.#moderateReads);
       while (this.#mayStep(this.#moderateReads) && ++steps < moderateStepsMax && hasTime());
       this.#stepLong(this.#largeReads);
-      this.#scans.step(this.#step);
+      this.#scans.step(this.#stepInPlace);
       if (this.hasLong) yield this.#mayStepAny;
     }
   }
@@ -232,9 +236,8 @@ export class Reads {
   }
 
   rejectAll(error: EtcdError = errLeaderChanged): void {
-    const running = [this.#moderateReads.running, this.#largeReads.running];
     const waiting = [
-      this.#fetches.removeAll().filter((read) => !running.includes(read)),
+      [...this.#fetching],
       this.#queuedReads,
       ...[...this.#rounds.values()].map((round) => round.completions),
       ...this.#confirmed.map((read) => read.completions),
@@ -243,6 +246,7 @@ export class Reads {
       this.#largeReads.removeAll(),
       this.#scans.removeAll(),
     ];
+    this.#fetching.clear();
     this.#queuedReads = [];
     this.#rounds.clear();
     this.#confirmed = [];
@@ -261,31 +265,41 @@ export class Reads {
     if (this.#step(read)) this.#continue(read);
   };
 
-  /** A read that has partial results keeps its place while it waits for rows. */
   #stepLong(reads: LongReads): void {
-    if (!this.#mayStep(reads)) return;
-    reads.step(this.#step);
-    if (reads.running !== undefined) this.#fetches.begin(reads.running, this.#requestTurn);
+    if (this.#mayStep(reads)) reads.step(this.#stepInPlace);
   }
 
+  /** @returns whether the read has more to do. */
+  readonly #stepInPlace = (read: ReadCompletion): boolean => {
+    if (!this.#step(read)) return false;
+    const resume = (): void => {
+      this.#paused.delete(read);
+      this.#requestTurn();
+    };
+    if (this.#fetches.begin(read, resume)) this.#paused.add(read);
+    return true;
+  };
+
   #mayStep({ isEmpty, running }: LongReads): boolean {
-    return running === undefined ? !isEmpty : !this.#fetches.has(running);
+    return running === undefined ? !isEmpty : !this.#paused.has(running);
   }
 
   readonly #mayStepAny = (): boolean =>
     !this.hasLong ||
-    !this.#scans.isEmpty ||
+    this.#scans.mayStep ||
     this.#mayStep(this.#moderateReads) ||
     this.#mayStep(this.#largeReads);
 
-  readonly #onFetched = (read: ReadCompletion): void => {
+  #onFetched(read: ReadCompletion): void {
+    if (!this.#fetching.delete(read)) return;
     this.#ready.add([read]);
     this.#requestTurn();
-  };
+  }
 
   #continue(read: ReadCompletion): void {
-    if (this.#fetches.begin(read, this.#onFetched)) return;
-    if (read.isScan !== true) (isModerate(read) ? this.#moderateReads : this.#largeReads).add(read);
+    if (this.#fetches.begin(read, () => this.#onFetched(read))) this.#fetching.add(read);
+    else if (read.isScan !== true)
+      (isModerate(read) ? this.#moderateReads : this.#largeReads).add(read);
     else this.#scans.add(read);
   }
 

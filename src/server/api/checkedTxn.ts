@@ -1,14 +1,21 @@
-// A txn that writes and has long compares: they are checked in steps, and the txn is then proposed
-// with the findings (src/docs/internals/background-work.md).
+// A txn that writes, and whose compares are long or need rows from the disk. They are checked first,
+// and the txn is then proposed with the findings (src/docs/internals/background-work.md).
 
 import { unreachable } from "../../base/assert.ts";
 import { type EtcdError, errCanceled } from "../../base/errors.ts";
 import type { ClientCall } from "../../member/requester.ts";
-import type { MemberService, ProposalCompletion, ReadCompletion } from "../../member/service.ts";
+import type {
+  MemberService,
+  ProposalCompletion,
+  ReadCompletion,
+  StateReader,
+} from "../../member/service.ts";
 import { withCompareResults } from "../../protocol/proto/compareResults.ts";
 import { decodeTxnRequest } from "../../protocol/proto/decodeRequests.ts";
+import type { TxnRequest } from "../../protocol/proto/kv.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { CommandKind } from "../../state/apply/command.ts";
+import { comparedRanges } from "../../state/apply/compare.ts";
 import { LongCompares } from "../../state/apply/longCompares.ts";
 import { rejectionOf } from "./read.ts";
 
@@ -18,6 +25,8 @@ interface CheckedTxnParts {
   /** The valid request; it must own its bytes. */
   readonly message: Uint8Array;
   readonly completion: ProposalCompletion;
+  /** The compares are short, and `wantComparedRows` has asked for their rows. */
+  readonly hasWantedRows?: boolean;
 }
 
 /** Pass it to `readIndex`: findings of a member that lags would leave many changes to check. */
@@ -41,8 +50,13 @@ export class CheckedTxn implements ReadCompletion {
   onReady(): void {
     try {
       if (this.#parts.call.cancelled) throw errCanceled;
-      // The first call only joins the long reads, since no turn may be left out between two steps.
-      this.hasMore = !this.hasMore || this.#step();
+      const { message, hasWantedRows = false } = this.#parts;
+      // Only the long reads get a step in every turn, so the first call keeps no partial results.
+      if (!this.hasMore) this.hasMore = !hasWantedRows || this.#step(longComparesOf(message, true));
+      else {
+        this.#compares ??= longComparesOf(message, hasWantedRows);
+        this.hasMore = this.#step(this.#compares);
+      }
     } catch (error) {
       this.onRejected(rejectionOf(error));
     }
@@ -54,17 +68,25 @@ export class CheckedTxn implements ReadCompletion {
   }
 
   /** @returns whether there is more to check. */
-  #step(): boolean {
+  #step(compares: LongCompares): boolean {
     const { member, message, completion } = this.#parts;
-    this.#compares ??= longComparesOf(message);
-    const findings = member.state.step(this.#compares);
+    const findings = member.state.step(compares);
     if (findings === undefined) return true;
     member.propose(CommandKind.txn, withCompareResults(message, findings), completion);
     return false;
   }
 }
 
-function longComparesOf(message: Uint8Array): LongCompares {
+/**
+ * With findings, no member reads these rows when it applies the txn, which would delay later writes.
+ * @returns whether any must be fetched. Pass a `CheckedTxn` to `readOn` then.
+ */
+export const wantComparedRows = (state: StateReader, request: TxnRequest): boolean =>
+  comparedRanges(request).filter((range) => state.wantRows?.(range)).length > 0;
+
+function longComparesOf(message: Uint8Array, hasWantedRows: boolean): LongCompares {
   const request = decodeTxnRequest(message);
-  return request instanceof Malformed ? unreachable("it was checked") : new LongCompares(request);
+  return request instanceof Malformed
+    ? unreachable("it was checked")
+    : new LongCompares(request, hasWantedRows);
 }

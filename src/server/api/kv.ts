@@ -44,7 +44,7 @@ import {
   unreadOf,
 } from "../../state/apply/outcome.ts";
 import type { StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
-import { CheckedTxn } from "./checkedTxn.ts";
+import { CheckedTxn, wantComparedRows } from "./checkedTxn.ts";
 import type { Headers } from "./header.ts";
 import { RangeRead, TxnRead } from "./kvReads.ts";
 import { RangeStream } from "./rangeStream.ts";
@@ -147,7 +147,10 @@ export class KvService {
     if (rejection !== undefined) call.fail(rejection);
     else if (mayHaveLongCompares(request) && member.state.hasLongCompares(request))
       member.readIndex(new CheckedTxn({ member, call, message: Buffer.from(message), completion }));
-    else member.propose(CommandKind.txn, message, completion);
+    else if (member.state.isCold === true && wantComparedRows(member.state, request)) {
+      const parts = { member, call, message: Buffer.from(message), completion };
+      member.readOn(new CheckedTxn({ ...parts, hasWantedRows: true }));
+    } else member.propose(CommandKind.txn, message, completion);
   }
 
   #propose(

@@ -14,6 +14,7 @@ import {
 } from "../../protocol/proto/rangeParts.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { rangeText, txnText } from "../../protocol/proto/requestText.ts";
+import { comparedRanges } from "../../state/apply/compare.ts";
 import type { OpOutcome, RangeOutcome, TxnOutcome } from "../../state/apply/outcome.ts";
 import type { UnaryCall } from "./call.ts";
 import { type LongRead, Read, type ReadContext, type ReadReply } from "./read.ts";
@@ -100,8 +101,11 @@ export class TxnRead extends Read {
   }
 
   protected override ranges(): readonly RangeRequest[] {
-    const { success, failure } = this.#decoded();
-    return [...success, ...failure].flatMap((op) => (op.kind === "range" ? [op.request] : []));
+    const request = this.#decoded();
+    const ops = [...request.success, ...request.failure];
+    return ops
+      .flatMap((op) => (op.kind === "range" ? [op.request] : []))
+      .concat(comparedRanges(request));
   }
 
   #decoded(): TxnRequest {

@@ -21,7 +21,10 @@ export function byCompareResults(store: Store, request: TxnRequest): Decide | un
   if (!findings || findings.revision > store.revision) return undefined;
   const { revision, compares } = findings;
   const byGuard = new Map(comparesOf(request).map((guard, i) => [guard, compares[i]]));
-  const keys = store.read.keysPutAfter({ revision, rowsMax: changedRowsMax });
+  // The index is faster for single keys.
+  const keys = [...byGuard.keys()].some(({ rangeEnd }) => rangeEnd.length > 0)
+    ? store.read.keysPutAfter({ revision, rowsMax: changedRowsMax })
+    : undefined;
   const isUnchanged = (key: Uint8Array): boolean => {
     const version = store.read.version(key);
     return version !== undefined && version.modified <= revision;

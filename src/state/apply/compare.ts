@@ -8,12 +8,14 @@ import {
   type Compare,
   CompareResult,
   CompareTarget,
+  type RangeRequest,
   type TxnRequest,
 } from "../../protocol/proto/kv.ts";
 import { rowLease, rowValue } from "../../protocol/proto/row.ts";
 import type { KeyVersion } from "../mvcc/keyHistory.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { StepBounds } from "../mvcc/rangeSteps.ts";
+import { wantedRowsMax } from "../mvcc/rows.ts";
 import type { Store } from "../mvcc/store.ts";
 
 /** Whether all compares hold in the present state; true without any. */
@@ -51,11 +53,19 @@ function* holdsForAll(
   { versions, step }: { versions: readonly KeyVersion[]; step: StepBounds },
 ): Task<boolean> {
   if (!readsRows(guard)) return versions.every((version) => holdsFor(store, guard, version));
-  let [rows, bytes] = [0, 0];
-  for (const version of versions) {
-    if (rows >= step.rows || bytes >= step.bytes) {
+  let [rows, bytes, wantedEnd] = [0, 0, 0];
+  let { waitCount } = store.rows;
+  for (const [at, version] of versions.entries()) {
+    let isSpent = rows >= step.rows || bytes >= step.bytes || store.rows.waitCount !== waitCount;
+    if (store.rows.isCold && at >= wantedEnd) {
+      wantedEnd = at + wantedRowsMax;
+      for (const { modified, sub } of versions.slice(at, wantedEnd))
+        if (store.rows.want(modified, sub)) isSpent = true;
+    }
+    if (isSpent) {
       rows = bytes = 0;
       yield;
+      waitCount = store.rows.waitCount;
     }
     const row = store.read.rowInBulk(version);
     if (!holdsForRow(guard, row)) return false;
@@ -126,6 +136,27 @@ export function comparesOf(request: TxnRequest, guards: Compare[] = []): readonl
   }
   return guards;
 }
+
+/** The keys whose rows the compares of a txn read, for `StateReader.wantRows`. */
+export const comparedRanges = (request: TxnRequest): readonly RangeRequest[] =>
+  comparesOf(request).filter(readsRows).map(rangeOf);
+
+/** The present state of the keys that a compare covers. */
+export const rangeOf = ({ key, rangeEnd }: Pick<Compare, "key" | "rangeEnd">): RangeRequest => ({
+  key,
+  rangeEnd,
+  limit: 0,
+  revision: 0,
+  sortOrder: 0,
+  sortTarget: 0,
+  serializable: false,
+  keysOnly: false,
+  countOnly: false,
+  minModRevision: 0,
+  maxModRevision: 0,
+  minCreateRevision: 0,
+  maxCreateRevision: 0,
+});
 
 export const isWithin = (key: string, { from, to }: Interval): boolean =>
   key >= from && (to === undefined || key < to);

@@ -9,8 +9,9 @@ import { intervalOf } from "../auth/keySet.ts";
 import type { KeyVersion } from "../mvcc/keyHistory.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { StepBounds } from "../mvcc/rangeSteps.ts";
+import { wantedRowsMax } from "../mvcc/rows.ts";
 import type { Store } from "../mvcc/store.ts";
-import { comparesOf, holdsFor, holdsForRow, isWithin, readsRows } from "./compare.ts";
+import { comparesOf, holdsFor, holdsForRow, isWithin, rangeOf, readsRows } from "./compare.ts";
 import type { ReadBounds } from "./readBounds.ts";
 
 /** This many rows are compared at once, whatever their size. */
@@ -35,7 +36,7 @@ function rowCountMax({ compare, success, failure }: TxnRequest): number {
 const addNestedRows = (rows: number, op: RequestOp): number =>
   op.kind === "txn" ? rows + rowCountMax(op.request) : rows;
 
-/** Whether the compares of all branches visit too many keys or bytes for one turn. */
+/** Whether the compares of all branches need too many keys, bytes or disk reads for one turn. */
 export function hasLongCompares(store: Store, request: TxnRequest, bounds: ReadBounds): boolean {
   const guards = comparesOf(request);
   let keys = 0;
@@ -50,6 +51,7 @@ export function hasLongCompares(store: Store, request: TxnRequest, bounds: ReadB
   // The index does not know the size of a row.
   let bytes = 0;
   const fits = (version: KeyVersion): boolean => {
+    if (store.rows.isCold && !store.rows.isAtHand(version.modified, version.sub)) return false;
     bytes += store.read.rowOf(version).length;
     return bytes <= bounds.singleStepBytesMax;
   };
@@ -70,13 +72,16 @@ export class LongCompares {
   /** Of the compares that were begun; only the last one may have keys left. */
   #scans: Scan[] = [];
   #revision = 0;
+  #hasWantedRows: boolean;
 
-  constructor(request: TxnRequest) {
+  /** @param hasWantedRows the first rows of all compares were asked for. */
+  constructor(request: TxnRequest, hasWantedRows = false) {
+    this.#hasWantedRows = hasWantedRows;
     this.#guards = comparesOf(request);
   }
 
   /**
-   * Call it in every turn: it also reads all changes since the last call.
+   * Call it in every turn, or as soon as its rows are fetched: it also reads all changes since the last call.
    * @param store the present store. After a snapshot it is another one, and checking starts again.
    * @returns the findings for the present revision, after the last step.
    */
@@ -85,6 +90,7 @@ export class LongCompares {
     else this.#scans = [];
     this.#store = store;
     this.#revision = store.revision;
+    if (store.rows.isCold && !this.#hasWantedRows && this.#wantRows(store)) return undefined;
     for (const left = { ...bounds }; !isSpent(left); left.rows--) {
       const scan = this.#openScan(store);
       if (scan === undefined)
@@ -95,6 +101,13 @@ export class LongCompares {
       scan.advance(left);
     }
     return undefined;
+  }
+
+  /** Asks for the first rows of all compares. @returns whether any must be fetched. */
+  #wantRows(store: Store): boolean {
+    this.#hasWantedRows = true;
+    const guards = this.#guards.filter(readsRows);
+    return guards.filter((guard) => store.read.wantRows(rangeOf(guard))).length > 0;
   }
 
   #catchUp(store: Store): void {
@@ -123,6 +136,8 @@ class Scan {
   readonly #failedKeys = new Set<string>();
   #hasMoreFailedKeys = false;
   #nextKey: string | undefined;
+  /** Keys from `#nextKey` on whose rows were asked for. The first ones are, for all compares together. */
+  #wantedKeys = wantedRowsMax;
 
   constructor(store: Store, guard: Compare) {
     this.#store = store;
@@ -143,14 +158,24 @@ class Scan {
     if (this.#nextKey === undefined) return;
     const from = fromLatin1(this.#nextKey);
     const { to } = keyRange(this.#guard.key, this.#guard.rangeEnd);
+    const { rows, read } = this.#store;
+    const isCold = rows.isCold && readsRows(this.#guard);
+    if (isCold && this.#wantedKeys <= 0) {
+      this.#wantedKeys = wantedRowsMax;
+      if (read.wantRows(rangeOf({ key: from, rangeEnd: this.#guard.rangeEnd }))) left.keys = 0;
+    }
+    const { waitCount } = rows;
     this.#nextKey = undefined;
-    this.#store.read.visitVersions({ from, to }, (key, version) => {
-      if (isSpent(left)) {
+    read.visitVersions({ from, to }, (key, version) => {
+      if (isSpent(left) || (isCold && this.#wantedKeys <= 0)) {
         this.#nextKey = key();
         return false;
       }
       left.keys--;
+      this.#wantedKeys--;
       if (version !== undefined && !this.#passes(version, left)) this.#fail(key());
+      // A wait for the disk ends the step.
+      if (rows.waitCount !== waitCount) left.keys = 0;
       return !this.#hasMoreFailedKeys;
     });
   }

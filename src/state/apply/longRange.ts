@@ -5,7 +5,7 @@ import type { Task } from "../../base/task.ts";
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import { encodeRows } from "../../protocol/proto/rangeParts.ts";
 import { sendBytesMax } from "../../protocol/proto/writer.ts";
-import { isByKey, keyRange, Target } from "../mvcc/rangeQuery.ts";
+import { isByKey, keyRange, Order, Target } from "../mvcc/rangeQuery.ts";
 import type { StepBounds } from "../mvcc/rangeSteps.ts";
 import { ResponseBytes } from "../mvcc/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
@@ -75,7 +75,9 @@ export function beginRange(
   if (request.rangeEnd.length === 0)
     return range(store, request, new ResponseBytes(parts.bytesMax));
   const keys = keysToScan(store, request);
-  if (keys >= bounds.singleStepKeysMax) return startLongRange(store, request, parts, keys);
+  // Only the steps can ask for rows that are selected by sorting.
+  const isLong = keys >= bounds.singleStepKeysMax || (store.rows.isCold && isSorted(request));
+  if (isLong) return startLongRange(store, request, parts, keys);
   const responseBytes = bytesOfAttempt(parts.bytesMax, bounds);
   try {
     return range(store, request, responseBytes);
@@ -84,6 +86,9 @@ export function beginRange(
     return startLongRange(store, request, parts, keys);
   }
 }
+
+const isSorted = ({ countOnly, sortTarget, sortOrder }: RangeRequest): boolean =>
+  !countOnly && (sortTarget !== Target.key || sortOrder === Order.descend);
 
 function startLongRange(
   store: Store,

@@ -5,6 +5,7 @@ import { Revision } from "../../base/brand.ts";
 import { errCompacted, errFutureRevision } from "../../base/errors.ts";
 import { visitHistory } from "./history.ts";
 import { noKey } from "./keyTable.ts";
+import type { ReadAhead } from "./readAhead.ts";
 import { StoredHead } from "./row.ts";
 import { EtcdSum, PeerSum, type RowSum } from "./rowSums.ts";
 import type { StoreState } from "./state.ts";
@@ -30,6 +31,7 @@ export class HashRun {
   readonly #release: () => void;
   readonly #head = new StoredHead();
   readonly #sum: RowSum;
+  readonly #ahead: ReadAhead;
   #nextMainRevision = 0;
   #nextSubRevision = 0;
 
@@ -42,6 +44,7 @@ export class HashRun {
     if (revision > state.revision) throw errFutureRevision;
     if (isBelow(revision, state.compacted)) throw errCompacted;
     this.#state = state;
+    this.#ahead = state.rows.readAhead();
     this.#revision = revision === 0 ? state.revision : revision;
     this.#compacted = state.compacted;
     this.#release = state.holds.hold(state.compacted);
@@ -70,10 +73,13 @@ export class HashRun {
     let bytes = 0;
     let complete = true;
     const from = { main: this.#nextMainRevision, sub: this.#nextSubRevision };
-    const source = { engine: this.#state.engine, recent: this.#state.rows.recent };
-    visitHistory(source, from, (main, sub, stored) => {
+    const { engine, rows: source } = this.#state;
+    if (source.wantFrom(this.#ahead, from.main, from.sub)) return undefined;
+    const { waitCount, recent } = source;
+    const hasWaited = (): boolean => rows > 0 && this.#state.rows.waitCount !== waitCount;
+    visitHistory({ engine, recent }, from, (main, sub, stored) => {
       if (main > this.#revision) return false;
-      if (rows === rowsMax || bytes >= hashStepBytesMax) {
+      if (rows === rowsMax || bytes >= hashStepBytesMax || hasWaited()) {
         complete = false;
         return false;
       }

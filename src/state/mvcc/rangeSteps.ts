@@ -47,6 +47,8 @@ export class RangeSteps {
   #waitCount = 0;
   /** Keys from `#nextKey` on whose rows were asked for. */
   #wantedKeys = 0;
+  /** The next sorted results, whose rows were asked for; the first one is last. */
+  readonly #wantedResults: Match[] = [];
 
   /**
    * @param revision must not be compacted or in the future.
@@ -193,14 +195,31 @@ export class RangeSteps {
 
   /** @returns false if all rows were returned. */
   #tell(best: TopResults, bounds: StepBounds, rows: Uint8Array[]): boolean {
+    const wanted = this.#wantedResults;
     while (this.#returnedCount < this.#rowsMax && !this.#isFull(bounds)) {
-      const find = best.take();
+      if (wanted.length === 0 && this.#state.rows.isCold && this.#wantResults(best)) return true;
+      const find = wanted.pop() ?? best.take();
       if (find === undefined) return false;
       this.#returnedCount++;
       const row = find.row.length > 0 ? this.#countRow(find.row) : this.#read(find.main, find.sub);
       rows.push(this.#responseRow(row));
     }
     return this.#returnedCount < this.#rowsMax;
+  }
+
+  /** @returns whether any rows of the next results must be fetched. */
+  #wantResults(best: TopResults): boolean {
+    const wanted = this.#wantedResults;
+    const count = Math.min(wantedRowsMax, this.#rowsMax - this.#returnedCount);
+    let hasWanted = false;
+    while (wanted.length < count) {
+      const find = best.take();
+      if (find === undefined) break;
+      wanted.push(find);
+      if (find.row.length === 0 && this.#state.rows.want(find.main, find.sub)) hasWanted = true;
+    }
+    wanted.reverse();
+    return hasWanted;
   }
 
   #responseRow(row: Uint8Array): Uint8Array {

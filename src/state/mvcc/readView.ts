@@ -108,10 +108,20 @@ export class ReadView {
    * exist.
    */
   rowAt(key: string, revision: Revision): Uint8Array | undefined {
-    const { index } = this.#state;
-    const slot = index.findText(key);
-    const version = slot === noKey ? undefined : index.at(slot, revision);
+    const version = this.#versionAt(key, revision);
     return version === undefined ? undefined : this.rowOf(version);
+  }
+
+  /** Whether `rowAt` needs no read of the engine. */
+  isAtHand(key: string, revision: number): boolean {
+    const version = this.#versionAt(key, revision);
+    return version === undefined || this.#state.rows.isAtHand(version.modified, version.sub);
+  }
+
+  /** Asks for the row that `rowAt` returns. @returns whether it must be fetched. */
+  wantRowAt(key: string, revision: number): boolean {
+    const version = this.#versionAt(key, revision);
+    return version !== undefined && this.#state.rows.want(version.modified, version.sub);
   }
 
   /** Whether all living keys in a range pass a test; undefined if there is none. */
@@ -204,6 +214,12 @@ export class ReadView {
   /** Like `rowOf`, within a read that takes many steps. */
   rowInBulk(version: KeyVersion): Uint8Array {
     return this.#state.rows.readInBulk(version.modified, version.sub);
+  }
+
+  #versionAt(key: string, revision: number): KeyVersion | undefined {
+    const { index } = this.#state;
+    const slot = index.findText(key);
+    return slot === noKey ? undefined : index.at(slot, revision);
   }
 
   #point(query: RangeQuery, revision: number, responseBytes?: ResponseBytes): RangeRows {

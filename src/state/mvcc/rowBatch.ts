@@ -2,11 +2,16 @@
 // rows that share a page need one read of it, in whatever order they were listed.
 import type { Task } from "../../base/task.ts";
 import type { StepBounds } from "./rangeSteps.ts";
-import type { Rows } from "./rows.ts";
+import { type Rows, wantedRowsMax } from "./rows.ts";
 
 /** The places of one row. Its value's size replaces its sub revision. */
 const Field = { slot: 0, version: 1, main: 2, sub: 3, valueBytes: 3 } as const;
 const fields = 4;
+/** If one stored row in so many is listed, reading all is faster than fetching each. */
+const denseOneIn = 32;
+
+/** A linked list for each range of revisions. A link is a row's position plus 1, and 0 ends a list. */
+type Buckets = Record<"firsts" | "nexts", Uint32Array>;
 
 export class RowBatch {
   count = 0;
@@ -49,13 +54,23 @@ export class RowBatch {
   }
 
   *readSizes(rows: Rows, bounds: StepBounds): Task {
-    const { firsts, nexts } = yield* this.#buckets(bounds.keys);
-    let [rowsRead, bytesRead] = [0, 0];
+    const buckets = yield* this.#buckets(bounds.keys);
+    const { firsts, nexts } = buckets;
+    const ahead = this.count * denseOneIn >= rows.storedCount ? rows.readAhead() : undefined;
+    let [rowsRead, bytesRead, wantedRows] = [0, 0, 0];
+    let { waitCount } = rows;
     for (let bucket = 0; bucket < firsts.length; bucket++) {
       for (let link = firsts[bucket] ?? 0; link > 0; link = nexts[link - 1] ?? 0) {
-        if (rowsRead >= bounds.rows || bytesRead >= bounds.bytes) {
+        if (rowsRead >= bounds.rows || bytesRead >= bounds.bytes || rows.waitCount !== waitCount) {
           yield;
           rowsRead = bytesRead = 0;
+          waitCount = rows.waitCount;
+        }
+        if (rows.isCold && ahead !== undefined && link === firsts[bucket]) {
+          while (rows.wantFrom(ahead, this.#get(link - 1, Field.main), 0)) yield;
+        } else if (rows.isCold && ahead === undefined && --wantedRows <= 0) {
+          wantedRows = wantedRowsMax;
+          if (this.#wantRows(rows, buckets, bucket, link)) yield;
         }
         bytesRead += this.#readSize(rows, link - 1);
         rowsRead++;
@@ -63,11 +78,25 @@ export class RowBatch {
     }
   }
 
-  /**
-   * Distributes the rows over equal ranges of revisions. Unlike a sort, this is easily done in steps.
-   * @returns a linked list for each range. A link is a row's position plus 1, and 0 ends a list.
-   */
-  *#buckets(stepRows: number): Task<Record<"firsts" | "nexts", Uint32Array>> {
+  /** Asks for the rows from a link on. @returns whether any must be fetched. */
+  #wantRows(rows: Rows, { firsts, nexts }: Buckets, fromBucket: number, from: number): boolean {
+    let hasWanted = false;
+    let [bucket, link] = [fromBucket, from];
+    for (let left = wantedRowsMax; left > 0 && bucket < firsts.length; ) {
+      if (link === 0) link = firsts[++bucket] ?? 0;
+      else {
+        const row = link - 1;
+        const [main, sub] = [this.#get(row, Field.main), this.#get(row, Field.sub)];
+        if (this.version(row) > 0 && rows.want(main, sub)) hasWanted = true;
+        link = nexts[row] ?? 0;
+        left--;
+      }
+    }
+    return hasWanted;
+  }
+
+  /** Distributes the rows over equal ranges of revisions. Unlike a sort, this is easily done in steps. */
+  *#buckets(stepRows: number): Task<Buckets> {
     const { count } = this;
     const [firsts, nexts] = [new Uint32Array(count), new Uint32Array(count)];
     const revisions = this.#mainMax - this.#mainMin + 1;

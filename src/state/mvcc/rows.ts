@@ -3,6 +3,7 @@ import { unreachable } from "../../base/assert.ts";
 import { rowValue } from "../../protocol/proto/row.ts";
 import { type ColdReads, type Engine, Table } from "../../storage/engine.ts";
 import { LargeRows } from "./largeRows.ts";
+import { ReadAhead } from "./readAhead.ts";
 import type { RecentRows } from "./recentRows.ts";
 import type { ResponseBytes } from "./responseBytes.ts";
 import { revisionKeyBytes, writeKeyOf } from "./revision.ts";
@@ -16,6 +17,14 @@ const largeRowBytesMin = 65_536;
 const slabBytes = 65_536;
 /** While the store is cold, a read asks for up to so many rows before it reads the first. */
 export const wantedRowsMax = 512;
+
+/** What a step has asked for. */
+export interface Wanted {
+  /** Keys of single rows, one after the other. */
+  readonly keys: Uint8Array;
+  /** Sequential readers that wait for their next run. */
+  readonly runs: readonly ReadAhead[];
+}
 
 interface RowCache {
   readonly rows: (Uint8Array | undefined)[];
@@ -37,6 +46,7 @@ export class Rows {
   readonly #cold: ColdReads | undefined;
   /** Main and sub revisions of the rows that the current read has asked for. */
   #wanted: number[] = [];
+  #wantedRuns: ReadAhead[] = [];
   readonly #key = Buffer.alloc(revisionKeyBytes);
   readonly #largeRows = new LargeRows();
   /** Created by the first read of an older row, since many stores have none. */
@@ -50,6 +60,11 @@ export class Rows {
     this.#engine = engine;
     this.#cold = engine.cold;
     this.recent = recent;
+  }
+
+  /** Number of rows in the engine. */
+  get storedCount(): number {
+    return this.#engine.rowCount(Table.key);
   }
 
   /** Whether reads should `want` their rows, and continue in a later step. */
@@ -72,15 +87,29 @@ export class Rows {
     return !this.isAtHand(main, sub) && this.#wanted.push(main, sub) > 0;
   }
 
-  /** @returns the keys of the rows that were asked for since the last call; undefined without any. */
-  takeWanted(): Uint8Array | undefined {
+  /** For one reader of consecutive rows. */
+  readAhead(): ReadAhead {
+    return new ReadAhead(this.#cold, (ahead) => this.#wantedRuns.push(ahead));
+  }
+
+  /** `ReadAhead.want` for a position in the history. */
+  wantFrom(ahead: ReadAhead, main: number, sub: number): boolean {
+    if (main >= this.recent.first) return false;
+    writeKeyOf(this.#key, 0, main, sub);
+    return ahead.want(this.#key);
+  }
+
+  /** @returns what was asked for since the last call, if anything. */
+  takeWanted(): Wanted | undefined {
     const wanted = this.#wanted;
-    if (wanted.length === 0) return undefined;
+    const runs = this.#wantedRuns;
+    if (wanted.length === 0 && runs.length === 0) return undefined;
     this.#wanted = [];
+    this.#wantedRuns = [];
     const keys = Buffer.alloc((wanted.length / 2) * revisionKeyBytes);
     for (let i = 0; i < wanted.length; i += 2)
       writeKeyOf(keys, (i / 2) * revisionKeyBytes, wanted[i] ?? 0, wanted[i + 1] ?? 0);
-    return keys;
+    return { keys: new Uint8Array(keys.buffer, keys.byteOffset, keys.length), runs };
   }
 
   /** @param keys parts of results of `takeWanted`. */

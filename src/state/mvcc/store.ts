@@ -58,8 +58,9 @@ interface Staged {
 }
 
 export class Store {
+  /** For rows that are not in memory. */
+  readonly rows: Omit<Rows, "recent" | "attempt" | "read" | "readInBulk" | "valueBytes">;
   /** Reads of the present state and of history. */
-  readonly rows: Pick<Rows, "isCold" | "takeWanted" | "fetch">;
   readonly read: ReadView;
   /** The only transaction object: call `begin`, make changes, call `end`. */
   readonly write: WriteTxn;

@@ -12,6 +12,7 @@
 // revisions, 8,192 rows or 1 MiB, and serve all ranges.
 import { FairQueue } from "../../base/fairQueue.ts";
 import type { RangeTree } from "../../base/rangeTree.ts";
+import type { ReadAhead } from "../mvcc/readAhead.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { EventCoding } from "./event.ts";
 import { type Chunk, type ChunkOptions, HistoryChunk } from "./historyChunk.ts";
@@ -66,6 +67,11 @@ export class CatchUp {
   #scan: Scan | undefined;
   /** Watchers that fell behind after the scan began. It has not collected their events. */
   readonly #lateWatchers = new Set<Watcher>();
+  /** Watchers whose next rows from the index were asked for, and the revision at that time. */
+  readonly #fetchedUpTo = new Map<Watcher, number>();
+  /** Streams whose turn continues in the next round, after a fetch. */
+  readonly #fetching: WatchStream[] = [];
+  #ahead: ReadAhead | undefined;
 
   constructor(host: CatchUpHost) {
     this.#host = host;
@@ -93,6 +99,7 @@ export class CatchUp {
     watcher.stream.lagging.delete(watcher);
     this.#historyReaders.delete(watcher);
     this.#lateWatchers.delete(watcher);
+    this.#fetchedUpTo.delete(watcher);
     if (watcher.span.behind.length === 0) this.#index.forget(watcher.span);
   }
 
@@ -107,6 +114,8 @@ export class CatchUp {
 
   onStoreReplaced(): void {
     this.#index.clear();
+    this.#fetchedUpTo.clear();
+    this.#ahead = undefined;
     if (this.#scan !== undefined) this.#endScan(this.#scan);
   }
 
@@ -116,10 +125,13 @@ export class CatchUp {
       const stream = this.#indexQueue.shift();
       if (stream === undefined) break;
       cost += this.#takeIndexTurn(store, stream);
-      this.#endTurn(stream);
+      if (this.#fetching.at(-1) !== stream) this.#endTurn(stream);
     }
+    for (const stream of this.#fetching.splice(0)) this.#endTurn(stream);
     this.#scan ??= this.#beginScan(store);
     if (this.#scan !== undefined) this.#continueScan(store, this.#scan);
+    // Its rows may have left the memory by the time of the next use.
+    if (!this.hasWork) this.#ahead = undefined;
   }
 
   #endTurn(stream: WatchStream): void {
@@ -134,8 +146,32 @@ export class CatchUp {
       const watcher = watcherInTurn(stream);
       if (watcher === undefined || this.#historyReaders.has(watcher)) break;
       cost += seekRows;
-      if (!this.#finish(store, watcher)) cost += this.#serveFromIndex(store, watcher);
+      if (this.#finish(store, watcher)) continue;
+      if (store.rows.isCold && !this.#fetchedUpTo.has(watcher)) {
+        cost += this.#wantRows(store, watcher);
+        if (this.#fetching.at(-1) === stream) break;
+      }
+      cost += this.#serveFromIndex(store, watcher);
     }
+    return cost;
+  }
+
+  /**
+   * Asks for the rows of a stream's next watchers, so that they are fetched in parallel.
+   * @returns the work done, in rows of history.
+   */
+  #wantRows(store: Store, first: Watcher): number {
+    let [cost, hasWanted] = [0, false];
+    for (let at: Watcher | undefined = first; at && cost < turnRowsMax; at = at.successor) {
+      if (this.#historyReaders.has(at) || this.#fetchedUpTo.has(at)) break;
+      cost += seekRows;
+      if (at.next < store.compactedRevision || at.next > store.revision) continue;
+      const wanted = this.#index.wantRows(store, at.span, at.next);
+      this.#fetchedUpTo.set(at, store.revision);
+      cost += wanted.cost;
+      hasWanted ||= wanted.hasWanted;
+    }
+    if (hasWanted) this.#fetching.push(first.stream);
     return cost;
   }
 
@@ -150,8 +186,11 @@ export class CatchUp {
   /** @returns the work done, in rows of history. */
   #serveFromIndex(store: Store, watcher: Watcher): number {
     const { span, next } = watcher;
+    const lastMax = this.#fetchedUpTo.get(watcher);
+    this.#fetchedUpTo.delete(watcher);
     // The index does not list compacted changes, even while their rows are held.
-    const read = next < store.compactedRevision ? undefined : this.#index.read(store, span, next);
+    const read =
+      next < store.compactedRevision ? undefined : this.#index.read(store, span, next, lastMax);
     if (read?.chunk === undefined) {
       this.#historyReaders.add(watcher);
       // The stream's other watchers try the index first, so that those that fail share the scan.
@@ -180,9 +219,14 @@ export class CatchUp {
 
   #continueScan(store: Store, scan: Scan): void {
     const { chunk, watcher } = scan;
+    // A compaction may have overtaken the chunk while its rows were fetched.
+    const isOvertaken = chunk.isUnread && chunk.from < store.compactedRevision;
+    const isDropped =
+      isOvertaken && (!this.#historyReaders.has(watcher) || this.#finish(store, watcher));
     // If all its readers have left, nobody needs the rest of a long revision.
-    if (this.#historyReaders.size > 0) {
-      if (!chunk.step()) return;
+    if (this.#historyReaders.size > 0 && !isDropped) {
+      this.#ahead ??= store.rows.readAhead();
+      if (!chunk.step(this.#ahead)) return;
       const watchers = [watcher, ...this.#historyReaders];
       for (const { behind } of chunk.backlogs.keys())
         for (const each of behind) watchers.push(each);
@@ -217,6 +261,7 @@ export class CatchUp {
 
   #send({ backlogs, last }: Chunk, watcher: Watcher, revision: number): number {
     const { stream, span } = watcher;
+    this.#fetchedUpTo.delete(watcher);
     const messages = backlogs.get(span)?.messages(watcher, this.#host.coding, revision) ?? [];
     const sentBytes = this.#host.send(watcher, messages);
     if (sentBytes === messages.reduce((sum, { bytes }) => sum + bytes, 0)) watcher.next = last + 1;

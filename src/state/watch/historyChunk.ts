@@ -2,7 +2,10 @@
 // a lagging watcher. A revision with very many changes is a chunk of its own, and takes several steps.
 import type { RangeTree } from "../../base/rangeTree.ts";
 import { rowKeyText } from "../../protocol/proto/row.ts";
+import { runBytes } from "../../storage/engine.ts";
+import type { ReadAhead } from "../mvcc/readAhead.ts";
 import { isTombstone, rowOfStored } from "../mvcc/row.ts";
+import { wantedRowsMax } from "../mvcc/rows.ts";
 import type { Store } from "../mvcc/store.ts";
 import { type EventCoding, KeyEvent } from "./event.ts";
 import { Backlog, messageRevisionsMax } from "./message.ts";
@@ -49,6 +52,10 @@ export class HistoryChunk implements Chunk {
   #rows = 0;
   #bytes = 0;
   #matches = 0;
+  /** In a cold store: the number of rows for which the next step needs no disk. */
+  #fetchedRows: number | undefined;
+  /** `Rows.waitCount` at the start of the step. */
+  #waitCount = 0;
 
   constructor(store: Store, tree: RangeTree<WatchedRange>, from: number, options: ChunkOptions) {
     this.#store = store;
@@ -60,10 +67,60 @@ export class HistoryChunk implements Chunk {
     this.#position = { main: from, sub: 0 };
   }
 
+  /** Whether no event was collected yet. */
+  get isUnread(): boolean {
+    return !this.#isRead && !this.isOversizedRevision;
+  }
+
   /** @returns whether the chunk is complete. */
-  step(): boolean {
-    this.#isRead ||= this.isOversizedRevision ? this.#readLong() : this.#read();
+  step(ahead: ReadAhead): boolean {
+    if (this.#isRead) return true;
+    const { rows } = this.#store;
+    if (this.#fetchedRows === undefined) {
+      if (rows.wantFrom(ahead, this.#position.main, this.#position.sub)) return false;
+      if (rows.isCold && this.#wantPrevious()) return false;
+    }
+    this.#waitCount = rows.waitCount;
+    this.#isRead = this.isOversizedRevision ? this.#readLong() : this.#read();
+    this.#fetchedRows = undefined;
     return this.#isRead;
+  }
+
+  /**
+   * Chooses the rows of the next step, and asks for their previous key-values.
+   * @returns whether any must be fetched.
+   */
+  #wantPrevious(): boolean {
+    const { rowsMax, stepRowsMax } = this.#options;
+    const needsPrevKv = new Map<WatchedRange, boolean>();
+    let [rows, bytes, wanted, revisions, current] = [0, 0, 0, 0, 0];
+    this.#store.history(this.#position, (main, sub, stored) => {
+      const isFull = rows >= rowsMax || bytes >= runBytes || wanted >= wantedRowsMax;
+      if (this.isOversizedRevision) {
+        if (main > this.last || rows >= stepRowsMax || isFull) return false;
+      } else if (sub >= stepRowsMax || bytes >= bytesAtOnceMax) return false;
+      else if (main !== current && (isFull || revisions++ === messageRevisionsMax)) return false;
+      current = main;
+      rows++;
+      bytes += stored.length;
+      const key = rowKeyText(rowOfStored(stored));
+      let isNeeded = false;
+      this.#tree.visit(key, (span) => {
+        if (!needsPrevKv.has(span)) needsPrevKv.set(span, span.needsPrevKv);
+        isNeeded ||= needsPrevKv.get(span) === true;
+      });
+      if (isNeeded && this.#store.read.wantRowAt(key, main - 1)) wanted++;
+      return true;
+    });
+    this.#fetchedRows = rows;
+    return wanted > 0;
+  }
+
+  /** Whether the step has waited for the disk, or would do so for its next row. */
+  get #needsDisk(): boolean {
+    if (this.#rows === 0) return false;
+    const isBeyondFetched = this.#fetchedRows !== undefined && this.#rows >= this.#fetchedRows;
+    return isBeyondFetched || this.#store.rows.waitCount !== this.#waitCount;
   }
 
   /** Whether the chunk must end with the current revision. */
@@ -72,13 +129,15 @@ export class HistoryChunk implements Chunk {
       this.#revisions === messageRevisionsMax ||
       this.#rows >= this.#options.rowsMax ||
       this.#bytes >= this.#options.bytesMax ||
-      this.#matches >= matchesMax
+      this.#matches >= matchesMax ||
+      this.#needsDisk
     );
   }
 
   /** @returns false if the chunk starts with a long revision. */
   #read(): boolean {
     let current = 0;
+    this.last = this.#store.revision;
     this.#store.history(this.#position, (main, sub, stored) => {
       if (main !== current) {
         if (this.#isFull) {
@@ -114,7 +173,7 @@ export class HistoryChunk implements Chunk {
     this.#rows = this.#bytes = 0;
     this.#store.history(this.#position, (main, sub, stored) => {
       if (main > this.last) return false;
-      isComplete = this.#rows < stepRowsMax && this.#bytes < bytesMax;
+      isComplete = this.#rows < stepRowsMax && this.#bytes < bytesMax && !this.#needsDisk;
       if (isComplete) this.#collect(main, stored);
       else this.#position = { main, sub };
       return isComplete;

@@ -96,8 +96,9 @@ export class WatchHub implements WatchStreamHost {
   #deliveredRevision = 0;
   /** Size of the previous pairs that were read for this delivery. */
   #prevKvBytes = 0;
-  readonly #mayReadPrevKv = (): boolean =>
-    this.#prevKvBytes < (this.#options.bytesAtOnceMax ?? bytesAtOnceMax);
+  readonly #mayReadPrevKv = ({ key, revision }: KeyEvent): boolean =>
+    this.#prevKvBytes < (this.#options.bytesAtOnceMax ?? bytesAtOnceMax) &&
+    (!this.#store.rows.isCold || this.#store.read.isAtHand(key, revision - 1));
   #ticks = 0;
   #nextProgressTick = Number.POSITIVE_INFINITY;
 
@@ -435,7 +436,7 @@ export class WatchHub implements WatchStreamHost {
     return bytes;
   }
 
-  /** Postpones events that are too large for one turn. */
+  /** Postpones events that are too large for one turn, or that need rows from the disk. */
   #defer(watcher: Watcher, next: number): void {
     this.#beginDeferral(watcher.stream);
     this.#fallBehind(watcher, next);

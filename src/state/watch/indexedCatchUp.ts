@@ -30,6 +30,11 @@ export interface IndexedRead {
   readonly cost: number;
 }
 
+interface WantedRows extends Pick<IndexedRead, "cost"> {
+  /** Whether any must be fetched. */
+  readonly hasWanted: boolean;
+}
+
 export class IndexReader {
   readonly #options: ChunkOptions;
   /** The lists that take more than one chunk. */
@@ -40,27 +45,37 @@ export class IndexReader {
     this.#options = options;
   }
 
-  /** @param from must not be compacted. */
-  read(store: Store, span: WatchedRange, from: number): IndexedRead {
-    const kept = this.#lists.get(span);
-    // A compaction removes a put from its own revision if that revision also deletes the key.
-    const hasAllRows = from > store.compactedRevision;
-    if (kept !== undefined && hasAllRows && kept.from <= from && from <= kept.last)
-      return this.#readRows(store, span, from, kept);
-    const { rowsMax, stepRowsMax } = this.#options;
-    const revisions = store.revision - from + 1;
-    // Reading the history is cheaper than visiting many keys, or than finding most of its rows.
-    const { changes, visited } = store.read.keyChanges({
-      keys: keysOf(span.interval),
-      from,
-      keysMax: Math.min(Math.ceil(rowsMax / 8), revisions),
-      changesMax: Math.min(32 * stepRowsMax, Math.max(4 * stepRowsMax, revisions / seekRows)),
-    });
-    if (changes === undefined) return { chunk: undefined, cost: visited };
-    const list = { from, last: store.revision, changes };
-    const { chunk, cost } = this.#readRows(store, span, from, list);
-    if (chunk !== undefined && chunk.last < list.last) this.#keep(span, list);
+  /**
+   * @param from must not be compacted.
+   * @param lastMax the chunk ends at this revision or earlier.
+   */
+  read(
+    store: Store,
+    span: WatchedRange,
+    from: number,
+    lastMax: number = store.revision,
+  ): IndexedRead {
+    const { list, visited } = this.#listOf(store, span, from);
+    if (list === undefined) return { chunk: undefined, cost: visited };
+    const last = Math.min(list.last, lastMax);
+    const { chunk, cost } = this.#readRows(store, span, from, { ...list, last });
+    const isNew = list !== this.#lists.get(span);
+    if (isNew && chunk !== undefined && chunk.last < list.last) this.#keep(span, list);
     return { chunk, cost: cost + visited };
+  }
+
+  /** Asks for the rows that `read` needs. */
+  wantRows(store: Store, span: WatchedRange, from: number): WantedRows {
+    const { list, visited } = this.#listOf(store, span, from);
+    const { needsPrevKv } = span;
+    let [events, hasWanted] = [0, false];
+    for (const { key, main, sub } of list?.changes ?? []) {
+      if (main < from) continue;
+      if (events++ === this.#options.stepRowsMax) break;
+      if (store.rows.want(main, sub)) hasWanted = true;
+      if (needsPrevKv && store.read.wantRowAt(key, main - 1)) hasWanted = true;
+    }
+    return { hasWanted, cost: visited + seekRows * events };
   }
 
   /** Call it when the range has no lagging watcher left. */
@@ -72,6 +87,29 @@ export class IndexReader {
   clear(): void {
     this.#lists.clear();
     this.#keptChanges = 0;
+  }
+
+  /** @returns no list if the range has too many keys or changes. */
+  #listOf(
+    store: Store,
+    span: WatchedRange,
+    from: number,
+  ): { readonly list: ChangeList | undefined; readonly visited: number } {
+    const kept = this.#lists.get(span);
+    // A compaction removes a put from its own revision if that revision also deletes the key.
+    const hasAllRows = from > store.compactedRevision;
+    if (kept !== undefined && hasAllRows && kept.from <= from && from <= kept.last)
+      return { list: kept, visited: 0 };
+    const { rowsMax, stepRowsMax } = this.#options;
+    const revisions = store.revision - from + 1;
+    // Reading the history is cheaper than visiting many keys, or than finding most of its rows.
+    const { changes, visited } = store.read.keyChanges({
+      keys: keysOf(span.interval),
+      from,
+      keysMax: Math.min(Math.ceil(rowsMax / 8), revisions),
+      changesMax: Math.min(32 * stepRowsMax, Math.max(4 * stepRowsMax, revisions / seekRows)),
+    });
+    return { list: changes && { from, last: store.revision, changes }, visited };
   }
 
   #keep(span: WatchedRange, list: ChangeList): void {
@@ -88,9 +126,12 @@ export class IndexReader {
     const events: KeyEvent[] = [];
     let { last } = list;
     let bytes = 0;
+    const { waitCount } = store.rows;
     for (const change of list.changes) {
       if (change.main < from) continue;
-      if (events.length >= stepRowsMax || bytes >= bytesMax) {
+      if (change.main > last) break;
+      const hasWaited = store.rows.waitCount !== waitCount && change.main !== events[0]?.revision;
+      if (events.length >= stepRowsMax || bytes >= bytesMax || hasWaited) {
         last = change.main - 1;
         break;
       }

@@ -63,11 +63,15 @@ export class Backlog {
    * Encodes the events with their previous pairs, while `mayRead` returns true.
    * @returns false if some are left.
    */
-  readPrevious({ wants }: MessageOptions, coding: EventCoding, mayRead: () => boolean): boolean {
+  readPrevious(
+    { wants }: MessageOptions,
+    coding: EventCoding,
+    mayRead: (event: KeyEvent) => boolean,
+  ): boolean {
     // Another watcher with the same options has its messages already.
     if (this.#shared.has(wants & sharedWants)) return true;
     for (const event of wanted(this.events, { wants, next: 0 })) {
-      if (!mayRead()) return false;
+      if (!mayRead(event)) return false;
       event.encoded(true, coding);
     }
     return true;

@@ -1,15 +1,7 @@
-// Notices that reads of a store wait for the disk, and loads pages into the page cache on other
-// threads. Those are not libuv's, which the log needs. They start with the first fetch and end when idle.
-import { Piscina } from "piscina";
+// Notices that reads of a store wait for the disk, and has its pages fetched on other threads.
 import { systemClock } from "../../base/system.ts";
-import { type ColdReads, parallelFetchesMax } from "../engine.ts";
-
-export interface FetchTask {
-  readonly file: string;
-  /** Keys of the key table, one after the other. */
-  readonly keys: Uint8Array;
-  readonly keyBytes: number;
-}
+import type { ColdReads } from "../engine.ts";
+import { FetchThreads } from "./fetchThreads.ts";
 
 export interface ColdReadsOptions {
   readonly nowMs: () => number;
@@ -19,14 +11,21 @@ export interface ColdReadsOptions {
 
 /** A read from memory takes a few microseconds, unless the thread is paused. */
 const waitMsMin = 0.1;
-/** While the store is in memory, only one read in so many is timed. */
-const readsPerSample = 16;
+/** While the store is in memory, a read is timed only after untimed ones of this total weight. */
+const untimedWeightMax = 15;
+/** A `get` is slower, and each of its page faults makes the kernel read hundreds of kilobytes. */
+export const ReadWeight = { get: 4, peek: 1 } as const;
+/** A scan is timed after so many bytes, which take about 50 microseconds from memory. */
+const scanBytesPerSample = 65_536;
+const scanBytesPerRow = 2_048;
+const scanWaitMsMin = 0.5;
 /** One wait may be a pause of the thread, so a second one must follow within this time. */
 const secondWaitMsMax = 5_000;
 /** The store counts as in memory again after so many fetched rows, or so long, without a disk read. */
 export const warmRowsMin = 4_096;
 const warmMsMin = 20_000;
-const idleMs = 30_000;
+/** A run counts as so many rows. */
+const rowsPerRun = 128;
 
 const system: ColdReadsOptions = {
   nowMs: () => systemClock.nowMs(),
@@ -40,14 +39,13 @@ const system: ColdReadsOptions = {
 export class LmdbColdReads implements ColdReads {
   isCold = false;
   waitCount = 0;
-  /** The engine counts this down, and times a read when it is no longer positive. */
-  untimedReads = 0;
+  #untimedWeight = 0;
   readonly #file: string;
   readonly #options: ColdReadsOptions;
   #diskReads: number;
   #diskReadAtMs = Number.NEGATIVE_INFINITY;
   #warmRows = 0;
-  #pool: Piscina | undefined;
+  readonly #threads = new FetchThreads();
 
   constructor(file: string, options = system) {
     this.#file = file;
@@ -55,41 +53,72 @@ export class LmdbColdReads implements ColdReads {
     this.#diskReads = options.diskReads();
   }
 
+  /** Counts a read. @returns false if it must run in `timed`. */
+  skipsTiming(weight: number): boolean {
+    this.#untimedWeight -= weight;
+    return this.#untimedWeight >= 0;
+  }
+
+  timeNextRead(): void {
+    this.#untimedWeight = 0;
+  }
+
   /** Runs a read on this thread, and checks whether it has waited for the disk. */
   timed<T>(read: () => T): T {
     const startMs = this.#options.nowMs();
     const result = read();
-    const endMs = this.#options.nowMs();
-    const previousMs = this.#diskReadAtMs;
-    const hasWaited = endMs - startMs >= waitMsMin && this.#hasReadDisk(endMs);
-    if (hasWaited && endMs - previousMs <= secondWaitMsMax) {
-      this.isCold = true;
-      this.waitCount++;
-    }
-    this.untimedReads = hasWaited || this.isCold ? 0 : readsPerSample - 1;
+    const hasWaited = this.#check(startMs, this.#options.nowMs(), waitMsMin);
+    this.#untimedWeight = hasWaited || this.isCold ? 0 : untimedWeightMax;
+    return result;
+  }
+
+  /** The same for consecutive rows. `waitCount` grows during the scan, so that its visitor can stop. */
+  timedScan<T>(scan: (onRow: (value: Uint8Array) => true) => T): T {
+    let startMs = this.#options.nowMs();
+    let bytes = 0;
+    const check = (): void => {
+      const endMs = this.#options.nowMs();
+      this.#check(startMs, endMs, scanWaitMsMin);
+      startMs = endMs;
+      bytes = 0;
+    };
+    const result = scan(({ length }) => {
+      bytes += length + scanBytesPerRow;
+      if (bytes >= scanBytesPerSample) check();
+      return true;
+    });
+    check();
     return result;
   }
 
   fetch(keys: Uint8Array, keyBytes: number, done: () => void): void {
     // A view would be sent with all the memory behind it.
-    const task: FetchTask = { file: this.#file, keys: new Uint8Array(keys), keyBytes };
-    const finish = (): void => {
+    this.#threads.run({ file: this.#file, keys: new Uint8Array(keys), keyBytes }, () => {
       this.#onFetched(keys.length / keyBytes);
       done();
-    };
-    // After a failure, the member reads the rows on its own thread. Its errors are not caught here.
-    const later = (): void => void setImmediate(finish);
-    this.#run(task).then(later, later);
+    });
+  }
+
+  fetchRun(from: Uint8Array, done: (end: Uint8Array | undefined) => void): void {
+    this.#threads.run({ file: this.#file, from: new Uint8Array(from) }, (end) => {
+      this.#onFetched(rowsPerRun);
+      done(end);
+    });
   }
 
   close(): void {
-    void this.#pool?.destroy().catch(() => {});
-    this.#pool = undefined;
+    this.#threads.close();
   }
 
-  async #run(task: FetchTask): Promise<void> {
-    this.#pool ??= newPool();
-    await this.#pool.run(task, { name: "fetchRows" });
+  /** @returns whether the thread has waited for the disk in this time. */
+  #check(startMs: number, endMs: number, msMin: number): boolean {
+    const previousMs = this.#diskReadAtMs;
+    if (endMs - startMs < msMin || !this.#hasReadDisk(endMs)) return false;
+    if (endMs - previousMs <= secondWaitMsMax) {
+      this.isCold = true;
+      this.waitCount++;
+    }
+    return true;
   }
 
   #onFetched(rows: number): void {
@@ -108,23 +137,4 @@ export class LmdbColdReads implements ColdReads {
     this.#warmRows = 0;
     return true;
   }
-}
-
-function newPool(): Piscina {
-  return new Piscina({
-    filename: poolFile(import.meta.url).href,
-    minThreads: 0,
-    maxThreads: parallelFetchesMax,
-    idleTimeout: idleMs,
-    // Do not pass on the flags of the process.
-    execArgv: [],
-    niceIncrement: 5,
-    resourceLimits: { maxYoungGenerationSizeMb: 1 },
-  });
-}
-
-function poolFile(here: string): URL {
-  if (here.endsWith(".ts")) return new URL("../../../workers/fetchRowsSource.mjs", here);
-  const isModule = here.endsWith("/src/storage/lmdb/coldReads.js");
-  return new URL(isModule ? "../../../workers/fetchRows.js" : "./fetchRows.js", here);
 }

@@ -20,7 +20,7 @@ import {
 import { checkBatch } from "../engineBatch.ts";
 import { EngineFault } from "../engineFault.ts";
 import type { StoreEngine } from "../engineNames.ts";
-import { LmdbColdReads } from "./coldReads.ts";
+import { LmdbColdReads, ReadWeight } from "./coldReads.ts";
 import { chooseAddon } from "./engineChoice.ts";
 import type { LmdbAddon, LmdbCursor, LmdbEnv, LmdbReader } from "./lmdbAddon.ts";
 import { planBatch } from "./lmdbAppend.ts";
@@ -33,7 +33,7 @@ import { LmdbPin } from "./lmdbPin.ts";
 import { framedBytes, RowFramer, unframeRow, unframeValue } from "./lmdbRows.ts";
 import { scanLmdbFile } from "./lmdbScan.ts";
 import { openTables } from "./lmdbTables.ts";
-import type { LastLeaf } from "./lmdbTree.ts";
+import type { LastLeaf, VisitRow } from "./lmdbTree.ts";
 
 export interface LmdbOptions {
   /** Package that binds LMDB; it must be able to read an existing file. Missing: as with `auto`. */
@@ -110,15 +110,16 @@ export class LmdbEngine implements Engine {
   }
 
   get(table: Table, key: Uint8Array): Uint8Array | undefined {
-    const framed =
-      this.cold.untimedReads-- > 0 ? this.#reader.get(table, key) : this.#timedGet(table, key);
+    const framed = this.cold.skipsTiming(ReadWeight.get)
+      ? this.#reader.get(table, key)
+      : this.#timedGet(table, key);
     return framed && unframeValue(table, key, framed);
   }
 
   peekKeyRow(key: Uint8Array, isScattered = false): Uint8Array | undefined {
     if (this.#closed) return undefined;
     this.#lookup ??= LmdbLookup.open(this.#file, Table.key);
-    if (this.cold.untimedReads-- > 0) return this.#lookup?.find(key, isScattered);
+    if (this.cold.skipsTiming(ReadWeight.peek)) return this.#lookup?.find(key, isScattered);
     return this.#timedFind(key, isScattered);
   }
 
@@ -126,7 +127,15 @@ export class LmdbEngine implements Engine {
     return this.#reader.stat(table).rows;
   }
 
-  scan(range: ScanRange, visit: (key: Uint8Array, value: Uint8Array) => boolean): void {
+  scan(range: ScanRange, visit: VisitRow): void {
+    if (range.table !== Table.key) this.#scan(range, visit);
+    else
+      this.cold.timedScan((onRow) =>
+        this.#scan(range, (key, value) => onRow(value) && visit(key, value)),
+      );
+  }
+
+  #scan(range: ScanRange, visit: VisitRow): void {
     const { table, from, to } = range;
     const isChecked = this.#checked.delete(table);
     if (to === undefined && this.#shouldScanPages(table) && this.#coversTable(table, from)) {
@@ -178,6 +187,7 @@ export class LmdbEngine implements Engine {
     if (!this.#busy) this.#growFor(pinHeadroomBytes);
     const pin = new LmdbPin({
       reader: this.#env.read(),
+      cold: this.cold,
       file: this.#busy ? undefined : this.#file,
       onClose: (closed) => this.#pins.delete(closed),
     });
@@ -251,7 +261,7 @@ export class LmdbEngine implements Engine {
   #timedFind(key: Uint8Array, isScattered: boolean): Uint8Array | undefined {
     const row = this.cold.timed(() => this.#lookup?.find(key, isScattered));
     // The `get` that follows takes this sample's place.
-    if (row === undefined) this.cold.untimedReads = 0;
+    if (row === undefined) this.cold.timeNextRead();
     return row;
   }
 

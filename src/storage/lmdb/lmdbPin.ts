@@ -3,6 +3,7 @@
 import fs from "node:fs";
 import { assert } from "../../base/assert.ts";
 import { type PinnedRows, Table, type TableRow, tableCount } from "../engine.ts";
+import type { LmdbColdReads } from "./coldReads.ts";
 import type { LmdbCursor, LmdbReader } from "./lmdbAddon.ts";
 import { unframeRow, unframeValue } from "./lmdbRows.ts";
 import { LmdbTrees, type TreeRows } from "./lmdbTree.ts";
@@ -10,6 +11,7 @@ import { PageReader } from "./pageReader.ts";
 
 export interface LmdbPinParts {
   readonly reader: LmdbReader;
+  readonly cold: LmdbColdReads;
   /** File whose newest state equals the reader's; undefined if they may differ. */
   readonly file: string | undefined;
   readonly onClose: (pin: LmdbPin) => void;
@@ -43,6 +45,12 @@ export class LmdbPin implements PinnedRows {
 
   next(visit: (row: TableRow) => boolean): boolean {
     assert(this.#isOpen, "an open pin");
+    return this.#parts.cold.timedScan((onRow) =>
+      this.#next((row) => onRow(row.value) && visit(row)),
+    );
+  }
+
+  #next(visit: (row: TableRow) => boolean): boolean {
     for (; this.#table < tableCount; this.#table++, this.#closeTable()) {
       const table = this.#table as Table;
       const trees = this.#file?.trees;

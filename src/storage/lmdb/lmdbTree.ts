@@ -64,8 +64,8 @@ export class LmdbTrees {
   }
 
   /** The rows of a table at or above a key. @throws as `rows`. */
-  rowsFrom(table: Table, from: Uint8Array): TreeRows {
-    return new TreeRows(this.#treeOf(table), from);
+  rowsFrom(table: Table, from: Uint8Array, { isChecked } = { isChecked: false }): TreeRows {
+    return new TreeRows({ ...this.#treeOf(table), isChecked }, from);
   }
 
   /** @returns undefined for an empty table. @throws {EngineFault} damaged. */

@@ -1,70 +1,37 @@
 // Requests for rows that are not in memory: they wait for a fetch, and get the same responses.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { toLatin1 } from "../../../src/base/bytes.ts";
-import { type ColdReads, Table } from "../../../src/storage/engine.ts";
-import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
-import { LocalServer, message } from "./localServer.ts";
-
-const keyCount = 1_200;
-
-/** Records the rows that were read without having been fetched. */
-class Disk implements ColdReads {
-  isCold = false;
-  waitCount = 0;
-  blockingReads = 0;
-  /** The next read waits for the disk, which shows that the store is cold. */
-  isEvicted = false;
-  readonly fetches: (() => void)[] = [];
-  readonly #fetched = new Set<string>();
-
-  fetch(keys: Uint8Array, keyBytes: number, done: () => void): void {
-    this.fetches.push(() => {
-      for (let at = 0; at < keys.length; at += keyBytes)
-        this.#fetched.add(toLatin1(keys.subarray(at, at + keyBytes)));
-      done();
-    });
-  }
-
-  onRead(key: Uint8Array): void {
-    if (this.isEvicted) {
-      this.isEvicted = false;
-      this.isCold = true;
-      this.waitCount++;
-    }
-    if (this.isCold && !this.#fetched.has(toLatin1(key))) this.blockingReads++;
-  }
-}
-
-async function filledServer(disk: Disk): Promise<LocalServer> {
-  class Engine extends MemoryEngine {
-    readonly cold = disk;
-
-    override get(table: Table, key: Uint8Array): Uint8Array | undefined {
-      if (table === Table.key) disk.onRead(key);
-      return super.get(table, key);
-    }
-  }
-  const server = new LocalServer({
-    engineOf: (options) => new Engine(options),
-    thresholds: { recentBytesMax: 0 },
-  });
-  for (let i = 0; i < keyCount; i++)
-    server.call("loader", "/etcdserverpb.KV/Put", message(`key/${i}`, `value ${i}`));
-  server.cluster.tick(30);
-  await server.settle();
-  return server;
-}
+import { Disk, filledServer } from "./coldDisk.ts";
+import { message } from "./localServer.ts";
 
 const range = message("key/", "key0");
 const txnOf = (op: Buffer): Buffer =>
   Buffer.concat([Buffer.of(0x12, op.length + 2, 0x0a, op.length), op]);
+const field = (tag: number, bytes: Buffer): Buffer =>
+  Buffer.concat([Buffer.of(tag, bytes.length), bytes]);
+/** Compares the values of the keys with an empty one, which is less than all. */
+const valueCompare = (key: string, rangeEnd = ""): Buffer =>
+  field(
+    0x0a,
+    Buffer.concat([
+      message(1, 3, key),
+      Buffer.of(0x82, 0x04, rangeEnd.length),
+      Buffer.from(rangeEnd),
+    ]),
+  );
+const putOp = field(0x12, field(0x12, message("other", "new")));
 
 const requests: readonly (readonly [string, string, Buffer])[] = [
   ["a get", "Range", message("key/7")],
   ["a list with a limit", "Range", message("key/", "key0", 100)],
   ["a serializable list", "Range", message("key/", "key0", 100, 0, 0, 0, 1)],
   ["a read-only transaction", "Txn", txnOf(message("key/7"))],
+  ["a sorted list", "Range", message("key/", "key0", 100, 0, 2, 3)],
+  ["a compare in a read-only transaction", "Txn", valueCompare("key/7")],
+  ["a long compare in a read-only transaction", "Txn", valueCompare("key/", "key0")],
+  ["a compare before a put", "Txn", Buffer.concat([valueCompare("key/7"), putOp])],
+  ["a long compare before a put", "Txn", Buffer.concat([valueCompare("key/", "key0"), putOp])],
+  ["a get beside a put", "Txn", Buffer.concat([txnOf(message("key/7")), putOp])],
   ["a put with prev_kv", "Put", message("key/7", "new", 0, 1)],
   ["a small deletion with prev_kv", "DeleteRange", message("key/70", "key/71", 1)],
   ["a large deletion with prev_kv", "DeleteRange", message("key/", "key0", 1)],
@@ -83,11 +50,7 @@ for (const [name, method, request] of requests) {
     const call = server.call("a", path, request);
     await server.settle();
     assert.equal(call.result, "waiting");
-    for (let fetch = disk.fetches.shift(); fetch; fetch = disk.fetches.shift()) {
-      fetch();
-      server.cluster.tick(1);
-    }
-    await server.settle();
+    await disk.finish(server);
     assert.deepEqual(call, expected);
     assert.equal(call.result, "ok");
     assert.equal(disk.blockingReads, 0);
@@ -100,11 +63,7 @@ test("a list that finds the store cold fetches its remaining rows", async () => 
   disk.isEvicted = true;
   const list = server.call("a", "/etcdserverpb.KV/Range", range);
   await server.settle();
-  for (let fetch = disk.fetches.shift(); fetch; fetch = disk.fetches.shift()) {
-    fetch();
-    server.cluster.tick(1);
-  }
-  await server.settle();
+  await disk.finish(server);
   assert.equal(disk.blockingReads, 1);
   disk.isCold = false;
   const again = server.call("a", "/etcdserverpb.KV/Range", range);

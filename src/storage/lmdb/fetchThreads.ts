@@ -1,0 +1,117 @@
+// The threads that read pages of a store into the page cache. They are not libuv's, which the log
+// needs. They start one after the other, since each start takes a processor for tens of milliseconds,
+// and end when idle. Piscina would double that time, and block the member's thread while it loads.
+import { Worker } from "node:worker_threads";
+import { parallelFetchesMax } from "../engine.ts";
+import type { FetchResult, FetchTask } from "./fetchPages.ts";
+
+/** Also the time without new threads after one has failed. */
+const idleMs = 30_000;
+
+type Done = (result: FetchResult) => void;
+
+export class FetchThreads {
+  readonly #file: URL;
+  /** Its length is limited by the callers: `parallelFetchesMax`, and one for each sequential reader. */
+  readonly #waiting: { readonly task: FetchTask; readonly done: Done }[] = [];
+  /** Each thread, and the callback of its task. */
+  readonly #threads = new Map<Worker, Done | undefined>();
+  #starting: Worker | undefined;
+  #hasFailed = false;
+  #idleTimer: NodeJS.Timeout | undefined;
+
+  constructor(file = threadFile(import.meta.url)) {
+    this.#file = file;
+  }
+
+  /** `done` is always called, in a later turn. After a failure, its result is undefined. */
+  run(task: FetchTask, done: Done): void {
+    this.#waiting.push({ task, done });
+    if (this.#idleTimer === undefined) this.#idleTimer = setTimeout(this.#onIdle, idleMs).unref();
+    else if (!this.#hasFailed) this.#idleTimer.refresh();
+    this.#dispatch();
+  }
+
+  /** A later `run` starts new threads. */
+  close(): void {
+    clearTimeout(this.#idleTimer);
+    this.#idleTimer = undefined;
+    this.#hasFailed = false;
+    this.#failWaiting();
+    for (const thread of this.#threads.keys()) this.#end(thread);
+  }
+
+  readonly #onIdle = (): void => {
+    this.#hasFailed = false;
+    const isBusy = this.#waiting.length > 0 || [...this.#threads.values()].some(Boolean);
+    if (isBusy) this.#idleTimer?.refresh();
+    else this.close();
+  };
+
+  #dispatch(): void {
+    for (const [thread, done] of this.#threads) {
+      if (done !== undefined || thread === this.#starting) continue;
+      const next = this.#waiting.shift();
+      this.#threads.set(thread, next?.done);
+      if (next === undefined) thread.unref();
+      else {
+        thread.ref();
+        thread.postMessage(next.task);
+      }
+    }
+    if (this.#waiting.length === 0 || this.#starting !== undefined) return;
+    if (this.#threads.size < parallelFetchesMax && !this.#hasFailed) this.#start();
+    if (this.#threads.size === 0) this.#failWaiting();
+  }
+
+  #start(): void {
+    try {
+      const resourceLimits = { maxYoungGenerationSizeMb: 1 };
+      // Do not pass on the flags of the process.
+      const thread = new Worker(this.#file, { name: "fetch", execArgv: [], resourceLimits });
+      this.#starting = thread;
+      this.#threads.set(thread, undefined);
+      thread.on("message", (result: FetchResult) => this.#onMessage(thread, result));
+      thread.on("error", () => this.#onFailed(thread));
+      thread.on("exit", () => this.#onFailed(thread));
+    } catch {
+      // The process has reached its limit of threads.
+      this.#hasFailed = true;
+    }
+  }
+
+  /** The first message of a thread says that it has started. */
+  #onMessage(thread: Worker, result: FetchResult): void {
+    if (!this.#threads.has(thread)) return;
+    const done = this.#threads.get(thread);
+    this.#threads.set(thread, undefined);
+    if (thread === this.#starting) this.#starting = undefined;
+    this.#dispatch();
+    done?.(result);
+  }
+
+  #onFailed(thread: Worker): void {
+    if (!this.#threads.has(thread)) return;
+    this.#hasFailed = true;
+    this.#end(thread);
+    this.#dispatch();
+  }
+
+  #end(thread: Worker): void {
+    const done = this.#threads.get(thread);
+    if (done !== undefined) setImmediate(done, undefined);
+    this.#threads.delete(thread);
+    if (thread === this.#starting) this.#starting = undefined;
+    void thread.terminate();
+  }
+
+  #failWaiting(): void {
+    for (const { done } of this.#waiting.splice(0)) setImmediate(done, undefined);
+  }
+}
+
+function threadFile(here: string): URL {
+  if (here.endsWith(".ts")) return new URL("../../../workers/fetchRowsSource.mjs", here);
+  const isModule = here.endsWith("/src/storage/lmdb/fetchThreads.js");
+  return new URL(isModule ? "../../../workers/fetchRows.js" : "./fetchRows.js", here);
+}
