@@ -1,5 +1,6 @@
 // Finds a row by its revision: in the recent rows, in a small cache, or in the engine.
 import { unreachable } from "../../base/assert.ts";
+import { copyBytes } from "../../base/bytes.ts";
 import { rowValue } from "../../protocol/proto/row.ts";
 import { type ColdReads, type Engine, Table } from "../../storage/engine.ts";
 import { LargeRows } from "./largeRows.ts";
@@ -79,7 +80,7 @@ export class Rows {
 
   /** Whether the row can be read without the engine. */
   isAtHand(main: number, sub: number): boolean {
-    return (this.recent.get(main, sub) ?? this.#cached(main, sub)) !== undefined;
+    return main >= this.recent.first || this.#cached(main, sub) !== undefined;
   }
 
   /** Asks the member to fetch a row before the read's next step. @returns false if that is not needed. */
@@ -157,7 +158,9 @@ export class Rows {
   #get(main: number, sub: number): Uint8Array {
     writeKeyOf(this.#key, 0, main, sub);
     const waitCount = this.#cold?.waitCount;
-    const stored = this.#engine.get(Table.key, this.#key);
+    // After a page fault in `get`, the kernel would read hundreds of kilobytes around the row.
+    const peeked = this.isCold ? this.#engine.peekKeyRow?.(this.#key, true) : undefined;
+    const stored = peeked ? copyBytes(peeked) : this.#engine.get(Table.key, this.#key);
     if (this.#cold?.waitCount !== waitCount) this.attempt?.onWait();
     return stored ?? unreachable(`the store lacks revision ${main}.${sub} that the index knows`);
   }
