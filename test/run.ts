@@ -10,6 +10,7 @@ import { parseArgs } from "node:util";
 import { tempDir } from "../bench/harness/tempDir.ts";
 import { recordCoverage } from "./support/coverage.ts";
 import { costsVariable, type FileCost } from "./support/eachFile.ts";
+import { failureSummary } from "./support/failureSummary.ts";
 import { projectRoot, runnable } from "./support/paths.ts";
 import { quickFiles, recordCosts } from "./support/recordedCosts.ts";
 import { withSourcePositions } from "./support/sourcePositions.ts";
@@ -34,6 +35,7 @@ files except *.slow.test.ts.
 /** A file that runs longer is assumed to hang, and is killed. */
 const fileTimeoutMs = 480_000;
 const slowestShown = 10;
+const failuresShown = 5;
 const slowFile = /\.slow(?=\.test\.ts$)/;
 /** Long files start first, so that the short ones keep all cores busy until the end. */
 const startOrder = [slowFile, /^test\/(bench|simulator|ui)\//, /^test\/(cli|cluster|e2e)/, /./];
@@ -42,7 +44,8 @@ const isBuilt = import.meta.filename.endsWith(".js");
 type Options = ReturnType<typeof parseOptions>;
 
 interface Outcome {
-  hasFailed: boolean;
+  /** The title and error of each failed test. A subtest precedes its parent. */
+  readonly failures: string[];
   /** Test titles by the reason for skipping them. */
   readonly skipped: Map<string, string[]>;
   /** The totals that node:test reports: "tests 12", "pass 12" and so on. */
@@ -88,7 +91,7 @@ async function main(): Promise<number> {
   if (isBuilt && !options.coverage && options.scale === 1) recordCosts(costs);
   await reportCoverage?.();
   printSummary(outcome, costs, failed);
-  return outcome.hasFailed || failed.length > 0 ? 1 : 0;
+  return outcome.failures.length > 0 || failed.length > 0 ? 1 : 0;
 }
 
 function parseOptions() {
@@ -161,7 +164,7 @@ async function runFiles(files: readonly string[], { jobs, scale }: Options): Pro
     timeout: fileTimeoutMs * scale,
     execArgv,
   };
-  const outcome: Outcome = { hasFailed: false, skipped: new Map(), totals: [] };
+  const outcome: Outcome = { failures: [], skipped: new Map(), totals: [] };
   await pipeline(
     run(settings).map((event: TestEvent) => record(outcome, event)),
     new spec(),
@@ -174,7 +177,7 @@ async function runFiles(files: readonly string[], { jobs, scale }: Options): Pro
 
 function record(outcome: Outcome, event: TestEvent): TestEvent {
   const { type, data } = event;
-  if (type === "test:fail") outcome.hasFailed = true;
+  if (type === "test:fail") outcome.failures.push(failureSummary(data.name, data.details.error));
   if (type === "test:diagnostic" && data.file === undefined) outcome.totals.push(data.message);
   if (type === "test:pass" && data.skip) {
     const reason = data.skip === true ? "no reason given" : data.skip;
@@ -184,7 +187,7 @@ function record(outcome: Outcome, event: TestEvent): TestEvent {
 }
 
 function printSummary(
-  { skipped, totals }: Outcome,
+  { failures, skipped, totals }: Outcome,
   costs: readonly FileCost[],
   failed: readonly string[],
 ): void {
@@ -199,4 +202,7 @@ function printSummary(
   for (const [reason, titles] of skipped) console.log(`  ${reason}: ${titles.join("; ")}`);
   for (const total of totals) console.log(`# ${total}`);
   if (failed.length > 0) console.log(["Failed files:", ...failed].join("\n  "));
+  if (failures.length > 0) {
+    console.log(["First failures:", ...failures.slice(0, failuresShown)].join("\n  "));
+  }
 }

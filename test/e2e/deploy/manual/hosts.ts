@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { Child, type Environment } from "../../../../bench/harness/child.ts";
 import { projectRoot, serverEntry } from "../../../support/paths.ts";
-import { succeeds, timeoutMs } from "../../../support/setupHost.ts";
+import { timeoutMs } from "../../../support/setupHost.ts";
 import type { Lab } from "../../hosts/lab.ts";
 
 export const hostNames = ["host1", "host2", "host3", "client", "monitor", "spare"];
@@ -34,13 +34,16 @@ export class Hosts implements AsyncDisposable {
   }
 
   /** Runs a script as root, and fails at its first failing command, unless that has the comment "# exits with N". @returns its output. */
-  run(name: string, script: string): Promise<string> {
+  async run(name: string, script: string): Promise<string> {
     const strict = script
       // With -e alone, bash ignores a failure in the middle of a list with &&.
       .replaceAll("&&\n", "\n")
       .replaceAll(/# exits with (\d+).*/g, "&& exit 1 || test $? = $1");
     const args = [...this.#enter(name), "bash", "-euc", strict];
-    return succeeds(new Child({ command: "nsenter", args, env: this.#env }));
+    const child = new Child({ command: "nsenter", args, env: this.#env });
+    const ending = await child.ended({ timeoutMs });
+    if (ending === "ended with 0") return child.output;
+    throw new Error(`a script on ${name} ${ending}:\n${script.trim()}\n${child.output}`);
   }
 
   /** @returns an archive of a file or directory, or undefined if the host does not have it. */

@@ -116,7 +116,9 @@ async function followPages(context: TestContext, hosts: Hosts): Promise<void> {
       await run();
       hasPassed = true;
     });
-    if (!hasPassed) assert.fail(await hosts.logs());
+    if (hasPassed) return;
+    console.log(await hosts.logs());
+    assert.fail(`"${title}" failed. The hosts' logs are printed above.`);
   };
   /** Also checks that the last write before the loss survives it. */
   const recovers = async (lost: readonly string[], section: string): Promise<string> => {
