@@ -58,7 +58,10 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
         "VERSION",
         "The Quorlet release, or else the etcd version. It must be equal on all members.",
       ],
-      ["DISK", "The mean time of a log sync since the member started. The limit is 100 ms."],
+      [
+        "DISK",
+        "The mean time of a log sync since the member started. The limit is 100 ms, if all syncs were slow or they total 10 s.",
+      ],
       ["LAG", "Committed entries that the member has not applied. The limit is 5,000."],
       [
         "SKEW",

@@ -117,7 +117,8 @@ test("each fault is reported as one problem", () => {
     [{}, /^$/],
     [{ clockOffsetMs: [58_000, 60_000] }, /^$/],
     [{ clockOffsetMs: [0, 10] }, /^m1 has a clock skew of at least 59990 ms/],
-    [{ syncMs: 300 }, /300 ms for a disk sync/],
+    [{ syncMs: 300, syncTotalMs: 900, fastSyncs: 0 }, /300 ms for a disk sync/],
+    [{ syncMs: 150, syncTotalMs: 15_000, fastSyncs: 80 }, /150 ms for a disk sync/],
     [{ writeObstacle: "commit stalled" }, /writes that do not commit/],
     [{ appliedIndex: 1 }, /8999 entries behind/],
     [{ quotaPercent: 91 }, /91% of its quota/],
@@ -251,4 +252,9 @@ test("the report fits 80 columns and escapes control characters", () => {
   const named = members.map((member) => ({ ...member, name: `\x1b[2J${"n".repeat(40)}` }));
   for (const line of reportLines(diagnose(named)).join("\n").split("\n"))
     assert.match(line, /^\P{Cc}{0,80}$/u);
+});
+
+test("a few delayed syncs of a new member are not reported as a slow disk", () => {
+  const members = membersWith({ syncMs: 183, syncTotalMs: 1_464, fastSyncs: 4 });
+  assert.deepEqual(diagnose(members).problems, []);
 });

@@ -5,6 +5,8 @@ import { copyProblems, historyProblems, type Problem, settingProblems } from "./
 import type { MemberState, Status } from "./survey.ts";
 
 const syncMsMax = 100;
+/** Until all syncs together have taken this long, a few delayed ones can decide their mean. */
+const syncSampleMsMin = 10_000;
 const roundTripMsMax = 500;
 /** etcd rejects writes at this gap between the commit index and the applied index. */
 const lagEntriesMax = 5_000;
@@ -105,6 +107,13 @@ const isRepairError = (text: string): boolean => text.includes("is being repaire
 const cannotVote = ({ writeObstacle, errors }: Status): boolean =>
   writeObstacle === "disk stalled" || writeObstacle === "disk full" || errors.some(isRepairError);
 
+/**
+ * A sync's time includes the wait for the member's thread, which is busy after a start. A small
+ * sample therefore counts only if none of its syncs was fast.
+ */
+const hasSlowDisk = ({ syncMs = 0, syncTotalMs = 0, fastSyncs = 0 }: Status): boolean =>
+  syncMs > syncMsMax && (fastSyncs === 0 || syncTotalMs >= syncSampleMsMin);
+
 /** A member that cannot be queried from here, as behind NAT, works if a working peer reaches it. */
 function isWorking({ id, status }: MemberState, members: Members): boolean {
   if (status !== undefined) return status.leader !== "0" && !cannotVote(status);
@@ -164,7 +173,7 @@ function* memberProblems(
       "Check the disks of the other voters, and whether their links carry large packets.",
     ],
     [
-      syncMs > syncMsMax,
+      hasSlowDisk(status),
       `needs ${Math.round(syncMs)} ms for a disk sync`,
       "Move its data to a faster or dedicated disk.",
     ],

@@ -15,6 +15,7 @@ import { releaseOf } from "../top/samples.ts";
 
 const linkStates = ["direct", "relayed", "down"] as const;
 const writeObstacles = ["disk stalled", "disk full", "commit stalled"] as const;
+const syncHistogram = "etcd_disk_wal_fsync_duration_seconds";
 
 export type Link = {
   readonly state: (typeof linkStates)[number];
@@ -53,6 +54,9 @@ export type Status = {
   readonly links: Readonly<Record<string, Link | undefined>>;
   /** Mean duration of a log sync since the member started. */
   readonly syncMs?: number | undefined;
+  /** The duration of all those syncs, and how many of them took at most 64 ms. */
+  readonly syncTotalMs?: number | undefined;
+  readonly fastSyncs?: number | undefined;
   readonly quotaPercent?: number | undefined;
   /** Undefined without a quota. */
   readonly store?: Pick<StoreSize, "usedBytes" | "quotaBytes"> | undefined;
@@ -163,7 +167,9 @@ function statusOf(
     slowedClients: slowedClientsOf(page?.text ?? ""),
     compactableRevision: revision > compacted ? revision : undefined,
     links: Object.fromEntries(peers.map((peer) => [peer, linkOf(values, id, peer)])),
-    syncMs: meanMs(values, "etcd_disk_wal_fsync_duration_seconds"),
+    syncMs: meanMs(values, syncHistogram),
+    syncTotalMs: msOf(values, `${syncHistogram}_sum`),
+    fastSyncs: values.get(`${syncHistogram}_bucket{le="0.064"}`),
     quotaPercent: quotaBytes > 0 ? (100 * usedBytes) / quotaBytes : undefined,
     store: quotaBytes > 0 ? { usedBytes, quotaBytes } : undefined,
     clockOffsetMs: page && clockOffsetOf(page, msOf(values, "quorlet_time_seconds")),

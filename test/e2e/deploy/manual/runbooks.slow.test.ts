@@ -89,6 +89,16 @@ class Operator {
     }, `${query} is ${expected}`);
   }
 
+  /** On an overloaded machine, doctor rightly reports a slow or relayed link for some seconds. */
+  async #runOnceLinksRecover(step: Step, attempts = 3): Promise<string> {
+    try {
+      return await this.#run(step);
+    } catch (error) {
+      if (attempts === 1 || !/^Problem: The link between/m.test(`${error}`)) throw error;
+      return this.#runOnceLinksRecover(step, attempts - 1);
+    }
+  }
+
   async #check(): Promise<void> {
     const [onClient, onMonitor, onMember, ...more] = stepsOf(checkSection);
     assert.ok(onClient && onMonitor && onMember && more.length === 0);
@@ -98,7 +108,7 @@ class Operator {
     await this.#waitForMetric("max(quorlet_backup_revision)", header.revision);
     await this.#waitForMetric("sum(up)", 2 * members.length);
     assert.equal((await this.#run(onMonitor)).match(/=> 3 @/g)?.length, 2);
-    const report = await this.#run(onMember);
+    const report = await this.#runOnceLinksRecover(onMember);
     assert.match(report, new RegExp(`revision ${header.revision}\\b`));
     assert.match(report, /No problems found/);
     assert.match(report, /survive/);
