@@ -196,7 +196,7 @@ export class Member {
   /** Applies a batch of commands, and responds to their clients if those are connected to this member. */
   #applyBatch(entry: Entry): void {
     const { ports, state, pending } = this.#components;
-    const isAwaited = pending.onCommitted(entry.data);
+    const isAwaited = pending.onCommitted(entry.data, entry.index);
     if (isAwaited) pending.observer?.onApply?.();
     const outcomes = state.current.apply(entry, isAwaited);
     if (!isAwaited) return;

@@ -87,7 +87,7 @@ test("the commands of one turn form one batch and receive their outcomes by posi
     seen.push(`${kind}:${Buffer.from(data.subarray(from, to))}`),
   );
   assert.deepEqual(seen, ["1:a", "3:bc"]);
-  assert.equal(pending.onCommitted(data), true);
+  assert.equal(pending.onCommitted(data, 1), true);
   completeAll(pending.take(data) ?? [], [put(2), put(3)]);
   assert.deepEqual(
     callers.map((caller) => caller.outcome),
@@ -107,7 +107,7 @@ test("a batch of another member or an earlier incarnation completes no pending c
   ]) {
     other.add(CommandKind.put, body("x"), new Caller());
     other.proposeTurn();
-    assert.equal(other.onCommitted(at(proposed, 0)), false);
+    assert.equal(other.onCommitted(at(proposed, 0), 1), false);
   }
 });
 

@@ -23,6 +23,8 @@ class Path {
   syncMs = 0;
   nowMs = 0;
   readonly windows = Array.from({ length: 3 }, () => new WriteWindow(defaultWindowBounds, 3_500));
+  /** The commands of each member that were applied. */
+  readonly doneCounts = new Map<WriteWindow, number>();
   readonly #batches: Batch[] = [];
   #linkFreeMs = 0;
   #syncStartMs = 0;
@@ -64,8 +66,12 @@ class Path {
     const { window, mark, startMs, endMs } =
       this.#batches.shift() ?? assert.fail("nothing was sent");
     this.nowMs = Math.max(this.nowMs, endMs);
-    for (const each of this.windows) each.deliveredCost += commandCost;
+    for (const each of this.windows) {
+      each.deliveredCost += commandCost;
+      each.logIndex++;
+    }
     window.cost -= commandCost;
+    this.doneCounts.set(window, (this.doneCounts.get(window) ?? 0) + 1);
     window.adapt({
       mark,
       cost: commandCost,
@@ -114,6 +120,31 @@ test("the windows of several members recover when the disks slow down during a f
 
 test("members that flood the log together do not take each other's queues for the base latency", () => {
   assertBelow(new Path().flood(50_000, 3).latencyMs, 60);
+});
+
+test("a member that joins a flood on a slow log gets a similar share", () => {
+  for (const costPerMs of [2_000, 10_000, 30_000]) {
+    const path = new Path();
+    path.costPerMs = costPerMs;
+    path.flood(2_000, 2);
+    path.doneCounts.clear();
+    path.flood(6_000, 3);
+    const counts = [...path.doneCounts.values()];
+    assert.equal(counts.length, 3);
+    assertBelow(Math.max(...counts), 1.25 * Math.min(...counts));
+  }
+});
+
+test("a member with a low estimate of the base latency keeps a share of the log", () => {
+  const path = new Path();
+  const [first] = path.windows;
+  path.delayMs = 200;
+  path.flood(3, 3);
+  const mark = { costBefore: 0, costAfter: 0, deliveredCost: first?.deliveredCost ?? 0 };
+  first?.adapt({ mark, cost: 0, startMs: 0, endMs: 1, memberCount: 3, isLimiting: false });
+  path.flood(6_000, 3);
+  const counts = [...path.doneCounts.values()];
+  assertBelow(Math.max(...counts), 3 * Math.min(...counts));
 });
 
 test("a link that has become slow shrinks the window, so that requests finish in time", () => {

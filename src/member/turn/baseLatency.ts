@@ -1,6 +1,8 @@
 // Estimates the latency of a batch that meets no queue, which is that of the network and the disks
 // alone. A full write window hides it, so the window is drained from time to time, as in TCP BBR.
 // Such a probe follows soon after the estimate has risen, and otherwise after `probePauseMax`.
+// A probe fails if other members keep the log busy, and repeating it at once would leave this member
+// little of the log's capacity. All members therefore repeat theirs at the same log indexes.
 // Below `pauseMsMax`, the estimate rises only after two unloaded batches in a row.
 
 /** A batch of this member that was applied. */
@@ -22,6 +24,8 @@ const probeRoundTripsMax = 4;
 /** The pause between two probes in target latencies. It doubles while the estimate does not rise. */
 const probePauseMin = 2;
 const probePauseMax = 32;
+/** A failed probe is repeated when the log passes a multiple of this many entries. */
+const retryEntries = 128;
 
 export class BaseLatency {
   ms = 0;
@@ -32,6 +36,8 @@ export class BaseLatency {
   #measuredAtMs = Number.NEGATIVE_INFINITY;
   #probePause = probePauseMin;
   #confirmedAtMs = 0;
+  /** Set while the last probe has failed. */
+  #retryIndex: number | undefined;
 
   /** The latency without a queue: a batch may wait for the sync in progress, and then for its own. */
   get unqueuedMsMax(): number {
@@ -41,7 +47,7 @@ export class BaseLatency {
   add({ startMs, endMs, isUnloaded, deliveredCost }: LatencySample): void {
     const latencyMs = endMs - startMs;
     this.ms = Math.min(this.ms, latencyMs);
-    if (latencyMs <= this.unqueuedMsMax) this.#confirmedAtMs = endMs;
+    if (latencyMs <= this.unqueuedMsMax) this.#confirm(endMs);
     if (!isUnloaded || startMs < this.#measuredAtMs) return;
     // A pause of the thread can delay any batch, so a lower figure needs a second round trip.
     const measuredMs = Math.max(0, latencyMs - deliveredCost / nominalCostPerMs);
@@ -52,23 +58,30 @@ export class BaseLatency {
     this.ms = ms;
     this.#measuredMs = measuredMs;
     this.#measuredAtMs = endMs;
-    this.#confirmedAtMs = isMuchHigher(measuredMs, ms) ? Number.NEGATIVE_INFINITY : endMs;
+    this.#confirm(isMuchHigher(measuredMs, ms) ? Number.NEGATIVE_INFINITY : endMs);
     this.probeRoundTripsLeft = 0;
   }
 
-  onRoundTrip(nowMs: number): void {
+  onRoundTrip(logIndex: number): void {
     if (this.probeRoundTripsLeft > 0 && --this.probeRoundTripsLeft === 0)
-      this.#confirmedAtMs = nowMs;
+      this.#retryIndex = logIndex - (logIndex % retryEntries) + retryEntries;
   }
 
   /**
    * Called for each sample while commands wait for the window.
    * @param startMs the start of the batch, so that a single stall does not cause a probe.
    */
-  probeIfDue(startMs: number, targetMs: number): void {
-    if (this.probeRoundTripsLeft > 0 || startMs - this.#confirmedAtMs < this.#probePause * targetMs)
-      return;
-    this.probeRoundTripsLeft = probeRoundTripsMax;
+  probeIfDue(startMs: number, targetMs: number, logIndex: number): void {
+    const isDue =
+      this.#retryIndex === undefined
+        ? startMs - this.#confirmedAtMs >= this.#probePause * targetMs
+        : logIndex >= this.#retryIndex;
+    if (isDue && this.probeRoundTripsLeft === 0) this.probeRoundTripsLeft = probeRoundTripsMax;
+  }
+
+  #confirm(atMs: number): void {
+    this.#confirmedAtMs = atMs;
+    this.#retryIndex = undefined;
   }
 }
 

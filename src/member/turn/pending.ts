@@ -325,7 +325,8 @@ export class Pending {
    * Called before a batch of any member is applied.
    * @returns whether callers on this member wait for its outcome.
    */
-  onCommitted(data: Uint8Array): boolean {
+  onCommitted(data: Uint8Array, logIndex: number): boolean {
+    this.#window.logIndex = logIndex;
     this.#window.deliveredCost += costOfBatch(data);
     return this.#waiting.size > 0 && this.#find(data) !== undefined;
   }

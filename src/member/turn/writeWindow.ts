@@ -18,6 +18,8 @@ export const defaultWindowBounds: WindowBounds = { costMin: 1 << 20, costMax: 64
 const probeShare = 1 / 8;
 /** The least delay that queueing may add to a batch. */
 const queueingMsMin = 15;
+/** The least window, relative to those of the other members. It is below 1, so that all can shrink together. */
+const fairShare = 0.85;
 /** The most by which the limit grows in one round trip. */
 const growthMax = 8;
 
@@ -48,6 +50,8 @@ export class WriteWindow {
   limit: number;
   /** Of all members' batches that were applied so far. */
   deliveredCost = 0;
+  /** Of the last of those batches. */
+  logIndex = 0;
   /** The latency that a batch can expect. A single slow round trip does not raise it. */
   expectedLatencyMs = 0;
   readonly #bounds: WindowBounds;
@@ -81,14 +85,20 @@ export class WriteWindow {
       this.expectedLatencyMs = Math.min(latencyMs, this.#lastRoundTripMs);
       this.#lastRoundTripMs = latencyMs;
       this.#lastRoundTripEndMs = endMs;
-      base.onRoundTrip(endMs);
+      base.onRoundTrip(this.logIndex);
     }
     const targetMs = Math.min(
       this.#targetMsMax,
       base.unqueuedMsMax + Math.max(queueingMsMin, base.ms),
     );
-    if (isLimiting) base.probeIfDue(startMs, targetMs);
     if (cost > 0 && !isProbe) this.#resize(this.#gainAt(latencyMs, targetMs), cost, mark.costAfter);
+    if (isLimiting) {
+      // Members estimate different base latencies, and the one with the lowest would yield to the others.
+      const othersAverage = (deliveredCost - mark.costAfter) / Math.max(1, memberCount - 1);
+      const fairSize = Math.min(this.#bounds.costMax, fairShare * othersAverage);
+      if (fairSize > this.#size && latencyMs < this.#targetMsMax) this.#size = fairSize;
+      else base.probeIfDue(startMs, targetMs, this.logIndex);
+    }
     this.limit = base.probeRoundTripsLeft > 0 ? probeCost : this.#size;
   }
 
