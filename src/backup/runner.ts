@@ -93,6 +93,7 @@ export class BackupRunner {
   /** Of the cluster, once it has responded. */
   #identity: Identity | undefined;
   #state: BackupStatus["state"] = "starting";
+  #hasLoggedWait = false;
   #clockSteps = 0;
   #gaps = 0;
   #failures = 0;
@@ -210,9 +211,8 @@ export class BackupRunner {
 
   #onWait(conflict: string | undefined): void {
     const { log, destination } = this.#options;
-    if (this.#state !== "standby") {
-      log.info("another process writes to this destination; standing by");
-    }
+    if (!this.#hasLoggedWait) log.info("another process writes to this destination; standing by");
+    this.#hasLoggedWait = true;
     this.#state = "standby";
     if (conflict === undefined || !this.#isDue("conflict", repeatedFailureIntervalMs)) return;
     this.#failures++;
@@ -243,6 +243,7 @@ export class BackupRunner {
       }
       const { number: period, end, bundles } = writer.period;
       log.info("backup started", { to: destination.location, period, revision: end.revision });
+      this.#hasLoggedWait = false;
       if (bundles && !bundleSource) {
         log.warn("the CAs and revocations in this backup are not updated without --include-cas");
       }
