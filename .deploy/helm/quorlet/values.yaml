@@ -28,6 +28,8 @@ extraArgs: []
 # More variables, in the form of a container's env.
 extraEnv: []
 
+# A quarter of a core serves a few hundred requests per second. There is no CPU limit, because a new
+# member compiles its code on other threads, and a limit makes its first requests several times slower.
 resources:
   requests:
     cpu: 250m

@@ -78,6 +78,7 @@ test("the package contains only code, types, the manual and the listed files", (
     ".deploy/quorlet.service",
     "LICENSE",
     "README.md",
+    "bench/results/README.md",
     "bench/results/headline.svg",
     "package.json",
   ]);
