@@ -35,6 +35,8 @@ const choices = {
   /** Some rows are not in memory, and fetching them takes up to so long. */
   coldReadUs: [200, 20_000],
   fragmentBytes: [60],
+  /** Ranges with fewer keys are first tried in one step. Otherwise, every range has steps. */
+  singleStepKeys: [8, 64],
   stepRows: [4, 32],
   changedKeys: [2, 20],
   chunkKeys: [2, 4],
@@ -92,11 +94,19 @@ export function maintenanceOf(features: Features): Overrides<MemberSettings> {
   };
 }
 
+/** Reads have small steps, between which others write. */
+export const readStep = { keys: 2, rows: 1, bytes: 1_000 };
+
 export function thresholdsOf(features: Features): Thresholds {
   const { stepRows, changedKeys, chunkKeys, congestedBytes, watchRows, watchBytes } = features;
   return {
     downloadPages: 2,
     deferMs: features.timers,
+    readBounds: {
+      singleStepKeysMax: Math.max(1, features.singleStepKeys),
+      singleStepBytesMax: 1_000,
+      step: readStep,
+    },
     // The checkers keep a record of every revision, so few are skipped.
     clockRevision: (timeMs) => 2 + (timeMs % features.restoreBump),
     ...(features.smallWriteWindow > 0 && {

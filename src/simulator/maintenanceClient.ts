@@ -16,7 +16,8 @@ import { ReadTask } from "../state/apply/readTask.ts";
 import type { CheckerSet } from "./checkerSet.ts";
 import { checkDownload } from "./checkers/downloads.ts";
 import { checkUsage, type ScanResult } from "./checkers/usage.ts";
-import { readBounds, type SimMember } from "./simMember.ts";
+import { readStep } from "./features.ts";
+import type { SimMember } from "./simMember.ts";
 import { finish, StepwiseRead } from "./stepwiseRead.ts";
 import { check } from "./violation.ts";
 import type { World } from "./world.ts";
@@ -25,7 +26,7 @@ const name = "maintenance";
 const pollUs = 100_000;
 /** Time that the client takes for one chunk of a download. */
 const readUsMax = 100_000;
-const usageBounds = { ...readBounds.step, batchRows: 16 };
+const usageBounds = { ...readStep, batchRows: 16 };
 /** With the simulator's tiny steps, more scans of a long history would miss the deadline for progress. */
 const openScansMax = 3;
 

@@ -41,13 +41,6 @@ const yearMs = 365 * 86_400_000;
 /** Ticks between two adjustments of a skewed wall clock. */
 const clockStepTicks = 50;
 
-/** Every range has steps, between which others write. */
-export const readBounds = {
-  singleStepKeysMax: 1,
-  singleStepBytesMax: 1_000,
-  step: { keys: 2, rows: 1, bytes: 1_000 },
-};
-
 export interface SimMemberParts {
   readonly id: MemberId;
   readonly disk: SimDisk;
@@ -274,7 +267,6 @@ export class SimMember implements EventOwner {
         ...thresholdsOf(features),
         recentBytesMax: config.recentBytesMax,
         appendBytesMax: config.appendBytesMax,
-        readBounds,
         longDeletes: longDeletesOf(config),
       },
     });

@@ -37,6 +37,8 @@ export interface ReceiverPorts {
   /** Requests a turn. */
   readonly wake: () => void;
   readonly clock: Clock;
+  /** Replaces `indexedRowsMax`. */
+  readonly stepRows?: number | undefined;
 }
 
 type Step = "building" | "finishing" | "finished" | "taken" | "over";
@@ -233,13 +235,14 @@ export class SnapshotReceiver {
       else this.#note(decoded);
       this.#ports.wake();
     });
-    this.#rowsToIndex = rows.slice(indexedRowsMax);
-    this.state.add(rows.slice(0, indexedRowsMax));
+    const { stepRows = indexedRowsMax } = this.#ports;
+    this.#rowsToIndex = rows.slice(stepRows);
+    this.state.add(rows.slice(0, stepRows));
     if (this.#rowsToIndex.length > 0) this.#ports.wake();
   }
 
   #index(): void {
-    this.state.add(this.#rowsToIndex.splice(0, indexedRowsMax));
+    this.state.add(this.#rowsToIndex.splice(0, this.#ports.stepRows ?? indexedRowsMax));
     this.#ports.wake();
   }
 

@@ -287,7 +287,9 @@ export class SnapshotTransfers {
     }
     const send = (frame: Uint8Array): boolean => link.send(from, frame);
     const state = this.#context.state.newArrivingState();
-    this.#receiver = new SnapshotReceiver({ from, offer, incoming, state, send, wake, clock });
+    const { stepRows } = this.#context.settings.thresholds;
+    const ports = { from, offer, incoming, state, send, wake, clock, stepRows };
+    this.#receiver = new SnapshotReceiver(ports);
     this.#job.start();
     log.info("receiving a snapshot", { from, index: offer.meta.index });
   }
