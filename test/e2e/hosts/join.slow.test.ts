@@ -66,9 +66,7 @@ test("the guide's commands create and maintain a secure cluster", { skip }, asyn
     host4: lab.address(4),
     "./admin": tempDir(),
   };
-  const fromGuide = (on: SetupHost, part: string, values: typeof words = {}): Child => {
-    const line = guide.match(/^quorlet [^#\n]*/gm)?.find((each) => each.includes(part));
-    assert.ok(line, `the guide has no command with "${part}"`);
+  const run = (on: SetupHost, line: string, values: typeof words): Child => {
     const args = line
       .trim()
       .split(/ +/)
@@ -76,6 +74,14 @@ test("the guide's commands create and maintain a secure cluster", { skip }, asyn
       .map((word) => values[word] ?? words[word] ?? word);
     return on.quorlet(line.includes("--advertise") ? [...args, "--cert-ttl", "10s"] : args);
   };
+  const fromGuide = (on: SetupHost, part: string, values: typeof words = {}): Child => {
+    const line = guide.match(/^quorlet [^#\n]*/gm)?.find((each) => each.includes(part));
+    assert.ok(line, `the guide has no command with "${part}"`);
+    return run(on, line, values);
+  };
+  // The runbook's command, which has its own test, replaces a host under the same name.
+  const replaceFirstHost = (TOKEN: string): Child =>
+    run(four, "quorlet join TOKEN --advertise host4 --replace host1", { TOKEN });
 
   const startMs = performance.now();
   const TOKEN = printedToken(await ready(fromGuide(one, "init")));
@@ -126,7 +132,7 @@ test("the guide's commands create and maintain a secure cluster", { skip }, asyn
       await Promise.all([one.kill(), sleep(1000)]);
       const unknown = formatToken({ ...parseToken(revoked), secret: newSecret() });
       for (const [state, TOKEN] of Object.entries({ expired, revoked, unknown })) {
-        await fails(fromGuide(four, "--replace", { TOKEN }), new RegExp(`token is ${state}`));
+        await fails(replaceFirstHost(TOKEN), new RegExp(`token is ${state}`));
       }
       assert.match(await succeeds(fromGuide(three, "token list")), /expired.*revoked.*valid/s);
     },
@@ -134,7 +140,7 @@ test("the guide's commands create and maintain a secure cluster", { skip }, asyn
 
   await t.test("the first host is replaced, and no write is lost", async () => {
     const TOKEN = await succeeds(fromGuide(two, "token create"));
-    await ready(fromGuide(four, "--replace", { TOKEN }));
+    await ready(replaceFirstHost(TOKEN));
     const keys = await succeeds(etcdctl(four, "get key --prefix --keys-only"));
     assert.equal(keys.match(/^key/gm)?.length, writes);
     assert.deepEqual(await voters(), [words.host2, words.host4, words.host3]);
