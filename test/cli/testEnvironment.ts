@@ -42,7 +42,7 @@ export async function ownCtl({
   const code = await run(
     { tool, args },
     {
-      environment,
+      environment: { ...loginTimeout(args), ...environment },
       input: bytes(),
       isTerminal: false,
       write: (output) => {
@@ -69,6 +69,12 @@ export async function ownCtl({
     },
   );
   return { code, stdout: Buffer.concat(stdout).toString("utf8"), stderr };
+}
+
+/** On a busy machine, a login can take longer than the default dial timeout of two seconds. */
+function loginTimeout(args: readonly string[]): Readonly<Record<string, string>> {
+  const hasFlag = (name: string): boolean => args.some((word) => word.split("=")[0] === name);
+  return hasFlag("--user") && !hasFlag("--dial-timeout") ? { ETCDCTL_DIAL_TIMEOUT: "60s" } : {};
 }
 
 /** Runs a command that was printed for the user, with the words that a shell reads. @returns its output. */
