@@ -37,6 +37,16 @@ const pipelinedMax = 64;
 /** During a shutdown, idle connections are closed at this interval. */
 const closeIdleEveryMs = 20;
 
+/**
+ * Node 26 consumes the body of a request that it upgrades, so `#onUpgrade` could not have it parsed
+ * again. It serves such a request normally instead, but drops requests that were pipelined directly
+ * behind it. Node 20 ignores this option.
+ */
+const noUpgradeWithBody = {
+  shouldUpgradeCallback: ({ headers }: IncomingMessage): boolean =>
+    headers["transfer-encoding"] === undefined && Number(headers["content-length"] ?? 0) === 0,
+};
+
 const tunnelRejection =
   "HTTP/1.1 404 Not Found\r\nconnection: close\r\n" +
   "content-type: text/plain; charset=utf-8\r\ncontent-length: 19\r\n\r\n404 page not found\n";
@@ -71,6 +81,7 @@ export class Http1Server {
       connectionsCheckingInterval: limits.checkEveryMs,
       maxHeaderSize: limits.headerBytesMax,
       noDelay: true,
+      ...noUpgradeWithBody,
     });
     // A client that has sent everything may still wait for its response.
     Object.assign(this.#server, { httpAllowHalfOpen: true });
