@@ -22,7 +22,8 @@ const program = `
   const state = () => ({
     listeners: [process, process.stdout, process.stderr].map(listenersOf),
     v8Flags: v8.cachedDataVersionTag(),
-    globals: keysOf(globalThis),
+    // The lmdb package defines two globals when it loads.
+    globals: keysOf(globalThis).filter((name) => !name.startsWith("__lmdb_")),
     builtIns: builtIns.map((each) => [keysOf(each), keysOf(each.prototype ?? {})]),
     env: { ...process.env },
     process: [process.umask(), process.cwd(), process.title, process.exitCode],

@@ -52,12 +52,13 @@ for (const bytes of [60_000, 100_000]) {
     // After the reduction, the window that remains of this stream is negative.
     await ask(10_000);
     const message = grpcMessage(pattern(bytes));
-    const errors = Array.from({ length: flood.calls }, async () => {
-      const [head] = await once(request(session, "/test.T/Refuse").end(message), "response");
-      return head["grpc-status"];
-    });
+    const calls = Array.from({ length: flood.calls }, () => request(session, "/test.T/Refuse"));
+    const errors = calls.map(async (call) => (await once(call, "response"))[0]["grpc-status"]);
+    // The last byte is withheld, because Node 26 would complete each request before it sends the next.
+    for (const call of calls) call.write(message.subarray(0, -1));
     while (session.remoteSettings.initialWindowSize !== reducedWindowBytes)
       await once(session, "remoteSettings");
+    for (const call of calls) call.end(message.subarray(-1));
     await ask(10);
     assert.deepEqual(new Set(await Promise.all(errors)), new Set(["5"]));
   });
