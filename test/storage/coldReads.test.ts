@@ -2,34 +2,66 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { runBytes, Table } from "../../src/storage/engine.ts";
-import { LmdbColdReads, warmRowsMin } from "../../src/storage/lmdb/coldReads.ts";
+import { checkedReadsMax, LmdbColdReads, warmRowsMin } from "../../src/storage/lmdb/coldReads.ts";
 import { fetchPages } from "../../src/storage/lmdb/fetchPages.ts";
 import { FetchThreads } from "../../src/storage/lmdb/fetchThreads.ts";
 import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { engines } from "./storeFixture.ts";
 
-test("a store is cold after two slow reads from the disk, and warm after fetches without one", async (t) => {
+/** A detector with a simulated clock and disk. `read` and `fetch` return whether the store is cold. */
+function detector(t: TestContext) {
   let [nowMs, diskReads] = [0, 0];
   const cold = new LmdbColdReads("missing.mdb", { nowMs: () => nowMs, diskReads: () => diskReads });
   t.after(() => cold.close());
+  const readDisk = (pages: number): void => {
+    diskReads += 8 * pages;
+  };
   const read = (ms: number, pages: number): boolean => {
     cold.timed(() => {
       nowMs += ms;
-      diskReads += pages;
+      readDisk(pages);
     });
     return cold.isCold;
   };
-  const fetch = (rows: number): Promise<void> =>
-    new Promise((resolve) => cold.fetch(new Uint8Array(12 * rows), 12, resolve));
+  const fetch = async (rows: number, pages = 0): Promise<boolean> => {
+    readDisk(pages);
+    await new Promise<void>((resolve) => cold.fetch(new Uint8Array(12 * rows), 12, resolve));
+    return cold.isCold;
+  };
+  return { read, fetch, readDisk };
+}
+
+test("a store is cold after two slow reads from the disk, and warm after fetches without one", async (t) => {
+  const { read, fetch } = detector(t);
   assert.deepEqual([read(50, 0), read(50, 0)], [false, false], "pauses of the thread");
   assert.deepEqual([read(2, 1), read(0, 0), read(2, 1)], [false, false, true]);
-  await fetch(warmRowsMin - 1);
-  assert.equal(cold.isCold, true);
-  await fetch(1);
-  assert.equal(cold.isCold, false);
+  assert.deepEqual([await fetch(warmRowsMin - 1), await fetch(1)], [true, false]);
+});
+
+test("pauses of the thread and disk reads between the store's reads leave it warm", (t) => {
+  const { read, readDisk } = detector(t);
+  for (let round = 0; round < 2 * checkedReadsMax; round++) {
+    readDisk(1);
+    assert.equal(read(5, 0), false, `round ${round}`);
+  }
+});
+
+test("rare waits for the disk leave a store warm", (t) => {
+  const { read } = detector(t);
+  for (let round = 0; round < 3; round++) {
+    assert.equal(read(2, 1), false);
+    for (let count = 0; count < checkedReadsMax; count++) read(0, 0);
+  }
+});
+
+test("a store stays cold while many fetched rows come from the disk, but not if few do", async (t) => {
+  const { read, fetch } = detector(t);
+  assert.deepEqual([read(2, 1), read(2, 1)], [false, true]);
+  for (let round = 0; round < 3; round++) assert.equal(await fetch(warmRowsMin, 100), true);
+  assert.deepEqual([await fetch(warmRowsMin, 1), await fetch(warmRowsMin, 1)], [true, false]);
 });
 
 test("a fetch reads the leaf of a small row, and all pages of a long value", async (t) => {

@@ -5,7 +5,7 @@ import { FetchThreads } from "./fetchThreads.ts";
 
 export interface ColdReadsOptions {
   readonly nowMs: () => number;
-  /** A number that grows whenever the process reads from a disk. */
+  /** Grows whenever the process reads from a disk. Linux counts blocks of 512 bytes. */
   readonly diskReads: () => number;
 }
 
@@ -19,9 +19,14 @@ export const ReadWeight = { get: 4, peek: 1 } as const;
 const scanBytesPerSample = 65_536;
 const scanBytesPerRow = 2_048;
 const scanWaitMsMin = 0.5;
-/** One wait may be a pause of the thread, so a second one must follow within this time. */
-const secondWaitMsMax = 5_000;
-/** The store counts as in memory again after so many fetched rows, or so long, without a disk read. */
+/**
+ * A slow read may be a pause of the thread, and the process also reads its code and the file system's
+ * metadata. So a second wait must follow within so many reads, with a disk read during that very read.
+ */
+export const checkedReadsMax = 256;
+/** A page of 4 kB from the disk cancels as many fetched rows, so occasional disk reads do not keep a store cold. */
+const rowsPerBlock = checkedReadsMax / 8;
+/** The store counts as in memory again after so many fetched rows, or so long without a disk read. */
 export const warmRowsMin = 4_096;
 const warmMsMin = 20_000;
 /** A run counts as so many rows. */
@@ -30,7 +35,8 @@ const rowsPerRun = 128;
 const system: ColdReadsOptions = {
   nowMs: () => systemClock.nowMs(),
   diskReads: () => {
-    // Not every runtime has this function. Its stores then never count as cold.
+    // Windows also counts reads from memory, and not every runtime has this function. Stores are then never cold.
+    if (process.platform === "win32") return 0;
     const { fsRead = 0, majorPageFault = 0 } = process.resourceUsage?.() ?? {};
     return fsRead + majorPageFault;
   },
@@ -40,6 +46,8 @@ export class LmdbColdReads implements ColdReads {
   isCold = false;
   waitCount = 0;
   #untimedWeight = 0;
+  /** Reads that may still confirm a first wait. The disk reads are counted before each of them too. */
+  #checkedReadsLeft = 0;
   readonly #file: string;
   readonly #options: ColdReadsOptions;
   #diskReads: number;
@@ -65,29 +73,26 @@ export class LmdbColdReads implements ColdReads {
 
   /** Runs a read on this thread, and checks whether it has waited for the disk. */
   timed<T>(read: () => T): T {
-    const startMs = this.#options.nowMs();
+    const startMs = this.#start();
     const result = read();
-    const hasWaited = this.#check(startMs, this.#options.nowMs(), waitMsMin);
-    this.#untimedWeight = hasWaited || this.isCold ? 0 : untimedWeightMax;
+    this.#check(startMs, waitMsMin);
+    this.#untimedWeight = this.#checkedReadsLeft > 0 || this.isCold ? 0 : untimedWeightMax;
     return result;
   }
 
   /** The same for consecutive rows. `waitCount` grows during the scan, so that its visitor can stop. */
   timedScan<T>(scan: (onRow: (value: Uint8Array) => true) => T): T {
-    let startMs = this.#options.nowMs();
+    let startMs = this.#start();
     let bytes = 0;
-    const check = (): void => {
-      const endMs = this.#options.nowMs();
-      this.#check(startMs, endMs, scanWaitMsMin);
-      startMs = endMs;
-      bytes = 0;
-    };
     const result = scan(({ length }) => {
       bytes += length + scanBytesPerRow;
-      if (bytes >= scanBytesPerSample) check();
+      if (bytes < scanBytesPerSample) return true;
+      this.#check(startMs, scanWaitMsMin);
+      startMs = this.#start();
+      bytes = 0;
       return true;
     });
-    check();
+    this.#check(startMs, scanWaitMsMin);
     return result;
   }
 
@@ -110,31 +115,40 @@ export class LmdbColdReads implements ColdReads {
     this.#threads.close();
   }
 
-  /** @returns whether the thread has waited for the disk in this time. */
-  #check(startMs: number, endMs: number, msMin: number): boolean {
-    const previousMs = this.#diskReadAtMs;
-    if (endMs - startMs < msMin || !this.#hasReadDisk(endMs)) return false;
-    if (endMs - previousMs <= secondWaitMsMax) {
+  /** @returns the time at which a timed read starts. */
+  #start(): number {
+    if (this.#checkedReadsLeft > 0) this.#countDiskReads();
+    return this.#options.nowMs();
+  }
+
+  /** Checks whether the thread has waited for the disk since `startMs`. */
+  #check(startMs: number, msMin: number): void {
+    const isChecked = this.#checkedReadsLeft > 0;
+    if (isChecked) this.#checkedReadsLeft--;
+    if (this.#options.nowMs() - startMs < msMin || this.#countDiskReads() === 0) return;
+    if (isChecked || this.isCold) {
       this.isCold = true;
       this.waitCount++;
-    }
-    return true;
+      this.#checkedReadsLeft = 0;
+    } else this.#checkedReadsLeft = checkedReadsMax;
   }
 
   #onFetched(rows: number): void {
-    const nowMs = this.#options.nowMs();
-    if (this.#hasReadDisk(nowMs)) return;
     this.#warmRows += rows;
-    if (this.#warmRows >= warmRowsMin || nowMs - this.#diskReadAtMs >= warmMsMin)
-      this.isCold = false;
+    this.#countDiskReads();
+    const quietMs = this.#options.nowMs() - this.#diskReadAtMs;
+    if (this.#warmRows < warmRowsMin && quietMs < warmMsMin) return;
+    this.isCold = false;
+    this.#warmRows = 0;
   }
 
-  #hasReadDisk(nowMs: number): boolean {
-    const diskReads = this.#options.diskReads();
-    if (diskReads === this.#diskReads) return false;
-    this.#diskReads = diskReads;
-    this.#diskReadAtMs = nowMs;
-    this.#warmRows = 0;
-    return true;
+  /** @returns the increase since the last call. */
+  #countDiskReads(): number {
+    const count = this.#options.diskReads() - this.#diskReads;
+    if (count === 0) return 0;
+    this.#diskReads += count;
+    this.#diskReadAtMs = this.#options.nowMs();
+    this.#warmRows = Math.max(0, this.#warmRows - count * rowsPerBlock);
+    return count;
   }
 }
