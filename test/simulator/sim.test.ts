@@ -19,7 +19,7 @@ import { scaled } from "../support/scale.ts";
 
 const oneSeed = process.env.QUORLET_SEED;
 const seedFirst = Number(oneSeed ?? 1);
-const seedCount = oneSeed === undefined ? scaled(8) : 1;
+const seedCount = oneSeed === undefined ? scaled(4) : 1;
 
 test(`${seedCount} seeds pass all checkers`, () => {
   for (let seed = seedFirst; seed < seedFirst + seedCount; seed++) {

@@ -4,10 +4,11 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { test } from "node:test";
 import { Child } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { contentsOf, stoppedReport } from "../../setup/support.ts";
-import { onEachEngine } from "../../storage/storeFixture.ts";
+import { engines } from "../../storage/storeFixture.ts";
 import { projectRoot, serverEntry } from "../../support/paths.ts";
 
 const folder = tempDir();
@@ -87,8 +88,10 @@ const archives = ["5093567", "14dae34", "46d0862f", "6301f553", "68ed7424"].flat
   ["dev-stopped", "dev-killed", "serve"].map((name) => `${release}/${name}`),
 );
 
-for (const archive of archives) {
-  onEachEngine(`${archive} opens with all its data`, async (engine) => {
+for (const [position, archive] of archives.entries()) {
+  // The order alternates, so that each engine is the first to open a directory of each release.
+  const order = [0, 1].map((start) => engines[(position + start) % engines.length] ?? "lmdb");
+  test(`${archive} opens with all its data (${order.join(", then ")})`, async () => {
     const name = join(releases, archive);
     const login = join(name, "../login");
     const place = mkdtempSync(join(folder, "data-"));
@@ -113,7 +116,7 @@ for (const archive of archives) {
     const hasIds = members.every(({ historyId }) => historyId !== undefined);
     assert.equal(hasIds, archive.startsWith("68ed7424"));
     // Once as it was left, and once as this build left it.
-    for (let incarnation = 0; incarnation < 2; incarnation++) {
+    for (const engine of order) {
       const child = new Child({
         command: process.execPath,
         args: [
