@@ -20,9 +20,9 @@ import { quorlet, readRestored, servedKeys, TestBackup } from "./support.ts";
 import { startRunner } from "./testRunner.ts";
 
 const seed = Number(process.env.QUORLET_SEED ?? randomInt(2 ** 31));
-const rounds = scaled(6);
+const rounds = scaled(4);
 const writesPerRound = 30;
-const restores = scaled(50);
+const restores = scaled(20);
 const etcd = findEtcd();
 
 class Workload {

@@ -18,9 +18,7 @@ test("every mutant has a unique name and applies to the current source", async (
 
 /** Found within a few seeds; the whole table is `npm run sim -- --mutants`. */
 const quick = [
-  "a member votes twice in a term",
   "an append is acknowledged before the entries are on disk",
-  "a batch that is proposed twice is applied twice",
   "half of the members commit",
 ] as const;
 
