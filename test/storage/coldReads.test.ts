@@ -5,7 +5,7 @@ import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { runBytes, Table } from "../../src/storage/engine.ts";
-import { checkedReadsMax, LmdbColdReads, warmRowsMin } from "../../src/storage/lmdb/coldReads.ts";
+import { LmdbColdReads, warmRowsMin } from "../../src/storage/lmdb/coldReads.ts";
 import { fetchPages } from "../../src/storage/lmdb/fetchPages.ts";
 import { FetchThreads } from "../../src/storage/lmdb/fetchThreads.ts";
 import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
@@ -43,25 +43,35 @@ test("a store is cold after two slow reads from the disk, and warm after fetches
 
 test("pauses of the thread and disk reads between the store's reads leave it warm", (t) => {
   const { read, readDisk } = detector(t);
-  for (let round = 0; round < 2 * checkedReadsMax; round++) {
+  for (let round = 0; round < 1_000; round++) {
     readDisk(1);
     assert.equal(read(5, 0), false, `round ${round}`);
   }
 });
 
-test("rare waits for the disk leave a store warm", (t) => {
-  const { read } = detector(t);
-  for (let round = 0; round < 3; round++) {
-    assert.equal(read(2, 1), false);
-    for (let count = 0; count < checkedReadsMax; count++) read(0, 0);
-  }
-});
+const waitPatterns = [
+  { title: "one page every 400 reads", pages: [1, 1, 1], reads: 400, isCold: false },
+  { title: "one page, long after a large read", pages: [128, 1], reads: 400, isCold: false },
+  { title: "one page every minute", pages: [1, 1], reads: 1, pauseMs: 60_000, isCold: false },
+  { title: "one page every 100 reads", pages: [1, 1], reads: 100, isCold: true },
+  { title: "128 kB of read-ahead every 400 reads", pages: [32, 32], reads: 400, isCold: true },
+];
+for (const { title, pages, reads, pauseMs = 0, isCold } of waitPatterns) {
+  test(`a store that waits for ${title} is ${isCold ? "cold" : "warm"}`, (t) => {
+    const { read } = detector(t);
+    const states = pages.map((count) => {
+      for (let done = 0; done < reads; done++) read(pauseMs, 0);
+      return read(2, count);
+    });
+    assert.equal(states.includes(true), isCold);
+  });
+}
 
-test("a store stays cold while many fetched rows come from the disk, but not if few do", async (t) => {
+test("a store stays cold while fetches often read from the disk, but not if they rarely do", async (t) => {
   const { read, fetch } = detector(t);
   assert.deepEqual([read(2, 1), read(2, 1)], [false, true]);
-  for (let round = 0; round < 3; round++) assert.equal(await fetch(warmRowsMin, 100), true);
-  assert.deepEqual([await fetch(warmRowsMin, 1), await fetch(warmRowsMin, 1)], [true, false]);
+  for (let round = 0; round < 10; round++) assert.equal(await fetch(1_000, 1), true);
+  assert.deepEqual([await fetch(warmRowsMin, 100), await fetch(warmRowsMin, 100)], [true, false]);
 });
 
 test("a fetch reads the leaf of a small row, and all pages of a long value", async (t) => {

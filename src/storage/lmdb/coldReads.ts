@@ -9,6 +9,13 @@ export interface ColdReadsOptions {
   readonly diskReads: () => number;
 }
 
+/** A slow read that a second one has yet to confirm. */
+interface FirstWait {
+  readonly atMs: number;
+  readonly readsMax: number;
+  readsSince: number;
+}
+
 /** A read from memory takes a few microseconds, unless the thread is paused. */
 const waitMsMin = 0.1;
 /** While the store is in memory, a read is timed only after untimed ones of this total weight. */
@@ -21,14 +28,17 @@ const scanBytesPerRow = 2_048;
 const scanWaitMsMin = 0.5;
 /**
  * A slow read may be a pause of the thread, and the process also reads its code and the file system's
- * metadata. So a second wait must follow within so many reads, with a disk read during that very read.
+ * metadata. So a second wait must follow, with a disk read during that very read. It must follow within
+ * 256 reads per page of 4 kB, because waits are rarer if the kernel reads ahead.
  */
-export const checkedReadsMax = 256;
-/** A page of 4 kB from the disk cancels as many fetched rows, so occasional disk reads do not keep a store cold. */
-const rowsPerBlock = checkedReadsMax / 8;
+const readsPerBlock = 32;
+const checkedReadsMax = 8_192;
+const secondWaitMsMax = 5_000;
 /** The store counts as in memory again after so many fetched rows, or so long without a disk read. */
 export const warmRowsMin = 4_096;
 const warmMsMin = 20_000;
+/** A disk read cancels so many fetched rows. Occasional reads of other files do not keep a store cold. */
+const rowsPerDiskRead = warmRowsMin / 2;
 /** A run counts as so many rows. */
 const rowsPerRun = 128;
 
@@ -46,8 +56,8 @@ export class LmdbColdReads implements ColdReads {
   isCold = false;
   waitCount = 0;
   #untimedWeight = 0;
-  /** Reads that may still confirm a first wait. The disk reads are counted before each of them too. */
-  #checkedReadsLeft = 0;
+  /** While it is set, the disk reads are counted before each read too. */
+  #firstWait: FirstWait | undefined;
   readonly #file: string;
   readonly #options: ColdReadsOptions;
   #diskReads: number;
@@ -76,7 +86,7 @@ export class LmdbColdReads implements ColdReads {
     const startMs = this.#start();
     const result = read();
     this.#check(startMs, waitMsMin);
-    this.#untimedWeight = this.#checkedReadsLeft > 0 || this.isCold ? 0 : untimedWeightMax;
+    this.#untimedWeight = this.#firstWait !== undefined || this.isCold ? 0 : untimedWeightMax;
     return result;
   }
 
@@ -117,20 +127,24 @@ export class LmdbColdReads implements ColdReads {
 
   /** @returns the time at which a timed read starts. */
   #start(): number {
-    if (this.#checkedReadsLeft > 0) this.#countDiskReads();
+    if (this.#firstWait !== undefined) this.#countDiskReads();
     return this.#options.nowMs();
   }
 
   /** Checks whether the thread has waited for the disk since `startMs`. */
   #check(startMs: number, msMin: number): void {
-    const isChecked = this.#checkedReadsLeft > 0;
-    if (isChecked) this.#checkedReadsLeft--;
-    if (this.#options.nowMs() - startMs < msMin || this.#countDiskReads() === 0) return;
-    if (isChecked || this.isCold) {
+    const nowMs = this.#options.nowMs();
+    const first = this.#firstWait;
+    if (first && (++first.readsSince > first.readsMax || startMs - first.atMs > secondWaitMsMax))
+      this.#firstWait = undefined;
+    if (nowMs - startMs < msMin) return;
+    const readsMax = Math.min(checkedReadsMax, readsPerBlock * this.#countDiskReads());
+    if (readsMax === 0) return;
+    if (this.isCold || (this.#firstWait !== undefined && this.#firstWait.readsSince <= readsMax)) {
       this.isCold = true;
       this.waitCount++;
-      this.#checkedReadsLeft = 0;
-    } else this.#checkedReadsLeft = checkedReadsMax;
+      this.#firstWait = undefined;
+    } else this.#firstWait = { atMs: nowMs, readsMax, readsSince: 0 };
   }
 
   #onFetched(rows: number): void {
@@ -148,7 +162,7 @@ export class LmdbColdReads implements ColdReads {
     if (count === 0) return 0;
     this.#diskReads += count;
     this.#diskReadAtMs = this.#options.nowMs();
-    this.#warmRows = Math.max(0, this.#warmRows - count * rowsPerBlock);
+    this.#warmRows = Math.max(0, this.#warmRows - rowsPerDiskRead);
     return count;
   }
 }
