@@ -45,8 +45,9 @@ const rowsPerRun = 128;
 const system: ColdReadsOptions = {
   nowMs: () => systemClock.nowMs(),
   diskReads: () => {
-    // Windows also counts reads from memory, and not every runtime has this function. Stores are then never cold.
+    // Windows also counts reads from memory, so its stores never count as cold.
     if (process.platform === "win32") return 0;
+    // Neither do those of a runtime without this function.
     const { fsRead = 0, majorPageFault = 0 } = process.resourceUsage?.() ?? {};
     return fsRead + majorPageFault;
   },
