@@ -131,7 +131,7 @@ export class LeaseService {
       onOutcome: (outcome) => {
         if (outcome.kind === "leaseGrant") {
           const client = clientOf(call, this.#member.access);
-          this.#observers.leaseHolders.hold(outcome.id, outcome.ttlSec, client);
+          this.#observers.leaseHolders.hold(outcome.id, outcome.ttlSec, client, "grant");
         }
         if (outcome.kind === "rejected") call.fail(outcome.error);
         else call.respond(this.#encode(outcome));
@@ -223,7 +223,8 @@ class KeepAliveCall implements StreamHandler, RenewSink {
     this.#pendingRenewals--;
     if (this.#isOver) return;
     const response = this.#encode(id, renewal);
-    if (renewal.ttlSec > 0) this.#observers.leaseHolders.hold(id, renewal.ttlSec, this.#client);
+    const { leaseHolders } = this.#observers;
+    if (renewal.ttlSec > 0) leaseHolders.hold(id, renewal.ttlSec, this.#client, "renewal");
     this.#observers.load?.onLeaseRenewal(this.#client, response.length);
     this.#call.write(response);
     this.#endIfDone();

@@ -9,10 +9,13 @@ export const heldLeasesMax = 10_000;
 /** A full table is searched for expired and revoked leases at most this often. */
 const pruneIntervalMs = 1_000;
 
+export type LeaseUse = "grant" | "renewal";
+
 export interface LeaseHolder {
   readonly client: ClientId;
   /** Time of the grant or the last renewal. */
   readonly sinceMs: number;
+  readonly use: LeaseUse;
   readonly untilMs: number;
 }
 
@@ -31,13 +34,13 @@ export class LeaseHolders {
     return this.#member.times.nowMs() >= this.#omittedUntilMs;
   }
 
-  hold(id: LeaseId, ttlSec: number, client: ClientId): void {
+  hold(id: LeaseId, ttlSec: number, client: ClientId, use: LeaseUse): void {
     const sinceMs = this.#member.times.nowMs();
     const untilMs = sinceMs + 1_000 * ttlSec;
     const isFull = (): boolean => this.#holders.size >= heldLeasesMax && !this.#holders.has(id);
     if (isFull() && sinceMs - this.#prunedMs >= pruneIntervalMs) this.#prune(sinceMs);
     if (isFull()) this.#omittedUntilMs = Math.max(this.#omittedUntilMs, untilMs);
-    else this.#holders.set(id, { client, sinceMs, untilMs });
+    else this.#holders.set(id, { client, sinceMs, use, untilMs });
   }
 
   current(): ReadonlyMap<LeaseId, LeaseHolder> {

@@ -29,6 +29,11 @@ export const rowsPerMeasureMax = 25;
 /** Counts by prefix are estimated from about this many watchers, and as many leases. */
 const visitedMax = 2_000;
 const keysPerLeaseMax = 8;
+/**
+ * Members report at different times, so their ages cannot order a grant and a renewal that follows
+ * at once. A grant is reported as older by this margin, which exceeds the time between reports.
+ */
+const grantAgeMarginMs = 10_000;
 /** Most watchers that are searched for those that lag. */
 const searchedWatchersMax = 50_000;
 /** From this number on, a host's connections with one small request each form one client. */
@@ -248,12 +253,13 @@ function addLeasePrefixes(view: LoadView, { applier: { lessor } }: LoadSources):
 
 function addHeldLeases(view: LoadView, { holders, nowMs }: LoadSources): MemberLoad["heldLeases"] {
   const held = new Map<string, (readonly [string, number])[]>();
-  for (const [id, { client, sinceMs }] of holders.current()) {
+  for (const [id, { client, sinceMs, use }] of holders.current()) {
     const name = view.clientName(client);
     if (name === undefined) continue;
     const leases = held.get(name) ?? [];
     held.set(name, leases);
-    leases.push([id.toString(16), Math.round(nowMs - sinceMs)]);
+    const marginMs = use === "grant" ? grantAgeMarginMs : 0;
+    leases.push([id.toString(16), Math.round(nowMs - sinceMs) + marginMs]);
   }
   for (const [name, leases] of held) view.clients.add(name, "leases", leases.length);
   return [...held];

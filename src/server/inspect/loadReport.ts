@@ -89,8 +89,8 @@ export interface MemberLoad extends ClusterLoad {
   /** The member's id in hexadecimal. */
   readonly member: string;
   /**
-   * By client: the ids of its leases, each with the time since it was granted or renewed. A client
-   * may grant a lease through one member and renew it through another.
+   * By client: the ids of its leases, each with an age that is lowest for the latest grant or
+   * renewal. A client may grant a lease through one member and renew it through another.
    */
   readonly heldLeases: readonly (readonly [string, readonly (readonly [string, number])[]])[];
 }

@@ -167,9 +167,9 @@ test("a transaction counts as a write of its first written key, and long keys ar
 
 test("merging counts a member once, and a lease for the client that used it last", () => {
   const [first, second] = [setUp(), setUp()];
-  first.holders.hold(LeaseId(7n), 60, { user: "", address: "a:1" });
+  first.holders.hold(LeaseId(7n), 60, { user: "", address: "a:1" }, "renewal");
   second.clock.ms = 500;
-  second.holders.hold(LeaseId(7n), 60, { user: "", address: "a:2" });
+  second.holders.hold(LeaseId(7n), 60, { user: "", address: "a:2" }, "renewal");
   for (const member of [first, second]) {
     member.read("b:1", "/key");
     member.clock.ms = 1_000;
@@ -181,14 +181,36 @@ test("merging counts a member once, and a lease for the client that used it last
   );
 });
 
+for (const { title, grantMs, renewalMs, holder } of [
+  { title: "a renewal just after the grant", grantMs: 0, renewalMs: 1, holder: "renewer:1" },
+  { title: "a new grant of a used id", grantMs: 20_000, renewalMs: 0, holder: "granter:1" },
+]) {
+  test(`${title} decides the holder, in whichever order the members report`, () => {
+    for (const delayMs of [-5_000, 0, 5_000]) {
+      const [first, second] = [setUp(), setUp()];
+      first.clock.ms = grantMs;
+      first.holders.hold(LeaseId(7n), 60, { user: "", address: "granter:1" }, "grant");
+      second.clock.ms = renewalMs;
+      second.holders.hold(LeaseId(7n), 60, { user: "", address: "renewer:1" }, "renewal");
+      first.clock.ms = 30_000;
+      second.clock.ms = 30_000 + delayMs;
+      const { clients } = mergeLoad([first.report(), second.report({}, "2")]);
+      assert.deepEqual(
+        clients.map(({ client, leases }) => [client, leases]),
+        [[holder, 1]],
+      );
+    }
+  });
+}
+
 test("the table of lease holders is bounded, and revoked leases make space in it", () => {
   const { clock, holders, revoked } = setUp();
   const client = { user: "", address: "a:1" };
-  for (let id = 0n; id <= heldLeasesMax; id++) holders.hold(LeaseId(id), 60, client);
+  for (let id = 0n; id <= heldLeasesMax; id++) holders.hold(LeaseId(id), 60, client, "grant");
   assert.deepEqual([holders.current().size, holders.isComplete], [heldLeasesMax, false]);
   revoked.add(LeaseId(0n));
   clock.ms = 1_000;
-  holders.hold(LeaseId(-1n), 600, client);
+  holders.hold(LeaseId(-1n), 600, client, "grant");
   clock.ms = 60_000;
   assert.deepEqual([[...holders.current().keys()], holders.isComplete], [[-1n], true]);
 });
