@@ -12,12 +12,12 @@ import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { engines } from "./storeFixture.ts";
 
 /** A detector with a simulated clock and disk. `read` and `fetch` return whether the store is cold. */
-function detector(t: TestContext) {
+function detector(t: TestContext, countPerPage = 8) {
   let [nowMs, diskReads] = [0, 0];
   const cold = new LmdbColdReads("missing.mdb", { nowMs: () => nowMs, diskReads: () => diskReads });
   t.after(() => cold.close());
   const readDisk = (pages: number): void => {
-    diskReads += 8 * pages;
+    diskReads += countPerPage * pages;
   };
   const read = (ms: number, pages: number): boolean => {
     cold.timed(() => {
@@ -66,6 +66,13 @@ for (const { title, pages, reads, pauseMs = 0, isCold } of waitPatterns) {
     assert.equal(states.includes(true), isCold);
   });
 }
+
+test("a store that waits every 100 reads is cold if the system counts only page faults", (t) => {
+  const { read } = detector(t, 1);
+  assert.equal(read(2, 1), false);
+  for (let done = 0; done < 100; done++) read(0, 0);
+  assert.equal(read(2, 1), true);
+});
 
 test("a store stays cold while fetches often read from the disk, but not if they rarely do", async (t) => {
   const { read, fetch } = detector(t);

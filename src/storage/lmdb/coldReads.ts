@@ -32,6 +32,8 @@ const scanWaitMsMin = 0.5;
  * 256 reads per page of 4 kB, because waits are rarer if the kernel reads ahead.
  */
 const readsPerBlock = 32;
+/** Other systems than Linux count only page faults, so each increase is at least one page. */
+const blocksMin = 8;
 const checkedReadsMax = 8_192;
 const secondWaitMsMax = 5_000;
 /** The store counts as in memory again after so many fetched rows, or so long without a disk read. */
@@ -139,8 +141,9 @@ export class LmdbColdReads implements ColdReads {
     if (first && (++first.readsSince > first.readsMax || startMs - first.atMs > secondWaitMsMax))
       this.#firstWait = undefined;
     if (nowMs - startMs < msMin) return;
-    const readsMax = Math.min(checkedReadsMax, readsPerBlock * this.#countDiskReads());
-    if (readsMax === 0) return;
+    const blocks = this.#countDiskReads();
+    if (blocks === 0) return;
+    const readsMax = Math.min(checkedReadsMax, readsPerBlock * Math.max(blocksMin, blocks));
     if (this.isCold || (this.#firstWait !== undefined && this.#firstWait.readsSince <= readsMax)) {
       this.isCold = true;
       this.waitCount++;
