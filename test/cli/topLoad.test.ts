@@ -97,16 +97,17 @@ test("top counts watchers and leases from before its start, and lists a watcher 
   const [granter, renewer] = cluster.endpoints.map((endpoint) => new WireClient(endpoint));
   const watcher = new WatchClient(cluster.endpoints[1] ?? "");
   t.after(() => [granter?.close(), renewer?.close(), watcher.close()]);
-  const call = (method: string, fields: Parameters<typeof encode>[1]) =>
-    granter?.call(
-      `/etcdserverpb.${method}`,
-      encode(`etcdserverpb.${method.split("/")[1]}Request`, fields),
-    );
+  const call = async (method: string, fields: Parameters<typeof encode>[1]): Promise<void> => {
+    const request = encode(`etcdserverpb.${method.split("/")[1]}Request`, fields);
+    const response = await granter?.call(`/etcdserverpb.${method}`, request);
+    assert.equal(response?.kind, "ok", `${method}: ${JSON.stringify(response)}`);
+  };
   for (const ID of [1n, 2n, 3n]) await call("Lease/LeaseGrant", { ID, TTL: 600 });
   await call("KV/Put", { key: "/locks/a/1", lease: 1n });
   await call("Lease/LeaseRevoke", { ID: 3n });
   const renewal = encode("etcdserverpb.LeaseKeepAliveRequest", { ID: 1n });
-  await renewer?.first("/etcdserverpb.Lease/LeaseKeepAlive", renewal);
+  const renewed = await renewer?.first("/etcdserverpb.Lease/LeaseKeepAlive", renewal);
+  assert.equal(renewed?.kind, "ok", JSON.stringify(renewed));
   watcher.create({ key: Buffer.from("/feed/"), range_end: Buffer.from("/feed0") });
   await watcher.until("the watch is created", () => watcher.responses.length > 0);
   watcher.pause();
