@@ -1,7 +1,7 @@
 // Selects the clusters to measure, and rejects settings that cannot apply to all of them.
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { resolve } from "node:path";
+import { basename, resolve } from "node:path";
 import { type Program, quorlet, requireEtcd } from "../harness/programs.ts";
 import { newScope, type Scope } from "../load/scope.ts";
 import { conditionFlags, type TargetOptions } from "../options.ts";
@@ -63,10 +63,11 @@ export function programOf(peer: string): Program | undefined {
   if (kind === "etcd") return requireEtcd(path);
   if (kind === "commit") return buildCommit(path ?? "HEAD");
   if (kind !== "build") return undefined;
-  const entry = resolve(path ?? "", ".build/bundle/main.js");
+  const directory = resolve(path ?? "");
+  const entry = resolve(directory, ".build/bundle/main.js");
   if (!existsSync(entry))
     throw new Error(`--peer build=DIR requires a built Quorlet; ${entry} does not exist`);
-  return { kind: "quorlet", name: "other build", path: entry };
+  return { kind: "quorlet", name: `build ${basename(directory)}`, path: entry };
 }
 
 function peerOf(peer: string, options: TargetOptions): OpenTarget {

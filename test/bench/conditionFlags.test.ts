@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
+import { basename } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Unavailable } from "../../bench/conditions/unavailable.ts";
 import { Child } from "../../bench/harness/child.ts";
@@ -89,6 +90,7 @@ test("conditions compares with another build, and reports a missing tool as not 
     { encoding: "utf8", env: { ...process.env, PATH: tempDir() } },
   );
   assert.equal(status, 0, stderr);
+  assert.ok(stdout.includes(`build ${basename(projectRoot)}`), stdout);
   assert.match(stdout, /local +one-writer +[\d.]+\/s +[\d.]+\/s +\d/);
   assert.match(stdout, /sync-10ms +one-writer +- +- +not measured.*C\s+compiler/s);
 });
