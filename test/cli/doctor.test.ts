@@ -49,31 +49,33 @@ test("doctor reports the loss of etcd members", { skip: !program && noEtcdReason
   await loseMembers(cluster, "3");
 });
 
-test("doctor counts a voter with a hung or full disk as failed, and alarm list works there", async () => {
-  await using cluster = await Cluster.start({ members: 3 });
+/** Writes until doctor reports the problem, because a member notices a disk fault at its next write. */
+async function reportsDiskFault(cluster: Cluster, expected: RegExp): Promise<void> {
   const client = cluster.client();
   const args = ["doctor", "--command-timeout=60s", `--endpoints=${cluster.endpoints}`];
-  for (const [fault, expected] of [
-    ["hangDisk", /survive 0 more.*m3 has a disk that does not complete writes/s],
-    ["fillDisk", /survive 0 more.*m3 has a full disk/s],
-  ] as const) {
-    cluster.faults[fault]("m3");
-    await cluster.faults.applied();
-    await retryTransient(async () => {
-      // A member notices the fault at its next write, which may itself fail.
-      await client.put("a", "1", { timeoutMs: 1_000 }).catch(() => {});
-      const { stdout, code } = await ownCtl({ tool: "quorlet", args });
-      assert.match(stdout, expected);
-      assert.equal(code, 1);
-    }, fault);
-    if (fault === "fillDisk") {
-      const at = [`--endpoints=${cluster.endpoints[2]}`, "--command-timeout=60s"];
-      assert.match((await ownCtl({ args: ["put", "a", "2", ...at] })).stderr, /space exceeded/);
-      const alarms = await ownCtl({ args: ["alarm", "list", ...at] });
-      assert.deepEqual([alarms.code, alarms.stderr], [0, ""]);
-    }
-    cluster.faults.heal();
-  }
+  await cluster.faults.applied();
+  await retryTransient(async () => {
+    await client.put("a", "1", { timeoutMs: 1_000 }).catch(() => {});
+    const { stdout, code } = await ownCtl({ tool: "quorlet", args });
+    assert.match(stdout, expected);
+    assert.equal(code, 1);
+  }, `${expected}`);
+}
+
+test("doctor counts a voter with a hung disk as failed", async () => {
+  await using cluster = await Cluster.start({ members: 3 });
+  cluster.faults.hangDisk("m3");
+  await reportsDiskFault(cluster, /survive 0 more.*m3 has a disk that does not complete writes/s);
+});
+
+test("doctor counts a voter with a full disk as failed, and alarm list works there", async () => {
+  await using cluster = await Cluster.start({ members: 3 });
+  cluster.faults.fillDisk("m3");
+  await reportsDiskFault(cluster, /survive 0 more.*m3 has a full disk/s);
+  const at = [`--endpoints=${cluster.endpoints[2]}`, "--command-timeout=60s"];
+  assert.match((await ownCtl({ args: ["put", "a", "2", ...at] })).stderr, /space exceeded/);
+  const alarms = await ownCtl({ args: ["alarm", "list", ...at] });
+  assert.deepEqual([alarms.code, alarms.stderr], [0, ""]);
 });
 
 /** Healthy members, of which the first has this status. */
