@@ -210,6 +210,7 @@ export class MemberGroup {
       listen: { host, port },
       listeners: this.#listeners,
       settings: settingsOf(this.#options),
+      localMembers: this.seed.members.length,
     };
     const { onLog } = this.#options;
     const newLogFeed = onLog && (() => feedTo(onLog));

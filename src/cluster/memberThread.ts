@@ -4,6 +4,7 @@ import { isError } from "../base/builtins.ts";
 import { ThreadGate } from "../base/threadGate.ts";
 import { realTime } from "../client/platform.ts";
 import type { FromMember, MemberThreadData, ToMember } from "../server/host/control.ts";
+import { memoryBudgetOf } from "../server/host/memoryLimit.ts";
 import { releaseFiles, reserveFiles } from "../server/host/openFiles.ts";
 import { drainMsMax, handOverMsMax } from "../server/host/shutdownLimits.ts";
 import { threadFile } from "./threadFile.ts";
@@ -31,9 +32,13 @@ export class MemberThread {
   constructor(data: Omit<MemberThreadData, "gate" | "files">, hooks: MemberThreadHooks) {
     this.#drainMs = handOverMsMax + drainMsMax(data.settings.timing);
     const files = reserveFiles();
+    // The running threads include those of other clusters, but not yet all of this one.
+    const members = Math.max(data.localMembers ?? 1, Atomics.load(files.members, 0));
+    const memory = memoryBudgetOf(members, data.settings.memoryBudgetBytes);
+    const settings = { ...data.settings, memory };
     try {
       this.#worker = new Worker(threadFile(import.meta.url), {
-        workerData: { ...data, gate: this.#gate.cell, files } satisfies MemberThreadData,
+        workerData: { ...data, settings, gate: this.#gate.cell, files } satisfies MemberThreadData,
         name: data.name,
         execArgv: threadFlags(process.execArgv),
         transferList: data.logFeed === undefined ? [] : [data.logFeed.port],

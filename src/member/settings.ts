@@ -1,5 +1,6 @@
 // The settings of a member and their defaults. They are resolved once, before the member starts.
 
+import { type MemoryBudget, unlimitedMemory } from "../base/memoryBudget.ts";
 import { defaultRequestLimits, type RequestLimits } from "../base/requestLimits.ts";
 import { type Overrides, withDefaults } from "../base/withDefaults.ts";
 import type { ReadBounds } from "../state/apply/readBounds.ts";
@@ -19,6 +20,8 @@ export interface MemberSettings {
   readonly changePolicy: ChangePolicy;
   readonly requests: RequestLimits;
   readonly quota: QuotaSettings;
+  /** Derived when the member's thread starts. */
+  readonly memory: MemoryBudget;
   /** Automatic compaction of the key history. */
   readonly autoCompaction: AutoCompaction | undefined;
   /** When entries are removed from the Raft log. */
@@ -44,6 +47,7 @@ export const defaultMemberSettings: MemberSettings = {
   changePolicy: { strict: true, learnersMax: 1, promoteLearners: false },
   requests: defaultRequestLimits,
   quota: { bytes: Number.POSITIVE_INFINITY },
+  memory: unlimitedMemory,
   autoCompaction: undefined,
   compaction: {
     snapshotEntries: 100_000,

@@ -101,6 +101,8 @@ export interface MemberThreadData {
   /** Missing if all members are in this process. */
   readonly mesh?: MeshEndpoint;
   readonly settings: ServerSettings;
+  /** The members of its cluster that run in this process. Default: 1. */
+  readonly localMembers?: number;
   /** Missing: the thread writes its log to stderr itself. */
   readonly logFeed?: LogFeed;
   /**

@@ -11,6 +11,8 @@ export interface ServerSettings extends MemberSettings {
   readonly auth: AuthSettings;
   readonly accessLog: AccessLogSettings | undefined;
   readonly userLimitsFile: string | undefined;
+  /** The memory of the whole process; 0: the limit of its control group or machine. */
+  readonly memoryBudgetBytes: number;
   readonly tracing: TracingSettings | undefined;
   /** "extensive" also measures the duration of requests. */
   readonly metrics: "basic" | "extensive";
@@ -23,6 +25,7 @@ const defaults: ServerSettings = {
   auth: {},
   accessLog: undefined,
   userLimitsFile: undefined,
+  memoryBudgetBytes: 0,
   tracing: undefined,
   metrics: "basic",
   logLevel: "silent",
