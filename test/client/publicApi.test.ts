@@ -20,6 +20,8 @@ const read = (path: string): string => readFileSync(join(projectRoot, "src", pat
 /** Each public type with its source file. The reference calls an instance by the lowercase name. */
 const types: readonly [type: string, file: string, instance?: string][] = [
   ["Client", "client/client"],
+  ["KeyClient", "client/keyClient", "client"],
+  ["CoordinationClient", "client/coordinationClient", "client"],
   ["KeyValue", "client/results", "pair"],
   ["Txn", "client/txn"],
   ["Watch", "client/watch"],
@@ -51,7 +53,7 @@ test("every public method is in the reference, and those of Client and Cluster h
     ),
   ];
   for (const [type, file, instance = type] of types) {
-    const body = new RegExp(`^export (class|interface) ${type}[ <].*?^}`, "ms").exec(
+    const body = new RegExp(`^export (class|abstract class|interface) ${type}[ <].*?^}`, "ms").exec(
       read(`${file}.ts`),
     );
     const methods = [...(body?.[0] ?? "").matchAll(method)];
@@ -61,7 +63,7 @@ test("every public method is in the reference, and those of Client and Cluster h
       // Editors do not show the implementation that follows the overloads of a method.
       if (comment === "" && expected.includes(`${instance}.${name}`)) continue;
       expected.push(`${instance}.${name}`);
-      if (!getter && ["Client", "Cluster"].includes(type)) assert.match(comment, /@example/, name);
+      if (!getter && /Client$|^Cluster$/.test(type)) assert.match(comment, /@example/, name);
     }
   }
   assert.deepEqual(

@@ -1,0 +1,208 @@
+// The methods of `Client` for leases, locks, elections and the background helpers.
+
+import { Election } from "./concurrency/election.ts";
+import type { KeyStore } from "./concurrency/keyStore.ts";
+import {
+  type Lease,
+  type LeaseOptions,
+  leaseOptions,
+  type TimeToLive,
+} from "./concurrency/lease.ts";
+import type { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
+import {
+  acquireLock,
+  type Lock,
+  type LockOptions,
+  lockOptions,
+  runLocked,
+  tryAcquireLock,
+} from "./concurrency/lock.ts";
+import type { CallOptions, Channel } from "./connection/channel.ts";
+import { type WaitOptions, withTimeout } from "./connection/retry.ts";
+import type { HelperStore } from "./helpers/helperStore.ts";
+import { LiveView, type ViewOptions } from "./helpers/liveView.ts";
+import { type RegisterOptions, Registration } from "./helpers/registration.ts";
+import { type ClientParts, KeyClient } from "./keyClient.ts";
+import type { KeyScope } from "./keyScope.ts";
+import { describe } from "./numbers.ts";
+import { callOptions, timeToLiveOptions, waitOptions } from "./options.ts";
+import { type Bytes, leaseIdOf } from "./requests.ts";
+import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
+import type { WatchPool } from "./watchPool.ts";
+
+export abstract class CoordinationClient extends KeyClient implements KeyStore {
+  readonly #watches: WatchPool;
+  readonly #leases: LeaseKeeper;
+  readonly #scope: KeyScope;
+
+  /** @internal */
+  constructor(channel: Channel, parts: ClientParts) {
+    super(channel, parts);
+    this.#watches = parts.watches;
+    this.#leases = parts.leases;
+    this.#scope = parts.scope;
+  }
+
+  /**
+   * Grants a lease and keeps it alive. If a lease is granted despite a timeout or abort, it expires
+   * after its TTL.
+   * @example
+   * const lease = await client.lease({ ttl: 10 });
+   * await client.put("web/1", "up", { lease: lease.id });
+   */
+  async lease(options: LeaseOptions): Promise<Lease> {
+    warnUnknownOptions("client.lease", options, leaseOptions);
+    return await withTimeout(options, (wait) => this.#leases.grant({ ...options, ...wait }));
+  }
+
+  /**
+   * Keeps an existing lease alive, such as one granted to another process.
+   * @throws {EtcdError} NOT_FOUND if the lease does not exist.
+   * @example
+   * const lease = await client.keepLease(id);
+   */
+  async keepLease(id: bigint, options: CallOptions = {}): Promise<Lease> {
+    warnUnknownOptions("client.keepLease", options, callOptions);
+    return this.#leases.adopt(leaseIdOf(id), options);
+  }
+
+  /**
+   * Renews a lease once for its whole TTL. After a timeout or abort, it may have been renewed.
+   * @returns the TTL in seconds; -1 if the lease does not exist.
+   * @example
+   * const hasExpired = (await client.renewLease(id)) === -1;
+   */
+  async renewLease(id: bigint, options: WaitOptions = {}): Promise<number> {
+    warnUnknownOptions("client.renewLease", options, waitOptions);
+    return withTimeout(options, ({ signal }) => this.#leases.renewOnce(leaseIdOf(id), signal));
+  }
+
+  /**
+   * Revokes a lease, which also deletes its keys. Succeeds if the lease no longer exists. After a
+   * timeout or abort, it may have been revoked.
+   * @example
+   * await client.revokeLease(id);
+   */
+  async revokeLease(id: bigint, options: CallOptions = {}): Promise<void> {
+    checkWriteOptions("client.revokeLease", options, callOptions);
+    return this.#leases.revokeId(leaseIdOf(id), options);
+  }
+
+  /**
+   * Lists the IDs of all leases.
+   * @example
+   * const ids = await client.leases();
+   */
+  leases(options: CallOptions = {}): Promise<readonly bigint[]> {
+    warnUnknownOptions("client.leases", options, callOptions);
+    return this.#leases.list(options);
+  }
+
+  /**
+   * Returns the remaining time of a lease. `ttl` is -1 if the lease does not exist.
+   * @example
+   * const { ttl, keys } = await client.timeToLive(id, { keys: true });
+   */
+  async timeToLive(
+    id: bigint,
+    options: { readonly keys?: boolean } & CallOptions = {},
+  ): Promise<TimeToLive> {
+    warnUnknownOptions("client.timeToLive", options, timeToLiveOptions);
+    return this.#leases.timeToLive(leaseIdOf(id), { ...options, keys: options.keys ?? false });
+  }
+
+  /**
+   * Acquires a lock without waiting for its holder. The default timeout is five seconds.
+   * @returns undefined if the lock is held.
+   * @example
+   * await using lock = await client.tryLock("job");
+   * if (lock) await runJob({ signal: lock.lost });
+   */
+  tryLock(name: Bytes, options: LockOptions = {}): Promise<Lock | undefined> {
+    warnUnknownOptions("client.tryLock", options, lockOptions);
+    return tryAcquireLock(this, name, options);
+  }
+
+  /**
+   * Waits for a lock. Waiting clients acquire it in the order of their requests.
+   * @example
+   * await using lock = await client.lock("job");
+   * await client.txn().if(lock.held).then(op.put("result", "42")).commit();
+   */
+  lock(name: Bytes, options: LockOptions = {}): Promise<Lock> {
+    warnUnknownOptions("client.lock", options, lockOptions);
+    return acquireLock(this, name, options);
+  }
+
+  /**
+   * Waits for a lock, calls `run` and releases the lock, even if `run` throws.
+   * @throws the reason of `lock.lost` if the lock was lost before `run` finished.
+   * @example
+   * const report = await client.withLock("job", (lock) => runJob({ signal: lock.lost }));
+   */
+  async withLock<T>(
+    name: Bytes,
+    run: (lock: Lock) => T | Promise<T>,
+    options: LockOptions = {},
+  ): Promise<T> {
+    warnUnknownOptions("client.withLock", options, lockOptions);
+    if (typeof run !== "function")
+      throw new TypeError(`run must be a function; received ${describe(run)}`);
+    return runLocked(await acquireLock(this, name, options), run);
+  }
+
+  /**
+   * Returns the election with this name, without joining it.
+   * @example
+   * const leadership = await client.election("scheduler").campaign("host-1");
+   */
+  election(name: Bytes): Election {
+    return new Election(this, name, this.#helperStore());
+  }
+
+  /**
+   * Writes a key and keeps it present until the registration is closed or the process ends. If the
+   * key is attached to another client's lease, this waits until it is released. A timeout or abort
+   * closes the registration.
+   * @example
+   * await using registration = await client.register("web/host-1", "10.0.0.1:80");
+   */
+  register(key: Bytes, value: Bytes, options: RegisterOptions = {}): Promise<Registration> {
+    return Registration.start(this.#helperStore(), key, value, options);
+  }
+
+  /**
+   * Loads the keys below a prefix into a read-only map, and keeps it current. The keys of the map
+   * omit the prefix, and must be UTF-8. A timeout or abort closes the view.
+   * @example
+   * await using limits = await client.view("limits/", { codec: json(z.number()) });
+   * console.log(limits.get("requests")); // the value of limits/requests
+   */
+  view<T>(
+    prefix: Bytes,
+    options: ViewOptions<T> & { readonly codec: object },
+  ): Promise<LiveView<T>>;
+  /**
+   * Loads the keys below a prefix into a read-only map of text values, and keeps it current.
+   * @example
+   * await using hosts = await client.view("hosts/");
+   */
+  view(prefix: Bytes, options?: ViewOptions<string>): Promise<LiveView<string>>;
+  view<T>(prefix: Bytes, options: ViewOptions<T> = {}): Promise<LiveView<T>> {
+    return LiveView.start(this.#helperStore(), prefix, options);
+  }
+
+  #helperStore(): HelperStore {
+    return {
+      get: this.get.bind(this),
+      getAll: this.getAll.bind(this),
+      delete: this.delete.bind(this),
+      txn: this.txn.bind(this),
+      lease: this.lease.bind(this),
+      revokeLease: this.revokeLease.bind(this),
+      historyId: this.historyId.bind(this),
+      watch: (range, options) =>
+        this.#watches.watch(range, { ...options, scope: this.#scope, resumes: false }),
+    };
+  }
+}

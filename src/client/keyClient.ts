@@ -1,0 +1,284 @@
+import { requestHistoryId } from "./clusterCalls.ts";
+import type { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
+import type { CallOptions, Channel } from "./connection/channel.ts";
+import { withItemTimeout, withTimeout } from "./connection/retry.ts";
+import {
+  type FollowBatch,
+  type FollowOptions,
+  followOptions,
+  followRange,
+  type PageOptions,
+  pageOptions,
+  pagesOf,
+} from "./follow.ts";
+import { type HistoryEvent, type HistoryOptions, readHistory } from "./history.ts";
+import type { KeyScope } from "./keyScope.ts";
+import { KvCalls } from "./kvCalls.ts";
+import { requiredInteger } from "./numbers.ts";
+import {
+  callOptions,
+  compactOptions,
+  deleteOptions,
+  getOptions,
+  historyOptions,
+  putOptions,
+  updateOptions,
+  watchOptions,
+} from "./options.ts";
+import {
+  type Bytes,
+  type DeleteOptions,
+  type KeyRange,
+  putRequest,
+  type RangeOptions,
+  toBytes,
+  type WriteOptions,
+} from "./requests.ts";
+import type { DeleteResult, Header, KeyValue, PutResult, RangeResult } from "./results.ts";
+import { type ScanOptions, scanOptions, scanRange } from "./scan.ts";
+import { TimeResolver } from "./timeResolver.ts";
+import type { PointInTime, TimedRevision, TimeOptions } from "./times.ts";
+import { writeWithTtl } from "./ttl.ts";
+import { compare, type Txn } from "./txn.ts";
+import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
+import type { Watch, WatchOptions } from "./watch.ts";
+import type { WatchPool } from "./watchPool.ts";
+
+type ReadOptions = RangeOptions & TimeOptions & CallOptions;
+
+/**
+ * What a client shares with its namespaces, and its own prefix.
+ * @internal
+ */
+export interface ClientParts {
+  readonly watches: WatchPool;
+  readonly leases: LeaseKeeper;
+  readonly scope: KeyScope;
+}
+
+export abstract class KeyClient {
+  readonly #channel: Channel;
+  readonly #kv: KvCalls;
+  readonly #times: TimeResolver;
+  readonly #watches: WatchPool;
+  readonly #scope: KeyScope;
+
+  /** @internal */
+  constructor(channel: Channel, { watches, scope }: ClientParts) {
+    this.#channel = channel;
+    this.#watches = watches;
+    this.#scope = scope;
+    this.#kv = new KvCalls(channel, scope);
+    this.#times = new TimeResolver(channel);
+  }
+
+  /**
+   * Reads one key.
+   * @returns undefined if it does not exist.
+   * @example
+   * const port = (await client.get("port"))?.text();
+   */
+  async get(key: Bytes, options: ReadOptions = {}): Promise<KeyValue | undefined> {
+    warnUnknownOptions("client.get", options, getOptions);
+    const { pairs } = await this.#getAll(key, options);
+    return pairs[0];
+  }
+
+  /**
+   * Reads a range in one request. Use `scan` or `pages` for large ranges.
+   * @example
+   * const { pairs, count } = await client.getAll({ prefix: "web/" }, { limit: 10 });
+   */
+  getAll(range: KeyRange, options: ReadOptions = {}): Promise<RangeResult> {
+    warnUnknownOptions("client.getAll", options, getOptions);
+    return this.#getAll(range, options);
+  }
+
+  async #getAll(range: KeyRange, options: ReadOptions = {}): Promise<RangeResult> {
+    if (options.at === undefined) return await this.#kv.range(range, options);
+    return await withTimeout(options, async (wait) =>
+      this.#kv.range(range, await this.#times.resolve({ ...options, ...wait })),
+    );
+  }
+
+  /**
+   * Creates or overwrites a key.
+   * @example
+   * await client.put("port", "8080");
+   */
+  async put(
+    key: Bytes,
+    value: Bytes,
+    options: WriteOptions & CallOptions = {},
+  ): Promise<PutResult> {
+    checkWriteOptions("client.put", options, putOptions);
+    if (options.ttl !== undefined) {
+      return writeWithTtl(this.#channel, options, (leased) => this.put(key, value, leased));
+    }
+    return await this.#kv.put(key, value, options);
+  }
+
+  /**
+   * Deletes a key or a range.
+   * @example
+   * const { deleted } = await client.delete({ prefix: "tmp/" });
+   */
+  async delete(range: KeyRange, options: DeleteOptions & CallOptions = {}): Promise<DeleteResult> {
+    checkWriteOptions("client.delete", options, deleteOptions);
+    return await this.#kv.delete(range, options);
+  }
+
+  /**
+   * Writes a key only if it does not exist.
+   * @returns undefined if it exists.
+   * @example
+   * const isNew = (await client.create("owner", "ann")) !== undefined;
+   */
+  async create(
+    key: Bytes,
+    value: Bytes,
+    options: WriteOptions & CallOptions = {},
+  ): Promise<PutResult | undefined> {
+    checkWriteOptions("client.create", options, putOptions);
+    if (options.ttl !== undefined) {
+      return writeWithTtl(this.#channel, options, (leased) => this.create(key, value, leased));
+    }
+    return this.#kv.putIf(
+      compare(key).createRevision("=", 0),
+      putRequest({ key, value }, options),
+      options,
+    );
+  }
+
+  /**
+   * Writes a key only if its `modRevision` still equals `options.revision` (compare-and-swap).
+   * @returns undefined if the key was modified or deleted.
+   * @example
+   * const pair = await client.get("port");
+   * if (pair) await client.update("port", "8081", { revision: pair.modRevision });
+   */
+  async update(
+    key: Bytes,
+    value: Bytes,
+    options: { readonly revision: number } & WriteOptions & CallOptions,
+  ): Promise<PutResult | undefined> {
+    checkWriteOptions("client.update", options, updateOptions);
+    if (options?.ttl !== undefined) {
+      return writeWithTtl(this.#channel, options, (leased) =>
+        this.update(key, value, { ...leased, revision: options.revision }),
+      );
+    }
+    const unchanged = compare(key).modRevision(
+      "=",
+      requiredInteger("options.revision", options?.revision),
+    );
+    return this.#kv.putIf(unchanged, putRequest({ key, value }, options), options);
+  }
+
+  /**
+   * Reads a range one page at a time. All pages are read at the same revision.
+   * @example
+   * for await (const page of client.pages({ all: true }, { size: 100 })) console.log(page.pairs);
+   */
+  pages(range: KeyRange, options: PageOptions = {}): AsyncGenerator<RangeResult, void> {
+    warnUnknownOptions("client.pages", options, pageOptions);
+    const store = { getAll: this.#getAll.bind(this) };
+    return this.#times.iterate(options, (resolved) => pagesOf(store, range, resolved));
+  }
+
+  /**
+   * Iterates over a range of any size, at a single revision.
+   * @example
+   * for await (const pair of client.scan({ prefix: "web/" })) console.log(pair.keyText());
+   */
+  scan(range: KeyRange, options: ScanOptions = {}): AsyncGenerator<KeyValue, void> {
+    warnUnknownOptions("client.scan", options, scanOptions);
+    const parts = {
+      channel: this.#channel,
+      scope: this.#scope,
+      store: { getAll: this.#getAll.bind(this) },
+    };
+    return withItemTimeout(options, (wait) =>
+      this.#times.iterate({ ...options, ...wait }, (resolved) => scanRange(parts, range, resolved)),
+    );
+  }
+
+  /**
+   * Yields a snapshot of a range and then every change, without gaps or duplicates. To resume after
+   * a restart, save the `revision` of the last batch and pass `{ from: revision + 1 }`.
+   * @example
+   * for await (const batch of client.follow({ prefix: "web/" })) console.log(batch.events);
+   */
+  follow(range: KeyRange, options: FollowOptions = {}): AsyncGenerator<FollowBatch, void> {
+    warnUnknownOptions("client.follow", options, followOptions);
+    return withItemTimeout(options, (wait) => followRange(this, range, { ...options, ...wait }));
+  }
+
+  /**
+   * Returns the changes of a key since the last compaction, oldest first, including deletions.
+   * This also works with etcd, which records no times.
+   * @example
+   * for (const { time, pair } of await client.history("port")) console.log(time, pair.text());
+   */
+  history(key: Bytes, options: HistoryOptions = {}): Promise<readonly HistoryEvent[]> {
+    warnUnknownOptions("client.history", options, historyOptions);
+    const source = { channel: this.#channel, scope: this.#scope, store: this };
+    return withTimeout(options, (wait) =>
+      readHistory(source, toBytes(key, "key"), { ...options, ...wait }),
+    );
+  }
+
+  /**
+   * Finds the revision that was current at a time, to within a second.
+   * @example
+   * const { revision } = await client.revisionAt("1h");
+   */
+  async revisionAt(at: PointInTime, options: CallOptions = {}): Promise<TimedRevision> {
+    warnUnknownOptions("client.revisionAt", options, callOptions);
+    return await this.#times.revisionAt(at, options);
+  }
+
+  /**
+   * Starts building a transaction. Call `commit` to send it.
+   * @example
+   * await client.txn().if(compare("a").value("=", "1")).then(op.put("a", "2")).commit();
+   */
+  txn(): Txn {
+    return this.#kv.txn();
+  }
+
+  /**
+   * Discards the history before `revision`. With `physical`, waits until it is removed from disk.
+   * @example
+   * await client.compact((await client.status()).header.revision);
+   */
+  async compact(
+    revision: number,
+    options: { readonly physical?: boolean } & CallOptions = {},
+  ): Promise<Header> {
+    checkWriteOptions("client.compact", options, compactOptions);
+    return await this.#kv.compact(revision, options);
+  }
+
+  /**
+   * Watches a range for changes. The watch resumes automatically after a failover.
+   * @example
+   * for await (const { kind, pair } of client.watch({ prefix: "web/" })) console.log(kind, pair);
+   */
+  watch(range: KeyRange, options: WatchOptions = {}): Watch {
+    warnUnknownOptions("client.watch", options, watchOptions);
+    return this.#watches.watch(range, { ...options, scope: this.#scope, resumes: true });
+  }
+
+  /**
+   * Returns the random ID of the cluster's data, which changes when the cluster is restored or starts
+   * empty. It is undefined for etcd, and until a member of release 0.5.0 has led the cluster. The
+   * read is linearizable.
+   * @example
+   * const historyId = await client.historyId();
+   */
+  async historyId(options: CallOptions = {}): Promise<string | undefined> {
+    warnUnknownOptions("client.historyId", options, callOptions);
+    return await requestHistoryId(this.#channel, options);
+  }
+}
