@@ -1,6 +1,7 @@
 // Entry of a thread that reads pages of a store into the page cache (storage/lmdb/fetchThreads.ts).
-import { parentPort } from "node:worker_threads";
-import { type FetchTask, fetchPages } from "../src/storage/lmdb/fetchPages.ts";
+import { parentPort, workerData } from "node:worker_threads";
+import { type FetchTask, PageFetcher } from "../src/storage/lmdb/fetchPages.ts";
 
-parentPort?.on("message", (task: FetchTask) => parentPort?.postMessage(fetchPages(task)));
+const fetcher = new PageFetcher(String(workerData));
+parentPort?.on("message", (task: FetchTask) => parentPort?.postMessage(fetcher.fetch(task)));
 parentPort?.postMessage(undefined);

@@ -6,7 +6,7 @@ import { type TestContext, test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { runBytes, Table } from "../../src/storage/engine.ts";
 import { LmdbColdReads, warmRowsMin } from "../../src/storage/lmdb/coldReads.ts";
-import { fetchPages } from "../../src/storage/lmdb/fetchPages.ts";
+import { PageFetcher } from "../../src/storage/lmdb/fetchPages.ts";
 import { FetchThreads } from "../../src/storage/lmdb/fetchThreads.ts";
 import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
 import { engines } from "./storeFixture.ts";
@@ -81,27 +81,34 @@ test("a store stays cold while fetches often read from the disk, but not if they
   assert.deepEqual([await fetch(warmRowsMin, 100), await fetch(warmRowsMin, 100)], [true, false]);
 });
 
-test("a fetch reads the leaf of a small row, and all pages of a long value", async (t) => {
+test("a fetch reads all pages of a row in the newest state, into the same buffers", async (t) => {
   const directory = tempDir();
   const engine = new LmdbEngine({ directory, mapBytes: 1 << 26 });
+  t.after(() => engine.close());
   const keyOf = (i: number): Buffer => Buffer.from(String(i).padStart(12, "0"));
-  const puts = Array.from({ length: 500 }, (_, i) => ({
-    table: Table.key,
-    key: keyOf(i),
-    value: Buffer.alloc(i === 300 ? 600_000 : 1_000, `<${i}>`),
-  }));
-  assert.equal(await new Promise((done) => engine.submit({ puts, deletes: [] }, done)), undefined);
-  await engine.close();
-  const readSync = t.mock.method(fs, "readSync");
-  const bytesReadFor = (i: number): number => {
-    readSync.mock.resetCalls();
-    fetchPages({ file: path.join(directory, "data.mdb"), keys: keyOf(i), keyBytes: 12 });
-    const last = readSync.mock.calls.at(-1)?.arguments[1];
-    assert.ok(Buffer.isBuffer(last) && last.includes(`<${i}><${i}>`));
-    return readSync.mock.calls.reduce((sum, { result = 0 }) => sum + result, 0);
+  const write = async (first: number): Promise<void> => {
+    const puts = Array.from({ length: 500 }, (_, i) => ({
+      table: Table.key,
+      key: keyOf(first + i),
+      value: Buffer.alloc(i === 300 ? 600_000 : 1_000, `<${first + i}>`),
+    }));
+    assert.ifError(await new Promise((done) => engine.submit({ puts, deletes: [] }, done)));
   };
-  const smallBytes = bytesReadFor(7);
-  assert.ok(bytesReadFor(300) - smallBytes >= 600_000);
+  const fetcher = new PageFetcher(path.join(directory, "data.mdb"));
+  const readSync = t.mock.method(fs, "readSync");
+  const fetch = (i: number, version: number): { bytes: number; buffer: Buffer } => {
+    readSync.mock.resetCalls();
+    fetcher.fetch({ keys: keyOf(i), keyBytes: 12, version });
+    const buffer = readSync.mock.calls.at(-1)?.arguments[1];
+    assert.ok(Buffer.isBuffer(buffer) && buffer.includes(`<${i}><${i}>`));
+    return { bytes: readSync.mock.calls.reduce((sum, { result = 0 }) => sum + result, 0), buffer };
+  };
+  await write(0);
+  const [small, long] = [fetch(7, 1), fetch(300, 1)];
+  assert.ok(small.bytes < 600_000 && long.bytes >= 600_000);
+  await write(500);
+  assert.equal(fetch(507, 2).buffer, small.buffer);
+  assert.equal(fetch(800, 2).buffer, long.buffer);
 });
 
 test("a scan notices each wait for the disk before it ends", () => {
@@ -142,10 +149,10 @@ for (const name of engines) {
 }
 
 test("fetches end even if no thread can start", async (t) => {
-  const threads = new FetchThreads(new URL("missing.js", import.meta.url));
+  const threads = new FetchThreads("missing.mdb", new URL("missing.js", import.meta.url));
   t.after(() => threads.close());
   const fetch = (): Promise<unknown> =>
-    new Promise((done) => threads.run({ file: "missing.mdb", from: Buffer.of(0) }, done));
+    new Promise((done) => threads.run({ from: Buffer.of(0) }, done));
   assert.deepEqual(await Promise.all([fetch(), fetch()]), [undefined, undefined]);
   assert.equal(await fetch(), undefined);
 });

@@ -61,15 +61,15 @@ export class LmdbColdReads implements ColdReads {
   #untimedWeight = 0;
   /** While it is set, the disk reads are counted before each read too. */
   #firstWait: FirstWait | undefined;
-  readonly #file: string;
   readonly #options: ColdReadsOptions;
   #diskReads: number;
   #diskReadAtMs = Number.NEGATIVE_INFINITY;
   #warmRows = 0;
-  readonly #threads = new FetchThreads();
+  readonly #threads: FetchThreads;
+  #version = 0;
 
   constructor(file: string, options = system) {
-    this.#file = file;
+    this.#threads = new FetchThreads(file);
     this.#options = options;
     this.#diskReads = options.diskReads();
   }
@@ -111,17 +111,22 @@ export class LmdbColdReads implements ColdReads {
 
   fetch(keys: Uint8Array, keyBytes: number, done: () => void): void {
     // A view would be sent with all the memory behind it.
-    this.#threads.run({ file: this.#file, keys: new Uint8Array(keys), keyBytes }, () => {
+    this.#threads.run({ keys: new Uint8Array(keys), keyBytes, version: this.#version }, () => {
       this.#onFetched(keys.length / keyBytes);
       done();
     });
   }
 
   fetchRun(from: Uint8Array, done: (end: Uint8Array | undefined) => void): void {
-    this.#threads.run({ file: this.#file, from: new Uint8Array(from) }, (end) => {
+    this.#threads.run({ from: new Uint8Array(from) }, (end) => {
       this.#onFetched(rowsPerRun);
       done(end);
     });
+  }
+
+  /** Call it after each batch. */
+  onCommit(): void {
+    this.#version++;
   }
 
   close(): void {

@@ -11,7 +11,8 @@ const idleMs = 30_000;
 type Done = (result: FetchResult) => void;
 
 export class FetchThreads {
-  readonly #file: URL;
+  readonly #storeFile: string;
+  readonly #script: URL;
   /** Its length is limited by the callers: `parallelFetchesMax`, and one for each sequential reader. */
   readonly #waiting: { readonly task: FetchTask; readonly done: Done }[] = [];
   /** Each thread, and the callback of its task. */
@@ -20,8 +21,9 @@ export class FetchThreads {
   #hasFailed = false;
   #idleTimer: NodeJS.Timeout | undefined;
 
-  constructor(file = threadFile(import.meta.url)) {
-    this.#file = file;
+  constructor(storeFile: string, script = threadFile(import.meta.url)) {
+    this.#storeFile = storeFile;
+    this.#script = script;
   }
 
   /** `done` is always called, in a later turn. After a failure, its result is undefined. */
@@ -68,7 +70,12 @@ export class FetchThreads {
     try {
       const resourceLimits = { maxYoungGenerationSizeMb: 1 };
       // Do not pass on the flags of the process.
-      const thread = new Worker(this.#file, { name: "fetch", execArgv: [], resourceLimits });
+      const thread = new Worker(this.#script, {
+        name: "fetch",
+        execArgv: [],
+        resourceLimits,
+        workerData: this.#storeFile,
+      });
       this.#starting = thread;
       this.#threads.set(thread, undefined);
       thread.on("message", (result: FetchResult) => this.#onMessage(thread, result));

@@ -322,6 +322,7 @@ export class LmdbEngine implements Engine {
   #end(error: unknown, done: Done): void {
     this.#closeLookup();
     this.#pages.invalidate();
+    this.cold.onCommit();
     this.#busy = false;
     try {
       if (error instanceof AssertionFailure) throw error;

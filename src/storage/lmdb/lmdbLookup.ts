@@ -19,9 +19,6 @@ const creditMax = 64;
 /** Lookups that are left to LMDB when the credit is spent, because rows are scattered or large. */
 const skippedLookups = 2_048;
 
-/** Most bytes of a long value that `load` reads at once. */
-const loadBytesMax = 256 << 10;
-
 interface Page {
   number: number;
   readonly bytes: Buffer;
@@ -31,7 +28,9 @@ interface Page {
 
 export class LmdbLookup {
   readonly #fd: number;
-  readonly #tree: TreeLayout;
+  readonly #table: Table;
+  readonly #cachesPages: boolean;
+  #tree: TreeLayout;
   readonly #pages = new Map<number, Page>();
   /** The position after the last row that was found. */
   #leaf: Page | undefined;
@@ -39,17 +38,26 @@ export class LmdbLookup {
   #credit = creditMax;
   #lookupsToSkip = 0;
 
-  private constructor(fd: number, layout: TreeLayout) {
+  private constructor(fd: number, table: Table, cachesPages: boolean) {
     this.#fd = fd;
-    this.#tree = layout;
+    this.#table = table;
+    this.#cachesPages = cachesPages;
+    this.#tree = this.#readLayout();
   }
 
-  /** @returns undefined if the file cannot be read, for example for lack of descriptors. */
-  static open(file: string, table: Table): LmdbLookup | undefined {
+  /**
+   * @param options.cachesPages if false, it keeps only one page of each level.
+   * @returns undefined if the file cannot be read, for example for lack of descriptors.
+   */
+  static open(
+    file: string,
+    table: Table,
+    { cachesPages } = { cachesPages: true },
+  ): LmdbLookup | undefined {
     let fd: number | undefined;
     try {
       fd = fs.openSync(file, "r");
-      return new LmdbLookup(fd, new LmdbTrees(new PageReader(fd)).layout(table));
+      return new LmdbLookup(fd, table, cachesPages);
     } catch {
       if (fd !== undefined) fs.closeSync(fd);
       return undefined;
@@ -76,7 +84,7 @@ export class LmdbLookup {
   }
 
   /** Reads the pages of a row, including those of a long value, so that the system caches them. */
-  load(key: Uint8Array): void {
+  load(key: Uint8Array, buffer: Buffer): void {
     if (this.#search(key) !== undefined || this.#leaf === undefined) return;
     const { bytes } = this.#leaf;
     const at = this.#nodeAt(bytes, this.#next);
@@ -84,14 +92,23 @@ export class LmdbLookup {
     const { pageBytes, fileBytes, layout } = this.#tree;
     const from = readNumber(bytes, at + nodeHeadBytes + key.length) * pageBytes;
     const to = Math.min(fileBytes, from + layout.headBytes + readU32(bytes, at));
-    if (from >= to) return;
-    const buffer = Buffer.allocUnsafe(Math.min(loadBytesMax, to - from));
     for (let offset = from; offset < to; offset += buffer.length)
       fs.readSync(this.#fd, buffer, 0, Math.min(buffer.length, to - offset), offset);
   }
 
+  /** Continues with the newest state of the file. @throws {EngineFault} damaged. */
+  refresh(): void {
+    for (const page of this.#pages.values()) page.number = Number.NaN;
+    this.#leaf = undefined;
+    this.#tree = this.#readLayout();
+  }
+
   close(): void {
     fs.closeSync(this.#fd);
+  }
+
+  #readLayout(): TreeLayout {
+    return new LmdbTrees(new PageReader(this.#fd, { isScattered: true })).layout(this.#table);
   }
 
   #search(key: Uint8Array): Uint8Array | undefined {
@@ -133,7 +150,8 @@ export class LmdbLookup {
 
   #read(level: number, number: number): Page | undefined {
     const { pageBytes, fileBytes } = this.#tree;
-    const slot = level * branchSlots + (number % (level === 1 ? leafSlots : branchSlots));
+    const slots = level === 1 ? leafSlots : branchSlots;
+    const slot = level * branchSlots + (this.#cachesPages ? number % slots : 0);
     const page = this.#pages.get(slot) ?? newPage(pageBytes);
     if (page.number === number) return page;
     if (number < 0 || (number + 1) * pageBytes > fileBytes) return undefined;

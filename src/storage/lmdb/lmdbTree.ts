@@ -64,8 +64,8 @@ export class LmdbTrees {
   }
 
   /** The rows of a table at or above a key. @throws as `rows`. */
-  rowsFrom(table: Table, from: Uint8Array, { isChecked } = { isChecked: false }): TreeRows {
-    return new TreeRows({ ...this.#treeOf(table), isChecked }, from);
+  rowsFrom(table: Table, from: Uint8Array, options?: RowOptions): TreeRows {
+    return new TreeRows({ ...this.#treeOf(table), ...options }, from);
   }
 
   /** @returns undefined for an empty table. @throws {EngineFault} damaged. */
@@ -153,14 +153,19 @@ const emptyTree = {
   root: noRoot,
 };
 
-interface TreeParts {
+interface RowOptions {
+  readonly isChecked: boolean;
+  /** Receives the long values that fit. It must start its memory. */
+  readonly valueBuffer?: Buffer;
+}
+
+interface TreeParts extends RowOptions {
   /** No reachable page lies beyond this. */
   readonly fileBytes: number;
   readonly reader: PageReader;
   readonly layout: PageLayout;
   readonly pageBytes: number;
   readonly table: Table;
-  readonly isChecked: boolean;
   readonly record: Database;
 }
 
@@ -297,7 +302,7 @@ export class TreeRows {
   readonly #parts: TreeParts;
   readonly #nodes: TreeNodes;
   /** Buffer for the data of the present row, if they have pages of their own. */
-  #data = Buffer.alloc(0);
+  #data: Buffer = Buffer.alloc(0);
   readonly #isFromFirst: boolean;
   #count = 0;
   /** The bytes of the last row and their memory, since asking for that calls the runtime. */
@@ -307,6 +312,7 @@ export class TreeRows {
   constructor(parts: TreeParts, from?: Uint8Array) {
     this.#parts = parts;
     this.#nodes = new TreeNodes(parts);
+    this.#data = parts.valueBuffer ?? this.#data;
     this.#isFromFirst = from === undefined;
     if (from !== undefined) this.#nodes.seek(from);
   }

@@ -19,6 +19,7 @@ const newBlock = (): Block => ({ number: -1, length: 0, memory: new ArrayBuffer(
 
 export class PageReader {
   readonly fd: number;
+  readonly #isScattered: boolean;
   /** The most recently used first. */
   readonly #blocks: Block[] = [];
   /** Blocks that were read before, 32 to an entry. */
@@ -26,8 +27,10 @@ export class PageReader {
   /** The end of the last read that bypassed the cache. */
   #directEnd = -1;
 
-  constructor(fd: number) {
+  /** @param options.isScattered reads only the requested bytes, since their neighbours may be on disk. */
+  constructor(fd: number, { isScattered } = { isScattered: false }) {
     this.fd = fd;
+    this.#isScattered = isScattered;
   }
 
   /** A copy of the bytes at `offset`, fewer at the end of the file. */
@@ -38,7 +41,8 @@ export class PageReader {
 
   /** Fills the first `count` bytes of `target`. @returns their number, less at the end of the file. */
   readInto(target: Buffer, offset: number, count: number): number {
-    if (2 * count > blockBytes) return this.#readFile(target, 0, offset, count);
+    if (this.#isScattered || 2 * count > blockBytes)
+      return this.#readFile(target, 0, offset, count);
     for (let done = 0; done < count; ) {
       const at = offset + done;
       const from = at % blockBytes;
@@ -59,6 +63,12 @@ export class PageReader {
   /** Call it after the file has changed. */
   invalidate(): void {
     for (const block of this.#blocks) block.number = -1;
+  }
+
+  /** The same, and forgets which blocks were read before. */
+  reset(): void {
+    this.invalidate();
+    this.#seenBlocks.clear();
   }
 
   /** @returns undefined if the block is not worth reading. */
