@@ -192,8 +192,17 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
     return LiveView.start(this.#helperStore(), prefix, options);
   }
 
+  /**
+   * The key with the prefix of this client's namespace.
+   * @internal
+   */
+  fullKey(key: Uint8Array): Uint8Array {
+    return this.#scope.key(key);
+  }
+
   #helperStore(): HelperStore {
     return {
+      fullKey: this.fullKey.bind(this),
       get: this.get.bind(this),
       getAll: this.getAll.bind(this),
       delete: this.delete.bind(this),

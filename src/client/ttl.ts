@@ -1,4 +1,5 @@
 // Writes a key that expires, with a lease of its own.
+import { EtcdError } from "../base/errors.ts";
 import {
   decodeLeaseTtlResponse,
   encodeLeaseGrantRequest,
@@ -44,8 +45,12 @@ export function writeWithTtl<T>(
       if (result === undefined && !options.repeatable) await discard();
       return result;
     } catch (error) {
-      if (!(error instanceof CallError && (error.maybeApplied || options.repeatable)))
-        await discard();
+      // An error that is not a `CallError` is an invalid argument, or an invalid response to a write.
+      const maybeApplied =
+        error instanceof CallError
+          ? error.maybeApplied || options.repeatable
+          : error instanceof EtcdError;
+      if (!maybeApplied) await discard();
       throw error;
     }
   });

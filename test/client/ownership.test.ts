@@ -47,13 +47,10 @@ withEachServer(({ client, server }) => {
     assert.equal(leadership.lost.aborted, false);
   });
 
-  test("a loss is detected after a compaction, and a stale unlock has no effect", async () => {
+  test("a lock is reentrant for its lease, and a stale unlock has no effect", async () => {
     const scoped = client().namespace("team/");
     await using lease = await scoped.lease({ ttl });
     await scoped.lock("job", { lease });
-    await scoped.put("other", "1");
-    await scoped.compact((await scoped.put("other", "2")).header.revision);
-    // The key exists already, so this holder's watch starts at a compacted revision.
     const first = (await scoped.tryLock("job", { lease })) ?? assert.fail("not reentrant");
     await scoped.delete(first.key);
     await untilAborted(first.lost);

@@ -10,7 +10,6 @@ import {
   retryWithin,
   type WaitOptions,
   withItemTimeout,
-  within,
 } from "../connection/retry.ts";
 import { LeaderLoop, type LeaderTerm, type LeadOptions } from "../helpers/leaderLoop.ts";
 import { callOptions, onlyCallOptions, waitOptions } from "../options.ts";
@@ -23,7 +22,7 @@ import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
 import { type LockOptions, lockOptions, withQueueEntry } from "./lock.ts";
 import { Ownership } from "./ownership.ts";
-import { awaitFirst, enterQueue } from "./queue.ts";
+import { awaitFirst } from "./queue.ts";
 
 /** The same message as in etcd's Go client. */
 const errNotElected = new EtcdError(StatusCode.failedPrecondition, "election: not leader");
@@ -48,15 +47,10 @@ export class Election {
     warnUnknownOptions("election.campaign", options, lockOptions);
     const client = this.#client;
     const name = this.#name;
-    return await withQueueEntry(client, name, options, async (held, signal) => {
-      const entry = await enterQueue(client, { name, lease: held.lease, value }, signal);
-      const ownership = new Ownership(client, entry, held);
-      const leadership = new Leadership(client, ownership);
-      if (entry.found !== undefined && !isSame(entry.found.value, toBytes(value))) {
-        await leadership.proclaim(value, { signal });
-      }
-      ownership.monitor(await awaitFirst(client, name, { entry, signal }));
-      return leadership;
+    return await withQueueEntry(client, name, options, async (key, wait) => {
+      const entry = await key.enter(value, wait.signal);
+      const revision = await awaitFirst(client, name, { entry, ...wait });
+      return new Leadership(client, new Ownership(client, entry, key).monitor(revision));
     });
   }
 
@@ -174,14 +168,14 @@ export class Leadership implements AsyncDisposable {
    */
   async proclaim(value: Bytes, options: CallOptions = {}): Promise<void> {
     checkWriteOptions("leadership.proclaim", options, callOptions);
-    const { succeeded } = await retryWithin(options, (wait) =>
+    const { succeeded, header } = await retryWithin(options, (wait) =>
       this.#client
         .txn()
         .if(this.held)
         .then(op.put(this.key, value, { lease: this.lease.id }))
         .commit({ ...onlyCallOptions(options), ...wait }),
     );
-    if (succeeded) return;
+    if (succeeded) return this.#ownership.onWritten(header.revision);
     this.#ownership.verify(undefined);
     throw errNotElected;
   }
@@ -191,13 +185,10 @@ export class Leadership implements AsyncDisposable {
    * the release continues in the background.
    */
   resign(options: WaitOptions = {}): Promise<void> {
-    return within(this.#ownership.release(), options);
+    return this.#ownership.release(options);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.resign();
   }
 }
-
-const isSame = (a: Uint8Array, b: Uint8Array): boolean =>
-  a.length === b.length && a.every((byte, i) => byte === b[i]);

@@ -13,4 +13,6 @@ export interface KeyStore {
   txn(): Txn;
   watch(range: KeyRange, options?: WatchOptions): Watch;
   lease(options: LeaseOptions): Promise<Lease>;
+  /** @internal */
+  fullKey(key: Uint8Array): Uint8Array;
 }

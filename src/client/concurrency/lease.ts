@@ -57,6 +57,16 @@ export class Lease implements AsyncDisposable {
   nextKeepAliveMs: number;
   /** @internal */
   readonly dependents = new Set<LeaseDependent>();
+  /**
+   * Whether another client granted the lease.
+   * @internal
+   */
+  isAdopted = false;
+  /**
+   * Whether `revoke` was called. Its request may still be on its way.
+   * @internal
+   */
+  isRevoked = false;
 
   /** @internal */
   constructor(
@@ -85,6 +95,7 @@ export class Lease implements AsyncDisposable {
    */
   revoke(options: CallOptions = {}): Promise<void> {
     checkWriteOptions("lease.revoke", options, callOptions);
+    this.isRevoked = true;
     for (const dependent of this.dependents) dependent.onLost(errLeaseNotFound);
     return this.#host.revoke(this, options);
   }

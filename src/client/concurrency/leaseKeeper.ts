@@ -85,6 +85,7 @@ export class LeaseKeeper implements LeaseHost {
     const lease = new Lease(this, { id, ttl: grantedTtl, sentMs });
     lease.deadlineMs = sentMs + ttl * 1_000;
     lease.nextKeepAliveMs = sentMs;
+    lease.isAdopted = true;
     return this.#keep(lease);
   }
 

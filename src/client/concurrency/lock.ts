@@ -1,22 +1,18 @@
 // A lock in the cluster. The holder owns the oldest key in the queue of the lock.
 
-import { queueKey } from "../../base/queueKeys.ts";
+import { errLeaseNotFound } from "../../base/errors.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
-import {
-  pause,
-  retryTransient,
-  type WaitOptions,
-  within,
-  withTimeout,
-} from "../connection/retry.ts";
+import { CallError } from "../callError.ts";
+import { pause, type WaitOptions, withTimeout } from "../connection/retry.ts";
 import { describe } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
-import { type Bytes, toBytes } from "../requests.ts";
+import { type Bytes, quoteKey, toBytes } from "../requests.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
-import { Ownership, type QueueLease } from "./ownership.ts";
-import { anyOf, awaitFirst, enterQueue, isFirst, isLeaseGone, reasonOf } from "./queue.ts";
+import { Ownership } from "./ownership.ts";
+import { anyOf, awaitFirst, isFirst, isLeaseGone, type QueueWait, reasonOf } from "./queue.ts";
+import { QueueKey } from "./queueKey.ts";
 
 /**
  * After a timeout or abort, the client leaves the queue, and waits up to two more seconds for that.
@@ -74,7 +70,7 @@ export class Lock implements AsyncDisposable {
    * release continues in the background.
    */
   async unlock(options: WaitOptions = {}): Promise<void> {
-    await within(this.#ownership.release(), options);
+    await this.#ownership.release(options);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -84,10 +80,10 @@ export class Lock implements AsyncDisposable {
 
 /** Waits in the queue until this client has the lock. */
 export function acquireLock(client: KeyStore, name: Bytes, options: LockOptions): Promise<Lock> {
-  return withQueueEntry(client, name, options, async (held, signal) => {
-    const entry = await enterQueue(client, { name, lease: held.lease, value: "" }, signal);
-    const revision = await awaitFirst(client, name, { entry, signal });
-    return new Lock(new Ownership(client, entry, held).monitor(revision));
+  return withQueueEntry(client, name, options, async (key, wait) => {
+    const entry = await key.enter("", wait.signal);
+    const revision = await awaitFirst(client, name, { entry, ...wait });
+    return new Lock(new Ownership(client, entry, key).monitor(revision));
   });
 }
 
@@ -112,11 +108,16 @@ export async function tryAcquireLock(
   const busy = new BusyError();
   const { timeoutMs = tryTimeoutMsDefault } = options;
   try {
-    return await withQueueEntry(client, name, { ...options, timeoutMs }, async (held, signal) => {
-      const entry = await enterQueue(client, { name, lease: held.lease, value: "" }, signal);
-      if (!(await isFirst(client, name, { entry, signal }))) throw busy;
-      return new Lock(new Ownership(client, entry, held).monitor(entry.revision));
-    });
+    return await withQueueEntry(
+      client,
+      name,
+      { ...options, timeoutMs },
+      async (key, { signal }) => {
+        const entry = await key.enter("", signal);
+        if (!(await isFirst(client, name, { entry, signal }))) throw busy;
+        return new Lock(new Ownership(client, entry, key).monitor(entry.modRevision));
+      },
+    );
   } catch (error) {
     if (error === busy) return undefined;
     throw error;
@@ -126,42 +127,62 @@ export async function tryAcquireLock(
 /** Thrown to leave the queue if the lock is not free. */
 class BusyError extends Error {}
 
+type Acquire<T> = (key: QueueKey, wait: Omit<QueueWait, "entry">) => Promise<T>;
+
 /**
  * Calls `acquire`, which enters the queue and waits in it. If the lease expires during the wait, the
  * client enters again at the end of the queue with a new lease. A lease from the caller cannot be
  * replaced.
  */
-export function withQueueEntry<T>(
+export async function withQueueEntry<T>(
   client: KeyStore,
   name: Bytes,
   options: LockOptions,
-  acquire: (held: QueueLease, signal: AbortSignal) => Promise<T>,
+  acquire: Acquire<T>,
 ): Promise<T> {
-  return withTimeout(options, (wait) =>
-    enterUntilAcquired(client, name, { ...options, ...wait }, acquire),
-  );
+  let blocker: Uint8Array | undefined;
+  const onBlocked = (key: Uint8Array): void => {
+    blocker = key;
+  };
+  try {
+    return await withTimeout(options, (wait) =>
+      enterUntilAcquired(client, name, { ...options, ...wait }, (key, { signal }) =>
+        acquire(key, { signal, onBlocked }),
+      ),
+    );
+  } catch (error) {
+    if (blocker === undefined || !isTimeout(error)) throw error;
+    const message = `${error.message} while waiting for the deletion of key ${quoteKey(blocker)}`;
+    throw new CallError(error.code, message, error);
+  }
 }
+
+/** Includes an abort by `AbortSignal.timeout`. */
+const isTimeout = (error: unknown): error is CallError =>
+  error instanceof CallError &&
+  (error.reason === "deadline" || Object(error.cause).name === "TimeoutError");
 
 async function enterUntilAcquired<T>(
   client: KeyStore,
   name: Bytes,
   { ttl = ttlDefault, lease: given, signal }: LockOptions,
-  acquire: (held: QueueLease, signal: AbortSignal) => Promise<T>,
+  acquire: Acquire<T>,
 ): Promise<T> {
   const nameBytes = toBytes(name, "name");
   if (given && typeof given.id !== "bigint") {
     throw new TypeError(`lease must be a Lease from client.lease(); received ${describe(given)}`);
   }
+  if (given?.isRevoked) throw errLeaseNotFound;
   for (;;) {
     const lease = given ?? (await client.lease({ ttl, ...(signal && { signal }) }));
-    const held = { lease, owns: given === undefined };
+    const key = new QueueKey(client, nameBytes, { lease, owns: given === undefined });
     const ended = anyOf([signal, lease.lost]);
     try {
-      return await acquire(held, ended.signal);
+      return await acquire(key, { signal: ended.signal });
     } catch (error) {
       const reason = reasonOf(error, lease);
-      await leaveQuietly(client, queueKey(nameBytes, lease.id), held);
-      if (!held.owns || signal?.aborted || !isLeaseGone(reason)) throw reason;
+      await leaveQuietly(key);
+      if (!key.owns || signal?.aborted || !isLeaseGone(reason)) throw reason;
     } finally {
       ended.dispose();
     }
@@ -169,24 +190,21 @@ async function enterUntilAcquired<T>(
 }
 
 /** Deletes the key. Revokes the lease instead if it was created for this key. */
-async function leave(
-  client: KeyStore,
-  key: Uint8Array,
-  { lease, owns }: QueueLease,
-): Promise<void> {
-  if (lease.lost.aborted) return;
-  if (owns) await lease.revoke();
-  else await retryTransient(() => client.delete(key), undefined);
+async function leave(key: QueueKey): Promise<void> {
+  const { lease, owns } = key;
+  if (!owns && !lease.lost.aborted) return await key.abandon();
+  key.close();
+  if (!lease.lost.aborted) await lease.revoke();
 }
 
 /**
  * Leaves the queue after a failure, and waits only a limited time for that. If the key cannot be
  * deleted, it expires with the lease.
  */
-async function leaveQuietly(client: KeyStore, key: Uint8Array, held: QueueLease): Promise<void> {
+async function leaveQuietly(key: QueueKey): Promise<void> {
   const done = new AbortController();
-  leave(client, key, held)
-    .catch(() => held.owns && held.lease.stopKeepAlive())
+  leave(key)
+    .catch(() => key.owns && key.lease.stopKeepAlive())
     .finally(() => done.abort());
   await pause(leaveMsMax, done.signal);
 }

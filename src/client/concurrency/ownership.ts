@@ -2,39 +2,35 @@
 import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import { isClosed } from "../callError.ts";
-import { Backoff, pause, retryTransient } from "../connection/retry.ts";
+import { Backoff, pause, type WaitOptions, within } from "../connection/retry.ts";
 import { quoteKey } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
-import { compare, op } from "../txn.ts";
+import { compare } from "../txn.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease, LeaseDependent } from "./lease.ts";
-import type { QueueEntry } from "./queue.ts";
-
-/** The lease of a key in the queue. */
-export interface QueueLease {
-  readonly lease: Lease;
-  /** Whether the lease was created for this key, and is revoked with it. */
-  readonly owns: boolean;
-}
+import type { QueueEntry, QueueKey } from "./queueKey.ts";
 
 export class Ownership implements LeaseDependent {
   readonly key: Uint8Array;
   readonly revision: number;
   readonly lease: Lease;
   readonly #client: KeyStore;
-  readonly #ownsLease: boolean;
+  readonly #queueKey: QueueKey;
   readonly #lost = new AbortController();
   readonly #watching = new AbortController();
+  /** The last change of the key that was seen before the release. */
+  #modRevision: number;
   #isReleased = false;
   /** Whether the key was overwritten without our lease, so that revoking would not delete it. */
   #isDetached = false;
 
-  constructor(client: KeyStore, { key, revision }: QueueEntry, { lease, owns }: QueueLease) {
+  constructor(client: KeyStore, { key, revision, modRevision }: QueueEntry, queueKey: QueueKey) {
     this.#client = client;
     this.key = key;
     this.revision = revision;
-    this.lease = lease;
-    this.#ownsLease = owns;
+    this.#modRevision = modRevision;
+    this.lease = queueKey.lease;
+    this.#queueKey = queueKey;
   }
 
   get lost(): AbortSignal {
@@ -55,15 +51,35 @@ export class Ownership implements LeaseDependent {
     return this;
   }
 
-  async release(): Promise<void> {
+  /** After a timeout or abort, the release continues in the background. */
+  async release(options: WaitOptions): Promise<void> {
+    // Repeating a release must not end a later acquisition that has taken over the key.
+    let isAwaited = !this.#isReleased;
     this.#isReleased = true;
-    this.#stop();
-    if (this.#isDetached || !(this.#ownsLease || this.lease.lost.aborted)) {
-      // The condition protects a later acquisition with the same lease, which has the same key.
-      const txn = this.#client.txn().if(this.held).then(op.delete(this.key));
-      await retryTransient(() => txn.commit(), undefined);
+    try {
+      await within(
+        this.#release(() => isAwaited),
+        options,
+      );
+    } finally {
+      isAwaited = false;
     }
-    if (this.#ownsLease && !this.lease.lost.aborted) await this.lease.revoke();
+  }
+
+  async #release(isAwaited: () => boolean): Promise<void> {
+    const { key, revision, lease } = this;
+    const { owns } = this.#queueKey;
+    const deleted =
+      (this.#isDetached || !(owns || lease.lost.aborted)) &&
+      this.#queueKey.release({ key, revision, modRevision: this.#modRevision }, isAwaited);
+    this.#stop();
+    if (deleted) await deleted;
+    if (owns && !lease.lost.aborted) await lease.revoke();
+  }
+
+  /** Records a change of the key that a release must include. */
+  onWritten(modRevision: number): void {
+    if (!this.#isReleased) this.#modRevision = Math.max(this.#modRevision, modRevision);
   }
 
   onLost(reason: unknown): void {
@@ -80,14 +96,16 @@ export class Ownership implements LeaseDependent {
   verify(pair: KeyValue | undefined): void {
     if (this.#isReleased || this.lost.aborted) return;
     const exists = pair?.createRevision === this.revision;
+    if (exists) this.onWritten(pair.modRevision);
     if (exists && pair.lease === this.lease.id) return;
     this.#isDetached = exists;
     const change = exists ? "overwritten without its lease" : "deleted";
     this.onLost(new EtcdError(StatusCode.notFound, `key ${quoteKey(this.key)} was ${change}`));
-    if (this.#ownsLease) void this.#abandonLease();
+    if (this.#queueKey.owns) void this.#abandonLease();
   }
 
   #stop(): void {
+    this.#queueKey.close();
     this.lease.dependents.delete(this);
     this.#watching.abort();
   }

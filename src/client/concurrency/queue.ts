@@ -2,54 +2,21 @@
 // lowest create revision is the first. Clients of Go's concurrency package and of the services
 // v3lock and v3election use the same queue.
 import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
-import { queueKey, queuePrefix } from "../../base/queueKeys.ts";
+import { queuePrefix } from "../../base/queueKeys.ts";
 import { retryTransient } from "../connection/retry.ts";
 import type { Bytes } from "../requests.ts";
 import { toBytes } from "../requests.ts";
-import type { KeyValue, RangeResult } from "../results.ts";
-import { compare, op } from "../txn.ts";
+import type { RangeResult } from "../results.ts";
 import { CompactedError } from "../watchEvent.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
+import type { QueueEntry } from "./queueKey.ts";
 
-/** A client's key in the queue. */
-export interface QueueEntry {
-  readonly key: Uint8Array;
-  /**
-   * Revision that created the key. It increases from holder to holder, so it can be used for
-   * fencing.
-   */
-  readonly revision: number;
-  /** The existing pair, if the key was already in the queue. */
-  readonly found: KeyValue | undefined;
-}
-
-/** Enters the queue, or finds the key that this lease already has. May be repeated. */
-export async function enterQueue(
-  client: KeyStore,
-  { name, lease, value }: { readonly name: Bytes; readonly lease: Lease; readonly value: Bytes },
-  signal: AbortSignal,
-): Promise<QueueEntry> {
-  const key = queueKey(toBytes(name), lease.id);
-  const response = await retryTransient(
-    () =>
-      client
-        .txn()
-        .if(compare(key).createRevision("=", 0))
-        .then(op.put(key, value, { lease: lease.id }))
-        .else(op.get(key))
-        .commit({ signal }),
-    signal,
-  );
-  if (response.succeeded) return { key, revision: response.header.revision, found: undefined };
-  const [first] = response.results;
-  const found = first?.kind === "range" ? first.pairs[0] : undefined;
-  if (found === undefined)
-    throw new EtcdError(
-      StatusCode.internal,
-      "the transaction response does not contain the queue key",
-    );
-  return { key, revision: found.createRevision, found };
+export interface QueueWait {
+  readonly entry: QueueEntry;
+  readonly signal: AbortSignal;
+  /** Receives each key for whose deletion the call waits. */
+  readonly onBlocked?: (key: Uint8Array) => void;
 }
 
 /**
@@ -60,12 +27,13 @@ export async function enterQueue(
 export async function awaitFirst(
   client: KeyStore,
   name: Bytes,
-  { entry, signal }: { readonly entry: QueueEntry; readonly signal: AbortSignal },
+  { entry, signal, onBlocked }: QueueWait,
 ): Promise<number> {
   for (;;) {
     const before = await predecessorOf(client, name, { entry, signal });
     const [last] = before.pairs;
     if (last === undefined) break;
+    onBlocked?.(last.key);
     await untilDeleted(client, last.key, { from: before.header.revision + 1, signal });
   }
   // The lease may have expired during the wait, which deletes the key.
@@ -76,15 +44,11 @@ export async function awaitFirst(
   const [pair] = own.pairs;
   if (pair?.createRevision !== entry.revision) throw errLeaseNotFound;
   // If the key was modified during the wait, the holder's watch must see that change.
-  return pair.modRevision === entry.revision ? own.header.revision : pair.modRevision - 1;
+  return pair.modRevision === entry.modRevision ? own.header.revision : pair.modRevision - 1;
 }
 
 /** Whether this key is the first in the queue. */
-export async function isFirst(
-  client: KeyStore,
-  name: Bytes,
-  at: { readonly entry: QueueEntry; readonly signal: AbortSignal },
-): Promise<boolean> {
+export async function isFirst(client: KeyStore, name: Bytes, at: QueueWait): Promise<boolean> {
   return (await predecessorOf(client, name, at)).pairs.length === 0;
 }
 
@@ -92,7 +56,7 @@ export async function isFirst(
 function predecessorOf(
   client: KeyStore,
   name: Bytes,
-  { entry, signal }: { readonly entry: QueueEntry; readonly signal: AbortSignal },
+  { entry, signal }: QueueWait,
 ): Promise<RangeResult> {
   const options = {
     maxCreateRevision: entry.revision - 1,
