@@ -74,6 +74,21 @@ export abstract class UnaryWrapper extends CallWrapper<UnaryCall> implements Una
   }
 }
 
+/** A wrapper that does not read the response. */
+export class ForwardingCall extends UnaryWrapper {
+  get takesSharedParts(): boolean {
+    return this.call.takesSharedParts === true;
+  }
+
+  respond(message: Uint8Array): void {
+    this.call.respond(message);
+  }
+
+  respondInParts(parts: readonly Uint8Array[]): void {
+    this.call.respondInParts(parts);
+  }
+}
+
 /** Each of the abstract methods is called before its event is passed on. */
 export abstract class StreamWrapper extends CallWrapper<StreamCall> implements StreamCall {
   protected abstract onRequest(message: Uint8Array): void;

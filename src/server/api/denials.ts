@@ -23,7 +23,7 @@ import {
   type UnaryMethod,
   writeParts,
 } from "./call.ts";
-import { CallWrapper, UnaryWrapper } from "./callWrappers.ts";
+import { CallWrapper, ForwardingCall } from "./callWrappers.ts";
 
 /** Whether a denial needs a quorum round. Without a leader, missing credentials are reported at once. */
 export function needsConfirmation(
@@ -42,7 +42,7 @@ const authVersionOf = ({ auth }: MemberService): number =>
   2 * auth.revision + Number(auth.isEnabled);
 
 /** Runs a request again if it was denied and the users, roles or `auth enable` have changed since it began. */
-export class ConfirmingCall extends UnaryWrapper {
+export class ConfirmingCall extends ForwardingCall {
   readonly #member: MemberService;
   readonly #method: UnaryMethod;
   readonly #message: Uint8Array;
@@ -60,18 +60,6 @@ export class ConfirmingCall extends UnaryWrapper {
   start(): void {
     this.#method(this, this.#message);
     this.#hasWaited = true;
-  }
-
-  get takesSharedParts(): boolean {
-    return this.call.takesSharedParts === true;
-  }
-
-  respond(message: Uint8Array): void {
-    this.call.respond(message);
-  }
-
-  respondInParts(parts: readonly Uint8Array[]): void {
-    this.call.respondInParts(parts);
   }
 
   override fail(error: EtcdError): void {

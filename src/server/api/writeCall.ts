@@ -14,7 +14,7 @@ import {
   isOutcomeUnknown,
 } from "../../base/errors.ts";
 import type { UnaryCall } from "./call.ts";
-import { UnaryWrapper } from "./callWrappers.ts";
+import { ForwardingCall } from "./callWrappers.ts";
 
 /** A call that waits for a lock has lost its key or its permission, and its key is removed. */
 const lostPlaceMessages: ReadonlySet<string> = new Set(
@@ -28,7 +28,7 @@ const lostPlaceMessages: ReadonlySet<string> = new Set(
   ].map(({ message }) => message),
 );
 
-export class WriteCall extends UnaryWrapper {
+export class WriteCall extends ForwardingCall {
   readonly #isWaiter: boolean;
   #mayHaveEffect = false;
 
@@ -46,18 +46,6 @@ export class WriteCall extends UnaryWrapper {
   /** The window would stay closed for as long as a waiter waits. */
   override withholdWindow(bytes: number): void {
     if (!this.#isWaiter) super.withholdWindow(bytes);
-  }
-
-  get takesSharedParts(): boolean {
-    return this.call.takesSharedParts === true;
-  }
-
-  respond(message: Uint8Array): void {
-    this.call.respond(message);
-  }
-
-  respondInParts(parts: readonly Uint8Array[]): void {
-    this.call.respondInParts(parts);
   }
 
   override fail(error: EtcdError): void {
