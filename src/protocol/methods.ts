@@ -24,6 +24,8 @@ export interface MethodProperties {
   readonly duration?: "unbounded" | "untilCanceled";
   /** A write that clients may retry. */
   readonly isIdempotent?: true;
+  /** Whether it can remove keys. A lock is not granted before such a request of its connection has ended. */
+  readonly removesKeys?: true;
   /** A write that is too frequent for the access log. */
   readonly isUnlogged?: true;
   /** A learner rejects all other unary methods. The handler of a stream decides for itself. */
@@ -43,14 +45,14 @@ const table = {
   "/etcdserverpb.KV/Range": { access: "handler", effect: "read", servesLearner: true, isLimited: true, isLoad: true, isForDashboard: true, http: ["/v3/kv/range"] },
   "/etcdserverpb.KV/RangeStream": { access: "handler", effect: "read", isStream: true, isLimited: true, isLoad: true, isForDashboard: true },
   "/etcdserverpb.KV/Put": { access: "handler", effect: "writeKeys", isLimited: true, isLoad: true, isForDashboard: true, http: ["/v3/kv/put"] },
-  "/etcdserverpb.KV/DeleteRange": { access: "handler", effect: "writeKeys", isLimited: true, isLoad: true, http: ["/v3/kv/deleterange"] },
-  "/etcdserverpb.KV/Txn": { access: "handler", effect: "writeKeys", isLimited: true, isLoad: true, isForDashboard: true, http: ["/v3/kv/txn"] },
+  "/etcdserverpb.KV/DeleteRange": { access: "handler", effect: "writeKeys", removesKeys: true, isLimited: true, isLoad: true, http: ["/v3/kv/deleterange"] },
+  "/etcdserverpb.KV/Txn": { access: "handler", effect: "writeKeys", removesKeys: true, isLimited: true, isLoad: true, isForDashboard: true, http: ["/v3/kv/txn"] },
   "/etcdserverpb.KV/Compact": { access: "handler", effect: "write", isLoad: true, http: ["/v3/kv/compaction"] },
 
   "/etcdserverpb.Watch/Watch": { access: "handler", effect: "read", isStream: true, duration: "untilCanceled", isForDashboard: true, http: ["/v3/watch"] },
 
   "/etcdserverpb.Lease/LeaseGrant": { access: "handler", effect: "write", isLimited: true, isLoad: true, http: ["/v3/lease/grant"] },
-  "/etcdserverpb.Lease/LeaseRevoke": { access: "handler", effect: "write", isLoad: true, isForDashboard: true, http: ["/v3/lease/revoke", "/v3/kv/lease/revoke"] },
+  "/etcdserverpb.Lease/LeaseRevoke": { access: "handler", effect: "write", removesKeys: true, isLoad: true, isForDashboard: true, http: ["/v3/lease/revoke", "/v3/kv/lease/revoke"] },
   "/etcdserverpb.Lease/LeaseKeepAlive": { access: "handler", effect: "write", isStream: true, duration: "unbounded", isIdempotent: true, isUnlogged: true, http: ["/v3/lease/keepalive"] },
   "/etcdserverpb.Lease/LeaseTimeToLive": { access: "user", effect: "read", isLimited: true, isLoad: true, isForDashboard: true, http: ["/v3/lease/timetolive", "/v3/kv/lease/timetolive"] },
   "/etcdserverpb.Lease/LeaseLeases": { access: "user", effect: "read", isLimited: true, isLoad: true, http: ["/v3/lease/leases", "/v3/kv/lease/leases"] },
@@ -89,13 +91,13 @@ const table = {
   "/etcdserverpb.Auth/RoleRevokePermission": { access: "handler", effect: "write", http: ["/v3/auth/role/revoke"] },
 
   "/v3lockpb.Lock/Lock": { access: "handler", effect: "writeKeys", duration: "unbounded", isLimited: true, isLoad: true, http: ["/v3/lock/lock"] },
-  "/v3lockpb.Lock/Unlock": { access: "handler", effect: "writeKeys", isLoad: true, http: ["/v3/lock/unlock"] },
+  "/v3lockpb.Lock/Unlock": { access: "handler", effect: "writeKeys", removesKeys: true, isLoad: true, http: ["/v3/lock/unlock"] },
 
   "/v3electionpb.Election/Campaign": { access: "handler", effect: "writeKeys", duration: "unbounded", isLimited: true, isLoad: true, http: ["/v3/election/campaign"] },
   "/v3electionpb.Election/Proclaim": { access: "handler", effect: "writeKeys", isLimited: true, isLoad: true, http: ["/v3/election/proclaim"] },
   "/v3electionpb.Election/Leader": { access: "handler", effect: "read", isLimited: true, isLoad: true, http: ["/v3/election/leader"] },
   "/v3electionpb.Election/Observe": { access: "handler", effect: "read", isStream: true, duration: "untilCanceled", http: ["/v3/election/observe"] },
-  "/v3electionpb.Election/Resign": { access: "handler", effect: "writeKeys", isLoad: true, http: ["/v3/election/resign"] },
+  "/v3electionpb.Election/Resign": { access: "handler", effect: "writeKeys", removesKeys: true, isLoad: true, http: ["/v3/election/resign"] },
 
   "/grpc.health.v1.Health/Check": { access: "public", effect: "probe", servesLearner: true, isForDashboard: true },
   "/grpc.health.v1.Health/List": { access: "public", effect: "probe", servesLearner: true },

@@ -4,6 +4,7 @@ import test from "node:test";
 import { MemberId, Revision } from "../../src/base/brand.ts";
 import {
   type EtcdError,
+  errCanceled,
   errStopped,
   errTimeout,
   errTimeoutLeaderFail,
@@ -257,6 +258,24 @@ test("an overtaken batch is proposed again with a new sequence number while its 
   assert.equal(pending.take(first), undefined);
   completeAll(pending.take(second) ?? [], [put(9)]);
   assert.deepEqual(caller.outcome, put(9));
+});
+
+test("an overtaken batch is proposed again without its cancelled commands", () => {
+  const { pending, proposed } = setUp();
+  const cancelled = Object.assign(new Caller(), { call: { cancelled: false } });
+  const kept = new Caller();
+  pending.add(CommandKind.put, body("a"), cancelled);
+  pending.add(CommandKind.put, body("b"), kept);
+  pending.proposeTurn();
+  cancelled.call.cancelled = true;
+  pending.renew(at(proposed, 0));
+  pending.proposeTurn();
+  const renewed = at(proposed, 1);
+  const bodies: string[] = [];
+  forEachCommand(renewed, (_, from, to) => bodies.push(`${renewed.subarray(from, to)}`));
+  completeAll(pending.take(renewed) ?? [], [put(9)]);
+  assert.deepEqual([bodies, cancelled.error, kept.outcome], [["b"], errCanceled, put(9)]);
+  assert.deepEqual([pending.count, pending.inFlightBytes], [0, 0]);
 });
 
 test("stopping rejects both proposed and queued commands", () => {

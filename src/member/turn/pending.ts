@@ -6,6 +6,7 @@ import { assert } from "../../base/assert.ts";
 import type { MemberId } from "../../base/brand.ts";
 import {
   type EtcdError,
+  errCanceled,
   errTimeout,
   errTimeoutLeaderFail,
   errTooManyRequests,
@@ -334,17 +335,28 @@ export class Pending {
   /**
    * Called when the applier skipped a batch that was never applied, because a later one was applied
    * first. Such a batch can no longer be applied, so it is proposed again with a new sequence
-   * number.
+   * number. Commands that have timed out or were cancelled are left out, since they would take
+   * effect after requests that their clients sent only when they had given up.
    */
   renew(data: Uint8Array): void {
     const batch = this.#find(data);
     if (batch === undefined) return;
     this.#waiting.delete(batch.sequence);
-    this.#sequence++;
-    batch.sequence = this.#sequence;
-    batch.data = restampBatch(batch.data, batch.sequence);
-    batch.sentTick = this.#tick;
-    this.#sealedBatches.push(batch);
+    const { completions, arrivalTicks } = batch;
+    const isAwaited = completions.map((each) => each !== undefined && !each.call?.cancelled);
+    const sequence = ++this.#sequence;
+    const renewed = {
+      ...batch,
+      sequence,
+      data: restampBatch(batch.data, sequence, (i) => isAwaited[i] === true),
+      completions: completions.filter((_, i) => isAwaited[i]),
+      arrivalTicks: arrivalTicks.filter((_, i) => isAwaited[i]),
+      sentTick: this.#tick,
+    };
+    this.commands -= completions.length - renewed.completions.length;
+    if (renewed.completions.length > 0) this.#sealedBatches.push(renewed);
+    else this.#uncount(renewed, { isApplied: false });
+    for (const [i, each] of completions.entries()) if (!isAwaited[i]) each?.onRejected(errCanceled);
   }
 
   /**

@@ -4,6 +4,7 @@
 import {
   EtcdError,
   errAuthOldRevision,
+  errCanceled,
   errInvalidAuthToken,
   errPermissionDenied,
 } from "../../base/errors.ts";
@@ -84,7 +85,11 @@ export class Callers {
       const table = this.#tableOf(call);
       if (table !== "later") return (table?.unary.get(path) ?? open)(call, message);
       const kept = Buffer.from(message);
-      this.#whenCurrent(call, () => (this.#tableNow(call)?.unary.get(path) ?? open)(call, kept));
+      this.#whenCurrent(call, () => {
+        // The client may have sent its next request already.
+        if (call.cancelled) call.fail(errCanceled);
+        else (this.#tableNow(call)?.unary.get(path) ?? open)(call, kept);
+      });
     };
     return (received, message) => {
       const call = observers.isActive ? observers.unary(path, received, message) : received;

@@ -26,6 +26,7 @@ import { MaintenanceService } from "./maintenance.ts";
 import { withMethodRules } from "./methodRules.ts";
 import { noPasswords, type Passwords } from "./passwords.ts";
 import { QueueCommands } from "./queueCommands.ts";
+import { Removals } from "./removals.ts";
 import { SimpleTokens } from "./simpleTokens.ts";
 import type { Tokens } from "./tokens.ts";
 import { UsageStream } from "./usage.ts";
@@ -80,11 +81,9 @@ export function bindMethods(
     const methods = callers.wrap(methodsOf(member));
     return accessLog ? withAccessLog(methods, accessLog, nameOf) : methods;
   };
-  return {
-    ...bindMore((seen) => methodsFor(seen, writer, limits, auth, observers, userLimits)),
-    bindMore,
-    observers,
-  };
+  const removals = new Removals();
+  const shared = { writer, limits, authParts: auth, observers, userLimits, removals };
+  return { ...removals.wrap(bindMore((seen) => methodsFor(seen, shared))), bindMore, observers };
 }
 
 const simpleTokensOf = (member: MemberService): Tokens => new SimpleTokens(member);
@@ -94,14 +93,18 @@ type BoundElsewhere =
   | Exclude<Extract<MethodPath, `/quorlet.Inspect/${string}`>, typeof usagePath>
   | `/grpc.reflection.${string}`;
 
-function methodsFor(
-  member: MemberService,
-  writer: Writer,
-  limits: RequestLimits,
-  authParts: AuthParts,
-  observers: CallObservers,
-  userLimits: UserLimits | undefined,
-): MethodTable {
+/** What the handlers of all users have in common. */
+interface SharedParts {
+  readonly writer: Writer;
+  readonly limits: RequestLimits;
+  readonly authParts: AuthParts;
+  readonly observers: CallObservers;
+  readonly userLimits: UserLimits | undefined;
+  readonly removals: Removals;
+}
+
+function methodsFor(member: MemberService, shared: SharedParts): MethodTable {
+  const { writer, limits, authParts, observers, userLimits, removals } = shared;
   const headers = new Headers(member);
   const kv = new KvService(member, headers, writer, limits);
   const cluster = new ClusterService(member, headers, writer);
@@ -111,7 +114,7 @@ function methodsFor(
   const history = new HistoryService(member, writer);
   const watch = new WatchService(member, headers, writer, observers, userLimits);
   const lease = new LeaseService(member, headers, writer, observers);
-  const queue = new WaitQueue(member, new QueueCommands(member, writer, limits));
+  const queue = new WaitQueue(member, new QueueCommands(member, writer, limits), { removals });
   const lock = new LockService(queue, headers, writer);
   const election = new ElectionService(queue, headers, writer);
   const unary: Record<Exclude<UnaryPath, BoundElsewhere>, UnaryMethod> = {

@@ -30,7 +30,7 @@ const sessionTtlSec = 60;
 
 /** Exactly one of the two methods is called, once. Errors are those of the member; see `toClientError`. */
 export interface CommandCompletion<Kind extends Outcome["kind"]> {
-  /** Keeps the command behind the earlier writes of the call's client. */
+  /** The client's call. Without it, the command passes the write queue. */
   readonly call?: ClientCall;
   onDone(outcome: OutcomeOf<Kind>): void;
   onRejected(error: EtcdError): void;
@@ -77,11 +77,19 @@ export class QueueCommands {
     this.#propose(CommandKind.leaseRevoke, body, expectOutcome("leaseRevoke", completion));
   }
 
-  /** Puts the key if it does not exist. Otherwise the result contains its row. */
-  enqueue({ key, value, lease }: PutFields, completion: CommandCompletion<"txn">): void {
-    const generation = { key, createRevision: 0 };
-    const get = { kind: "range", request: { ...plainRange, key } } as const;
-    this.#txn(generation, [putOf({ key, value, lease })], [get], completion);
+  /** Puts the key if it does not exist. */
+  enqueue(put: PutFields, completion: CommandCompletion<"txn">): void {
+    this.#txn(isCreated({ key: put.key, createRevision: 0 }), putOf(put), completion);
+  }
+
+  /** Puts the key again, unless it has changed since `modRevision`. */
+  rewrite(put: PutFields, modRevision: number, completion: CommandCompletion<"txn">): void {
+    this.#txn(isUnchanged(put.key, modRevision), putOf(put), completion);
+  }
+
+  /** Deletes the key, unless it has changed since `modRevision`. */
+  withdraw(key: Uint8Array, modRevision: number, completion: CommandCompletion<"txn">): void {
+    this.#txn(isUnchanged(key, modRevision), deletionOf(key), completion);
   }
 
   setValue(
@@ -89,12 +97,11 @@ export class QueueCommands {
     messages: Omit<PutFields, "key">,
     completion: CommandCompletion<"txn">,
   ): void {
-    this.#txn(generation, [putOf({ ...messages, key: generation.key })], [], completion);
+    this.#txn(isCreated(generation), putOf({ ...messages, key: generation.key }), completion);
   }
 
   dequeue(generation: KeyGeneration, completion: CommandCompletion<"txn">): void {
-    const request = { key: generation.key, rangeEnd: emptyBytes, prevKv: false };
-    this.#txn(generation, [{ kind: "deleteRange", request }], [], completion);
+    this.#txn(isCreated(generation), deletionOf(generation.key), completion);
   }
 
   /** Deletes the key, whichever revision created it. */
@@ -109,13 +116,8 @@ export class QueueCommands {
     this.#propose(CommandKind.deleteRange, body, expectOutcome("deleteRange", completion));
   }
 
-  #txn(
-    generation: KeyGeneration,
-    success: readonly RequestOp[],
-    failure: readonly RequestOp[],
-    completion: CommandCompletion<"txn">,
-  ): void {
-    const request = { compare: [isCreated(generation)], success, failure };
+  #txn(condition: Compare, op: RequestOp, completion: CommandCompletion<"txn">): void {
+    const request = { compare: [condition], success: [op], failure: [] };
     this.#propose(
       CommandKind.txn,
       encodeTxnRequest(this.#writer, request),
@@ -168,6 +170,19 @@ export function toClientError(error: EtcdError, { mayRunAgain = true } = {}): Et
 const putOf = ({ key, value, lease }: PutFields): RequestOp => ({
   kind: "put",
   request: { key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false },
+});
+
+const deletionOf = (key: Uint8Array): RequestOp => ({
+  kind: "deleteRange",
+  request: { key, rangeEnd: emptyBytes, prevKv: false },
+});
+
+const isUnchanged = (key: Uint8Array, modRevision: number): Compare => ({
+  result: CompareResult.equal,
+  target: CompareTarget.mod,
+  key,
+  rangeEnd: emptyBytes,
+  operand: { kind: "mod", value: modRevision },
 });
 
 const isCreated = ({ key, createRevision }: KeyGeneration): Compare => ({

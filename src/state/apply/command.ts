@@ -128,13 +128,18 @@ function versionFor(kind: CommandKind): number {
   return kind === CommandKind.raiseRevision ? formatVersionMax : formatVersion;
 }
 
-/** Copies a batch and gives it another sequence number of the same origin. */
-export function restampBatch(data: Uint8Array, sequence: number): Uint8Array {
-  assert(data.length >= headerBytes, "a batch has a header");
-  const copy = Buffer.allocUnsafeSlow(data.length);
-  copy.set(data);
-  copy.writeUIntLE(sequence, sequenceAt, 6);
-  return copy;
+/** Copies the selected commands of a batch into one with another sequence number of the same origin. */
+export function restampBatch(
+  data: Uint8Array,
+  sequence: number,
+  keeps: (position: number) => boolean = () => true,
+): Uint8Array {
+  const builder = new BatchBuilder(data.length);
+  let position = 0;
+  forEachCommand(data, (kind, from, to) => {
+    if (keeps(position++)) builder.add(kind, data.subarray(from, to));
+  });
+  return builder.finish({ ...batchOrigin(data), sequence });
 }
 
 /** The origin of a batch, read without its commands. */

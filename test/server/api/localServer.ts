@@ -1,12 +1,15 @@
-// Calls the handlers of a whole member, in one thread and with a virtual clock.
+// Calls the handlers of whole members, in one thread and with a virtual clock.
 import assert from "node:assert/strict";
+import type { MemberId } from "../../../src/base/brand.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
+import type { MethodTable } from "../../../src/server/api/call.ts";
 import { bindMethods } from "../../../src/server/api/methods.ts";
 import { LocalCluster, type LocalOptions } from "../../support/localCluster.ts";
 
 export interface CallState {
   result: "waiting" | "ok" | EtcdError;
   response?: Buffer;
+  cancel(): void;
 }
 
 /** A protobuf message with the fields 1, 2, … A number must be below 128. */
@@ -26,29 +29,43 @@ export function message(...values: readonly (string | number)[]): Buffer {
 
 export class LocalServer {
   readonly cluster: LocalCluster;
-  readonly #methods: ReturnType<typeof bindMethods>;
+  readonly #methods: ReadonlyMap<MemberId, MethodTable>;
 
-  constructor(options: LocalOptions = {}) {
-    this.cluster = new LocalCluster(1, 1, options);
+  constructor(options: LocalOptions = {}, members = 1) {
+    this.cluster = new LocalCluster(members, 1, options);
     this.cluster.tick(30);
-    this.#methods = bindMethods(this.cluster.leader().service);
+    this.#methods = new Map(
+      this.cluster.ids.map((id) => [id, bindMethods(this.cluster.member(id).service)]),
+    );
   }
 
-  call(address: string, path: string, request: Buffer): CallState {
-    const state: CallState = { result: "waiting" };
+  call(address: string, path: string, request: Buffer, at = this.cluster.leader().id): CallState {
+    let isCancelled = false;
+    let onCancel = (): void => {};
+    const state: CallState = {
+      result: "waiting",
+      cancel: () => {
+        isCancelled = true;
+        onCancel();
+      },
+    };
     const end = (result: "ok" | EtcdError, parts: readonly Uint8Array[] = []): void => {
       state.response = Buffer.concat(parts);
       state.result = result;
     };
-    const method = this.#methods.unary.get(path) ?? assert.fail(path);
+    const method = this.#methods.get(at)?.unary.get(path) ?? assert.fail(path);
     method(
       {
         address,
-        cancelled: false,
+        get cancelled() {
+          return isCancelled;
+        },
         responseBytesMax: Number.POSITIVE_INFINITY,
         metadata: () => undefined,
         mustWait: () => false,
-        onCancel: () => {},
+        onCancel: (listener) => {
+          onCancel = listener;
+        },
         respond: (response) => end("ok", [response]),
         respondInParts: (parts) => end("ok", parts),
         fail: end,
@@ -65,8 +82,8 @@ export class LocalServer {
     );
   }
 
-  async settle(): Promise<void> {
-    for (let i = 0; i < 3; i++) {
+  async settle(ticks = 3): Promise<void> {
+    for (let i = 0; i < ticks; i++) {
       this.cluster.tick(1);
       // Lock queues are checked in a microtask.
       await Promise.resolve();

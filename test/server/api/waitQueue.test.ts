@@ -14,11 +14,8 @@ import {
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { QueueCommands } from "../../../src/server/api/queueCommands.ts";
 import { QueueView } from "../../../src/server/api/queueView.ts";
-import {
-  type QueueOptions,
-  type QueuePlace,
-  WaitQueue,
-} from "../../../src/server/api/waitQueue.ts";
+import type { QueuePlace } from "../../../src/server/api/waiter.ts";
+import { type QueueOptions, WaitQueue } from "../../../src/server/api/waitQueue.ts";
 import { CommandKind } from "../../../src/state/apply/command.ts";
 import { compact, put } from "../../member/support.ts";
 import { LocalCluster, type LocalOptions } from "../../support/localCluster.ts";

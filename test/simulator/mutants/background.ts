@@ -28,9 +28,9 @@ export const backgroundMutants: readonly Mutant[] = [
   {
     name: "a lock call does not report that its key was queued",
     trap,
-    file: "src/server/api/waitQueue.ts",
-    find: `        call: this.#call,\n        onDone: (result)`,
-    replace: `        onDone: (result)`,
+    file: "src/server/api/waiter.ts",
+    find: `      call: this.#call,\n`,
+    replace: ``,
   },
   {
     name: "a read is forgotten when its rows have been fetched",
