@@ -158,6 +158,7 @@ export class CheckerSet {
     this.#committed.afterTurn(status, log);
     this.#compareStates(status.id, applier);
     this.times.afterTurn(status.id, applier);
+    this.locks.afterTurn(applier);
     if (isNew) this.#onLeader(status.id);
   }
 

@@ -3,6 +3,7 @@ import { type EtcdError, errNoLeader, errTooManyRequests } from "../base/errors.
 import type { MemberService, ReadCompletion } from "../member/service.ts";
 import type { UnaryCall, UnaryMethod } from "../server/api/call.ts";
 import { withMethodRules } from "../server/api/methodRules.ts";
+import type { Removals } from "../server/api/removals.ts";
 
 export interface HandlerRequest {
   readonly path: string;
@@ -11,18 +12,25 @@ export interface HandlerRequest {
   readonly address: string;
   /** Receives undefined for a response. */
   readonly onEnd: (error: EtcdError | undefined) => void;
-  readonly onCancel?: (cancel: () => void) => void;
+  readonly removals?: Removals;
 }
 
-export function callHandler(service: MemberService, request: HandlerRequest): void {
-  const { path, handler, message, address, onEnd, onCancel = () => {} } = request;
+/** @returns a function that cancels the call. */
+export function callHandler(service: MemberService, request: HandlerRequest): () => void {
+  const { path, handler, message, address, onEnd, removals } = request;
+  let isCancelled = false;
+  let onCancel = (): void => {};
   const call: UnaryCall = {
     address,
-    cancelled: false,
+    get cancelled() {
+      return isCancelled;
+    },
     responseBytesMax: Number.POSITIVE_INFINITY,
     metadata: () => undefined,
     mustWait: () => false,
-    onCancel,
+    onCancel: (listener) => {
+      onCancel = listener;
+    },
     respond: () => onEnd(undefined),
     respondInParts: () => onEnd(undefined),
     fail: onEnd,
@@ -31,7 +39,11 @@ export function callHandler(service: MemberService, request: HandlerRequest): vo
     unary: new Map([[path, handler]]),
     stream: new Map(),
   });
-  methods.unary.get(path)?.(call, message);
+  (removals?.wrap(methods) ?? methods).unary.get(path)?.(call, message);
+  return () => {
+    isCancelled = true;
+    onCancel();
+  };
 }
 
 /**

@@ -1,24 +1,12 @@
-// A client that repeatedly acquires one lock through the Lock service's wait queue. It keeps its
-// lease alive, or lets it expire while it waits.
+// A client that repeatedly acquires one lock. It cancels calls, repeats them with the same lease through
+// any member, and asks for the lock again before its release has been answered. It keeps its lease
+// alive, or lets it expire while it waits.
 
 import type { LeaseId, MemberId } from "../base/brand.ts";
-import { emptyBytes, toLatin1 } from "../base/bytes.ts";
-import {
-  type EtcdError,
-  errMutexExpired,
-  errNoLeader,
-  errNoSpace,
-  errTooManyRequests,
-} from "../base/errors.ts";
-import { queueKey } from "../base/queueKeys.ts";
-import type { MemberService } from "../member/service.ts";
-import { QueueCommands } from "../server/api/queueCommands.ts";
-import { type QueuePlace, WaitQueue } from "../server/api/waitQueue.ts";
 import { CommandKind } from "../state/apply/command.ts";
-import { type LockChecker, lockName } from "./checkers/locks.ts";
-import { override } from "./doubles.ts";
-import { callHandler, rejectRead } from "./handlerCall.ts";
+import type { LockChecker } from "./checkers/locks.ts";
 import { Leaseholder } from "./leaseholder.ts";
+import { LockConnection } from "./lockConnection.ts";
 import type { SimMember } from "./simMember.ts";
 import type { World } from "./world.ts";
 
@@ -27,9 +15,12 @@ const ttlSecMax = 4;
 const timeoutUsMax = 6_000_000;
 const holdUsMax = 1_500_000;
 const pauseUsMax = 500_000;
-/** Once in so many a client does not keep its lease alive. */
-const abandonOneIn = 2;
-const rejectReadOneIn = 16;
+/** Once in so many leases, or grants, the client does not renew the lease, or release the lock. */
+const abandonOneIn = 4;
+/** Once in so many calls, the client continues with a new lease. */
+const newLeaseOneIn = 6;
+/** Once in so many calls, another call with the same lease runs beside it and is cancelled. */
+const duplicateOneIn = 4;
 /** Between those of other clients and those that the servers pick. */
 const firstLease = 3n << 60n;
 
@@ -41,24 +32,19 @@ export interface LockClientParts {
   readonly latest: () => number;
 }
 
-/** A call that waits at a member. */
-interface Waiting {
-  readonly at: MemberId;
-  cancel: () => void;
-  /** How often it checked the queue. */
-  polls: number;
-  /** The latest revision at its last quorum read, if any. */
-  readIndexRevision: number | undefined;
+/** Everything that the client does with one lease. */
+interface Session {
+  readonly lease: LeaseId;
+  readonly isCampaign: boolean;
 }
-
-const isSafeToRepeat = (error: EtcdError): boolean =>
-  [errNoLeader, errNoSpace, errTooManyRequests].some(({ message }) => message === error.message);
 
 export class LockClient {
   readonly #world: World;
   readonly #parts: LockClientParts;
   readonly #holder: Leaseholder;
-  #waiting: Waiting | undefined;
+  readonly #connections = new Map<MemberId, LockConnection>();
+  #connectionCount = 0;
+  #session: Session | undefined;
 
   constructor(world: World, parts: LockClientParts) {
     this.#world = world;
@@ -71,148 +57,147 @@ export class LockClient {
     this.#restart();
   }
 
-  /** Abandons its leases. */
+  /** Abandons its leases, whose expiry ends the calls that still wait. */
   end(): void {
     this.#holder.end();
-    this.#giveUp();
   }
 
-  /** A call that waits at a crashed member gets no response. */
+  /** Calls at a crashed member get no response, and time out. */
   onCrash(id: MemberId): void {
-    if (this.#waiting?.at !== id) return;
-    this.#waiting = undefined;
-    this.#restart();
+    this.#connections.delete(id);
   }
 
   #restart(): void {
+    this.#session = undefined;
     this.#holder.later(pauseUsMax, () => this.#grant());
   }
 
   /** If the response is lost, the lease expires. */
   #grant(): void {
-    const { id, ttlSec, body } = this.#holder.nextLease();
-    let isOver = false;
-    const end = (then: () => void): void => {
-      if (!isOver && this.#holder.isRunning) then();
-      isOver = true;
+    const { random } = this.#world;
+    const { id: lease, ttlSec, body } = this.#holder.nextLease();
+    const first = this.#firstOnly();
+    const begin = (): void => {
+      const session = { lease, isCampaign: random.oneIn(3) };
+      this.#session = session;
+      if (!random.oneIn(abandonOneIn)) this.#keepAlive(session, ttlSec);
+      this.#lock(session, this.#holder.anyMember());
     };
-    this.#holder.later(timeoutUsMax, () => end(() => this.#restart()));
+    this.#holder.later(timeoutUsMax, () => first(() => this.#restart()));
     this.#holder.withAnyService((service) =>
       service.propose(CommandKind.leaseGrant, body, {
-        onOutcome: () => end(() => this.#wait(id, ttlSec)),
-        onRejected: () => end(() => this.#restart()),
+        onOutcome: () => first(begin),
+        onRejected: () => first(() => this.#restart()),
       }),
     );
   }
 
-  #wait(lease: LeaseId, ttlSec: number): void {
+  #lock(session: Session, member: SimMember): void {
     const { random } = this.#world;
-    const member = this.#holder.anyMember();
-    const waiting: Waiting = {
-      at: member.id,
-      cancel: () => {},
-      polls: 0,
-      readIndexRevision: undefined,
-    };
-    this.#waiting = waiting;
-    if (!random.oneIn(abandonOneIn)) this.#keepAlive(waiting, lease, ttlSec);
-    this.#holder.later(timeoutUsMax, () => {
-      if (this.#waiting !== waiting) return;
-      this.#giveUp();
-      this.#restart();
-    });
-    if (!member.isUp) return;
-    member.later(0, () =>
-      member.withService((service) => this.#enter(service, member, { waiting, lease })),
+    const first = this.#firstOnly();
+    const cancel = this.#sendLock(session, member, (isGranted) =>
+      first(() => (isGranted ? this.#hold(session, member) : this.#restart())),
     );
+    // The member may notice a timeout only after the client has repeated its call.
+    this.#holder.later(this.#anyScale(timeoutUsMax), () =>
+      first(() => {
+        if (random.oneIn(2)) cancel();
+        else this.#holder.later(this.#anyScale(timeoutUsMax), cancel);
+        this.#continue(session, random.oneIn(2) ? member : this.#holder.anyMember());
+      }),
+    );
+    if (!random.oneIn(duplicateOneIn)) return;
+    this.#holder.later(this.#anyScale(holdUsMax), () => {
+      const cancelDuplicate = this.#sendLock(session, this.#holder.anyMember(), () => {});
+      this.#holder.later(this.#anyScale(holdUsMax), cancelDuplicate);
+    });
   }
 
-  /** Each call has its own queue, so that quorum reads can be attributed to it. */
-  #enter(
-    service: MemberService,
+  #sendLock(
+    { lease, isCampaign }: Session,
     member: SimMember,
-    { waiting, lease }: { waiting: Waiting; lease: LeaseId },
-  ): void {
-    const { checker, latest } = this.#parts;
-    const { sites, random } = this.#world;
-    if (this.#waiting !== waiting) return;
-    const instrumented = override(service, {
-      readIndex: (completion) => {
-        const isFirst = waiting.readIndexRevision === undefined && this.#waiting === waiting;
-        waiting.readIndexRevision = latest();
-        // Only the first read, since the removal of an abandoned key relies on the later ones.
-        if (isFirst && random.oneIn(rejectReadOneIn)) rejectRead(completion, random.integer(2));
-        else service.readIndex(completion);
-      },
+    onEnd: (isGranted: boolean) => void,
+  ): () => void {
+    const value = isCampaign ? Buffer.from(`v${this.#world.random.integer(2)}`) : undefined;
+    return this.#send(member, (connection) => connection.lock(lease, value, onEnd));
+  }
+
+  #hold(session: Session, member: SimMember): void {
+    const { random } = this.#world;
+    this.#holder.later(random.oneIn(2) ? holdUsMax : this.#anyScale(holdUsMax), () => {
+      if (random.oneIn(abandonOneIn)) this.#restart();
+      else this.#release(session, member);
     });
-    const defer = (run: () => void): void =>
-      member.later(0, () => {
-        waiting.polls++;
-        run();
-      });
-    const queue = new WaitQueue(
-      instrumented,
-      new QueueCommands(instrumented, this.#holder.writer),
-      { defer },
+  }
+
+  /** The next call follows the response, or earlier: pipelined, or after the release is cancelled. */
+  #release(session: Session, member: SimMember): void {
+    const { random } = this.#world;
+    const first = this.#firstOnly();
+    const form = random.oneIn(4) ? "txn" : "unlock";
+    const cancel = this.#send(member, (connection) => {
+      for (let i = random.integer(3); i > 0; i--) connection.sendIdleWrite();
+      return connection.release(session.lease, form, () =>
+        first(() => this.#continue(session, member)),
+      );
+    });
+    this.#holder.later(this.#anyScale(pauseUsMax), () =>
+      first(() => {
+        if (random.oneIn(3)) cancel();
+        this.#continue(session, member);
+      }),
     );
-    const onCancel = (cancel: () => void): void => {
-      waiting.cancel = () => member.later(0, cancel);
-    };
-    const name = Buffer.from(lockName);
-    const spec = { name, lease, value: undefined, errExpired: errMutexExpired };
-    const onFirst = ({ key, createRevision }: QueuePlace, revision: number): void => {
-      sites.count(waiting.polls > 1 ? "lock.waited" : "lock.atOnce");
-      // After waiting, a grant needs a quorum read or equally recent state.
-      const floor = waiting.polls > 1 ? (waiting.readIndexRevision ?? latest()) : createRevision;
-      checker.onGrant({ key: toLatin1(key), createRevision, revision, floor });
-      if (this.#waiting === waiting) this.#hold(queue, waiting, key);
-    };
-    callHandler(instrumented, {
-      path: "/v3lockpb.Lock/Lock",
-      handler: (call) =>
-        queue.enter(call, spec, { onFirst, onRejected: (error) => call.fail(error) }),
-      message: emptyBytes,
-      address: `lock client ${this.#parts.id}`,
-      onCancel,
-      onEnd: (error) => {
-        sites.count(error === errMutexExpired ? "lock.expired" : "lock.rejected");
-        if (error !== undefined && isSafeToRepeat(error))
-          checker.onRejected(toLatin1(queueKey(name, lease)));
-        if (this.#waiting !== waiting) return;
-        this.#waiting = undefined;
-        this.#restart();
-      },
-    });
   }
 
-  #hold(queue: WaitQueue, waiting: Waiting, key: Uint8Array): void {
-    waiting.cancel = () => {};
-    const kept = key.slice();
-    const member = this.#parts.members.find(({ id }) => id === waiting.at);
-    const abandons = this.#world.random.oneIn(abandonOneIn);
-    this.#holder.later(holdUsMax, () => {
-      if (this.#waiting !== waiting) return;
-      this.#waiting = undefined;
-      // Otherwise the expiry of its lease releases the lock.
-      if (!abandons) {
-        const ignored = { onDone: () => {}, onRejected: () => {} };
-        member?.later(0, () => queue.commands.remove(kept, ignored));
-      }
-      this.#restart();
-    });
+  #continue(session: Session, member: SimMember): void {
+    if (this.#world.random.oneIn(newLeaseOneIn)) this.#restart();
+    else this.#lock(session, member);
   }
 
-  #keepAlive(waiting: Waiting, lease: LeaseId, ttlSec: number): void {
+  /** Sends a request over the connection to a member. @returns a function that cancels it. */
+  #send(member: SimMember, request: (connection: LockConnection) => () => void): () => void {
+    let cancel = (): void => {};
+    let used: LockConnection | undefined;
+    if (!member.isUp) return cancel;
+    member.later(0, () =>
+      member.withService((service) => {
+        const { id, checker, latest } = this.#parts;
+        used = this.#connections.get(member.id);
+        if (used === undefined) {
+          const address = `lock client ${id}.${++this.#connectionCount}`;
+          used = new LockConnection(this.#world, { address, member, service, checker, latest });
+          this.#connections.set(member.id, used);
+        }
+        cancel = request(used);
+      }),
+    );
+    return () =>
+      member.later(0, () => {
+        if (used === this.#connections.get(member.id)) cancel();
+      });
+  }
+
+  #keepAlive(session: Session, ttlSec: number): void {
     this.#holder.later((ttlSec * 1_000_000) / 2, () => {
-      if (this.#waiting !== waiting) return;
+      if (this.#session !== session) return;
       const ignored = { onRenewed: () => {}, onRejected: () => {} };
-      this.#holder.withAnyService((service) => service.leases.renew(lease, ignored));
-      this.#keepAlive(waiting, lease, ttlSec);
+      this.#holder.withAnyService((service) => service.leases.renew(session.lease, ignored));
+      this.#keepAlive(session, ttlSec);
     });
   }
 
-  #giveUp(): void {
-    this.#waiting?.cancel();
-    this.#waiting = undefined;
+  /** Divides a time by up to 256, so that delays both shorter and longer than a commit are common. */
+  #anyScale(us: number): number {
+    return us >> this.#world.random.integer(9);
+  }
+
+  /** Returns a function that runs only the first step that it is given, such as a response or a timeout. */
+  #firstOnly(): (step: () => void) => void {
+    let isOver = false;
+    return (step) => {
+      if (isOver || !this.#holder.isRunning) return;
+      isOver = true;
+      step();
+    };
   }
 }

@@ -265,7 +265,7 @@ function drawAll(random: Prng): SeedConfig {
       serializable: pick(2, 5, 20),
       compact: pick(0, 0, 100, 20),
       leaseClients: pick(0, 0, 1, 4),
-      lockClients: pick(0, 0, 0, 3),
+      lockClients: pick(0, 0, 1, 3),
       afterUs: pick(2_000_000, 2_000_000, 2_000_000, 0),
       watchClients: pick(0, 1, 2, 3),
       readUsMax: pick(1_000, 50_000, 700_000),

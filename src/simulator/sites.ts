@@ -67,6 +67,8 @@ const otherSites = [
   "lock.waited",
   "lock.expired",
   "lock.rejected",
+  "lock.pipelined",
+  "lock.repeated",
   "lease.grant",
   "lease.attach",
   "lease.renew",

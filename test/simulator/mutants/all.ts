@@ -3,6 +3,7 @@
 import { backgroundMutants } from "./background.ts";
 import { failoverMutants } from "./failover.ts";
 import { historyIdMutants } from "./historyId.ts";
+import { lockMutants } from "./locks.ts";
 import { memberMutants } from "./member.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
@@ -18,6 +19,7 @@ export const allMutants: readonly Mutant[] = [
   ...failoverMutants,
   ...membershipMutants,
   ...memberMutants,
+  ...lockMutants,
   ...storeMutants,
   ...recoveryMutants,
   ...watchMutants,

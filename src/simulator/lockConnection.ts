@@ -1,0 +1,180 @@
+// The connection of a lock client to one incarnation of a member. It runs the server's handlers for
+// locks, and reports every request and its result to the checker.
+
+import type { LeaseId } from "../base/brand.ts";
+import { emptyBytes, toLatin1 } from "../base/bytes.ts";
+import {
+  type EtcdError,
+  errMutexExpired,
+  errNoLeader,
+  errNoSpace,
+  errTooManyRequests,
+} from "../base/errors.ts";
+import { queueEnd, queueKey, queuePrefix } from "../base/queueKeys.ts";
+import type { MemberService } from "../member/service.ts";
+import { encodeTxnRequest } from "../protocol/proto/encodeRequests.ts";
+import { type Compare, CompareResult, CompareTarget } from "../protocol/proto/kv.ts";
+import { Writer } from "../protocol/proto/writer.ts";
+import type { UnaryMethod } from "../server/api/call.ts";
+import { Headers } from "../server/api/header.ts";
+import { KvService } from "../server/api/kv.ts";
+import { QueueCommands } from "../server/api/queueCommands.ts";
+import { Removals } from "../server/api/removals.ts";
+import type { QueuePlace } from "../server/api/waiter.ts";
+import { WaitQueue } from "../server/api/waitQueue.ts";
+import { type LockChecker, lockName } from "./checkers/locks.ts";
+import { override } from "./doubles.ts";
+import { callHandler, rejectRead } from "./handlerCall.ts";
+import type { SimMember } from "./simMember.ts";
+import type { World } from "./world.ts";
+
+const rejectReadOneIn = 16;
+const name = Buffer.from(lockName);
+
+/** Always true. A member checks it before it proposes the transaction, so later requests overtake that. */
+const longCompare: Compare = {
+  result: CompareResult.less,
+  target: CompareTarget.create,
+  key: queuePrefix(name),
+  rangeEnd: queueEnd(name),
+  operand: { kind: "create", value: 2 ** 40 },
+};
+
+export interface LockConnectionParts {
+  readonly address: string;
+  readonly member: SimMember;
+  readonly service: MemberService;
+  readonly checker: LockChecker;
+  /** Highest revision that any member has applied. */
+  readonly latest: () => number;
+}
+
+/** The work of the queue can be attributed to a call only while there is no other. */
+interface SoleCall {
+  /** How often it checked the queue. */
+  checks: number;
+  /** The latest revision at its last quorum read, if any. */
+  readIndexRevision: number | undefined;
+}
+
+const isSafeToRepeat = (error: EtcdError): boolean =>
+  [errNoLeader, errNoSpace, errTooManyRequests].some(({ message }) => message === error.message);
+
+/** Its methods run on the member. Those that send a request return a function that cancels it. */
+export class LockConnection {
+  readonly #world: World;
+  readonly #parts: LockConnectionParts;
+  readonly #writer = new Writer();
+  readonly #queue: WaitQueue;
+  #soleCall: SoleCall | undefined;
+
+  constructor(world: World, parts: LockConnectionParts) {
+    this.#world = world;
+    this.#parts = parts;
+    const service = override(parts.service, {
+      readIndex: (completion) => {
+        const call = this.#soleCall;
+        const isFirst = call !== undefined && call.readIndexRevision === undefined;
+        if (call !== undefined) call.readIndexRevision = parts.latest();
+        // Only the first read, since the removal of an abandoned key relies on the later ones.
+        if (isFirst && world.random.oneIn(rejectReadOneIn))
+          rejectRead(completion, world.random.integer(2));
+        else parts.service.readIndex(completion);
+      },
+    });
+    const defer = (run: () => void): void =>
+      parts.member.later(0, () => {
+        if (this.#soleCall !== undefined) this.#soleCall.checks++;
+        run();
+      });
+    const commands = new QueueCommands(service, this.#writer);
+    this.#queue = new WaitQueue(service, commands, { defer, removals: new Removals() });
+  }
+
+  /** @param value makes it a Campaign. */
+  lock(
+    lease: LeaseId,
+    value: Uint8Array | undefined,
+    onEnd: (isGranted: boolean) => void,
+  ): () => void {
+    const { address, checker, latest } = this.#parts;
+    const { sites } = this.#world;
+    const request = checker.onCall(toLatin1(queueKey(name, lease)), lease, address);
+    const own: SoleCall = { checks: 0, readIndexRevision: undefined };
+    this.#soleCall = this.#queue.waitingCalls === 0 ? own : undefined;
+    const isPipelined = this.#queue.removals.unfinished({ address, cancelled: false });
+    if (isPipelined) sites.count("lock.pipelined");
+    const end = (): void => {
+      if (this.#soleCall === own) this.#soleCall = undefined;
+    };
+    const onFirst = ({ createRevision, enteredRevision }: QueuePlace, revision: number): void => {
+      const hasWaited = this.#soleCall === own && own.checks > 1;
+      sites.count(hasWaited ? "lock.waited" : "lock.atOnce");
+      if (enteredRevision > createRevision) sites.count("lock.repeated");
+      // After waiting, a grant needs a quorum read or equally recent state.
+      const floor = hasWaited ? (own.readIndexRevision ?? latest()) : enteredRevision;
+      checker.onGrant(request, { createRevision, revision, floor });
+      end();
+      onEnd(true);
+    };
+    const spec = { name, lease, value, errExpired: errMutexExpired };
+    const handler: UnaryMethod = (call) =>
+      this.#queue.enter(call, spec, {
+        onFirst,
+        onRejected: (error) => call.fail(error),
+      });
+    const cancel = this.#call("/v3lockpb.Lock/Lock", handler, emptyBytes, (error) => {
+      sites.count(error === errMutexExpired ? "lock.expired" : "lock.rejected");
+      if (error !== undefined && isSafeToRepeat(error)) checker.onRejected(request);
+      end();
+      onEnd(false);
+    });
+    return () => {
+      end();
+      cancel();
+    };
+  }
+
+  /** Deletes the key with Unlock, or with a transaction. */
+  release(lease: LeaseId, form: "unlock" | "txn", onEnd: () => void): () => void {
+    const { address, checker, service } = this.#parts;
+    const key = queueKey(name, lease);
+    const request = checker.onRelease(toLatin1(key), address);
+    const end = (error: EtcdError | undefined): void => {
+      if (error === undefined || isSafeToRepeat(error)) checker.onReleaseEnded(request);
+      onEnd();
+    };
+    if (form === "unlock") return this.#unlock(key, end);
+    const deletion = { key, rangeEnd: emptyBytes, prevKv: false };
+    const success = [{ kind: "deleteRange", request: deletion } as const];
+    const txn = encodeTxnRequest(new Writer(), { compare: [longCompare], success, failure: [] });
+    const kv = new KvService(service, new Headers(service), this.#writer);
+    return this.#call("/etcdserverpb.KV/Txn", kv.txn, txn, end);
+  }
+
+  /** Sends a write that changes nothing, but takes space in the write window. */
+  sendIdleWrite(): void {
+    this.#unlock(name, () => {});
+  }
+
+  #unlock(key: Uint8Array, onEnd: (error: EtcdError | undefined) => void): () => void {
+    const handler: UnaryMethod = (call) =>
+      this.#queue.commands.remove(key, {
+        call,
+        onDone: () => call.respond(emptyBytes),
+        onRejected: (error) => call.fail(error),
+      });
+    return this.#call("/v3lockpb.Lock/Unlock", handler, emptyBytes, onEnd);
+  }
+
+  #call(
+    path: string,
+    handler: UnaryMethod,
+    message: Uint8Array,
+    onEnd: (error: EtcdError | undefined) => void,
+  ): () => void {
+    const { address, service } = this.#parts;
+    const { removals } = this.#queue;
+    return callHandler(service, { path, handler, message, address, onEnd, removals });
+  }
+}

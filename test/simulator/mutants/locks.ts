@@ -1,0 +1,64 @@
+// Defects that remove the key of a lock's holder. They have no focus, so ordinary seeds must find them.
+import type { Mutant } from "./mutant.ts";
+
+const trap = "own";
+const file = "src/server/api/waiter.ts";
+const orderCheck = "if (earlier !== undefined && !earlier.haveSucceeded) {";
+const isLeader = `this.#queue.member.status().role === "leader"`;
+
+export const lockMutants: readonly Mutant[] = [
+  {
+    name: "a cancelled lock call deletes the key of its repetition on the same member",
+    trap,
+    file,
+    find: "    } else if (claim.allowsDeletion)\n",
+    replace: "    }\n    if (claim.allowsDeletion)\n",
+  },
+  {
+    name: "a cancelled lock call deletes the key of its repetition on another member",
+    trap,
+    file: "src/server/api/queueCommands.ts",
+    find: "this.#txn(isUnchanged(key, modRevision), deletionOf(key), completion);",
+    replace: "this.dequeue({ key, createRevision: modRevision }, completion);",
+  },
+  {
+    name: "a lock call overtakes its connection's release in the write queue",
+    trap,
+    file,
+    find: orderCheck,
+    replace: `if (!(${isLeader}) && earlier !== undefined && !earlier.haveSucceeded) {`,
+    also: {
+      file: "src/member/turn/pending.ts",
+      find: "else if (completion.call === undefined)",
+      replace: `else if (completion.call === undefined || (kind === 3 && completion.call.address?.startsWith("lock")))`,
+    },
+  },
+  {
+    name: "a lock call overtakes its connection's release in a lost batch",
+    trap,
+    file: "src/protocol/methods.ts",
+    find: `Lock/Unlock": { access: "handler", effect: "writeKeys", removesKeys: true,`,
+    replace: `Lock/Unlock": { access: "handler", effect: "writeKeys",`,
+  },
+  {
+    name: "a lock call overtakes its connection's transaction with long compares",
+    trap,
+    file: "src/protocol/methods.ts",
+    find: `KV/Txn": { access: "handler", effect: "writeKeys", removesKeys: true,`,
+    replace: `KV/Txn": { access: "handler", effect: "writeKeys",`,
+  },
+  {
+    name: "a lock is granted although a later call can still delete its key",
+    trap,
+    file,
+    find: "    else if (!this.#hasClaimTo(row)) this.#rewrite(row, rowValue(row), () => this.#acquire(place));\n",
+    replace: "",
+  },
+  {
+    name: "a cancelled lock call deletes a key that another call already holds",
+    trap,
+    file,
+    find: "() => wasDeletable || this.#queue.hasPredecessor(this.name, createRevision),",
+    replace: "() => true,",
+  },
+];
