@@ -26,6 +26,8 @@ export interface Boot {
   readonly mayCreate: boolean;
   /** Call it when log and store are open. */
   started(): Promise<void>;
+  /** Makes releases without this feature level reject the data before they open it. */
+  raiseFeatureLevel(level: number): Promise<void>;
 }
 
 export interface DataLocation {
@@ -141,12 +143,14 @@ class DiskLocation implements DataLocation {
         isLocked: boot.isLocked,
       },
       mayCreate: boot.mayCreate,
-      started: () => {
-        const noted = boot.markStarted().then(() => this.#onOpened(id));
-        this.#pendingWrites = Promise.allSettled([this.#pendingWrites, noted]);
-        return noted;
-      },
+      started: () => this.#track(boot.markStarted().then(() => this.#onOpened(id))),
+      raiseFeatureLevel: (level) => this.#track(this.#directory.raiseFeatureLevel(level)),
     };
+  }
+
+  #track(write: Promise<void>): Promise<void> {
+    this.#pendingWrites = Promise.allSettled([this.#pendingWrites, write]);
+    return write;
   }
 
   addToMarker(member: MemberSeed): Promise<void> {
@@ -184,6 +188,7 @@ class MemoryLocation implements DataLocation {
       folders: undefined,
       mayCreate: incarnation === 1,
       started: () => Promise.resolve(),
+      raiseFeatureLevel: () => Promise.resolve(),
     };
   }
 

@@ -246,7 +246,7 @@ export class Supervisor {
       case "started":
         this.#state = "serving";
         this.#servingSinceMs = systemClock.nowMs();
-        void this.#markStarted();
+        void this.#writeToDirectory((boot) => boot.started());
         this.#hooks.onServing(this, message);
         break;
       case "leader":
@@ -273,6 +273,9 @@ export class Supervisor {
         break;
       case "removed":
         this.#hooks.onOthersRemoved?.(message.ids);
+        break;
+      case "featureLevel":
+        void this.#writeToDirectory((boot) => boot.raiseFeatureLevel(message.level));
         break;
       case "fault":
         this.#fault = message;
@@ -316,9 +319,9 @@ export class Supervisor {
     }
   }
 
-  async #markStarted(): Promise<void> {
+  async #writeToDirectory(write: (boot: Boot) => Promise<void>): Promise<void> {
     try {
-      await this.#boot?.started();
+      if (this.#boot !== undefined) await write(this.#boot);
     } catch (error) {
       this.#log.error("cannot write to the data directory", { why: String(error) });
     }

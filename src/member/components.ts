@@ -69,7 +69,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
   const admission = new Admission(context, { pending, reads, pump, store });
   const localClients = new LocalClients(context, admission);
   const watches = new WatchDelivery(context, localClients);
-  const membership = new MembershipManager(context, admission.propose);
+  const membership = new MembershipManager(context, admission);
   const maintenance = new AutoMaintenance(context, { admission, store, membership });
   const leases = new Leases(context, admission);
   const monitor = new LeaderMonitor(context, {

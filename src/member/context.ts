@@ -51,6 +51,8 @@ export interface MemberIdentity {
   readonly members: readonly MemberInfo[];
   /** Attributes that this member publishes to the others. Default: none. */
   readonly attributes?: PublishedAttributes;
+  /** Such as "0.7.0". Without it, the member does not publish what it supports. */
+  readonly release?: string;
   /** Continue without the other members, which are lost permanently (etcd's --force-new-cluster). */
   readonly forceAlone?: boolean;
   /** Whether the previous start had that option too. */
@@ -91,6 +93,8 @@ export interface MemberPorts {
   readonly onLeaseExpired?: (id: LeaseId, keys: readonly string[]) => void;
   /** Receives the members to connect to, including this one, at the start and after each change. */
   readonly onLinks?: (members: readonly LinkInfo[]) => void;
+  /** Receives the feature level of the cluster if it is above 0, at the start and when it rises. */
+  readonly onFeatureLevel?: (level: number) => void;
   /** Called when the member was removed from the cluster. It has stopped then. */
   readonly onRemoved?: () => void;
 }

@@ -2,6 +2,7 @@
 
 import type { MemberId, Term } from "../base/brand.ts";
 import { errDefragmentFailed, errStopped } from "../base/errors.ts";
+import type { FeatureName } from "../base/features.ts";
 import type { AlarmRecord } from "../state/apply/alarms.ts";
 import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
 import { CommandKind } from "../state/apply/command.ts";
@@ -96,6 +97,10 @@ export class RequestService implements MemberService {
       const command = this.#commandWriter.write(kind, body, auth.revision);
       this.#proposeWithinQuota(CommandKind.called, command, completion);
     }
+  }
+
+  useFeature(feature: FeatureName, completion: Completion<void>): void {
+    if (this.#accepts(completion)) this.#components.membership.features.use(feature, completion);
   }
 
   readIndex(completion: ReadCompletion): void {

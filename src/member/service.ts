@@ -3,6 +3,7 @@
 
 import type { LogIndex, MemberId, Revision, Term } from "../base/brand.ts";
 import type { EtcdError } from "../base/errors.ts";
+import type { FeatureName } from "../base/features.ts";
 import type { RangeRequest, TxnRequest } from "../protocol/proto/kv.ts";
 import type { RaftRole } from "../raft/types.ts";
 import type { AlarmRecord } from "../state/apply/alarms.ts";
@@ -173,6 +174,12 @@ export interface MemberService {
    * Rejects within the call if the member is overloaded or stopped.
    */
   propose(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void;
+  /**
+   * Makes a feature available, or rejects with the members that do not support it. Afterwards, earlier
+   * releases can no longer run in the cluster, so check the caller's permission and input first.
+   * May call back within the call.
+   */
+  useFeature(feature: FeatureName, completion: Completion<void>): void;
   /** Confirms a read with the quorum round of this turn. */
   readIndex(completion: ReadCompletion): void;
   /** Continues a read in later turns that needs no quorum round. */

@@ -3,6 +3,7 @@
 import { randomBytes, X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isAggregateError } from "../base/builtins.ts";
+import { supportedLevel } from "../base/features.ts";
 import { StartError } from "../base/startError.ts";
 import { parseMembers } from "../cluster/joining.ts";
 import { fingerprintOf } from "../server/enrollment/pkiDirectory.ts";
@@ -106,7 +107,14 @@ async function joinThrough(
   }
   // Both IDs are stored first, so that a repeated request adds and removes the same members.
   await local.update({ joinId, firstStart: undefined, ...(replaces && { replaces }) });
-  const request = { secret, id: joinId, name, peerUrls, replaces: replaces?.id };
+  const request = {
+    secret,
+    id: joinId,
+    name,
+    peerUrls,
+    replaces: replaces?.id,
+    level: supportedLevel,
+  };
   const response = await send(target, "join", request);
   const seed = parseMembers(response);
   const self = seed?.members.find(({ id }) => id === BigInt(`0x${joinId}`));

@@ -230,6 +230,7 @@ export class SimMember implements EventOwner {
       id,
       incarnation: this.#startCount,
       members: this.#parts.initialMembers(),
+      release: "0.7.0",
       // Membership changes treat a member without a name as not started.
       ...(this.#world.config.operator.gapUs > 0 && { attributes }),
     };

@@ -9,7 +9,7 @@ import { bootMember } from "../../src/member/boot.ts";
 import { defaultTiming } from "../../src/member/events.ts";
 import type { Member } from "../../src/member/member.ts";
 import type { MemberInfo } from "../../src/member/membership/memberInfo.ts";
-import type { PeerLink } from "../../src/member/peer/link.ts";
+import { type PeerLink, peerProtocolVersion } from "../../src/member/peer/link.ts";
 import { type MemberSettings, memberSettings } from "../../src/member/settings.ts";
 import type { Membership } from "../../src/raft/types.ts";
 import { MemoryBackend } from "../../src/storage/memory/memoryBackend.ts";
@@ -18,6 +18,8 @@ import { MemoryLog } from "../../src/storage/wal/memoryLog.ts";
 
 export interface LocalOptions extends Overrides<MemberSettings> {
   readonly log?: Log;
+  /** The members publish what they support. */
+  readonly release?: string;
   /** Members can request a turn after a delay, which `pass` then makes due. */
   readonly hasTimers?: boolean;
   /** What a member's wall clock shows when its monotonic clock is at 0. Default: it has none. */
@@ -45,6 +47,8 @@ export class LocalCluster {
   readonly cut = new Set<MemberId>();
   /** Members that report their routes as relayed. */
   readonly relayed = new Set<MemberId>();
+  /** Members that publish nothing and speak version 2 of the peer protocol, from their next start. */
+  readonly outdated = new Set<MemberId>();
   /** Members that stand still; what they are sent waits for them. */
   readonly paused = new Set<MemberId>();
   readonly #disks = new Map<MemberId, Disk>();
@@ -122,16 +126,19 @@ export class LocalCluster {
         return true;
       },
       onFrame: undefined,
+      versionWith: (peer) => (this.outdated.has(peer) ? 2 : peerProtocolVersion),
       route: () => ({ state: this.relayed.has(id) ? "relayed" : "direct", roundTripMs: undefined }),
       connected: (peer) => this.members.has(peer) && !this.cut.has(peer) && !this.cut.has(id),
       close: () => {},
     };
+    const { release } = this.#options;
     const identity = {
       clusterId: 9n,
       id,
       incarnation: disk.incarnation,
       members: this.#first,
       attributes: { logId: Number(id), name: `m${id}`, clientUrls: [`http://m${id}:2379`] },
+      ...(release && !this.outdated.has(id) && { release }),
       forceAlone,
       wasForced,
     };

@@ -4,9 +4,10 @@
 import type { MemberId } from "../../base/brand.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { Entry } from "../../raft/types.ts";
+import type { Admission } from "../admission.ts";
 import type { MemberContext } from "../context.ts";
-import type { Propose } from "../service.ts";
 import { Changes } from "./changes.ts";
+import { FeatureAgreement } from "./featureAgreement.ts";
 import { Introduction } from "./introduction.ts";
 import { Transfers } from "./leaderTransfers.ts";
 import { MemberDirectory } from "./memberDirectory.ts";
@@ -15,15 +16,17 @@ export class MembershipManager {
   readonly directory: MemberDirectory;
   readonly changes: Changes;
   readonly transfers: Transfers;
+  readonly features: FeatureAgreement;
   readonly #introduction: Introduction;
   readonly #context: MemberContext;
 
-  constructor(context: MemberContext, propose: Propose) {
+  constructor(context: MemberContext, admission: Admission) {
     this.#context = context;
     this.directory = new MemberDirectory(context);
     this.changes = new Changes(context, this.directory);
     this.transfers = new Transfers(context);
-    this.#introduction = new Introduction(context, this.directory, propose);
+    this.#introduction = new Introduction(context, this.directory, admission.propose);
+    this.features = new FeatureAgreement(context, this.directory, admission);
   }
 
   turn(): void {
@@ -33,12 +36,14 @@ export class MembershipManager {
 
   /** @returns whether any part needs the next tick. */
   tick(): boolean {
-    return [this.#introduction.tick(), this.changes.tick(), this.transfers.tick()].includes(true);
+    const parts = [this.#introduction, this.changes, this.transfers, this.features];
+    return parts.map((part) => part.tick()).includes(true);
   }
 
   onLeader(leader: MemberId): void {
     this.changes.onLeader();
     this.transfers.onLeader(leader);
+    this.features.onLeader();
   }
 
   /** Applies an entry of kind membership. */
@@ -58,5 +63,6 @@ export class MembershipManager {
   rejectAll(error: EtcdError): void {
     this.changes.rejectAll(error);
     this.transfers.rejectAll(error);
+    this.features.rejectAll(error);
   }
 }

@@ -47,11 +47,17 @@ export interface PeerRoute {
 }
 
 /** Highest version of the peer protocol that this release supports. */
-export const peerProtocolVersion = 2;
+export const peerProtocolVersion = 3;
 
 /** Whether the peer may be sent the frames and messages that protocol version 2 added. */
 export function supportsVersion2(link: Pick<PeerLink, "versionWith">, peer: MemberId): boolean {
   return (link.versionWith?.(peer) ?? peerProtocolVersion) >= 2;
+}
+
+/** Whether the peer is connected directly, and its release publishes no feature level. */
+export function lacksFeatureLevels(link: PeerLink, peer: MemberId): boolean {
+  const isDirect = link.connected(peer) && link.route?.(peer).state !== "relayed";
+  return isDirect && [1, 2].includes(link.versionWith?.(peer) ?? peerProtocolVersion);
 }
 
 /** For metrics; grow from 0. */

@@ -4,6 +4,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { remoteHostOf } from "../../base/addressOf.ts";
 import { MemberId } from "../../base/brand.ts";
+import { levelRejection } from "../../base/features.ts";
 import type { Log } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { systemClock } from "../../base/system.ts";
@@ -161,6 +162,9 @@ export class EnrollmentService {
     if (!peerUrls?.every((url) => url.startsWith("https://"))) {
       throw new EnrollmentError(Status.invalid, "peer URLs must have the form https://host:port");
     }
+    const { featureLevel } = this.#member.internals.applier.store;
+    const tooOld = levelRejection(featureLevel, Number(body.level) || 0);
+    if (tooOld !== undefined) throw new EnrollmentError(Status.conflict, tooOld);
     await this.#joinController.admit({ id, name, peerUrls, replaces });
     this.#log.info("accepted join request", {
       peer: id,

@@ -192,6 +192,8 @@ export type FromMember =
   | { readonly kind: "drained" }
   | { readonly kind: "fileCreated"; readonly name: string; readonly buffer: SharedArrayBuffer }
   | { readonly kind: "fileRemoved"; readonly name: string }
+  /** See `MemberPorts.onFeatureLevel`. */
+  | { readonly kind: "featureLevel"; readonly level: number }
   /** All removed members that this one knows, sent whenever its list of members changes. */
   | { readonly kind: "removed"; readonly ids: readonly bigint[] }
   /**

@@ -1,4 +1,5 @@
 import { isError } from "../../base/builtins.ts";
+import { UnsupportedFeatureError } from "../../base/features.ts";
 import { NotForcedError } from "../../member/membership/forceAlone.ts";
 import { DataDifferError } from "../../member/store/dataChecks.ts";
 import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
@@ -32,7 +33,11 @@ export function messageOf(error: unknown, data: MemberThreadData): string {
   )
     return error.message;
   if (error instanceof AuthKeyError || error instanceof AccessFileError) return error.message;
-  if (error instanceof LostDataError || error instanceof DataDifferError)
+  if (
+    error instanceof LostDataError ||
+    error instanceof DataDifferError ||
+    error instanceof UnsupportedFeatureError
+  )
     return `${data.name}: ${error.message}`;
   const isStorageError = [LogFault, EngineFault, DataDirError].some(
     (kind) => error instanceof kind,

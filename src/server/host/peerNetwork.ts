@@ -78,6 +78,7 @@ export class PeerNetwork {
   /** Only between processes: an injected partition between threads must not be bypassed. */
   #relay: RelayLink | undefined;
   #members: (() => string) | undefined;
+  #requiredLevel: PeerIdentity["requiredLevel"];
   #self: MemberId = noMember;
   /** Peers in other processes, with their addresses. */
   readonly #remotes = new Map<MemberId, readonly string[]>();
@@ -118,6 +119,7 @@ export class PeerNetwork {
         else reject(stream, { status: 503, reason: "the member is starting" });
       },
       members: () => this.#members?.(),
+      requiredLevel: () => this.#requiredLevel?.() ?? 0,
       ...(enrollment && {
         enroll: (request, response, isPeer) => {
           if (this.enrollment === undefined) response.writeHead(503, { connection: "close" }).end();
@@ -163,6 +165,7 @@ export class PeerNetwork {
     });
     this.#self = self.id;
     this.#members = members;
+    this.#requiredLevel = self.requiredLevel;
     this.#sockets = sockets;
     this.#relay = new RelayLink(sockets, {
       self: self.id,

@@ -1,6 +1,7 @@
 // Decides which faults another start of the member cannot fix.
 
 import { errorCode } from "../../base/builtins.ts";
+import { UnsupportedFeatureError } from "../../base/features.ts";
 import { NotForcedError } from "../../member/membership/forceAlone.ts";
 import { DataDifferError } from "../../member/store/dataChecks.ts";
 import { RestoreMismatchError } from "../../state/apply/restoredState.ts";
@@ -27,6 +28,7 @@ export function isPermanent(error: unknown, phase: "start" | "run"): boolean {
     AccessFileError,
     UserLimitsError,
     DataDifferError,
+    UnsupportedFeatureError,
   ];
   if (operatorErrors.some((kind) => error instanceof kind)) return true;
   if (error instanceof DataDirError) return phase === "start" || error.failure.kind === "inUse";

@@ -26,6 +26,7 @@ import { EnrollmentService } from "../enrollment/service.ts";
 import { withReflection } from "../grpc/reflection.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import { type HttpFrontendOptions, openHttpFrontend } from "../listener/httpFrontend.ts";
+import { ownRelease } from "../metrics/hostFamilies.ts";
 import { StageStreams } from "../tracing/stageStreams.ts";
 import { startTracing } from "../tracing/tracing.ts";
 import { AccessFile } from "./accessFile.ts";
@@ -216,6 +217,7 @@ function openMember(start: Start, opened: OpenData): Member {
     forceAlone: message.forceAlone === true,
     wasForced: directory !== undefined && wasForced(directory),
     attributes: { logId, name: data.name, clientUrls },
+    release: ownRelease ?? "",
   };
   const ports: MemberPorts = {
     clock: host.clock,
@@ -247,6 +249,7 @@ function openMember(start: Start, opened: OpenData): Member {
       const ids = member.internals.directory.removedIds();
       if (ids.length > 0) post({ kind: "removed", ids });
     },
+    onFeatureLevel: (level) => post({ kind: "featureLevel", level }),
     onRemoved: lifecycle.onRemoved,
   };
   const member: Member = bootMember({ identity, settings: settingsOf(start) }, ports, builder);
@@ -274,7 +277,13 @@ function openMesh({ host, message, lifecycle }: Start, member: () => Member): vo
   const { id, clusterId, mesh, settings } = host.data;
   if (mesh === undefined) return;
   host.peers.open({
-    self: { clusterId, id: MemberId(id), logId: message.logId, peerUrls: mesh.urls },
+    self: {
+      clusterId,
+      id: MemberId(id),
+      logId: message.logId,
+      peerUrls: mesh.urls,
+      requiredLevel: () => member().internals.applier.store.featureLevel,
+    },
     electionTicks: settings.timing.electionTicks,
     peerStatus: (peer, logId) => member().internals.directory.peerStatus(peer, logId),
     onExcluded: (why, peer) => {

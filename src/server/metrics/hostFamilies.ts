@@ -5,13 +5,13 @@ import { createRequire } from "node:module";
 import type { MetricsText } from "./text.ts";
 
 /** Read at startup, since an upgrade replaces the file before the process restarts. */
-const version = attempt(
+export const ownRelease = attempt(
   (): string => createRequire(import.meta.url)("quorlet/package.json").version,
 );
 
 export function writeHost(text: MetricsText, peerCertFile: string | undefined): void {
   text.family("quorlet_build_info", "gauge", "Release of Quorlet.");
-  text.sample("quorlet_build_info", [["version", version ?? "unknown"]], 1);
+  text.sample("quorlet_build_info", [["version", ownRelease ?? "unknown"]], 1);
   text.gauge("quorlet_time_seconds", "The member's clock, in Unix time.", Date.now() / 1_000);
   const expiry =
     peerCertFile && attempt(() => new X509Certificate(readFileSync(peerCertFile)).validTo);

@@ -22,6 +22,7 @@ const commandNames: Readonly<Record<number, string>> = {
   [CommandKind.downgrade]: "DowngradeInfoSet",
   [CommandKind.verifyRestore]: "VerifyRestore",
   [CommandKind.raiseRevision]: "RaiseRevision",
+  [CommandKind.raiseLevel]: "RaiseLevel",
 } satisfies Record<CommandKind, string>;
 
 /** Two kinds never share a name, which would repeat a series. */

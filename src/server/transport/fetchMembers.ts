@@ -1,8 +1,9 @@
 // Asks a peer for the list of members, for a member that is about to join.
 
+import { supportedLevel } from "../../base/features.ts";
 import { httpRequest } from "../../protocol/net/httpRequest.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
-import { membersPath, protocolHeader, rejectionOf } from "./handshake.ts";
+import { levelHeader, membersPath, protocolHeader, rejectionOf } from "./handshake.ts";
 import { peerNames } from "./nameResolver.ts";
 import { ownVersions, versionsText } from "./protocolVersion.ts";
 import { parseUnixUrl } from "./unixSocket.ts";
@@ -22,7 +23,7 @@ export function fetchMembers(peerUrl: string, tls: PeerTls | undefined): Promise
       tls: tls?.callOptions(),
       resolve: peerNames.resolve,
       signal: AbortSignal.timeout(responseMsMax),
-      headers: { [protocolHeader]: versionsText(ownVersions) },
+      headers: { [protocolHeader]: versionsText(ownVersions), [levelHeader]: `${supportedLevel}` },
     });
     request.on("response", (response) => {
       let text = "";

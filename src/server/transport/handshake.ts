@@ -1,6 +1,7 @@
 // Headers of the upgrade to a peer connection, and the reasons to reject it.
 //
 //   x-quorlet-protocol   supported versions: "1", or a range such as "1-2"
+//   x-quorlet-level      the highest supported feature level (base/features.ts); 0 if omitted
 //   x-quorlet-cluster    cluster ID, hexadecimal
 //   x-quorlet-from, -to  member IDs of sender and receiver, hexadecimal
 //   x-quorlet-lane       "bulk"; omitted for the main connection
@@ -17,10 +18,12 @@
 //   404  unknown path
 //   409  the sender is known with a different log ID, so it has lost its data; it stops permanently
 //   410  the sender was removed from the cluster; it stops permanently
-//   412  the cluster ID or the receiver's ID does not match
+//   412  the cluster ID or the receiver's ID does not match, or the sender's feature level is too low
 //   503  the member is starting
+
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { MemberId } from "../../base/brand.ts";
+import { levelRejection, supportedLevel } from "../../base/features.ts";
 import { instanceHeader, ownInstance } from "./instances.ts";
 import {
   commonVersion,
@@ -45,6 +48,11 @@ const header = {
 } as const;
 /** Header that carries the reason for a rejection. */
 export const rejectionHeader = "x-quorlet-refused";
+
+export const levelHeader = "x-quorlet-level";
+
+/** 0 if the header is missing or malformed. */
+export const levelIn = (headers: IncomingHttpHeaders): number => Number(headers[levelHeader]) || 0;
 
 /** Marks a request as a member's, which is then sent the reason for a rejected certificate. */
 export const protocolHeader = header.protocol;
@@ -79,6 +87,8 @@ export interface PeerIdentity {
   readonly peerUrls?: readonly string[];
   /** Protocol versions; missing: those of this release. */
   readonly versions?: ProtocolVersions;
+  /** The feature level that its cluster uses; missing: 0. */
+  readonly requiredLevel?: () => number;
 }
 
 /** What this member knows about another one. */
@@ -116,6 +126,7 @@ export function handshakeHeaders(
   const urls = self.peerUrls?.join() ?? "";
   return {
     [header.protocol]: versionsText(self.versions ?? ownVersions),
+    [levelHeader]: `${supportedLevel}`,
     [header.cluster]: self.clusterId.toString(16),
     [header.from]: self.id.toString(16),
     [header.to]: to.toString(16),
@@ -146,6 +157,8 @@ export function checkHandshake(
   if (status === "logReplaced")
     return rejected(409, "the sender lost the data directory with which it joined");
   if (status === "unknown") return rejected(403, "the sender is not a member");
+  const tooOld = levelRejectionOf(headers, self);
+  if (tooOld !== undefined) return rejected(412, tooOld);
   const version = versionWith(headers, self) ?? 0;
   if (version === 1 && from > self.id) return rejected(403, wrongDialler);
   const connectionKind = connectionKindIn(headers);
@@ -230,8 +243,11 @@ export function checkResponse(
   const status = peerStatus(peer, { logId: logIdIn(headers), peerUrls: [] });
   return status === "logReplaced"
     ? "the peer lost the data directory with which it joined"
-    : undefined;
+    : levelRejectionOf(headers, self);
 }
+
+const levelRejectionOf = (headers: IncomingHttpHeaders, self: PeerIdentity): string | undefined =>
+  levelRejection(self.requiredLevel?.() ?? 0, levelIn(headers));
 
 function checkCommonHeaders(
   headers: IncomingHttpHeaders,

@@ -13,12 +13,13 @@ import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { remoteHostOf } from "../../base/addressOf.ts";
+import { levelRejection } from "../../base/features.ts";
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import { listenOn } from "../../protocol/net/listen.ts";
 import { enrollmentMsMax, enrollmentPath, joinProtocol } from "../enrollment/protocol.ts";
 import type { PeerTls } from "../tls/peerTls.ts";
 import { ConnectionLimit } from "./connectionLimit.ts";
-import { membersPath, protocolHeader, rejectionHeader, senderIn } from "./handshake.ts";
+import { levelIn, membersPath, protocolHeader, rejectionHeader, senderIn } from "./handshake.ts";
 import type { Rejected } from "./rejectionLog.ts";
 import { reject } from "./socket.ts";
 
@@ -53,6 +54,8 @@ export interface PeerAcceptor {
   accept(request: IncomingMessage, stream: Duplex, head: Buffer): void;
   /** JSON about the members, for those that want to join; undefined while nothing is known. */
   members?(): string | undefined;
+  /** The feature level that a member needs to join; missing: 0. */
+  requiredLevel?(): number;
   /** Serves enrollment requests. With it, joiners may connect without a certificate. */
   enroll?(request: IncomingMessage, response: ServerResponse, isPeer: boolean): void;
   /** Receives connections that failed before `accept` because of a configuration error. */
@@ -195,7 +198,10 @@ function respond(link: PeerAcceptor, request: IncomingMessage, response: ServerR
     return;
   }
   const members = link.members?.();
+  const isMember = request.headers[protocolHeader] !== undefined;
+  const tooOld = levelRejection(link.requiredLevel?.() ?? 0, levelIn(request.headers));
   if (members === undefined) response.writeHead(503).end();
+  else if (isMember && tooOld) response.writeHead(412, { [rejectionHeader]: tooOld }).end(tooOld);
   else response.writeHead(200, { "content-type": "application/json" }).end(members);
 }
 

@@ -453,6 +453,9 @@ export class Applier {
       case CommandKind.verifyRestore:
       case CommandKind.raiseRevision:
         return this.#completeRestore(decodeRestoreCompletion(body));
+      case CommandKind.raiseLevel:
+        this.store.raiseFeatureLevel(body[0] ?? 0);
+        return { kind: "done", revision: this.revision };
       default:
         return rejected(errMalformed(`unknown command ${kind}`));
     }

@@ -4,7 +4,7 @@ import { exponentialBounds, Histogram } from "../../base/histogram.ts";
 import { CommandKind } from "./command.ts";
 import type { Outcome } from "./outcome.ts";
 
-const kindsMax = 16;
+const kindsMax = 256;
 const ttlBoundsSec = exponentialBounds(1, 2, 24);
 
 export class ApplyCounters {

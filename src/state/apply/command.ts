@@ -8,7 +8,8 @@
 //
 // All releases read version 1. Only batches that contain commands on users, or commands with a
 // caller, have version 2: a member of release 0.1.0 then stops, instead of ignoring what it does
-// not know. For the same reason, the batch that raises the revision after a restore has version 3.
+// not know. For the same reason, the batch that raises the revision after a restore has version 3,
+// and the one that raises the feature level has version 4. Later features need no further version.
 //
 // The body of a KV command is the client's protobuf request, unchanged. (origin, incarnation)
 // identifies one start of a member, and its sequence numbers only rise. The applier skips a batch
@@ -48,6 +49,11 @@ export const CommandKind = {
   verifyRestore: 14,
   /** The same command with a higher revision. It needs a batch of version 3. */
   raiseRevision: 15,
+  /**
+   * Raises the feature level (base/features.ts) to the body's one byte. The commands of a feature follow
+   * it in the log, so a release that stops here never sees them.
+   */
+  raiseLevel: 16,
 } as const;
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 
@@ -61,7 +67,8 @@ export interface BatchOrigin {
 
 const formatVersion = 1;
 const formatVersionWithUsers = 2;
-const formatVersionMax = 3;
+const formatVersionWithRestore = 3;
+const formatVersionMax = 4;
 const headerBytes = 25;
 const incarnationAt = 9;
 const sequenceAt = 15;
@@ -125,7 +132,8 @@ export class BatchBuilder {
 
 function versionFor(kind: CommandKind): number {
   if (kind === CommandKind.called || kind === CommandKind.auth) return formatVersionWithUsers;
-  return kind === CommandKind.raiseRevision ? formatVersionMax : formatVersion;
+  if (kind === CommandKind.raiseRevision) return formatVersionWithRestore;
+  return kind === CommandKind.raiseLevel ? formatVersionMax : formatVersion;
 }
 
 /** Copies the selected commands of a batch into one with another sequence number of the same origin. */

@@ -206,6 +206,7 @@ export class EtcdRows {
         swept: this.#meta.sweptRevision,
         digest: this.#digest | 0,
         hasUsers,
+        featureLevel: 0,
         isAhead: false,
       }),
     };

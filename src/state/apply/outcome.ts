@@ -120,6 +120,12 @@ export interface AuthResult {
   readonly index: LogIndex;
 }
 
+/** A command without a result of its own was applied. */
+export interface DoneResult {
+  readonly kind: "done";
+  readonly revision: Revision;
+}
+
 export interface RejectedResult {
   readonly kind: "rejected";
   readonly error: EtcdError;
@@ -138,6 +144,7 @@ export type Outcome =
   | AlarmResult
   | AuthResult
   | DowngradeResult
+  | DoneResult
   | RejectedResult;
 
 /** Gives up the rows that were not read. Compaction waits for them until then. */

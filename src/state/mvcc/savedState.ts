@@ -7,9 +7,12 @@
 // Every release can read version 1. Version 2 is used once users or roles were changed, so that a
 // release without authentication rejects the store instead of serving it to all clients. While the rows
 // of a long change are written, the version is 3, or 4 with users: then the rows after the revision do
-// not belong to this state and are removed when the store is opened.
+// not belong to this state and are removed when the store is opened. With a feature level above 0,
+// the version is 4 higher, and the level follows as one more byte.
+
 import { assert } from "../../base/assert.ts";
 import { LogIndex, Term } from "../../base/brand.ts";
+import { checkLevel } from "../../base/features.ts";
 
 export interface Applied {
   readonly index: LogIndex;
@@ -26,6 +29,8 @@ export interface SavedState {
   readonly digest: number;
   /** Whether users or roles were ever changed. */
   readonly hasUsers: boolean;
+  /** See base/features.ts. */
+  readonly featureLevel: number;
   /** Whether there may be rows after the revision. */
   readonly isAhead: boolean;
 }
@@ -38,6 +43,7 @@ export const freshState: SavedState = {
   swept: -1,
   digest: 0,
   hasUsers: false,
+  featureLevel: 0,
   isAhead: false,
 };
 
@@ -45,12 +51,18 @@ const formatVersion = 1;
 const formatVersionWithUsers = 2;
 /** Added to both versions. */
 const aheadVersions = 2;
+/** Added to all four versions. */
+const levelVersions = 4;
 const savedBytes = 49;
 
 export function encodeSavedState(state: SavedState): Buffer {
-  const bytes = Buffer.allocUnsafeSlow(savedBytes);
+  const bytes = Buffer.allocUnsafeSlow(savedBytes + Number(state.featureLevel > 0));
   bytes[0] =
     (state.hasUsers ? formatVersionWithUsers : formatVersion) + (state.isAhead ? aheadVersions : 0);
+  if (state.featureLevel > 0) {
+    bytes[0] += levelVersions;
+    bytes[savedBytes] = state.featureLevel;
+  }
   bytes.writeDoubleBE(state.applied.index, 1);
   bytes.writeDoubleBE(state.applied.term, 9);
   bytes.writeDoubleBE(state.revision, 17);
@@ -60,11 +72,14 @@ export function encodeSavedState(state: SavedState): Buffer {
   return bytes;
 }
 
-/** @throws {AssertionFailure} for an unknown format. */
+/** @throws {AssertionFailure | UnsupportedFeatureError} for an unknown format. */
 export function decodeSavedState(bytes: Uint8Array): SavedState {
-  const version = bytes[0] ?? 0;
+  const featureLevel = bytes[savedBytes] ?? 0;
+  checkLevel(featureLevel);
+  const version = (bytes[0] ?? 0) - (featureLevel > 0 ? levelVersions : 0);
   const isKnown = version >= formatVersion && version <= formatVersionWithUsers + aheadVersions;
-  assert(bytes.length === savedBytes && isKnown, `unknown store format ${version}`);
+  const isComplete = bytes.length === savedBytes + Number(featureLevel > 0);
+  assert(isComplete && isKnown, `unknown store format ${bytes[0]}`);
   const isAhead = version > formatVersionWithUsers;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return {
@@ -74,6 +89,7 @@ export function decodeSavedState(bytes: Uint8Array): SavedState {
     swept: view.getFloat64(33),
     digest: view.getFloat64(41),
     hasUsers: version - (isAhead ? aheadVersions : 0) === formatVersionWithUsers,
+    featureLevel,
     isAhead,
   };
 }

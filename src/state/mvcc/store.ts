@@ -1,10 +1,12 @@
 // The store of one member: the history of keys in the engine, and the index and newest rows in
 // memory. Changes are visible at once. They reach the engine in batches that also contain the
 // applied index.
+
 import { assert } from "../../base/assert.ts";
 import { Revision } from "../../base/brand.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
+import { checkLevel } from "../../base/features.ts";
 import type { OnProgress } from "../../base/ports.ts";
 import { type Engine, type EngineBatch, Table } from "../../storage/engine.ts";
 import { Compaction } from "./compaction.ts";
@@ -68,6 +70,7 @@ export class Store {
   readonly #compaction: Compaction;
   /** The state in the last complete batch. */
   #saved: SavedState;
+  #featureLevel: number;
   /**
    * Whether the engine contains a partly written change, also from before a restart. Its rows must
    * then not be used as a state.
@@ -99,6 +102,7 @@ export class Store {
   private constructor(state: StoreState, saved: SavedState, leftovers: number[]) {
     this.#state = state;
     this.#saved = saved;
+    this.#featureLevel = saved.featureLevel;
     this.isAhead = saved.isAhead;
     this.#uncommittedRevisions = leftovers;
     this.#partialBatchRowsMax = state.longDeletes.batchRowsMax;
@@ -152,6 +156,17 @@ export class Store {
   /** Applied index and term of the last batch taken; after boot, of the last batch written. */
   get savedApplied(): Applied {
     return this.#saved.applied;
+  }
+
+  /** The highest feature level that the cluster has used (base/features.ts). */
+  get featureLevel(): number {
+    return this.#featureLevel;
+  }
+
+  /** @throws {UnsupportedFeatureError} */
+  raiseFeatureLevel(level: number): void {
+    checkLevel(level);
+    this.#featureLevel = Math.max(this.#featureLevel, level);
   }
 
   get counters(): StoreCounters {
@@ -366,6 +381,7 @@ export class Store {
       swept: state.swept,
       digest: state.digest,
       hasUsers,
+      featureLevel: this.#featureLevel,
       isAhead: false,
     };
     puts.push({ table: Table.meta, key: savedStateKey, value: encodeSavedState(this.#saved) });

@@ -178,6 +178,10 @@ export class ClaimedDataDir {
     await this.#updateMarker({ format });
   }
 
+  async raiseFeatureLevel(featureLevel: number): Promise<void> {
+    if (featureLevel > (this.#marker.featureLevel ?? 0)) await this.#updateMarker({ featureLevel });
+  }
+
   /** Releases the directory for other processes. The end of the process does the same. */
   async release(): Promise<void> {
     for (const lock of this.#logLocks.values()) await lock.release();

@@ -1,6 +1,8 @@
 // quorlet.json: the cluster and the members that own a data directory.
+
 import path from "node:path";
 import { MemberId } from "../../base/brand.ts";
+import { supportedLevel } from "../../base/features.ts";
 import { readJson, writeJsonFile } from "../jsonFile.ts";
 import { DataDirError } from "./dataDirError.ts";
 
@@ -10,6 +12,11 @@ import { DataDirError } from "./dataDirError.ts";
  */
 export type DataFormat = 1 | 2;
 const dataFormats: readonly DataFormat[] = [1, 2];
+/**
+ * With a feature level above 0, the file's `format` is this plus the level, so that every earlier release
+ * rejects the directory. The format of the stores is then in `storeFormat`.
+ */
+const levelFormatBase = 2;
 /** Identifies a directory as a Quorlet data directory. */
 export const markerName = "quorlet.json";
 
@@ -26,6 +33,8 @@ export interface DataMember {
 export interface DataMarker {
   /** Missing: 1. */
   readonly format?: DataFormat;
+  /** The feature level of the cluster (base/features.ts). Missing: 0. */
+  readonly featureLevel?: number;
   readonly clusterId: bigint;
   /** The members that run on this directory, in any order. */
   readonly members: readonly DataMember[];
@@ -51,10 +60,11 @@ export async function readMarker(
   const json = await readJson(file);
   const found = json?.format;
   if (typeof found !== "number") throw new DataDirError({ kind: "damaged", file });
-  const format = dataFormats.find((known) => known === found);
-  if (format === undefined) {
-    throw new DataDirError({ kind: "format", directory, found, want: Math.max(...dataFormats) });
-  }
+  const want = levelFormatBase + supportedLevel;
+  if (found < 1 || found > want) throw new DataDirError({ kind: "format", directory, found, want });
+  const featureLevel = found - levelFormatBase;
+  const format = dataFormats.find((one) => one === (featureLevel > 0 ? json?.storeFormat : found));
+  if (format === undefined) throw new DataDirError({ kind: "damaged", file });
   const clusterId = parseId(json?.clusterId);
   const members = json?.members;
   if (clusterId === undefined || !Array.isArray(members)) {
@@ -62,6 +72,7 @@ export async function readMarker(
   }
   const marker = {
     ...(format === 2 && { format }),
+    ...(featureLevel > 0 && { featureLevel }),
     clusterId,
     members: members.map((member) => readMember(file, member)),
     ...(Array.isArray(json?.peers) && { peers: json.peers.map((peer) => readPeer(file, peer)) }),
@@ -103,8 +114,11 @@ export async function writeMarker(
     id: formatId(id),
     peerUrls,
   }));
+  const { format = 1, featureLevel = 0 } = marker;
   await writeJsonFile(path.join(directory, markerName), {
-    format: marker.format ?? 1,
+    ...(featureLevel > 0
+      ? { format: levelFormatBase + featureLevel, storeFormat: format }
+      : { format }),
     complete,
     clusterId: formatId(marker.clusterId),
     members,

@@ -141,6 +141,10 @@ export class FakeMember implements MemberService {
     this.proposed.push({ kind, body: Buffer.from(body), completion });
   }
 
+  useFeature(): never {
+    throw new Error("a fake member has no features");
+  }
+
   readIndex(completion: ReadCompletion): void {
     this.reads.push(completion);
   }

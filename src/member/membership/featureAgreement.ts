@@ -1,0 +1,162 @@
+// Lets the cluster use a feature only when all members support it. Each member publishes what it
+// supports. A release before 0.7.0 cannot do that after a downgrade, so its peers do it instead.
+
+import { type MemberId, noMember } from "../../base/brand.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { type FeatureName, features, supportedLevel } from "../../base/features.ts";
+import { BatchBuilder, CommandKind } from "../../state/apply/command.ts";
+import {
+  decodeSupport,
+  encodeSupport,
+  type MemberSupport,
+  noSupport,
+  supportKeyOf,
+} from "../../state/apply/memberSupport.ts";
+import type { Admission } from "../admission.ts";
+import type { MemberContext } from "../context.ts";
+import { lacksFeatureLevels } from "../peer/link.ts";
+import type { Completion } from "../service.ts";
+import type { MemberDirectory } from "./memberDirectory.ts";
+
+/** A request waits so many election timeouts for members that are starting or being upgraded. */
+const waitTimeouts = 2;
+const recordBytes = 32;
+
+interface Waiting {
+  readonly feature: FeatureName;
+  readonly completion: Completion<void>;
+  readonly deadlineTick: number;
+}
+
+export class FeatureAgreement {
+  readonly #context: MemberContext;
+  readonly #directory: MemberDirectory;
+  readonly #admission: Admission;
+  readonly #own: MemberSupport | undefined;
+  #waiting: Waiting[] = [];
+  /** Records are proposed again from this tick on, if they are still missing. */
+  #publishTick = 0;
+  #reportedLevel = 0;
+
+  constructor(context: MemberContext, directory: MemberDirectory, admission: Admission) {
+    const { release } = context.identity;
+    this.#context = context;
+    this.#directory = directory;
+    this.#admission = admission;
+    this.#own = release === undefined ? undefined : { release, level: supportedLevel };
+  }
+
+  /** @returns undefined if nothing is known about the member. */
+  supportOf(id: MemberId): MemberSupport | undefined {
+    const current = this.#observedSupportOf(id);
+    if (current !== undefined) return current;
+    const record = this.#context.state.current.lastBatchOf(supportKeyOf(id));
+    return record && decodeSupport(record);
+  }
+
+  /** See `MemberService.useFeature`. */
+  use(feature: FeatureName, completion: Completion<void>): void {
+    const { settings, turns } = this.#context;
+    const deadlineTick = turns.tickCount + waitTimeouts * settings.timing.electionTicks;
+    const request = { feature, completion, deadlineTick };
+    if (this.#level >= features[feature].level) completion.onResult();
+    else {
+      // A member that lags may not know every member yet.
+      this.#admission.readIndex({
+        onReady: () => this.#decide(request),
+        onRejected: (error) => completion.onRejected(error),
+      });
+    }
+  }
+
+  /** @returns whether a request is waiting. */
+  tick(): boolean {
+    this.#publish();
+    this.reportLevel();
+    for (const request of this.#waiting.splice(0)) this.#decide(request);
+    return this.#waiting.length > 0;
+  }
+
+  /** Notifies the member's owner if the cluster's level has risen. */
+  reportLevel(): void {
+    if (this.#level === this.#reportedLevel) return;
+    this.#reportedLevel = this.#level;
+    this.#context.ports.onFeatureLevel?.(this.#level);
+  }
+
+  /** A record may have been lost with the previous leader. */
+  onLeader(): void {
+    this.#publishTick = 0;
+  }
+
+  rejectAll(error: EtcdError): void {
+    for (const { completion } of this.#waiting.splice(0)) completion.onRejected(error);
+  }
+
+  get #level(): number {
+    return this.#context.state.current.store.featureLevel;
+  }
+
+  /** What this member knows without a record. */
+  #observedSupportOf(id: MemberId): MemberSupport | undefined {
+    const { identity, ports } = this.#context;
+    if (id === identity.id) return this.#own;
+    return lacksFeatureLevels(ports.link, id) ? noSupport : undefined;
+  }
+
+  #publish(): void {
+    const { settings, turns, raft, state } = this.#context;
+    if (turns.tickCount < this.#publishTick || raft.leader === noMember) return;
+    if (this.#admission.proposalError !== undefined) return;
+    for (const { id } of state.current.members.all()) {
+      const support = this.#observedSupportOf(id);
+      if (support === undefined) continue;
+      const [member, sequence] = [supportKeyOf(id), encodeSupport(support)];
+      const last = state.current.lastBatchOf(member);
+      if (sequence === (last?.sequence ?? 0)) continue;
+      const origin = { member, incarnation: (last?.incarnation ?? 0) + 1, sequence };
+      raft.propose([new BatchBuilder(recordBytes).finish(origin)]);
+      this.#publishTick = turns.tickCount + settings.timing.electionTicks;
+    }
+  }
+
+  #decide(request: Waiting): void {
+    const { feature, completion, deadlineTick } = request;
+    const { turns, ports } = this.#context;
+    const { level } = features[feature];
+    const lacking = this.#directory
+      .links()
+      .filter(({ id }) => (this.supportOf(id)?.level ?? 0) < level);
+    const isCertain = lacking.some(({ id }) => lacksFeatureLevels(ports.link, id));
+    if (this.#level >= level) completion.onResult();
+    else if (lacking.length === 0) this.#raiseLevel(level, completion);
+    else if (isCertain || turns.tickCount >= deadlineTick)
+      completion.onRejected(this.#errorOf(feature, lacking));
+    else {
+      this.#waiting.push(request);
+      ports.requestTurn();
+    }
+  }
+
+  #raiseLevel(level: number, completion: Completion<void>): void {
+    this.#admission.propose(CommandKind.raiseLevel, Uint8Array.of(level), {
+      onOutcome: () => {
+        this.reportLevel();
+        completion.onResult();
+      },
+      onRejected: (error) => completion.onRejected(error),
+    });
+  }
+
+  #errorOf(feature: FeatureName, lacking: readonly { id: MemberId; name: string }[]): EtcdError {
+    const { description, release } = features[feature];
+    const names = lacking.map(({ id, name }) => {
+      if (name === "") return `${id.toString(16)} (not started)`;
+      return `${name} (${this.supportOf(id)?.release || "before 0.7.0"})`;
+    });
+    return new EtcdError(
+      StatusCode.failedPrecondition,
+      `quorlet: the cluster cannot use ${description} until all members run Quorlet ${release} or later; upgrade and start ${names.sort().join(", ")}`,
+    );
+  }
+}
