@@ -101,7 +101,9 @@ recovery:
   # it, recover with one replica and backup.enabled=false, and scale up when you clear "from".
   claim: ""
   # A Secret with environment variables, such as AWS_ACCESS_KEY_ID and HTTPS_PROXY. If "from" equals
-  # backup.to, the members also get the proxy, endpoint, region and CA variables of backup.extraEnv.
+  # backup.to, the members also get the proxy, endpoint, region and CA variables of backup.extraEnv,
+  # and those that they refer to. If this is not backup.envSecret, its keys take precedence. Helm must
+  # read the Secret for that, so with `helm template`, override them in extraEnv instead.
   envSecret: ""
   # A Secret to mount at /etc/quorlet/backup, for AWS_CA_BUNDLE. Empty for backup.filesSecret.
   filesSecret: ""

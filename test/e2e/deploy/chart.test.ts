@@ -161,6 +161,24 @@ test("a recovery reaches S3 with the backup's CA file and proxy", needsHelm, () 
   assert.deepEqual(accessOf({ filesSecret: "other" }), { files: undefined, env: values.extraEnv });
 });
 
+test("a recovery gets the variables that the backup's proxy refers to", needsHelm, () => {
+  const extraEnv = [
+    { name: "PASSWORD", valueFrom: { secretKeyRef: { name: "proxy", key: "password" } } },
+    { name: "UNUSED", value: "1" },
+    { name: "LOGIN", value: "$(NAME):$(PASSWORD)$$(UNUSED)" },
+    { name: "HTTPS_PROXY", value: "http://$(LOGIN)@proxy" },
+  ];
+  const envOf = (envSecret: string): object => {
+    const values = { backup: { ...backup, envSecret: "s3", extraEnv } };
+    const [members] = podsOf(render({ ...values, recovery: { from: backup.to, envSecret } }));
+    return members.spec.containers[0].env.slice(2);
+  };
+  const copies = extraEnv.toSpliced(1, 1);
+  assert.deepEqual(envOf("s3"), copies);
+  const secretKeyRef = { name: "s3", key: "NAME", optional: true };
+  assert.deepEqual(envOf("other"), [{ name: "NAME", valueFrom: { secretKeyRef } }, ...copies]);
+});
+
 test("the PrometheusRule alerts for the monitored Services only", {
   skip: needsHelm.skip || (lacks("promtool") && "needs promtool"),
 }, () => {

@@ -82,3 +82,38 @@ Without OnRootMismatch, each mount would make the private keys and backups reada
 {{- $fields := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
 {{ include "quorlet.override" (list $fields .Values.securityContext) }}
 {{- end }}
+
+{{/*
+The variables of the backup that lead to S3, and those that they refer to as $(NAME), as a JSON list.
+A variable in `env` overrides `envFrom`, so the keys of a recovery's own Secret must be left out.
+*/}}
+{{- define "quorlet.recoveryEnv" -}}
+{{- $backup := .Values.backup -}}
+{{- $hasOwnSecret := ne (.Values.recovery.envSecret | default "") ($backup.envSecret | default "") -}}
+{{- $isSet := dict -}}
+{{- if and $hasOwnSecret .Values.recovery.envSecret -}}
+{{- $isSet = lookup "v1" "Secret" .Release.Namespace .Values.recovery.envSecret | dig "data" dict | deepCopy -}}
+{{- end -}}
+{{- range .Values.extraEnv }}{{ $_ := set $isSet .name true }}{{ end -}}
+{{- $copies := list -}}
+{{- $referenced := dict -}}
+{{- /* A variable can refer only to earlier ones. */ -}}
+{{- range reverse ($backup.extraEnv | default list) -}}
+{{- $isRoute := regexMatch "^(AWS_(CA_BUNDLE|ENDPOINT_URL(_S3)?|(DEFAULT_)?REGION)|QUORLET_S3_ADDRESSING_STYLE|(?i:(https?|no)_proxy))$" .name -}}
+{{- if and (or $isRoute (hasKey $referenced .name)) (not (hasKey $isSet .name)) -}}
+{{- $copies = prepend $copies . -}}
+{{- $_ := unset $referenced .name -}}
+{{- range regexFindAll "\\$\\([^)]+\\)" (.value | default "" | toString | replace "$$" "") -1 -}}
+{{- $_ := set $referenced (trimAll "$()" .) true -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}
+{{- /* The backup's pod takes the remaining ones from its Secret. */ -}}
+{{- range $name, $_ := $referenced -}}
+{{- if and $hasOwnSecret $backup.envSecret (not (hasKey $isSet $name)) -}}
+{{- $source := dict "secretKeyRef" (dict "name" $backup.envSecret "key" $name "optional" true) -}}
+{{- $copies = prepend $copies (dict "name" $name "valueFrom" $source) -}}
+{{- end -}}
+{{- end -}}
+{{ toJson $copies }}
+{{- end }}

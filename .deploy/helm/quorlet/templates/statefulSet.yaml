@@ -12,12 +12,7 @@
 {{- $filesSecret := and $recovery.from ($recovery.filesSecret | default $backup.filesSecret) -}}
 {{- $env := .Values.extraEnv | default list -}}
 {{- if and $recovery.from (eq (trimSuffix "/" $recovery.from) (trimSuffix "/" ($backup.to | default ""))) -}}
-{{- $isSet := dict -}}
-{{- range $env }}{{ $_ := set $isSet .name true }}{{ end -}}
-{{- range $backup.extraEnv -}}
-{{- $isRoute := regexMatch "^(AWS_(CA_BUNDLE|ENDPOINT_URL(_S3)?|(DEFAULT_)?REGION)|QUORLET_S3_ADDRESSING_STYLE|(?i:(https?|no)_proxy))$" .name -}}
-{{- if and $isRoute (not (hasKey $isSet .name)) }}{{ $env = append $env . }}{{ end -}}
-{{- end -}}
+{{- $env = concat $env (include "quorlet.recoveryEnv" . | fromJsonArray) -}}
 {{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
