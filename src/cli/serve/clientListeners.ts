@@ -137,7 +137,8 @@ function warnOfPlain(settings: Settings, listening: readonly Listening[]): void 
     ...(rule === undefined ? [] : [`--${rule} has no effect there`]),
   ];
   if (effects.length === 0) return;
-  for (const { text } of listening.filter(({ secure }) => !secure)) {
+  // The metrics port serves no keys, and exists so that probes need no certificate.
+  for (const { text } of listening.filter((one) => !one.secure && one.serves !== "metrics")) {
     settings.warnings.push(`the scheme of client URL ${text} is HTTP: ${effects.join(", and ")}`);
   }
 }
