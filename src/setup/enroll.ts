@@ -19,6 +19,7 @@ import {
 } from "../server/enrollment/protocol.ts";
 import { authorityNames, isTrustState } from "../server/enrollment/trustState.ts";
 import { joinHint } from "../server/transport/setupHints.ts";
+import { idsIn } from "./clusterIds.ts";
 import type { JoinToken } from "./joinToken.ts";
 import type { LocalMember } from "./localMember.ts";
 import type { Reporter } from "./reporter.ts";
@@ -42,7 +43,7 @@ export interface JoinOptions {
 
 /** @returns the cluster ID and members. */
 export async function enroll(local: LocalMember, options: JoinOptions): Promise<Json> {
-  const { urls, fingerprint } = options.token;
+  const { urls, fingerprint, cluster } = options.token;
   const deadlineMs = performance.now() + options.timeoutMs;
   /** Skipped for now, since the member that responds first may be partitioned from the others. */
   const tried = new Set<string>();
@@ -50,7 +51,9 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
   do {
     const candidates = urls.filter((url) => !tried.has(url));
     try {
-      const target = await Promise.any(candidates.map((url) => verifyMember(url, fingerprint)));
+      const target = await Promise.any(
+        candidates.map((url) => verifyMember(url, fingerprint, cluster?.clusterId)),
+      );
       tried.add(target.url);
       return await joinThrough(target, local, options);
     } catch (error) {
@@ -76,28 +79,41 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
 }
 
 /** @returns settings for connections that accept only the members of the token's cluster. */
-export async function verifyMember(url: string, fingerprint: string): Promise<Target> {
+export async function verifyMember(
+  url: string,
+  fingerprint: string,
+  clusterId?: string,
+): Promise<Target> {
   const target = { url, ALPNProtocols: [joinProtocol] };
   let ca: string;
+  let found: unknown;
   try {
     const json = await send({ ...target, rejectUnauthorized: false, timeoutMs: verifyMsMax }, "ca");
     // Encoded again, so that a second certificate in the response is not trusted with the first.
     ca = new X509Certificate(textField(json, "cert")).toString();
+    found = json.clusterId;
   } catch (cause) {
     // OpenSSL surrounds its reason with codes and a source location.
     const reason = reasonOf(cause).replace(/^.*:SSL routines:\w*:([^:]+):.*$/s, "$1");
     const { hint } = joinHint(reason);
     throw new Error(`${url}: ${reason}${hint ? ` (${hint})` : ""}`, { cause });
   }
-  if (fingerprintOf(ca) === fingerprint) return { ...target, ca };
-  const message = `the CA of ${url} does not match the token's fingerprint, so the token is for another cluster or predates a CA rotation`;
-  throw new EnrollmentError(Status.denied, message);
+  if (fingerprintOf(ca) !== fingerprint) {
+    const message = `the CA of ${url} does not match the token's fingerprint, so the token is for another cluster or predates a CA rotation`;
+    throw new EnrollmentError(Status.denied, message);
+  }
+  // Releases before 0.7.0 do not send their cluster ID.
+  if (clusterId !== undefined && (found ?? clusterId) !== clusterId) {
+    const message = `${url} belongs to a different cluster than the token, which is for cluster ${clusterId}, as after a restore: run quorlet token create --data-dir DIR on a host of the cluster to join`;
+    throw new EnrollmentError(Status.denied, message);
+  }
+  return { ...target, ca };
 }
 
 async function joinThrough(
   target: Target,
   local: LocalMember,
-  { token: { secret }, name, peerUrls, replace, reporter }: JoinOptions,
+  { token: { secret, cluster }, name, peerUrls, replace, reporter }: JoinOptions,
 ): Promise<Json> {
   let { joinId = newId(), replaces } = await local.record();
   if (replace === "") replaces = undefined;
@@ -120,6 +136,9 @@ async function joinThrough(
   const self = seed?.members.find(({ id }) => id === BigInt(`0x${joinId}`));
   if (self === undefined) throw new Error("the member list is incomplete");
   await keepOtherAuthorities(local, response, reporter);
+  // A token stays valid when --force-new-cluster changes the history ID.
+  const historyIds = [cluster?.historyId, idsIn(response).historyId].flatMap((id) => id ?? []);
+  await local.update({ historyIds: [...new Set(historyIds)] });
   // Tokens that another cluster left in this directory must not become valid in this one.
   await local.pki.deleteSecrets();
   if (isTrustState(response.trust)) await local.pki.saveTrust(response.trust);

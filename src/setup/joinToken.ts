@@ -1,6 +1,10 @@
 // The text of a join token: qjt1.URLS.FINGERPRINT.SECRET, each part in base64url.
+//
+// The first URL has the cluster's IDs in place of a user name, as in https://CLUSTER-HISTORY@host:2380.
+// Releases before 0.7.0 reject a token with more parts, but ignore a user name.
 import { randomBytes } from "node:crypto";
 import { StartError } from "../base/startError.ts";
+import type { ClusterIds } from "./clusterIds.ts";
 
 export interface JoinToken {
   /** Peer URLs of the members when the token was created. */
@@ -8,12 +12,19 @@ export interface JoinToken {
   /** SHA-256 of the peer CA's certificate. */
   readonly fingerprint: string;
   readonly secret: string;
+  /** Missing in the tokens of releases before 0.7.0. */
+  readonly cluster?: ClusterIds | undefined;
 }
+
+const idsPattern = /^https:\/\/([0-9a-f]{1,16})(?:-([0-9a-f]{16}))?@/;
 
 export const newSecret = (): string => randomBytes(24).toString("base64url");
 
-export const formatToken = ({ urls, fingerprint, secret }: JoinToken): string =>
-  ["qjt1", Buffer.from(urls.join()).toString("base64url"), fingerprint, secret].join(".");
+export function formatToken({ urls, fingerprint, secret, cluster }: JoinToken): string {
+  const ids = cluster ? `${[cluster.clusterId, cluster.historyId].filter(Boolean).join("-")}@` : "";
+  const list = urls.join().replace("://", `://${ids}`);
+  return ["qjt1", Buffer.from(list).toString("base64url"), fingerprint, secret].join(".");
+}
 
 export const redactTokens = (text: string): string => text.replace(/qjt\d+\.[\w.-]+/g, "[token]");
 
@@ -21,8 +32,13 @@ export const redactTokens = (text: string): string => text.replace(/qjt\d+\.[\w.
 export function parseToken(text: string): JoinToken {
   const [, list = "", fingerprint, secret] =
     /^qjt1\.([\w-]+)\.([\w-]{43})\.([\w-]{32})$/.exec(text.replace(/\s/g, "")) ?? [];
-  const urls = Buffer.from(list, "base64url").toString().split(",");
-  if (fingerprint && secret && urls.every(isHttpsUrl)) return { urls, fingerprint, secret };
+  const decoded = Buffer.from(list, "base64url").toString();
+  const [, clusterId, historyId] = idsPattern.exec(decoded) ?? [];
+  const urls = decoded.replace(idsPattern, "https://").split(",");
+  if (fingerprint && secret && urls.every(isHttpsUrl)) {
+    const cluster = clusterId === undefined ? undefined : { clusterId, historyId };
+    return { urls, fingerprint, secret, cluster };
+  }
   throw new StartError(
     "the join token is malformed or incomplete: it must start with qjt1 and have four parts separated by dots",
   );

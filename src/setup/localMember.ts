@@ -30,6 +30,7 @@ import { lockWithRetry } from "../storage/directory/dataDirWait.ts";
 import { readJson, readTextFile, writeJsonFile } from "../storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../storage/syncDirectory.ts";
 import { type Action, actionFor, notSetUp, type SetupCommand } from "./actions.ts";
+import { idsIn } from "./clusterIds.ts";
 import { formatToken, isHttpsUrl, newSecret } from "./joinToken.ts";
 import { type Phase, phaseOf } from "./phase.ts";
 import { send, type Target } from "./request.ts";
@@ -88,10 +89,15 @@ export class LocalMember {
     return (await readJson(this.pki.file("recovery.json")))?.id?.toString();
   }
 
+  /** @returns the ID of the cluster that the last `--from-backup` created, if that was a drill. */
+  async drillClusterId(): Promise<string | undefined> {
+    return (await readJson(this.pki.file("recovery.json")))?.drillClusterId?.toString();
+  }
+
   /** Forgets the member that the directory had before, but keeps its keys. */
-  async beginRecovery(id: string): Promise<void> {
+  async beginRecovery(id: string, drillClusterId?: string): Promise<void> {
     await writeJsonFile(this.pki.file("member.json"), { format: 1, isRecovering: true });
-    await writeJsonFile(this.pki.file("recovery.json"), { format: 1, id });
+    await writeJsonFile(this.pki.file("recovery.json"), { format: 1, id, drillClusterId });
     await rm(this.pki.file("tokens.json"), { force: true });
   }
 
@@ -179,10 +185,26 @@ export class LocalMember {
   async createToken(ttlMs: number): Promise<string> {
     const secret = newSecret();
     const record = { hash: hashOf(secret), expiresMs: Math.ceil(Date.now() + ttlMs) };
-    const voters = voterUrls(await this.request("token-create", record), "peerUrls");
+    const listed = await this.request("token-create", record);
+    const voters = voterUrls(listed, "peerUrls");
     const urls = voters.length > 0 ? voters : ((await this.record()).peerUrls ?? []);
     const fingerprint = fingerprintOf(this.pki.read("peer-ca").cert);
-    return formatToken({ urls, fingerprint, secret });
+    return formatToken({ urls, fingerprint, secret, cluster: idsIn(listed) });
+  }
+
+  /** Adds the running member's history ID to the record. Rejects without a quorum. */
+  async recordHistory(): Promise<void> {
+    const { historyId } = idsIn(await this.currentMembers());
+    const { historyIds = [] } = await this.record();
+    if (historyId === undefined || historyIds.includes(historyId)) return;
+    await this.update({ historyIds: [...historyIds, historyId] });
+  }
+
+  /** @returns the member list, with every change that was committed before the call. */
+  async currentMembers(): Promise<Json> {
+    // Unlike `health`, this request needs a quorum but succeeds during an alarm.
+    await this.request("token-list");
+    return this.request("members");
   }
 }
 

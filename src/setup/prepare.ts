@@ -14,6 +14,7 @@ import type { LocalMember } from "./localMember.ts";
 import { checkStoppedAt } from "./ownEntry.ts";
 import type { Reporter } from "./reporter.ts";
 import type { MemberConfig, MemberUrls } from "./setupRecord.ts";
+import { checkTokenCluster } from "./tokenCluster.ts";
 
 /** The member that the flags of a command describe. */
 export interface ConfiguredMember {
@@ -63,21 +64,27 @@ function newCluster({ name, urls: { peerUrls } }: ConfiguredMember): Json {
   };
 }
 
+/** Needs no lock, and works while the member is running. */
+export async function checkJoin(
+  local: LocalMember,
+  token: JoinToken | undefined,
+): Promise<Action<"join">> {
+  const action = await local.actionFor("join");
+  if (action === "restart" && token) await checkTokenCluster(local, token);
+  return action;
+}
+
 export async function prepareJoin(
   local: LocalMember,
   member: ConfiguredMember & JoinRequest,
   reporter: Reporter,
 ): Promise<void> {
-  const { action, finish } = await begin("join", local, member, reporter);
   const { token, name, urls, replace, timeoutMs } = member;
-  if (action === "restart") {
-    if (token && !local.pki.hasHadAuthority(token.fingerprint)) {
-      throw new StartError(
-        `${local.dataDir} belongs to a different cluster than the token: join with an empty data directory, or restart this member without the token`,
-      );
-    }
-    return finish(undefined);
-  }
+  const checked = await checkJoin(local, token);
+  const { action, finish } = await begin("join", local, member, reporter);
+  // Another command may have finished before this one had the lock.
+  if (action !== checked) await checkJoin(local, token);
+  if (action === "restart") return finish(undefined);
   if (token === undefined)
     throw new StartError(`a token is required: ${local.dataDir} has no data`);
   const restoreSignals = exitOnSignal();

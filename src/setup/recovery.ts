@@ -84,8 +84,6 @@ async function restore(
   const install = prepareInstallation(local.pki, await readBundles(archive, restored.period));
 
   const hadKeys = local.pki.hasAuthorities;
-  await local.beginRecovery(request.id);
-  await install?.();
   // The new cluster ID keeps out the members of the lost cluster, which may trust the same CAs. It
   // also tells a backup process whether this cluster may continue in the same destination.
   const { members } = seedMembers([{ name, peerUrls }], randomUUID());
@@ -93,6 +91,8 @@ async function restore(
   const seed = { members, clusterId: recoveredClusterId(archive.manifest, origin) };
   const [self] = seed.members;
   assert(self !== undefined, "the seed has one member");
+  await local.beginRecovery(request.id, request.isDrill ? seed.clusterId.toString(16) : undefined);
+  await install?.();
   await restoreSnapshot({
     file: local.downloadFile,
     dataDir: local.dataDir,

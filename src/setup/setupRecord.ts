@@ -42,6 +42,8 @@ export interface SetupRecord {
   readonly isRecovering?: true | undefined;
   /** The last one that `autojoin` saw. The data does not reveal it while the member is stopped. */
   readonly historyId?: string | undefined;
+  /** Those of the member and of the token that admitted it, by which `join` recognizes a token. */
+  readonly historyIds?: readonly string[];
 }
 
 export function isConfig(value: unknown): boolean {

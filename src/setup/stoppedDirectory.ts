@@ -85,7 +85,10 @@ export async function readStoppedDirectory(
   await read().finally(async () => {
     if (await isRunning()) throw new StartError(`${dataDir} is in use now: repeat the command`);
   });
-  return { phase, clusterId: clusterId.toString(16), members };
+  // The log has a new name only if the member had a quorum after it was renamed.
+  const name = (await local.record()).config?.flags.name;
+  const named = members.map((member) => ({ ...member, name: name ?? member.name }));
+  return { phase, clusterId: clusterId.toString(16), members: named };
 }
 
 interface Location {
@@ -127,7 +130,9 @@ async function readMember(
     const storeRevision = state?.revision;
     const lastEntry = log && attempt("log", () => lastEntryOf(log, state));
     const revision = lastEntry && state && attempt("store", () => applyRest(log, state));
-    return { ...known, lastEntry, revision, storeRevision, historyId: state?.historyId };
+    // The marker has the name with which the directory was created.
+    const current = { name: state?.members.get(id)?.name || name, historyId: state?.historyId };
+    return { ...known, ...current, lastEntry, revision, storeRevision };
   } finally {
     log?.close();
     await engine?.close();

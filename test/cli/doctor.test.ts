@@ -159,21 +159,25 @@ test("a setting that differs is reported with the value of each member that has 
   );
 });
 
-test("the history ID is shown, and members with another one are reported", () => {
-  const withIds = (...ids: readonly (string | undefined)[]) =>
-    diagnose(
-      membersWith({}).map((member, at) => ({
-        ...member,
-        status: { ...(member.status as Status), historyId: ids[at] },
-      })),
-    );
-  assert.match(
-    reportLines(withIds("a1", "a1", undefined)).join("\n"),
-    /History ID: a1\n.*No problems/s,
-  );
-  assert.match(
-    withIds("a1", "b2", "a1").problems[0]?.problem ?? "",
-    /different clusters.*a1 on m1, m3; b2 on m2/,
+test("the history ID is shown", () => {
+  const text = reportLines(diagnose(membersWith({ historyId: "a1" }))).join("\n");
+  assert.match(text, /History ID: a1\n.*No problems/s);
+});
+
+test("two clusters are both shown, even with equal cluster and member IDs", async () => {
+  await using a = await Cluster.start({ members: 1 });
+  await using b = await Cluster.start({ members: 1 });
+  await Promise.all([a, b].map((cluster) => cluster.client().put("k", "v")));
+  const args = ["doctor", "--command-timeout=60s", `--endpoints=${a.endpoints},${b.endpoints}`];
+  const { stdout, code } = await ownCtl({ tool: "quorlet", args });
+  assert.match(stdout, /^(At .*?\nm1 +leader.*?){2}Problem: The endpoints lead to 2 different/s);
+  assert.doesNotMatch(stdout, /remove|replace|copies|^.{81}/im);
+  assert.equal(code, 1);
+  const json = await ownCtl({ tool: "quorlet", args: [...args, "-w", "json"] });
+  const { clusters } = JSON.parse(json.stdout);
+  assert.deepEqual(
+    [clusters[0].urls, clusters[1].urls],
+    [[`http://${a.endpoints}`], [`http://${b.endpoints}`]],
   );
 });
 
@@ -233,6 +237,11 @@ test("a recovery is unfinished until the cluster has three voters", () => {
     const { problems } = diagnose(membersWith({ recoveryMethod }, count), undefined, { isOfInit });
     assert.match(problems.flatMap(Object.values).join(" "), expected);
   }
+});
+
+test("a drill needs no further voters", () => {
+  const members = membersWith({ recoveryMethod: "restore", isDrill: true }, 1);
+  assert.deepEqual(diagnose(members, undefined, { isOfInit: true }).problems, []);
 });
 
 test("fault tolerance accounts for relays, learners and members that only peers reach", () => {

@@ -42,6 +42,7 @@ function memberPage(): string {
     settings: serverSettings(),
     peerInstances: () => [{ peer: "1", instance: "1", atMs: 0 }],
     peerCertFile,
+    isDrill: true,
     etcdVersion: "3.5.0",
   });
   const text = page.render();

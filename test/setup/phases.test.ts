@@ -84,6 +84,7 @@ const errors = {
   notSetUp: /must be a directory of quorlet init or join/,
   hasData: /already has data|not empty/,
   otherKeys: /keys of a different cluster/,
+  otherData: /different cluster than the token/,
   badKeys: /does not have the keys of a member/,
   usedBefore: /has restored .* before/,
   existed: /a cluster existed here/,
@@ -97,8 +98,8 @@ const table: Readonly<Record<Phase, string>> = {
   restoring:
     "unfinishedRestore restored joining unfinishedRestore badKeys unfinishedRestore unfinishedRestore existed",
   unconfigured: "restored restored notSetUp noConfig hasData notSetUp notSetUp create",
-  restored: "restored restored restored member hasData restored restored create",
-  member: "member member member member hasData member member restart",
+  restored: "restored restored otherData member hasData restored restored create",
+  member: "member member otherData member hasData member member restart",
   unmanaged: "restored hasData notSetUp unmanaged hasData notSetUp notSetUp create",
   dataLost: "noData usedBefore joining noData restored dataLost noData existed",
   keysLost: "member hasData noKeys noKeys hasData noKeys noKeys create",

@@ -3,8 +3,9 @@
 import { type Call, command } from "../command.ts";
 import type { Problem } from "../doctor/comparison.ts";
 import { diagnose } from "../doctor/diagnosis.ts";
-import { settingNotes, slowedClientNotes } from "../doctor/notes.ts";
+import { drillNotes, settingNotes, slowedClientNotes } from "../doctor/notes.ts";
 import { reportLines } from "../doctor/report.ts";
+import { diagnoseSeveral } from "../doctor/severalClusters.ts";
 import { surveySpace } from "../doctor/space.ts";
 import { survey } from "../doctor/survey.ts";
 import { badArguments, Failure } from "../failure.ts";
@@ -32,11 +33,21 @@ export const doctor = command(flags, async (call) => {
     return failOn(stopped.problems);
   }
   const cluster = await call.cluster();
-  const members = await survey(cluster);
+  const clusters = await survey(cluster);
+  if (clusters.length > 1) {
+    const { report, problems } = diagnoseSeveral(clusters);
+    await call.print(report);
+    return failOn(problems);
+  }
+  const members = clusters.flatMap((one) => one.members);
   const space = await surveySpace(cluster, members);
   const isOfInit = isFromInit(call);
   const diagnosis = diagnose(members, call.commandText, { space, isOfInit });
-  const notes = [...slowedClientNotes(members), ...(isOfInit ? settingNotes(members) : [])];
+  const notes = [
+    ...drillNotes(members),
+    ...slowedClientNotes(members),
+    ...(isOfInit ? settingNotes(members) : []),
+  ];
   await call.print({
     simple: () => reportLines(diagnosis, notes),
     json: () => ({ ...diagnosis, notes }),

@@ -16,16 +16,6 @@ export function* settingProblems(members: readonly MemberState[]): Generator<Pro
   }
 }
 
-export function* historyProblems(members: readonly MemberState[]): Generator<Problem> {
-  const values = differences(members, ({ historyId }) => historyId);
-  if (values === undefined) return;
-  yield {
-    problem: `The members belong to different clusters. Their history IDs are ${values}.`,
-    remedy:
-      "Some were restored, emptied or started with --force-new-cluster without the others. Save a snapshot of each group, stop the group whose data you do not want, and add its members again with empty data directories.",
-  };
-}
-
 /** Lists each value with the members that report it; undefined if they agree. */
 function differences(
   members: readonly MemberState[],

@@ -1,7 +1,7 @@
 // Derives a cluster's fault tolerance and its problems from the state of its members.
 import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.ts";
 import type { CommandText } from "../printedCommand.ts";
-import { copyProblems, historyProblems, type Problem, settingProblems } from "./comparison.ts";
+import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
 import type { MemberState, Status } from "./survey.ts";
 
 const syncMsMax = 100;
@@ -59,7 +59,7 @@ export function diagnose(
         : "Restart or reconnect the other voters. If a majority is permanently lost, restore a snapshot.",
     });
   }
-  problems.unshift(...historyProblems(members), ...copyProblems(members));
+  problems.unshift(...copyProblems(members));
   problems.push(...recoveryProblems(voters, isOfInit), ...settingProblems(members));
   const versions = new Set(members.flatMap(({ status }) => status?.version ?? []));
   if (versions.size > 1) {
@@ -79,7 +79,7 @@ function* recoveryProblems(voters: Members, isOfInit: boolean): Generator<Proble
   const methods = voters.map(({ status }) => status?.recoveryMethod);
   const beganAlone =
     methods.includes("force-new-cluster") || (isOfInit && methods.includes("restore"));
-  if (!beganAlone || voters.length >= tolerantVotersMin) return;
+  if (isDrill(voters) || !beganAlone || voters.length >= tolerantVotersMin) return;
   const step = isOfInit
     ? "Create a token, and run join on other hosts"
     : "Add members with member add";
@@ -88,6 +88,8 @@ function* recoveryProblems(voters: Members, isOfInit: boolean): Generator<Proble
     remedy: `${step} until it has at least ${tolerantVotersMin} voters.`,
   };
 }
+
+export const isDrill = (members: Members): boolean => members.some(({ status }) => status?.isDrill);
 
 export const lagOf = ({ appliedIndex }: Status, members: Members): number =>
   Math.max(appliedIndex, ...members.map(({ status }) => status?.commitIndex ?? 0)) - appliedIndex;

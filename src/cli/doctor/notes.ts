@@ -1,7 +1,8 @@
-// Finds what an operator should know although the cluster works: slowed clients, and default settings
-// that will fill the disk unless an application compacts.
+// Finds what an operator should know although the cluster works: a drill, slowed clients, and default
+// settings that will fill the disk unless an application compacts.
 import { escapeControls } from "../../base/controlCharacters.ts";
 import { slowedText } from "../slowedClients.ts";
+import { isDrill } from "./diagnosis.ts";
 import type { MemberState } from "./survey.ts";
 
 const disabledSettings = [
@@ -16,6 +17,9 @@ const disabledSettings = [
     example: "2147483648",
   },
 ];
+
+export const drillNotes = (members: readonly MemberState[]): readonly string[] =>
+  isDrill(members) ? ["This cluster is a drill. Erase its data when you have checked it."] : [];
 
 export const slowedClientNotes = (members: readonly MemberState[]): readonly string[] =>
   members.flatMap(({ name, status }) =>

@@ -15,8 +15,7 @@ export function reportLines(
   { members, failuresTolerated, problems }: Diagnosis,
   notes: readonly string[] = [],
 ): readonly string[] {
-  const head = ["MEMBER", "ROLE", "VERSION", "DISK", "LAG", "SKEW", "CERT", "QUOTA"];
-  const lines = alignedLines([head, ...members.map((member) => memberRow(member, members))]);
+  const lines = memberTable(members);
   for (let at = 0; members.length > 1 && at < members.length; at += matrixColumnsMax) {
     const peers = members.slice(at, at + matrixColumnsMax);
     const rows = members.map((from) => [
@@ -36,6 +35,11 @@ export function reportLines(
   }
   if (problems.length === 0) lines.push("No problems found.");
   return [...lines, ...problemLines(problems, notes)];
+}
+
+export function memberTable(members: readonly MemberState[]): string[] {
+  const head = ["MEMBER", "ROLE", "VERSION", "DISK", "LAG", "SKEW", "CERT", "QUOTA"];
+  return alignedLines([head, ...members.map((member) => memberRow(member, members))]);
 }
 
 export function problemLines(

@@ -3,6 +3,7 @@ import { EtcdError } from "../../base/errors.ts";
 import { decodeStatusResponse } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { StoreSize } from "../../protocol/usage/advice.ts";
+import { differ } from "../../setup/clusterIds.ts";
 import { callMethod, headerOf } from "../callMethod.ts";
 import type { ClusterConnection } from "../clusterConnection.ts";
 import { Failure } from "../failure.ts";
@@ -30,6 +31,8 @@ export type Status = {
   readonly historyId?: string | undefined;
   /** How the history began, if not with an empty cluster: "restore" or "force-new-cluster". */
   readonly recoveryMethod?: string | undefined;
+  /** Whether `--from-backup --drill` has restored this member. */
+  readonly isDrill?: boolean;
   readonly commitIndex: number;
   readonly appliedIndex: number;
   readonly errors: readonly string[];
@@ -80,66 +83,137 @@ export type MemberState = {
   readonly error?: string;
 };
 
-/** Works without a quorum. @throws {EtcdError | Failure} if no endpoint lists the members. */
-export async function survey(cluster: ClusterConnection): Promise<readonly MemberState[]> {
-  const { message } = await callMethod(cluster, "/etcdserverpb.Cluster/MemberList");
-  const members = message.parts("members");
+export type SurveyedCluster = {
+  readonly clusterId: string;
+  readonly historyId: string | undefined;
+  /** One of each member that has responded. */
+  readonly urls: readonly string[];
+  readonly members: readonly MemberState[];
+};
+
+/** What one URL has responded. */
+interface Sample {
+  readonly url: string;
+  readonly clusterId: string;
+  readonly historyId: string | undefined;
+  readonly message: Message;
+  readonly metrics: Page | undefined;
+  readonly readiness: Page | undefined;
+}
+
+/** By URL: its sample, or why there is none. */
+type Samples = Map<string, Sample | string>;
+
+/**
+ * Works without a quorum.
+ * @returns more than one cluster if the endpoints, or the URLs that the members advertise, lead to several.
+ * @throws {EtcdError | Failure} if no endpoint lists the members.
+ */
+export async function survey(cluster: ClusterConnection): Promise<readonly SurveyedCluster[]> {
+  const samples: Samples = new Map();
+  const sampleAll = async (list: Message): Promise<void> => {
+    const advertised = list.parts("members").flatMap((one) => one.texts("clientURLs"));
+    // The given endpoints may be reachable from here when the advertised ones are not.
+    const urls = [...new Set([...cluster.endpoints, ...advertised])].filter(
+      (url) => !samples.has(url),
+    );
+    const entries = urls.map(async (url) => [url, await at(cluster, url, sampleOf)] as const);
+    for (const [url, sample] of await Promise.all(entries)) samples.set(url, sample);
+  };
+  const first = await memberList(cluster);
+  await sampleAll(first);
+  const groups = groupByCluster(samples);
+  // With missing permissions, for example, nothing can be said about the quorum.
+  if (groups.length === 0) throw new Failure([...new Set(samples.values())].join("; "));
+  const clusters: SurveyedCluster[] = [];
+  for (const [{ clusterId, historyId, url }] of groups) {
+    const isListed = groups.length === 1 && headerOf(first).clusterId.toString(16) === clusterId;
+    const list = isListed ? first : await at(cluster, url, memberList);
+    if (typeof list !== "string") await sampleAll(list);
+    else if (groups.length === 1) throw new Failure(list);
+    const own = groupByCluster(samples).find((group) => group.some((one) => one.url === url)) ?? [];
+    const members = typeof list === "string" ? [] : statesOf(list, own, samples);
+    const urls = new Map(own.map((one) => [headerOf(one.message).memberId, one.url]));
+    clusters.push({ clusterId, historyId, urls: [...urls.values()], members });
+  }
+  return clusters;
+}
+
+const memberList = async (cluster: ClusterConnection): Promise<Message> =>
+  (await callMethod(cluster, "/etcdserverpb.Cluster/MemberList")).message;
+
+/** @returns the result of `read` for one URL, or the message of its error. */
+async function at<T>(
+  cluster: ClusterConnection,
+  url: string,
+  read: (member: ClusterConnection) => Promise<T>,
+): Promise<T | string> {
+  const member = cluster.at(url);
+  try {
+    return await read(member);
+  } catch (error) {
+    if (error instanceof EtcdError || error instanceof Failure) return error.message;
+    throw error;
+  } finally {
+    member.close();
+  }
+}
+
+async function sampleOf(member: ClusterConnection): Promise<Sample> {
+  const { message, encoded } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
+  return {
+    url: member.endpoints.join(),
+    clusterId: headerOf(message).clusterId.toString(16),
+    historyId: historyIdIn(encoded.bytes),
+    message,
+    metrics: await member.page("/metrics"),
+    readiness: await member.page("/readyz/linearizable_read"),
+  };
+}
+
+/** A member that reports no history ID belongs to the first group with its cluster ID. */
+function groupByCluster(samples: Samples): readonly (readonly [Sample, ...Sample[]])[] {
+  const groups: [Sample, ...Sample[]][] = [];
+  const responded = [...samples.values()].filter((sample) => typeof sample !== "string");
+  for (const sample of responded.sort((a, b) => Number(!a.historyId) - Number(!b.historyId))) {
+    const group = groups.find(([other]) => !differ(other, sample));
+    if (group === undefined) groups.push([sample]);
+    else group.push(sample);
+  }
+  return groups;
+}
+
+function statesOf(list: Message, own: readonly Sample[], all: Samples): readonly MemberState[] {
+  const members = list.parts("members");
   const ids = members.map((member) => member.id("ID").toString(16));
-  // The given endpoints may be reachable from here when the advertised ones are not.
-  const urls = new Set([
-    ...cluster.endpoints,
-    ...members.flatMap((one) => one.texts("clientURLs")),
-  ]);
   const statuses = new Map<string, Status>();
   /** By member, and by instance. */
   const instanceUrls = new Map<string, Map<string, string>>();
-  const errors = new Map<string, string>();
-  const read = async (url: string): Promise<void> => {
-    const member = cluster.at(url);
-    try {
-      const { message: status, encoded } = await callMethod(
-        member,
-        "/etcdserverpb.Maintenance/Status",
-      );
-      const id = headerOf(status).memberId.toString(16);
-      const metrics = await member.page("/metrics");
-      const readiness = await member.page("/readyz/linearizable_read");
-      const writeObstacle = writeObstacles.find((reason) => readiness?.text.includes(reason));
-      // Behind a load balancer, the page may be that of another member.
-      const isOwnPage = metrics?.text.includes(`etcd_server_id{server_id="${id}"}`);
-      const compared = metrics && isOwnPage ? comparedValuesOf(metrics) : {};
-      statuses.set(id, {
-        ...statusOf(status, metrics, { id, ids }),
-        ...compared,
-        historyId: historyIdIn(encoded.bytes),
-        writeObstacle,
-        url,
-      });
-      if (compared.instance)
-        instanceUrls.set(id, (instanceUrls.get(id) ?? new Map()).set(compared.instance.id, url));
-    } catch (error) {
-      if (!(error instanceof EtcdError || error instanceof Failure)) throw error;
-      errors.set(url, error.message);
-    } finally {
-      member.close();
-    }
+  for (const { url, historyId, message, metrics, readiness } of own) {
+    const id = headerOf(message).memberId.toString(16);
+    const writeObstacle = writeObstacles.find((reason) => readiness?.text.includes(reason));
+    // Behind a load balancer, the page may be that of another member.
+    const isOwnPage = metrics?.text.includes(`etcd_server_id{server_id="${id}"}`);
+    const compared = metrics && isOwnPage ? comparedValuesOf(metrics) : {};
+    const status = statusOf(message, metrics, { id, ids });
+    statuses.set(id, { ...status, ...compared, historyId, writeObstacle, url });
+    if (compared.instance)
+      instanceUrls.set(id, (instanceUrls.get(id) ?? new Map()).set(compared.instance.id, url));
+  }
+  const errorAt = (url: string | undefined): string => {
+    if (!url) return "it has never started";
+    const sample = all.get(url);
+    return typeof sample === "string" ? sample : `${url} leads to another member`;
   };
-  await Promise.all([...urls].map(read));
-  // With missing permissions, for example, nothing can be said about the quorum.
-  if (statuses.size === 0) throw new Failure([...new Set(errors.values())].join("; "));
   const states = members.map((member): MemberState => {
     const id = member.id("ID").toString(16);
-    const [status, [url]] = [statuses.get(id), member.texts("clientURLs")];
-    const error = url
-      ? (errors.get(url) ?? `${url} leads to another member`)
-      : "it has never started";
-    const name = member.text("name") || id;
+    const status = statuses.get(id);
     const copyUrls = [...(instanceUrls.get(id)?.values() ?? [])].sort();
     return {
       id,
-      name,
+      name: member.text("name") || id,
       isLearner: member.flag("isLearner"),
-      ...(status ? { status } : { error }),
+      ...(status ? { status } : { error: errorAt(member.texts("clientURLs")[0]) }),
       ...(copyUrls.length > 1 && { copyUrls }),
     };
   });
@@ -164,6 +238,7 @@ function statusOf(
     appliedIndex: message.number("raftAppliedIndex"),
     errors: message.texts("errors"),
     recoveryMethod: /^quorlet_recovery_info\{method="([\w-]+)"\} 1$/m.exec(page?.text ?? "")?.[1],
+    isDrill: values.has("quorlet_drill_info"),
     slowedClients: slowedClientsOf(page?.text ?? ""),
     compactableRevision: revision > compacted ? revision : undefined,
     links: Object.fromEntries(peers.map((peer) => [peer, linkOf(values, id, peer)])),

@@ -7,7 +7,7 @@ import { exportBundle } from "../../setup/authorityBundle.ts";
 import { recordCluster } from "../../setup/autojoin/clusterRecord.ts";
 import { type Container, nextStep, stateOf } from "../../setup/autojoin/nextStep.ts";
 import { SharedDirectory } from "../../setup/autojoin/platform.ts";
-import { currentMembers, Resizer } from "../../setup/autojoin/resizer.ts";
+import { Resizer } from "../../setup/autojoin/resizer.ts";
 import { tokenSource } from "../../setup/autojoin/tokenSource.ts";
 import { checkNotMoved, discardRemoved } from "../../setup/autojoin/volume.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
@@ -45,10 +45,10 @@ export async function autojoinMember(local: LocalMember, line: SetupLine): Promi
   await group.coordination.listen(group.host, async (question) => {
     if (question === "state") return stateOf(local);
     if (!isPrepared) throw new Error("its member is not running");
-    if (question === "members") return currentMembers(local);
+    if (question === "members") return local.currentMembers();
     if (question === "authorities") return exportBundle(local);
     if (question !== "token") throw new Error("unknown request");
-    const listed = await currentMembers(local);
+    const listed = await local.currentMembers();
     await resizer.checkCluster(listed);
     return { ...listed, token: await currentToken() };
   });

@@ -64,7 +64,15 @@ export async function writeCredentials(
   if (mayChange) printWarning("a CA rotation is in progress: repeat this command afterwards");
   // If the member is stopped, the certificate is listed from its first use on, and only the member's
   // own URLs are known.
-  await local.request("credentials-record", { cert: pair.cert }).catch(() => {});
+  const recorded = await local
+    .request("credentials-record", { cert: pair.cert })
+    .catch(() => undefined);
+  if (recorded?.isUnknownUser === true) {
+    const when = recorded.isAuthEnabled === true ? "" : " once authentication is enabled";
+    printWarning(
+      `no user is named ${JSON.stringify(name)}, so the cluster rejects this certificate${when}: check the spelling, or run quorlet user add`,
+    );
+  }
   const urls = voterUrls(await local.request("members").catch(() => ({})), "clientUrls");
   const { clientUrls = [] } = await local.record();
   const variables = { ENDPOINTS: (urls.length > 0 ? urls : clientUrls).join(), ...files };

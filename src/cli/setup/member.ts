@@ -47,7 +47,7 @@ export async function joinMember(local: LocalMember, line: SetupLine): Promise<S
   const { settings } = line;
   const timeoutMs = lifetimeMs(settings, "join-timeout");
   const isRestart = (await local.actionFor("join")) === "restart";
-  const token = isRestart && line.operands.length === 0 ? optionalToken(line) : tokenOf(line);
+  const token = await joinTokenOf(local, line);
   if (!isRestart && settings.bool("force-new-cluster")) {
     throw usageError("--force-new-cluster requires a member that has already joined");
   }
@@ -57,15 +57,22 @@ export async function joinMember(local: LocalMember, line: SetupLine): Promise<S
   return { ...command, printNextSteps: () => printNextSteps(local, line, 0) };
 }
 
+export async function joinTokenOf(
+  local: LocalMember,
+  line: SetupLine,
+  warn = printWarning,
+): Promise<JoinToken | undefined> {
+  const isRestart = (await local.actionFor("join")) === "restart";
+  return isRestart && line.operands.length === 0 ? optionalToken(line, warn) : tokenOf(line);
+}
+
 /** A restart needs no token, and the token's file may have been deleted or emptied. */
-function optionalToken(line: SetupLine): JoinToken | undefined {
+function optionalToken(line: SetupLine, warn: typeof printWarning): JoinToken | undefined {
   if (!line.settings.isSet("token-file") && !process.env.QUORLET_JOIN_TOKEN) return undefined;
   try {
     return tokenOf(line);
   } catch (error) {
-    printWarning(
-      `restarting the existing member without a token: ${redactTokens(reasonOf(error))}`,
-    );
+    warn(`restarting the existing member without a token: ${redactTokens(reasonOf(error))}`);
     return undefined;
   }
 }

@@ -75,8 +75,14 @@ export class SecuredMember {
       throw error instanceof StartError ? error : DataDirError.from(local.pki.path, error);
     }
     this.#becomesVoter = !config.settings.placement.readReplica;
+    const drillClusterId = await local.drillClusterId();
     return {
-      enrollment: { directory: local.pki.path, subject, becomesVoter: this.#becomesVoter },
+      enrollment: {
+        directory: local.pki.path,
+        subject,
+        becomesVoter: this.#becomesVoter,
+        drillClusterId,
+      },
       settings: serverSettings(config.settings, {
         changePolicy: { addsLearnersWhileDegraded: true, requiresTls: true },
       }),
@@ -85,6 +91,7 @@ export class SecuredMember {
 
   /** The member has opened its data, so from now on an empty directory means that it was lost. */
   async onStarted(): Promise<void> {
+    if ((await this.#local.phase()) === "restored") await this.#local.update({ historyIds: [] });
     await markSecured(this.#local.dataDir);
     const { firstStart } = await this.#local.record();
     if (firstStart !== undefined) await this.#local.update({ firstStart: undefined });
@@ -96,6 +103,8 @@ export class SecuredMember {
     if ((await local.record()).hasServed !== true) await local.update({ hasServed: true });
     if (this.planned?.self.joined && (await hasDuplicateName(local))) await this.#withdraw();
     await publishPeerUrls(local, reporter);
+    // After a failure, the next start records it.
+    await local.recordHistory().catch(() => {});
     while (this.#becomesVoter) {
       const response = await local.request("members").catch(() => undefined);
       if (response?.isVoter === true) return;

@@ -9,6 +9,7 @@ import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
 import { reasonOf } from "../../server/enrollment/protocol.ts";
 import { LocalMember } from "../../setup/localMember.ts";
+import { checkJoin } from "../../setup/prepare.ts";
 import { checkRecovery } from "../../setup/prepareRecovery.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import { inheritOwner } from "../../storage/fileOwner.ts";
@@ -16,7 +17,7 @@ import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { printInfo, printReady } from "../serve/print.ts";
-import { initMember, joinMember, validateFlags } from "./member.ts";
+import { initMember, joinMember, joinTokenOf, validateFlags } from "./member.ts";
 import { initRecovery } from "./recoveryRequest.ts";
 import type { SetupLine } from "./setupLine.ts";
 
@@ -41,6 +42,7 @@ export async function setUpService(name: "init" | "join", line: SetupLine): Prom
   const recovery = name === "init" ? initRecovery(line) : undefined;
   const { member } = validateFlags(local, line);
   if (recovery) await checkRecovery(local, { request: recovery, member });
+  if (name === "join") await checkJoin(local, await joinTokenOf(local, line, () => {}));
   const recoveryNote = recovery ? `# Restored with --from-backup (${recovery.id}).\n` : "";
   // Provisioning tools repeat their commands, also after a disk is lost.
   const isRepeated = existsSync(dropIn) && readTextFile(dropIn).includes(recoveryNote);

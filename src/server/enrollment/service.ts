@@ -1,5 +1,6 @@
 // Authorizes and serves enrollment requests on a member that `init` or `join` created.
 
+import { X509Certificate } from "node:crypto";
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { remoteHostOf } from "../../base/addressOf.ts";
@@ -12,6 +13,7 @@ import type { Member } from "../../member/member.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { checkPeerUrls } from "../api/peerUrls.ts";
 import type { EnrollmentSettings } from "../host/control.ts";
+import { commonNameIn } from "../tls/remoteCertificate.ts";
 import { AttemptLimiter } from "./attemptLimiter.ts";
 import { JoinController } from "./joinController.ts";
 import { PkiDirectory } from "./pkiDirectory.ts";
@@ -149,7 +151,10 @@ export class EnrollmentService {
   }
 
   async #enroll(operation: string, body: Json, address: string): Promise<Json> {
-    if (operation === "ca") return { cert: this.#pki.read("peer-ca").cert };
+    if (operation === "ca") {
+      const clusterId = this.#member.service.clusterId.toString(16);
+      return { cert: this.#pki.read("peer-ca").cert, clusterId };
+    }
     if (operation !== "resolve" && operation !== "join") {
       throw new EnrollmentError(Status.denied, "this operation requires a peer certificate");
     }
@@ -252,9 +257,13 @@ export class EnrollmentService {
 
   async #administerTrust(operation: string, body: Json): Promise<Json> {
     switch (operation) {
-      case "credentials-record":
-        await this.#trustController.record(textField(body, "cert"));
-        return {};
+      case "credentials-record": {
+        const certificate = new X509Certificate(textField(body, "cert"));
+        await this.#trustController.record(certificate);
+        const { users, isEnabled } = this.#member.service.auth;
+        const isUnknownUser = users.size > 0 && !users.has(commonNameIn(certificate) ?? "");
+        return { isUnknownUser, isAuthEnabled: isEnabled };
+      }
       case "credentials-list": {
         await this.#exchange.withMajority();
         await this.#trust.merge();

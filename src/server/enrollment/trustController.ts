@@ -1,5 +1,5 @@
 // Revokes client certificates and rotates the CAs, on behalf of the commands on this host.
-import { randomUUID, X509Certificate } from "node:crypto";
+import { randomUUID, type X509Certificate } from "node:crypto";
 import type { MemberId } from "../../base/brand.ts";
 import type { MemberService } from "../../member/service.ts";
 import { issueCertificate } from "../tls/issue.ts";
@@ -53,9 +53,9 @@ export class TrustController {
   }
 
   /** Needs no quorum, because issuing a certificate does not. */
-  async record(certificate: string): Promise<void> {
+  async record(certificate: X509Certificate): Promise<void> {
     const { store, exchange } = this.#parts;
-    store.record(new X509Certificate(certificate));
+    store.record(certificate);
     await store.merge();
     void exchange.until(() => true);
   }

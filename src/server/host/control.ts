@@ -33,6 +33,8 @@ export interface EnrollmentSettings {
   readonly subject: MemberSubject;
   /** Whether a learner requests its own promotion. */
   readonly becomesVoter: boolean;
+  /** The cluster that `--from-backup --drill` created in this directory, in hexadecimal. */
+  readonly drillClusterId?: string | undefined;
 }
 
 /** How a member connects with those in other processes. */

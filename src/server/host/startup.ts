@@ -324,6 +324,7 @@ function serve(
   const pages = host.pages.open(member, member.id, {
     settings,
     peerInstances: () => host.peers.instances.recent,
+    isDrill: host.data.mesh?.enrollment?.drillClusterId === host.data.clusterId.toString(16),
   });
   const site = (listeners?.ui ?? "off") === "off" ? undefined : dashboard;
   const frontend = {

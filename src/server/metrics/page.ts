@@ -48,6 +48,7 @@ export interface MetricsSources {
   readonly settings: ServerSettings;
   readonly peerInstances: () => readonly PeerInstance[];
   readonly peerCertFile: string | undefined;
+  readonly isDrill?: boolean;
   readonly id: MemberId;
   /** Version of etcd whose API this release implements, such as "3.5.30". */
   readonly etcdVersion: string;
@@ -84,6 +85,8 @@ export class MetricsPage {
     writeDefrag(text, numbers);
     writeOperations(text, numbers);
     writeRecovery(text, numbers);
+    if (this.#sources.isDrill)
+      text.gauge("quorlet_drill_info", "Present if this member was restored with --drill.", 1);
     writeLeader(text, numbers);
     writeConstants(text);
     writeHost(text, this.#sources.peerCertFile);

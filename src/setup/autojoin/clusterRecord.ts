@@ -1,26 +1,7 @@
 // What the platform records about the cluster, outside the members' volumes: which cluster serves
 // here, and which recovery flags have been used (docs/guide/containers.md).
-import type { Json } from "../../server/enrollment/protocol.ts";
+import { type ClusterIds, idsText } from "../clusterIds.ts";
 import type { Platform } from "./platform.ts";
-
-/** Both are hexadecimal. A copy of a volume has the same IDs as its original. */
-interface ClusterIds {
-  readonly clusterId: string;
-  /** Unknown until a member of this release has had a quorum. */
-  readonly historyId?: string | undefined;
-}
-
-/** @param listed the response to the operation `members`. */
-export const idsIn = ({ clusterId, historyId }: Json): ClusterIds => ({
-  clusterId: `${clusterId}`,
-  historyId: historyId?.toString(),
-});
-
-const idsText = ({ clusterId, historyId }: ClusterIds): string =>
-  `cluster ${clusterId}${historyId ? ` with history ${historyId}` : ""}`;
-
-export const differ = (a: ClusterIds, b: ClusterIds): boolean =>
-  a.clusterId !== b.clusterId || (a.historyId ?? b.historyId) !== (b.historyId ?? a.historyId);
 
 /** @returns undefined if no cluster has served, or a release before 0.5.0 recorded it without IDs. */
 export async function recordedCluster(platform: Platform): Promise<ClusterIds | undefined> {

@@ -3,10 +3,11 @@
 import { type Json, reasonOf, textField } from "../../server/enrollment/protocol.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import type { DataMarker } from "../../storage/directory/markerFile.ts";
+import { differ } from "../clusterIds.ts";
 import type { LocalMember } from "../localMember.ts";
 import type { RecoveryRequest } from "../prepareRecovery.ts";
 import type { Reporter } from "../reporter.ts";
-import { differ, OtherClusterError, recordedCluster } from "./clusterRecord.ts";
+import { OtherClusterError, recordedCluster } from "./clusterRecord.ts";
 import type { Group } from "./group.ts";
 
 export interface Container {

@@ -3,15 +3,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Json, reasonOf } from "../../server/enrollment/protocol.ts";
 import { inspectDataDir } from "../../storage/directory/dataDir.ts";
+import { differ, idsIn } from "../clusterIds.ts";
 import type { LocalMember } from "../localMember.ts";
 import type { Reporter } from "../reporter.ts";
-import {
-  differ,
-  idsIn,
-  OtherClusterError,
-  recordCluster,
-  recordedCluster,
-} from "./clusterRecord.ts";
+import { OtherClusterError, recordCluster, recordedCluster } from "./clusterRecord.ts";
 import type { Group } from "./group.ts";
 import type { Container } from "./nextStep.ts";
 
@@ -20,13 +15,6 @@ const checkIntervalMs = 5_000;
 /** The grace periods of the chart and the Compose file are longer. */
 const leaveMsMax = 30_000;
 const leaveRetryMs = 500;
-
-/** @returns the member list, with every change that was committed before the call. */
-export async function currentMembers(local: LocalMember): Promise<Json> {
-  // Unlike `health`, this request needs a quorum but succeeds during an alarm.
-  await local.request("token-list");
-  return local.request("members");
-}
 
 export class Resizer {
   readonly #local: LocalMember;
@@ -68,7 +56,7 @@ export class Resizer {
   async checkCluster(listed: Json): Promise<void> {
     const [local, { platform, ordinal }] = [this.#local, this.#group];
     // Without a quorum, a member that is catching up may report an earlier history.
-    this.#historyId ??= await currentMembers(local).then(
+    this.#historyId ??= await local.currentMembers().then(
       ({ historyId }) => historyId?.toString(),
       () => undefined,
     );

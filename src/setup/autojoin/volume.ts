@@ -4,7 +4,7 @@ import path from "node:path";
 import { StartError } from "../../base/startError.ts";
 import type { Json } from "../../server/enrollment/protocol.ts";
 import { inspectDataDir, nestedName } from "../../storage/directory/dataDir.ts";
-import { differ, idsIn } from "./clusterRecord.ts";
+import { differ, idsIn } from "../clusterIds.ts";
 import type { Container } from "./nextStep.ts";
 
 /**

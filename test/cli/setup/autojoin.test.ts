@@ -12,7 +12,7 @@ import { runSetup } from "../../../src/cli/setup/run.ts";
 import { parseSetupLine } from "../../../src/cli/setup/setupLine.ts";
 import { fieldsOf, listOf } from "../../../src/server/enrollment/protocol.ts";
 import { Coordination } from "../../../src/setup/autojoin/coordination.ts";
-import { currentMembers, Resizer } from "../../../src/setup/autojoin/resizer.ts";
+import { Resizer } from "../../../src/setup/autojoin/resizer.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
 import { ready, SetupHost, succeeds, timeoutMs } from "../../support/setupHost.ts";
 
@@ -31,7 +31,7 @@ const prints = (child: Child, pattern: RegExp): Promise<unknown> =>
   child.line({ pattern, timeoutMs });
 
 async function membership(): Promise<{ clusterId: unknown; names: unknown[] }> {
-  const { clusterId, members } = await currentMembers(new LocalMember(hosts[0].dataDir));
+  const { clusterId, members } = await new LocalMember(hosts[0].dataDir).currentMembers();
   const voters = listOf(members).map(fieldsOf);
   return { clusterId, names: voters.map((one) => !one.isLearner && one.name).sort() };
 }

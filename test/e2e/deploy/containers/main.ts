@@ -8,7 +8,6 @@ import { generateIdentity } from "age-encryption";
 import type { Child } from "../../../../bench/harness/child.ts";
 import { fieldsOf, listOf } from "../../../../src/server/enrollment/protocol.ts";
 import { Phase } from "../../../../src/server/enrollment/trustState.ts";
-import { currentMembers } from "../../../../src/setup/autojoin/resizer.ts";
 import { LocalMember } from "../../../../src/setup/localMember.ts";
 import { exportedVariables, succeeds } from "../../../support/setupHost.ts";
 import {
@@ -83,7 +82,7 @@ function memberIn(dataDir: string): LocalMember {
 }
 
 async function hasVoters(dataDir: string, count: number): Promise<boolean> {
-  const members = listOf((await currentMembers(memberIn(dataDir))).members).map(fieldsOf);
+  const members = listOf((await memberIn(dataDir).currentMembers()).members).map(fieldsOf);
   return members.length === count && members.every((member) => !member.isLearner);
 }
 

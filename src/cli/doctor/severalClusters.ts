@@ -1,0 +1,47 @@
+// The report for endpoints that lead to several clusters. It omits all other problems, because their
+// remedies, such as replacing an unreachable member, would damage the cluster that is wanted.
+import { escapeControls } from "../../base/controlCharacters.ts";
+import { idsText } from "../../setup/clusterIds.ts";
+import { wrap } from "../flags/helpLayout.ts";
+import type { Report } from "../output/report.ts";
+import type { Problem } from "./comparison.ts";
+import { diagnose, isDrill } from "./diagnosis.ts";
+import { memberTable, problemLines } from "./report.ts";
+import type { SurveyedCluster } from "./survey.ts";
+
+export function diagnoseSeveral(clusters: readonly SurveyedCluster[]): {
+  readonly report: Report;
+  readonly problems: readonly Problem[];
+} {
+  const problems = [
+    {
+      problem: `The endpoints lead to ${clusters.length} different clusters, which do not share their writes.`,
+      remedy:
+        "If you have listed an endpoint of an unrelated cluster, correct --endpoints. Otherwise, some members were restored, emptied or started with --force-new-cluster without the others. Save a snapshot of each cluster, and stop the one whose data you do not want. Then empty its data directories, and add its hosts to the other cluster.",
+    },
+  ];
+  const all = clusters.map((cluster) => {
+    const { failuresTolerated } = diagnose(cluster.members);
+    return { ...cluster, failuresTolerated };
+  });
+  const { members = [], failuresTolerated = -1 } = all[0] ?? {};
+  const report = {
+    simple: () => [...all.flatMap(clusterLines).slice(1), ...problemLines(problems, [])],
+    json: () => ({ members, failuresTolerated, clusters: all, problems, notes: [] }),
+  };
+  return { report, problems };
+}
+
+function clusterLines(
+  cluster: SurveyedCluster & { readonly failuresTolerated: number },
+): readonly string[] {
+  const { members, urls, failuresTolerated } = cluster;
+  const [method] = members.flatMap(({ status }) => status?.recoveryMethod ?? []);
+  const origin = isDrill(members) ? "a drill" : method === "restore" ? "a restore" : `--${method}`;
+  const sentences = [
+    `At ${urls.join(", ")}: ${idsText(cluster)}.`,
+    ...(method === undefined ? [] : [`It began with ${origin}.`]),
+    ...(members.length === 0 ? [] : [`It has ${failuresTolerated < 0 ? "no" : "a"} quorum.`]),
+  ];
+  return ["", wrap(escapeControls(sentences.join(" ")), 0), "", ...memberTable(members)];
+}

@@ -1,0 +1,21 @@
+// The two IDs that identify a cluster. A restore changes both, and --force-new-cluster the second.
+import type { Json } from "../server/enrollment/protocol.ts";
+
+/** Both are hexadecimal. A copy of a data directory has the same IDs as its original. */
+export interface ClusterIds {
+  readonly clusterId: string;
+  /** Unknown until a member of release 0.5.0 or later has had a quorum. */
+  readonly historyId?: string | undefined;
+}
+
+/** @param listed the response to the operation `members`. */
+export const idsIn = ({ clusterId, historyId }: Json): ClusterIds => ({
+  clusterId: `${clusterId}`,
+  historyId: historyId?.toString(),
+});
+
+export const idsText = ({ clusterId, historyId }: ClusterIds): string =>
+  `cluster ${clusterId}${historyId ? ` with history ${historyId}` : ""}`;
+
+export const differ = (a: ClusterIds, b: ClusterIds): boolean =>
+  a.clusterId !== b.clusterId || (a.historyId ?? b.historyId) !== (b.historyId ?? a.historyId);

@@ -1,0 +1,86 @@
+// Checks that a data directory which already has a member belongs to the cluster of a join token.
+// The CA cannot decide this, because restores and drills keep it (docs/internals/enrollment.md).
+import { StartError } from "../base/startError.ts";
+import { fieldsOf, type Json, listOf } from "../server/enrollment/protocol.ts";
+import { hashOf, parseRecords, TokenStore } from "../server/enrollment/tokenStore.ts";
+import { type ClusterIds, idsIn, idsText } from "./clusterIds.ts";
+import type { JoinToken } from "./joinToken.ts";
+import type { LocalMember } from "./localMember.ts";
+import { send } from "./request.ts";
+
+/** A restart must not wait long for members that are down. */
+const responseMsMax = 3_000;
+
+interface Owner {
+  readonly clusterId: string;
+  readonly memberId: string | undefined;
+  /** Empty if they are unknown. */
+  readonly historyIds: readonly string[];
+}
+
+/** What the member at one of the token's URLs reports. */
+interface Report {
+  readonly ids: ClusterIds;
+  readonly listsOwner: boolean;
+  readonly hasToken: boolean;
+}
+
+/**
+ * Changes nothing, and needs no other member.
+ * @throws {StartError} if the directory has the data of another cluster.
+ */
+export async function checkTokenCluster(local: LocalMember, token: JoinToken): Promise<void> {
+  if (!local.pki.hasHadAuthority(token.fingerprint)) throw mismatch(local, "their CAs differ");
+  const owner = await ownerOf(local);
+  if (owner === undefined) return;
+  const { cluster } = token;
+  const isOther = cluster !== undefined && !mayBelongTo(owner, cluster);
+  const isKnown = new TokenStore(local.pki.file("tokens.json")).find(token.secret) !== undefined;
+  const isIdentified = cluster?.historyId !== undefined && owner.historyIds.length > 0;
+  if (!isOther && (isKnown || isIdentified)) return;
+
+  const asked = token.urls.map((url) => reportOf(url, { local, token, owner }).catch(() => []));
+  const reports = (await Promise.all(asked)).flat();
+  if (reports.some(({ listsOwner }) => listsOwner)) return;
+  const other = isOther ? cluster : reports.find(({ hasToken }) => hasToken)?.ids;
+  if (other === undefined) return;
+  const own = idsText({ clusterId: owner.clusterId, historyId: owner.historyIds.at(-1) });
+  throw mismatch(local, `it has a member of ${own}, and the token is for ${idsText(other)}`);
+}
+
+const mismatch = ({ dataDir }: LocalMember, reason: string): StartError =>
+  new StartError(
+    `${dataDir} belongs to a different cluster than the token: ${reason}. To join the token's cluster, stop this member, empty the directory by moving all of its contents elsewhere, and repeat the command. If the token is obsolete, restart this member without it`,
+  );
+
+async function ownerOf(local: LocalMember): Promise<Owner | undefined> {
+  const found = await local.inspect();
+  if (found.kind !== "ours") return undefined;
+  const { clusterId, members } = found.marker;
+  // Until restored data has been started, the record describes the data that it replaced.
+  const { historyIds = [] } = (await local.phase()) === "restored" ? {} : await local.record();
+  return { clusterId: clusterId.toString(16), memberId: members[0]?.id.toString(16), historyIds };
+}
+
+const mayBelongTo = (owner: Owner, { clusterId, historyId }: ClusterIds): boolean =>
+  clusterId === owner.clusterId &&
+  (!historyId || owner.historyIds.length === 0 || owner.historyIds.includes(historyId));
+
+async function reportOf(
+  url: string,
+  { local, token, owner }: { local: LocalMember; token: JoinToken; owner: Owner },
+): Promise<Report> {
+  const target = { ...local.target(url), timeoutMs: responseMsMax };
+  const listsOwner = (listed: Json): boolean =>
+    mayBelongTo(owner, idsIn(listed)) &&
+    listOf(listed.members).some((member) => fieldsOf(member).id === owner.memberId);
+  let listed = await send(target, "members");
+  let hasToken = false;
+  if (!listsOwner(listed)) {
+    // This needs a quorum, so the member list that follows it is current.
+    const records = parseRecords((await send(target, "token-list")).tokens) ?? [];
+    hasToken = records.some(({ hash }) => hash === hashOf(token.secret));
+    listed = await send(target, "members");
+  }
+  return { ids: idsIn(listed), listsOwner: listsOwner(listed), hasToken };
+}
