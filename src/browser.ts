@@ -25,14 +25,16 @@ export type {
 } from "./client/connection/channel.ts";
 export type { WaitOptions } from "./client/connection/retry.ts";
 export type { SocketOptions as ConnectOptions } from "./client/connection/socketChannel.ts";
-export type { FollowBatch, FollowOptions, PageOptions } from "./client/follow.ts";
+export type { FollowBatch, FollowOptions } from "./client/follow.ts";
 export type { HelperOptions } from "./client/helpers/backgroundTask.ts";
 export type { LeaderLoop, LeaderTerm, LeadOptions } from "./client/helpers/leaderLoop.ts";
-export type { LiveView, ViewChange, ViewEvents, ViewOptions } from "./client/helpers/liveView.ts";
+export type { LiveView, ViewEvents, ViewOptions } from "./client/helpers/liveView.ts";
 export type { RegisterOptions, Registration } from "./client/helpers/registration.ts";
+export type { ViewChange } from "./client/helpers/viewContents.ts";
 export type { HistoryEvent, HistoryOptions } from "./client/history.ts";
 export type { Alarm, HashResult, Maintenance } from "./client/maintenance.ts";
 export type { ObservedCall, Span, Tracer } from "./client/observe.ts";
+export type { PageOptions } from "./client/pages.ts";
 export type {
   Bytes,
   DeleteOptions,

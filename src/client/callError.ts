@@ -6,6 +6,7 @@ import {
   isOutcomeUnknown,
   StatusCode,
 } from "../base/errors.ts";
+import { isFromProxy, mayHaveForwarded } from "./connection/proxyErrors.ts";
 
 /**
  * The reasons that a program may handle differently: its own signal, its own `close`, its own
@@ -66,6 +67,14 @@ export const deadlineExceeded = (maybeApplied = false): CallError =>
     maybeApplied,
   });
 
+/** The same error for a write of which an earlier attempt may have taken effect. */
+export function asMaybeApplied(error: unknown): unknown {
+  if (!(error instanceof CallError) || error.maybeApplied) return error;
+  const { code, message, reason, operation, cause, stack } = error;
+  const details = { reason, operation, cause, maybeApplied: true };
+  return Object.assign(new CallError(code, message, details), { stack });
+}
+
 export const isClosed = (error: unknown): boolean =>
   error instanceof CallError && error.reason === "closed";
 
@@ -86,7 +95,8 @@ export function explained(
   const isOwn = error instanceof CallError;
   const detailed = new CallError(error.code, error.message, {
     reason: isOwn ? error.reason : reasonOf(error),
-    maybeApplied: isWrite && (isOwn ? error.maybeApplied : isOutcomeUnknown(error)),
+    maybeApplied:
+      isWrite && (isOwn ? error.maybeApplied : isOutcomeUnknown(error) || mayHaveForwarded(error)),
     operation,
     cause: error.cause,
   });
@@ -100,6 +110,7 @@ function reasonOf({ code, message }: EtcdError): FailureReason {
   if (code === StatusCode.unavailable || message === errTooManyRequests.message) {
     return "unavailable";
   }
+  if (isFromProxy({ code, message })) return "unavailable";
   if (code === StatusCode.deadlineExceeded) return "deadline";
   if (code === StatusCode.canceled) return "aborted";
   return message.startsWith(errCompacted.message) ? "compacted" : "refused";

@@ -9,8 +9,9 @@ import { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
 import type { CallOptions, Channel, ConnectionEvent } from "./connection/channel.ts";
 import { retryWithin, withTimeout } from "./connection/retry.ts";
 import { CoordinationClient } from "./coordinationClient.ts";
+import { CleanupTimeout } from "./helpers/cleanupTimeout.ts";
 import type { ClientParts } from "./keyClient.ts";
-import { allKeys, type KeyScope } from "./keyScope.ts";
+import { allKeys } from "./keyScope.ts";
 import { Maintenance } from "./maintenance.ts";
 import { describe } from "./numbers.ts";
 import { callOptions } from "./options.ts";
@@ -41,9 +42,7 @@ import { WatchPool } from "./watchPool.ts";
  */
 export class Client extends CoordinationClient implements Disposable {
   readonly #channel: Channel;
-  readonly #watches: WatchPool;
-  readonly #leases: LeaseKeeper;
-  readonly #scope: KeyScope;
+  readonly #parts: ClientParts;
   /** Calls for operators: members, alarms, defragmentation, snapshots. */
   readonly maintenance: Maintenance;
 
@@ -55,9 +54,7 @@ export class Client extends CoordinationClient implements Disposable {
   constructor(channel: Channel, parts: ClientParts = partsOf(channel)) {
     super(channel, parts);
     this.#channel = channel;
-    this.#watches = parts.watches;
-    this.#leases = parts.leases;
-    this.#scope = parts.scope;
+    this.#parts = parts;
     this.maintenance = new Maintenance(channel);
   }
 
@@ -69,9 +66,8 @@ export class Client extends CoordinationClient implements Disposable {
    */
   namespace(prefix: Bytes): Client {
     return new Client(this.#channel, {
-      watches: this.#watches,
-      leases: this.#leases,
-      scope: this.#scope.within(toBytes(prefix, "prefix")),
+      ...this.#parts,
+      scope: this.#parts.scope.within(toBytes(prefix, "prefix")),
     });
   }
 
@@ -106,12 +102,12 @@ export class Client extends CoordinationClient implements Disposable {
    */
   async usage(prefix: Bytes = "", options: UsageOptions = {}): Promise<UsageResult> {
     warnUnknownOptions("client.usage", options, usageOptions);
-    const request = usageRequest(this.#scope.key(toBytes(prefix, "prefix")), options);
+    const request = usageRequest(this.#parts.scope.key(toBytes(prefix, "prefix")), options);
     const report = await withTimeout(options, async (wait) => {
       const counted = await retryWithin(wait, () => requestUsage(this.#channel, request, wait));
       return counted ?? (await countUsage(new Client(this.#channel), request, wait));
     });
-    return toUsageResult(report, this.#scope.key(emptyBytes).length);
+    return toUsageResult(report, this.#parts.scope.key(emptyBytes).length);
   }
 
   /**
@@ -153,8 +149,8 @@ export class Client extends CoordinationClient implements Disposable {
    * client.close();
    */
   close(): void {
-    this.#watches.close();
-    this.#leases.close();
+    this.#parts.watches.close();
+    this.#parts.leases.close();
     this.#channel.close();
   }
 
@@ -166,5 +162,6 @@ export class Client extends CoordinationClient implements Disposable {
 const partsOf = (channel: Channel): ClientParts => ({
   watches: new WatchPool(channel),
   leases: new LeaseKeeper(channel),
+  cleanupTimeout: new CleanupTimeout(),
   scope: allKeys,
 });

@@ -19,6 +19,7 @@ import {
 } from "./concurrency/lock.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { type WaitOptions, withTimeout } from "./connection/retry.ts";
+import type { CleanupTimeout } from "./helpers/cleanupTimeout.ts";
 import type { HelperStore } from "./helpers/helperStore.ts";
 import { LiveView, type ViewOptions } from "./helpers/liveView.ts";
 import { type RegisterOptions, Registration } from "./helpers/registration.ts";
@@ -34,6 +35,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
   readonly #watches: WatchPool;
   readonly #leases: LeaseKeeper;
   readonly #scope: KeyScope;
+  readonly #cleanupTimeout: CleanupTimeout;
 
   /** @internal */
   constructor(channel: Channel, parts: ClientParts) {
@@ -41,6 +43,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
     this.#watches = parts.watches;
     this.#leases = parts.leases;
     this.#scope = parts.scope;
+    this.#cleanupTimeout = parts.cleanupTimeout;
   }
 
   /**
@@ -202,6 +205,7 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
 
   #helperStore(): HelperStore {
     return {
+      cleanupTimeout: this.#cleanupTimeout,
       fullKey: this.fullKey.bind(this),
       get: this.get.bind(this),
       getAll: this.getAll.bind(this),

@@ -3,13 +3,11 @@
 
 import { isCompacted } from "./callError.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
-import type { CallOptions } from "./connection/channel.ts";
-import { type IterationOptions, retryWithin } from "./connection/retry.ts";
-import { describe } from "./numbers.ts";
-import { callOptions, filterOptions, readOptions, waitOptions } from "./options.ts";
-import { type KeyRange, keyAfter, type RangeOptions, rangeOf } from "./requests.ts";
-import type { KeyValue, RangeResult } from "./results.ts";
-import type { TimeOptions } from "./times.ts";
+import type { IterationOptions } from "./connection/retry.ts";
+import { waitOptions } from "./options.ts";
+import { pagesOf } from "./pages.ts";
+import type { KeyRange } from "./requests.ts";
+import type { KeyValue } from "./results.ts";
 import type { OptionsOf } from "./unknownOptions.ts";
 import { CompactedError, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
 
@@ -31,46 +29,6 @@ export interface FollowBatch extends WatchBatch {
   readonly isSnapshot: boolean;
   /** @deprecated Use `isSnapshot`. */
   readonly isWhole: boolean;
-}
-
-export type PageOptions = Omit<RangeOptions, "limit" | "sortBy" | "order" | "countOnly"> &
-  TimeOptions &
-  CallOptions & { /** Pairs in a page. Default 1,000. */ readonly size?: number };
-
-export const pageOptions: OptionsOf<PageOptions> = {
-  size: true,
-  at: true,
-  ...readOptions,
-  ...filterOptions,
-  ...callOptions,
-};
-
-const pageSizeDefault = 1_000;
-
-/** Yields the pairs of a range, sorted by key. All pages show the revision of the first one. */
-export async function* pagesOf(
-  store: Pick<KeyStore, "getAll">,
-  range: KeyRange,
-  { size = pageSizeDefault, ...options }: PageOptions,
-): AsyncGenerator<RangeResult, void> {
-  if (!(Number.isSafeInteger(size) && size > 0)) {
-    throw new RangeError(`size must be a positive integer; received ${describe(size)}`);
-  }
-  const { rangeEnd, key } = rangeOf(range);
-  let { revision } = options;
-  let from = key;
-  for (;;) {
-    const pageRequest = { ...options, limit: size, ...(revision !== undefined && { revision }) };
-    const page = await retryWithin(options, (wait) =>
-      store.getAll({ key: from, rangeEnd }, { ...pageRequest, ...wait }),
-    );
-    yield page;
-    const last = page.pairs.at(-1);
-    if (!page.more || last === undefined) return;
-    revision ||= page.header.revision;
-    // Continue with the next possible key.
-    from = keyAfter(last.key);
-  }
 }
 
 export async function* followRange(
@@ -102,7 +60,8 @@ export async function* followRange(
   }
 }
 
-async function snapshotOf(
+/** Reads the whole range at one revision. */
+export async function snapshotOf(
   store: Pick<KeyStore, "getAll">,
   range: KeyRange,
   options: { readonly signal: AbortSignal } | undefined,

@@ -2,15 +2,8 @@ import { requestHistoryId } from "./clusterCalls.ts";
 import type { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { withItemTimeout, withTimeout } from "./connection/retry.ts";
-import {
-  type FollowBatch,
-  type FollowOptions,
-  followOptions,
-  followRange,
-  type PageOptions,
-  pageOptions,
-  pagesOf,
-} from "./follow.ts";
+import { type FollowBatch, type FollowOptions, followOptions, followRange } from "./follow.ts";
+import type { CleanupTimeout } from "./helpers/cleanupTimeout.ts";
 import { type HistoryEvent, type HistoryOptions, readHistory } from "./history.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { KvCalls } from "./kvCalls.ts";
@@ -25,6 +18,7 @@ import {
   updateOptions,
   watchOptions,
 } from "./options.ts";
+import { type PageOptions, pageOptions, pageSizeDefault, pagesOf } from "./pages.ts";
 import {
   type Bytes,
   type DeleteOptions,
@@ -53,6 +47,7 @@ type ReadOptions = RangeOptions & TimeOptions & CallOptions;
 export interface ClientParts {
   readonly watches: WatchPool;
   readonly leases: LeaseKeeper;
+  readonly cleanupTimeout: CleanupTimeout;
   readonly scope: KeyScope;
 }
 
@@ -183,7 +178,9 @@ export abstract class KeyClient {
   pages(range: KeyRange, options: PageOptions = {}): AsyncGenerator<RangeResult, void> {
     warnUnknownOptions("client.pages", options, pageOptions);
     const store = { getAll: this.#getAll.bind(this) };
-    return this.#times.iterate(options, (resolved) => pagesOf(store, range, resolved));
+    return this.#times.iterate(options, (resolved) =>
+      pagesOf(store, range, resolved, pageSizeDefault),
+    );
   }
 
   /**

@@ -7,17 +7,11 @@ import { Reader } from "../protocol/proto/reader.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { Channel } from "./connection/channel.ts";
-import {
-  Backoff,
-  type IterationOptions,
-  isTransient,
-  pause,
-  retryTransient,
-} from "./connection/retry.ts";
-import { pagesOf } from "./follow.ts";
+import { Backoff, type IterationOptions, isTransient, pause } from "./connection/retry.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { messagesOf } from "./messages.ts";
 import { readOptions, waitOptions } from "./options.ts";
+import { pagesOf } from "./pages.ts";
 import { type KeyRange, keyAfter, type RangeOptions, rangeOf, rangeRequest } from "./requests.ts";
 import { type KeyValue, parsed, toRangeResult } from "./results.ts";
 import type { TimeOptions } from "./times.ts";
@@ -36,7 +30,6 @@ interface ScanParts {
 
 export const scanOptions: OptionsOf<ScanOptions> = { ...readOptions, at: true, ...waitOptions };
 
-const firstPageSize = 1_000;
 /** Maximum number of unread bytes that the member may send. */
 const windowBytes = 4 << 20;
 
@@ -46,11 +39,9 @@ export async function* scanRange(
   options: ScanOptions,
 ): AsyncGenerator<KeyValue, void> {
   const { signal } = options;
-  const { rangeEnd, key } = rangeOf(range);
-  const first = await retryTransient(
-    () => parts.store.getAll({ key, rangeEnd }, { ...options, limit: firstPageSize }),
-    signal,
-  );
+  const { rangeEnd } = rangeOf(range);
+  const { value: first } = await pagesOf(parts.store, range, options).next();
+  if (!first) return;
   yield* first.pairs;
   let lastKey = first.pairs.at(-1)?.key;
   if (!first.more || lastKey === undefined) return;

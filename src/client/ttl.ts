@@ -47,9 +47,7 @@ export function writeWithTtl<T>(
     } catch (error) {
       // An error that is not a `CallError` is an invalid argument, or an invalid response to a write.
       const maybeApplied =
-        error instanceof CallError
-          ? error.maybeApplied || options.repeatable
-          : error instanceof EtcdError;
+        error instanceof CallError ? error.maybeApplied : error instanceof EtcdError;
       if (!maybeApplied) await discard();
       throw error;
     }

@@ -1,6 +1,6 @@
 // Makes one call. The error names the operation, and its stack contains the caller's line.
 import { copyBytes } from "../base/bytes.ts";
-import { CallError, explained } from "./callError.ts";
+import { asMaybeApplied, CallError, explained } from "./callError.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { Backoff, pause } from "./connection/retry.ts";
 import { timeoutMsOf } from "./numbers.ts";
@@ -43,6 +43,7 @@ async function tried(
   const kept = retryForMs > 0 ? copyBytes(message) : message;
   const endMs = retryForMs > 0 ? realTime.nowMs() + retryForMs : 0;
   const backoff = retryForMs > 0 ? new Backoff() : undefined;
+  let maybeApplied = false;
   for (;;) {
     try {
       return await channel.unary(info.path, kept, options);
@@ -51,7 +52,8 @@ async function tried(
       const failure = explained(error, { operation: describeCall(info), isWrite });
       const mayRepeat =
         backoff !== undefined && passes(failure, { repeatable }) && realTime.nowMs() < endMs;
-      if (!mayRepeat || signal?.aborted) throw failure;
+      if (!mayRepeat || signal?.aborted) throw maybeApplied ? asMaybeApplied(failure) : failure;
+      maybeApplied ||= failure instanceof CallError && failure.maybeApplied;
       await pause(backoff.failed(), signal);
     }
   }

@@ -15,9 +15,9 @@ import { emptyKeyCounts, UsageSummary } from "../protocol/usage/summary.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { Channel } from "./connection/channel.ts";
 import { errStreamEnded, type WaitOptions } from "./connection/retry.ts";
-import { pagesOf } from "./follow.ts";
 import { messagesOf } from "./messages.ts";
 import { waitOptions } from "./options.ts";
+import { pagesOf } from "./pages.ts";
 import { type Bytes, toBytes } from "./requests.ts";
 import type { OptionsOf } from "./unknownOptions.ts";
 

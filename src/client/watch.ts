@@ -14,6 +14,7 @@ import type { KeyScope } from "./keyScope.ts";
 import { boundOf, integerOf, oneOf, timeoutMsOf } from "./numbers.ts";
 import { timer } from "./platform.ts";
 import { type KeyRange, rangeOf } from "./requests.ts";
+import { onAbort } from "./signals.ts";
 import { batchBytes, toEvent, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
 
 export interface WatchOptions extends IterationOptions {
@@ -65,7 +66,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
   readonly #timeoutMs: number | undefined;
   readonly #scope: KeyScope;
   readonly #range: ReturnType<typeof rangeOf>;
-  readonly #onAbort: () => void;
+  readonly #stopListening: (() => void) | undefined;
   /** Last revision that is complete in the buffer or was read; undefined if it is not known yet. */
   #receivedRevision: number | undefined;
   #read = 0;
@@ -99,10 +100,10 @@ export class Watch implements AsyncIterable<WatchEvent> {
     );
     const { signal, timeoutMs } = options;
     this.#timeoutMs = timeoutMs === undefined ? undefined : timeoutMsOf(timeoutMs);
-    this.#onAbort = () => this.#end(callAborted(signal), { drop: true });
-    if (signal?.aborted) this.#end(callAborted(signal), { drop: true });
+    const abort = (): void => this.#end(callAborted(signal), { drop: true });
+    if (signal?.aborted) abort();
     else {
-      signal?.addEventListener("abort", this.#onAbort, { once: true });
+      this.#stopListening = onAbort(signal, abort);
       host.begin(this);
     }
   }
@@ -311,7 +312,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
     if (this.#over) return;
     this.#over = true;
     this.#endReason = error;
-    this.#options.signal?.removeEventListener("abort", this.#onAbort);
+    this.#stopListening?.();
     this.#host.leave(this);
     const [first, ...rest] = this.#waiters.splice(0);
     if (error === undefined || first === undefined) this.#failure = error;

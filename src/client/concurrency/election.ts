@@ -11,6 +11,7 @@ import {
   type WaitOptions,
   withItemTimeout,
 } from "../connection/retry.ts";
+import type { HelperStore } from "../helpers/helperStore.ts";
 import { LeaderLoop, type LeaderTerm, type LeadOptions } from "../helpers/leaderLoop.ts";
 import { callOptions, onlyCallOptions, waitOptions } from "../options.ts";
 import { type Bytes, toBytes } from "../requests.ts";
@@ -30,13 +31,13 @@ const errNotElected = new EtcdError(StatusCode.failedPrecondition, "election: no
 export class Election {
   readonly #client: KeyStore;
   readonly #name: Bytes;
-  readonly #helperStore: KeyStore;
+  readonly #helperStore: HelperStore;
 
   /**
    * @param helperStore the same client for leader loops, whose watches do not resume.
    * @internal
    */
-  constructor(client: KeyStore, name: Bytes, helperStore: KeyStore = client) {
+  constructor(client: KeyStore, name: Bytes, helperStore: HelperStore) {
     this.#client = client;
     this.#name = name;
     this.#helperStore = helperStore;
@@ -55,16 +56,16 @@ export class Election {
   }
 
   /**
-   * Calls `run` whenever this client becomes the leader. When `run` returns, or ends because its
-   * signal has aborted, the client resigns and campaigns again. Any other error of `run` ends the
-   * loop and rejects `done`.
+   * Calls `run` whenever this client becomes the leader. When `run` returns, or fails after its
+   * signal has aborted, the client resigns and campaigns again. An error before that ends the loop
+   * and rejects `done`.
    * @example
    * await using loop = client.election("scheduler").lead("host-1", ({ signal }) => runJobs(signal));
    * await loop.done;
    */
   lead(value: Bytes, run: (term: LeaderTerm) => unknown, options: LeadOptions = {}): LeaderLoop {
     const store = this.#helperStore;
-    const election = new Election(store, toBytes(this.#name, "name"));
+    const election = new Election(store, toBytes(this.#name, "name"), store);
     return new LeaderLoop({ store, election, value, run }, options);
   }
 

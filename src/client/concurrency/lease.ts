@@ -13,7 +13,7 @@ export interface LeaseOptions {
   readonly id?: bigint;
   /** Limits the wait for the lease, including retries. */
   readonly timeoutMs?: number;
-  /** Cancels the request for the lease, not the lease itself. */
+  /** Limits only the wait for the lease. Unlike a helper's signal, it does not end the lease. */
   readonly signal?: AbortSignal;
 }
 
@@ -30,6 +30,8 @@ export interface TimeToLive {
 export interface LeaseHost {
   /** Stops keeping the lease alive, so that it expires. */
   stopKeepAlive(lease: Lease): void;
+  /** Reports the loss of an expired lease now. The timer is late if the event loop was blocked. */
+  checkDeadline(lease: Lease): void;
   /** Succeeds even if the lease no longer exists. */
   revoke(lease: Lease, options: CallOptions): Promise<void>;
   timeToLive(id: LeaseId, options: { readonly keys: boolean } & CallOptions): Promise<TimeToLive>;
@@ -86,6 +88,7 @@ export class Lease implements AsyncDisposable {
    * `revoke`.
    */
   get lost(): AbortSignal {
+    this.#host.checkDeadline(this);
     return this.#lost.signal;
   }
 

@@ -15,13 +15,7 @@ import { Malformed } from "../../protocol/proto/reader.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { clientClosed } from "../callError.ts";
 import type { CallOptions, Channel, ClientStream } from "../connection/channel.ts";
-import {
-  Backoff,
-  errStreamEnded,
-  isTransient,
-  retryTransient,
-  retryWithin,
-} from "../connection/retry.ts";
+import { Backoff, errStreamEnded, retryTransient, retryWithin } from "../connection/retry.ts";
 import { timerMsMax, ttlSecOf } from "../numbers.ts";
 import { quietTimer, realTime, timer } from "../platform.ts";
 import { leaseIdOf } from "../requests.ts";
@@ -129,6 +123,11 @@ export class LeaseKeeper implements LeaseHost {
     this.#arm();
   }
 
+  checkDeadline(lease: Lease): void {
+    if (lease.deadlineMs > realTime.nowMs()) return;
+    if (this.#leases.get(lease.id) === lease || this.#releasedLeases.has(lease)) this.#lose(lease);
+  }
+
   async revoke(lease: Lease, options: CallOptions): Promise<void> {
     this.stopKeepAlive(lease);
     await this.revokeId(lease.id, options);
@@ -209,8 +208,8 @@ export class LeaseKeeper implements LeaseHost {
       onMessage: (message: Uint8Array) => {
         if (isCurrent()) this.#onResponse(message);
       },
-      onEnd: (error: EtcdError | undefined) => {
-        if (isCurrent()) this.#onEnd(error ?? errStreamEnded);
+      onEnd: () => {
+        if (isCurrent()) this.#onEnd();
       },
     };
     stream = this.#channel.stream(keepAlivePath, reader, { followsLeader: true });
@@ -234,17 +233,13 @@ export class LeaseKeeper implements LeaseHost {
     }
   }
 
-  #onEnd(error: EtcdError): void {
+  #onEnd(): void {
     this.#stream = undefined;
     if (this.#channel.closed) {
       this.close();
       return;
     }
-    if (!isTransient(error)) {
-      // The leases cannot be kept alive, but they are lost only when they expire.
-      this.#reopenMs = Number.POSITIVE_INFINITY;
-      return;
-    }
+    // Even a rejected stream is opened again: giving up would lose the leases for certain.
     const nowMs = realTime.nowMs();
     this.#reopenMs = nowMs + this.#backoff.failed();
     // Keep-alives may be lost with the stream, so send them again at once.

@@ -7,11 +7,12 @@ import { pause, type WaitOptions, withTimeout } from "../connection/retry.ts";
 import { describe } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import { type Bytes, quoteKey, toBytes } from "../requests.ts";
+import { anyOf } from "../signals.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
 import { Ownership } from "./ownership.ts";
-import { anyOf, awaitFirst, isFirst, isLeaseGone, type QueueWait, reasonOf } from "./queue.ts";
+import { awaitFirst, isFirst, isLeaseGone, type QueueWait, reasonOf } from "./queue.ts";
 import { QueueKey } from "./queueKey.ts";
 
 /**

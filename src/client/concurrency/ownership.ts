@@ -34,6 +34,8 @@ export class Ownership implements LeaseDependent {
   }
 
   get lost(): AbortSignal {
+    // Reading the signal of the lease compares its deadline with the clock.
+    void this.lease.lost;
     return this.#lost.signal;
   }
 

@@ -87,27 +87,6 @@ async function untilDeleted(
 }
 
 /**
- * A signal that is aborted with the first of the given ones. `dispose` removes the listeners from
- * them.
- */
-export function anyOf(signals: readonly (AbortSignal | undefined)[]): {
-  readonly signal: AbortSignal;
-  dispose(): void;
-} {
-  const controller = new AbortController();
-  const given = signals.filter((signal) => signal !== undefined);
-  const onAbort = (): void => controller.abort(given.find(({ aborted }) => aborted)?.reason);
-  for (const signal of given) signal.addEventListener("abort", onAbort, { once: true });
-  if (given.some(({ aborted }) => aborted)) onAbort();
-  return {
-    signal: controller.signal,
-    dispose: () => {
-      for (const signal of given) signal.removeEventListener("abort", onAbort);
-    },
-  };
-}
-
-/**
  * The error for a caller whose wait was ended: the reason why the lease was lost, or the original
  * error.
  */

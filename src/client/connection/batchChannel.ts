@@ -18,6 +18,7 @@ import { CallError, callAborted, clientClosed, deadlineExceeded } from "../callE
 import { boundOf, timeoutMsOf } from "../numbers.ts";
 import type { Tracer } from "../observe.ts";
 import { afterTurn, quietTimer, realTime } from "../platform.ts";
+import { onAbort } from "../signals.ts";
 import type { BatchStream } from "./batchStream.ts";
 import type {
   CallOptions,
@@ -273,14 +274,13 @@ export class BatchChannel implements Channel {
     this.#streamCount++;
     this.#pool.armCheck();
     const { signal } = options;
-    const onAbort = (): void => {
+    const stopListening = onAbort(signal, () => {
       stream.cancel();
       reader.onEnd(callAborted(signal));
-    };
-    signal?.addEventListener("abort", onAbort, { once: true });
+    });
     stream.onFinished = () => {
       this.#streamCount--;
-      signal?.removeEventListener("abort", onAbort);
+      stopListening();
     };
     return stream;
   }
@@ -399,7 +399,8 @@ export class BatchChannel implements Channel {
 
   /** An unhealthy member now has a lower rank, so a read is retried on another one. */
   #onFailure(call: PendingCall, error: EtcdError): void {
-    const isElsewhere = isMemberFault(error) && this.#pool.connections.size > 1;
+    const isElsewhere =
+      isMemberFault(error, this.#paths[call.method]) && this.#pool.connections.size > 1;
     if (isElsewhere && this.#mayRepeat(call)) this.#send(call, call.repeat);
     else this.#fail(call, error);
   }
@@ -437,15 +438,16 @@ export class BatchChannel implements Channel {
   }
 
   #watchSignal(call: PendingCall, signal: AbortSignal): void {
-    const onAbort = (): void => this.#abandon(call, callAborted(signal, call.attempts > 0));
-    signal.addEventListener("abort", onAbort, { once: true });
+    const stopListening = onAbort(signal, () =>
+      this.#abandon(call, callAborted(signal, call.attempts > 0)),
+    );
     const { resolve, reject } = call;
     call.resolve = (response) => {
-      signal.removeEventListener("abort", onAbort);
+      stopListening();
       resolve(response);
     };
     call.reject = (error) => {
-      signal.removeEventListener("abort", onAbort);
+      stopListening();
       reject(error);
     };
   }

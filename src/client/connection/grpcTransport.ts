@@ -14,6 +14,7 @@ import type { FieldPair } from "../../protocol/http2/responseBlocks.ts";
 import { connectTimeoutMessage, type DialOptions, dial } from "../../protocol/net/dial.ts";
 import { quietTimer, realTime } from "../platform.ts";
 import { framed, MessageCollector } from "./grpcMessages.ts";
+import { proxyFailure } from "./proxyErrors.ts";
 import {
   handshakeMsDefault,
   type Transport,
@@ -36,11 +37,14 @@ interface OpenCall {
 /**
  * @param url http or https, with host and port.
  * @param timeoutMs limits the time until the server has sent its HTTP/2 settings.
+ * @param upgradeStatus the response to an earlier request for a WebSocket. A server without HTTP/2
+ * could parse that request, so this status says more than its response to HTTP/2.
  */
 export function dialGrpc(
   url: string,
   listener: TransportListener,
   { socketPath, tls, timeoutMs = handshakeMsDefault }: DialOptions = {},
+  upgradeStatus?: number,
 ): void {
   const timer = quietTimer(() => listener.onClose(connectTimeoutMessage), timeoutMs);
   whenClosed(listener, timer.stop);
@@ -51,8 +55,11 @@ export function dialGrpc(
     const { explainEarlyClose } = await import("./tlsMismatch.ts");
     listener.onClose(await explainEarlyClose(origin, reason, { socketPath, tls, signal }));
   };
+  const onHttp1 = (status: string): void =>
+    listener.onClose(`HTTP status ${upgradeStatus ?? status} from a server without HTTP/2`);
   dial(origin, { socketPath, tls: { ALPNProtocols: ["h2"], ...tls }, signal }).then(
-    (socket) => new GrpcTransport(socket, origin, listener, { onOpen: timer.stop, onEarlyClose }),
+    (socket) =>
+      new GrpcTransport(socket, origin, listener, { onOpen: timer.stop, onEarlyClose, onHttp1 }),
     (error) => listener.onClose(reasonOf(error)),
   );
 }
@@ -61,6 +68,7 @@ interface HandshakeEvents {
   onOpen(): void;
   /** The connection ended before the server sent its settings. */
   onEarlyClose(reason: string): Promise<void>;
+  onHttp1(status: string): void;
 }
 
 class GrpcTransport implements Transport {
@@ -79,6 +87,10 @@ class GrpcTransport implements Transport {
     this.#url = url;
     this.#listener = listener;
     socket.on("data", () => listener.onActivity());
+    socket.once("data", (chunk: Buffer) => {
+      const status = http1StatusOf(chunk);
+      if (status !== undefined) events.onHttp1(status);
+    });
     let isClosed = false;
     const onClose = (reason: string): void => {
       if (this.#pingTimer !== undefined) listener.onClose(reason);
@@ -249,32 +261,27 @@ const reset = { code: StatusCode.unavailable, message: "the stream was reset" };
 const compressed = { code: StatusCode.internal, message: "compressed responses are not supported" };
 const noMessage = { code: StatusCode.internal, message: "the response contains no message" };
 
-/**
- * Maps the HTTP status of a proxy or another server without gRPC to a status code, as the gRPC
- * specification does.
- */
-const codesOfHttp: Readonly<Record<number, StatusCode>> = {
-  400: StatusCode.internal,
-  401: StatusCode.unauthenticated,
-  403: StatusCode.permissionDenied,
-  404: StatusCode.unimplemented,
-  429: StatusCode.unavailable,
-  502: StatusCode.unavailable,
-  503: StatusCode.unavailable,
-  504: StatusCode.unavailable,
-};
-
 /** @returns undefined if the headers contain no status. */
 function outcomeOf(headers: ReadonlyMap<string, string>): Failure | undefined {
+  const http = Number(headers.get(":status") ?? 200);
   const status = headers.get("grpc-status");
   if (typeof status === "string") {
-    const text = headers.get("grpc-message");
-    return { code: Number(status) as StatusCode, message: decoded(text ?? "") };
+    const code = Number(status) as StatusCode;
+    const message = decoded(headers.get("grpc-message") ?? "");
+    // A member explains each error. Envoy responds in this way while it has no route.
+    const isUnexplained = code !== StatusCode.ok && message === "";
+    return isUnexplained
+      ? proxyFailure(http, ` with gRPC status ${code}`, code)
+      : { code, message };
   }
-  const http = Number(headers.get(":status") ?? 200);
-  if (http === 200) return undefined;
-  return { code: codesOfHttp[http] ?? StatusCode.unknown, message: `HTTP status ${http}` };
+  if (http !== 200) return proxyFailure(http);
+  const type = headers.get("content-type") ?? "application/grpc";
+  return type.startsWith("application/grpc") ? undefined : proxyFailure(http, ` with ${type}`);
 }
+
+/** The status if these first bytes of a connection are a response in HTTP/1. */
+const http1StatusOf = (chunk: Buffer): string | undefined =>
+  /^HTTP\/1\.\d (\d{3})/.exec(chunk.toString("latin1", 0, 12))?.[1];
 
 function decoded(text: string): string {
   try {

@@ -18,6 +18,7 @@ import {
 } from "../../protocol/batch/callBatch.ts";
 import { quietTimer } from "../platform.ts";
 import { BatchStream, type StreamSpec } from "./batchStream.ts";
+import { isFromProxy } from "./proxyErrors.ts";
 import type { Transport, TransportListener } from "./transport.ts";
 
 /** The connection counts as lost after this many of the member's heartbeats are missing. */
@@ -37,8 +38,12 @@ const quietChecksMax = 2;
 const clusterErrors = [errLeaderChanged, errTimeoutLeaderFail, errUnhealthy];
 
 /** Whether the member cannot serve requests that another member may be able to serve. */
-export const isMemberFault = ({ code, message }: Failure): boolean =>
-  code === StatusCode.unavailable && !clusterErrors.some((error) => error.message === message);
+export function isMemberFault({ code, message }: Failure, path = ""): boolean {
+  if (code === StatusCode.unavailable)
+    return !clusterErrors.some((error) => error.message === message);
+  // A proxy that works may still have routes only for etcd's own services.
+  return isFromProxy({ code, message }) && path.startsWith("/etcdserverpb.");
+}
 
 /** An unanswered call. `id`, `method` and `timeoutMs` are as in protocol/batch/callBatch.ts. */
 export interface PendingCall {
@@ -331,7 +336,9 @@ export class MemberConnection implements TransportListener {
     const call = this.#take(this.#calls, id);
     if (message === errNoLeader.message) this.#readiness = 0;
     const stream = this.#take(this.#streams, id);
-    if (isMemberFault({ code, message })) this.#hooks.onUnhealthy(this);
+    const method = (call ?? stream?.head)?.method;
+    const path = method === undefined ? undefined : this.#hooks.paths[method];
+    if (isMemberFault({ code, message }, path)) this.#hooks.onUnhealthy(this);
     if (call !== undefined) this.#hooks.onFailure(call, new EtcdError(code, message));
     else stream?.onEnd(new EtcdError(code, message));
   }

@@ -25,7 +25,8 @@ export const dialNode =
         throw new Error(await explainEarlyClose(new URL(url), error.message, options));
       }
       const { dialGrpc } = await import("./grpcTransport.ts");
-      dialGrpc(url, listener, { tls });
+      const status = /^Unexpected server response: (\d+)/.exec(error.message)?.[1];
+      dialGrpc(url, listener, { tls }, status === undefined ? undefined : Number(status));
     } catch (error) {
       listener.onClose(errorMessage(error));
     }

@@ -1,21 +1,29 @@
 // Decides which errors are temporary, and how long to wait before the next attempt.
 
 import { EtcdError, StatusCode } from "../../base/errors.ts";
-import { CallError, callAborted, deadlineExceeded, isClosed } from "../callError.ts";
+import {
+  asMaybeApplied,
+  CallError,
+  callAborted,
+  deadlineExceeded,
+  isClosed,
+} from "../callError.ts";
 import { timeoutMsOf } from "../numbers.ts";
 import { realTime, timer } from "../platform.ts";
+import { onAbort } from "../signals.ts";
 import type { CallOptions } from "./channel.ts";
+import { isFromProxy } from "./proxyErrors.ts";
 
 const retryMsMin = 20;
 const retryMsMax = 1_000;
 
 /**
- * Whether the error is temporary: the member is unreachable, has no leader or is overloaded.
- * Another attempt may succeed, perhaps on another member.
+ * Whether the error is temporary: the member is unreachable, has no leader or is overloaded, or a
+ * proxy has responded in its place. Another attempt may succeed, perhaps on another member.
  */
 export function isTransient(error: unknown): boolean {
   if (!(error instanceof EtcdError) || isClosed(error)) return false;
-  if (error.code === StatusCode.unavailable) return true;
+  if (error.code === StatusCode.unavailable || isFromProxy(error)) return true;
   return error.code === StatusCode.unknown && error.message.endsWith("too many requests");
 }
 
@@ -55,12 +63,15 @@ export async function retryTransient<T>(
   isSafe: (error: EtcdError) => boolean = () => true,
 ): Promise<T> {
   const backoff = new Backoff();
+  let maybeApplied = false;
   for (;;) {
-    if (signal?.aborted) throw callAborted(signal);
+    if (signal?.aborted) throw callAborted(signal, maybeApplied);
     try {
       return await run();
     } catch (error) {
-      if (!isTransient(error) || !isSafe(error as EtcdError)) throw error;
+      if (!isTransient(error) || !isSafe(error as EtcdError))
+        throw maybeApplied ? asMaybeApplied(error) : error;
+      maybeApplied ||= error instanceof CallError && error.maybeApplied;
       await pause(backoff.failed(), signal);
     }
   }
@@ -71,11 +82,11 @@ export function pause(delayMs: number, signal: AbortSignal | undefined): Promise
   return new Promise((resolve) => {
     const done = (): void => {
       realTime.stop(timeout);
-      signal?.removeEventListener("abort", done);
+      stopListening();
       resolve();
     };
     const timeout = realTime.start(done, delayMs);
-    signal?.addEventListener("abort", done, { once: true });
+    const stopListening = onAbort(signal, done);
     if (signal?.aborted) done();
   });
 }
@@ -87,16 +98,16 @@ export function within<T>(
 ): Promise<T> {
   if (timeoutMs === undefined && signal === undefined) return work;
   return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(callAborted(signal));
-    if (signal?.aborted) onAbort();
-    signal?.addEventListener("abort", onAbort, { once: true });
+    const abort = (): void => reject(callAborted(signal));
+    if (signal?.aborted) abort();
+    const stopListening = onAbort(signal, abort);
     const late = timeoutMs === undefined ? undefined : timer(onLate, Math.max(0, timeoutMs));
     function onLate(): void {
       reject(deadlineExceeded());
     }
     const done = (): void => {
       late?.stop();
-      signal?.removeEventListener("abort", onAbort);
+      stopListening();
     };
     work.then(resolve, reject).finally(done);
   });
@@ -117,9 +128,9 @@ export async function withTimeout<T>(
   if (timeoutMs === undefined) return await run(signal ? { signal } : {});
   const ended = new AbortController();
   const late = timer(() => ended.abort(), timeoutMsOf(timeoutMs));
-  const onAbort = (): void => ended.abort(signal?.reason);
-  signal?.addEventListener("abort", onAbort, { once: true });
-  if (signal?.aborted) onAbort();
+  const abort = (): void => ended.abort(signal?.reason);
+  const stopListening = onAbort(signal, abort);
+  if (signal?.aborted) abort();
   try {
     return await run({ signal: ended.signal });
   } catch (error) {
@@ -129,7 +140,7 @@ export async function withTimeout<T>(
       : error;
   } finally {
     late.stop();
-    signal?.removeEventListener("abort", onAbort);
+    stopListening();
   }
 }
 
@@ -150,7 +161,7 @@ export function withItemTimeout<T>(
   async function* limited(limitMs: number): AsyncGenerator<T, void> {
     const ended = new AbortController();
     const abort = (): void => ended.abort(signal?.reason);
-    signal?.addEventListener("abort", abort, { once: true });
+    const stopListening = onAbort(signal, abort);
     if (signal?.aborted) abort();
     let late = timer(abort, limitMs);
     try {
@@ -163,7 +174,7 @@ export function withItemTimeout<T>(
       throw ended.signal.aborted && !signal?.aborted ? deadlineExceeded() : error;
     } finally {
       late.stop();
-      signal?.removeEventListener("abort", abort);
+      stopListening();
     }
   }
   return timeoutMs === undefined ? open(signal ? { signal } : {}) : limited(timeoutMsOf(timeoutMs));

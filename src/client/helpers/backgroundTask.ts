@@ -9,15 +9,19 @@ import {
   StatusCode,
 } from "../../base/errors.ts";
 import { CallError, callAborted, isClosed } from "../callError.ts";
+import { isFromProxy } from "../connection/proxyErrors.ts";
 import { Backoff, pause, type WaitOptions, within, withTimeout } from "../connection/retry.ts";
 import { describe } from "../numbers.ts";
 import { realTime } from "../platform.ts";
+import { onAbort } from "../signals.ts";
+import { forgetReports, isRepeated } from "./outageReports.ts";
 
 export interface HelperOptions {
   /**
    * Receives each error after which the helper continues, such as an outage, a full disk or a lost
    * lease. An error that stops the helper rejects `done` instead. Without this function, such errors
-   * are not shown anywhere. If it throws, that is an uncaught exception.
+   * are not shown anywhere. If it throws, that is an uncaught exception. The same error of an outage
+   * is passed to one function only every ten seconds, however many helpers share that function.
    */
   readonly onError?: (error: Error) => void;
   /** Aborting it closes the helper. */
@@ -28,8 +32,6 @@ export const helperOptions = { onError: true, signal: true } as const;
 
 /** `client.lease` retries without reporting, so a timeout makes a long outage visible. */
 export const grantTimeoutMs = 10_000;
-/** Longer than a failover. A lease that cannot be revoked in this time is left to expire. */
-export const revokeTimeoutMs = 5_000;
 /** After an attempt that lasted this long, the next one starts without a pause. */
 const stableAttemptMs = 2_000;
 
@@ -38,7 +40,6 @@ const permanentCodes: readonly StatusCode[] = [
   StatusCode.permissionDenied,
   StatusCode.unauthenticated,
   StatusCode.outOfRange,
-  StatusCode.unimplemented,
 ];
 /** These have one of the codes above, but a later attempt can succeed. */
 const temporaryErrors = [errCompacted, errFutureRevision, errInvalidAuthToken, errAuthOldRevision];
@@ -46,7 +47,8 @@ const temporaryErrors = [errCompacted, errFutureRevision, errInvalidAuthToken, e
 /** Whether the request itself is invalid or forbidden, so that repeating it cannot help. */
 export function isPermanent(error: unknown): boolean {
   if (!(error instanceof EtcdError)) return true;
-  // The other errors with this code are a full disk and the limits of an overloaded member.
+  if (isFromProxy(error)) return false;
+  // The other errors with this code are a full disk, a quota and the limits of an overloaded member.
   if (error.code === StatusCode.resourceExhausted) return error.message.includes("larger than max");
   if (temporaryErrors.some(({ message }) => error.message.startsWith(message))) return false;
   return permanentCodes.includes(error.code);
@@ -107,8 +109,15 @@ export class BackgroundTask {
   report(error: unknown): void {
     const reported = isError(error) ? error : new Error(String(error), { cause: error });
     this.#lastReported = reported;
+    const { onError } = this.#options;
+    if (onError === undefined || isRepeated(onError, reported)) return;
     // An exception in the callback must not be taken for a failure of the attempt.
     queueMicrotask(() => this.#options.onError?.(reported));
+  }
+
+  /** Called when the helper has reached its working state, so that any outage is over. */
+  onWorking(): void {
+    if (this.#options.onError !== undefined) forgetReports(this.#options.onError);
   }
 
   /** Makes `until` check its conditions again. */
@@ -122,8 +131,14 @@ export class BackgroundTask {
       let check = (): void => {};
       const met = new Promise<void>((resolve, reject) => {
         check = () => {
-          if (isMet()) resolve();
-          else if (!this.isRunning) reject(this.#stopReason());
+          try {
+            if (isMet()) resolve();
+            else if (this.isRunning) return;
+            else reject(this.#stopReason());
+          } catch (error) {
+            reject(error);
+          }
+          this.#waiters.delete(check);
         };
       });
       this.#waiters.add(check);
@@ -154,7 +169,7 @@ export class BackgroundTask {
   async #run(steps: TaskSteps): Promise<void> {
     const close = (): void => void this.close();
     const { signal } = this.#options;
-    signal?.addEventListener("abort", close);
+    const stopListening = onAbort(signal, close);
     if (signal?.aborted) close();
     const backoff = new Backoff();
     while (this.isRunning) {
@@ -167,7 +182,7 @@ export class BackgroundTask {
       if (realTime.nowMs() - startMs > stableAttemptMs) backoff.succeeded();
       await pause(backoff.failed(), this.#stop.signal);
     }
-    signal?.removeEventListener("abort", close);
+    stopListening();
     await steps.cleanUp?.().catch((error: unknown) => {
       if (!isClosed(error)) this.report(error);
     });

@@ -1,6 +1,7 @@
 // The part of the client that registrations, leader loops and live views use.
 import type { KeyStore } from "../concurrency/keyStore.ts";
 import type { CallOptions } from "../connection/channel.ts";
+import type { CleanupTimeout } from "./cleanupTimeout.ts";
 
 export interface HelperStore extends KeyStore {
   /**
@@ -8,6 +9,7 @@ export interface HelperStore extends KeyStore {
    * outage, and check that the cluster was not restored to an earlier revision meanwhile.
    */
   readonly watch: KeyStore["watch"];
+  readonly cleanupTimeout: CleanupTimeout;
   historyId(options: CallOptions): Promise<string | undefined>;
   revokeLease(id: bigint, options: CallOptions): Promise<void>;
 }

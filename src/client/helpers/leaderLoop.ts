@@ -3,13 +3,12 @@ import { copyBytes } from "../../base/bytes.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import { isClosed } from "../callError.ts";
 import type { Election, Leadership } from "../concurrency/election.ts";
-import type { KeyStore } from "../concurrency/keyStore.ts";
 import type { Lease } from "../concurrency/lease.ts";
 import { ttlDefault } from "../concurrency/lock.ts";
-import { anyOf } from "../concurrency/queue.ts";
 import type { CallOptions } from "../connection/channel.ts";
 import { ttlSecOf } from "../numbers.ts";
 import { type Bytes, toBytes } from "../requests.ts";
+import { anyOf, onAbort } from "../signals.ts";
 import { op } from "../txn.ts";
 import { checkWriteOptions, type OptionsOf } from "../unknownOptions.ts";
 import {
@@ -18,8 +17,9 @@ import {
   type HelperOptions,
   helperOptions,
   requireFunction,
-  revokeTimeoutMs,
 } from "./backgroundTask.ts";
+import { revokeTimeoutMs } from "./cleanupTimeout.ts";
+import type { HelperStore } from "./helperStore.ts";
 
 export interface LeadOptions extends HelperOptions {
   /** Seconds until another process takes over if this one fails. Default 10. */
@@ -42,7 +42,7 @@ export interface LeaderTerm {
 }
 
 interface LoopParts {
-  readonly store: Pick<KeyStore, "lease" | "txn">;
+  readonly store: HelperStore;
   readonly election: Election;
   readonly value: Bytes;
   readonly run: (term: LeaderTerm) => unknown;
@@ -68,15 +68,15 @@ export class LeaderLoop implements AsyncDisposable {
       {
         name: "leader loop",
         attempt: (signal) => this.#campaign(signal),
-        cleanUp: () => this.#resign(),
+        cleanUp: () => parts.store.cleanupTimeout.run((limit) => this.#resign(limit)),
       },
       options,
     );
   }
 
-  /** Whether the function is running and its signal has not aborted. */
+  /** Whether the function is running and its signal has not aborted. This consults the clock. */
   get isLeader(): boolean {
-    return this.#term?.signal.aborted === false;
+    return this.#leadership?.lost.aborted === false && this.#term?.signal.aborted === false;
   }
 
   /**
@@ -104,34 +104,46 @@ export class LeaderLoop implements AsyncDisposable {
     // Unlike the later steps, this read does not retry, so it reports the cause of an outage.
     await election.leader({ signal });
     // A lost lease can outlive an outage. Its key would block the election for another TTL.
-    await this.#resign();
+    await this.#resign({ timeoutMs: revokeTimeoutMs, signal });
     const lease = await store.lease({ ttl: this.#ttl, timeoutMs: grantTimeoutMs, signal });
     this.#lease = lease;
     const leadership = await election.campaign(value, { lease, signal });
     this.#leadership = leadership;
+    this.#task.onWorking();
     await this.#lead(leadership, signal);
-    leadership.lost.throwIfAborted();
-    if (!signal.aborted) await this.#resign();
+    const { lost } = leadership;
+    if (isClosed(lost.reason)) throw lost.reason;
+    if (!signal.aborted && !lost.aborted)
+      await this.#resign({ timeoutMs: revokeTimeoutMs, signal });
   }
 
-  async #lead({ lost, held, revision }: Leadership, closed: AbortSignal): Promise<void> {
+  async #lead(leadership: Leadership, closed: AbortSignal): Promise<void> {
+    const { lost, held, revision } = leadership;
     const { run } = this.#parts;
     const returned = new AbortController();
     const { signal, dispose } = anyOf([closed, lost, returned.signal]);
+    // The function may ignore its signal, so the report does not wait for it to end.
+    const reportLoss = (): void => {
+      if (!closed.aborted && !isClosed(lost.reason)) this.#task.report(lost.reason);
+    };
+    const stopListening = onAbort(lost, reportLoss);
+    if (lost.aborted) reportLoss();
     this.#term = { signal, held, revision };
     try {
       if (!signal.aborted) await run(this.#term);
     } catch (error) {
-      if (!isCausedBy(signal, error)) this.#task.fail(error);
+      // Libraries report an abort in many ways, so only the signal shows whether there was one.
+      if (!leadership.lost.aborted && !signal.aborted) this.#task.fail(error);
+      else if (!isAbortError(signal, error)) this.#task.report(error);
     } finally {
       // Stops any work that the function has left running.
       returned.abort();
+      stopListening();
       dispose();
     }
   }
 
-  async #resign(): Promise<void> {
-    const options = { timeoutMs: revokeTimeoutMs };
+  async #resign(options: CallOptions): Promise<void> {
     await Promise.all([this.#deleteLostKey(options), this.#lease?.revoke(options)]);
     this.#lease = undefined;
     this.#leadership = undefined;
@@ -146,8 +158,7 @@ export class LeaderLoop implements AsyncDisposable {
 }
 
 /** Whether the error only says that the signal has aborted, as those of `fetch` and this client do. */
-function isCausedBy(signal: AbortSignal, error: unknown): boolean {
-  if (!signal.aborted) return false;
+function isAbortError(signal: AbortSignal, error: unknown): boolean {
   const { name, cause }: Partial<Error> = Object(error);
   return [error, cause].includes(signal.reason) || name === "AbortError" || isClosed(error);
 }

@@ -1,20 +1,14 @@
 // A read-only map of the keys below a prefix, which follows their changes.
-import {
-  copyBytes,
-  equalBytes,
-  fromLatin1,
-  toLatin1,
-  utf8Bytes,
-  utf8Text,
-} from "../../base/bytes.ts";
+import { copyBytes, utf8Text } from "../../base/bytes.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { Codec } from "../codec.ts";
-import { Backoff, pause, type WaitOptions } from "../connection/retry.ts";
-import { type FollowBatch, followRange } from "../follow.ts";
+import { Backoff, isTransient, pause, type WaitOptions } from "../connection/retry.ts";
+import { snapshotOf } from "../follow.ts";
 import { describe, requiredInteger } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
-import { type Bytes, quoteKey, toBytes } from "../requests.ts";
-import type { KeyValue } from "../results.ts";
+import { type Bytes, toBytes } from "../requests.ts";
 import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
+import { CompactedError, type WatchBatch } from "../watchEvent.ts";
 import {
   BackgroundTask,
   type HelperOptions,
@@ -22,6 +16,7 @@ import {
   requireFunction,
 } from "./backgroundTask.ts";
 import type { HelperStore } from "./helperStore.ts";
+import { type ViewChange, ViewContents } from "./viewContents.ts";
 
 export interface ViewOptions<T> extends HelperOptions {
   /**
@@ -42,15 +37,6 @@ const viewOptions: OptionsOf<ViewOptions<unknown>> = {
   ...helperOptions,
 };
 
-export interface ViewChange<T> {
-  /** The key without the view's prefix. */
-  readonly key: string;
-  /** Undefined if the key was deleted. */
-  readonly value: T | undefined;
-  /** Undefined if the key is new. */
-  readonly previous: T | undefined;
-}
-
 /** The events of a view, with the argument of their listeners. */
 export interface ViewEvents<T> {
   /**
@@ -62,19 +48,19 @@ export interface ViewEvents<T> {
   readonly connection: boolean;
 }
 
+type Falsy = false | 0 | 0n | "" | null | undefined;
+
 type Listeners<T> = { readonly [E in keyof ViewEvents<T>]: Set<(event: ViewEvents<T>[E]) => void> };
 
 /** How long `waitFor` expects an event before it asks whether there is one. */
 const eventWaitMs = 100;
 
+/** Iterates in the byte order of its keys. */
 export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   readonly #store: HelperStore;
   readonly #prefix: Uint8Array;
-  readonly #codec: Pick<Codec<T>, "decode">;
   readonly #task: BackgroundTask;
-  readonly #values = new Map<string, T>();
-  /** The bytes of all keys and values as Latin-1, including the invalid ones. */
-  readonly #stored = new Map<string, string>();
+  readonly #contents: ViewContents<T>;
   readonly #listeners: Listeners<T> = { change: new Set(), connection: new Set() };
   #revision = 0;
   /** The ID of the data that `#revision` belongs to. */
@@ -87,8 +73,11 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     this.#store = store;
     this.#prefix = copyBytes(toBytes(prefix, "prefix"));
     // The overloads of `client.view` make T a string if there is no codec.
-    this.#codec = options.codec ?? { decode: (bytes) => utf8Text(bytes) as T };
-    requireFunction("codec.decode", this.#codec.decode);
+    const codec = options.codec ?? { decode: (bytes) => utf8Text(bytes) as T };
+    requireFunction("codec.decode", codec.decode);
+    this.#contents = new ViewContents(this.#prefix.length, codec, (error) =>
+      this.#task.report(error),
+    );
     const attempt = (signal: AbortSignal): Promise<void> =>
       this.#follow(signal).finally(() => this.#setConnected(false));
     this.#task = new BackgroundTask({ name: "view", attempt }, options);
@@ -122,29 +111,34 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   }
 
   get size(): number {
-    return this.#values.size;
+    return this.#contents.values.size;
   }
 
   /** @param key the key without the view's prefix. */
   get(key: string): T | undefined {
-    return this.#values.get(key);
+    return this.#contents.values.get(key);
   }
 
   has(key: string): boolean {
-    return this.#values.has(key);
+    return this.#contents.values.has(key);
+  }
+
+  /** The `modRevision` of the value that `get` returns, as `client.update` takes it. */
+  revisionOf(key: string): number | undefined {
+    return this.#contents.revisionOf(key);
   }
 
   // The iterator types depend on the program's version of TypeScript and its `lib` setting.
   keys(): ReturnType<ReadonlyMap<string, T>["keys"]> {
-    return this.#values.keys();
+    return this.#contents.sorted().keys();
   }
 
   values(): ReturnType<ReadonlyMap<string, T>["values"]> {
-    return this.#values.values();
+    return this.#contents.sorted().values();
   }
 
   entries(): ReturnType<ReadonlyMap<string, T>["entries"]> {
-    return this.#values.entries();
+    return this.#contents.sorted().entries();
   }
 
   [Symbol.iterator](): ReturnType<ReadonlyMap<string, T>["entries"]> {
@@ -156,14 +150,14 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
    * @internal
    */
   [Symbol.for("nodejs.util.inspect.custom")](): ReadonlyMap<string, T> {
-    return this.#values;
+    return this.#contents.sorted();
   }
 
   forEach(
     visit: (value: T, key: string, map: ReadonlyMap<string, T>) => void,
     thisArg?: unknown,
   ): void {
-    for (const [key, value] of this.#values) visit.call(thisArg, value, key, this);
+    for (const [key, value] of this.#contents.sorted()) visit.call(thisArg, value, key, this);
   }
 
   /**
@@ -196,6 +190,28 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     await this.#task.until(isReached, options).finally(() => ended.abort());
   }
 
+  /**
+   * Waits until `condition` returns a truthy value, and resolves with it. It is called now and after
+   * each transaction that the view applies, and must be synchronous.
+   * @example
+   * const address = await hosts.waitUntil(() => hosts.get("primary"), { timeoutMs: 5_000 });
+   */
+  async waitUntil<R>(
+    condition: (view: this) => R,
+    options: WaitOptions = {},
+  ): Promise<Exclude<R, Falsy>> {
+    warnUnknownOptions("view.waitUntil", options, waitOptions);
+    requireFunction("condition", condition);
+    let result: unknown;
+    await this.#task.until(() => {
+      result = condition(this);
+      if (typeof Object(result).then === "function")
+        throw new TypeError("condition must be synchronous; it returned a promise");
+      return Boolean(result);
+    }, options);
+    return result as Exclude<R, Falsy>;
+  }
+
   /** Stops following changes. The contents remain readable. */
   close(): Promise<void> {
     return this.#task.close();
@@ -205,75 +221,68 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     return this.close();
   }
 
+  /** Returns to start again if the contents must be reloaded. */
   async #follow(signal: AbortSignal): Promise<void> {
-    const range = { prefix: this.#prefix };
-    const [{ header }, historyId] = await Promise.all([
-      this.#store.getAll(range, { countOnly: true, signal }),
-      this.#store.historyId({ signal }),
-    ]);
+    const historyId = await this.#store.historyId({ signal });
     // A cluster that was restored or has lost its data may repeat revisions, so read it again.
     // etcd has no history ID, so it may have been restored during any interruption.
     const isSameHistory = historyId !== undefined && historyId === this.#historyId;
-    const resumes = isSameHistory && header.revision >= this.#revision;
-    if (!resumes) this.#historyId = undefined;
-    this.#setConnected(resumes);
-    const options = { signal, ...(resumes && { from: this.#revision + 1 }) };
-    for await (const batch of followRange(this.#store, range, options)) {
-      // `#skipAhead` may have passed this batch.
-      if (this.#isConnected && batch.revision <= this.#revision) continue;
+    if (!(isSameHistory && (await this.#hasOwnRevision(signal)))) {
+      this.#historyId = undefined;
+      if (!(await this.#load(historyId, signal))) return;
       this.#historyId = historyId;
-      this.#apply(batch);
-      this.#setConnected(true);
     }
-  }
-
-  #apply({ events, isSnapshot, revision }: FollowBatch): void {
-    const deleted = new Set(isSnapshot ? this.#stored.keys() : []);
-    const changes: (ViewChange<T> | undefined)[] = [];
-    for (const { kind, pair } of events) {
-      const id = toLatin1(pair.key);
-      if (kind === "delete") deleted.add(id);
-      else {
-        deleted.delete(id);
-        changes.push(this.#put(id, pair));
-      }
-    }
-    for (const id of deleted) changes.push(this.#delete(id));
-    this.#revision = revision;
-    const applied = changes.filter((change) => change !== undefined);
-    if (applied.length > 0) this.#emit("change", applied);
-    this.#task.notify();
-  }
-
-  #put(id: string, pair: KeyValue): ViewChange<T> | undefined {
-    const bytes = toLatin1(pair.value);
-    if (this.#stored.get(id) === bytes) return undefined;
-    this.#stored.set(id, bytes);
+    this.#setConnected(true);
+    this.#task.onWorking();
+    const from = this.#revision + 1;
     try {
-      const key = this.#nameOf(pair.key);
-      if (key === undefined) throw new TypeError(`key ${quoteKey(pair.key)} must be valid UTF-8`);
-      const change = { key, value: pair.as(this.#codec), previous: this.#values.get(key) };
-      this.#values.set(key, change.value);
-      return change;
+      for await (const batch of this.#store
+        .watch({ prefix: this.#prefix }, { from, signal })
+        .batches()) {
+        // `#skipAhead` may have passed this batch.
+        if (batch.revision > this.#revision) this.#apply(batch, false);
+      }
     } catch (error) {
-      this.#task.report(error);
-      return undefined;
+      if (!(error instanceof CompactedError)) throw error;
+      this.#historyId = undefined;
     }
   }
 
-  #delete(id: string): ViewChange<T> | undefined {
-    this.#stored.delete(id);
-    const key = this.#nameOf(fromLatin1(id));
-    if (key === undefined) return undefined;
-    const previous = this.#values.get(key);
-    return this.#values.delete(key) ? { key, value: undefined, previous } : undefined;
+  /** Whether the view's revision is neither compacted nor in the future. */
+  async #hasOwnRevision(signal: AbortSignal): Promise<boolean> {
+    const options = { revision: this.#revision, countOnly: true, signal };
+    try {
+      await this.#store.getAll({ prefix: this.#prefix }, options);
+      return true;
+    } catch (error) {
+      if (error instanceof EtcdError && error.code === StatusCode.outOfRange) return false;
+      throw error;
+    }
   }
 
-  /** @returns undefined for a binary key, whose text could equal that of another key. */
-  #nameOf(key: Uint8Array): string | undefined {
-    const bytes = key.subarray(this.#prefix.length);
-    const name = utf8Text(bytes);
-    return equalBytes(utf8Bytes(name), bytes) ? name : undefined;
+  /** @returns false if the cluster was restored in the meantime. */
+  async #load(historyId: string | undefined, signal: AbortSignal): Promise<boolean> {
+    let wasInterrupted = false;
+    // A page is retried, so that an outage does not discard the earlier pages.
+    const getAll: HelperStore["getAll"] = (range, options) =>
+      this.#store.getAll(range, options).catch((error: unknown) => {
+        if (isTransient(error)) {
+          wasInterrupted = true;
+          this.#task.report(error);
+        }
+        throw error;
+      });
+    const snapshot = await snapshotOf({ getAll }, { prefix: this.#prefix }, { signal });
+    if (wasInterrupted && historyId !== (await this.#store.historyId({ signal }))) return false;
+    this.#apply(snapshot, true);
+    return true;
+  }
+
+  #apply({ events, revision }: WatchBatch, isSnapshot: boolean): void {
+    const changes = this.#contents.apply(events, isSnapshot);
+    this.#revision = revision;
+    if (changes.length > 0) this.#emit("change", changes);
+    this.#task.notify();
   }
 
   async #skipAheadUntil(signal: AbortSignal): Promise<void> {
@@ -295,7 +304,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     const from = this.#revision;
     const newer = { minModRevision: from + 1, keysOnly: true, limit: 1 };
     const { header, pairs, count } = await this.#store.getAll({ prefix: this.#prefix }, newer);
-    const isUnchanged = pairs.length === 0 && count === this.#stored.size;
+    const isUnchanged = pairs.length === 0 && count === this.#contents.storedCount;
     if (!isUnchanged || !this.#isConnected || this.#revision !== from) return;
     this.#revision = Math.max(from, header.revision);
     this.#task.notify();

@@ -1,15 +1,16 @@
 // Keeps one key present, on a lease, while the process lives.
 import { noLease } from "../../base/brand.ts";
-import { copyBytes, equalBytes } from "../../base/bytes.ts";
+import { copyBytes, toLatin1 } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { Lease } from "../concurrency/lease.ts";
 import { ttlDefault } from "../concurrency/lock.ts";
-import { anyOf, isLeaseGone, reasonOf } from "../concurrency/queue.ts";
+import { isLeaseGone, reasonOf } from "../concurrency/queue.ts";
 import type { WaitOptions } from "../connection/retry.ts";
 import { ttlSecOf } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import { type Bytes, quoteKey, toBytes } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
+import { anyOf } from "../signals.ts";
 import { compare, op } from "../txn.ts";
 import { checkWriteOptions, type OptionsOf } from "../unknownOptions.ts";
 import {
@@ -18,7 +19,6 @@ import {
   type HelperOptions,
   helperOptions,
   isPermanent,
-  revokeTimeoutMs,
 } from "./backgroundTask.ts";
 import type { HelperStore } from "./helperStore.ts";
 
@@ -69,7 +69,7 @@ export class Registration implements AsyncDisposable {
       {
         name: "registration",
         attempt: (signal) => this.#keep(signal),
-        cleanUp: () => this.#revoke(),
+        cleanUp: () => store.cleanupTimeout.run((limit) => this.#revoke(limit)),
       },
       options,
     );
@@ -170,7 +170,7 @@ export class Registration implements AsyncDisposable {
   ): Promise<number | undefined> {
     const value = this.#wanted;
     let revision = pair?.modRevision ?? 0;
-    if (pair?.lease !== lease.id || !equalBytes(pair.value, value.bytes)) {
+    if (pair?.lease !== lease.id || toLatin1(pair.value) !== toLatin1(value.bytes)) {
       const result = await this.#store
         .txn()
         .if(compare(this.#key).modRevision("=", revision))
@@ -184,6 +184,7 @@ export class Registration implements AsyncDisposable {
     this.#stored = value;
     this.#revision = revision;
     this.#isPresent = true;
+    this.#task.onWorking();
     this.#task.notify();
     return revision;
   }
@@ -223,8 +224,7 @@ export class Registration implements AsyncDisposable {
     }
   }
 
-  async #revoke(): Promise<void> {
-    const options = { timeoutMs: revokeTimeoutMs };
+  async #revoke(options: WaitOptions): Promise<void> {
     const earlier = this.#keyLeaseId === this.#lease?.id ? undefined : this.#keyLeaseId;
     await Promise.all([
       this.#lease?.revoke(options),
