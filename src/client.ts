@@ -54,6 +54,9 @@ export type {
 } from "./client/revert.ts";
 export type { ScanOptions } from "./client/scan.ts";
 export type { PointInTime, TimedRevision, TimeOptions } from "./client/times.ts";
+export type { ModifyOptions } from "./client/transaction/modify.ts";
+export type { TransactionOptions } from "./client/transaction/runTransaction.ts";
+export type { Transaction } from "./client/transaction/transaction.ts";
 export { type Comparison, compare, op, type Txn } from "./client/txn.ts";
 export type {
   KeyUsageEntry,

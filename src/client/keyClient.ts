@@ -1,8 +1,10 @@
 import { requestHistoryId } from "./clusterCalls.ts";
+import type { Codec } from "./codec.ts";
 import type { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { withItemTimeout, withTimeout } from "./connection/retry.ts";
 import { type FollowBatch, type FollowOptions, followOptions, followRange } from "./follow.ts";
+import { requireFunction } from "./helpers/backgroundTask.ts";
 import type { CleanupTimeout } from "./helpers/cleanupTimeout.ts";
 import { type HistoryEvent, type HistoryOptions, readHistory } from "./history.ts";
 import type { KeyScope } from "./keyScope.ts";
@@ -32,6 +34,18 @@ import type { DeleteResult, Header, KeyValue, PutResult, RangeResult } from "./r
 import { type ScanOptions, scanOptions, scanRange } from "./scan.ts";
 import { TimeResolver } from "./timeResolver.ts";
 import type { PointInTime, TimedRevision, TimeOptions } from "./times.ts";
+import {
+  type Modifier,
+  type ModifyOptions,
+  modification,
+  modifyOptions,
+} from "./transaction/modify.ts";
+import {
+  runTransaction,
+  type TransactionOptions,
+  transactionOptions,
+} from "./transaction/runTransaction.ts";
+import type { Transaction } from "./transaction/transaction.ts";
 import { writeWithTtl } from "./ttl.ts";
 import { compare, type Txn } from "./txn.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
@@ -125,7 +139,7 @@ export abstract class KeyClient {
 
   /**
    * Writes a key only if it does not exist.
-   * @returns undefined if it exists.
+   * @returns undefined if it exists, even if an earlier attempt whose response was lost created it.
    * @example
    * const isNew = (await client.create("owner", "ann")) !== undefined;
    */
@@ -242,6 +256,58 @@ export abstract class KeyClient {
    */
   txn(): Txn {
     return this.#kv.txn();
+  }
+
+  /**
+   * Calls `run`, and commits its writes atomically if nothing that it read has changed. Otherwise it
+   * calls `run` again, so `run` should have no other effects. If `run` throws, nothing is written.
+   * @returns the result of `run`.
+   * @throws {CallError} with `maybeApplied` if the outcome of the commit is unknown.
+   * @example
+   * const job = await client.transaction(async (tx) => {
+   *   const [first] = await tx.getAll({ prefix: "jobs/" }, { limit: 1 });
+   *   if (first) tx.delete(first.key);
+   *   return first?.text();
+   * });
+   */
+  async transaction<T>(
+    run: (tx: Transaction) => T | Promise<T>,
+    options: TransactionOptions = {},
+  ): Promise<T> {
+    checkWriteOptions("client.transaction", options, transactionOptions);
+    requireFunction("run", run);
+    return await runTransaction({ store: this, channel: this.#channel }, run, options);
+  }
+
+  /**
+   * Replaces the value of one key in a `transaction`. The key keeps its lease.
+   * @returns the result of `change`. If that is undefined, nothing was written.
+   * @example
+   * const visits = await client.modify("visits", (n = 0) => n + 1, { codec: json<number>() });
+   */
+  modify<T, Input>(
+    key: Bytes,
+    change: Modifier<T, Input>,
+    options: ModifyOptions & { readonly codec: Codec<T, Input> },
+  ): Promise<Input | undefined>;
+  /**
+   * Replaces the text of one key in a `transaction`. The key keeps its lease.
+   * @example
+   * await client.modify("log", (text = "") => `${text}.`);
+   */
+  modify(
+    key: Bytes,
+    change: Modifier<string>,
+    options?: ModifyOptions,
+  ): Promise<string | undefined>;
+  async modify(
+    key: Bytes,
+    change: Modifier<never, unknown>,
+    options: ModifyOptions = {},
+  ): Promise<unknown> {
+    checkWriteOptions("client.modify", options, modifyOptions);
+    const run = modification(key, change, options);
+    return await runTransaction({ store: this, channel: this.#channel }, run, options);
   }
 
   /**

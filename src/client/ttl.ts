@@ -17,18 +17,22 @@ import { unaryCall } from "./unaryCall.ts";
 const grant = { path: "/etcdserverpb.Lease/LeaseGrant", name: "lease" };
 const revoke = { path: "/etcdserverpb.Lease/LeaseRevoke", name: "revoke" };
 
+/** @returns the TTL in whole seconds. */
+export function checkTtl({ ttl = 0, lease, ignoreLease }: WriteOptions): number {
+  if (!(ttl > 0))
+    throw new RangeError(`ttl must be a positive number of seconds; received ${describe(ttl)}`);
+  if (lease || ignoreLease) throw new TypeError("ttl cannot be combined with lease or ignoreLease");
+  return ttlSecOf(ttl);
+}
+
 /** @param write returns undefined if it wrote nothing. The lease is then revoked. */
 export function writeWithTtl<T>(
   channel: Channel,
   { ttl = 0, ...options }: WriteOptions & CallOptions,
   write: (options: PutOptions & CallOptions) => Promise<T>,
 ): Promise<T> {
-  if (!(ttl > 0))
-    throw new RangeError(`ttl must be a positive number of seconds; received ${describe(ttl)}`);
-  if (options.lease || options.ignoreLease)
-    throw new TypeError("ttl cannot be combined with lease or ignoreLease");
   const request = encodeLeaseGrantRequest(new Writer(), {
-    ttlSec: ttlSecOf(ttl),
+    ttlSec: checkTtl({ ttl, ...options }),
     id: leaseIdOf(undefined),
   });
   return withTimeout(options, async (wait) => {

@@ -7,7 +7,6 @@
 //     .else(op.get("lock"))
 //     .commit();
 
-import { emptyBytes } from "../base/bytes.ts";
 import type { TxnRequest } from "../protocol/proto/kv.ts";
 import {
   type Compare,
@@ -27,10 +26,12 @@ import {
   type PutOptions,
   putRequest,
   type RangeOptions,
+  rangeOf,
   rangeRequest,
   toBytes,
 } from "./requests.ts";
 import type { TxnResult } from "./results.ts";
+import type { Op, ResultOf, With } from "./txnTypes.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 
 const results = {
@@ -52,17 +53,19 @@ export interface Comparison {
 }
 
 /**
- * Starts a condition on one key, for `txn().if()`. An undefined operand causes a TypeError; to test
- * for a missing key, compare its version with 0.
+ * Starts a condition for `txn().if()`. An undefined operand causes a TypeError; to test for a missing
+ * key, compare its version with 0. A condition on a range must hold for every key in it, so it cannot
+ * detect that one was deleted. An empty range is compared like a missing key.
+ * @example
+ * compare({ prefix: "jobs/" }).version("=", 0); // there are no jobs
  */
-export function compare(key: Bytes): Comparison {
+export function compare(range: KeyRange): Comparison {
   const row = (
     target: keyof typeof CompareTarget,
     relation: Relation,
     operand: NonNullable<Compare["operand"]>,
   ): Compare => ({
-    key: toBytes(key),
-    rangeEnd: emptyBytes,
+    ...rangeOf(range),
     target: CompareTarget[target],
     result: oneOf("relation", results, relation),
     operand,
@@ -85,21 +88,21 @@ export function compare(key: Bytes): Comparison {
 
 /** Operations of a transaction. */
 export const op = {
-  get: (range: KeyRange, options: RangeOptions = {}): RequestOp => {
+  get: (range: KeyRange, options: RangeOptions = {}): Op<"range"> => {
     if (Object(options).at !== undefined)
       throw new TypeError("op.get has no option at; pass the revision from client.revisionAt");
     warnUnknownOptions("op.get", options, getOpOptions);
     return { kind: "range", request: rangeRequest(range, options) };
   },
-  put: (key: Bytes, value: Bytes, options: PutOptions = {}): RequestOp => {
+  put: (key: Bytes, value: Bytes, options: PutOptions = {}): Op<"put"> => {
     checkWriteOptions("op.put", options, putOpOptions);
     return { kind: "put", request: putRequest({ key, value }, options) };
   },
-  delete: (range: KeyRange, options: DeleteOptions = {}): RequestOp => {
+  delete: (range: KeyRange, options: DeleteOptions = {}): Op<"delete"> => {
     checkWriteOptions("op.delete", options, deleteOpOptions);
     return { kind: "deleteRange", request: deleteRequest(range, options) };
   },
-  txn: (inner: Txn): RequestOp => {
+  txn: (inner: Txn): Op<"txn"> => {
     if (inner?.request !== undefined) return { kind: "txn", request: inner.request };
     throw new TypeError(
       `op.txn() requires an uncommitted transaction; received ${describe(inner)}`,
@@ -132,35 +135,41 @@ export class Txn {
   /**
    * All comparisons must be true to execute the `then` branch. Without any, it is always executed.
    */
-  if(...compares: readonly Compare[]): this {
+  if(...compares: readonly Compare[]): With<this, "~if", true> {
     for (const condition of compares.map(checkCondition)) this.#compare.push(condition);
-    return this;
+    return this as With<this, "~if", true>;
   }
 
   // biome-ignore lint/suspicious/noThenProperty: etcd's own word for it; see the check within.
-  then(...ops: readonly RequestOp[]): this {
+  then<Ops extends readonly RequestOp[]>(...ops: Ops): With<this, "~then", Ops> {
     // `await` without `commit` calls this method with two functions and would never end.
     const [, reject]: readonly unknown[] = ops;
     if (typeof reject === "function")
       reject(new TypeError("a transaction cannot be awaited; call commit() to send it"));
     else for (const operation of ops.map(checkOperation)) this.#success.push(operation);
-    return this;
+    return this as With<this, "~then", Ops>;
   }
 
   /** Adds operations to execute if any condition is false. */
-  else(...ops: readonly RequestOp[]): this {
+  else<Ops extends readonly RequestOp[]>(...ops: Ops): With<this, "~else", Ops> {
     for (const operation of ops.map(checkOperation)) this.#failure.push(operation);
-    return this;
+    return this as With<this, "~else", Ops>;
   }
 
-  /** Sends the transaction. `succeeded` in the result says which branch was executed. */
-  commit(options: CallOptions = {}): Promise<TxnResult> {
+  /**
+   * Sends the transaction. `succeeded` in the result says which branch was executed, and each of the
+   * `results` has the type of its operation.
+   * @example
+   * const { results } = await client.txn().then(op.get("a"), op.delete("b")).commit();
+   * console.log(results[0].pairs, results[1].deleted);
+   */
+  commit(options: CallOptions = {}): Promise<ResultOf<this>> {
     checkWriteOptions("txn.commit", options, callOptions);
-    return this.#commit(this.request, options);
+    return this.#commit(this.request, options) as Promise<ResultOf<this>>;
   }
 }
 
-function checkCondition(condition: Compare): Compare {
+export function checkCondition(condition: Compare): Compare {
   const { key, target, result } = condition ?? {};
   if (ArrayBuffer.isView(key) && typeof target === "number" && typeof result === "number")
     return condition;

@@ -24,6 +24,7 @@ const types: readonly [type: string, file: string, instance?: string][] = [
   ["CoordinationClient", "client/coordinationClient", "client"],
   ["KeyValue", "client/results", "pair"],
   ["Txn", "client/txn"],
+  ["Transaction", "client/transaction/transaction", "tx"],
   ["Watch", "client/watch"],
   ["Maintenance", "client/maintenance"],
   ["Lease", "client/concurrency/lease"],

@@ -214,13 +214,12 @@ export class QueueKey implements QueueLease {
   }
 
   async #ifUnchanged(modRevision: number, operation: RequestOp) {
-    const { header, succeeded, results } = await this.#client
+    const result = await this.#client
       .txn()
       .if(compare(this.key).modRevision("=", modRevision))
       .then(operation)
       .else(op.get(this.key, { keysOnly: true }))
       .commit({ retryForMs: 0 });
-    const [first] = results;
-    return { header, succeeded, pair: first?.kind === "range" ? first.pairs[0] : undefined };
+    return { ...result, pair: result.succeeded ? undefined : result.results[0].pairs[0] };
   }
 }

@@ -1,0 +1,179 @@
+// What the function of `client.transaction` receives. It reads at one revision, keeps the writes
+// until the commit, and collects the conditions under which its reads are still valid.
+import { copyBytes, toLatin1 } from "../../base/bytes.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
+import type { Compare } from "../../protocol/proto/kv.ts";
+import type { KeyStore } from "../concurrency/keyStore.ts";
+import { boundOf, integerOf } from "../numbers.ts";
+import { pageSizeDefault, pagesOf } from "../pages.ts";
+import { type Bytes, type KeyRange, leaseIdOf, toBytes } from "../requests.ts";
+import { KeyValue } from "../results.ts";
+import { checkTtl } from "../ttl.ts";
+import { compare } from "../txn.ts";
+import { checkWriteOptions, warnUnknownOptions } from "../unknownOptions.ts";
+import {
+  after,
+  contains,
+  type Interval,
+  intervalOf,
+  isSingleKey,
+  rangeOfInterval,
+  WriteSet,
+} from "./writeSet.ts";
+
+/** One run of a transaction's function. It cannot be used after the function has ended. */
+export class Transaction {
+  /** Aborts when the transaction times out or is aborted. */
+  readonly signal: AbortSignal;
+  /** @internal */
+  readonly writes = new WriteSet();
+  /**
+   * Set if the revision became unreadable. The function must then run again, even if it has caught
+   * this error.
+   * @internal
+   */
+  staleError: EtcdError | undefined;
+  readonly #store: Pick<KeyStore, "getAll">;
+  /** The modification revision of each key that was read; 0 if it did not exist. */
+  readonly #readKeys = new Map<string, number>();
+  readonly #readRanges = new Map<string, Interval>();
+  /** 0 until the first read has chosen it. */
+  #revision = 0;
+  #firstRead: Promise<unknown> | undefined;
+  #isEnded = false;
+
+  /** @internal */
+  constructor(store: Pick<KeyStore, "getAll">, signal: AbortSignal) {
+    this.#store = store;
+    this.signal = signal;
+  }
+
+  /**
+   * Reads one key. The revisions and the version of a key that this transaction has put are 0.
+   * @returns undefined if it does not exist.
+   */
+  async get(key: Bytes): Promise<KeyValue | undefined> {
+    return (await this.getAll(toBytes(key)))[0];
+  }
+
+  /** Reads a range in key order. With a `limit`, keys after the last result cause no conflict. */
+  async getAll(range: KeyRange, options: { readonly limit?: number } = {}): Promise<KeyValue[]> {
+    this.#checkOpen();
+    warnUnknownOptions("transaction.getAll", options, { limit: true });
+    const limit = boundOf("limit", integerOf("limit", options.limit), 0) || Infinity;
+    const interval = intervalOf(range);
+    const own = this.writes.within(interval);
+    if (isSingleKey(interval) && own.hides(interval.from)) return [...own.pairs];
+
+    const stored = await this.#readStored(interval, limit, own.hides);
+    const pairs = [...stored, ...own.pairs]
+      .map((pair) => ({ key: toLatin1(pair.key), pair }))
+      .sort((a, b) => (a.key < b.key ? -1 : 1))
+      .slice(0, limit);
+    const last = pairs[limit - 1];
+    this.#recordRead(last ? { from: interval.from, to: after(last.key) } : interval, stored);
+    return pairs.map(({ pair }) => pair);
+  }
+
+  /** Writes a key at the commit. Keys with the same `ttl` share a new lease. */
+  put(
+    key: Bytes,
+    value: Bytes,
+    options: { readonly lease?: bigint; readonly ttl?: number } = {},
+  ): void {
+    this.#checkOpen();
+    checkWriteOptions("transaction.put", options, { lease: true, ttl: true });
+    if (options.ttl !== undefined) checkTtl(options);
+    const pair = new KeyValue({
+      key: copyBytes(toBytes(key)),
+      value: copyBytes(toBytes(value, "value")),
+      lease: leaseIdOf(options.lease),
+      createRevision: 0,
+      modRevision: 0,
+      version: 0,
+    });
+    this.writes.put(pair, options.ttl);
+  }
+
+  /** Deletes a key or a range at the commit. */
+  delete(range: KeyRange): void {
+    this.#checkOpen();
+    this.writes.delete(intervalOf(range));
+  }
+
+  /** @internal */
+  end(): void {
+    this.#isEnded = true;
+  }
+
+  /**
+   * True while nothing that was read has changed. A comparison over a range sees only the keys that
+   * exist, so it detects insertions. To detect deletions, each key needs its own.
+   * @internal
+   */
+  conditions(): readonly Compare[] {
+    const compareTo = (interval: Interval) => compare(rangeOfInterval(interval));
+    return [
+      ...Array.from(this.#readKeys, ([key, revision]) =>
+        compareTo({ from: key, to: after(key) }).modRevision("=", revision),
+      ),
+      ...Array.from(this.#readRanges.values(), (interval) =>
+        compareTo(interval).modRevision("<", this.#revision + 1),
+      ),
+    ];
+  }
+
+  #checkOpen(): void {
+    if (this.#isEnded)
+      throw new TypeError("the transaction has ended; its function must await all of its work");
+  }
+
+  #recordRead(interval: Interval, stored: readonly KeyValue[]): void {
+    if (isSingleKey(interval)) this.#readKeys.set(interval.from, 0);
+    else this.#readRanges.set(JSON.stringify(interval), interval);
+    for (const pair of stored) {
+      const key = toLatin1(pair.key);
+      if (contains(interval, key)) this.#readKeys.set(key, pair.modRevision);
+    }
+  }
+
+  /** Reads at least `limit` keys that are not hidden, if there are as many. */
+  async #readStored(
+    interval: Interval,
+    limit: number,
+    isHidden: (key: string) => boolean,
+  ): Promise<KeyValue[]> {
+    const stored: KeyValue[] = [];
+    const store = { getAll: this.#readAtRevision };
+    const firstSize = limit < pageSizeDefault ? limit : undefined;
+    const range = rangeOfInterval(interval);
+    try {
+      for await (const { pairs } of pagesOf(store, range, { signal: this.signal }, firstSize)) {
+        for (const pair of pairs) if (!isHidden(toLatin1(pair.key))) stored.push(pair);
+        if (stored.length >= limit) break;
+      }
+      return stored;
+    } catch (error) {
+      // The revision was compacted, or the cluster was restored to an earlier one.
+      if (error instanceof EtcdError && error.code === StatusCode.outOfRange)
+        this.staleError = error;
+      throw error;
+    }
+  }
+
+  /** The first read is linearizable and chooses the revision. Concurrent reads wait for it. */
+  readonly #readAtRevision: KeyStore["getAll"] = async (range, options) => {
+    while (this.#firstRead !== undefined) await this.#firstRead;
+    const read = this.#store.getAll(range, { ...options, revision: this.#revision });
+    if (this.#revision > 0) return await read;
+    this.#firstRead = read
+      .then(({ header }) => {
+        this.#revision = header.revision;
+      })
+      .catch(() => {})
+      .finally(() => {
+        this.#firstRead = undefined;
+      });
+    return await read;
+  };
+}

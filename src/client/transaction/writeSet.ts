@@ -1,0 +1,95 @@
+// The writes of a transaction that has not committed yet. Keys are Latin-1 text, which sorts in byte
+// order and can be the key of a map.
+import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
+import type { RequestOp } from "../../protocol/proto/kv.ts";
+import { type KeyRange, rangeOf } from "../requests.ts";
+import type { KeyValue } from "../results.ts";
+import { op } from "../txn.ts";
+
+/** The keys in [from, to). Without `to`, all keys from `from` on. */
+export interface Interval {
+  readonly from: string;
+  readonly to: string | undefined;
+}
+
+export const after = (key: string): string => `${key}\0`;
+
+export function intervalOf(range: KeyRange): Interval {
+  const { key, rangeEnd } = rangeOf(range);
+  const [from, to] = [toLatin1(key), toLatin1(rangeEnd)];
+  if (to === "") return { from, to: after(from) };
+  return { from, to: to === "\0" ? undefined : to };
+}
+
+export const isSingleKey = ({ from, to }: Interval): boolean => to === after(from);
+
+export function rangeOfInterval(interval: Interval): KeyRange {
+  const key = fromLatin1(interval.from);
+  return isSingleKey(interval) ? key : { key, rangeEnd: fromLatin1(interval.to ?? "\0") };
+}
+
+export const contains = ({ from, to }: Interval, key: string): boolean =>
+  from <= key && (to === undefined || key < to);
+
+interface Put {
+  readonly pair: KeyValue;
+  readonly ttl: number | undefined;
+}
+
+export class WriteSet {
+  /** These follow all deletions that cover them. */
+  readonly #puts = new Map<string, Put>();
+  readonly #deletions = new Map<string, Interval>();
+
+  get isEmpty(): boolean {
+    return this.#puts.size === 0 && this.#deletions.size === 0;
+  }
+
+  /** The different TTLs, each of which needs a lease. */
+  get ttls(): readonly number[] {
+    return [...new Set([...this.#puts.values()].flatMap(({ ttl }) => ttl ?? []))];
+  }
+
+  put(pair: KeyValue, ttl: number | undefined): void {
+    this.#puts.set(toLatin1(pair.key), { pair, ttl });
+  }
+
+  delete(interval: Interval): void {
+    for (const key of this.#putKeysIn(interval)) this.#puts.delete(key);
+    this.#deletions.set(JSON.stringify(interval), interval);
+  }
+
+  /** The current writes to an interval. `hides` says whether they replace or delete a key. */
+  within(interval: Interval): { pairs: readonly KeyValue[]; hides(key: string): boolean } {
+    const keys = new Set(this.#putKeysIn(interval));
+    const deletions = [...this.#deletions.values()];
+    return {
+      pairs: [...keys].flatMap((key) => this.#puts.get(key)?.pair ?? []),
+      hides: (key) => keys.has(key) || deletions.some((deleted) => contains(deleted, key)),
+    };
+  }
+
+  /** @param leases by TTL. */
+  operations(leases: ReadonlyMap<number | undefined, bigint | undefined>): readonly RequestOp[] {
+    const deletions = [...this.#deletions.values()].flatMap((range) => this.#withoutPuts(range));
+    return [
+      ...deletions.map((interval) => op.delete(rangeOfInterval(interval))),
+      ...Array.from(this.#puts.values(), ({ pair, ttl }) =>
+        op.put(pair.key, pair.value, { lease: leases.get(ttl) ?? pair.lease }),
+      ),
+    ];
+  }
+
+  #putKeysIn(interval: Interval): string[] {
+    if (isSingleKey(interval)) return this.#puts.has(interval.from) ? [interval.from] : [];
+    return [...this.#puts.keys()].filter((key) => contains(interval, key));
+  }
+
+  /** The cluster rejects a transaction that deletes and puts the same key. */
+  #withoutPuts(interval: Interval): Interval[] {
+    const keys = this.#putKeysIn(interval).sort();
+    return [interval.from, ...keys.map(after)]
+      .map((from, i) => ({ from, to: keys[i] ?? interval.to }))
+      .filter(({ from, to }) => to === undefined || from < to);
+  }
+}

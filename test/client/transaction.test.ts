@@ -1,0 +1,216 @@
+// Transactions as functions and the typed results of `txn`, with Quorlet and with etcd.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { z } from "zod";
+import {
+  type Client,
+  compare,
+  json,
+  type KeyValue,
+  op,
+  StatusCode,
+  type Transaction,
+  type Txn,
+  type TxnResult,
+} from "../../src/quorlet.ts";
+import { Bank } from "../support/bank.ts";
+import { withEachServer } from "../support/clientServers.ts";
+
+const textOf = (pairs: readonly KeyValue[]): string =>
+  pairs.map((pair) => `${pair.keyText()}=${pair.text()}`).join(" ");
+
+withEachServer(({ server, client: root }) => {
+  let spaces = 0;
+  /** A namespace with the keys, whose values are "0". */
+  async function spaceWith(...keys: string[]): Promise<Client> {
+    const client = root().namespace(`space${++spaces}/`);
+    await Promise.all(keys.map((key) => client.put(key, "0")));
+    return client;
+  }
+  const contentsOf = async (client: Client): Promise<string> =>
+    textOf((await client.getAll({ all: true })).pairs);
+
+  test("a transaction sees its own writes, and commits them together", async () => {
+    const client = await spaceWith("a", "b/1", "b/2", "b/3", "c", "d");
+    const seen = await client.transaction(async (tx) => {
+      const before = tx.get("a");
+      tx.put("a", "1");
+      tx.put("b/0", "deleted again");
+      tx.delete({ prefix: "b/" });
+      tx.put("b/2", "1");
+      tx.delete("c");
+      tx.delete({ from: "d" });
+      tx.put("e", "1");
+      assert.deepEqual([(await before)?.text(), (await tx.get("a"))?.text()], ["0", "1"]);
+      assert.equal(await tx.get("b/1"), undefined);
+      assert.equal(textOf(await tx.getAll({ from: "b" }, { limit: 1 })), "b/2=1");
+      assert.equal((await client.get("a"))?.text(), "0");
+      return textOf(await tx.getAll({ all: true }));
+    });
+    assert.deepEqual([seen, await contentsOf(client)], ["a=1 b/2=1 e=1", seen]);
+  });
+
+  test("a transaction runs again exactly if something that it read has changed", async () => {
+    type Case = [(tx: Transaction) => Promise<unknown>, (c: Client) => Promise<unknown>, number];
+    const all = (tx: Transaction) => tx.getAll({ prefix: "k" });
+    const firstTwo = (tx: Transaction) => tx.getAll({ prefix: "k" }, { limit: 2 });
+    const cases: Case[] = [
+      [(tx) => tx.get("k1"), (c) => c.put("k1", "0"), 2],
+      [(tx) => tx.get("k1"), (c) => c.delete("k1"), 2],
+      [(tx) => tx.get("k2"), (c) => c.put("k2", ""), 2],
+      [(tx) => tx.get("k1"), (c) => c.put("k3", ""), 1],
+      [all, (c) => c.put("k9", ""), 2],
+      [all, (c) => c.put("k3", ""), 2],
+      [all, (c) => c.delete("k3"), 2],
+      [all, (c) => c.delete({ prefix: "k" }), 2],
+      [all, (c) => c.put("l", ""), 1],
+      [(tx) => tx.getAll({ prefix: "empty/" }), (c) => c.put("empty/1", ""), 2],
+      [firstTwo, (c) => c.put("k2", ""), 2],
+      [firstTwo, (c) => c.delete("k3"), 2],
+      [firstTwo, (c) => c.put("k4", ""), 1],
+      [firstTwo, (c) => c.delete("k5"), 1],
+    ];
+    const check = async ([read, change, expected]: Case): Promise<void> => {
+      const client = await spaceWith("k1", "k3", "k5");
+      let runs = 0;
+      await client.transaction(async (tx) => {
+        await read(tx);
+        if (++runs === 1) await change(client);
+        tx.put("result", `${runs}`);
+      });
+      assert.equal((await client.get("result"))?.text(), `${expected}`, `${read} ${change}`);
+    };
+    await Promise.all(cases.map(check));
+  });
+
+  test("reads show one revision, and a function that throws writes nothing", async () => {
+    const client = await spaceWith("a", "b");
+    let ended: Transaction | undefined;
+    const failing = client.transaction(async (tx) => {
+      ended = tx;
+      await tx.get("a");
+      await client.put("b", "1");
+      tx.put("a", "1");
+      throw new Error(`b is ${(await tx.get("b"))?.text()}`);
+    });
+    await assert.rejects(failing, /b is 0/);
+    assert.equal(await contentsOf(client), "a=0 b=1");
+    assert.throws(() => ended?.put("a", "2"), /the transaction has ended/);
+  });
+
+  test("a compaction repeats the function, even if it catches the error", async () => {
+    const client = await spaceWith("a", "b");
+    let runs = 0;
+    const seen = await client.transaction(async (tx) => {
+      await tx.get("a");
+      if (++runs === 1) await client.compact((await client.put("other", "")).header.revision);
+      return (await tx.get("b").catch(() => undefined))?.text();
+    });
+    assert.deepEqual([seen, runs], ["0", 2]);
+  });
+
+  test("only a transaction that writes is limited in what it reads", async () => {
+    const client = await spaceWith(...Array.from({ length: 128 }, (_, i) => `k${i}`));
+    const count = async (tx: Transaction, limit = 0) =>
+      (await tx.getAll({ prefix: "k" }, { limit })).length;
+    assert.equal(await client.transaction(count), 128);
+    await client.transaction(async (tx) => tx.put("count", `${await count(tx, 127)}`));
+    await assert.rejects(
+      client.transaction(async (tx) => tx.put("count", `${await count(tx)}`)),
+      { message: /too many operations.* 129 comparisons.*--max-txn-ops/, maybeApplied: false },
+    );
+    assert.equal((await client.get("count"))?.text(), "127");
+  });
+
+  test("a false condition rejects a transaction, and a conflict does not", async () => {
+    const client = await spaceWith("a");
+    const lock = await client.lock("lock");
+    let runs = 0;
+    const append = async (text = ""): Promise<string> => {
+      if (++runs === 1) await client.put("a", "1");
+      return `${text}+`;
+    };
+    assert.equal(await client.modify("a", append, { if: lock.held }), "1+");
+    await lock.unlock();
+    const rejection = { code: StatusCode.failedPrecondition, maybeApplied: false };
+    await assert.rejects(client.modify("a", append, { if: lock.held }), rejection);
+    await assert.rejects(
+      client.transaction((tx) => tx.get("a"), { if: [lock.held] }),
+      rejection,
+    );
+    await assert.rejects(client.modify("a", append, { if: undefined as never }), TypeError);
+    assert.equal(await contentsOf(client), "a=1+");
+  });
+
+  test("a timeout or abort ends a function that hangs or always conflicts", async () => {
+    const client = await spaceWith("a");
+    const hanging = client.transaction(() => new Promise(() => {}), { timeoutMs: 1 });
+    await assert.rejects(hanging, { reason: "deadline", maybeApplied: false });
+    const stop = new AbortController();
+    let runs = 0;
+    const conflict = async (): Promise<string> => {
+      await client.put("a", "other");
+      if (++runs === 3) stop.abort();
+      return "mine";
+    };
+    await assert.rejects(client.modify("a", conflict, { signal: stop.signal }), {
+      reason: "aborted",
+      maybeApplied: false,
+    });
+    assert.equal(await contentsOf(client), "a=other");
+  });
+
+  test("modify uses a codec, keeps the lease, and leaves no lease after a conflict", async () => {
+    const client = await spaceWith();
+    const leases = new Set(await client.leases());
+    const options = { codec: json(z.number()), ttl: 3_600 };
+    const admit = () => client.modify("hits", (n = 0) => (n < 3 ? n + 1 : undefined), options);
+    const admitted = await Promise.all([admit(), admit(), admit(), admit()]);
+    assert.deepEqual(admitted.toSorted(), [1, 2, 3, undefined]);
+    const added = (await client.leases()).filter((id) => !leases.has(id));
+    assert.deepEqual(added, [(await client.get("hits"))?.lease]);
+    // @ts-expect-error The codec requires a number.
+    const invalid = client.modify("hits", () => "text", options);
+    await assert.rejects(invalid, /does not match the schema/);
+  });
+
+  test("the results of txn have the types of its operations", async () => {
+    const client = await spaceWith("a", "b");
+    const { results } = await client.txn().then(op.get("a"), op.delete("b")).commit();
+    assert.deepEqual([results[0].count, results[1].deleted], [1, 1]);
+    const create = (prefix: string) =>
+      client
+        .txn()
+        .if(compare({ prefix }).version("=", 0))
+        .then(op.put(prefix, "new"))
+        .else(op.get({ prefix }))
+        .commit();
+    const [taken, free] = [await create("a"), await create("b")];
+    assert.equal(taken.succeeded || textOf(taken.results[0].pairs), "a=0");
+    assert.equal(free.succeeded && free.results[0].previous, undefined);
+    // @ts-expect-error The result of a put has no pairs.
+    assert.equal(free.succeeded && free.results[0].pairs, undefined);
+
+    // Programs for earlier releases still compile.
+    const ops = [op.get("a")];
+    ops.push(op.put("c", ""));
+    let txn = client.txn();
+    txn = txn.if().then(...ops);
+    const builder: Txn = txn.then(op.get("c"));
+    const general: TxnResult = await builder.commit();
+    assert.equal(general.results.length, 3);
+    const again = await client
+      .txn()
+      .then(...ops)
+      .commit();
+    assert.ok(again.results[1]?.kind === "put");
+  });
+
+  test("transfers of 20 clients keep the total, and each is applied once", async () => {
+    const clients = Array.from({ length: 20 }, () => server().newClient().namespace("bank/"));
+    const bank = await Bank.open(clients);
+    await bank.untilCommitted(40);
+    await bank.closeAndAudit();
+    for (const client of clients) client.close();
+  });
+});
