@@ -285,11 +285,11 @@ export abstract class KeyClient {
    * @example
    * const visits = await client.modify("visits", (n = 0) => n + 1, { codec: json<number>() });
    */
-  modify<T, Input>(
+  modify<T, Input = T, Result extends Input = Input>(
     key: Bytes,
-    change: Modifier<T, Input>,
+    change: Modifier<T, Result>,
     options: ModifyOptions & { readonly codec: Codec<T, Input> },
-  ): Promise<Input | undefined>;
+  ): Promise<Result | undefined>;
   /**
    * Replaces the text of one key in a `transaction`. The key keeps its lease.
    * @example
@@ -298,7 +298,7 @@ export abstract class KeyClient {
   modify(
     key: Bytes,
     change: Modifier<string>,
-    options?: ModifyOptions,
+    options?: ModifyOptions & { readonly codec?: undefined },
   ): Promise<string | undefined>;
   async modify(
     key: Bytes,

@@ -24,7 +24,9 @@ test("the total never changes and no transfer is applied twice, under every faul
   const proxy = await run.proxy();
   // The automatic retries of a client must not repeat a commit.
   const options = { retryForMs: 60_000 };
-  const clients = Array.from({ length: 20 }, (_, i) => (i % 2 ? proxy : run).client(options));
+  const clients = Array.from({ length: 20 }, (_, i) =>
+    (i % 2 ? proxy : run.cluster).client(options),
+  );
   const bank = await Bank.open(clients);
   await run.client().lease({ ttl: 3_600 });
   for (const name of Object.keys(allowsWrites) as FaultName[]) {

@@ -20,7 +20,7 @@ const reportMsMax = 120_000;
 
 /** Runs in the page. Whatever it finds, or what went wrong, is posted as one text. */
 const script = `
-import { compare, connect, op } from "/src/browser.js";
+import { compare, connect, json, op } from "/src/browser.js";
 const report = (text) => fetch("/report", { method: "POST", body: text });
 const [socketUrl, jsonUrl, foreignUrl] = new URLSearchParams(location.search).getAll("url");
 try {
@@ -34,6 +34,14 @@ try {
     seen.push(event.kind + " " + event.pair.keyText() + "=" + event.pair.text());
     if (seen.length === 2) break;
   }
+  const app = client.namespace(crypto.randomUUID());
+  const view = await app.view("");
+  await (await app.register("host", "up")).update("ready");
+  await app.withLock("lock", ({ held }) =>
+    app.transaction(async (tx) => tx.put("é", (await tx.getAll({ prefix: "h" }))[0].value), { if: held }));
+  await app.modify("count", (n = 0) => n + 1, { codec: json(), ttl: 60 });
+  await view.waitUntil(() => view.has("count"));
+  seen.push([...view].join(" "));
   const got = (await client.get("page/a")).text();
   client.close();
   const body = JSON.stringify({ key: btoa("page/b") });
@@ -94,7 +102,7 @@ test("a browser page can put, watch and read keys", { skip }, async () => {
         await child.kill9();
       }
       const output = `pages of ${origin} may not connect: see --cors of the server`;
-      const wanted = `put page/a=1, put page/b=2, 1, 2, was kept out, ${output}`;
+      const wanted = `put page/a=1, put page/b=2, count,1 host,ready é,ready, 1, 2, was kept out, ${output}`;
       assert.equal(reports.at(-1), wanted, name);
     }
   } finally {
@@ -120,7 +128,7 @@ function serve(
       onReport(text);
     });
   } else if (pathname === "/page") {
-    response.setHeader("content-type", "text/html");
+    response.setHeader("content-type", "text/html; charset=utf-8");
     response.end(`<!doctype html><script type="module">${script}</script>`);
   } else {
     const file = join(projectRoot, ".build", normalize(pathname));
