@@ -16,6 +16,8 @@ import type { RequestCounters } from "../state/apply/requestCounters.ts";
 import type { TimeLookup } from "../state/apply/revisionTimes.ts";
 import type { Access, Caller } from "../state/auth/access.ts";
 import type { AuthState } from "../state/auth/authState.ts";
+import type { RangeQuery } from "../state/mvcc/rangeQuery.ts";
+import type { RangesToRead } from "../state/mvcc/readView.ts";
 import type { LeaseRequests } from "./leases/leaseRequests.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
@@ -89,13 +91,12 @@ export interface MemberStatus {
 /** Synchronous local reads of the applied state. */
 export interface StateReader {
   readonly revision: Revision;
-  /** Whether reads wait for the disk, so that they should call `wantRows` first. */
-  readonly isCold?: boolean;
   /**
-   * Asks for the first rows of a range, which the member fetches before the read's next `onReady`.
+   * Asks for the first rows of each range, if they may not be in memory. The member fetches them
+   * before the read's next `onReady`.
    * @returns false if there is nothing to fetch.
    */
-  wantRows?(request: RangeRequest): boolean;
+  wantRows?(read: RangesToRead, isAllowed?: (range: RangeQuery) => boolean): boolean;
   /**
    * Reads at once; for a few small rows.
    * @throws {EtcdError} if the revision is compacted or in the future.

@@ -2,6 +2,7 @@
 
 import { type EtcdError, errNoLeader } from "../base/errors.ts";
 import type { Access } from "../state/auth/access.ts";
+import type { RangeQuery } from "../state/mvcc/rangeQuery.ts";
 import type { StateReader } from "./service.ts";
 
 /**
@@ -9,14 +10,12 @@ import type { StateReader } from "./service.ts";
  * @param now returns the state in use, which a snapshot replaces.
  */
 export function guarded(now: () => StateReader, access: Access): StateReader {
+  const mayRead = (range: RangeQuery): boolean => access.read(range) === undefined;
   return {
     get revision() {
       return now().revision;
     },
-    get isCold() {
-      return now().isCold === true;
-    },
-    wantRows: (request) => access.read(request) === undefined && now().wantRows?.(request) === true,
+    wantRows: (read) => now().wantRows?.(read, mayRead) === true,
     range: (request) => {
       reject(access.read(request));
       return now().range(request);

@@ -305,7 +305,7 @@ function wantsComparedRows(
   { state }: MemberService,
   { kind, body }: { readonly kind: CommandKind; readonly body: Uint8Array },
 ): boolean {
-  if (kind !== CommandKind.txn || state.isCold !== true) return false;
+  if (kind !== CommandKind.txn) return false;
   const request = decodeTxnRequest(body);
   return !(request instanceof Malformed) && wantComparedRows(state, request);
 }

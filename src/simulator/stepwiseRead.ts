@@ -67,7 +67,7 @@ export class StepwiseRead<T> implements ReadCompletion {
 /** Three ways to read the same range. */
 export const readForms = {
   *range(service: MemberService, op: Operation): Task<RangeOutcome> {
-    if (service.state.isCold && service.state.wantRows?.(rangeRequestOf(op.action))) yield;
+    if (service.state.wantRows?.({ ranges: () => [rangeRequestOf(op.action)] })) yield;
     const started = service.state.beginRange(rangeRequestOf(op.action), Number.POSITIVE_INFINITY);
     return "kind" in started ? started : decoded(yield* finish(service, started));
   },

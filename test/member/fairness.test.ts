@@ -144,6 +144,7 @@ test("each command of a batch has its own timeout", () => {
 
 test("the rows that were kept for the response of a timed-out command are released", () => {
   const unread = {
+    wantRows: () => false,
     rows: [],
     isRead: false,
     read: () => 0,

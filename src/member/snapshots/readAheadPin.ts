@@ -2,23 +2,19 @@
 import { copyBytes } from "../../base/bytes.ts";
 import type { ReadAhead } from "../../state/mvcc/readAhead.ts";
 import type { Rows } from "../../state/mvcc/rows.ts";
-import { type PinnedRows, runBytes, Table, type TableRow } from "../../storage/engine.ts";
-
-type Source = Pick<Rows, "isCold" | "readAhead">;
+import { type PinnedRows, Table, type TableRow } from "../../storage/engine.ts";
 
 const lowestKey = Uint8Array.of(0);
 
 /** The fetches read the newest state, which shares most of its pages with the pinned one. */
 export class ReadAheadPin implements PinnedRows {
   readonly #pin: PinnedRows;
-  readonly #source: Source;
   readonly #ahead: ReadAhead;
   /** The last key that was read of the key table; undefined after that table. */
   #position: Uint8Array | undefined = lowestKey;
 
-  constructor(pin: PinnedRows, source: Source) {
+  constructor(pin: PinnedRows, source: Pick<Rows, "readAhead">) {
     this.#pin = pin;
-    this.#source = source;
     this.#ahead = source.readAhead();
   }
 
@@ -33,7 +29,7 @@ export class ReadAheadPin implements PinnedRows {
   /** It may return before `visit` has returned false, even without a row. */
   next(visit: (row: TableRow) => boolean): boolean {
     if (this.#position !== undefined && this.#ahead.want(this.#position)) return true;
-    let bytesLeft = this.#source.isCold ? runBytes : Number.POSITIVE_INFINITY;
+    let bytesLeft = this.#ahead.stepBytesMax;
     return this.#pin.next((row) => {
       bytesLeft -= row.value.length;
       if (visit(row) && bytesLeft > 0) return true;

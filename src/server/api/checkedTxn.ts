@@ -82,7 +82,7 @@ export class CheckedTxn implements ReadCompletion {
  * @returns whether any must be fetched. Pass a `CheckedTxn` to `readOn` then.
  */
 export const wantComparedRows = (state: StateReader, request: TxnRequest): boolean =>
-  comparedRanges(request).filter((range) => state.wantRows?.(range)).length > 0;
+  state.wantRows?.({ ranges: () => comparedRanges(request) }) === true;
 
 function longComparesOf(message: Uint8Array, hasWantedRows: boolean): LongCompares {
   const request = decodeTxnRequest(message);

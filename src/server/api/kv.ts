@@ -147,7 +147,7 @@ export class KvService {
     if (rejection !== undefined) call.fail(rejection);
     else if (mayHaveLongCompares(request) && member.state.hasLongCompares(request))
       member.readIndex(new CheckedTxn({ member, call, message: Buffer.from(message), completion }));
-    else if (member.state.isCold === true && wantComparedRows(member.state, request)) {
+    else if (wantComparedRows(member.state, request)) {
       const parts = { member, call, message: Buffer.from(message), completion };
       member.readOn(new CheckedTxn({ ...parts, hasWantedRows: true }));
     } else member.propose(CommandKind.txn, message, completion);
@@ -225,9 +225,9 @@ class ResponseEncoder {
       call.respondInParts(parts);
     };
     const read = new UnreadOutcome(call, outcome, onRows, this.user);
-    // In a cold store, the first step asks for the rows. A few of them need not wait for large reads.
-    if (this.#member.state.isCold === true) readNow(read, { member: this.#member });
-    else this.#member.readOn(read);
+    // A read that waits for a fetch takes its first step without waiting for large reads.
+    unreadOf(outcome)?.unread?.wantRows();
+    this.#member.readOn(read);
   }
 
   #respondAtOnce(call: UnaryCall, outcome: Outcome): void {

@@ -40,7 +40,7 @@ export class RangeRead extends Read {
     return { step, end: () => started.end(), keysToVisit: started.keysToVisit };
   }
 
-  protected override ranges(): readonly RangeRequest[] {
+  override ranges(): readonly RangeRequest[] {
     return [this.#request];
   }
 
@@ -100,7 +100,7 @@ export class TxnRead extends Read {
     this.readContext.member.times.requests.readOnlyTxns.observe(tookMs, isDone);
   }
 
-  protected override ranges(): readonly RangeRequest[] {
+  override ranges(): readonly RangeRequest[] {
     const request = this.#decoded();
     const ops = [...request.success, ...request.failure];
     return ops

@@ -52,7 +52,7 @@ export abstract class Read implements ReadCompletion {
   /** @throws {EtcdError} */
   protected abstract begin(state: StateReader): ReadReply | LongRead;
   /** The ranges that it may read. */
-  protected ranges(): readonly RangeRequest[] {
+  ranges(): readonly RangeRequest[] {
     return [];
   }
   /**
@@ -110,7 +110,10 @@ export abstract class Read implements ReadCompletion {
   #nextResponse(): ReadReply | undefined {
     if (this.#longRead === undefined) {
       const { state } = this.readContext.member;
-      if (state.isCold === true && this.#wantRows(state)) return undefined;
+      if (!this.#hasWantedRows && state.wantRows?.(this) === true) {
+        this.#hasWantedRows = true;
+        return undefined;
+      }
       const started = this.begin(state);
       if (!("step" in started)) return started;
       this.#longRead = started;
@@ -120,13 +123,6 @@ export abstract class Read implements ReadCompletion {
     const response = this.#longRead.step();
     if (response !== undefined) this.#longRead.end();
     return response;
-  }
-
-  /** @returns whether rows must be fetched first. That happens at most once. */
-  #wantRows(state: StateReader): boolean {
-    if (this.#hasWantedRows) return false;
-    this.#hasWantedRows = true;
-    return this.ranges().filter((range) => state.wantRows?.(range)).length > 0;
   }
 
   #finish(isDone: boolean, more: () => Pick<RequestDetails, "response" | "error">): void {

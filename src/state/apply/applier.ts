@@ -46,7 +46,9 @@ import { AuthState } from "../auth/authState.ts";
 import { decodeAuthChange } from "../auth/changes.ts";
 import { Lessor } from "../lease/lessor.ts";
 import type { HashKind, HashRun } from "../mvcc/hash.ts";
+import type { RangeQuery } from "../mvcc/rangeQuery.ts";
 import { ReadBudget } from "../mvcc/readBudget.ts";
+import type { RangesToRead } from "../mvcc/readView.ts";
 import { Store, type StoreOptions } from "../mvcc/store.ts";
 import { Alarms } from "./alarms.ts";
 import { ApplyCounters } from "./applyCounters.ts";
@@ -264,12 +266,8 @@ export class Applier {
     return beginTxn(this.store, request, { bytesMax, bounds: this.#readBounds });
   }
 
-  get isCold(): boolean {
-    return this.store.rows.isCold;
-  }
-
-  wantRows(request: RangeRequest): boolean {
-    return this.store.read.wantRows(request);
+  wantRows(read: RangesToRead, isAllowed?: (range: RangeQuery) => boolean): boolean {
+    return this.store.read.wantRows(read, isAllowed);
   }
 
   hasLongCompares(request: TxnRequest): boolean {
@@ -475,7 +473,7 @@ export class Applier {
     if (error !== undefined) return rejected(error);
     store.write.begin();
     const result =
-      wanted && request.prevKv && store.rows.isCold
+      wanted && request.prevKv && store.read.mayWait(request)
         ? putWithPrevious(store, request, new ReadBudget(this.#readBounds))
         : put(store, request, wanted);
     store.write.end();

@@ -14,8 +14,7 @@ import {
 import { rowLease, rowValue } from "../../protocol/proto/row.ts";
 import type { KeyVersion } from "../mvcc/keyHistory.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
-import type { StepBounds } from "../mvcc/rangeSteps.ts";
-import { wantedRowsMax } from "../mvcc/rows.ts";
+import type { StepBounds } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 
 /** Whether all compares hold in the present state; true without any. */
@@ -53,24 +52,14 @@ function* holdsForAll(
   { versions, step }: { versions: readonly KeyVersion[]; step: StepBounds },
 ): Task<boolean> {
   if (!readsRows(guard)) return versions.every((version) => holdsFor(store, guard, version));
-  let [rows, bytes, wantedEnd] = [0, 0, 0];
-  let { waitCount } = store.rows;
-  for (const [at, version] of versions.entries()) {
-    let isSpent = rows >= step.rows || bytes >= step.bytes || store.rows.waitCount !== waitCount;
-    if (store.rows.isCold && at >= wantedEnd) {
-      wantedEnd = at + wantedRowsMax;
-      for (const { modified, sub } of versions.slice(at, wantedEnd))
-        if (store.rows.want(modified, sub)) isSpent = true;
-    }
-    if (isSpent) {
-      rows = bytes = 0;
-      yield;
-      waitCount = store.rows.waitCount;
-    }
-    const row = store.read.rowInBulk(version);
-    if (!holdsForRow(guard, row)) return false;
-    bytes += row.length;
-    rows++;
+  let at = 0;
+  const cursor = store.rows.cursor((list) => versions.slice(at).every(list));
+  cursor.beginStep(step);
+  for (const { modified, sub } of versions) {
+    for (; cursor.isStepOver; cursor.beginStep(step)) yield;
+    cursor.advance();
+    at++;
+    if (!holdsForRow(guard, cursor.read(modified, sub))) return false;
   }
   return true;
 }
@@ -142,7 +131,7 @@ export const comparedRanges = (request: TxnRequest): readonly RangeRequest[] =>
   comparesOf(request).filter(readsRows).map(rangeOf);
 
 /** The present state of the keys that a compare covers. */
-export const rangeOf = ({ key, rangeEnd }: Pick<Compare, "key" | "rangeEnd">): RangeRequest => ({
+const rangeOf = ({ key, rangeEnd }: Pick<Compare, "key" | "rangeEnd">): RangeRequest => ({
   key,
   rangeEnd,
   limit: 0,

@@ -8,10 +8,9 @@ import type { Compare, RequestOp, TxnRequest } from "../../protocol/proto/kv.ts"
 import { intervalOf } from "../auth/keySet.ts";
 import type { KeyVersion } from "../mvcc/keyHistory.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
-import type { StepBounds } from "../mvcc/rangeSteps.ts";
-import { wantedRowsMax } from "../mvcc/rows.ts";
+import type { ListRow, RowCursor, StepBounds } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
-import { comparesOf, holdsFor, holdsForRow, isWithin, rangeOf, readsRows } from "./compare.ts";
+import { comparesOf, holdsFor, holdsForRow, isWithin, readsRows } from "./compare.ts";
 import type { ReadBounds } from "./readBounds.ts";
 
 /** This many rows are compared at once, whatever their size. */
@@ -51,7 +50,7 @@ export function hasLongCompares(store: Store, request: TxnRequest, bounds: ReadB
   // The index does not know the size of a row.
   let bytes = 0;
   const fits = (version: KeyVersion): boolean => {
-    if (store.rows.isCold && !store.rows.isAtHand(version.modified, version.sub)) return false;
+    if (store.rows.mayWait(version.modified, version.sub)) return false;
     bytes += store.read.rowOf(version).length;
     return bytes <= bounds.singleStepBytesMax;
   };
@@ -60,21 +59,17 @@ export function hasLongCompares(store: Store, request: TxnRequest, bounds: ReadB
     .some(({ key, rangeEnd }) => store.read.every(keyRange(key, rangeEnd), fits) === false);
 }
 
-/** What a step may still do. */
-type StepBudget = { -readonly [Name in keyof StepBounds]: number };
-
-const isSpent = ({ keys, rows, bytes }: StepBudget): boolean =>
-  keys <= 0 || rows <= 0 || bytes <= 0;
-
 export class LongCompares {
   readonly #guards: readonly Compare[];
   #store: Store | undefined;
   /** Of the compares that were begun; only the last one may have keys left. */
   #scans: Scan[] = [];
   #revision = 0;
-  #hasWantedRows: boolean;
+  /** Its positions are the keys of all compares. */
+  #cursor: RowCursor | undefined;
+  readonly #hasWantedRows: boolean;
 
-  /** @param hasWantedRows the first rows of all compares were asked for. */
+  /** @param hasWantedRows the compares are short, and their rows were asked for. */
   constructor(request: TxnRequest, hasWantedRows = false) {
     this.#hasWantedRows = hasWantedRows;
     this.#guards = comparesOf(request);
@@ -86,28 +81,40 @@ export class LongCompares {
    * @returns the findings for the present revision, after the last step.
    */
   step(store: Store, bounds: StepBounds): CompareResults | undefined {
-    if (store === this.#store) this.#catchUp(store);
-    else this.#scans = [];
+    if (store === this.#store && this.#cursor !== undefined) this.#catchUp(store);
+    else {
+      this.#scans = [];
+      this.#cursor = store.rows.cursor((list) => this.#listKeys(store, list));
+    }
     this.#store = store;
     this.#revision = store.revision;
-    if (store.rows.isCold && !this.#hasWantedRows && this.#wantRows(store)) return undefined;
-    for (const left = { ...bounds }; !isSpent(left); left.rows--) {
-      const scan = this.#openScan(store);
+    const cursor = this.#cursor;
+    // A compare counts as a row, even if it has no key.
+    for (cursor.beginStep(bounds); !cursor.isStepOver; cursor.count(0)) {
+      const scan = this.#openScan(store, cursor);
       if (scan === undefined)
         return {
           revision: store.revision,
           compares: this.#scans.map(({ compareResult }) => compareResult),
         };
-      scan.advance(left);
+      scan.advance();
     }
     return undefined;
   }
 
-  /** Asks for the first rows of all compares. @returns whether any must be fetched. */
-  #wantRows(store: Store): boolean {
-    this.#hasWantedRows = true;
-    const guards = this.#guards.filter(readsRows);
-    return guards.filter((guard) => store.read.wantRows(rangeOf(guard))).length > 0;
+  #listKeys(store: Store, list: ListRow): void {
+    const nextKey = this.#scans.at(-1)?.nextKey;
+    const guards = this.#guards.slice(this.#scans.length - (nextKey === undefined ? 0 : 1));
+    let hasSpace = !this.#hasWantedRows && guards.some(readsRows);
+    for (const [at, guard] of guards.entries()) {
+      if (!hasSpace) return;
+      const { from, to } = keyRange(guard.key, guard.rangeEnd);
+      const range = { from: at === 0 && nextKey !== undefined ? fromLatin1(nextKey) : from, to };
+      store.read.visitVersions(range, (_, version) => {
+        hasSpace = list(readsRows(guard) ? version : undefined);
+        return hasSpace;
+      });
+    }
   }
 
   #catchUp(store: Store): void {
@@ -117,12 +124,12 @@ export class LongCompares {
     }
   }
 
-  #openScan(store: Store): Scan | undefined {
+  #openScan(store: Store, cursor: RowCursor): Scan | undefined {
     const last = this.#scans.at(-1);
-    if (last?.isDone === false) return last;
+    if (last?.nextKey !== undefined) return last;
     const guard = this.#guards[this.#scans.length];
     if (guard === undefined) return undefined;
-    const scan = new Scan(store, guard);
+    const scan = new Scan(store, guard, cursor);
     this.#scans.push(scan);
     return scan;
   }
@@ -132,50 +139,38 @@ export class LongCompares {
 class Scan {
   readonly #store: Store;
   readonly #guard: Compare;
+  readonly #cursor: RowCursor;
   readonly #interval: Interval;
   readonly #failedKeys = new Set<string>();
   #hasMoreFailedKeys = false;
-  #nextKey: string | undefined;
-  /** Keys from `#nextKey` on whose rows were asked for. The first ones are, for all compares together. */
-  #wantedKeys = wantedRowsMax;
+  /** Undefined when the check is done. */
+  nextKey: string | undefined;
 
-  constructor(store: Store, guard: Compare) {
+  constructor(store: Store, guard: Compare, cursor: RowCursor) {
+    this.#cursor = cursor;
     this.#store = store;
     this.#guard = guard;
     this.#interval = intervalOf(guard);
-    this.#nextKey = this.#interval.from;
-  }
-
-  get isDone(): boolean {
-    return this.#nextKey === undefined || this.#hasMoreFailedKeys;
+    this.nextKey = this.#interval.from;
   }
 
   get compareResult(): CompareResult {
     return { failed: [...this.#failedKeys].map(fromLatin1), isComplete: !this.#hasMoreFailedKeys };
   }
 
-  advance(left: StepBudget): void {
-    if (this.#nextKey === undefined) return;
-    const from = fromLatin1(this.#nextKey);
+  advance(): void {
+    const cursor = this.#cursor;
+    if (this.nextKey === undefined) return;
+    const from = fromLatin1(this.nextKey);
     const { to } = keyRange(this.#guard.key, this.#guard.rangeEnd);
-    const { rows, read } = this.#store;
-    const isCold = rows.isCold && readsRows(this.#guard);
-    if (isCold && this.#wantedKeys <= 0) {
-      this.#wantedKeys = wantedRowsMax;
-      if (read.wantRows(rangeOf({ key: from, rangeEnd: this.#guard.rangeEnd }))) left.keys = 0;
-    }
-    const { waitCount } = rows;
-    this.#nextKey = undefined;
-    read.visitVersions({ from, to }, (key, version) => {
-      if (isSpent(left) || (isCold && this.#wantedKeys <= 0)) {
-        this.#nextKey = key();
+    this.nextKey = undefined;
+    this.#store.read.visitVersions({ from, to }, (key, version) => {
+      if (cursor.isStepOver) {
+        this.nextKey = key();
         return false;
       }
-      left.keys--;
-      this.#wantedKeys--;
-      if (version !== undefined && !this.#passes(version, left)) this.#fail(key());
-      // A wait for the disk ends the step.
-      if (rows.waitCount !== waitCount) left.keys = 0;
+      cursor.advance();
+      if (version !== undefined && !this.#passes(version)) this.#fail(key());
       return !this.#hasMoreFailedKeys;
     });
   }
@@ -188,16 +183,17 @@ class Scan {
     else this.#fail(key);
   }
 
-  #passes(version: KeyVersion, left: StepBudget): boolean {
+  #passes(version: KeyVersion): boolean {
     if (!readsRows(this.#guard)) return holdsFor(this.#store, this.#guard, version);
-    const row = this.#store.read.rowInBulk(version);
-    left.rows--;
-    left.bytes -= row.length;
-    return holdsForRow(this.#guard, row);
+    return holdsForRow(this.#guard, this.#cursor.read(version.modified, version.sub));
   }
 
   #fail(key: string): void {
     if (this.#failedKeys.size < failedKeysMax) this.#failedKeys.add(key);
-    else if (!this.#failedKeys.has(key)) this.#hasMoreFailedKeys = true;
+    else if (!this.#failedKeys.has(key)) {
+      this.#hasMoreFailedKeys = true;
+      this.nextKey = undefined;
+      this.#cursor.skipListed();
+    }
   }
 }

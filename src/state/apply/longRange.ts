@@ -6,8 +6,8 @@ import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import { encodeRows } from "../../protocol/proto/rangeParts.ts";
 import { sendBytesMax } from "../../protocol/proto/writer.ts";
 import { isByKey, keyRange, Order, Target } from "../mvcc/rangeQuery.ts";
-import type { StepBounds } from "../mvcc/rangeSteps.ts";
 import { ResponseBytes } from "../mvcc/responseBytes.ts";
+import type { StepBounds } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { LongRangeOutcome, RangeOutcome } from "./outcome.ts";
 import { range } from "./range.ts";
@@ -76,7 +76,8 @@ export function beginRange(
     return range(store, request, new ResponseBytes(parts.bytesMax));
   const keys = keysToScan(store, request);
   // Only the steps can ask for rows that are selected by sorting.
-  const isLong = keys >= bounds.singleStepKeysMax || (store.rows.isCold && isSorted(request));
+  const isLong =
+    keys >= bounds.singleStepKeysMax || (isSorted(request) && store.read.mayWait(request));
   if (isLong) return startLongRange(store, request, parts, keys);
   const responseBytes = bytesOfAttempt(parts.bytesMax, bounds);
   try {

@@ -48,7 +48,7 @@ export interface PutOutcome {
 }
 
 /** Rows of a long deletion or range, which are read in steps. */
-export type Unread = Pick<PreviousRows, "rows" | "isRead" | "read" | "close">;
+export type Unread = Pick<PreviousRows, "rows" | "isRead" | "wantRows" | "read" | "close">;
 
 export interface DeleteRangeOutcome {
   readonly kind: "deleteRange";

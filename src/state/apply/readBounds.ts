@@ -2,8 +2,8 @@
 // other requests need not wait for all of it.
 
 import { partBytesMin } from "../../protocol/proto/rangeParts.ts";
-import type { StepBounds } from "../mvcc/rangeSteps.ts";
 import { ReadBytes, ResponseBytes } from "../mvcc/responseBytes.ts";
+import type { StepBounds } from "../mvcc/rowCursor.ts";
 
 export interface ReadBounds {
   /**

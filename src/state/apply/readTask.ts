@@ -2,7 +2,7 @@
 import type { EtcdError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import type { Access } from "../auth/access.ts";
-import type { StepBounds } from "../mvcc/rangeSteps.ts";
+import type { StepBounds } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 
 /** A read that `StateReader.step` continues. */

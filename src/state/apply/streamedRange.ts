@@ -6,7 +6,8 @@ import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import { withoutLease } from "../../protocol/proto/row.ts";
 import type { Access } from "../auth/access.ts";
 import { Order, Target } from "../mvcc/rangeQuery.ts";
-import type { RangeSteps, StepBounds } from "../mvcc/rangeSteps.ts";
+import type { RangeSteps } from "../mvcc/rangeSteps.ts";
+import type { StepBounds } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { RangePart } from "./outcome.ts";
 

@@ -149,19 +149,11 @@ function executeStep(store: Store, step: Step, options: PlanOptions): OpOutcome 
   }
 }
 
-/** Whether reading the range at once may wait for the disk. */
-function mayWait({ rows, read }: Store, { key, rangeEnd, revision }: RangeRequest): boolean {
-  if (!rows.isCold) return false;
-  if (rangeEnd.length > 0 || revision > 0) return true;
-  const version = read.version(key);
-  return version !== undefined && !rows.isAtHand(version.modified, version.sub);
-}
-
 function rangeWithin(store: Store, request: RangeRequest, options: PlanOptions): OpOutcome {
   const { responseBytes, bounds, allowance } = options;
   if (bounds === undefined || allowance === undefined) return range(store, request, responseBytes);
   const isOneKey = request.rangeEnd.length === 0;
-  if (!mayWait(store, request) && allowance.takeKeys(keysToScan(store, request))) {
+  if (!store.read.mayWait(request) && allowance.takeKeys(keysToScan(store, request))) {
     const read = isOneKey
       ? new ResponseBytes(Number.POSITIVE_INFINITY)
       : new ReadBytes(allowance.bytes);

@@ -46,6 +46,10 @@ export class UnreadRange implements RangeOutcome, Unread {
     return this.#steps.count;
   }
 
+  wantRows(): boolean {
+    return this.#steps.wantRows();
+  }
+
   /** @see PreviousRows.read */
   read(rowsMax: number, bytesMax: number): number {
     if (this.#store.isReplaced) throw errTimeoutLeaderFail;

@@ -69,22 +69,18 @@ export class HashRun {
    * @returns the hash once it is complete.
    */
   step(rowsMax: number): ContentHash | undefined {
-    let rows = 0;
-    let bytes = 0;
     let complete = true;
     const from = { main: this.#nextMainRevision, sub: this.#nextSubRevision };
     const { engine, rows: source } = this.#state;
     if (source.wantFrom(this.#ahead, from.main, from.sub)) return undefined;
-    const { waitCount, recent } = source;
-    const hasWaited = (): boolean => rows > 0 && this.#state.rows.waitCount !== waitCount;
-    visitHistory({ engine, recent }, from, (main, sub, stored) => {
+    const cursor = source.cursor();
+    cursor.beginStep({ keys: rowsMax, rows: rowsMax, bytes: hashStepBytesMax });
+    visitHistory({ engine, recent: source.recent }, from, (main, sub, stored) => {
       if (main > this.#revision) return false;
-      if (rows === rowsMax || bytes >= hashStepBytesMax || hasWaited()) {
-        complete = false;
-        return false;
-      }
-      rows++;
-      bytes += stored.length;
+      complete = !cursor.isStepOver;
+      if (!complete) return false;
+      cursor.advance();
+      cursor.count(stored.length);
       this.#nextMainRevision = main;
       this.#nextSubRevision = sub + 1;
       const isKept = main > this.#compacted || this.#isValueAt(this.#compacted, main, sub, stored);

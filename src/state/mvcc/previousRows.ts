@@ -6,7 +6,7 @@ import { errTimeoutLeaderFail } from "../../base/errors.ts";
 import type { SlotList } from "./deletedKeys.ts";
 import type { KeyVersion } from "./keyHistory.ts";
 import type { ReadBudget } from "./readBudget.ts";
-import { wantedRowsMax } from "./rows.ts";
+import type { RowCursor } from "./rowCursor.ts";
 import type { StoreState } from "./state.ts";
 
 interface Unread {
@@ -17,9 +17,8 @@ interface Unread {
   readonly main: number;
   readonly sub: number;
   readonly release: () => void;
+  readonly cursor: RowCursor;
   next: number;
-  /** The rows before this position were asked for. */
-  wantedEnd: number;
 }
 
 export class PreviousRows {
@@ -44,15 +43,16 @@ export class PreviousRows {
     slot: number,
     change: { readonly main: number; readonly sub: number },
   ): void {
+    const [main, sub] = [state.index.main(slot), state.index.sub(slot)];
     if (this.#slots !== undefined) this.#slots.push(slot);
     else if (
       this.#allowance !== undefined &&
-      (mayWait(state, slot) || !this.#allowance.takeKeys(1))
+      (state.rows.mayWait(main, sub) || !this.#allowance.takeKeys(1))
     ) {
       this.#slots = [slot];
       this.addLong(state, this.#slots, change);
     } else {
-      const row = state.rows.read(state.index.main(slot), state.index.sub(slot));
+      const row = state.rows.read(main, sub);
       this.#allowance?.noteBytes(row.length);
       this.rows.push(row);
     }
@@ -65,7 +65,16 @@ export class PreviousRows {
     first: { readonly main: number; readonly sub: number },
   ): void {
     const release = state.holds.hold(first.main - 1);
-    this.#unread = { state, slots, ...first, release, next: 0, wantedEnd: 0 };
+    const cursor = state.rows.cursor((list) => {
+      for (let at = unread.next; at < slots.length; at++) if (!list(versionAt(unread, at))) return;
+    });
+    const unread: Unread = { state, slots, ...first, release, cursor, next: 0 };
+    this.#unread = unread;
+  }
+
+  /** See `RowCursor.wantRows`. */
+  wantRows(): boolean {
+    return this.#unread?.cursor.wantRows() === true;
   }
 
   /**
@@ -78,23 +87,18 @@ export class PreviousRows {
   read(rowsMax: number, bytesMax: number): number {
     const unread = this.#unread;
     if (unread === undefined) return 0;
-    const { state, slots } = unread;
+    const { state, slots, cursor } = unread;
     if (state.isReplaced) {
       this.close();
       throw errTimeoutLeaderFail;
     }
-    const { isCold, waitCount } = state.rows;
-    if (isCold && unread.next >= unread.wantedEnd && wantRows(unread)) return 0;
-    const end = Math.min(isCold ? unread.wantedEnd : slots.length, unread.next + rowsMax);
+    cursor.beginStep({ keys: rowsMax, rows: rowsMax, bytes: bytesMax });
     let bytes = 0;
-    for (
-      ;
-      unread.next < end && bytes < bytesMax && state.rows.waitCount === waitCount;
-      unread.next++
-    ) {
+    for (; unread.next < slots.length && !cursor.isStepOver; unread.next++) {
+      cursor.advance();
       const version = versionAt(unread, unread.next);
       if (version === undefined) continue;
-      const row = state.rows.readInBulk(version.modified, version.sub);
+      const row = cursor.read(version.modified, version.sub);
       bytes += row.length;
       this.rows.push(row);
     }
@@ -109,20 +113,5 @@ export class PreviousRows {
   }
 }
 
-const mayWait = ({ rows, index }: StoreState, slot: number): boolean =>
-  rows.isCold && !rows.isAtHand(index.main(slot), index.sub(slot));
-
 const versionAt = ({ state, slots, main, sub }: Unread, at: number): KeyVersion | undefined =>
   state.index.before(slots.at(at) ?? 0, { main, sub: sub + at });
-
-/** @returns whether any of the next rows must be fetched. */
-function wantRows(unread: Unread): boolean {
-  unread.wantedEnd = Math.min(unread.slots.length, unread.next + wantedRowsMax);
-  let hasWanted = false;
-  for (let at = unread.next; at < unread.wantedEnd; at++) {
-    const version = versionAt(unread, at);
-    if (version !== undefined && unread.state.rows.want(version.modified, version.sub))
-      hasWanted = true;
-  }
-  return hasWanted;
-}

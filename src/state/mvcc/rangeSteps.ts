@@ -5,21 +5,11 @@ import { copyOf } from "../../base/bytes.ts";
 import { rowValue, withoutValue } from "../../protocol/proto/row.ts";
 import type { KeyVersion } from "./keyHistory.ts";
 import { hasFilter, keyRange, Order, passes, type RangeQuery, Target } from "./rangeQuery.ts";
-import { wantedRowsMax } from "./rows.ts";
+import type { ListRow, RowCursor, StepBounds } from "./rowCursor.ts";
 import type { KeyBounds } from "./sortedKeys.ts";
 import { Match, rankOf } from "./sortedRuns.ts";
 import type { StoreState } from "./state.ts";
 import { TopResults } from "./topResults.ts";
-
-/** Limits of one step. It ends when it reaches any of them. */
-export interface StepBounds {
-  /** Keys visited. */
-  readonly keys: number;
-  /** Rows read or sorted. */
-  readonly rows: number;
-  /** Bytes of rows read. */
-  readonly bytes: number;
-}
 
 export class RangeSteps {
   readonly #state: StoreState;
@@ -40,13 +30,8 @@ export class RangeSteps {
   #returnedCount = 0;
   /** Key at which the next step continues; undefined if nothing relevant is left. */
   #nextKey: Uint8Array | undefined;
-  /** Counted within a step. */
-  #rowsRead = 0;
-  #bytesRead = 0;
-  /** `Rows.waitCount` at the start of the step. */
-  #waitCount = 0;
-  /** Keys from `#nextKey` on whose rows were asked for. */
-  #wantedKeys = 0;
+  /** Its positions are the keys, and then the sorted results. */
+  readonly #cursor: RowCursor;
   /** The next sorted results, whose rows were asked for; the first one is last. */
   readonly #wantedResults: Match[] = [];
 
@@ -57,6 +42,9 @@ export class RangeSteps {
   constructor(state: StoreState, query: RangeQuery, revision: number, subEnd?: number) {
     const { limit, sortOrder } = query;
     this.#state = state;
+    this.#cursor = state.rows.cursor((list) =>
+      this.#nextKey === undefined ? this.#listResults(list) : this.#listKeys(this.#nextKey, list),
+    );
     this.#query = query;
     this.#revision = revision;
     this.#subRevisionEnd = subEnd;
@@ -95,41 +83,39 @@ export class RangeSteps {
    * @returns false if everything was read.
    */
   step(bounds: StepBounds, rows: Uint8Array[]): boolean {
-    this.#rowsRead = 0;
-    this.#bytesRead = 0;
-    this.#waitCount = this.#state.rows.waitCount;
-    if (this.#state.rows.isCold && this.#wantedKeys <= 0 && this.wantRows()) return true;
     const best = this.#topResults;
     if (best?.needsPruning === true) best.pick(bounds.rows);
-    else if (this.#nextKey !== undefined) this.#scan(this.#nextKey, bounds, rows);
-    else if (best !== undefined) return this.#tell(best, bounds, rows);
+    else if (!this.#cursor.beginStep(bounds)) return true;
+    else if (this.#nextKey !== undefined) this.#scan(this.#nextKey, rows);
+    else if (best !== undefined) return this.#returnResults(best, rows);
     return this.#nextKey !== undefined || best !== undefined;
   }
 
-  /**
-   * Asks for the rows that the next steps will read while they visit the keys.
-   * @returns whether any must be fetched.
-   */
+  /** See `RowCursor.wantRows`. Call it before the first step. */
   wantRows(): boolean {
-    const { index, rows } = this.#state;
+    return this.#cursor.wantRows();
+  }
+
+  #listKeys(from: Uint8Array, list: ListRow): void {
     const isSorted = this.#topResults !== undefined;
-    if (this.#nextKey === undefined || (isSorted && this.#query.sortTarget !== Target.value))
-      return false;
     let rowsLeft = (isSorted ? this.#matchingKeysMax : this.#rowsMax) - this.#matched;
-    let hasWanted = false;
-    this.#wantedKeys = 0;
-    index.visit({ from: this.#nextKey, to: this.#range.to }, (slot) => {
-      const version = rowsLeft > 0 ? this.#versionOf(slot) : undefined;
-      if (version !== undefined && (!this.#hasFilter || passes(this.#query, version))) {
-        rowsLeft--;
-        hasWanted = rows.want(version.modified, version.sub) || hasWanted;
-      }
-      this.#wantedKeys++;
-      return rowsLeft > 0 && this.#wantedKeys < wantedRowsMax;
+    if (rowsLeft <= 0 || (isSorted && this.#query.sortTarget !== Target.value)) return;
+    this.#state.index.visit({ from, to: this.#range.to }, (slot) => {
+      const version = this.#versionOf(slot);
+      const isRead = version !== undefined && (!this.#hasFilter || passes(this.#query, version));
+      return list(isRead ? version : undefined) && (!isRead || --rowsLeft > 0);
     });
-    // After the last row, keys are only counted.
-    if (rowsLeft <= 0) this.#wantedKeys = Number.POSITIVE_INFINITY;
-    return hasWanted;
+  }
+
+  #listResults(list: ListRow): void {
+    const wanted = this.#wantedResults;
+    while (this.#returnedCount + wanted.length < this.#rowsMax) {
+      const match = this.#topResults?.take();
+      if (match === undefined) break;
+      wanted.push(match);
+      if (!list(match.row.length > 0 ? undefined : { modified: match.main, sub: match.sub })) break;
+    }
+    wanted.reverse();
   }
 
   #versionOf(slot: number): KeyVersion | undefined {
@@ -139,29 +125,23 @@ export class RangeSteps {
       : index.before(slot, { main: this.#revision, sub: this.#subRevisionEnd });
   }
 
-  #scan(from: Uint8Array, bounds: StepBounds, rows: Uint8Array[]): void {
+  #scan(from: Uint8Array, rows: Uint8Array[]): void {
     const { index } = this.#state;
     const matches: Match[] = [];
-    const keysMax = this.#wantedKeys > 0 ? Math.min(bounds.keys, this.#wantedKeys) : bounds.keys;
-    let seen = 0;
     this.#nextKey = undefined;
     index.visit({ from, to: this.#range.to }, (slot) => {
       if (this.#wasCountedAtStart && this.#matched >= this.#matchingKeysMax) return false;
-      if (seen === keysMax || this.#isFull(bounds)) {
+      if (this.#cursor.isStepOver) {
         this.#nextKey = copyOf(index.key(slot));
         return false;
       }
-      seen++;
+      this.#cursor.advance();
       const version = this.#versionOf(slot);
       if (version !== undefined) this.#take(version, rows, matches);
       return true;
     });
-    this.#wantedKeys -= seen;
+    if (this.#nextKey === undefined) this.#cursor.skipListed();
     this.#topResults?.add(matches);
-  }
-
-  #isFull({ rows, bytes }: StepBounds): boolean {
-    return this.#rowsRead >= rows || this.#bytesRead >= bytes;
   }
 
   #take(version: KeyVersion, rows: Uint8Array[], matches: Match[]): void {
@@ -171,7 +151,7 @@ export class RangeSteps {
     this.#matched++;
     if (this.#topResults !== undefined) matches.push(this.#matchOf(version));
     else if (this.#matched <= this.#rowsMax)
-      rows.push(this.#responseRow(this.#read(version.modified, version.sub)));
+      rows.push(this.#responseRow(this.#cursor.read(version.modified, version.sub)));
   }
 
   #matchOf(version: KeyVersion): Match {
@@ -185,7 +165,7 @@ export class RangeSteps {
       case Target.mod:
         return new Match(main, place, version);
       case Target.value: {
-        const row = this.#read(main, sub);
+        const row = this.#cursor.read(main, sub);
         return new Match(rankOf(rowValue(row)), place, version, row);
       }
       default:
@@ -194,49 +174,21 @@ export class RangeSteps {
   }
 
   /** @returns false if all rows were returned. */
-  #tell(best: TopResults, bounds: StepBounds, rows: Uint8Array[]): boolean {
-    const wanted = this.#wantedResults;
-    while (this.#returnedCount < this.#rowsMax && !this.#isFull(bounds)) {
-      if (wanted.length === 0 && this.#state.rows.isCold && this.#wantResults(best)) return true;
-      const find = wanted.pop() ?? best.take();
-      if (find === undefined) return false;
-      this.#returnedCount++;
-      const row = find.row.length > 0 ? this.#countRow(find.row) : this.#read(find.main, find.sub);
-      rows.push(this.#responseRow(row));
+  #returnResults(best: TopResults, rows: Uint8Array[]): boolean {
+    const cursor = this.#cursor;
+    for (; this.#returnedCount < this.#rowsMax; this.#returnedCount++) {
+      if (cursor.isStepOver) return true;
+      const match = this.#wantedResults.pop() ?? best.take();
+      if (match === undefined) break;
+      cursor.advance();
+      const hasRow = match.row.length > 0;
+      if (hasRow) cursor.count(match.row.length);
+      rows.push(this.#responseRow(hasRow ? match.row : cursor.read(match.main, match.sub)));
     }
-    return this.#returnedCount < this.#rowsMax;
-  }
-
-  /** @returns whether any rows of the next results must be fetched. */
-  #wantResults(best: TopResults): boolean {
-    const wanted = this.#wantedResults;
-    const count = Math.min(wantedRowsMax, this.#rowsMax - this.#returnedCount);
-    let hasWanted = false;
-    while (wanted.length < count) {
-      const find = best.take();
-      if (find === undefined) break;
-      wanted.push(find);
-      if (find.row.length === 0 && this.#state.rows.want(find.main, find.sub)) hasWanted = true;
-    }
-    wanted.reverse();
-    return hasWanted;
+    return false;
   }
 
   #responseRow(row: Uint8Array): Uint8Array {
     return this.#query.keysOnly ? withoutValue(row) : row;
-  }
-
-  #read(main: number, sub: number): Uint8Array {
-    const { rows } = this.#state;
-    const row = rows.readInBulk(main, sub);
-    // A wait for the disk ends the step.
-    if (rows.waitCount !== this.#waitCount) this.#rowsRead = Number.POSITIVE_INFINITY;
-    return this.#countRow(row);
-  }
-
-  #countRow(row: Uint8Array): Uint8Array {
-    this.#rowsRead++;
-    this.#bytesRead += row.length;
-    return row;
   }
 }

@@ -1,7 +1,7 @@
 // Keeps the next rows of a sequential reader in memory while the store is cold. It fetches one run
 // of rows after the other, while the reader works on the earlier ones.
 import { copyBytes, precedes } from "../../base/bytes.ts";
-import type { ColdReads } from "../../storage/engine.ts";
+import { type ColdReads, runBytes } from "../../storage/engine.ts";
 
 /** The reader may be at the end of the first run, so a step also needs the second. */
 const runsMin = 2;
@@ -28,8 +28,12 @@ export class ReadAhead {
     this.#onWanted = onWanted;
   }
 
+  get stepBytesMax(): number {
+    return this.#cold?.isCold === true ? runBytes : Number.POSITIVE_INFINITY;
+  }
+
   /**
-   * Call it before a step reads up to `runBytes` of the key table from `key` on.
+   * Call it before a step reads up to `stepBytesMax` of the key table from `key` on.
    * @returns whether the step must end instead. The member continues it after a fetch.
    */
   want(key: Uint8Array): boolean {

@@ -31,6 +31,11 @@ export interface RangeRows {
   readonly count: number;
 }
 
+/** The ranges are only computed while the store is cold. */
+export interface RangesToRead {
+  ranges(): readonly RangeQuery[];
+}
+
 /** Keys before filters, sorting and limit; `count` covers the whole range. */
 interface Found {
   readonly versions: readonly KeyVersion[];
@@ -75,10 +80,16 @@ export class ReadView {
     return new RangeSteps(this.#state, query, revision, subEnd);
   }
 
-  /** Asks for the first rows of a range. @returns whether any must be fetched. */
-  wantRows(query: RangeQuery): boolean {
-    if (this.rejectionAt(query.revision) !== undefined) return false;
-    return this.steps(query, query.revision > 0 ? query.revision : this.#state.revision).wantRows();
+  /** See `StateReader.wantRows`. */
+  wantRows(read: RangesToRead, isAllowed?: (query: RangeQuery) => boolean): boolean {
+    if (!this.#state.rows.isCold) return false;
+    let mustFetch = false;
+    for (const query of read.ranges()) {
+      if (isAllowed?.(query) === false || this.rejectionAt(query.revision) !== undefined) continue;
+      const revision = query.revision > 0 ? query.revision : this.#state.revision;
+      if (this.steps(query, revision).wantRows()) mustFetch = true;
+    }
+    return mustFetch;
   }
 
   /** Counts the stored bytes by prefix in steps, at the current revision. */
@@ -108,20 +119,26 @@ export class ReadView {
    * exist.
    */
   rowAt(key: string, revision: Revision): Uint8Array | undefined {
-    const version = this.#versionAt(key, revision);
+    const version = this.versionAt(key, revision);
     return version === undefined ? undefined : this.rowOf(version);
   }
 
-  /** Whether `rowAt` needs no read of the engine. */
-  isAtHand(key: string, revision: number): boolean {
-    const version = this.#versionAt(key, revision);
-    return version === undefined || this.#state.rows.isAtHand(version.modified, version.sub);
+  /** The version whose row `rowAt` returns. */
+  versionAt(key: string, revision: number): KeyVersion | undefined {
+    const { index } = this.#state;
+    const slot = index.findText(key);
+    return slot === noKey ? undefined : index.at(slot, revision);
   }
 
-  /** Asks for the row that `rowAt` returns. @returns whether it must be fetched. */
-  wantRowAt(key: string, revision: number): boolean {
-    const version = this.#versionAt(key, revision);
-    return version !== undefined && this.#state.rows.want(version.modified, version.sub);
+  /** Whether `rowAt` may wait for the disk. */
+  mayWaitAt(key: string, revision: number): boolean {
+    return this.#state.rows.isCold && this.#mayWaitFor(this.versionAt(key, revision));
+  }
+
+  /** Whether reading a key or range at once may wait for the disk. */
+  mayWait({ key, rangeEnd, revision = 0 }: Pick<RangeQuery, "key"> & Partial<RangeQuery>): boolean {
+    if (!this.#state.rows.isCold) return false;
+    return (rangeEnd?.length ?? 0) > 0 || revision > 0 || this.#mayWaitFor(this.version(key));
   }
 
   /** Whether all living keys in a range pass a test; undefined if there is none. */
@@ -211,15 +228,8 @@ export class ReadView {
     return this.#state.rows.read(version.modified, version.sub);
   }
 
-  /** Like `rowOf`, within a read that takes many steps. */
-  rowInBulk(version: KeyVersion): Uint8Array {
-    return this.#state.rows.readInBulk(version.modified, version.sub);
-  }
-
-  #versionAt(key: string, revision: number): KeyVersion | undefined {
-    const { index } = this.#state;
-    const slot = index.findText(key);
-    return slot === noKey ? undefined : index.at(slot, revision);
+  #mayWaitFor(version: KeyVersion | undefined): boolean {
+    return version !== undefined && this.#state.rows.mayWait(version.modified, version.sub);
   }
 
   #point(query: RangeQuery, revision: number, responseBytes?: ResponseBytes): RangeRows {

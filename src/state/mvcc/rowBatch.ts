@@ -1,8 +1,8 @@
 // A list of rows whose sizes are read in the order of revisions. That is their order in the store, so
 // rows that share a page need one read of it, in whatever order they were listed.
 import type { Task } from "../../base/task.ts";
-import type { StepBounds } from "./rangeSteps.ts";
-import { type Rows, wantedRowsMax } from "./rows.ts";
+import type { ListRow, StepBounds } from "./rowCursor.ts";
+import type { Rows } from "./rows.ts";
 
 /** The places of one row. Its value's size replaces its sub revision. */
 const Field = { slot: 0, version: 1, main: 2, sub: 3, valueBytes: 3 } as const;
@@ -57,42 +57,36 @@ export class RowBatch {
     const buckets = yield* this.#buckets(bounds.keys);
     const { firsts, nexts } = buckets;
     const ahead = this.count * denseOneIn >= rows.storedCount ? rows.readAhead() : undefined;
-    let [rowsRead, bytesRead, wantedRows] = [0, 0, 0];
-    let { waitCount } = rows;
-    for (let bucket = 0; bucket < firsts.length; bucket++) {
-      for (let link = firsts[bucket] ?? 0; link > 0; link = nexts[link - 1] ?? 0) {
-        if (rowsRead >= bounds.rows || bytesRead >= bounds.bytes || rows.waitCount !== waitCount) {
-          yield;
-          rowsRead = bytesRead = 0;
-          waitCount = rows.waitCount;
-        }
-        if (rows.isCold && ahead !== undefined && link === firsts[bucket]) {
+    let [bucket, link] = [0, 0];
+    const cursor = rows.cursor((list) => {
+      if (ahead === undefined) this.#listRows(buckets, bucket, link, list);
+    });
+    for (; bucket < firsts.length; bucket++) {
+      for (link = firsts[bucket] ?? 0; link > 0; link = nexts[link - 1] ?? 0) {
+        for (; cursor.isStepOver; cursor.beginStep(bounds)) yield;
+        if (ahead !== undefined && link === firsts[bucket])
           while (rows.wantFrom(ahead, this.#get(link - 1, Field.main), 0)) yield;
-        } else if (rows.isCold && ahead === undefined && --wantedRows <= 0) {
-          wantedRows = wantedRowsMax;
-          if (this.#wantRows(rows, buckets, bucket, link)) yield;
-        }
-        bytesRead += this.#readSize(rows, link - 1);
-        rowsRead++;
+        cursor.advance();
+        cursor.count(this.#readSize(rows, link - 1));
       }
     }
   }
 
-  /** Asks for the rows from a link on. @returns whether any must be fetched. */
-  #wantRows(rows: Rows, { firsts, nexts }: Buckets, fromBucket: number, from: number): boolean {
-    let hasWanted = false;
-    let [bucket, link] = [fromBucket, from];
-    for (let left = wantedRowsMax; left > 0 && bucket < firsts.length; ) {
-      if (link === 0) link = firsts[++bucket] ?? 0;
-      else {
-        const row = link - 1;
-        const [main, sub] = [this.#get(row, Field.main), this.#get(row, Field.sub)];
-        if (this.version(row) > 0 && rows.want(main, sub)) hasWanted = true;
-        link = nexts[row] ?? 0;
-        left--;
+  /** Lists the rows from a link on. */
+  #listRows({ firsts, nexts }: Buckets, fromBucket: number, from: number, list: ListRow): void {
+    for (
+      let [bucket, link] = [fromBucket, from];
+      bucket < firsts.length;
+      link = firsts[++bucket] ?? 0
+    ) {
+      for (; link > 0; link = nexts[link - 1] ?? 0) {
+        const row = {
+          modified: this.#get(link - 1, Field.main),
+          sub: this.#get(link - 1, Field.sub),
+        };
+        if (!list(this.version(link - 1) > 0 ? row : undefined)) return;
       }
     }
-    return hasWanted;
   }
 
   /** Distributes the rows over equal ranges of revisions. Unlike a sort, this is easily done in steps. */

@@ -9,6 +9,7 @@ import type { RecentRows } from "./recentRows.ts";
 import type { ResponseBytes } from "./responseBytes.ts";
 import { revisionKeyBytes, writeKeyOf } from "./revision.ts";
 import { rowOfStored } from "./row.ts";
+import { type ListRow, RowCursor } from "./rowCursor.ts";
 
 /** One slot per hash of a revision: at most cachedRows × cachedRowBytesMax bytes, 16 MiB. */
 const cachedRows = 4096;
@@ -16,8 +17,6 @@ const cachedRowBytesMax = 4096;
 const largeRowBytesMin = 65_536;
 
 const slabBytes = 65_536;
-/** While the store is cold, a read asks for up to so many rows before it reads the first. */
-export const wantedRowsMax = 512;
 
 /** What a step has asked for. */
 export interface Wanted {
@@ -68,7 +67,7 @@ export class Rows {
     return this.#engine.rowCount(Table.key);
   }
 
-  /** Whether reads should `want` their rows, and continue in a later step. */
+  /** Whether reads have recently waited for the disk. Readers leave this to a `RowCursor`. */
   get isCold(): boolean {
     return this.#cold?.isCold === true;
   }
@@ -78,14 +77,19 @@ export class Rows {
     return this.#cold?.waitCount ?? 0;
   }
 
-  /** Whether the row can be read without the engine. */
-  isAtHand(main: number, sub: number): boolean {
-    return main >= this.recent.first || this.#cached(main, sub) !== undefined;
+  /** Whether reading the row now may wait for the disk. */
+  mayWait(main: number, sub: number): boolean {
+    return this.isCold && main < this.recent.first && this.#cached(main, sub) === undefined;
   }
 
   /** Asks the member to fetch a row before the read's next step. @returns false if that is not needed. */
   want(main: number, sub: number): boolean {
-    return !this.isAtHand(main, sub) && this.#wanted.push(main, sub) > 0;
+    return this.mayWait(main, sub) && this.#wanted.push(main, sub) > 0;
+  }
+
+  /** For one reader that takes several steps. */
+  cursor(listNext?: (list: ListRow) => void): RowCursor {
+    return new RowCursor(this, listNext);
   }
 
   /** For one reader of consecutive rows. */

@@ -4,8 +4,8 @@ import { copyOf } from "../../base/bytes.ts";
 import type { Task } from "../../base/task.ts";
 import type { UsageLists, UsageRequest } from "../../protocol/usage/report.ts";
 import { emptyKeyCounts, type KeyCounts, UsageSummary } from "../../protocol/usage/summary.ts";
-import type { StepBounds } from "./rangeSteps.ts";
 import { RowBatch } from "./rowBatch.ts";
+import type { StepBounds } from "./rowCursor.ts";
 import type { KeyBounds } from "./sortedKeys.ts";
 import type { StoreState } from "./state.ts";
 

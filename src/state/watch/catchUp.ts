@@ -13,6 +13,7 @@
 import { FairQueue } from "../../base/fairQueue.ts";
 import type { RangeTree } from "../../base/rangeTree.ts";
 import type { ReadAhead } from "../mvcc/readAhead.ts";
+import type { ListRow } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { EventCoding } from "./event.ts";
 import { type Chunk, type ChunkOptions, HistoryChunk } from "./historyChunk.ts";
@@ -147,9 +148,12 @@ export class CatchUp {
       if (watcher === undefined || this.#historyReaders.has(watcher)) break;
       cost += seekRows;
       if (this.#finish(store, watcher)) continue;
-      if (store.rows.isCold && !this.#fetchedUpTo.has(watcher)) {
-        cost += this.#wantRows(store, watcher);
-        if (this.#fetching.at(-1) === stream) break;
+      const cursor = store.rows.cursor((list) => {
+        cost += this.#listRows(store, watcher, list);
+      });
+      if (cursor.wantRows()) {
+        this.#fetching.push(stream);
+        break;
       }
       cost += this.#serveFromIndex(store, watcher);
     }
@@ -157,21 +161,18 @@ export class CatchUp {
   }
 
   /**
-   * Asks for the rows of a stream's next watchers, so that they are fetched in parallel.
+   * Lists the rows of a stream's next watchers, so that they are fetched in parallel.
    * @returns the work done, in rows of history.
    */
-  #wantRows(store: Store, first: Watcher): number {
-    let [cost, hasWanted] = [0, false];
+  #listRows(store: Store, first: Watcher, list: ListRow): number {
+    let cost = 0;
     for (let at: Watcher | undefined = first; at && cost < turnRowsMax; at = at.successor) {
       if (this.#historyReaders.has(at) || this.#fetchedUpTo.has(at)) break;
       cost += seekRows;
       if (at.next < store.compactedRevision || at.next > store.revision) continue;
-      const wanted = this.#index.wantRows(store, at.span, at.next);
+      cost += this.#index.listRows(store, at.span, at.next, list);
       this.#fetchedUpTo.set(at, store.revision);
-      cost += wanted.cost;
-      hasWanted ||= wanted.hasWanted;
     }
-    if (hasWanted) this.#fetching.push(first.stream);
     return cost;
   }
 

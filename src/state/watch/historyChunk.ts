@@ -5,7 +5,7 @@ import { rowKeyText } from "../../protocol/proto/row.ts";
 import { runBytes } from "../../storage/engine.ts";
 import type { ReadAhead } from "../mvcc/readAhead.ts";
 import { isTombstone, rowOfStored } from "../mvcc/row.ts";
-import { wantedRowsMax } from "../mvcc/rows.ts";
+import type { ListRow, RowCursor } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 import { type EventCoding, KeyEvent } from "./event.ts";
 import { Backlog, messageRevisionsMax } from "./message.ts";
@@ -52,13 +52,12 @@ export class HistoryChunk implements Chunk {
   #rows = 0;
   #bytes = 0;
   #matches = 0;
-  /** In a cold store: the number of rows for which the next step needs no disk. */
-  #fetchedRows: number | undefined;
-  /** `Rows.waitCount` at the start of the step. */
-  #waitCount = 0;
+  /** Its positions are the rows of the history, at which previous key-values are read. */
+  readonly #cursor: RowCursor;
 
   constructor(store: Store, tree: RangeTree<WatchedRange>, from: number, options: ChunkOptions) {
     this.#store = store;
+    this.#cursor = store.rows.cursor((list) => this.#listPrevious(list));
     this.#tree = tree;
     this.#options = options;
     this.from = from;
@@ -75,27 +74,20 @@ export class HistoryChunk implements Chunk {
   /** @returns whether the chunk is complete. */
   step(ahead: ReadAhead): boolean {
     if (this.#isRead) return true;
-    const { rows } = this.#store;
-    if (this.#fetchedRows === undefined) {
-      if (rows.wantFrom(ahead, this.#position.main, this.#position.sub)) return false;
-      if (rows.isCold && this.#wantPrevious()) return false;
-    }
-    this.#waitCount = rows.waitCount;
+    const { main, sub } = this.#position;
+    if (this.#store.rows.wantFrom(ahead, main, sub) || !this.#cursor.beginStep()) return false;
     this.#isRead = this.isOversizedRevision ? this.#readLong() : this.#read();
-    this.#fetchedRows = undefined;
+    this.#cursor.skipListed();
     return this.#isRead;
   }
 
-  /**
-   * Chooses the rows of the next step, and asks for their previous key-values.
-   * @returns whether any must be fetched.
-   */
-  #wantPrevious(): boolean {
+  /** Chooses the rows of the next step, and lists their previous key-values. */
+  #listPrevious(list: ListRow): void {
     const { rowsMax, stepRowsMax } = this.#options;
     const needsPrevKv = new Map<WatchedRange, boolean>();
-    let [rows, bytes, wanted, revisions, current] = [0, 0, 0, 0, 0];
+    let [rows, bytes, revisions, current, hasSpace] = [0, 0, 0, 0, true];
     this.#store.history(this.#position, (main, sub, stored) => {
-      const isFull = rows >= rowsMax || bytes >= runBytes || wanted >= wantedRowsMax;
+      const isFull = rows >= rowsMax || bytes >= runBytes || !hasSpace;
       if (this.isOversizedRevision) {
         if (main > this.last || rows >= stepRowsMax || isFull) return false;
       } else if (sub >= stepRowsMax || bytes >= bytesAtOnceMax) return false;
@@ -109,18 +101,9 @@ export class HistoryChunk implements Chunk {
         if (!needsPrevKv.has(span)) needsPrevKv.set(span, span.needsPrevKv);
         isNeeded ||= needsPrevKv.get(span) === true;
       });
-      if (isNeeded && this.#store.read.wantRowAt(key, main - 1)) wanted++;
+      hasSpace = list(isNeeded ? this.#store.read.versionAt(key, main - 1) : undefined);
       return true;
     });
-    this.#fetchedRows = rows;
-    return wanted > 0;
-  }
-
-  /** Whether the step has waited for the disk, or would do so for its next row. */
-  get #needsDisk(): boolean {
-    if (this.#rows === 0) return false;
-    const isBeyondFetched = this.#fetchedRows !== undefined && this.#rows >= this.#fetchedRows;
-    return isBeyondFetched || this.#store.rows.waitCount !== this.#waitCount;
   }
 
   /** Whether the chunk must end with the current revision. */
@@ -130,7 +113,7 @@ export class HistoryChunk implements Chunk {
       this.#rows >= this.#options.rowsMax ||
       this.#bytes >= this.#options.bytesMax ||
       this.#matches >= matchesMax ||
-      this.#needsDisk
+      this.#cursor.isStepOver
     );
   }
 
@@ -173,7 +156,7 @@ export class HistoryChunk implements Chunk {
     this.#rows = this.#bytes = 0;
     this.#store.history(this.#position, (main, sub, stored) => {
       if (main > this.last) return false;
-      isComplete = this.#rows < stepRowsMax && this.#bytes < bytesMax && !this.#needsDisk;
+      isComplete = this.#rows < stepRowsMax && this.#bytes < bytesMax && !this.#cursor.isStepOver;
       if (isComplete) this.#collect(main, stored);
       else this.#position = { main, sub };
       return isComplete;
@@ -209,5 +192,6 @@ export class HistoryChunk implements Chunk {
         backlog.pack(span.behind, coding);
     });
     this.#rows++;
+    this.#cursor.advance();
   }
 }

@@ -98,7 +98,7 @@ export class WatchHub implements WatchStreamHost {
   #prevKvBytes = 0;
   readonly #mayReadPrevKv = ({ key, revision }: KeyEvent): boolean =>
     this.#prevKvBytes < (this.#options.bytesAtOnceMax ?? bytesAtOnceMax) &&
-    (!this.#store.rows.isCold || this.#store.read.isAtHand(key, revision - 1));
+    !this.#store.read.mayWaitAt(key, revision - 1);
   #ticks = 0;
   #nextProgressTick = Number.POSITIVE_INFINITY;
 

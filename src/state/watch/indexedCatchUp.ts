@@ -4,6 +4,7 @@ import { unreachable } from "../../base/assert.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import type { KeyChange } from "../mvcc/keyChanges.ts";
 import { rowOfStored } from "../mvcc/row.ts";
+import type { ListRow } from "../mvcc/rowCursor.ts";
 import type { KeyBounds } from "../mvcc/sortedKeys.ts";
 import type { Store } from "../mvcc/store.ts";
 import { KeyEvent } from "./event.ts";
@@ -28,11 +29,6 @@ export interface IndexedRead {
   readonly chunk: Chunk | undefined;
   /** The work done, in rows of history. */
   readonly cost: number;
-}
-
-interface WantedRows extends Pick<IndexedRead, "cost"> {
-  /** Whether any must be fetched. */
-  readonly hasWanted: boolean;
 }
 
 export class IndexReader {
@@ -64,18 +60,18 @@ export class IndexReader {
     return { chunk, cost: cost + visited };
   }
 
-  /** Asks for the rows that `read` needs. */
-  wantRows(store: Store, span: WatchedRange, from: number): WantedRows {
+  /** Lists the rows that `read` needs. @returns the work done, in rows of history. */
+  listRows(store: Store, span: WatchedRange, from: number, listRow: ListRow): number {
     const { list, visited } = this.#listOf(store, span, from);
     const { needsPrevKv } = span;
-    let [events, hasWanted] = [0, false];
+    let events = 0;
     for (const { key, main, sub } of list?.changes ?? []) {
       if (main < from) continue;
       if (events++ === this.#options.stepRowsMax) break;
-      if (store.rows.want(main, sub)) hasWanted = true;
-      if (needsPrevKv && store.read.wantRowAt(key, main - 1)) hasWanted = true;
+      listRow({ modified: main, sub });
+      if (needsPrevKv) listRow(store.read.versionAt(key, main - 1));
     }
-    return { hasWanted, cost: visited + seekRows * events };
+    return visited + seekRows * events;
   }
 
   /** Call it when the range has no lagging watcher left. */
@@ -126,15 +122,17 @@ export class IndexReader {
     const events: KeyEvent[] = [];
     let { last } = list;
     let bytes = 0;
-    const { waitCount } = store.rows;
+    const cursor = store.rows.cursor();
+    cursor.beginStep();
     for (const change of list.changes) {
       if (change.main < from) continue;
       if (change.main > last) break;
-      const hasWaited = store.rows.waitCount !== waitCount && change.main !== events[0]?.revision;
+      const hasWaited = cursor.hasWaited && change.main !== events[0]?.revision;
       if (events.length >= stepRowsMax || bytes >= bytesMax || hasWaited) {
         last = change.main - 1;
         break;
       }
+      cursor.advance();
       const event = eventOf(store, change);
       events.push(event);
       bytes += event.encoded(needsPrevKv, coding).length;
