@@ -2,6 +2,7 @@
 
 import type { MemberId } from "../base/brand.ts";
 import type { RecoveryMethod } from "../state/apply/historyId.ts";
+import type { Rows } from "../state/mvcc/rows.ts";
 import type { Components } from "./components.ts";
 import type { MemberCounters } from "./counters.ts";
 import type { MemberStatus } from "./service.ts";
@@ -37,6 +38,7 @@ export interface MemberNumbers {
   readonly compactedRevision: number;
   /** Applied bytes that are not written to the store yet. */
   readonly unflushedBytes: number;
+  readonly coldReads: Rows["coldNumbers"];
   readonly store: {
     readonly ranges: number;
     readonly puts: number;
@@ -81,6 +83,7 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
     keys: applier.store.liveKeyCount,
     compactedRevision: applier.store.compactedRevision,
     unflushedBytes: applier.unflushedBytes,
+    coldReads: applier.store.rows.coldNumbers,
     store: applier.store.counters,
     watch: {
       streams: hub.streamCount,

@@ -58,12 +58,18 @@ export const parallelFetchesMax = 4;
 /** Size of the rows that `ColdReads.fetchRun` fetches. */
 export const runBytes = 1 << 20;
 
+/** Whether a store counts as cold: after reads have waited for the disk, always, or never. */
+export const coldStoreModes = ["auto", "always", "never"] as const;
+export type ColdStoreMode = (typeof coldStoreModes)[number];
+
 /** For rows of the key table that are not in memory. No result may depend on any of this. */
 export interface ColdReads {
   /** Whether reads have recently waited for the disk. */
   readonly isCold: boolean;
   /** Grows with each such read on this thread. */
   readonly waitCount: number;
+  /** Bytes that were read to bring the whole store into memory. */
+  readonly preloadedBytes?: number;
   /**
    * Brings rows into memory without blocking. `done` is called in a later turn, also after a failure.
    * @param keys consecutive keys of `keyBytes` each.

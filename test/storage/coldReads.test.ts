@@ -3,18 +3,35 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { runBytes, Table } from "../../src/storage/engine.ts";
-import { LmdbColdReads, warmRowsMin } from "../../src/storage/lmdb/coldReads.ts";
+import {
+  type ColdReadsOptions,
+  LmdbColdReads,
+  warmRowsMin,
+} from "../../src/storage/lmdb/coldReads.ts";
 import { PageFetcher } from "../../src/storage/lmdb/fetchPages.ts";
 import { FetchThreads } from "../../src/storage/lmdb/fetchThreads.ts";
 import { LmdbEngine } from "../../src/storage/lmdb/lmdbEngine.ts";
+import { Preload } from "../../src/storage/lmdb/preload.ts";
 import { engines } from "./storeFixture.ts";
 
+type DetectorOptions = Partial<ColdReadsOptions & { countPerPage: number; file: string }>;
+
+const defaults: ColdReadsOptions = { mode: "auto", memoryBytes: 0 };
+
 /** A detector with a simulated clock and disk. `read` and `fetch` return whether the store is cold. */
-function detector(t: TestContext, countPerPage = 8) {
+function detector(
+  t: TestContext,
+  { countPerPage = 8, file = "missing.mdb", ...options }: DetectorOptions = {},
+) {
   let [nowMs, diskReads] = [0, 0];
-  const cold = new LmdbColdReads("missing.mdb", { nowMs: () => nowMs, diskReads: () => diskReads });
+  const cold = new LmdbColdReads(
+    file,
+    { ...defaults, ...options },
+    { nowMs: () => nowMs, diskReads: () => diskReads },
+  );
   t.after(() => cold.close());
   const readDisk = (pages: number): void => {
     diskReads += countPerPage * pages;
@@ -31,7 +48,7 @@ function detector(t: TestContext, countPerPage = 8) {
     await new Promise<void>((resolve) => cold.fetch(new Uint8Array(12 * rows), 12, resolve));
     return cold.isCold;
   };
-  return { read, fetch, readDisk };
+  return { cold, read, fetch, readDisk };
 }
 
 test("a store is cold after two slow reads from the disk, and warm after fetches without one", async (t) => {
@@ -68,7 +85,7 @@ for (const { title, pages, reads, pauseMs = 0, isCold } of waitPatterns) {
 }
 
 test("a store that waits every 100 reads is cold if the system counts only page faults", (t) => {
-  const { read } = detector(t, 1);
+  const { read } = detector(t, { countPerPage: 1 });
   assert.equal(read(2, 1), false);
   for (let done = 0; done < 100; done++) read(0, 0);
   assert.equal(read(2, 1), true);
@@ -79,6 +96,49 @@ test("a store stays cold while fetches often read from the disk, but not if they
   assert.deepEqual([read(2, 1), read(2, 1)], [false, true]);
   for (let round = 0; round < 10; round++) assert.equal(await fetch(1_000, 1), true);
   assert.deepEqual([await fetch(warmRowsMin, 100), await fetch(warmRowsMin, 100)], [true, false]);
+});
+
+test("the modes always and never override the detection", async (t) => {
+  const always = detector(t, { mode: "always" });
+  assert.deepEqual([always.read(0, 0), await always.fetch(warmRowsMin)], [true, true]);
+  const never = detector(t, { mode: "never" });
+  assert.deepEqual([never.read(2, 1), never.read(2, 1), never.cold.waitCount], [false, false, 1]);
+});
+
+const storeBytes = 2_500_000;
+
+function storeFile(): string {
+  const file = path.join(tempDir(), "data.mdb");
+  fs.writeFileSync(file, Buffer.alloc(storeBytes));
+  return file;
+}
+
+test("a cold store that fits in memory is preloaded, and is warm afterwards", async (t) => {
+  const { cold, read } = detector(t, { file: storeFile(), memoryBytes: 2 * storeBytes });
+  assert.deepEqual([read(2, 1), read(2, 1)], [false, true]);
+  while (cold.isCold) await nextTurn();
+  assert.equal(cold.preloadedBytes, storeBytes);
+});
+
+test("a store that takes more than half of the memory is not preloaded", async () => {
+  const preload = new Preload(storeFile(), 2 * storeBytes - 2, () => 0);
+  assert.deepEqual([await preload.run(), preload.bytes], [false, 0]);
+});
+
+test("preloads run one at a time, pause nine times their duration, and can be stopped", async () => {
+  let nowMs = 0;
+  const preload = new Preload(storeFile(), 2 * storeBytes, () => nowMs);
+  const runs = [preload.run(), preload.run()];
+  nowMs = 1_000;
+  assert.deepEqual(await Promise.all(runs), [true, false]);
+  nowMs = 9_999;
+  assert.equal(await preload.run(), false);
+  nowMs = 10_000;
+  assert.equal(await preload.run(), true);
+  nowMs = 20_000;
+  const stopped = preload.run();
+  preload.stop();
+  assert.deepEqual([await stopped, preload.bytes], [false, 2 * storeBytes]);
 });
 
 test("a fetch reads all pages of a row in the newest state, into the same buffers", async (t) => {
@@ -113,7 +173,10 @@ test("a fetch reads all pages of a row in the newest state, into the same buffer
 
 test("a scan notices each wait for the disk before it ends", () => {
   let [nowMs, diskReads] = [0, 0];
-  const cold = new LmdbColdReads("missing.mdb", { nowMs: () => nowMs, diskReads: () => diskReads });
+  const cold = new LmdbColdReads("missing.mdb", defaults, {
+    nowMs: () => nowMs,
+    diskReads: () => diskReads,
+  });
   const waitCounts = cold.timedScan((onRow) =>
     [1, 0, 1, 0, 1].map((pages) => {
       nowMs += 2 * pages;
@@ -149,7 +212,7 @@ for (const name of engines) {
 }
 
 test("fetches end even if no thread can start", async (t) => {
-  const threads = new FetchThreads("missing.mdb", new URL("missing.js", import.meta.url));
+  const threads = new FetchThreads("missing.mdb", 0, new URL("missing.js", import.meta.url));
   t.after(() => threads.close());
   const fetch = (): Promise<unknown> =>
     new Promise((done) => threads.run({ from: Buffer.of(0) }, done));

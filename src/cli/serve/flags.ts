@@ -1,6 +1,7 @@
 // Every flag of the server, of `quorlet dev` and of `quorlet member`, grouped as in the help.
 import { defaultRequestLimits } from "../../base/requestLimits.ts";
 import { uiModes } from "../../base/uiMode.ts";
+import { coldStoreModes } from "../../storage/engine.ts";
 import { storeEngines } from "../../storage/engineNames.ts";
 import {
   choice,
@@ -210,6 +211,10 @@ const extensions = {
     "how the NOSPACE alarm is cleared: below 90% of the quota, or only by alarm disarm",
   ),
   "store-engine": choice(storeEngines, "LMDB binding; existing data is converted if necessary"),
+  "cold-store": choice(
+    coldStoreModes,
+    "when other threads read values from the disk; auto: after reads have waited for it",
+  ),
 };
 
 const noV2 = "the v2 API is not implemented";

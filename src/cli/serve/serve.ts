@@ -91,6 +91,7 @@ export function serveConfig(
       auth: authSettings(settings),
       accessLog: accessLog(settings),
       userLimitsFile: settings.text("user-limits-file") || undefined,
+      coldStore: settings.choice("cold-store"),
       tracing: tracingOf(settings),
       metrics: settings.text("metrics") === "extensive" ? "extensive" : "basic",
       logFormat: log.format,

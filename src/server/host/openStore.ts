@@ -2,6 +2,7 @@
 import type { Log } from "../../base/ports.ts";
 import type { ThreadGate } from "../../base/threadGate.ts";
 import type { StoreEngine } from "../../storage/engineNames.ts";
+import type { ColdReadsOptions } from "../../storage/lmdb/coldReads.ts";
 import { openLmdbBackend } from "../../storage/lmdb/lmdbBackend.ts";
 import { hasIncomingStore, recoverStoreFiles, storeFileIn } from "../../storage/lmdb/lmdbBoot.ts";
 import { defaultMapBytes } from "../../storage/lmdb/lmdbEngine.ts";
@@ -45,11 +46,12 @@ export function openStore(parts: {
   readonly log: Log;
   /** See storage/lmdb/lmdbEngine.ts. */
   readonly gate?: ThreadGate;
+  readonly cold?: ColdReadsOptions;
   readonly reports?: StartReports;
   /** A survey found no damage. */
   readonly isIntact?: boolean;
 }): StoreBackend {
-  const { directory, engine = "auto", raftLog, owner, log, gate, reports } = parts;
+  const { directory, engine = "auto", raftLog, owner, log, gate, cold, reports } = parts;
   if (directory === undefined) {
     return new MemoryBackend({ defer: (run) => void setImmediate(run) });
   }
@@ -69,6 +71,7 @@ export function openStore(parts: {
     owner,
     log,
     ...(gate && { gate }),
+    ...(cold && { cold }),
     ...(reports && { onPagesChecked: reports.of("check"), onConvert: reports.of("convert") }),
   });
 }

@@ -5,6 +5,7 @@ import type { JwtMethod } from "../../base/jwtMethods.ts";
 import type { LogFormat, LogLevel } from "../../base/system.ts";
 import { type Overrides, withDefaults } from "../../base/withDefaults.ts";
 import { defaultMemberSettings, type MemberSettings } from "../../member/settings.ts";
+import type { ColdStoreMode } from "../../storage/engine.ts";
 import type { TracingSettings } from "../tracing/traceRecord.ts";
 
 export interface ServerSettings extends MemberSettings {
@@ -13,6 +14,7 @@ export interface ServerSettings extends MemberSettings {
   readonly userLimitsFile: string | undefined;
   /** The memory of the whole process; 0: the limit of its control group or machine. */
   readonly memoryBudgetBytes: number;
+  readonly coldStore: ColdStoreMode;
   readonly tracing: TracingSettings | undefined;
   /** "extensive" also measures the duration of requests. */
   readonly metrics: "basic" | "extensive";
@@ -26,6 +28,7 @@ const defaults: ServerSettings = {
   accessLog: undefined,
   userLimitsFile: undefined,
   memoryBudgetBytes: 0,
+  coldStore: "auto",
   tracing: undefined,
   metrics: "basic",
   logLevel: "silent",

@@ -193,6 +193,7 @@ function openBackend(start: Start, raftLog: RaftLog, isIntact: boolean): StoreBa
     owner: { clusterId: host.data.clusterId, memberId: host.data.id },
     log: host.log,
     gate: host.gate,
+    cold: { mode: host.data.settings.coldStore, memoryBytes: host.data.settings.memory.bytes },
     reports,
     isIntact,
   });

@@ -372,6 +372,22 @@ function writeQuorletFamilies(text: MetricsText, numbers: MemberNumbers): void {
     "Bytes that are applied and not yet in the store.",
     numbers.unflushedBytes,
   );
+  const { cold, waits, preloadedBytes } = numbers.coldReads;
+  text.gauge(
+    "quorlet_store_cold",
+    "1 while other threads read values from the disk; see --cold-store.",
+    cold,
+  );
+  text.counter(
+    "quorlet_store_disk_waits_total",
+    "Sampled reads during which the member's thread waited for the disk.",
+    waits,
+  );
+  text.counter(
+    "quorlet_store_preloaded_bytes_total",
+    "Bytes read to bring a cold store that fits in memory into the page cache.",
+    preloadedBytes,
+  );
   text.gauge(
     "quorlet_quota_used_bytes",
     "Bytes counted against the quota: used pages of the store plus pending writes.",

@@ -77,6 +77,12 @@ export class Rows {
     return this.#cold?.waitCount ?? 0;
   }
 
+  /** For the metrics. */
+  get coldNumbers(): Readonly<Record<"cold" | "waits" | "preloadedBytes", number>> {
+    const preloadedBytes = this.#cold?.preloadedBytes ?? 0;
+    return { cold: Number(this.isCold), waits: this.waitCount, preloadedBytes };
+  }
+
   /** Whether reading the row now may wait for the disk. */
   mayWait(main: number, sub: number): boolean {
     return this.isCold && main < this.recent.first && this.#cached(main, sub) === undefined;

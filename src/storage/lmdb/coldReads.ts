@@ -1,9 +1,16 @@
 // Notices that reads of a store wait for the disk, and has its pages fetched on other threads.
 import { systemClock } from "../../base/system.ts";
-import type { ColdReads } from "../engine.ts";
+import type { ColdReads, ColdStoreMode } from "../engine.ts";
 import { FetchThreads } from "./fetchThreads.ts";
+import { Preload } from "./preload.ts";
 
 export interface ColdReadsOptions {
+  readonly mode: ColdStoreMode;
+  /** The member's memory budget. */
+  readonly memoryBytes: number;
+}
+
+interface System {
   readonly nowMs: () => number;
   /** Grows whenever the process reads from a disk. Linux counts blocks of 512 bytes. */
   readonly diskReads: () => number;
@@ -44,7 +51,10 @@ const rowsPerDiskRead = warmRowsMin / 2;
 /** A run counts as so many rows. */
 const rowsPerRun = 128;
 
-const system: ColdReadsOptions = {
+/** For the stores of tools, which read most rows once. */
+const defaults: ColdReadsOptions = { mode: "auto", memoryBytes: 0 };
+
+const thisSystem: System = {
   nowMs: () => systemClock.nowMs(),
   diskReads: () => {
     // Windows also counts reads from memory, so its stores never count as cold.
@@ -56,22 +66,31 @@ const system: ColdReadsOptions = {
 };
 
 export class LmdbColdReads implements ColdReads {
-  isCold = false;
+  isCold: boolean;
   waitCount = 0;
   #untimedWeight = 0;
   /** While it is set, the disk reads are counted before each read too. */
   #firstWait: FirstWait | undefined;
-  readonly #options: ColdReadsOptions;
+  readonly #mode: ColdStoreMode;
+  readonly #system: System;
+  readonly #preload: Preload;
   #diskReads: number;
   #diskReadAtMs = Number.NEGATIVE_INFINITY;
   #warmRows = 0;
   readonly #threads: FetchThreads;
   #version = 0;
 
-  constructor(file: string, options = system) {
-    this.#threads = new FetchThreads(file);
-    this.#options = options;
-    this.#diskReads = options.diskReads();
+  constructor(file: string, { mode, memoryBytes } = defaults, system = thisSystem) {
+    this.isCold = mode === "always";
+    this.#mode = mode;
+    this.#system = system;
+    this.#threads = new FetchThreads(file, memoryBytes);
+    this.#preload = new Preload(file, memoryBytes, system.nowMs);
+    this.#diskReads = system.diskReads();
+  }
+
+  get preloadedBytes(): number {
+    return this.#preload.bytes;
   }
 
   /** Counts a read. @returns false if it must run in `timed`. */
@@ -131,17 +150,18 @@ export class LmdbColdReads implements ColdReads {
 
   close(): void {
     this.#threads.close();
+    this.#preload.stop();
   }
 
   /** @returns the time at which a timed read starts. */
   #start(): number {
     if (this.#firstWait !== undefined) this.#countDiskReads();
-    return this.#options.nowMs();
+    return this.#system.nowMs();
   }
 
   /** Checks whether the thread has waited for the disk since `startMs`. */
   #check(startMs: number, msMin: number): void {
-    const nowMs = this.#options.nowMs();
+    const nowMs = this.#system.nowMs();
     const first = this.#firstWait;
     if (first && (++first.readsSince > first.readsMax || startMs - first.atMs > secondWaitMsMax))
       this.#firstWait = undefined;
@@ -150,27 +170,41 @@ export class LmdbColdReads implements ColdReads {
     if (blocks === 0) return;
     const readsMax = Math.min(checkedReadsMax, readsPerBlock * Math.max(blocksMin, blocks));
     if (this.isCold || (this.#firstWait !== undefined && this.#firstWait.readsSince <= readsMax)) {
-      this.isCold = true;
+      this.isCold = this.#mode !== "never";
       this.waitCount++;
       this.#firstWait = undefined;
+      this.#startPreload();
     } else this.#firstWait = { atMs: nowMs, readsMax, readsSince: 0 };
   }
 
   #onFetched(rows: number): void {
     this.#warmRows += rows;
-    this.#countDiskReads();
-    const quietMs = this.#options.nowMs() - this.#diskReadAtMs;
-    if (this.#warmRows < warmRowsMin && quietMs < warmMsMin) return;
-    this.isCold = false;
+    if (this.#countDiskReads() > 0) this.#startPreload();
+    const quietMs = this.#system.nowMs() - this.#diskReadAtMs;
+    if (this.#warmRows >= warmRowsMin || quietMs >= warmMsMin) this.#onWarm();
+  }
+
+  #startPreload(): void {
+    if (!this.isCold) return;
+    void this.#preload.run().then((isLoaded) => {
+      if (!isLoaded) return;
+      // Its own reads must not count as a wait.
+      this.#countDiskReads();
+      this.#onWarm();
+    });
+  }
+
+  #onWarm(): void {
+    this.isCold = this.#mode === "always";
     this.#warmRows = 0;
   }
 
   /** @returns the increase since the last call. */
   #countDiskReads(): number {
-    const count = this.#options.diskReads() - this.#diskReads;
+    const count = this.#system.diskReads() - this.#diskReads;
     if (count === 0) return 0;
     this.#diskReads += count;
-    this.#diskReadAtMs = this.#options.nowMs();
+    this.#diskReadAtMs = this.#system.nowMs();
     this.#warmRows = Math.max(0, this.#warmRows - rowsPerDiskRead);
     return count;
   }

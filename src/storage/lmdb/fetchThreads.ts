@@ -2,11 +2,16 @@
 // needs. They start one after the other, since each start takes a processor for tens of milliseconds,
 // and end when idle. Piscina would double that time, and block the member's thread while it loads.
 import { Worker } from "node:worker_threads";
+import { systemClock } from "../../base/system.ts";
 import { parallelFetchesMax } from "../engine.ts";
 import type { FetchResult, FetchTask } from "./fetchPages.ts";
 
 /** Also the time without new threads after one has failed. */
 const idleMs = 30_000;
+/** A thread takes 9 MiB. Beyond the first ones, one starts per interval, since a preload may soon end the need. */
+const threadsMin = 2;
+const startIntervalMs = 2_000;
+const memoryBytesPerThread = 128 << 20;
 
 type Done = (result: FetchResult) => void;
 
@@ -18,10 +23,13 @@ export class FetchThreads {
   /** Each thread, and the callback of its task. */
   readonly #threads = new Map<Worker, Done | undefined>();
   #starting: Worker | undefined;
+  readonly #threadsMax: number;
+  #nextStartMs = 0;
   #hasFailed = false;
   #idleTimer: NodeJS.Timeout | undefined;
 
-  constructor(storeFile: string, script = threadFile(import.meta.url)) {
+  constructor(storeFile: string, memoryBytes: number, script = threadFile(import.meta.url)) {
+    this.#threadsMax = Math.min(parallelFetchesMax, Math.floor(memoryBytes / memoryBytesPerThread));
     this.#storeFile = storeFile;
     this.#script = script;
   }
@@ -62,11 +70,15 @@ export class FetchThreads {
       }
     }
     if (this.#waiting.length === 0 || this.#starting !== undefined) return;
-    if (this.#threads.size < parallelFetchesMax && !this.#hasFailed) this.#start();
+    const { size } = this.#threads;
+    const mayStart =
+      size < threadsMin || (size < this.#threadsMax && systemClock.nowMs() >= this.#nextStartMs);
+    if (mayStart && !this.#hasFailed) this.#start();
     if (this.#threads.size === 0) this.#failWaiting();
   }
 
   #start(): void {
+    this.#nextStartMs = systemClock.nowMs() + startIntervalMs;
     try {
       const resourceLimits = { maxYoungGenerationSizeMb: 1 };
       // Do not pass on the flags of the process.

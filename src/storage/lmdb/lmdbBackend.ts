@@ -23,6 +23,7 @@ import {
   syncFileAsync,
 } from "../syncDirectory.ts";
 import { BackgroundSync } from "./backgroundSync.ts";
+import type { ColdReadsOptions } from "./coldReads.ts";
 import { chooseAddon } from "./engineChoice.ts";
 import {
   dataName,
@@ -49,6 +50,7 @@ export interface LmdbBackendOptions extends StoreBootOptions, ConvertOptions {
   readonly mapBytes: number;
   readonly owner: StoreOwner;
   readonly gate?: ThreadGate;
+  readonly cold?: ColdReadsOptions;
   readonly onStep?: (step: BackendStep) => void;
 }
 

@@ -20,7 +20,7 @@ import {
 import { checkBatch } from "../engineBatch.ts";
 import { EngineFault } from "../engineFault.ts";
 import type { StoreEngine } from "../engineNames.ts";
-import { LmdbColdReads, ReadWeight } from "./coldReads.ts";
+import { type ColdReadsOptions, LmdbColdReads, ReadWeight } from "./coldReads.ts";
 import { chooseAddon } from "./engineChoice.ts";
 import type { LmdbAddon, LmdbCursor, LmdbEnv, LmdbReader } from "./lmdbAddon.ts";
 import { planBatch } from "./lmdbAppend.ts";
@@ -49,6 +49,7 @@ export interface LmdbOptions {
   readonly isChecked?: boolean;
   /** Closed while a batch is in progress: the thread must not be terminated then (src/docs/internals/runtime.md). */
   readonly gate?: ThreadGate;
+  readonly cold?: ColdReadsOptions;
 }
 
 export const defaultMapBytes = 1024 * 1024 * 1024;
@@ -96,7 +97,7 @@ export class LmdbEngine implements Engine {
   constructor(options: LmdbOptions) {
     this.#options = options;
     this.#directory = options.directory;
-    this.cold = new LmdbColdReads(this.#file);
+    this.cold = new LmdbColdReads(this.#file, options.cold);
     this.#pages = new LmdbFile(this.#file);
     this.#gate = options.gate ?? new ThreadGate();
     this.#checked = new Set(options.isChecked === true ? Object.values(Table) : []);
@@ -268,7 +269,7 @@ export class LmdbEngine implements Engine {
   /** A damaged page is left for LMDB and the checksums to report. */
   #lastLeaf(): LastLeaf | undefined {
     try {
-      return this.#pages.trees()?.lastLeaf(Table.key);
+      return this.#pages.lastLeaf(Table.key);
     } catch {
       return undefined;
     }

@@ -1,6 +1,7 @@
 // The newest state of an engine's file, read without LMDB. The file stays open between batches.
 import fs from "node:fs";
-import { LmdbTrees } from "./lmdbTree.ts";
+import type { Table } from "../engine.ts";
+import { type LastLeaf, LmdbTrees } from "./lmdbTree.ts";
 import { PageReader } from "./pageReader.ts";
 
 export class LmdbFile {
@@ -24,6 +25,15 @@ export class LmdbFile {
       return undefined;
     }
     return this.#trees;
+  }
+
+  /**
+   * As `trees().lastLeaf`, but reads only pages that recent batches wrote, and not their neighbours,
+   * which may be on disk. @throws if the file cannot be read.
+   */
+  lastLeaf(table: Table): LastLeaf | undefined {
+    this.#reader ??= new PageReader(fs.openSync(this.#path, "r"));
+    return new LmdbTrees(new PageReader(this.#reader.fd, { isScattered: true })).lastLeaf(table);
   }
 
   /** Call it after each batch. */
