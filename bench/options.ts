@@ -62,6 +62,8 @@ interface ConditionOptions {
   /** Milliseconds. */
   readonly syncDelay?: number;
   readonly cpuLimit?: number;
+  /** MiB. */
+  readonly memoryLimit?: number;
   readonly uncached?: boolean;
   readonly readIops?: number;
   readonly readMbps?: number;
@@ -214,6 +216,13 @@ export function conditionFlags(): readonly Option[] {
     duration("--rtt <time>", "round-trip time between members, such as 80ms", 0),
     duration("--sync-delay <time>", "time added to each disk sync, such as 10ms", 0),
     new Option("--cpu-limit <cores>", "CPU limit of each member, such as 0.25").argParser(cores),
+    count(
+      "--memory-limit <MiB>",
+      "memory of each member, including its page cache",
+      undefined,
+      64,
+      1e7,
+    ),
     new Option("--uncached", "evict the stores from the page cache once a second"),
     count("--read-iops <n>", "disk reads per second of each member", undefined, 2, 1e9),
     count("--read-mbps <n>", "megabytes that each member can read per second", undefined, 1, 1e6),

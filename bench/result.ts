@@ -48,6 +48,8 @@ export interface BenchResult {
   readonly timeline: Timeline;
   /** Of all servers together; undefined when their processes are unknown. */
   readonly server: ServerFigures | undefined;
+  /** The highest anonymous memory of any one member; only from `conditions`, on Linux. */
+  readonly peakMemoryMiB?: number;
   /** Of the servers' CPU time; only with --profile. */
   readonly shares?: Shares;
   /** Only with --explain. */

@@ -47,7 +47,7 @@ function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<st
           cluster: isExisting ? "existing" : "new",
           ...(!isExisting && flags("members transport memory embedded")),
           ...(!isExisting &&
-            flags("tls auth rtt syncDelay cpuLimit uncached readIops readMbps", false)),
+            flags("tls auth rtt syncDelay cpuLimit memoryLimit uncached readIops readMbps", false)),
         }),
     machine: `${machine.cores} × ${machine.cpu}, Node ${machine.node}`,
     "--duration": duration === undefined ? "none" : `${duration / 1000}s`,

@@ -14,7 +14,7 @@ export interface Cell {
 
 export interface Side {
   readonly name: string;
-  /** Whether it is another build of Quorlet, to which --loss-max applies. */
+  /** Whether it is another build of Quorlet, to which the tolerances apply. */
   readonly isBaseline: boolean;
   readonly runs: BenchResult[];
   /** Why this machine cannot create the condition for this side. */
@@ -22,6 +22,15 @@ export interface Side {
   /** What prevented a run, such as a failed warm-up. */
   error?: string;
 }
+
+/** The losses against another build of Quorlet that fail the command, in percent. */
+export interface Tolerances {
+  readonly lossMax?: number | undefined;
+  readonly memoryGrowthMax?: number | undefined;
+}
+
+export const hasTolerance = ({ lossMax, memoryGrowthMax }: Tolerances): boolean =>
+  (lossMax ?? memoryGrowthMax) !== undefined;
 
 /** Rounds disagree if the highest ratio is more than this factor above the lowest. */
 const agreementFactorMax = 1.25;
@@ -35,16 +44,29 @@ const figureOf = ({ isFixedRate }: Cell, run: BenchResult): number =>
 export const medianOf = (cell: Cell, { runs }: Side): number | undefined =>
   spreadOf(runs.filter(({ done }) => done > 0).map((run) => figureOf(cell, run)))?.median;
 
+export const peakMemoryOf = ({ runs }: Side): number | undefined =>
+  spreadOf(runs.flatMap(({ peakMemoryMiB }) => peakMemoryMiB ?? []))?.max;
+
 /** Quorlet's speed divided by the peer's, round by round. Undefined if either side failed. */
-export function ratioOf(cell: Cell, peer: Side): Spread | undefined {
-  const [own] = cell.sides;
+export const ratioOf = (cell: Cell, peer: Side): Spread | undefined =>
+  compareRounds(cell, peer, (run) => (cell.isFixedRate ? 1 / run.latencyMs.mean : run.perSec));
+
+/** The same for the peak memory. */
+export const memoryRatioOf = (cell: Cell, peer: Side): Spread | undefined =>
+  compareRounds(cell, peer, (run) => run.peakMemoryMiB);
+
+function compareRounds(
+  { sides: [own] }: Cell,
+  peer: Side,
+  figure: (run: BenchResult) => number | undefined,
+): Spread | undefined {
   if (own === undefined || hasFailed(own) || hasFailed(peer)) return undefined;
   return spreadOf(
     own.runs.flatMap((run, round) => {
       const other = peer.runs[round];
       if (other === undefined || run.done === 0 || other.done === 0) return [];
-      const ratio = figureOf(cell, run) / figureOf(cell, other);
-      return [cell.isFixedRate ? 1 / ratio : ratio];
+      const [dividend, divisor] = [figure(run), figure(other)];
+      return dividend === undefined || divisor === undefined ? [] : [dividend / divisor];
     }),
   );
 }
@@ -83,35 +105,36 @@ export function worstFirst(cells: readonly Cell[]): readonly Cell[] {
 }
 
 /** A loss counts only if every round has it, because one slow round among so many is to be expected. */
-function lossesOf(cell: Cell, percentMax: number | undefined): readonly string[] {
-  return cell.sides.flatMap((peer) => {
-    const ratio = peer.isBaseline ? ratioOf(cell, peer) : undefined;
-    if (!ratio || percentMax === undefined || ratio.max >= 1 - percentMax / 100) return [];
-    return [`${(100 * (1 - ratio.median)).toFixed(0)}% slower than ${peer.name}`];
-  });
+function lossesOf(cell: Cell, { lossMax, memoryGrowthMax }: Tolerances): readonly string[] {
+  const losses: string[] = [];
+  for (const peer of cell.sides.filter(({ isBaseline }) => isBaseline)) {
+    const [speed, memory] = [ratioOf(cell, peer), memoryRatioOf(cell, peer)];
+    if (speed && lossMax !== undefined && speed.max < 1 - lossMax / 100)
+      losses.push(`${(100 * (1 - speed.median)).toFixed(0)}% slower than ${peer.name}`);
+    if (memory && memoryGrowthMax !== undefined && memory.min > 1 + memoryGrowthMax / 100)
+      losses.push(`${(100 * (memory.median - 1)).toFixed(0)}% more memory than ${peer.name}`);
+  }
+  return losses;
 }
 
 /** Whether another round could change the conclusion. */
-export const isInDoubt = (cell: Cell, lossMax: number | undefined): boolean =>
-  lossesOf(cell, lossMax).length > 0 ||
+export const isInDoubt = (cell: Cell, tolerances: Tolerances): boolean =>
+  lossesOf(cell, tolerances).length > 0 ||
   cell.sides.slice(1).some((peer) => disagrees(ratioOf(cell, peer)));
 
 export const failureOf = ({ error, runs }: Side): string | undefined =>
   error ?? runs.flatMap(({ errors }) => Object.keys(errors))[0];
 
 /** The reasons for exit code 1. A peer's failure is not one: it may be the defect that was fixed. */
-export function violationsOf(
-  cells: readonly Cell[],
-  lossMax: number | undefined,
-): readonly string[] {
+export function violationsOf(cells: readonly Cell[], tolerances: Tolerances): readonly string[] {
   const found = worstFirst(cells).flatMap((cell) => {
     const [own] = cell.sides;
-    const reasons = own && hasFailed(own) ? [failureOf(own)] : lossesOf(cell, lossMax);
+    const reasons = own && hasFailed(own) ? [failureOf(own)] : lossesOf(cell, tolerances);
     return reasons.map((reason) => `${cell.load}, ${cell.condition}: ${reason}`);
   });
   const isCompared = (cell: Cell): boolean =>
     cell.sides.some(
-      (side, at) => at > 0 && (side.isBaseline || lossMax === undefined) && ratioOf(cell, side),
+      (side, at) => at > 0 && (side.isBaseline || !hasTolerance(tolerances)) && ratioOf(cell, side),
     );
   return found.length > 0 || cells.some(isCompared) ? found : ["no cell could be compared"];
 }

@@ -1,4 +1,4 @@
-// `bench conditions`: ordinary loads on slow disks, distant members and limited CPUs, against peers.
+// `bench conditions`: ordinary loads on slow disks, distant members, and little CPU or memory, against peers.
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { type Program, quorlet } from "../harness/programs.ts";
 import { removeDir, tempDir } from "../harness/tempDir.ts";
@@ -20,7 +20,7 @@ import { htmlTable, wrap } from "../report/table.ts";
 import type { BenchResult } from "../result.ts";
 import { programOf } from "../targets/openTarget.ts";
 import { startTarget } from "../targets/started.ts";
-import { type Cell, violationsOf } from "./cells.ts";
+import { type Cell, hasTolerance, type Tolerances, violationsOf } from "./cells.ts";
 import { measureCondition, type Server } from "./measure.ts";
 import { type Condition, conditions, type Load, loads } from "./plan.ts";
 import { cellText, conditionTables } from "./table.ts";
@@ -30,12 +30,15 @@ interface Options extends Omit<BenchOptions, "peer"> {
   readonly duration: number;
   readonly loads: readonly Load[];
   readonly conditions: readonly Condition[];
+  readonly memoryGrowthMax?: number;
 }
+
+const defaultMemoryGrowthMax = 15;
 
 export function addConditions(program: Command, commandLine: string): void {
   const command = program
     .command("conditions")
-    .description("compare with peers on slow disks, networks and CPUs")
+    .description("compare with peers on slow or small hardware")
     .addHelpText("after", listsText())
     .action((options: Options) => run(options, commandLine));
   const flags = [
@@ -54,6 +57,12 @@ export function addConditions(program: Command, commandLine: string): void {
       0,
       99,
     ),
+    count(
+      "--memory-growth-max <percent>",
+      `the same for a higher peak memory; ${defaultMemoryGrowthMax} with --loss-max`,
+      undefined,
+      0,
+    ),
     ...only(loadFlags("put"), "seed generators"),
     ...only(clusterFlags(), "members tls auth"),
     dataDirFlag(),
@@ -63,15 +72,23 @@ export function addConditions(program: Command, commandLine: string): void {
 }
 
 async function run(given: Options, commandLine: string): Promise<void> {
-  const { peer: peers, loads, conditions, ...flags } = given;
+  const { peer: peers, loads, conditions, memoryGrowthMax, ...flags } = given;
+  const { lossMax } = flags;
+  const tolerances: Tolerances = {
+    lossMax,
+    memoryGrowthMax:
+      memoryGrowthMax ?? (lossMax === undefined ? undefined : defaultMemoryGrowthMax),
+  };
   const defaults = [...loadFlags("put"), ...requestFlags()].map((flag) => [
     flag.attributeName(),
     flag.defaultValue,
   ]);
   const options = { ...Object.fromEntries(defaults), ...flags, transport: "ws" };
   const servers = serversOf(peers, options);
-  if (flags.lossMax !== undefined && !servers.some(({ isBaseline }) => isBaseline))
-    throw new Error("--loss-max requires --peer commit=REVISION or --peer build=DIR");
+  if (hasTolerance(tolerances) && !servers.some(({ isBaseline }) => isBaseline)) {
+    const flag = lossMax === undefined ? "--memory-growth-max" : "--loss-max";
+    throw new Error(`${flag} requires --peer commit=REVISION or --peer build=DIR`);
+  }
   // An unusable directory would otherwise be reported as a failure of every cell.
   removeDir(tempDir(flags.dataDir));
   const output = new Output({ name: "conditions", commandLine }, flags);
@@ -108,12 +125,12 @@ async function run(given: Options, commandLine: string): Promise<void> {
   using _ = onInterruptedExit(() => finish(true));
   try {
     for (const condition of conditions)
-      await measureCondition(condition, { options, servers, loads, onResult, onCell });
+      await measureCondition(condition, { options, servers, loads, tolerances, onResult, onCell });
     finish(false);
   } finally {
     finish(true);
   }
-  for (const violation of violationsOf(cells, flags.lossMax)) {
+  for (const violation of violationsOf(cells, tolerances)) {
     console.error(wrap(`FAIL: ${violation}`).join("\n"));
     process.exitCode = 1;
   }
@@ -150,12 +167,12 @@ function selection(flags: string, text: string, all: readonly { name: string }[]
 }
 
 function listsText(): string {
-  const line = (name: string, text: string): string => `  ${name.padEnd(14)}${text}`;
+  const line = (name: string, text: string): string => `  ${name.padEnd(15)}${text}`;
   return [
     "\nLoads:",
     ...loads.map(({ name, text }) => line(name, text)),
     "\nConditions, with the flags that create them in other commands:",
     ...conditions.map(({ name, flags }) => line(name, flags)),
-    "\nAll loads under all conditions take about ten minutes with one peer.",
+    "\nAll loads under all conditions take about twelve minutes with one peer.",
   ].join("\n");
 }

@@ -1,4 +1,4 @@
-// Limits the CPU time and disk reads of processes with Linux control groups, version 1 or 2.
+// Limits the CPU time, memory and disk reads of processes with Linux control groups, version 1 or 2.
 // Every group is created under the group of this process, so that its limits still apply.
 import { mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
@@ -7,6 +7,7 @@ import { Unavailable } from "./unavailable.ts";
 
 export interface Limits {
   readonly cores?: number | undefined;
+  readonly memoryBytes?: number | undefined;
   readonly reads?: ReadLimits | undefined;
 }
 
@@ -29,7 +30,8 @@ export interface KernelFiles {
   rmdir(path: string): void;
 }
 
-type Controller = "cpu" | "io";
+const limitOf = { cpu: "cores", memory: "memoryBytes", io: "reads" } as const;
+type Controller = keyof typeof limitOf;
 
 interface Hierarchy {
   readonly version: 1 | 2;
@@ -78,15 +80,15 @@ export class ControlGroups implements Disposable {
     };
     this.#groups.add(group);
     try {
-      for (const controller of ["cpu", "io"] as const) {
-        if ((controller === "cpu" ? limits.cores : limits.reads) === undefined) continue;
+      for (const controller of ["cpu", "memory", "io"] as const) {
+        if (limits[limitOf[controller]] === undefined) continue;
         const { version, parent } = this.#hierarchyOf(controller);
         if (version === 2) this.#enable(controller, parent);
         const path = join(parent, name);
         if (!directories.has(path)) this.#files.mkdir(path);
         directories.add(path);
         for (const [file, text] of settingsOf(controller, version, limits))
-          this.#files.write(join(path, file), text);
+          this.#set(join(path, file), text);
       }
       return group;
     } catch (cause) {
@@ -111,6 +113,15 @@ export class ControlGroups implements Disposable {
       }
     }
     this.#hasMoved = false;
+  }
+
+  #set(path: string, text: string): void {
+    try {
+      this.#files.write(path, text);
+    } catch (error) {
+      // A kernel without swap has no limit for it.
+      if (errorCode(error) !== "ENOENT" || !path.endsWith("swap.max")) throw error;
+    }
   }
 
   #hierarchyOf(controller: Controller): Hierarchy {
@@ -186,7 +197,7 @@ export function ownControlGroups(): ControlGroups {
 function settingsOf(
   controller: Controller,
   version: 1 | 2,
-  { cores = 0, reads }: Limits,
+  { cores = 0, memoryBytes, reads }: Limits,
 ): readonly (readonly [file: string, text: string])[] {
   if (controller === "cpu") {
     const quotaUs = Math.round(cores * periodUs);
@@ -196,6 +207,12 @@ function settingsOf(
       ["cpu.cfs_quota_us", `${quotaUs}`],
     ];
   }
+  // Swap would hide that a member exceeds the limit.
+  if (controller === "memory")
+    return [
+      [version === 2 ? "memory.max" : "memory.limit_in_bytes", `${memoryBytes}`],
+      [version === 2 ? "memory.swap.max" : "memory.swappiness", "0"],
+    ];
   const { device, perSec, bytesPerSec } = reads ?? {};
   if (version === 2)
     return [["io.max", `${device} riops=${perSec ?? "max"} rbps=${bytesPerSec ?? "max"}`]];

@@ -21,20 +21,22 @@ export class Hardware implements AsyncDisposable {
 
   /** @throws {Unavailable} */
   constructor(program: Program, options: ClusterOptions) {
-    const { members, rtt, syncDelay, cpuLimit, uncached, readIops, readMbps } = options;
+    const { members, rtt, syncDelay, cpuLimit, memoryLimit, uncached, readIops, readMbps } =
+      options;
     this.#options = options;
     this.#network = rtt ? new PeerNetwork({ delayMs: rtt / 2 }) : undefined;
     this.#syncs = syncDelay ? slowSyncs(program) : undefined;
     const volume = nearestExisting(resolve(options.dataDir ?? tmpdir()));
     if (uncached && statfsSync(volume).type === tmpfsType) throw notOnDisk(volume);
     const limitsReads = readIops !== undefined || readMbps !== undefined;
-    if (cpuLimit === undefined && !limitsReads) return;
+    if (cpuLimit === undefined && memoryLimit === undefined && !limitsReads) return;
     if (process.platform !== "linux") throw new Unavailable("control groups require Linux");
     const reads = limitsReads
       ? { device: diskOf(volume), perSec: readIops, bytesPerSec: readMbps && readMbps * 1e6 }
       : undefined;
+    const memoryBytes = memoryLimit && memoryLimit * 2 ** 20;
     for (let at = 0; at < members; at++)
-      this.#groups.push(ownControlGroups().create({ cores: cpuLimit, reads }));
+      this.#groups.push(ownControlGroups().create({ cores: cpuLimit, memoryBytes, reads }));
   }
 
   get clusterOptions(): Pick<ProcessClusterOptions, "peerProxy" | "env" | "onSpawn"> {

@@ -1,11 +1,12 @@
 // Measures the cells of one condition, alternating between Quorlet and its peers.
 import { errorMessage } from "../../src/base/builtins.ts";
 import { interrupted } from "../interrupt.ts";
+import { anonMiB } from "../measure/usage.ts";
 import type { BenchOptions } from "../options.ts";
 import type { BenchResult } from "../result.ts";
 import { Session } from "../session.ts";
 import type { Target } from "../targets/target.ts";
-import { type Cell, hasFailed, isInDoubt, type Side } from "./cells.ts";
+import { type Cell, hasFailed, isInDoubt, type Side, type Tolerances } from "./cells.ts";
 import { type Condition, type Load, optionsOf } from "./plan.ts";
 import { Unavailable } from "./unavailable.ts";
 
@@ -18,6 +19,7 @@ export interface Measurement {
   /** Quorlet, followed by the peers. */
   readonly servers: readonly Server[];
   readonly loads: readonly Load[];
+  readonly tolerances: Tolerances;
   onResult(result: BenchResult): void;
   onCell(cell: Cell): void;
 }
@@ -32,12 +34,13 @@ const warmUp = {
 };
 /** Each load also warms up its own code, for this share of a run. */
 const loadWarmUpShare = 0.25;
+const memorySampleMs = 50;
 
 export async function measureCondition(
   condition: Condition,
   measurement: Measurement,
 ): Promise<void> {
-  const { options, servers, loads, onCell } = measurement;
+  const { options, servers, loads, tolerances, onCell } = measurement;
   await using runner = new Runner(condition, measurement);
   let extraRounds = 0;
   for (const load of loads) {
@@ -48,9 +51,11 @@ export async function measureCondition(
       sides: servers.map(({ name, isBaseline }) => ({ name, isBaseline, runs: [] })),
     };
     for (let round = 0; round < options.rounds; round++) await runner.round(cell, load, round);
-    if (isInDoubt(cell, options.lossMax) && extraRounds++ < extraRoundsMax)
+    if (isInDoubt(cell, tolerances) && extraRounds++ < extraRoundsMax)
       await runner.round(cell, load, options.rounds);
     onCell(cell);
+    // Memory is comparable only between clusters that have served the same loads.
+    if (cell.sides.some(hasFailed)) await runner.closeClusters();
   }
 }
 
@@ -96,8 +101,12 @@ class Runner implements AsyncDisposable {
     }
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  async closeClusters(): Promise<void> {
     await Promise.all([...this.#targets.keys()].map((server) => this.#close(server)));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.closeClusters();
     await this.#session[Symbol.asyncDispose]();
   }
 
@@ -107,19 +116,14 @@ class Runner implements AsyncDisposable {
     const options = { ...base, ...optionsOf(load, this.#condition), warmup: 0 };
     if (needsNewCluster) {
       await using target = await server.open(this.#condition);
-      return await this.#session.run({ verb, options, target, round });
+      return await withPeakMemory(target, this.#session.run({ verb, options, target, round }));
     }
     const target = this.#targets.get(server) ?? (await this.#openWarm(server));
     const needsWarmUp = round === 0 && options.duration !== undefined;
     const warmupTime = needsWarmUp ? loadWarmUpShare * base.duration : undefined;
     const others = [...this.#targets.values()];
-    return await this.#session.run({
-      verb,
-      options: { ...options, warmupTime },
-      target,
-      round,
-      others,
-    });
+    const plan = { verb, options: { ...options, warmupTime }, target, round, others };
+    return await withPeakMemory(target, this.#session.run(plan));
   }
 
   async #openWarm(server: Server): Promise<Target> {
@@ -137,4 +141,16 @@ class Runner implements AsyncDisposable {
     this.#targets.delete(server);
     await target?.[Symbol.asyncDispose]();
   }
+}
+
+/** The kernel records only the peak of the resident memory, which includes the mapped store. */
+async function withPeakMemory({ pids }: Target, run: Promise<BenchResult>): Promise<BenchResult> {
+  let peakMemoryMiB = 0;
+  const sample = (): void => {
+    for (const pid of pids) peakMemoryMiB = Math.max(peakMemoryMiB, anonMiB(pid));
+  };
+  const timer = setInterval(sample, memorySampleMs);
+  const result = await run.finally(() => clearInterval(timer));
+  sample();
+  return peakMemoryMiB > 0 ? { ...result, peakMemoryMiB } : result;
 }

@@ -86,6 +86,7 @@ export const conditions: readonly Condition[] = [
   { name: "sync-100ms", flags: "--sync-delay 100ms", options: { syncDelay: 100 } },
   { name: "rtt-80ms", flags: "--rtt 80ms", options: { rtt: 80 } },
   { name: "quarter-core", flags: "--cpu-limit 0.25", options: { cpuLimit: 0.25 } },
+  { name: "memory-256mib", flags: "--memory-limit 256", options: { memoryLimit: 256 } },
   // The limits of a basic cloud volume.
   {
     name: "uncached",

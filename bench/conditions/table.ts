@@ -1,5 +1,5 @@
-// The table of `bench conditions`.
-import { digits, type Table } from "../report/table.ts";
+// The tables of `bench conditions`.
+import { digits, integerText, type Table } from "../report/table.ts";
 import {
   type Cell,
   failureOf,
@@ -7,12 +7,14 @@ import {
   marks,
   marksOf,
   medianOf,
+  memoryRatioOf,
+  peakMemoryOf,
   ratioOf,
   type Side,
   worstFirst,
 } from "./cells.ts";
 
-/** The ratios, followed by the reasons for the missing ones. */
+/** The ratios of speed and of memory, followed by the reasons for the missing ones. */
 export function conditionTables(cells: readonly Cell[], isPartial = false): readonly Table[] {
   const [own, ...peers] = cells[0]?.sides ?? [];
   // Further peers leave no room for their own figures.
@@ -48,9 +50,36 @@ export function conditionTables(cells: readonly Cell[], isPartial = false): read
   };
   const reasons = reasonRows(cells);
   const head = ["where", "server", "reason"];
-  return reasons.length === 0
-    ? [ratios]
-    : [ratios, { title: "Failed or not measured", head, rows: reasons, isText: true }];
+  const missing = { title: "Failed or not measured", head, rows: reasons, isText: true };
+  return [ratios, memoryTable(cells, ratios.head), missing].filter(({ rows }) => rows.length > 0);
+}
+
+function memoryTable(cells: readonly Cell[], head: Table["head"]): Table {
+  const ratiosOf = (cell: Cell): readonly (number | undefined)[] =>
+    cell.sides.slice(1).map((peer) => memoryRatioOf(cell, peer)?.median);
+  const highestOf = (cell: Cell): number =>
+    Math.max(0, ...ratiosOf(cell).map((ratio) => ratio ?? 0));
+  const rows = cells
+    .filter(({ sides }) => sides.some((side) => peakMemoryOf(side) !== undefined))
+    .toSorted((a, b) => highestOf(b) - highestOf(a))
+    .map((cell) => [
+      cell.condition,
+      cell.load,
+      ...cell.sides.slice(0, cell.sides.length === 2 ? 2 : 1).map(memoryText),
+      ...ratiosOf(cell).map((ratio) => (ratio === undefined ? "-" : digits(ratio))),
+    ]);
+  return {
+    title: "Peak memory under each condition, worst first",
+    head,
+    rows,
+    isText: true,
+    note: `The anonymous memory of the largest member, including what earlier loads left. Below 1, ${cells[0]?.sides[0]?.name} uses less.`,
+  };
+}
+
+function memoryText(side: Side): string {
+  const peak = peakMemoryOf(side);
+  return peak === undefined ? "-" : `${integerText(peak)} MiB`;
 }
 
 /** One sentence about a finished cell. With --json, nothing else says why figures are missing. */
@@ -58,7 +87,9 @@ export function cellText(cell: Cell): string {
   const sides = cell.sides[0]?.unavailable ? cell.sides.slice(0, 1) : cell.sides;
   const texts = sides.map((side) => {
     if (side.unavailable) return `not measured (${side.unavailable})`;
-    return hasFailed(side) ? `FAILED (${failureOf(side)})` : figureText(cell, side);
+    if (hasFailed(side)) return `FAILED (${failureOf(side)})`;
+    const memory = peakMemoryOf(side) === undefined ? "" : ` in ${memoryText(side)}`;
+    return figureText(cell, side) + memory;
   });
   return `${cell.load}, ${cell.condition}: ${texts.join(" against ")}`;
 }

@@ -37,6 +37,7 @@ export function startedSetup(
     ...(rtt ? [`${rtt} ms between members`] : []),
     ...(syncDelay ? [`${syncDelay} ms added to each sync`] : []),
     ...(cpuLimit ? [`${counted(cpuLimit, "core")} per member`] : []),
+    ...(options.memoryLimit ? [`${options.memoryLimit} MiB per member`] : []),
     ...(uncached ? ["stores not in the page cache"] : []),
     ...(readIops ? [`${readIops} disk reads per second`] : []),
     ...(readMbps ? [`disk reads of ${readMbps} MB per second`] : []),

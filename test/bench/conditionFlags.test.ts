@@ -92,5 +92,6 @@ test("conditions compares with another build, and reports a missing tool as not 
   assert.equal(status, 0, stderr);
   assert.ok(stdout.includes(`build ${basename(projectRoot)}`), stdout);
   assert.match(stdout, /local +one-writer +[\d.]+\/s +[\d.]+\/s +\d/);
+  if (process.platform === "linux") assert.match(stdout, /one-writer +\d+ MiB +\d+ MiB +\d/);
   assert.match(stdout, /sync-10ms +one-writer +- +- +not measured.*C\s+compiler/s);
 });

@@ -44,29 +44,63 @@ test("a cell is marked if its rounds disagree or its runs were disturbed", () =>
   assert.deepEqual(marksOf(against([100, 130]), old), ["~"]);
   assert.deepEqual(marksOf(against([100, 100], { stealCores: 0.5 }), old), ["!"]);
   assert.deepEqual(marksOf(against([100, 100], { load: { cpuUs: 5, busy: 1 } }), old), ["g"]);
-  assert.equal(isInDoubt(against([100, 130]), undefined), true);
-  assert.equal(isInDoubt(against([70, 70]), undefined), false);
-  assert.equal(isInDoubt(against([70, 70]), 20), true);
+  assert.equal(isInDoubt(against([100, 130]), {}), true);
+  assert.equal(isInDoubt(against([70, 70]), {}), false);
+  assert.equal(isInDoubt(against([70, 70]), { lossMax: 20 }), true);
 });
 
 test("--loss-max fails a loss in every round against another build, but not against etcd", () => {
-  assert.deepEqual(violationsOf([against([60, 70])], 20), [
+  assert.deepEqual(violationsOf([against([60, 70])], { lossMax: 20 }), [
     "gets, quarter-core: 35% slower than old",
   ]);
-  assert.deepEqual(violationsOf([against([60, 90])], 20), []);
-  assert.deepEqual(violationsOf([against([60, 70])], undefined), []);
+  assert.deepEqual(violationsOf([against([60, 90])], { lossMax: 20 }), []);
+  assert.deepEqual(violationsOf([against([60, 70])], {}), []);
   const both = cell("gets", side("quorlet", [100, 100]), old, side("etcd", [900, 900]));
-  assert.deepEqual(violationsOf([both], 20), []);
+  assert.deepEqual(violationsOf([both], { lossMax: 20 }), []);
+});
+
+const withPeaks = (name: string, peaks: readonly number[]): Side => ({
+  ...side(name, []),
+  runs: peaks.map((peakMemoryMiB) => resultOf({ perSec: 100, peakMemoryMiB })),
+});
+
+test("more memory in every round fails against another build, but not against etcd", () => {
+  const violations = (peaks: readonly number[], peer: string): readonly string[] => {
+    const sides = [withPeaks("quorlet", peaks), withPeaks(peer, [100, 100]), old];
+    return violationsOf([cell("burst", ...sides)], { memoryGrowthMax: 15 });
+  };
+  assert.deepEqual(violations([116, 124], "old"), [
+    "burst, quarter-core: 20% more memory than old",
+  ]);
+  assert.deepEqual(violations([114, 200], "old"), []);
+  assert.deepEqual(violations([200, 200], "etcd"), []);
+});
+
+test("a second table has the peak memory of every cell, also of a failed one", () => {
+  const peer = withPeaks("old", [100, 100]);
+  const [, memory] = conditionTables([
+    cell("lock", { ...withPeaks("quorlet", [250]), error: "no leader" }, peer),
+    cell("gets", withPeaks("quorlet", [80, 80]), peer),
+    cell("burst", withPeaks("quorlet", [140, 160]), peer),
+  ]);
+  assert.deepEqual(
+    memory?.rows.map((row) => row.slice(1)),
+    [
+      ["burst", "160 MiB", "100 MiB", "1.50"],
+      ["gets", "80 MiB", "100 MiB", "0.80"],
+      ["lock", "250 MiB", "100 MiB", "-"],
+    ],
+  );
 });
 
 test("Quorlet's failed requests and an empty comparison fail the command, and a peer's do not", () => {
   const rejected = { errors: { "too many requests": 1 } };
-  assert.deepEqual(violationsOf([against([500, 500], rejected)], undefined), [
+  assert.deepEqual(violationsOf([against([500, 500], rejected)], {}), [
     "gets, quarter-core: too many requests",
   ]);
   const fixed = cell("lock", side("quorlet", [1, 1]), side("old", [1], rejected));
-  assert.deepEqual(violationsOf([fixed, against([100, 100])], 20), []);
-  assert.deepEqual(violationsOf([fixed], 20), ["no cell could be compared"]);
+  assert.deepEqual(violationsOf([fixed, against([100, 100])], { lossMax: 20 }), []);
+  assert.deepEqual(violationsOf([fixed], { lossMax: 20 }), ["no cell could be compared"]);
 });
 
 test("the table starts with the worst cells, explains the missing ones and fits 80 columns", () => {
@@ -98,7 +132,14 @@ test("the table starts with the worst cells, explains the missing ones and fits 
 });
 
 test("a condition is rejected where it would have no effect on one side", () => {
-  const conditions = { syncDelay: 1, cpuLimit: 1, uncached: true, readIops: 9, readMbps: 1 };
+  const conditions = {
+    syncDelay: 1,
+    cpuLimit: 1,
+    memoryLimit: 256,
+    uncached: true,
+    readIops: 9,
+    readMbps: 1,
+  };
   for (const [name, value] of Object.entries(conditions))
     for (const other of [
       { endpoints: ["127.0.0.1:1"] },
@@ -109,6 +150,6 @@ test("a condition is rejected where it would have no effect on one side", () => 
     ])
       assert.throws(
         () => targetsOf({ members: 1, connection: { access: {} }, [name]: value, ...other }),
-        /^Error: --(sync|cpu|uncached|read)\S* cannot be used with/,
+        /^Error: --(sync|cpu|memory|uncached|read)\S* cannot be used with/,
       );
 });

@@ -64,11 +64,12 @@ class Kernel implements KernelFiles {
 /** As in a container, whose mounts start at its own group. */
 const version1 = () =>
   new Kernel(
-    "3:cpuset:/\n2:cpu,cpuacct:/pod/app\n1:blkio:/pod\n0::/\n",
+    "4:memory:/pod\n3:cpuset:/\n2:cpu,cpuacct:/pod/app\n1:blkio:/pod\n0::/\n",
     `30 25 0:26 / /sys/fs/cgroup/unified rw shared:5 - cgroup2 cgroup2 rw
 31 25 0:27 / /sys/fs/cgroup/cpuset rw - cgroup cgroup rw,cpuset
 32 25 0:28 /pod /sys/fs/cgroup/cpu rw - cgroup cgroup rw,cpu,cpuacct
-33 25 0:29 /pod /sys/fs/cgroup/blkio rw - cgroup cgroup rw,blkio\n`,
+33 25 0:29 /pod /sys/fs/cgroup/blkio rw - cgroup cgroup rw,blkio
+34 25 0:30 /pod /sys/fs/cgroup/memory rw - cgroup cgroup rw,memory\n`,
   );
 
 const version2 = () =>
@@ -103,6 +104,19 @@ test("version 2: this process moves to a child group, and its own group is resto
   groups[Symbol.dispose]();
   assert.deepEqual([...kernel.directories, ...kernel.enabled], []);
   assert.deepEqual([...kernel.processes.values()], [scope]);
+});
+
+test("a memory limit also disables swap, in both versions", () => {
+  const settings = [version1(), version2()].flatMap((kernel) => {
+    new ControlGroups(kernel).create({ memoryBytes: 1_000 });
+    return [...kernel.settings];
+  });
+  assert.deepEqual(Object.fromEntries(settings), {
+    [`/sys/fs/cgroup/memory/${name}-1/memory.limit_in_bytes`]: "1000",
+    [`/sys/fs/cgroup/memory/${name}-1/memory.swappiness`]: "0",
+    [`${scope}/${name}-1/memory.max`]: "1000",
+    [`${scope}/${name}-1/memory.swap.max`]: "0",
+  });
 });
 
 test("a shared, read-only or missing group makes the limit unavailable, and nothing changes", () => {
