@@ -4,8 +4,14 @@
 // It has one read at a time in libuv's pool, which leaves the other threads to the log and the store.
 import fs from "node:fs/promises";
 import { freemem } from "node:os";
+import { setTimeout as delay } from "node:timers/promises";
 
 const readBytes = 1 << 20;
+/**
+ * A cloud volume that has spent its bandwidth delays all requests, also those of the log. The reads
+ * therefore start at its usual 125 MB/s, speed up, and return to that rate after a slow one.
+ */
+const pacing = { gapMsMax: 8, gapFactor: 0.97, slowReadMs: 20 };
 /** The other half of a member's memory is for its index, its queues and the log. */
 const memoryShareMax = 0.5;
 /** A store may be evicted again and again. Loading it then takes a tenth of the disk's time at most. */
@@ -54,9 +60,14 @@ export class Preload {
     const file = await fs.open(this.#file, "r");
     try {
       const buffer = Buffer.allocUnsafeSlow(readBytes);
+      let gapMs = pacing.gapMsMax;
       for (let offset = 0; offset < size && !signal.aborted; offset += readBytes) {
+        const startMs = this.#nowMs();
         const { bytesRead } = await file.read(buffer, 0, readBytes, offset);
         this.bytes += bytesRead;
+        const isSlow = this.#nowMs() - startMs > pacing.slowReadMs;
+        gapMs = isSlow ? pacing.gapMsMax : gapMs * pacing.gapFactor;
+        if (gapMs >= 1) await delay(gapMs);
       }
       return !signal.aborted;
     } finally {
