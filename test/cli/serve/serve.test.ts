@@ -511,6 +511,12 @@ test("a quota applies only if it is set and positive", () => {
   assert.match(rejection({ args: ["--quota-alarm=off"] }).message, /must be auto or manual$/);
 });
 
+test("--cold-store selects one of three modes", () => {
+  assert.equal(config({ args: [] }).settings.coldStore, "auto");
+  assert.equal(config({ args: ["--cold-store=always"] }).settings.coldStore, "always");
+  assert.match(rejection({ args: ["--cold-store=on"] }).message, /must be auto, always or never$/);
+});
+
 test("the logging flags set the log outputs and rotation", () => {
   const log = (...args: readonly string[]): unknown => config({ args }).log;
   const rotated = ["--log-outputs=stdout,/var/log/etcd.log", "--enable-log-rotation"];
