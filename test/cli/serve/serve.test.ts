@@ -514,7 +514,10 @@ test("a quota applies only if it is set and positive", () => {
 test("--cold-store selects one of three modes", () => {
   assert.equal(config({ args: [] }).settings.coldStore, "auto");
   assert.equal(config({ args: ["--cold-store=always"] }).settings.coldStore, "always");
-  assert.match(rejection({ args: ["--cold-store=on"] }).message, /must be auto, always or never$/);
+  assert.match(
+    rejection({ args: ["--cold-store=on"] }).message,
+    /must be one of auto, always, never$/,
+  );
 });
 
 test("the logging flags set the log outputs and rotation", () => {

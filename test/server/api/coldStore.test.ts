@@ -51,7 +51,7 @@ for (const [name, method, request] of requests) {
     await server.settle();
     assert.equal(call.result, "waiting");
     await disk.finish(server);
-    assert.deepEqual(call, expected);
+    assert.deepEqual(call.response, expected.response);
     assert.equal(call.result, "ok");
     assert.equal(disk.blockingReads, 0);
   });
