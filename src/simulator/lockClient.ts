@@ -15,10 +15,13 @@ const ttlSecMax = 4;
 const timeoutUsMax = 6_000_000;
 const holdUsMax = 1_500_000;
 const pauseUsMax = 500_000;
-/** Once in so many leases, or grants, the client does not renew the lease, or release the lock. */
-const abandonOneIn = 4;
+const pipelineUsMax = 100_000;
+/** Once in so many leases, the client does not renew the lease. */
+const expireOneIn = 3;
+/** Once in so many grants, the client does not release the lock. */
+const abandonOneIn = 10;
 /** Once in so many calls, the client continues with a new lease. */
-const newLeaseOneIn = 6;
+const newLeaseOneIn = 10;
 /** Once in so many calls, another call with the same lease runs beside it and is cancelled. */
 const duplicateOneIn = 4;
 /** Between those of other clients and those that the servers pick. */
@@ -36,6 +39,8 @@ export interface LockClientParts {
 interface Session {
   readonly lease: LeaseId;
   readonly isCampaign: boolean;
+  /** Otherwise, most of its calls time out soon. */
+  readonly isPatient: boolean;
 }
 
 export class LockClient {
@@ -78,9 +83,9 @@ export class LockClient {
     const { id: lease, ttlSec, body } = this.#holder.nextLease();
     const first = this.#firstOnly();
     const begin = (): void => {
-      const session = { lease, isCampaign: random.oneIn(3) };
+      const session = { lease, isCampaign: random.oneIn(3), isPatient: !random.oneIn(3) };
       this.#session = session;
-      if (!random.oneIn(abandonOneIn)) this.#keepAlive(session, ttlSec);
+      if (!random.oneIn(expireOneIn)) this.#keepAlive(session, ttlSec);
       this.#lock(session, this.#holder.anyMember());
     };
     this.#holder.later(timeoutUsMax, () => first(() => this.#restart()));
@@ -99,7 +104,7 @@ export class LockClient {
       first(() => (isGranted ? this.#hold(session, member) : this.#restart())),
     );
     // The member may notice a timeout only after the client has repeated its call.
-    this.#holder.later(this.#anyScale(timeoutUsMax), () =>
+    this.#holder.later(session.isPatient ? timeoutUsMax : this.#anyScale(timeoutUsMax), () =>
       first(() => {
         if (random.oneIn(2)) cancel();
         else this.#holder.later(this.#anyScale(timeoutUsMax), cancel);
@@ -124,7 +129,7 @@ export class LockClient {
 
   #hold(session: Session, member: SimMember): void {
     const { random } = this.#world;
-    this.#holder.later(random.oneIn(2) ? holdUsMax : this.#anyScale(holdUsMax), () => {
+    this.#holder.later(random.oneIn(4) ? holdUsMax : this.#anyScale(holdUsMax), () => {
       if (random.oneIn(abandonOneIn)) this.#restart();
       else this.#release(session, member);
     });
@@ -141,7 +146,7 @@ export class LockClient {
         first(() => this.#continue(session, member)),
       );
     });
-    this.#holder.later(this.#anyScale(pauseUsMax), () =>
+    this.#holder.later(this.#anyScale(pipelineUsMax), () =>
       first(() => {
         if (random.oneIn(3)) cancel();
         this.#continue(session, member);

@@ -29,6 +29,8 @@ import type { SimMember } from "./simMember.ts";
 import type { World } from "./world.ts";
 
 const rejectReadOneIn = 16;
+const cleanupUsMax = 2_000_000;
+const compareUsMax = 300_000;
 const name = Buffer.from(lockName);
 
 /** Always true. A member checks it before it proposes the transaction, so later requests overtake that. */
@@ -81,6 +83,7 @@ export class LockConnection {
           rejectRead(completion, world.random.integer(2));
         else parts.service.readIndex(completion);
       },
+      as: (caller) => this.#withLateCommands(parts.service.as(caller)),
     });
     const defer = (run: () => void): void =>
       parts.member.later(0, () => {
@@ -137,7 +140,7 @@ export class LockConnection {
 
   /** Deletes the key with Unlock, or with a transaction. */
   release(lease: LeaseId, form: "unlock" | "txn", onEnd: () => void): () => void {
-    const { address, checker, service } = this.#parts;
+    const { address, checker, member, service } = this.#parts;
     const key = queueKey(name, lease);
     const request = checker.onRelease(toLatin1(key), address);
     const end = (error: EtcdError | undefined): void => {
@@ -148,13 +151,29 @@ export class LockConnection {
     const deletion = { key, rangeEnd: emptyBytes, prevKv: false };
     const success = [{ kind: "deleteRange", request: deletion } as const];
     const txn = encodeTxnRequest(new Writer(), { compare: [longCompare], success, failure: [] });
-    const kv = new KvService(service, new Headers(service), this.#writer);
+    const slow = override(service, {
+      readIndex: (read) =>
+        member.later(this.#world.random.integer(compareUsMax), () => service.readIndex(read)),
+    });
+    const kv = new KvService(slow, new Headers(service), this.#writer);
     return this.#call("/etcdserverpb.KV/Txn", kv.txn, txn, end);
   }
 
   /** Sends a write that changes nothing, but takes space in the write window. */
   sendIdleWrite(): void {
     this.#unlock(name, () => {});
+  }
+
+  /** Delays the cleanups of failed calls, as a partition does. Few seeds would have one at the right moment. */
+  #withLateCommands(service: MemberService): MemberService {
+    const { random } = this.#world;
+    return override(service, {
+      propose: (kind, body, completion) => {
+        const kept = Buffer.from(body);
+        const delayUs = random.oneIn(2) ? 0 : random.integer(cleanupUsMax);
+        this.#parts.member.later(delayUs, () => service.propose(kind, kept, completion));
+      },
+    });
   }
 
   #unlock(key: Uint8Array, onEnd: (error: EtcdError | undefined) => void): () => void {

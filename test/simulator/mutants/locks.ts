@@ -1,10 +1,26 @@
 // Defects that remove the key of a lock's holder. They have no focus, so ordinary seeds must find them.
-import type { Mutant } from "./mutant.ts";
+import type { Mutant, Patch } from "./mutant.ts";
 
 const trap = "own";
 const file = "src/server/api/waiter.ts";
-const orderCheck = "if (earlier !== undefined && !earlier.haveSucceeded) {";
-const isLeader = `this.#queue.member.status().role === "leader"`;
+
+/** On members with this role, a call that may have overtaken a release accepts the key that it finds. */
+const ignoresReleases = (role: string): Patch => ({
+  file,
+  find: "if (earlier !== undefined && !earlier.haveSucceeded) {",
+  replace: `const row = this.#readKey();
+    if (row && earlier?.haveSucceeded === false && this.#queue.member.status().role === "${role}") {
+      this.#claim = { modRevision: rowModRevision(row), allowsDeletion: false };
+      this.#takePlace(rowCreateRevision(row), revision);
+    } else if (earlier !== undefined && !earlier.haveSucceeded) {`,
+});
+
+/** The transactions with which lock clients release a lock would reveal the mutant too. */
+const onlyUnlock: Patch = {
+  file: "src/simulator/lockClient.ts",
+  find: `random.oneIn(4) ? "txn" : "unlock"`,
+  replace: `random.oneIn(4) ? "unlock" : "unlock"`,
+};
 
 export const lockMutants: readonly Mutant[] = [
   {
@@ -24,21 +40,21 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: "a lock call overtakes its connection's release in the write queue",
     trap,
-    file,
-    find: orderCheck,
-    replace: `if (!(${isLeader}) && earlier !== undefined && !earlier.haveSucceeded) {`,
-    also: {
-      file: "src/member/turn/pending.ts",
-      find: "else if (completion.call === undefined)",
-      replace: `else if (completion.call === undefined || (kind === 3 && completion.call.address?.startsWith("lock")))`,
-    },
+    ...ignoresReleases("leader"),
+    also: [
+      onlyUnlock,
+      {
+        file: "src/member/turn/pending.ts",
+        find: "else if (completion.call === undefined)",
+        replace: `else if (completion.call === undefined || (kind === 3 && completion.call.address?.startsWith("lock")))`,
+      },
+    ],
   },
   {
     name: "a lock call overtakes its connection's release in a lost batch",
     trap,
-    file: "src/protocol/methods.ts",
-    find: `Lock/Unlock": { access: "handler", effect: "writeKeys", removesKeys: true,`,
-    replace: `Lock/Unlock": { access: "handler", effect: "writeKeys",`,
+    ...ignoresReleases("follower"),
+    also: onlyUnlock,
   },
   {
     name: "a lock call overtakes its connection's transaction with long compares",

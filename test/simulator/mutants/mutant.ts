@@ -16,14 +16,13 @@ export interface Mutant extends Patch {
   readonly name: string;
   /** The known trap that it is, or "own". */
   readonly trap: string;
-  /** Disables a check in another file that would mask the defect. */
-  readonly also?: Patch;
+  /** Changes to other files, such as one that disables a check that would mask the defect. */
+  readonly also?: Patch | readonly Patch[];
   /** Configuration overrides under which it is detected sooner. */
   readonly focus?: Focus;
 }
 
-export const patchesOf = (mutant: Mutant): readonly Patch[] =>
-  mutant.also === undefined ? [mutant] : [mutant, mutant.also];
+export const patchesOf = (mutant: Mutant): readonly Patch[] => [mutant, mutant.also ?? []].flat();
 
 /** The file as the patch leaves it. @throws {RangeError} when it is stale. */
 export async function patched({ file, find, replace }: Patch): Promise<string> {
