@@ -174,6 +174,7 @@ export class ClientProxy implements AsyncDisposable {
    * @internal
    */
   async bind(member: Supervisor, port = this.#bindings.get(member)?.port ?? 0): Promise<void> {
+    if (member.isArbiter) return;
     const connections = newCounter();
     const counters = { connections, pendingLosses: this.#pendingLosses };
     const opening = member.openProxy(this.name, { kind: "open", port, counters });

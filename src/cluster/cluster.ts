@@ -87,9 +87,11 @@ export class Cluster implements AsyncDisposable {
     return cluster;
   }
 
-  /** host:port of each member for clients, in the order of `member`. */
+  /** host:port of each member for clients, in the order of `member`, but without an arbiter. */
   get endpoints(): readonly string[] {
-    return this.#group.supervisors.map((supervisor) => supervisor.endpoint);
+    return this.#group.supervisors
+      .filter(({ isArbiter }) => !isArbiter)
+      .map(({ endpoint }) => endpoint);
   }
 
   /**

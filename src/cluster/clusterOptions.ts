@@ -20,6 +20,11 @@ export interface ClusterOptions {
    * stored number, or 3.
    */
   readonly members?: number;
+  /**
+   * Makes the last of those members an arbiter: it votes and keeps all data, but leads only if no other
+   * member can. Clients do not use it, and `endpoints` omits it. Default false.
+   */
+  readonly arbiter?: boolean;
   /** Data directory, created if missing. Without it, everything stays in memory. */
   readonly dataDir?: string;
   /** Separate directory for the write-ahead logs, with a subdirectory for each member. */
@@ -123,6 +128,7 @@ export interface MemberHandle {
 /** @internal */
 export const clusterOptions: OptionsOf<ClusterOptions> = {
   members: true,
+  arbiter: true,
   dataDir: true,
   walDir: true,
   clientPorts: true,
@@ -181,6 +187,8 @@ export function checkOptions(options: ClusterOptions): void {
     if (Number.isInteger(value) && value >= 1) continue;
     throw new RangeError(`${name} must be an integer of at least 1; received ${describe(value)}`);
   }
+  if (options.arbiter && options.members !== undefined && members < 3)
+    throw new RangeError(`arbiter requires at least 3 members; received ${members}`);
   if (storeEngineOf(storeEngine) === undefined) {
     throw new RangeError(
       `storeEngine must be one of ${storeEngines.join(", ")}; received ${describe(storeEngine)}`,
@@ -208,7 +216,7 @@ export function checkOptions(options: ClusterOptions): void {
  * An option sets the server setting of the same name.
  * @internal
  */
-export function settingsOf(options: ClusterOptions): ServerSettings {
+export function settingsOf(options: ClusterOptions, { arbiter = false } = {}): ServerSettings {
   const { snapshotEntries, catchUpEntries } = options;
   // An unknown option has no effect, even if a server setting has its name.
   const known = Object.keys(clusterOptions).map((name) => [name, Reflect.get(options, name)]);
@@ -218,5 +226,6 @@ export function settingsOf(options: ClusterOptions): ServerSettings {
     autoCompaction: options.autoCompaction || undefined,
     requests: requestLimitsOf(options.requests ?? {}),
     compaction: { snapshotEntries, catchUpEntries },
+    placement: { arbiter },
   });
 }

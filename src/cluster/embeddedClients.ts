@@ -44,6 +44,7 @@ export class EmbeddedClients {
   }
 
   #join(client: BatchChannel, clientKind: ClientKind, supervisor: Supervisor): void {
+    if (supervisor.isArbiter && clientKind === "guest") return;
     const { port1, port2 } = new MessageChannel();
     client.attach(`${supervisor.id}`, portOfEmbedded(port1), { member: supervisor.id });
     supervisor.post({ kind: "client", port: port2, clientKind });

@@ -203,13 +203,15 @@ export class MemberGroup {
 
   #newSupervisor({ name, id }: MemberSeed, port: number): Supervisor {
     const { host = "127.0.0.1" } = this.#options;
+    const voters = this.#initialVoters();
+    const arbiter = this.#options.arbiter === true && voters.length >= 3 && id === voters.at(-1);
     const data = {
       name,
       id,
       clusterId: this.seed.clusterId,
       listen: { host, port },
       listeners: this.#listeners,
-      settings: settingsOf(this.#options),
+      settings: settingsOf(this.#options, { arbiter }),
       localMembers: this.seed.members.length,
     };
     const { onLog } = this.#options;
@@ -318,7 +320,7 @@ export class MemberGroup {
       id,
       name,
       peerUrls,
-      clientUrls: [this.#urlOf(this.#supervisor(id))],
+      clientUrls: this.#supervisor(id).isArbiter ? [] : [this.#urlOf(this.#supervisor(id))],
       isLearner: false,
     }));
   }

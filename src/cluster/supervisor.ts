@@ -104,6 +104,10 @@ export class Supervisor {
     this.#newLogFeed = parts.newLogFeed;
   }
 
+  get isArbiter(): boolean {
+    return this.#data.settings.placement.arbiter;
+  }
+
   get state(): MemberState {
     return this.#state;
   }

@@ -107,6 +107,7 @@ function bootRaft(
       uncommittedBytesMax,
       preVote: settings.preVote,
       checkQuorum: true,
+      isArbiter: settings.placement.arbiter,
       readMode: settings.leaseReads ? "lease" : "readIndex",
       applied,
       configurations: members.configurations,

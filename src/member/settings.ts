@@ -43,7 +43,7 @@ export const defaultMemberSettings: MemberSettings = {
   timing: defaultTiming,
   preVote: true,
   leaseReads: false,
-  placement: { leaderPriority: 0, readReplica: false },
+  placement: { leaderPriority: 0, readReplica: false, arbiter: false },
   changePolicy: { strict: true, learnersMax: 1, promoteLearners: false },
   requests: defaultRequestLimits,
   quota: { bytes: Number.POSITIVE_INFINITY },
@@ -71,6 +71,8 @@ export interface Placement {
   readonly leaderPriority: number;
   /** As a learner, the member serves all client requests and is not promoted automatically. */
   readonly readReplica: boolean;
+  /** The member leads only while no other voter can, and publishes no client URLs. */
+  readonly arbiter: boolean;
 }
 
 export interface ChangePolicy {

@@ -26,6 +26,8 @@ export interface RaftConfig {
   readonly checkQuorum: boolean;
   /** "lease" relies on ticks of equal length on all members, and needs `checkQuorum`. */
   readonly readMode: "readIndex" | "lease";
+  /** This voter campaigns only after the others have had their chance; see failover.ts. */
+  readonly isArbiter?: boolean;
   /** Last index that the state machine has applied at boot. */
   readonly applied: LogIndex;
   /**

@@ -115,6 +115,10 @@ export class Core {
   electionTicks = 0;
   /** This member's part in the first election after the loss of its leader; see failover.ts. */
   failover: "none" | "waiting" | "yielded" | "campaigning" = "none";
+  /** Whether it has rejected a pre-vote while it was waiting for its turn in that election. */
+  hasRejectedPreVote = false;
+  /** The tick of each peer's last report that it is an arbiter. */
+  readonly arbiterReports = new Map<MemberId, number>();
   /** The latest pre-vote request that was ignored since the leader's last message. */
   deferredPreVote: VoteMessage | undefined;
 
@@ -179,6 +183,13 @@ export class Core {
       lagTimeoutsMax * config.electionTicksMin,
     );
     return durability.overtakenTicks(now) >= ticksMin;
+  }
+
+  /** A peer that no longer reports may have been restarted as an ordinary voter. */
+  isArbiter(id: MemberId): boolean {
+    if (id === this.id) return this.config.isArbiter === true;
+    const reportTick = this.arbiterReports.get(id) ?? Number.NEGATIVE_INFINITY;
+    return this.now - reportTick <= 2 * this.config.electionTicksMin;
   }
 
   drawElectionTicks(): void {

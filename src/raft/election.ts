@@ -8,6 +8,7 @@ import {
   hasLeaderTimedOut,
   mayFailOverEarly,
   scheduleByRank,
+  waitsAsArbiter,
   yieldTo,
 } from "./failover.ts";
 import { becomeLeader } from "./leader.ts";
@@ -42,7 +43,7 @@ function campaignIfDue(core: Core): void {
   if (core.electionElapsed < core.electionTicks) return;
   // A member that may not campaign still forgets the leader; otherwise it would deny its vote to
   // others.
-  if (mayCampaign(core)) campaign(core);
+  if (mayCampaign(core) && !waitsAsArbiter(core)) campaign(core);
   else core.setLeader(noMember);
 }
 

@@ -9,12 +9,18 @@
 // - A voter that rejects a pre-vote because its own log is newer campaigns one tick earlier.
 // - Of two simultaneous pre-candidates, the one with the older log withdraws. With equal logs, the
 //   one with the higher ID does.
+//
+// An arbiter lets the others make a second attempt before it campaigns. The exception is a pre-vote that
+// it had to reject, since its own log may then be the only one that can win: it takes the last place in
+// the order, unless it can grant another pre-vote before.
 import { type MemberId, noMember } from "../base/brand.ts";
 import type { Core } from "./core.ts";
 import type { VoteMessage } from "./message.ts";
 
 /** The ticks of two members are not aligned, so two ticks keep them at least one tick apart. */
 const ticksPerRank = 2;
+/** The longest random election timeout. */
+const arbiterDelayTimeouts = 2;
 
 /**
  * Whether evidence that `peer` has exited may end this member's leader stickiness early. Without
@@ -31,11 +37,21 @@ export function hasLeaderTimedOut({ config, leader, electionElapsed }: Core): bo
   return config.preVote && leader !== noMember && electionElapsed === config.electionTicksMin;
 }
 
-/** Replaces the random election timeout: the remaining voters campaign in order of their IDs. */
+/** Replaces the random election timeout: the remaining voters campaign in order of their IDs, arbiters last. */
 export function scheduleByRank(core: Core): void {
-  const rank = core.membership.voters.filter((id) => id !== core.leader && id < core.id).length;
+  const others = core.membership.voters.filter((id) => id !== core.leader && id !== core.id);
+  const placeOf = (id: MemberId): bigint => (core.isArbiter(id) ? id + 2n ** 64n : id);
+  const rank = others.filter((id) => placeOf(id) < placeOf(core.id)).length;
   core.electionTicks = core.electionElapsed + ticksPerRank * rank;
   core.failover = "waiting";
+  core.hasRejectedPreVote = false;
+}
+
+/** Whether this member is an arbiter that must still wait, although its election timeout has passed. */
+export function waitsAsArbiter(core: Core): boolean {
+  const { config, failover, hasRejectedPreVote, electionElapsed, electionTicks } = core;
+  if (!config.isArbiter || (failover === "waiting" && hasRejectedPreVote)) return false;
+  return electionElapsed < electionTicks + arbiterDelayTimeouts * config.electionTicksMin;
 }
 
 /** Avoids a split vote with a pre-candidate that this member has just supported. */
@@ -52,5 +68,8 @@ export function yieldTo(core: Core, { from, lastIndex, lastTerm }: VoteMessage):
 
 /** A pre-candidate was rejected and may fail, so this member campaigns earlier. */
 export function advanceRank(core: Core): void {
-  if (core.failover === "waiting") core.electionTicks--;
+  if (core.failover !== "waiting") return;
+  // A voter that can win has rejected this candidate too, so it still campaigns before the arbiter.
+  core.electionTicks -= core.config.isArbiter && !core.hasRejectedPreVote ? ticksPerRank : 1;
+  core.hasRejectedPreVote = true;
 }

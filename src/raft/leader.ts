@@ -157,7 +157,10 @@ export function tickLeader(core: Core, leadership: LeaderState): void {
  */
 export function resign(core: Core, leadership: LeaderState, to?: MemberId): void {
   const voters = [...leadership.peers.values()].filter(({ id }) => isVoter(core.membership, id));
-  const best = voters.find(({ id }) => id === to) ?? voters.sort((a, b) => b.match - a.match)[0];
+  voters.sort(
+    (a, b) => b.match - a.match || Number(core.isArbiter(a.id)) - Number(core.isArbiter(b.id)),
+  );
+  const best = voters.find(({ id }) => id === to) ?? voters[0];
   if (best !== undefined) sendTimeoutNow(core, leadership, best);
   core.becomeFollower(core.term, noMember);
 }

@@ -268,6 +268,15 @@ export class RaftNode {
     noteClients(this.#core, peer);
   }
 
+  /** `peer` is an arbiter: it campaigns last, and gets no transfer. It repeats this in every election timeout. */
+  reportArbiter(peer: MemberId): void {
+    this.#core.arbiterReports.set(peer, this.#core.now);
+  }
+
+  isArbiter(id: MemberId): boolean {
+    return this.#core.isArbiter(id);
+  }
+
   /** The link reports that messages to `peer` were lost. */
   reportUnreachable(peer: MemberId): void {
     this.#core.leadership?.peers.get(peer)?.unreachable();

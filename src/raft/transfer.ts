@@ -6,7 +6,8 @@ import type { Progress } from "./progress.ts";
 /** @returns false if `to` cannot lead. Proposals are rejected during a transfer. */
 export function beginTransfer(core: Core, leadership: LeaderState, to: MemberId): boolean {
   const peer = leadership.peers.get(to);
-  if (peer === undefined || !core.membership.voters.includes(to)) return false;
+  if (peer === undefined || core.isArbiter(to) || !core.membership.voters.includes(to))
+    return false;
   leadership.transferee = to;
   // Restart the timer: the transfer has a whole election timeout.
   core.electionElapsed = 0;

@@ -24,6 +24,7 @@ const pairsOf = (names: readonly string[]): readonly string[] =>
 export const coverageMarks: readonly string[] = [
   ...pairsOf(activities.slice(0, -2)),
   ...["download", "defragment", "compaction"].map((name) => `${name}+noSpace`),
+  "arbiter.handedOver",
   "download.verified",
   "download.stalled",
   "defragment.done",

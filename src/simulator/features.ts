@@ -1,5 +1,6 @@
 // Swarm testing: each seed enables a random subset of the features and shrinks some thresholds, so
 // that small data takes the paths of large data.
+import type { MemberId } from "../base/brand.ts";
 import type { Prng } from "../base/prng.ts";
 import type { Overrides } from "../base/withDefaults.ts";
 import type { MemberSettings, QuotaSettings, Thresholds } from "../member/settings.ts";
@@ -51,6 +52,8 @@ const choices = {
   /** The ID of a member with a leader priority, and of one that is a read replica. */
   preferredLeader: [0, 1, 2],
   readReplica: [4, 6],
+  /** The ID of an arbiter, unless that member has a priority. */
+  arbiter: [0, 1, 3],
   /** The most by which a wall clock is ahead. It is set anew at each start, and every few seconds. */
   clockSkewMs: [900, 5_000],
   /** One such setting in so many puts the clock a year ahead. */
@@ -67,6 +70,9 @@ const featuresOf = (pick: (values: readonly number[]) => number): Features =>
   ) as Features;
 
 export const noFeatures = featuresOf(() => 0);
+
+export const isArbiterIn = ({ arbiter, preferredLeader }: Features, id: MemberId): boolean =>
+  Number(id) === arbiter && arbiter !== preferredLeader;
 
 /** Some seeds have few features, since one can mask the defects of another. Others have most. */
 export function drawFeatures(random: Prng): Features {

@@ -23,7 +23,7 @@ import { checkBuiltIndex } from "./checkers/builtIndex.ts";
 import { Coverage } from "./coverage.ts";
 import type { SimDisk } from "./disk.ts";
 import type { EventOwner } from "./eventQueue.ts";
-import { maintenanceOf, quotaOf, thresholdsOf } from "./features.ts";
+import { isArbiterIn, maintenanceOf, quotaOf, thresholdsOf } from "./features.ts";
 import type { Network } from "./network.ts";
 import type { SeedConfig } from "./seedConfig.ts";
 import { backendWith } from "./simBackend.ts";
@@ -208,12 +208,13 @@ export class SimMember implements EventOwner {
     return wallMs;
   }
 
-  /** Reports automatic compactions to the checkers. */
+  /** Reports automatic compactions to the checkers, and counts the transfers of an arbiter. */
   #log(): Log {
     const { checkers } = this.#parts;
     return {
       ...silentLog,
       info: (message, fields) => {
+        if (message.endsWith("is an arbiter")) this.#world.sites.count("arbiter.handedOver");
         if (!message.startsWith("starting auto")) return;
         this.#world.sites.count("compaction.automatic");
         checkers.watches.onCompact(Number(fields?.revision));
@@ -249,6 +250,7 @@ export class SimMember implements EventOwner {
       placement: {
         leaderPriority: Number(this.id) === features.preferredLeader ? 1 : 0,
         readReplica: Number(this.id) === features.readReplica,
+        arbiter: isArbiterIn(features, this.id),
       },
       ...(operator.gapUs > 0 && {
         changePolicy: {

@@ -10,6 +10,7 @@ test("a probe frame has a fixed layout", () => {
     large: true,
     urgent: false,
     slowDisk: true,
+    arbiter: false,
     delayMs: 7,
   } as const;
   const bytes = Buffer.from("010601050201000007000000", "hex");

@@ -3,7 +3,7 @@
 import { type Call, command } from "../command.ts";
 import type { Problem } from "../doctor/comparison.ts";
 import { diagnose } from "../doctor/diagnosis.ts";
-import { drillNotes, settingNotes, slowedClientNotes } from "../doctor/notes.ts";
+import { arbiterNotes, drillNotes, settingNotes, slowedClientNotes } from "../doctor/notes.ts";
 import { reportLines } from "../doctor/report.ts";
 import { diagnoseSeveral } from "../doctor/severalClusters.ts";
 import { surveySpace } from "../doctor/space.ts";
@@ -45,6 +45,7 @@ export const doctor = command(flags, async (call) => {
   const diagnosis = diagnose(members, call.commandText, { space, isOfInit });
   const notes = [
     ...drillNotes(members),
+    ...arbiterNotes(members),
     ...slowedClientNotes(members),
     ...(isOfInit ? settingNotes(members) : []),
   ];

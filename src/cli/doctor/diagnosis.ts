@@ -148,6 +148,7 @@ function* memberProblems(
 ): Generator<Problem> {
   const { name, status, error } = member;
   if (status === undefined) {
+    if (member.isArbiter && isWorking(member, members)) return;
     yield {
       problem: `${name} is unreachable: ${error}.`,
       remedy: isWorking(member, members)
@@ -175,7 +176,7 @@ function* memberProblems(
       "Check the disks of the other voters, and whether their links carry large packets.",
     ],
     [
-      hasSlowDisk(status),
+      hasSlowDisk(status) && !member.isArbiter,
       `needs ${Math.round(syncMs)} ms for a disk sync`,
       "Move its data to a faster or dedicated disk.",
     ],

@@ -1,4 +1,4 @@
-// Finds what an operator should know although the cluster works: a drill, slowed clients, and default
+// Finds what an operator should know although the cluster works: a drill, an arbiter, slowed clients, and default
 // settings that will fill the disk unless an application compacts.
 import { escapeControls } from "../../base/controlCharacters.ts";
 import { slowedText } from "../slowedClients.ts";
@@ -20,6 +20,14 @@ const disabledSettings = [
 
 export const drillNotes = (members: readonly MemberState[]): readonly string[] =>
   isDrill(members) ? ["This cluster is a drill. Erase its data when you have checked it."] : [];
+
+export const arbiterNotes = (members: readonly MemberState[]): readonly string[] =>
+  members
+    .filter(({ isArbiter, status }) => isArbiter && status === undefined)
+    .map(
+      ({ name }) =>
+        `Only the links of the arbiter ${escapeControls(name)} were checked. To check the rest, add its address to --endpoints, or run doctor on its host.`,
+    );
 
 export const slowedClientNotes = (members: readonly MemberState[]): readonly string[] =>
   members.flatMap(({ name, status }) =>

@@ -83,10 +83,10 @@ function wrapRemedy(remedy: string): string {
 }
 
 function memberRow(member: MemberState, members: readonly MemberState[]): readonly string[] {
-  const { id, status, isLearner } = member;
-  if (status === undefined) return [nameOf(member), "unknown"];
+  const { id, status, isLearner, isArbiter } = member;
+  if (status === undefined) return [nameOf(member), isArbiter ? "arbiter" : "unknown"];
   const { clientCertificateDays = Infinity, peerCertificateDays = Infinity } = status;
-  const voterRole = status.leader === id ? "leader" : "follower";
+  const voterRole = status.leader === id ? "leader" : isArbiter ? "arbiter" : "follower";
   return [
     nameOf(member),
     isLearner ? "learner" : voterRole,

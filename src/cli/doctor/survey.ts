@@ -76,6 +76,8 @@ export type MemberState = {
   readonly id: string;
   readonly name: string;
   readonly isLearner: boolean;
+  /** It has started, but publishes no client URL. */
+  readonly isArbiter?: true;
   readonly status?: Status;
   /** Set if several instances of this member respond: one URL of each. */
   readonly copyUrls?: readonly string[];
@@ -201,19 +203,25 @@ function statesOf(list: Message, own: readonly Sample[], all: Samples): readonly
       instanceUrls.set(id, (instanceUrls.get(id) ?? new Map()).set(compared.instance.id, url));
   }
   const errorAt = (url: string | undefined): string => {
-    if (!url) return "it has never started";
+    if (!url) return "it has never started, or is an arbiter that no member reaches";
     const sample = all.get(url);
     return typeof sample === "string" ? sample : `${url} leads to another member`;
   };
+  const isLinked = (id: string): boolean =>
+    [...statuses.values()].some(({ links }) => (links[id]?.state ?? "down") !== "down");
   const states = members.map((member): MemberState => {
     const id = member.id("ID").toString(16);
     const status = statuses.get(id);
     const copyUrls = [...(instanceUrls.get(id)?.values() ?? [])].sort();
+    const [url] = member.texts("clientURLs");
+    // The initial members have a name before they have started.
+    const hasStarted = member.text("name") !== "" && (status !== undefined || isLinked(id));
     return {
       id,
       name: member.text("name") || id,
       isLearner: member.flag("isLearner"),
-      ...(status ? { status } : { error: errorAt(member.texts("clientURLs")[0]) }),
+      ...(hasStarted && url === undefined && { isArbiter: true }),
+      ...(status ? { status } : { error: errorAt(url) }),
       ...(copyUrls.length > 1 && { copyUrls }),
     };
   });

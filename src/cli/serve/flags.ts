@@ -205,6 +205,11 @@ const extensions = {
     "as a learner, serve all requests and skip automatic promotion",
     (readReplica) => ({ placement: { readReplica } }),
   ),
+  arbiter: setting(
+    false,
+    "vote and keep all data, but lead only if no other member can, and publish no client URL",
+    (arbiter) => ({ placement: { arbiter } }),
+  ),
   "lease-reads": flag(false, "serve reads without a quorum round; needs bounded clock drift"),
   "quota-alarm": choice(
     ["auto", "manual"],

@@ -57,6 +57,7 @@ export function serveConfig(
   sources: SettingSources,
   settings: Settings = gatherSettings(sources),
 ): ServeConfig {
+  checkPlacement(settings);
   const name = settings.text("name");
   const listenPeers = urls(settings, "listen-peer-urls");
   const clients = clientListeners(settings);
@@ -225,4 +226,12 @@ function quotaOf(settings: Settings): QuotaSettings {
   const bytes = settings.integer("quota-backend-bytes");
   const alarm = settings.choice("quota-alarm");
   return { bytes: bytes > 0 ? bytes : Number.POSITIVE_INFINITY, isManual: alarm === "manual" };
+}
+
+function checkPlacement(settings: Settings): void {
+  if (!settings.bool("arbiter")) return;
+  if (settings.integer("leader-priority") > 0)
+    throw settings.invalid("leader-priority", "0 on an arbiter, which avoids leadership");
+  if (settings.bool("read-replica"))
+    throw settings.invalid("read-replica", "false on an arbiter, which is a voter without clients");
 }

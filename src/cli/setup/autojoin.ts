@@ -29,7 +29,9 @@ export async function autojoinMember(local: LocalMember, line: SetupLine): Promi
   const group = groupOf(settings);
   // Invalid flags must be reported before the wait for other members.
   const { peerUrls } = validateFlags(local, line).member.urls;
-  for (const flag of ["wal-dir", "force-new-cluster"].filter((one) => settings.isSet(one))) {
+  for (const flag of ["wal-dir", "force-new-cluster", "arbiter"].filter((one) =>
+    settings.isSet(one),
+  )) {
     throw usageError(`${settings.sourceOf(flag)} cannot be used with autojoin`);
   }
   if (group.platform instanceof SharedDirectory && group.ordinal === 0) {

@@ -1,8 +1,10 @@
-// Transfers leadership away from a leader that sends heartbeats but makes poor progress, or to a
-// member with a higher priority, and limits how often that happens (docs/internals/failover.md).
+// Transfers leadership away from an arbiter or a leader that sends heartbeats but makes poor progress,
+// or to a member with a higher priority, and limits how often that happens (docs/internals/failover.md).
 import { type MemberId, noMember } from "../../base/brand.ts";
+import type { PeerStatus } from "../../raft/node.ts";
 import type { MemberContext } from "../context.ts";
 import type { Pending } from "../turn/pending.ts";
+import { Arbiter } from "./arbiter.ts";
 import { LinkProbes } from "./linkProbes.ts";
 import { PriorityRule, SyncTimer } from "./priority.ts";
 import { decodeProbeFrame } from "./probeFrames.ts";
@@ -61,6 +63,10 @@ export class LeaderMonitor {
   #priorityBackoff: Backoff | undefined;
   /** Follows each loss of leadership, whatever its cause. */
   #offerBackoff: Backoff | undefined;
+  /** Set if this member is one. */
+  readonly #arbiter: Arbiter | undefined;
+  /** Follows each transfer by an arbiter, whose successor may be unable to win or to stay. */
+  #arbiterBackoff: Backoff | undefined;
 
   constructor(context: MemberContext, parts: LeaderMonitorParts) {
     const { identity, settings, ports, raft } = context;
@@ -76,6 +82,7 @@ export class LeaderMonitor {
       electionTicks: settings.timing.electionTicks,
       rejectsEntries: () => parts.isDiskFull() || parts.isDiskHung(),
     });
+    this.#arbiter = settings.placement.arbiter ? new Arbiter(context, this.#probes) : undefined;
   }
 
   /** Call it after raft has run. */
@@ -86,6 +93,7 @@ export class LeaderMonitor {
 
   /** @returns whether this member leads, measures its links, or reports to the leader in every tick. */
   tick(): boolean {
+    this.#arbiter?.tick();
     const rules = this.#currentRules();
     if (rules !== undefined) {
       rules.tick(this.#parts.isSendingSnapshot());
@@ -99,7 +107,8 @@ export class LeaderMonitor {
     this.#reportPlacement();
     if (this.#parts.pending.isOverdue(settings.timing.electionTicks, Infinity))
       this.#probes.send(raft.leader, { type: "stalled" });
-    return wasProbing || this.#priority > 0 || settings.placement.readReplica;
+    const { readReplica, arbiter } = settings.placement;
+    return wasProbing || this.#priority > 0 || readReplica || arbiter;
   }
 
   /** @returns false for an invalid frame. */
@@ -109,6 +118,7 @@ export class LeaderMonitor {
     if (frame.type === "stalled") this.#rules?.onStallReported();
     else if (frame.type === "replica") this.#parts.onReplica(from);
     else if (frame.type === "watchers") this.#context.raft.reportClients(from);
+    else if (frame.arbiter) this.#context.raft.reportArbiter(from);
     else if (frame.type === "offer")
       this.#priorityRule?.onOffer(from, frame.sequence, frame.delayMs ?? 0);
     else this.#probes.onFrame(from, frame);
@@ -153,30 +163,47 @@ export class LeaderMonitor {
   }
 
   #considerTransfer(rules: TransferRules, preferred: MemberId | undefined): void {
-    if (!rules.hasSymptoms && preferred === undefined) return;
+    if (!rules.hasSymptoms && preferred === undefined && this.#arbiter === undefined) return;
     const { raft } = this.#context;
     const { voters, outgoing } = raft.latestMembership;
     if (raft.transferee !== noMember || outgoing.length > 0) return;
     const candidates = raft
       .peers()
       .filter(({ id }) => voters.includes(id))
-      .sort((a, b) => b.match - a.match);
+      .sort(
+        (a, b) => b.match - a.match || Number(raft.isArbiter(a.id)) - Number(raft.isArbiter(b.id)),
+      );
     const priorityOf = (id: MemberId): number => this.#priorityRule?.priorityOf(id) ?? 0;
-    const byPriority = candidates.toSorted((a, b) => priorityOf(b.id) - priorityOf(a.id));
+    const byPriority = candidates
+      .filter(({ id }) => !raft.isArbiter(id))
+      .sort((a, b) => priorityOf(b.id) - priorityOf(a.id));
     for (const reason of reasons) {
-      // A stalled leader's successor must win with the log that it has.
+      // A stalled leader's successor must win with the log that it has, even if only an arbiter can.
       const ranked = reason === "stalled" ? candidates : byPriority;
       const successor = ranked.find((peer) => rules.prefers(peer, reason));
       if (successor === undefined || !this.#isAllowed(reason)) continue;
       this.#transfer(successor.id, reason);
       return;
     }
-    if (preferred === undefined || !this.#isOver(this.#priorityBackoff)) return;
-    this.#context.ports.log.info("transferring leadership to a member with a higher priority", {
-      to: preferred,
-    });
+    if (this.#arbiter !== undefined) this.#transferFromArbiter(this.#arbiter, byPriority);
+    else if (preferred !== undefined) this.#transferByPriority(preferred);
+  }
+
+  #transferFromArbiter(arbiter: Arbiter, candidates: readonly PeerStatus[]): void {
+    const { raft, ports } = this.#context;
+    const to = this.#isOver(this.#arbiterBackoff) ? arbiter.chooseSuccessor(candidates) : undefined;
+    if (to === undefined) return;
+    ports.log.info("transferring leadership, because this member is an arbiter", { to });
+    this.#arbiterBackoff = this.#nextBackoff(this.#arbiterBackoff, retryTimeouts);
+    raft.transferLeadership(to);
+  }
+
+  #transferByPriority(to: MemberId): void {
+    const { raft, ports } = this.#context;
+    if (!this.#isOver(this.#priorityBackoff)) return;
+    ports.log.info("transferring leadership to a member with a higher priority", { to });
     this.#priorityBackoff = this.#nextBackoff(this.#priorityBackoff, backoffTimeouts);
-    raft.transferLeadership(preferred);
+    raft.transferLeadership(to);
   }
 
   get #tick(): number {

@@ -22,7 +22,7 @@ const types = [
 export interface ProbeFrame {
   /**
    * Four types are reports to the leader. "stalled": forwarded writes are not committed. "offer":
-   * the sender has a leader priority and could take over. "replica": it is a read replica.
+   * the sender has a leader priority and could take over, or is an arbiter. "replica": it is a read replica.
    * "watchers": it has watchers or local reads, so the leader must not defer its messages.
    */
   readonly type: (typeof types)[number];
@@ -34,12 +34,14 @@ export interface ProbeFrame {
   readonly urgent?: boolean;
   /** Echo: the sender would acknowledge entries late, or not at all. */
   readonly slowDisk?: boolean;
+  /** Offer: the sender is an arbiter. Its priority is 0, so releases before 0.7.0 ignore the offer. */
+  readonly arbiter?: boolean;
   /** Echo: the sender's mean round trip to a quorum, if known. Offer: its disk latency. */
   readonly delayMs?: number | undefined;
 }
 
 const formatVersion = 1;
-const Flag = { large: 1, urgent: 2, slowDisk: 4 } as const;
+const Flag = { large: 1, urgent: 2, slowDisk: 4, arbiter: 8 } as const;
 const smallBytes = 12;
 /** More than one Ethernet packet. */
 const largeBytes = 2_048;
@@ -56,7 +58,8 @@ export function encodeProbeFrame(frame: ProbeFrame): Uint8Array {
   bytes[3] =
     (frame.large ? Flag.large : 0) |
     (frame.urgent ? Flag.urgent : 0) |
-    (frame.slowDisk ? Flag.slowDisk : 0);
+    (frame.slowDisk ? Flag.slowDisk : 0) |
+    (frame.arbiter ? Flag.arbiter : 0);
   bytes.writeUInt32LE(frame.sequence ?? 0, 4);
   bytes.writeUInt32LE(Math.min(Math.ceil(frame.delayMs ?? unknownDelay), unknownDelay), 8);
   return bytes;
@@ -74,6 +77,7 @@ export function decodeProbeFrame(bytes: Uint8Array): Required<ProbeFrame> | unde
     large: (frame.readUInt8(3) & Flag.large) !== 0,
     urgent: (frame.readUInt8(3) & Flag.urgent) !== 0,
     slowDisk: (frame.readUInt8(3) & Flag.slowDisk) !== 0,
+    arbiter: (frame.readUInt8(3) & Flag.arbiter) !== 0,
     delayMs: delayMs === unknownDelay ? undefined : delayMs,
   };
 }

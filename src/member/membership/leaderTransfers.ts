@@ -92,7 +92,8 @@ export class Transfers {
     const silentTicksMax = this.#timing.electionTicks;
     const fit = this.#raft
       .peers()
-      .filter(({ id, silentTicks }) => voters.includes(id) && silentTicks <= silentTicksMax);
+      .filter(({ id, silentTicks }) => voters.includes(id) && silentTicks <= silentTicksMax)
+      .filter(({ id }) => !this.#raft.isArbiter(id));
     return fit.toSorted((a, b) => b.match - a.match)[0]?.id;
   }
 

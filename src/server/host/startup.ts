@@ -217,7 +217,12 @@ function openMember(start: Start, opened: OpenData): Member {
     members,
     forceAlone: message.forceAlone === true,
     wasForced: directory !== undefined && wasForced(directory),
-    attributes: { logId, name: data.name, clientUrls },
+    // Clients that discover the members must not use an arbiter.
+    attributes: {
+      logId,
+      name: data.name,
+      clientUrls: data.settings.placement.arbiter ? [] : clientUrls,
+    },
     release: ownRelease ?? "",
   };
   const ports: MemberPorts = {

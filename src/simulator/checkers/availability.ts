@@ -2,6 +2,7 @@
 // scenario's bound. Churn: there are no more elections than the fault requires.
 import type { Prng } from "../../base/prng.ts";
 import type { SimCluster } from "../cluster.ts";
+import { isArbiterIn } from "../features.ts";
 import { lastingFaults, pairRecoveryUs } from "../lastingFaults.ts";
 import type { OperationState } from "../operation.ts";
 import { type Scenario, scenarios } from "../scenarios.ts";
@@ -22,6 +23,8 @@ const preferredLeadsUs = 700_000_000;
 
 /** Each faulty member may lead once, and one election may fail. */
 const pairElectionsMax = 3;
+/** An arbiter with the newest log campaigns last, and then hands over with another election. */
+const arbiterDelayMs = 1_300;
 
 interface Roles {
   readonly leader: SimMember;
@@ -51,6 +54,7 @@ function settle(cluster: SimCluster, random: Prng): Roles {
     member.pause(random.integer(2 * writeGapUs));
   }
   checkPreferredLeads(cluster);
+  checkArbiterFollows(cluster);
   cluster.run(settleUs + random.integer(writeGapUs));
   const leader = members.find(({ member }) => member?.service.status().role === "leader");
   const followers = members.filter(
@@ -83,7 +87,8 @@ function checkPair(cluster: SimCluster, { leader, follower, others }: Roles): vo
     cluster.run(writeGapUs - normalLatencyUs);
   }
   const held = highestTerm(members) - termBefore;
-  check(held <= pairElectionsMax, "churn", () => `${name}: ${held} elections`);
+  const electionsMax = arbiterOf(cluster) ? 2 * pairElectionsMax : pairElectionsMax;
+  check(held <= electionsMax, "churn", () => `${name}: ${held} elections`);
 }
 
 function checkScenario(cluster: SimCluster, scenario: Scenario, roles: Roles): void {
@@ -96,7 +101,9 @@ function checkScenario(cluster: SimCluster, scenario: Scenario, roles: Roles): v
   cluster.sites.count(`scenario.${config.scenario}`);
   scenario.inject({ ...roles, faults: faults.partial, all: members });
   if (largeWrites) cluster.workload.probe(roles[largeWrites], () => {}, { isLarge: true });
-  const recoveredUs = queue.nowUs + 1_000 * (recoveryMs ?? Number.POSITIVE_INFINITY);
+  const mayArbiterLead = unavailable === "leader" && arbiterOf(cluster) !== undefined;
+  const delayMs = mayArbiterLead ? arbiterDelayMs : 0;
+  const recoveredUs = queue.nowUs + 1_000 * (delayMs + (recoveryMs ?? Number.POSITIVE_INFINITY));
   const endUs = recoveryMs === undefined ? queue.nowUs + observeUs : recoveredUs + afterRecoveryUs;
   for (let i = 0; queue.nowUs < endUs; i++) {
     write(cluster, serving[i % serving.length] ?? leader, recoveredUs);
@@ -105,7 +112,7 @@ function checkScenario(cluster: SimCluster, scenario: Scenario, roles: Roles): v
 
   const held = highestTerm(members) - termBefore;
   const describe = (): string => `${config.scenario}: ${held} elections, expected ${elections}`;
-  check(held <= elections, "churn", describe);
+  check(held <= elections + Number(mayArbiterLead), "churn", describe);
   check(held >= elections, "liveness", describe);
 }
 
@@ -116,6 +123,21 @@ function checkPreferredLeads(cluster: SimCluster): void {
   const endUs = queue.nowUs + preferredLeadsUs;
   while (preferred.member?.service.status().role !== "leader") {
     check(queue.nowUs < endUs, "liveness", () => `m${preferred.id} has priority but does not lead`);
+    cluster.run(writeGapUs);
+  }
+}
+
+function arbiterOf({ members, config, checkers }: SimCluster): SimMember | undefined {
+  const { voters } = checkers.membership;
+  return members.find(({ id }) => isArbiterIn(config.features, id) && voters.includes(id));
+}
+
+function checkArbiterFollows(cluster: SimCluster): void {
+  const { queue } = cluster;
+  const arbiter = arbiterOf(cluster);
+  const endUs = queue.nowUs + preferredLeadsUs;
+  while (arbiter?.member?.service.status().role === "leader") {
+    check(queue.nowUs < endUs, "liveness", () => `m${arbiter.id} is an arbiter but leads`);
     cluster.run(writeGapUs);
   }
 }

@@ -287,7 +287,7 @@ test("client listeners support several addresses, TLS, separate HTTP URLs and Un
     cors: ["http://p"],
     hostWhitelist: ["h1", "h2"],
   });
-  assert.equal(found.warnings.length, 3, "three addresses are plain beside a certificate");
+  assert.equal(found.warnings.length, 2, "two client addresses are plain beside a certificate");
 });
 
 test("any certificate flag combined with plain HTTP URLs causes a warning", () => {
@@ -593,6 +593,8 @@ test("every configuration error is one line and has etcd's exit code", () => {
       /must contain a URL/,
       1,
     ],
+    [["--arbiter", "--leader-priority=1"], /leader-priority.* 0 on an arbiter/, 2],
+    [["--arbiter", "--read-replica"], /read-replica.* false on an arbiter/, 2],
     [["--tls-min-version=TLS1.1"], /unexpected TLS version "TLS1.1"/, 1],
     [["--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2"], /min version .* is greater/, 1],
     [["--tls-min-version=TLS1.3", "--cipher-suites=TLS_AES_128_GCM_SHA256"], /only TLS1\.3/, 1],

@@ -33,6 +33,27 @@ const falseExitsWithLeaseReads: Focus = {
 
 export const failoverMutants: readonly Mutant[] = [
   {
+    name: "an arbiter keeps its leadership",
+    trap: "own",
+    file: "src/member/leadership/leaderMonitor.ts",
+    find: "this.#transferFromArbiter(this.#arbiter, byPriority);",
+    replace: "return;",
+    focus: {
+      ...onlyScenario("leaderExits"),
+      faultsUs: 8_000_000,
+      features: { arbiter: 1 },
+      faults: { gapUs: 300_000, weights: only({ crashLeader: 1, campaign: 3 }) },
+    },
+  },
+  {
+    name: "a leader with a slow disk hands over to an arbiter",
+    trap: "own",
+    file: "src/member/leadership/arbiter.ts",
+    find: `if (id !== identity.id) this.#probes.send(id, { type: "offer", arbiter: true });`,
+    replace: "continue;",
+    focus: { ...onlyScenario("leaderDiskSlow"), features: { arbiter: 1 } },
+  },
+  {
     name: "the exit of a leader is ignored",
     trap: "own",
     file: "src/raft/node.ts",
