@@ -3,6 +3,7 @@
 // alive, or lets it expire while it waits.
 
 import type { LeaseId, MemberId } from "../base/brand.ts";
+import { encodeLeaseIdRequest } from "../protocol/proto/leaseCodec.ts";
 import { CommandKind } from "../state/apply/command.ts";
 import type { LockChecker } from "./checkers/locks.ts";
 import { Leaseholder } from "./leaseholder.ts";
@@ -18,8 +19,8 @@ const pauseUsMax = 500_000;
 const pipelineUsMax = 100_000;
 /** Once in so many leases, the client does not renew the lease. */
 const expireOneIn = 3;
-/** Once in so many grants, the client does not release the lock. */
-const abandonOneIn = 10;
+/** Once in so many times, the client does not release the lock, or does not revoke its lease. */
+const abandonOneIn = 8;
 /** Once in so many calls, the client continues with a new lease. */
 const newLeaseOneIn = 10;
 /** Once in so many calls, another call with the same lease runs beside it and is cancelled. */
@@ -72,7 +73,16 @@ export class LockClient {
     this.#connections.delete(id);
   }
 
+  /** A key that remains would block the other clients until its lease expires. */
   #restart(): void {
+    const lease = this.#session?.lease;
+    if (lease !== undefined && !this.#world.random.oneIn(abandonOneIn)) {
+      const ignored = { onOutcome: () => {}, onRejected: () => {} };
+      const body = encodeLeaseIdRequest(this.#holder.writer, { id: lease }).slice();
+      this.#holder.withAnyService((service) =>
+        service.propose(CommandKind.leaseRevoke, body, ignored),
+      );
+    }
     this.#session = undefined;
     this.#holder.later(pauseUsMax, () => this.#grant());
   }
@@ -107,7 +117,7 @@ export class LockClient {
     this.#holder.later(session.isPatient ? timeoutUsMax : this.#anyScale(timeoutUsMax), () =>
       first(() => {
         if (random.oneIn(2)) cancel();
-        else this.#holder.later(this.#anyScale(timeoutUsMax), cancel);
+        else this.#holder.later(this.#anyScale(holdUsMax), cancel);
         this.#continue(session, random.oneIn(2) ? member : this.#holder.anyMember());
       }),
     );

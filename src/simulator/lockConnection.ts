@@ -19,8 +19,9 @@ import type { UnaryMethod } from "../server/api/call.ts";
 import { Headers } from "../server/api/header.ts";
 import { KvService } from "../server/api/kv.ts";
 import { QueueCommands } from "../server/api/queueCommands.ts";
+import type { QueuePosition } from "../server/api/queueView.ts";
 import { Removals } from "../server/api/removals.ts";
-import type { QueuePlace } from "../server/api/waiter.ts";
+import type { QueuePlace, Waiter } from "../server/api/waiter.ts";
 import { WaitQueue } from "../server/api/waitQueue.ts";
 import { type LockChecker, lockName } from "./checkers/locks.ts";
 import { override } from "./doubles.ts";
@@ -29,7 +30,7 @@ import type { SimMember } from "./simMember.ts";
 import type { World } from "./world.ts";
 
 const rejectReadOneIn = 16;
-const cleanupUsMax = 2_000_000;
+const cleanupUsMax = 1_000_000;
 const compareUsMax = 300_000;
 const name = Buffer.from(lockName);
 
@@ -51,12 +52,15 @@ export interface LockConnectionParts {
   readonly latest: () => number;
 }
 
-/** The work of the queue can be attributed to a call only while there is no other. */
-interface SoleCall {
-  /** How often it checked the queue. */
-  checks: number;
-  /** The latest revision at its last quorum read, if any. */
-  readIndexRevision: number | undefined;
+/** Records the places that were not the first at some time. */
+class ObservedQueue extends WaitQueue {
+  readonly waitedPlaces = new WeakSet<QueuePlace>();
+
+  override positionOf(waiter: Waiter, place: QueuePlace): QueuePosition | undefined {
+    const position = super.positionOf(waiter, place);
+    if (position !== "first") this.waitedPlaces.add(place);
+    return position;
+  }
 }
 
 const isSafeToRepeat = (error: EtcdError): boolean =>
@@ -67,31 +71,26 @@ export class LockConnection {
   readonly #world: World;
   readonly #parts: LockConnectionParts;
   readonly #writer = new Writer();
-  readonly #queue: WaitQueue;
-  #soleCall: SoleCall | undefined;
+  readonly #queue: ObservedQueue;
+  /** While the queue runs a check or the callback of a read: what a call that has waited must know. */
+  #floor = 0;
 
   constructor(world: World, parts: LockConnectionParts) {
     this.#world = world;
     this.#parts = parts;
     const service = override(parts.service, {
-      readIndex: (completion) => {
-        const call = this.#soleCall;
-        const isFirst = call !== undefined && call.readIndexRevision === undefined;
-        if (call !== undefined) call.readIndexRevision = parts.latest();
-        // Only the first read, since the removal of an abandoned key relies on the later ones.
-        if (isFirst && world.random.oneIn(rejectReadOneIn))
-          rejectRead(completion, world.random.integer(2));
-        else parts.service.readIndex(completion);
+      readIndex: (read) => {
+        const floor = parts.latest();
+        const onReady = (): void => this.#withFloor(floor, () => read.onReady());
+        if (world.random.oneIn(rejectReadOneIn)) rejectRead(read, world.random.integer(2));
+        else parts.service.readIndex(override(read, { onReady }));
       },
       as: (caller) => this.#withLateCommands(parts.service.as(caller)),
     });
     const defer = (run: () => void): void =>
-      parts.member.later(0, () => {
-        if (this.#soleCall !== undefined) this.#soleCall.checks++;
-        run();
-      });
+      parts.member.later(0, () => this.#withFloor(parts.latest(), run));
     const commands = new QueueCommands(service, this.#writer);
-    this.#queue = new WaitQueue(service, commands, { defer, removals: new Removals() });
+    this.#queue = new ObservedQueue(service, commands, { defer, removals: new Removals() });
   }
 
   /** @param value makes it a Campaign. */
@@ -100,24 +99,19 @@ export class LockConnection {
     value: Uint8Array | undefined,
     onEnd: (isGranted: boolean) => void,
   ): () => void {
-    const { address, checker, latest } = this.#parts;
+    const { address, checker } = this.#parts;
     const { sites } = this.#world;
     const request = checker.onCall(toLatin1(queueKey(name, lease)), lease, address);
-    const own: SoleCall = { checks: 0, readIndexRevision: undefined };
-    this.#soleCall = this.#queue.waitingCalls === 0 ? own : undefined;
     const isPipelined = this.#queue.removals.unfinished({ address, cancelled: false });
     if (isPipelined) sites.count("lock.pipelined");
-    const end = (): void => {
-      if (this.#soleCall === own) this.#soleCall = undefined;
-    };
-    const onFirst = ({ createRevision, enteredRevision }: QueuePlace, revision: number): void => {
-      const hasWaited = this.#soleCall === own && own.checks > 1;
+    const onFirst = (place: QueuePlace, revision: number): void => {
+      const { createRevision, enteredRevision } = place;
+      const hasWaited = this.#queue.waitedPlaces.has(place);
       sites.count(hasWaited ? "lock.waited" : "lock.atOnce");
       if (enteredRevision > createRevision) sites.count("lock.repeated");
       // After waiting, a grant needs a quorum read or equally recent state.
-      const floor = hasWaited ? (own.readIndexRevision ?? latest()) : enteredRevision;
+      const floor = hasWaited ? this.#floor : enteredRevision;
       checker.onGrant(request, { createRevision, revision, floor });
-      end();
       onEnd(true);
     };
     const spec = { name, lease, value, errExpired: errMutexExpired };
@@ -126,16 +120,11 @@ export class LockConnection {
         onFirst,
         onRejected: (error) => call.fail(error),
       });
-    const cancel = this.#call("/v3lockpb.Lock/Lock", handler, emptyBytes, (error) => {
+    return this.#call("/v3lockpb.Lock/Lock", handler, emptyBytes, (error) => {
       sites.count(error === errMutexExpired ? "lock.expired" : "lock.rejected");
       if (error !== undefined && isSafeToRepeat(error)) checker.onRejected(request);
-      end();
       onEnd(false);
     });
-    return () => {
-      end();
-      cancel();
-    };
   }
 
   /** Deletes the key with Unlock, or with a transaction. */
@@ -162,6 +151,12 @@ export class LockConnection {
   /** Sends a write that changes nothing, but takes space in the write window. */
   sendIdleWrite(): void {
     this.#unlock(name, () => {});
+  }
+
+  #withFloor(floor: number, run: () => void): void {
+    this.#floor = floor;
+    run();
+    this.#floor = 0;
   }
 
   /** Delays the cleanups of failed calls, as a partition does. Few seeds would have one at the right moment. */
