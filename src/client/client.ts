@@ -24,6 +24,7 @@ import {
   revertRange,
 } from "./revert.ts";
 import { TimeResolver } from "./timeResolver.ts";
+import { KeyTurns } from "./transaction/keyTurns.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 import {
   countUsage,
@@ -163,5 +164,6 @@ const partsOf = (channel: Channel): ClientParts => ({
   watches: new WatchPool(channel),
   leases: new LeaseKeeper(channel),
   cleanupTimeout: new CleanupTimeout(),
+  turns: new KeyTurns(),
   scope: allKeys,
 });

@@ -34,6 +34,7 @@ import type { DeleteResult, Header, KeyValue, PutResult, RangeResult } from "./r
 import { type ScanOptions, scanOptions, scanRange } from "./scan.ts";
 import { TimeResolver } from "./timeResolver.ts";
 import type { PointInTime, TimedRevision, TimeOptions } from "./times.ts";
+import type { KeyTurns } from "./transaction/keyTurns.ts";
 import {
   type Modifier,
   type ModifyOptions,
@@ -62,6 +63,7 @@ export interface ClientParts {
   readonly watches: WatchPool;
   readonly leases: LeaseKeeper;
   readonly cleanupTimeout: CleanupTimeout;
+  readonly turns: KeyTurns;
   readonly scope: KeyScope;
 }
 
@@ -70,12 +72,14 @@ export abstract class KeyClient {
   readonly #kv: KvCalls;
   readonly #times: TimeResolver;
   readonly #watches: WatchPool;
+  readonly #turns: KeyTurns;
   readonly #scope: KeyScope;
 
   /** @internal */
-  constructor(channel: Channel, { watches, scope }: ClientParts) {
+  constructor(channel: Channel, { watches, turns, scope }: ClientParts) {
     this.#channel = channel;
     this.#watches = watches;
+    this.#turns = turns;
     this.#scope = scope;
     this.#kv = new KvCalls(channel, scope);
     this.#times = new TimeResolver(channel);
@@ -306,8 +310,13 @@ export abstract class KeyClient {
     options: ModifyOptions = {},
   ): Promise<unknown> {
     checkWriteOptions("client.modify", options, modifyOptions);
-    const run = modification(key, change, options);
-    return await runTransaction({ store: this, channel: this.#channel }, run, options);
+    const turn = this.#turns.take(this.#scope.key(toBytes(key)));
+    try {
+      const run = modification(key, change, options, turn);
+      return await runTransaction({ store: this, channel: this.#channel }, run, options);
+    } finally {
+      turn.end();
+    }
   }
 
   /**

@@ -164,7 +164,9 @@ withEachServer(({ server, client: root }) => {
     const client = await spaceWith();
     const leases = new Set(await client.leases());
     const options = { codec: json(z.number()), ttl: 3_600 };
-    const admit = () => client.modify("hits", (n = 0) => (n < 3 ? n + 1 : undefined), options);
+    // Asynchronous functions run concurrently, and so have conflicts.
+    const admit = () =>
+      client.modify("hits", async (n = 0) => (n < 3 ? n + 1 : undefined), options);
     const admitted = await Promise.all([admit(), admit(), admit(), admit()]);
     assert.deepEqual(admitted.toSorted(), [1, 2, 3, undefined]);
     const added = (await client.leases()).filter((id) => !leases.has(id));
@@ -172,6 +174,17 @@ withEachServer(({ server, client: root }) => {
     // @ts-expect-error The codec requires a number.
     const invalid = client.modify("hits", () => "text", options);
     await assert.rejects(invalid, /does not match the schema/);
+  });
+
+  test("concurrent calls of modify take turns, unless a function is asynchronous", async () => {
+    const client = await spaceWith();
+    let runs = 0;
+    const count = (n = 0): number => (++runs === 2 ? assert.fail("once") : n + 1);
+    const add = () => client.modify("n", count, { codec: json<number>() });
+    await Promise.allSettled(Array.from({ length: 10 }, add));
+    assert.deepEqual([await contentsOf(client), runs], ["n=9", 10]);
+    await client.modify("n", async () => void (await add()));
+    assert.equal(await contentsOf(client), "n=10");
   });
 
   test("the results of txn have the types of its operations", async () => {

@@ -6,6 +6,7 @@ import { requireFunction } from "../helpers/backgroundTask.ts";
 import type { Bytes } from "../requests.ts";
 import { checkTtl } from "../ttl.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
+import type { Turn } from "./keyTurns.ts";
 import { type TransactionOptions, transactionOptions } from "./runTransaction.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -31,14 +32,19 @@ export function modification(
   key: Bytes,
   change: Modifier<never, unknown>,
   { codec = text, ttl }: ModifyOptions & { readonly codec?: Codec<unknown, never> },
+  turn: Turn,
 ): (transaction: Transaction) => Promise<unknown> {
   requireFunction("change", change);
   requireFunction("codec.decode", codec?.decode);
   requireFunction("codec.encode", codec.encode);
   if (ttl !== undefined) checkTtl({ ttl });
   return async (transaction) => {
+    await turn.started;
     const pair = await transaction.get(key);
-    const value = await change(pair?.as(codec) as never);
+    const changed = change(pair?.as(codec) as never);
+    // An asynchronous function may be slow, or wait for another call with this key.
+    if (typeof Object(changed).then === "function") turn.end();
+    const value = await changed;
     if (value === undefined) return undefined;
     const lease = pair?.lease ?? noLease;
     const expiry = lease === noLease && ttl !== undefined ? { ttl } : { lease };

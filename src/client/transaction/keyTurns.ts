@@ -1,0 +1,30 @@
+// Lets the concurrent `modify` calls of one client take turns for each key. Otherwise all but one of
+// them would conflict, and a busy counter would need many attempts for each change.
+import { toLatin1 } from "../../base/bytes.ts";
+
+export interface Turn {
+  /** Resolves when all earlier turns for the key have ended. */
+  readonly started: Promise<unknown> | undefined;
+  /** May be called repeatedly, and before the turn has started. */
+  end(): void;
+}
+
+export class KeyTurns {
+  /** The end of the last turn for each key. */
+  readonly #lastEnds = new Map<string, Promise<void>>();
+
+  /** @param key with its namespace. */
+  take(key: Uint8Array): Turn {
+    const id = toLatin1(key);
+    const started = this.#lastEnds.get(id);
+    let end = (): void => {};
+    const ended = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    const lastEnd = Promise.all([started, ended]).then(() => {
+      if (this.#lastEnds.get(id) === lastEnd) this.#lastEnds.delete(id);
+    });
+    this.#lastEnds.set(id, lastEnd);
+    return { started, end };
+  }
+}
