@@ -54,7 +54,7 @@ export async function* pagesOf(
     throw new RangeError(`size must be a positive integer; received ${describe(size)}`);
   }
   const { rangeEnd, key } = rangeOf(range);
-  const targetMs = Math.min(pageMsTarget, (options.timeoutMs ?? Number.POSITIVE_INFINITY) / 4);
+  let targetMs = Math.min(pageMsTarget, (options.timeoutMs ?? Number.POSITIVE_INFINITY) / 4);
   let { revision } = options;
   let from = key;
   let limit = size ?? firstSize;
@@ -72,6 +72,9 @@ export async function* pagesOf(
         if (limit === 1 || rangeEnd.length === 0 || !isTooLargeOrSlow(error)) throw error;
         limit = Math.ceil(limit / resizeFactor);
         adapts = true;
+        // The client's default timeout may be shorter than the target.
+        if (error.code === StatusCode.deadlineExceeded)
+          targetMs = Math.min(targetMs, (realTime.nowMs() - startMs) / 4);
       }
     }
   }
@@ -88,7 +91,7 @@ export async function* pagesOf(
   }
 }
 
-const isTooLargeOrSlow = (error: unknown): boolean =>
+const isTooLargeOrSlow = (error: unknown): error is EtcdError =>
   error instanceof EtcdError &&
   (error.code === StatusCode.resourceExhausted || error.code === StatusCode.deadlineExceeded);
 
