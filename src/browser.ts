@@ -18,6 +18,15 @@ export type { Election, Leadership } from "./client/concurrency/election.ts";
 export type { Lease, LeaseOptions, TimeToLive } from "./client/concurrency/lease.ts";
 export type { Lock, LockOptions, LockOptions as HoldOptions } from "./client/concurrency/lock.ts";
 export type {
+  Config,
+  ConfigWarnings,
+  Quota,
+  QuotaLimits,
+  Quotas,
+  Setting,
+  SettingName,
+} from "./client/config.ts";
+export type {
   CallOptions,
   ClientOptions,
   ConnectionEvent,

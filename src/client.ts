@@ -8,6 +8,15 @@ export { type Codec, json, type StandardSchema } from "./client/codec.ts";
 export type { Election, Leadership } from "./client/concurrency/election.ts";
 export type { Lease, LeaseOptions, TimeToLive } from "./client/concurrency/lease.ts";
 export type { Lock, LockOptions, LockOptions as HoldOptions } from "./client/concurrency/lock.ts";
+export type {
+  Config,
+  ConfigWarnings,
+  Quota,
+  QuotaLimits,
+  Quotas,
+  Setting,
+  SettingName,
+} from "./client/config.ts";
 export { type ConnectOptions, connect } from "./client/connect.ts";
 export { connectFromEnv } from "./client/connectFromEnv.ts";
 export type {

@@ -38,6 +38,8 @@ export interface SnapshotRecord {
   readonly eventBytes: number;
   /** Changes with every change to users and roles. */
   readonly authVersion: string;
+  /** The number of changes of settings and quotas that it contains. Missing: 0. */
+  readonly configVersion?: number;
 }
 
 /** A history without gaps. It is recoverable from its first snapshot. */

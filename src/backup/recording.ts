@@ -239,13 +239,14 @@ export class Recording {
         inventoryDueMs = this.#runtime.uptimeMs() + inventoryIntervalMs;
       }
       const auth = await this.#options.source.auth(signal);
-      const reason = this.#snapshotReason(auth.version);
+      const configVersion = await this.#options.source.configVersion(signal);
+      const reason = this.#snapshotReason(auth.version, configVersion);
       const startMs = this.#runtime.uptimeMs();
       if (reason === undefined || startMs < snapshotAllowedMs) return;
       // Also after a failure, which may leave a file behind.
       inventoryDueMs = 0;
       try {
-        await this.#takeSnapshot(auth, reason);
+        await this.#takeSnapshot(auth, configVersion, reason);
       } catch (error) {
         throw namingScratchDirectory(error, settings.scratchDirectory);
       } finally {
@@ -287,12 +288,13 @@ export class Recording {
     await this.#flush(changingLast(() => ({ bundles })));
   }
 
-  #snapshotReason(authVersion: string): string | undefined {
+  #snapshotReason(authVersion: string, configVersion: number): string | undefined {
     const { snapshots, end } = this.#writer.period;
     const last = snapshots.at(-1);
     if (last === undefined) return "start of a period";
     if (this.#hasMissingFiles) return "files are missing from the destination";
     if (last.authVersion !== authVersion) return "users or roles changed";
+    if ((last.configVersion ?? 0) < configVersion) return "settings or quotas changed";
     const { timeline, settings } = this.#options;
     if (timeline.measuredAgeMs(last.timeMs) >= settings.snapshotIntervalMs) return "scheduled";
     const isLarge =
@@ -300,7 +302,11 @@ export class Recording {
     return isLarge ? "many changes" : undefined;
   }
 
-  async #takeSnapshot(auth: { revision: number; version: string }, reason: string): Promise<void> {
+  async #takeSnapshot(
+    auth: { revision: number; version: string },
+    configVersionMin: number,
+    reason: string,
+  ): Promise<void> {
     const { source, settings, onTransfer, onSnapshot } = this.#options;
     const { signal } = this.#stop;
     const writer = this.#writer;
@@ -310,13 +316,14 @@ export class Recording {
     this.#endsDuringSnapshot = ends;
     try {
       const transfer = { file, signal, onTransfer };
-      const { authRevision, ...found } = await downloadSnapshot(
+      const { authRevision, configVersion, ...found } = await downloadSnapshot(
         source.channel,
         transfer,
         source.nowMs,
       );
       const { revision, timeMs, bytes } = found;
-      if (revision < start.revision || authRevision < auth.revision) {
+      const lacksChanges = authRevision < auth.revision || configVersion < configVersionMin;
+      if (revision < start.revision || lacksChanges) {
         // A restored cluster is reported as a gap instead.
         await this.#follower.catchUp(signal);
         throw new Error(`the member that sent a snapshot is behind, at revision ${revision}`);
@@ -338,6 +345,7 @@ export class Recording {
         nextSegment,
         eventBytes,
         authVersion: auth.version,
+        ...(configVersion > 0 && { configVersion }),
       };
       await this.#flush(changingLast(({ snapshots }) => ({ snapshots: [...snapshots, snapshot] })));
       this.#hasMissingFiles = false;

@@ -46,6 +46,7 @@ export interface Transfer {
 
 export interface DownloadedSnapshot extends Pick<SnapshotRecord, "revision" | "timeMs" | "bytes"> {
   readonly authRevision: number;
+  readonly configVersion: number;
 }
 
 /**
@@ -82,8 +83,8 @@ export async function downloadSnapshot(
   await write();
   const snapshot = new SnapshotFile(file.fd);
   await snapshot.check((done, total) => onTransfer("checking the snapshot", done, total));
-  const { revision, meta } = new EtcdDatabase(snapshot);
-  return { revision, authRevision: meta.authRevision, timeMs, bytes };
+  const { revision, meta, configVersion } = new EtcdDatabase(snapshot);
+  return { revision, authRevision: meta.authRevision, configVersion, timeMs, bytes };
 }
 
 /** @returns the SHA-256 of the stored file. */

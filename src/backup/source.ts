@@ -75,7 +75,16 @@ export class Source {
       }
     }
     const response = await this.#read("/etcdserverpb.KV/Range", headRequest, signal);
-    return { header: parsed(decodeRangeResponse(response)).header, historyId: "" };
+    return {
+      header: parsed(decodeRangeResponse(response)).header,
+      historyId: "",
+      configVersion: 0,
+    };
+  }
+
+  /** Rises with each change of a setting or quota; 0 for a cluster without them. */
+  async configVersion(signal?: AbortSignal): Promise<number> {
+    return (await this.#readHead(signal)).configVersion;
   }
 
   /** @returns the revision of users and roles, and a text that also shows whether they are used. */

@@ -316,6 +316,11 @@ export const errDowngradeUnderWay = statusError(
 // Maintenance. The texts are ours: etcd's process exits for an unknown alarm, and etcd has no limit
 // of alarms.
 export const errUnknownAlarm = statusError(invalidArgument, "etcdserver: unknown alarm or action");
+export const errPrefixQuota = (prefix: string, limit: string, remedy: string): EtcdError =>
+  statusError(
+    resourceExhausted,
+    `quorlet: quota exceeded for prefix ${prefix}: its limit is ${limit}; ${remedy}, or raise the limit with "quorlet quota set"`,
+  );
 export const errTooManyAlarms = statusError(resourceExhausted, "etcdserver: too many alarms");
 /**
  * UNAVAILABLE; the text is ours: the store had to grow, which released the state that was being

@@ -12,7 +12,7 @@ interface Feature {
 }
 
 export const features = {
-  settings: { level: 1, release: "0.7.0", description: "cluster settings" },
+  settings: { level: 1, release: "0.7.0", description: "replicated settings or quotas" },
 } as const satisfies Record<string, Feature>;
 
 export type FeatureName = keyof typeof features;

@@ -1,4 +1,5 @@
 // What `COMMAND --help` and the manual's list of commands say beyond a command's summary and flags.
+import { settingTable } from "../protocol/config/settings.ts";
 import { twoColumns, wrap } from "./flags/helpLayout.ts";
 
 /** A paragraph, or a list of terms with their meanings. */
@@ -26,6 +27,13 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     "A snapshot is taken before its interval ends if the writes since the last one exceed both its size and 256 MiB. With both --keep-for and --keep-snapshots, a file stays if either flag needs it.",
     "--scratch-dir holds one uncompressed, unencrypted snapshot while it is stored. The file is private and has no name. Avoid a directory in memory.",
     "--include-cas checks the CAs for changes at each flush interval. Snapshot files never contain them.",
+  ],
+  "config set": [
+    'Every setting is off by default, and accepts the value off. History is a duration such as 72h or 7d, or a count such as "10000 revisions". Sizes are written as 500MB or 2GiB.',
+    Object.entries(settingTable).map(([name, { help }]) => [name, help] as const),
+  ],
+  "quota set": [
+    "A limit that is not given stays as it is. Quotas must not overlap. Over its quota, a prefix rejects puts, but still allows reads and deletions.",
   ],
   "check datascale": [check],
   "check perf": [

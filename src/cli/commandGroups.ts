@@ -14,6 +14,7 @@ export const groups: CommandTable<Pick<CommandDescription, "summary" | "topic">>
     topic: "Access",
   },
   check: { summary: "Check a cluster under load", topic: "Testing" },
+  config: { summary: "Manage the settings of the cluster", topic: "Members" },
   downgrade: { summary: "Manage a cluster downgrade", topic: "Members" },
   endpoint: { summary: "Inspect individual endpoints", topic: "Diagnosis" },
   fault: {
@@ -22,6 +23,7 @@ export const groups: CommandTable<Pick<CommandDescription, "summary" | "topic">>
   },
   lease: { summary: "Manage leases", topic: "Leases" },
   member: { summary: "Manage cluster membership", topic: "Members" },
+  quota: { summary: "Manage the quotas of prefixes", topic: "Storage" },
   role: { summary: "Manage roles and permissions", topic: "Access" },
   snapshot: { summary: "Save and restore snapshots", topic: "Storage" },
   token: { summary: "Create, list or revoke join tokens", topic: "Members" },

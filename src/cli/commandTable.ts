@@ -12,6 +12,8 @@ const downgrade = () => import("./commands/downgrade.ts");
 const endpoint = () => import("./commands/endpoint.ts");
 const fault = () => import("./commands/fault.ts");
 const lease = () => import("./commands/lease.ts");
+const config = () => import("./commands/config.ts");
+const quota = () => import("./commands/quota.ts");
 const maintenance = () => import("./commands/maintenance.ts");
 const member = () => import("./commands/member.ts");
 const role = () => import("./commands/role.ts");
@@ -69,6 +71,30 @@ export const commands: CommandTable = {
     topic: "Storage",
     aliases: ["compact"],
     load: async () => (await import("./commands/compaction.ts")).compaction,
+  },
+  "config get": {
+    usage: "<name>",
+    summary: "Print the value of a setting",
+    example: "config get retention",
+    load: async () => (await config()).get,
+  },
+  "config list": {
+    usage: "",
+    summary: "List the settings, and the flags that override them",
+    example: "config list",
+    load: async () => (await config()).list,
+  },
+  "config set": {
+    usage: "<name> <value>",
+    summary: "Change a setting on all members",
+    example: "config set retention 72h",
+    load: async () => (await config()).set,
+  },
+  "config unset": {
+    usage: "<name>",
+    summary: "Restore the default of a setting",
+    example: "config unset retention",
+    load: async () => (await config()).unset,
   },
   defrag: {
     usage: "",
@@ -374,6 +400,26 @@ export const commands: CommandTable = {
     example: "revert --prefix app/ --to-time 1h --dry-run",
     topic: "Keys",
     load: async () => (await import("./commands/revert.ts")).revert,
+  },
+  "quota list": {
+    usage: "",
+    summary: "List the quotas and their use",
+    example: "quota list",
+    load: async () => (await quota()).list,
+  },
+  "quota remove": {
+    usage: "<prefix>",
+    summary: "Remove the quota of a prefix",
+    example: "quota remove /team-a/",
+    firstBinaryArgument: 0,
+    load: async () => (await quota()).remove,
+  },
+  "quota set": {
+    usage: "<prefix>",
+    summary: "Limit the bytes and keys of a prefix",
+    example: "quota set /team-a/ --bytes 500MB --keys 100000",
+    firstBinaryArgument: 0,
+    load: async () => (await quota()).set,
   },
   "role add": {
     usage: "<role>",

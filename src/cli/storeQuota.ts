@@ -31,7 +31,7 @@ export const sizeText = (bytes: number): string =>
 /** Whether all further requests of a load test would fail in the same way. */
 export const isPersistent = (reason: string): boolean =>
   reason.includes(quotaReached) ||
-  /database space exceeded|permission denied|user name is empty|invalid auth token|request is too large|larger than max|too many operations|duplicate key|corrupt cluster/.test(
+  /database space exceeded|quota exceeded for prefix|permission denied|user name is empty|invalid auth token|request is too large|larger than max|too many operations|duplicate key|corrupt cluster/.test(
     reason,
   );
 

@@ -6,6 +6,7 @@ import { emptyBytes } from "../base/bytes.ts";
 import { requestMemberList, requestStatus } from "./clusterCalls.ts";
 import type { MemberListResult, StatusResult } from "./clusterResponses.ts";
 import { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
+import { Config, Quotas } from "./config.ts";
 import type { CallOptions, Channel, ConnectionEvent } from "./connection/channel.ts";
 import { retryWithin, withTimeout } from "./connection/retry.ts";
 import { CoordinationClient } from "./coordinationClient.ts";
@@ -46,6 +47,10 @@ export class Client extends CoordinationClient implements Disposable {
   readonly #parts: ClientParts;
   /** Calls for operators: members, alarms, defragmentation, snapshots. */
   readonly maintenance: Maintenance;
+  /** The settings of the cluster, as in `quorlet config`. */
+  readonly config: Config;
+  /** The quotas of prefixes, as in `quorlet quota`. */
+  readonly quotas: Quotas;
 
   /**
    * The client takes ownership of the channel.
@@ -57,6 +62,8 @@ export class Client extends CoordinationClient implements Disposable {
     this.#channel = channel;
     this.#parts = parts;
     this.maintenance = new Maintenance(channel);
+    this.config = new Config(channel);
+    this.quotas = new Quotas(channel, parts.scope);
   }
 
   /**

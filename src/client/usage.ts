@@ -1,5 +1,6 @@
 // Reads the stored bytes by prefix. A member counts them itself. For etcd and releases before 0.4.0,
 // which lack that call, the client reads the current keys and values and counts those.
+
 import { base64Of, fromLatin1, spanOf, toLatin1, utf8Bytes, utf8Text } from "../base/bytes.ts";
 import { EtcdError, StatusCode } from "../base/errors.ts";
 import {
@@ -13,6 +14,7 @@ import {
 } from "../protocol/usage/report.ts";
 import { emptyKeyCounts, UsageSummary } from "../protocol/usage/summary.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
+import { type Quota, toQuota } from "./config.ts";
 import type { Channel } from "./connection/channel.ts";
 import { errStreamEnded, type WaitOptions } from "./connection/retry.ts";
 import { messagesOf } from "./messages.ts";
@@ -75,6 +77,8 @@ export interface UsageResult {
   readonly omittedPrefixes: number;
   readonly largestKeys: readonly KeyUsageEntry[];
   readonly mostRewrittenKeys: readonly KeyUsageEntry[];
+  /** The quotas that overlap the prefix, if there are any. */
+  readonly quotas?: readonly Quota[];
 }
 
 /** @throws {TypeError | RangeError} */
@@ -166,5 +170,6 @@ export function toUsageResult(report: UsageReport, namespaceBytes = 0): UsageRes
     omittedPrefixes: report.omittedPrefixes,
     largestKeys: keysOf(report.largestKeys),
     mostRewrittenKeys: keysOf(report.mostRewrittenKeys),
+    ...(report.quotas && { quotas: report.quotas.map((one) => toQuota(one, namespaceBytes)) }),
   };
 }

@@ -3,6 +3,7 @@
 import { MemberId } from "../base/brand.ts";
 import { StartError } from "../base/startError.ts";
 import { Client } from "../client/client.ts";
+import type { SettingName } from "../client/config.ts";
 import { asUser } from "../client/connection/authChannel.ts";
 import type { BatchChannel } from "../client/connection/batchChannel.ts";
 import type { Channel, ClientOptions } from "../client/connection/channel.ts";
@@ -41,7 +42,9 @@ export class Cluster implements AsyncDisposable {
       supervisors: this.#group.supervisors,
       faults: this.faults,
       timing: options.timing,
-      compacts: options.autoCompaction !== undefined,
+      compacts: () =>
+        options.autoCompaction !== undefined ||
+        this.#group.supervisors.some(({ featureLevel }) => featureLevel > 0),
       clients: () => [
         ...this.#group.clients.channels,
         ...this.faults.proxies.all.flatMap((proxy) => proxy.reachableChannels),
@@ -78,6 +81,8 @@ export class Cluster implements AsyncDisposable {
     try {
       options.signal?.throwIfAborted();
       await startMembers(cluster.#group, options);
+      if (options.config || options.prefixQuotas)
+        await cluster.asOwner((channel) => configure(new Client(channel), options));
     } catch (error) {
       await cluster.close();
       throw options.signal?.aborted === true ? options.signal.reason : error;
@@ -262,4 +267,12 @@ export class Cluster implements AsyncDisposable {
       new Client(channel).memberList({ timeoutMs: settleMsMax, retryForMs: settleMsMax });
     await this.asOwner(send).catch(() => {});
   }
+}
+
+async function configure(client: Client, { config, prefixQuotas }: ClusterOptions): Promise<void> {
+  const options = { retryForMs: settleMsMax, repeatable: true };
+  for (const [name, value] of Object.entries(config ?? {}))
+    if (value !== undefined) await client.config.set(name as SettingName, value, options);
+  for (const [prefix, limits] of Object.entries(prefixQuotas ?? {}))
+    await client.quotas.set(prefix, limits, options);
 }

@@ -20,8 +20,8 @@ export interface ClusterClockParts {
   readonly supervisors: readonly Supervisor[];
   readonly faults: Faults;
   readonly timing?: MemberTiming | undefined;
-  /** Whether history is compacted automatically. */
-  readonly compacts: boolean;
+  /** Whether history may be compacted automatically. */
+  readonly compacts: () => boolean;
   readonly clients: () => Iterable<BatchChannel>;
   /** Resolves when the leader serves calls, or when no member can. */
   readonly settled: () => Promise<void>;
@@ -51,12 +51,12 @@ export class ClusterClock {
 
   async #advance(ms: number): Promise<void> {
     const { compacts, timing = defaultTiming, clients, settled } = this.#parts;
-    const steps = compacts ? stepsWithCompaction : 1;
     // Members end a lease half an election timeout after its expiry (src/docs/internals/leases.md).
     const graceMs = (timing.electionTicks * timing.tickMs) / 2;
     // A new leader starts to count time with its first commit.
     await settled();
     await this.#step(0);
+    const steps = compacts() ? stepsWithCompaction : 1;
     for (let step = 1; step <= steps; step++) {
       await this.#step(ms / steps + (step === steps ? graceMs : 0));
     }

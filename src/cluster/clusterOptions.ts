@@ -4,10 +4,12 @@ import type { RequestLimits } from "../base/requestLimits.ts";
 import { requestLimitsOf } from "../base/requestLimits.ts";
 import type { LogFormat, LogLevel } from "../base/system.ts";
 import { type UiMode, uiModes } from "../base/uiMode.ts";
+import { limitsOf, type QuotaLimits, type SettingName } from "../client/config.ts";
 import { describe } from "../client/numbers.ts";
 import { type OptionsOf, warnUnknownOptions } from "../client/unknownOptions.ts";
 import type { MemberTiming } from "../member/events.ts";
 import type { AutoCompaction, ChangePolicy, QuotaSettings } from "../member/settings.ts";
+import { normalizeSetting } from "../protocol/config/settings.ts";
 import type { AuthSettings } from "../server/host/settings.ts";
 import { type ServerSettings, serverSettings } from "../server/host/settings.ts";
 import { type StoreEngine, storeEngineOf, storeEngines } from "../storage/engineNames.ts";
@@ -73,6 +75,13 @@ export interface ClusterOptions {
    * must clear the alarm. Default: none.
    */
   readonly quota?: QuotaSettings;
+  /**
+   * Settings of the cluster, as in `quorlet config set`: `{ retention: "72h" }`. They are set at each start
+   * and stay in the data. The options `autoCompaction` and `quota` override them.
+   */
+  readonly config?: { readonly [Name in SettingName]?: string | number };
+  /** Quotas by prefix, set in the same way: `{ "/team-a/": { bytes: "500MB", keys: 100_000 } }`. */
+  readonly prefixQuotas?: Readonly<Record<string, QuotaLimits>>;
   /** Limits for requests. The defaults are etcd's: 128 operations per transaction, and 1.5 MiB. */
   readonly requests?: Partial<RequestLimits>;
   /** Password hashing and tokens. The defaults are etcd's: cost 10, and simple tokens for 300 s. */
@@ -148,6 +157,8 @@ export const clusterOptions: OptionsOf<ClusterOptions> = {
   onMember: true,
   onWaiting: true,
   signal: true,
+  config: true,
+  prefixQuotas: true,
   tls: {
     certFile: true,
     keyFile: true,
@@ -207,6 +218,9 @@ export function checkOptions(options: ClusterOptions): void {
   for (const name of ["dataDir", "walDir"] as const) {
     if (options[name] === "") throw new RangeError(`${name} must be a directory path; received ""`);
   }
+  for (const [name, value] of Object.entries(options.config ?? {}))
+    if (value !== undefined) normalizeSetting(name, `${value}`);
+  for (const limits of Object.values(options.prefixQuotas ?? {})) limitsOf(limits);
   if (options.walDir !== undefined && options.dataDir === undefined) {
     throw new RangeError("walDir requires dataDir");
   }

@@ -82,6 +82,7 @@ export class Supervisor {
   role: RaftRole = "follower";
   leader = 0n;
   term = 0;
+  featureLevel = 0;
 
   constructor(
     data: Omit<MemberThreadData, "sharedFiles" | "gate" | "logFeed">,
@@ -279,6 +280,7 @@ export class Supervisor {
         this.#hooks.onOthersRemoved?.(message.ids);
         break;
       case "featureLevel":
+        this.featureLevel = message.level;
         void this.#writeToDirectory((boot) => boot.raiseFeatureLevel(message.level));
         break;
       case "fault":

@@ -2,6 +2,7 @@
 
 import { MemberId } from "../base/brand.ts";
 import type { EtcdError } from "../base/errors.ts";
+import { retention } from "../protocol/config/values.ts";
 import { encodeCompactionRequest } from "../protocol/proto/encodeRequests.ts";
 import { AlarmAction, AlarmKind, encodeAlarmRequest } from "../protocol/proto/maintenanceCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
@@ -17,7 +18,9 @@ import type { ProposalCompletion } from "./service.ts";
 import type { AutoCompaction } from "./settings.ts";
 import { AutoCompactor } from "./store/autoCompactor.ts";
 import { DataChecks } from "./store/dataChecks.ts";
+import { EarlyCompactor } from "./store/earlyCompactor.ts";
 import { Quota } from "./store/quota.ts";
+import { QuotaCounter } from "./store/quotaCounter.ts";
 import type { StoreMaintenance } from "./store/storeMaintenance.ts";
 
 interface AutoMaintenanceParts {
@@ -30,29 +33,70 @@ export class AutoMaintenance {
   readonly #context: MemberContext;
   readonly #commandWriter = new AuthenticatedCommandWriter(internalCaller);
   readonly #parts: AutoMaintenanceParts;
-  readonly compactor: AutoCompactor | undefined;
+  /** Both are replaced when their setting changes. */
+  compactor: AutoCompactor | undefined;
+  #earlyCompactor: EarlyCompactor | undefined;
+  /** The version of the settings that is in force, and those two settings. */
+  #followed = { version: 0, kept: "", keptMin: "" };
+  readonly quotaCounter: QuotaCounter;
   readonly quota: Quota;
   readonly checks: DataChecks;
   readonly clocks: ClockMonitor;
 
   constructor(context: MemberContext, parts: AutoMaintenanceParts) {
-    const { autoCompaction } = context.settings;
     this.#context = context;
     this.#parts = parts;
-    this.compactor = autoCompaction && this.#newAutoCompactor(autoCompaction);
     this.quota = this.#newQuota();
     this.checks = this.#newDataChecks();
     this.clocks = new ClockMonitor(context);
-    parts.store.onWritten(() => this.quota.onWritten());
+    this.quotaCounter = new QuotaCounter(context, (body, done) =>
+      this.#proposeInternal(CommandKind.quotaCounts, body, done),
+    );
+    this.#followSettings();
+    context.state.onReplaced(() => this.onControlCommands());
+    parts.store.onWritten(() => {
+      this.quota.onWritten();
+      this.#earlyCompactor?.check();
+    });
   }
 
-  /** @returns whether a data check is in progress, or a compaction may be due soon. */
+  /** Called after commands that may have changed settings or quotas, or compacted the history. */
+  onControlCommands(): void {
+    if (this.#context.state.current.config.version !== this.#followed.version) {
+      this.#followSettings();
+      this.quota.onSettingsChanged();
+    }
+    this.quotaCounter.update();
+  }
+
+  /** @returns whether a data check is in progress, a request waits, or a compaction may be due soon. */
   tick(): boolean {
     this.compactor?.tick();
     this.quota.tick();
     this.clocks.tick();
-    return this.checks.tick() || this.compactor?.isDueWithin(fullTickIntervalMsMax) === true;
+    this.#earlyCompactor?.check();
+    const isWaiting = [this.quotaCounter.update(), this.checks.tick()].includes(true);
+    return isWaiting || this.compactor?.isDueWithin(fullTickIntervalMsMax) === true;
   }
+
+  /** A compactor measures time from its creation, so it is kept unless its own setting changes. */
+  #followSettings(): void {
+    const { effective, state } = this.#context;
+    const { version, values } = state.current.config;
+    const [wanted, minimum] = [effective.autoCompaction, values.retentionMin];
+    const [kept = "", keptMin = ""] = [wanted, minimum].map((one) => one && retention.format(one));
+    if (kept !== this.#followed.kept) this.compactor = wanted && this.#newAutoCompactor(wanted);
+    if (keptMin !== this.#followed.keptMin) {
+      const parts = { quota: this.quota, clocks: this.clocks, compact: this.#compact };
+      this.#earlyCompactor = minimum && new EarlyCompactor(minimum, this.#context, parts);
+    }
+    this.#followed = { version, kept, keptMin };
+  }
+
+  readonly #compact = (revision: number, done: (error: EtcdError | undefined) => void): void => {
+    const body = encodeCompactionRequest(new Writer(), { revision, physical: false });
+    this.#proposeInternal(CommandKind.compact, body, done);
+  };
 
   #newAutoCompactor(wanted: AutoCompaction): AutoCompactor {
     const { ports, raft, state } = this.#context;
@@ -61,18 +105,21 @@ export class AutoMaintenance {
       log: ports.log,
       revision: () => state.current.revision,
       isLeader: () => raft.role === "leader",
-      compact: (revision, done) => {
-        const body = encodeCompactionRequest(new Writer(), { revision, physical: false });
-        this.#proposeInternal(CommandKind.compact, body, done);
-      },
+      compact: this.#compact,
     });
   }
 
   #newQuota(): Quota {
-    const { identity, settings, ports, raft, state } = this.#context;
+    const { identity, settings, effective, ports, raft, state } = this.#context;
     const { backend, clock, log } = ports;
     const kind = AlarmKind.noSpace;
-    return new Quota(settings.quota, {
+    const limit = {
+      get bytes() {
+        return effective.quotaBytes;
+      },
+      isManual: settings.quota.isManual === true,
+    };
+    return new Quota(limit, {
       self: identity.id,
       clock,
       log,

@@ -10,6 +10,7 @@ import { LogFault, type RaftLog } from "../storage/wal/log.ts";
 import { AppliedState } from "./appliedState.ts";
 import type { MemberContext, MemberPorts } from "./context.ts";
 import { MemberCounters } from "./counters.ts";
+import { EffectiveSettings } from "./effectiveSettings.ts";
 import { Member } from "./member.ts";
 import { forceAlone } from "./membership/forceAlone.ts";
 import { openingEntry } from "./openingEntry.ts";
@@ -76,6 +77,7 @@ export function bootMember(
   const rateLimitedLog = new RateLimitedLog(ports.log, ports.clock);
   return new Member({
     ...config,
+    effective: new EffectiveSettings(settings, state),
     ports,
     turns,
     raft,

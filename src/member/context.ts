@@ -10,6 +10,7 @@ import type { StoreBackend } from "../storage/storeBackend.ts";
 import type { RaftLog } from "../storage/wal/log.ts";
 import type { AppliedState } from "./appliedState.ts";
 import type { MemberCounters } from "./counters.ts";
+import type { EffectiveSettings } from "./effectiveSettings.ts";
 import type {
   LinkInfo,
   MemberInfo,
@@ -27,6 +28,8 @@ import type { TurnRequests } from "./turn/turnRequests.ts";
 export interface MemberContext {
   readonly identity: MemberIdentity;
   readonly settings: MemberSettings;
+  /** Read the quota and the retention here, since the cluster may set them. */
+  readonly effective: EffectiveSettings;
   readonly ports: MemberPorts;
   readonly turns: TurnRequests;
   readonly raft: RaftNode;

@@ -55,6 +55,8 @@ export class MemberCounters {
   readonly snapshots = new SnapshotCounters();
   /** Learners promoted while this member led, and rejected promotions by error message. */
   promotions = 0;
+  /** Compactions for the setting retention-min. */
+  earlyCompactions = 0;
   readonly promoteFailures = new Map<string, number>();
   /** Heartbeats sent more than two intervals after the previous ones. */
   lateHeartbeats = 0;

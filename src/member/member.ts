@@ -185,6 +185,7 @@ export class Member {
       // Followers must not lag in users, leases, alarms or compactions.
       raft.releaseDeferred();
       turns.isFullTickDue = true;
+      this.#components.maintenance.onControlCommands();
     }
     counters.onApplied(tookMs);
     times.onRound(entries.length, tookMs);
@@ -279,6 +280,7 @@ export class Member {
     leases.stop();
     scheduler.stop();
     maintenance.quota.rejectAll();
+    maintenance.quotaCounter.stop();
     store.stop();
     membership.rejectAll(errStopped);
     watches.hub.stop();

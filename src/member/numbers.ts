@@ -1,11 +1,13 @@
 // The values of a member from which its metrics are written.
 
 import type { MemberId } from "../base/brand.ts";
+import type { QuotaStatus } from "../protocol/proto/configCodec.ts";
 import type { RecoveryMethod } from "../state/apply/historyId.ts";
 import type { Rows } from "../state/mvcc/rows.ts";
 import type { Components } from "./components.ts";
 import type { MemberCounters } from "./counters.ts";
 import type { MemberStatus } from "./service.ts";
+import type { AutoCompaction } from "./settings.ts";
 import type { SlowedClient } from "./slowedClients.ts";
 import type { Operation } from "./store/operations.ts";
 import type { QuotaNumbers } from "./store/quota.ts";
@@ -32,6 +34,10 @@ export interface MemberNumbers {
   /** Time of the member's clock. */
   readonly nowMs: number;
   readonly quota: QuotaNumbers;
+  /** The retention that is in force. */
+  readonly autoCompaction: AutoCompaction | undefined;
+  readonly prefixQuotas: () => readonly QuotaStatus[];
+  readonly featureLevel: number;
   readonly authRevision: number;
   readonly recoveryMethod: RecoveryMethod | undefined;
   readonly keys: number;
@@ -78,6 +84,9 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
     renewedLeases: leases.renewedCount,
     nowMs: ports.clock.nowMs(),
     quota: maintenance.quota.numbers,
+    autoCompaction: components.effective.autoCompaction,
+    prefixQuotas: () => applier.config.quotas(),
+    featureLevel: applier.store.featureLevel,
     authRevision: applier.auth.revision,
     recoveryMethod: applier.recoveryMethod,
     keys: applier.store.liveKeyCount,

@@ -10,6 +10,7 @@ import type { TimeLookup } from "../state/apply/revisionTimes.ts";
 import { Access, anonymous, type Caller } from "../state/auth/access.ts";
 import type { AuthState } from "../state/auth/authState.ts";
 import type { Components } from "./components.ts";
+import { type ConfigView, configViewOf } from "./configView.ts";
 import type { LeaseRequests } from "./leases/leaseRequests.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
@@ -35,6 +36,7 @@ export class RequestService implements MemberService {
   readonly leases: LeaseRequests;
   readonly downloads: DownloadRequests;
   readonly access: Access;
+  readonly config: ConfigView;
   readonly watches: Watches;
   readonly #components: Components;
   readonly #guardedState: StateReader;
@@ -48,6 +50,7 @@ export class RequestService implements MemberService {
     this.id = identity.id;
     this.times = times;
     this.leases = leases;
+    this.config = configViewOf(components);
     this.downloads = store.downloads;
     this.access = new Access(
       () => state.current.auth,
@@ -147,7 +150,7 @@ export class RequestService implements MemberService {
   }
 
   status(): MemberStatus {
-    const { settings, ports, raft, state, membership } = this.#components;
+    const { effective, ports, raft, state, membership } = this.#components;
     const { id, role, term, leader, commit } = raft.status();
     const { allocatedBytes, inUseBytes } = ports.backend.engine.size();
     return {
@@ -161,7 +164,7 @@ export class RequestService implements MemberService {
       historyId: state.current.historyId,
       dbSizeBytes: allocatedBytes,
       dbSizeInUseBytes: inUseBytes,
-      dbQuotaBytes: Number.isFinite(settings.quota.bytes) ? settings.quota.bytes : 0,
+      dbQuotaBytes: Number.isFinite(effective.quotaBytes) ? effective.quotaBytes : 0,
       isLearner: membership.directory.isLearner,
       isRepairing: raft.isRepairing,
       isDiskFull: this.#components.admission.diskSpace.isFull,

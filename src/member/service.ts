@@ -18,6 +18,7 @@ import type { Access, Caller } from "../state/auth/access.ts";
 import type { AuthState } from "../state/auth/authState.ts";
 import type { RangeQuery } from "../state/mvcc/rangeQuery.ts";
 import type { RangesToRead } from "../state/mvcc/readView.ts";
+import type { ConfigView } from "./configView.ts";
 import type { LeaseRequests } from "./leases/leaseRequests.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
@@ -162,6 +163,7 @@ export interface MemberService {
    * unidentified callers.
    */
   as(caller: Caller): MemberService;
+  readonly config: ConfigView;
   readonly watches: Watches;
   readonly leases: LeaseRequests;
   readonly downloads: DownloadRequests;

@@ -24,6 +24,8 @@ export interface MemberSettings {
   readonly memory: MemoryBudget;
   /** Automatic compaction of the key history. */
   readonly autoCompaction: AutoCompaction | undefined;
+  /** What a flag has set to 0, so that the setting of the cluster does not apply either. */
+  readonly turnedOff: { readonly quota: boolean; readonly autoCompaction: boolean };
   /** When entries are removed from the Raft log. */
   readonly compaction: CompactionBounds;
   /** Comparison of data with other members. */
@@ -49,6 +51,7 @@ export const defaultMemberSettings: MemberSettings = {
   quota: { bytes: Number.POSITIVE_INFINITY },
   memory: unlimitedMemory,
   autoCompaction: undefined,
+  turnedOff: { quota: false, autoCompaction: false },
   compaction: {
     snapshotEntries: 100_000,
     catchUpEntries: 10_000,

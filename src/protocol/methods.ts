@@ -110,6 +110,14 @@ const table = {
   "/quorlet.History/RevisionAt": { access: "user", effect: "read" },
   "/quorlet.History/Times": { access: "user", effect: "read" },
 
+  "/quorlet.Config/List": { access: "root", effect: "read", servesLearner: true },
+  "/quorlet.Config/Set": { access: "root", effect: "write" },
+  "/quorlet.Config/Unset": { access: "root", effect: "write" },
+
+  "/quorlet.Quota/List": { access: "user", effect: "read", servesLearner: true, isLimited: true },
+  "/quorlet.Quota/Set": { access: "root", effect: "write" },
+  "/quorlet.Quota/Remove": { access: "root", effect: "write" },
+
   "/quorlet.Inspect/Hello": { access: "handler", effect: "probe", servesLearner: true, isForDashboard: true },
   "/quorlet.Inspect/List": { access: "user", effect: "read", servesLearner: true, isForDashboard: true },
   "/quorlet.Inspect/Search": { access: "user", effect: "read", servesLearner: true, isForDashboard: true },

@@ -116,7 +116,7 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
   });
   let revision: number;
   try {
-    const { folders, started } = await location.boot(self.id);
+    const { folders, started, raiseFeatureLevel } = await location.boot(self.id);
     assert(folders !== undefined, "a data directory has folders");
     const cluster: NewCluster = {
       members: members.map(({ id, name, peerUrls }) => ({
@@ -139,6 +139,7 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
     });
     await writeLog(cluster, { folders, owner });
     await started();
+    await raiseFeatureLevel(rows.featureLevel);
     revision = rows.revision;
     if (rows.hasCorruptAlarm) restoration.onWarning?.(corruptWarning);
   } finally {

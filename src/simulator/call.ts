@@ -261,7 +261,10 @@ export class Call {
   }
 
   #checkRejectedWrite(error: EtcdError): void {
+    const isOverQuota = error.message.includes("quota exceeded for prefix");
+    if (isOverQuota) this.#parts.sites.count("prefixQuota.rejected");
     const isExpected =
+      (isOverQuota && this.op.action.kind !== "delete") ||
       (this.op.action.kind === "compact" &&
         (error === errCompacted || error === errFutureRevision)) ||
       // It was proposed before authentication was enabled, and applied afterwards.

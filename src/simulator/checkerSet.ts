@@ -17,6 +17,7 @@ import { LockChecker } from "./checkers/locks.ts";
 import { LogMatching } from "./checkers/logMatching.ts";
 import { OneLeader } from "./checkers/oneLeader.ts";
 import { PermissionChecker } from "./checkers/permissions.ts";
+import { QuotaLimits, withConfig } from "./checkers/quotas.ts";
 import { ResponseChecker } from "./checkers/responses.ts";
 import { Serializable } from "./checkers/serializable.ts";
 import { TimeChecker } from "./checkers/times.ts";
@@ -50,6 +51,7 @@ export class CheckerSet {
   readonly #logMatching = new LogMatching();
   readonly #committed: Committed;
   readonly #durability: DurabilityChecker;
+  readonly #quotaLimits = new QuotaLimits();
   readonly #equalState = new EqualState();
   readonly #historyId = new HistoryIdChecker();
   readonly #onLeader: (id: MemberId) => void;
@@ -159,12 +161,17 @@ export class CheckerSet {
     this.#compareStates(status.id, applier);
     this.times.afterTurn(status.id, applier);
     this.locks.afterTurn(applier);
+    this.#quotaLimits.afterTurn(status.id, applier);
     if (isNew) this.#onLeader(status.id);
   }
 
   #compareStates(id: MemberId, applier: Applier): void {
     const { applied, revision } = applier;
-    this.#equalState.record(id, { applied, revision, hash: applier.store.stateHash() });
+    this.#equalState.record(id, {
+      applied,
+      revision,
+      hash: withConfig(applier.store.stateHash(), applier),
+    });
     this.#historyId.record(id, applier);
   }
 }

@@ -1,4 +1,5 @@
 // A whole cluster in one thread and in virtual time: members, network, disks, clients, faults, checkers.
+
 import { MemberId } from "../base/brand.ts";
 import type { Prng } from "../base/prng.ts";
 import type { MemberInfo } from "../member/membership/memberInfo.ts";
@@ -7,6 +8,7 @@ import type { Membership } from "../raft/types.ts";
 import { restoredRow } from "../state/apply/restoredState.ts";
 import { Table } from "../storage/engine.ts";
 import { CheckerSet } from "./checkerSet.ts";
+import { ConfigClient } from "./configClient.ts";
 import { SimDisk } from "./disk.ts";
 import type { Doubles } from "./doubles.ts";
 import { DurableRecord } from "./durableRecord.ts";
@@ -51,6 +53,7 @@ export class SimCluster {
   readonly faults: Faults;
   readonly operator: Operator;
   readonly maintenance: MaintenanceClient;
+  readonly configClient: ConfigClient;
   readonly config: SeedConfig;
   readonly #world: World;
   readonly network: Network;
@@ -126,6 +129,7 @@ export class SimCluster {
       for (const client of this.watchClients) client.onLargeDeletion(id);
     };
     this.maintenance = new MaintenanceClient(world, checkers, members);
+    this.configClient = new ConfigClient(world, checkers.history, members);
     this.faults = new Faults(world, this.members, this.network);
     this.operator = new Operator(world, {
       members,
@@ -140,6 +144,7 @@ export class SimCluster {
     this.faults.begin();
     this.operator.begin();
     this.maintenance.begin();
+    this.configClient.begin();
     this.workload.begin();
     for (const client of this.watchClients) client.begin();
     for (const client of this.leaseClients) client.begin();
@@ -154,6 +159,7 @@ export class SimCluster {
   heal(): void {
     this.operator.end();
     this.maintenance.end();
+    this.configClient.end();
     this.faults.end();
     this.#healed = true;
     for (const member of this.#all.values()) member.disk.heal();

@@ -60,6 +60,8 @@ const choices = {
   clockYearAhead: [3, 10],
   /** The members start from a restore, and their first leader raises the revision by up to so much. */
   restoreBump: [0, 0, 20],
+  /** Mean time between changes of settings and quotas. The storage quota is then a setting too. */
+  configUs: [150_000, 800_000],
 } as const;
 
 export type Features = Readonly<Record<keyof typeof choices, number>>;
@@ -83,11 +85,15 @@ export function drawFeatures(random: Prng): Features {
 }
 
 /** @param hasFaults the quota is raised when the faults end, so that the final checks can write. */
-export function quotaOf({ quotaBytes }: Features, hasFaults: () => boolean): QuotaSettings {
+export function quotaOf(
+  { quotaBytes, configUs }: Features,
+  hasFaults: () => boolean,
+): QuotaSettings {
   return {
     get bytes() {
       if (quotaBytes === 0) return Number.POSITIVE_INFINITY;
-      return hasFaults() ? quotaBytes : 2 ** 30;
+      if (!hasFaults()) return 2 ** 30;
+      return configUs > 0 ? Number.POSITIVE_INFINITY : quotaBytes;
     },
   };
 }

@@ -219,6 +219,15 @@ export class SimMember implements EventOwner {
         this.#world.sites.count("compaction.automatic");
         checkers.watches.onCompact(Number(fields?.revision));
       },
+      warn: (message, fields) => {
+        if (!message.startsWith("compacting history early")) return;
+        const revision = Number(fields?.revision);
+        const [, keptMin = 0] = /^(\d+) revisions/.exec(`${fields?.["retention-min"]}`) ?? [];
+        const isAllowed = revision <= checkers.history.latest - Number(keptMin);
+        check(isAllowed, "retention", () => `m${this.id} keeps fewer than ${keptMin} revisions`);
+        this.#world.sites.count("compaction.early");
+        checkers.watches.onCompact(revision);
+      },
     };
   }
 

@@ -122,6 +122,23 @@ describe("continuous backup", { concurrency: 3 }, () => {
     assert.equal((await client.get("long"))?.lease, long.id);
   });
 
+  test("a change to settings or quotas starts a snapshot, from which they are restored", async () => {
+    await using member = await startMember();
+    const backup = new TestBackup();
+    await using run = backup.start(member.endpoints);
+    await backup.caughtUp();
+    await quorlet("config", "set", "retention", "72h", `--endpoints=${member.endpoints}`);
+    await quorlet("quota", "set", "team/", "--keys=5", `--endpoints=${member.endpoints}`);
+    await backup.until(
+      "a snapshot has both",
+      ({ snapshots }) => snapshots.at(-1)?.configVersion === 2,
+    );
+    assert.match(await run.stop(), /settings or quotas changed/);
+    await backup.restoredKeys();
+    for (const row of ["config/setting/retention72h", "config/quota/team/"])
+      assert.ok(readFileSync(backup.out).includes(row), row);
+  });
+
   test("a change to users starts a snapshot, and only root may run a backup", async () => {
     await using member = await startMember();
     const where = `--endpoints=${member.endpoints}`;

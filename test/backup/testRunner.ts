@@ -97,7 +97,7 @@ export const withIds =
           revision: own.header.revision,
           raftTerm: 1,
         };
-        return historyIdResponse.encode(new Writer(), header, { historyId });
+        return historyIdResponse.encode(new Writer(), header, { ...own, historyId });
       },
     });
 

@@ -1,8 +1,10 @@
 // Generates the manual's flag reference from the definitions that `--help` also uses.
+
 import type { FlagTable } from "../../src/cli/flags/flag.ts";
 import { globalFlags } from "../../src/cli/globals.ts";
 import { devFlags, memberAliasFlags, serverFlagGroups } from "../../src/cli/serve/flags.ts";
-import { flagTable } from "./markdown.ts";
+import { type SettingDefinition, settingTable } from "../../src/protocol/config/settings.ts";
+import { code, flagTable, plain, table } from "./markdown.ts";
 
 const head = `# Flags
 
@@ -20,4 +22,21 @@ const groups = {
   "Client commands": globalFlags,
 };
 
-export const flagReference = (): string => head + Object.entries(groups).map(section).join("");
+const settings = table(
+  ["Setting", "Value", "Default", "Overridden by", "Description"],
+  Object.entries<SettingDefinition>(settingTable).map(([name, { type, fallback, flag, help }]) => [
+    code(name),
+    type.expected,
+    code(fallback),
+    flag ? code(`--${flag}`) : "",
+    plain(help),
+  ]),
+);
+
+export const flagReference = (): string =>
+  `${head}${Object.entries(groups).map(section).join("")}
+## Cluster settings
+
+These are not flags. [\`quorlet config\`](configuration.md#cluster-settings) changes them for all members.
+
+${settings}`;

@@ -64,6 +64,17 @@ function withEveryEvent(numbers: MemberNumbers, peer: MemberId): MemberNumbers {
     slowedClients: [{ client: "local", reason: "writes" }],
     operations: [{ kind: "snapshot_send", peer, startMs: nowMs - 60_000, done: 1, total: 2 }],
     recoveryMethod: "restore",
+    prefixQuotas: () => [
+      {
+        prefix: "a/",
+        bytesMax: 1,
+        keysMax: 1,
+        usedBytes: 0,
+        dataBytes: 0,
+        keys: 0,
+        isCounting: false,
+      },
+    ],
   };
 }
 

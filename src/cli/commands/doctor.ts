@@ -4,6 +4,7 @@ import { type Call, command } from "../command.ts";
 import type { Problem } from "../doctor/comparison.ts";
 import { diagnose } from "../doctor/diagnosis.ts";
 import { arbiterNotes, drillNotes, settingNotes, slowedClientNotes } from "../doctor/notes.ts";
+import { policyProblems } from "../doctor/policies.ts";
 import { reportLines } from "../doctor/report.ts";
 import { diagnoseSeveral } from "../doctor/severalClusters.ts";
 import { surveySpace } from "../doctor/space.ts";
@@ -42,7 +43,9 @@ export const doctor = command(flags, async (call) => {
   const members = clusters.flatMap((one) => one.members);
   const space = await surveySpace(cluster, members);
   const isOfInit = isFromInit(call);
-  const diagnosis = diagnose(members, call.commandText, { space, isOfInit });
+  const found = diagnose(members, call.commandText, { space, isOfInit });
+  const policies = await policyProblems(cluster, members, call.commandText);
+  const diagnosis = { ...found, problems: [...found.problems, ...policies] };
   const notes = [
     ...drillNotes(members),
     ...arbiterNotes(members),

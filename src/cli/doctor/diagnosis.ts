@@ -225,13 +225,13 @@ function freeSpaceRemedy(
   const discard = `discard the history of all keys with ${compaction} and ${defrag}`;
   if (space?.step === "defragment") return `${space.text} Run ${defrag}.`;
   if (space?.step === "compact" && compactableRevision !== undefined)
-    return `${space.text} Raise --quota-backend-bytes, or ${discard}.`;
+    return `${space.text} Raise storage-quota or --quota-backend-bytes, or ${discard}.`;
   if (space?.step === "delete")
-    return `${space.text} Raise --quota-backend-bytes, or find keys to delete with ${du}. Deleted keys become history, so run doctor again afterwards.`;
+    return `${space.text} Raise storage-quota or --quota-backend-bytes, or find keys to delete with ${du}. Deleted keys become history, so run doctor again afterwards.`;
   const contents = space?.text ?? `${du} shows what fills the store.`;
   return compactableRevision === undefined
-    ? `${contents} Raise --quota-backend-bytes, or delete keys and run doctor again. ${defrag} reclaims free pages.`
-    : `${contents} Raise --quota-backend-bytes, or ${discard}.`;
+    ? `${contents} Raise storage-quota or --quota-backend-bytes, or delete keys and run doctor again. ${defrag} reclaims free pages.`
+    : `${contents} Raise storage-quota or --quota-backend-bytes, or ${discard}.`;
 }
 
 function remedyOf(error: string, freeSpace: () => string, disarm: string): string {

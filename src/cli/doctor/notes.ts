@@ -9,12 +9,12 @@ const disabledSettings = [
   {
     flag: "auto-compaction-retention",
     effect: "Automatic compaction is off, so every write adds to the history.",
-    example: "72h",
+    example: "retention 72h",
   },
   {
     flag: "quota-backend-bytes",
     effect: "There is no quota, so the store can grow until the disk is full.",
-    example: "2147483648",
+    example: "storage-quota 2GiB",
   },
 ];
 
@@ -43,9 +43,6 @@ export function settingNotes(members: readonly MemberState[]): readonly string[]
     return values.length > 0 && values.every((value) => value === "0");
   });
   if (disabled.length === 0) return [];
-  const flags = disabled.map(({ flag, example }) => `--${flag}=${example}`).join(" and ");
-  return [
-    ...disabled.map(({ effect }) => effect),
-    `To change this, repeat each member's init or join command with its other flags and, for example, ${flags}.`,
-  ];
+  const commands = disabled.map(({ example }) => `"quorlet config set ${example}"`).join(" and ");
+  return [...disabled.map(({ effect }) => effect), `To change this, run for example ${commands}.`];
 }

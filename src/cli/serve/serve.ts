@@ -89,6 +89,10 @@ export function serveConfig(
       },
       dataChecks: dataChecksOf(settings),
       quota: quotaOf(settings),
+      turnedOff: {
+        quota: settings.isSet("quota-backend-bytes") && !Number.isFinite(quotaOf(settings).bytes),
+        autoCompaction: settings.isSet("auto-compaction-retention") && !shared.autoCompaction,
+      },
       auth: authSettings(settings),
       accessLog: accessLog(settings),
       userLimitsFile: settings.text("user-limits-file") || undefined,

@@ -1,6 +1,9 @@
 // Formats a usage report for a terminal.
+
 import { fromLatin1 } from "../../base/bytes.ts";
 import { maxOf } from "../../base/extremes.ts";
+import { size } from "../../protocol/config/values.ts";
+import { type QuotaStatus, quotaShare } from "../../protocol/proto/configCodec.ts";
 import {
   type KeyUsage,
   prefixTree,
@@ -9,7 +12,7 @@ import {
   unlistedUsage,
 } from "../../protocol/usage/report.ts";
 import { quoted, sizeText } from "../goText.ts";
-import { shortened } from "../output/columns.ts";
+import { alignedLines, shortened } from "../output/columns.ts";
 import type { Table } from "../output/report.ts";
 
 /** A name is not shortened below this, however narrow the terminal is. */
@@ -71,5 +74,31 @@ export function usageLines(report: UsageReport, columns: number | undefined): st
     const subject = omittedPrefixes === 1 ? "prefix is" : "prefixes are";
     prefixes.push(`${countText(omittedPrefixes)} smaller ${subject} not listed; see --limit.`);
   }
-  return [...prefixes, ...keys.flatMap((lines) => ["", ...lines])];
+  const quotas = report.quotas ? [quotaLines(report.quotas, columns)] : [];
+  return [...prefixes, ...[...quotas, ...keys].flatMap((lines) => ["", ...lines])];
+}
+
+export function quotaTable(quotas: readonly QuotaStatus[]): Table {
+  const rows = quotas.map((quota) => [
+    `${Math.floor(100 * quotaShare(quota))}%`,
+    quota.isCounting ? "counting" : sizeText(quota.dataBytes),
+    sizeText(quota.usedBytes) + (quota.bytesMax > 0 ? ` of ${size.format(quota.bytesMax)}` : ""),
+    countText(quota.keys) + (quota.keysMax > 0 ? ` of ${countText(quota.keysMax)}` : ""),
+    nameText(quota.prefix),
+  ]);
+  return { head: ["USED", "DATA", "WITH OVERHEAD", "KEYS", "QUOTA"], rows };
+}
+
+/** @param columns as in `usageLines`. */
+export function quotaLines(quotas: readonly QuotaStatus[], columns: number | undefined): string[] {
+  if (quotas.length === 0) return [];
+  const { head, rows } = quotaTable(quotas);
+  const all = [head, ...rows];
+  return alignedLines(
+    all.map((row) => row.slice(0, -1)),
+    head.length,
+  ).map((numbers, at) => {
+    const nameWidth = Math.max(nameWidthMin, (columns ?? Infinity) - numbers.length - 2);
+    return `${numbers}  ${shortened(all[at]?.at(-1) ?? "", nameWidth)}`;
+  });
 }

@@ -7,6 +7,7 @@ import type { Client } from "../../client/client.ts";
 import type { Bytes } from "../../client/requests.ts";
 import { type OptionsOf, warnUnknownOptions } from "../../client/unknownOptions.ts";
 import { printLog } from "./clusterLog.ts";
+import { type Fault, fillQuota } from "./namedFaults.ts";
 import { atEnd, checkContext, hasFailed, type TestContext } from "./runner.ts";
 import {
   connectToTestCluster,
@@ -31,6 +32,8 @@ export interface KeySpace extends AsyncDisposable {
   readonly endpoints: readonly string[];
   /** The prefix that `client` adds to every key. Another client must add it too. */
   readonly prefix: string;
+  /** Makes puts in this key space fail as over a full quota, until the fault is healed. */
+  fillQuota(): Promise<Fault>;
   /** Deletes all keys and writes the seed again. */
   reset(): Promise<void>;
   /** Deletes all keys and closes the client. May be called twice. */
@@ -113,8 +116,18 @@ async function open({
   const clear = async (): Promise<void> => {
     await client.delete({ all: true }, { timeoutMs: clearMsMax });
   };
+  const faults: Fault[] = [];
+  const fill = async (): Promise<Fault> => {
+    const fault = await fillQuota(client, "");
+    faults.unshift(fault);
+    return fault;
+  };
+  const heal = async (): Promise<void> => {
+    for (const fault of faults.splice(0)) await fault.heal();
+  };
   const close = async (): Promise<void> => {
     try {
+      await heal();
       await clear();
     } catch (error) {
       // The test has closed the client or injected a fault. The remaining keys disturb no other
@@ -126,8 +139,18 @@ async function open({
   };
   await write();
   const reset = async (): Promise<void> => {
+    await heal();
     await clear();
     await write();
   };
-  return { log, endpoints, prefix, client, reset, close, [Symbol.asyncDispose]: close };
+  return {
+    log,
+    endpoints,
+    prefix,
+    client,
+    fillQuota: fill,
+    reset,
+    close,
+    [Symbol.asyncDispose]: close,
+  };
 }

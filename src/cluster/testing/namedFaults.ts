@@ -2,6 +2,8 @@
 
 import type { Client } from "../../client/client.ts";
 import { describe } from "../../client/numbers.ts";
+import type { Bytes } from "../../client/requests.ts";
+import { toBytes } from "../../client/requests.ts";
 import type { Cluster } from "../cluster.ts";
 import type { MemberHandle } from "../clusterOptions.ts";
 import { requireLinks } from "../faultOptions.ts";
@@ -133,9 +135,24 @@ export async function injectFault(
   const undo = await faults[name](target);
   const applied = (): Promise<void> => target.cluster.faults.applied();
   await applied();
+  return faultOf(() => Promise.resolve(undo()).then(applied));
+}
+
+/** Lowers the quota of a prefix to one byte. Healing restores the earlier quota, or removes it. */
+export async function fillQuota(client: Client, prefix: Bytes): Promise<Fault> {
+  const { quotas } = client.namespace(toBytes(prefix, "prefix"));
+  const before = (await quotas.list()).find((quota) => quota.prefix === "");
+  await quotas.set("", { bytes: 1 });
+  return faultOf(async () => {
+    if (before === undefined) await quotas.remove("");
+    else await quotas.set("", { bytes: before.bytesMax ?? "off" });
+  });
+}
+
+function faultOf(undo: () => Promise<void>): Fault {
   let healed: Promise<void> | undefined;
   const heal = (): Promise<void> => {
-    healed ??= Promise.resolve(undo()).then(applied);
+    healed ??= undo();
     return healed;
   };
   return { heal, mend: heal, [Symbol.asyncDispose]: heal };

@@ -14,7 +14,13 @@ import { Cluster } from "../cluster.ts";
 import type { ClusterClock } from "../clusterClock.ts";
 import { type ClusterOptions, clusterOptions } from "../clusterOptions.ts";
 import { ClusterLog, type LogPart, logEndOf, printLog } from "./clusterLog.ts";
-import { type Fault, type FaultName, injectFault, type LegacyFaultName } from "./namedFaults.ts";
+import {
+  type Fault,
+  type FaultName,
+  fillQuota,
+  injectFault,
+  type LegacyFaultName,
+} from "./namedFaults.ts";
 import { atEnd, checkContext, hasFailed, type TestContext } from "./runner.ts";
 import { enableTestUsers, root, type TestUser } from "./users.ts";
 
@@ -46,6 +52,8 @@ export interface TestClusterHandle {
 export interface TestCluster extends AsyncDisposable {
   /** The underlying cluster. Use `cluster.faults` to kill, pause or partition single members. */
   readonly cluster: Cluster;
+  /** Makes puts with this prefix fail as over a full quota, until the fault is healed. */
+  fillQuota(prefix: string): Promise<Fault>;
   /** Makes leases expire and compacts history without waiting: `await clock.advance("1h")`. */
   readonly clock: ClusterClock;
   /** Plain data for `keySpace(t, { cluster: handle })` in another process. */
@@ -192,6 +200,7 @@ async function startCluster({ users, ...given }: TestClusterOptions): Promise<Te
     proxy: (wanted) => cluster.faults.proxies.open(wanted, credentials),
     harm: (name) => started.injectFault(name),
     injectFault: async (name) => await injectFault(name, { cluster, client: client() }),
+    fillQuota: (prefix) => fillQuota(client(), prefix),
     close: async () => {
       localClusters.delete(endpoints.join());
       process.off("exit", log.close);

@@ -1,4 +1,4 @@
-// Keeps the store within its quota (--quota-backend-bytes). As in etcd, a member without free space
+// Keeps the store within its quota (the setting storage-quota). As in etcd, a member without free space
 // raises the alarm NOSPACE through the log, and all members then reject requests that need space.
 // Unlike in etcd, free pages count as free space, and the alarm ends when there is enough of it
 // again.
@@ -62,7 +62,7 @@ export class Quota {
   #lastCheckMs: number;
   #sizeWarningBytes = sizeWarningBytes;
   #isAlarmChangePending = false;
-  /** Whether the alarm is from an earlier start with a quota, while there is none now. */
+  /** Whether the alarm is from an earlier quota, while there is none now. */
   #isAlarmOutdated: boolean;
   /** Rejections that wait until the alarm is active, so that the rejected clients can see it. */
   #rejected: (() => void)[] = [];
@@ -102,6 +102,12 @@ export class Quota {
     this.#change(true);
   }
 
+  /** Called when the quota may have been set, changed or removed. */
+  onSettingsChanged(): void {
+    this.onWritten();
+    this.#isAlarmOutdated = !this.#hasQuota && this.#clearsAutomatically;
+  }
+
   /** Called when the store has changed. */
   onWritten(): void {
     if (this.#hasQuota) this.#storeBytes = this.#parts.storeBytes();
@@ -111,7 +117,7 @@ export class Quota {
     const nowMs = this.#parts.clock.nowMs();
     if (nowMs - this.#lastCheckMs >= sampleIntervalMs) this.#check(nowMs);
     if (!this.#hasQuota) {
-      this.#isAlarmOutdated &&= this.#isRaised;
+      this.#isAlarmOutdated &&= this.#isRaised || this.#isAlarmChangePending;
       if (this.#isAlarmOutdated) this.#change(false);
     } else if (!this.#isRaised) {
       if (!this.hasSpace(0)) this.#change(true);
@@ -152,7 +158,7 @@ export class Quota {
     const { self: member, log, setAlarm } = this.#parts;
     setAlarm({ member, isOn }, (error) => {
       this.#isAlarmChangePending = false;
-      if (error === undefined) this.#isAlarmOutdated = false;
+      if (error === undefined && !isOn) this.#isAlarmOutdated = false;
       const numbers = { quota: this.#settings.bytes, used: this.#usedBytes };
       // Without a leader, writes are impossible anyway. A later tick tries again.
       if (error !== undefined)

@@ -101,7 +101,7 @@ export class StoreMaintenance {
     const hasTransfers = this.snapshots.tick();
     const hasDownloads = this.downloads.tick();
     // The quota counts freed pages as free, but they cannot be reused while a download pins them.
-    this.downloads.limitGrowth(this.#context.settings.quota.bytes, this.#stallTicks);
+    this.downloads.limitGrowth(this.#context.effective.quotaBytes, this.#stallTicks);
     // Resumes a compaction that a restart has interrupted.
     this.history.startPending();
     this.#logCompaction.tick(this.snapshots.oldestIndex);

@@ -1,8 +1,11 @@
 // Messages of quorlet.History/Identity, which returns the history ID of a cluster.
-import { bool, message, response, string } from "./schema.ts";
+import { bool, integer, message, response, string } from "./schema.ts";
 
 export const historyIdPath = "/quorlet.History/Identity";
 
 export const historyIdRequest = message({ serializable: bool });
-/** The ID is empty until a member that supports history IDs has led the cluster. */
-export const historyIdResponse = response({ historyId: string });
+/**
+ * The ID is empty until a member that supports history IDs has led the cluster. The version
+ * rises with each change of a setting or quota.
+ */
+export const historyIdResponse = response({ historyId: string, configVersion: integer });

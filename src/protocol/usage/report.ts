@@ -1,5 +1,6 @@
 // The request and the response of the Usage call, which reports the stored bytes by prefix. Both are
 // JSON. Names are latin1 strings, with one character for each byte.
+import type { QuotaStatus } from "../proto/configCodec.ts";
 
 /** A server stream with one response, so that the timeout of short calls does not apply. */
 export const usagePath = "/quorlet.Inspect/Usage";
@@ -66,6 +67,8 @@ export interface UsageReport extends UsageLists {
   readonly hasHistory: boolean;
   /** Whether the user may read only a part of the prefix, and only that part was counted. */
   readonly isPartial: boolean;
+  /** The quotas that overlap the prefix, if there are any. */
+  readonly quotas?: readonly QuotaStatus[];
 }
 
 export const storedBytes = (counts: UsageCounts): number => counts.liveBytes + counts.historyBytes;

@@ -33,9 +33,8 @@ export class HistoryService {
     if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
     const respond = (): void => {
       const { historyId = "", revision } = this.#member.status();
-      call.respond(
-        historyIdResponse.encode(this.#writer, this.#headers.at(revision), { historyId }),
-      );
+      const identity = { historyId, configVersion: this.#member.config.replicated.version };
+      call.respond(historyIdResponse.encode(this.#writer, this.#headers.at(revision), identity));
     };
     if (request.serializable) respond();
     else this.#whenCurrent(call, respond);

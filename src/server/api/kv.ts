@@ -127,7 +127,9 @@ export class KvService {
     const { revision, physical } = request;
     const completion: ProposalCompletion = {
       onOutcome: (outcome) => {
-        const respond = (): void => this.#responses.outcome(call, outcome);
+        // A client that compacts to free space in a quota expects to have it afterwards.
+        const respond = (): void =>
+          this.#member.config.whenCounted(() => this.#responses.outcome(call, outcome));
         // A physical compaction waits for the store, even if the revision was compacted earlier.
         const isCompacted = outcome.kind !== "rejected" || outcome.error === errCompacted;
         if (physical && isCompacted) this.#member.compactionSettled(revision, respond);

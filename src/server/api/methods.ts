@@ -3,6 +3,7 @@
 import { defaultRequestLimits, type RequestLimits } from "../../base/requestLimits.ts";
 import type { MemberService } from "../../member/service.ts";
 import type { MethodPath, StreamPath, UnaryPath } from "../../protocol/methods.ts";
+import { configPaths, quotaPaths } from "../../protocol/proto/configCodec.ts";
 import { historyIdPath } from "../../protocol/proto/historyCodec.ts";
 import { revisionAtPath, revisionTimesPath } from "../../protocol/proto/timeCodec.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
@@ -14,6 +15,7 @@ import type { CallMetadata, MethodTable, StreamMethod, UnaryMethod } from "./cal
 import { Callers, userOf } from "./callers.ts";
 import { CallObservers } from "./callObservers.ts";
 import { ClusterService } from "./cluster.ts";
+import { ConfigService } from "./config.ts";
 import { ElectionService } from "./election.ts";
 import { Headers } from "./header.ts";
 import { HealthService } from "./health.ts";
@@ -112,6 +114,7 @@ function methodsFor(member: MemberService, shared: SharedParts): MethodTable {
   const auth = new AuthService(member, headers, writer, authParts);
   const health = new HealthService(writer);
   const history = new HistoryService(member, writer);
+  const config = new ConfigService(member, writer, userLimits?.file);
   const watch = new WatchService(member, headers, writer, observers, userLimits);
   const lease = new LeaseService(member, headers, writer, observers);
   const queue = new WaitQueue(member, new QueueCommands(member, writer, limits), { removals });
@@ -164,6 +167,12 @@ function methodsFor(member: MemberService, shared: SharedParts): MethodTable {
     "/v3electionpb.Election/Resign": election.resign,
     "/grpc.health.v1.Health/Check": health.check,
     "/grpc.health.v1.Health/List": health.list,
+    [configPaths.list]: config.list,
+    [configPaths.set]: config.set,
+    [configPaths.unset]: config.unset,
+    [quotaPaths.list]: config.listQuotas,
+    [quotaPaths.set]: config.setQuota,
+    [quotaPaths.remove]: config.removeQuota,
     [historyIdPath]: history.identity,
     [revisionAtPath]: history.revisionAt,
     [revisionTimesPath]: history.times,

@@ -1,4 +1,5 @@
 // Inspect.Usage: reports the stored bytes by prefix, for the keys that the caller may read.
+
 import { fromLatin1, utf8Bytes } from "../../base/bytes.ts";
 import {
   EtcdError,
@@ -16,6 +17,7 @@ import {
 import { defaultReadBounds } from "../../state/apply/readBounds.ts";
 import { ReadTask } from "../../state/apply/readTask.ts";
 import type { StreamCall, StreamHandler } from "./call.ts";
+import { readableQuotas } from "./config.ts";
 import { JsonRequest } from "./jsonRequest.ts";
 import { rejectionOf } from "./read.ts";
 
@@ -115,7 +117,10 @@ function scanTask(member: MemberService, request: UsageRequest): ReadTask<UsageR
   return new ReadTask(
     function* (store) {
       const lists = yield* store.read.usage(request, defaultReadBounds.step).run(ranges);
-      return { ...lists, hasHistory: true, isPartial };
+      const quotas = readableQuotas(member).filter(
+        ({ prefix }) => prefix.startsWith(request.prefix) || request.prefix.startsWith(prefix),
+      );
+      return { ...lists, hasHistory: true, isPartial, ...(quotas.length > 0 && { quotas }) };
     },
     // A user may have many ranges, so they are checked again only after a change of permissions.
     () => {

@@ -1,19 +1,13 @@
 // The optional limits of users on this member. Rates allow a burst of one second.
+
 import { totalBytes } from "../../base/bytes.ts";
 import { errTooManyRequests } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import { methodProperties } from "../../protocol/methods.ts";
+import type { UserLimit } from "../../state/config/clusterConfig.ts";
 import type { MethodTable, StreamCall, StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
 import { noopStreamHandler } from "./call.ts";
 import { StreamWrapper, UnaryWrapper } from "./callWrappers.ts";
-
-/** A missing field means no limit. */
-export interface UserLimit {
-  readonly requestsPerSecond?: number;
-  /** Of requests and their responses. */
-  readonly bytesPerSecond?: number;
-  readonly watchers?: number;
-}
 
 /** A token bucket that may be overdrawn, since the size of a response is known only afterwards. */
 class Allowance {
@@ -48,15 +42,26 @@ interface Account {
 export class UserLimits {
   readonly #clock: Clock;
   readonly #onExceeded: (user: string) => void;
+  /** The file that has the limits, in place of the cluster's settings. */
+  file: string | undefined;
   #accounts = new Map<string, Account>();
+  #limits: ReadonlyMap<string, UserLimit> | undefined;
+  readonly #replicated: (() => ReadonlyMap<string, UserLimit>) | undefined;
 
-  constructor(clock: Clock, onExceeded: (user: string) => void) {
+  /** @param replicated returns the limits of the cluster: the same object until they change. */
+  constructor(
+    clock: Clock,
+    onExceeded: (user: string) => void,
+    replicated?: () => ReadonlyMap<string, UserLimit>,
+  ) {
+    this.#replicated = replicated;
     this.#clock = clock;
     this.#onExceeded = onExceeded;
   }
 
   /** Replaces all limits. They apply to later requests and watchers. */
   set(limits: ReadonlyMap<string, UserLimit>): void {
+    this.#limits = limits;
     this.#accounts = new Map();
     for (const [user, limit] of limits) {
       const requests = new Allowance(limit.requestsPerSecond);
@@ -67,7 +72,7 @@ export class UserLimits {
 
   /** @param count the user's watchers on this member. */
   allowsWatcher(user: string, count: number): boolean {
-    if (count < (this.#accounts.get(user)?.limit.watchers ?? Number.POSITIVE_INFINITY)) return true;
+    if (count < (this.#accountOf(user)?.limit.watchers ?? Number.POSITIVE_INFINITY)) return true;
     this.#onExceeded(user);
     return false;
   }
@@ -95,13 +100,19 @@ export class UserLimits {
     return { unary, stream };
   }
 
+  #accountOf(user: string): Account | undefined {
+    const limits = this.file === undefined ? this.#replicated?.() : undefined;
+    if (limits !== undefined && limits !== this.#limits) this.set(limits);
+    return this.#accounts.get(user);
+  }
+
   #unary(
     user: string,
     method: UnaryMethod,
     isRelease: (message: Uint8Array) => boolean,
   ): UnaryMethod {
     return (call, message) => {
-      const account = this.#accounts.get(user);
+      const account = this.#accountOf(user);
       if (account === undefined || isRelease(message)) return method(call, message);
       if (!this.#admits(user, account)) return call.fail(errTooManyRequests);
       account.bytes.take(message.length);
@@ -111,7 +122,7 @@ export class UserLimits {
 
   #stream(user: string, method: StreamMethod): StreamMethod {
     return (call) => {
-      const account = this.#accounts.get(user);
+      const account = this.#accountOf(user);
       if (account === undefined) return method(call);
       if (this.#admits(user, account)) return new MeteredStream(call, account.bytes).start(method);
       call.fail(errTooManyRequests);

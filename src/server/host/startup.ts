@@ -133,13 +133,15 @@ function openAccessLog({ host, lifecycle }: Start): AccessFile | undefined {
   return file;
 }
 
-function openUserLimits({ host, lifecycle }: Start, { internals }: Member): UserLimits | undefined {
+function openUserLimits({ host, lifecycle }: Start, { internals }: Member): UserLimits {
   const { userLimitsFile } = host.data.settings;
-  if (userLimitsFile === undefined) return undefined;
-  const limits = new UserLimits(systemClock, (user) =>
-    internals.slowedClients.add(userKeyOf(user), "user limit"),
+  const limits = new UserLimits(
+    systemClock,
+    (user) => internals.slowedClients.add(userKeyOf(user), "user limit"),
+    () => internals.applier.config.values.userLimits,
   );
-  lifecycle.onClose(followUserLimits(userLimitsFile, limits, host.log));
+  if (userLimitsFile !== undefined)
+    lifecycle.onClose(followUserLimits(userLimitsFile, limits, host.log));
   return limits;
 }
 

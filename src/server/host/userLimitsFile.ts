@@ -4,7 +4,8 @@ import { errorMessage } from "../../base/builtins.ts";
 import { fileErrorReason } from "../../base/fileError.ts";
 import type { Log } from "../../base/ports.ts";
 import { decodeText } from "../../base/text.ts";
-import type { UserLimit, UserLimits } from "../api/userLimits.ts";
+import type { UserLimit } from "../../state/config/clusterConfig.ts";
+import type { UserLimits } from "../api/userLimits.ts";
 
 const fileBytesMax = 1 << 20;
 const pollMs = 1_000;
@@ -26,6 +27,7 @@ export class UserLimitsError extends Error {
  */
 export function followUserLimits(file: string, limits: UserLimits, log: Log): () => void {
   limits.set(readUserLimits(file));
+  limits.file = file;
   const reload = (): void => {
     try {
       const read = readUserLimits(file);

@@ -33,7 +33,14 @@ export function sharedSettings(
   };
 }
 
-export function writeSettings(text: MetricsText, settings: ServerSettings): void {
+export function writeSettings(
+  text: MetricsText,
+  own: ServerSettings,
+  numbers: MemberNumbers,
+): void {
+  // Where the member has no flag, the setting of the cluster is in force.
+  const quota = { ...own.quota, bytes: numbers.quota.bytes };
+  const settings = { ...own, quota, autoCompaction: numbers.autoCompaction };
   const name = "quorlet_setting_info";
   text.family(name, "gauge", "Settings that should be the same on all members.");
   for (const [flag, value] of Object.entries(sharedSettings(settings)))

@@ -1,5 +1,6 @@
 // The page that Prometheus scrapes: etcd's names where etcd has the same metric, quorlet_ for our
 // own. The member's thread renders it from numbers that are already there.
+
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
@@ -21,6 +22,7 @@ import {
   writeSnapshots,
 } from "./memberFamilies.ts";
 import { readProcess, writeProcess } from "./process.ts";
+import { writeQuotas } from "./quotaFamilies.ts";
 import { writeApply, writeRequests } from "./requestFamilies.ts";
 import { writeRoutes } from "./routeFamilies.ts";
 import { Runtime } from "./runtime.ts";
@@ -78,7 +80,7 @@ export class MetricsPage {
     writeApply(text, numbers);
     writeRequests(text, numbers);
     writeFeatures(text, this.#sources.settings.dataChecks);
-    writeSettings(text, this.#sources.settings);
+    writeSettings(text, this.#sources.settings, numbers);
     writeInstances(text, this.#sources.peerInstances());
     writeLeases(text, numbers);
     writeSnapshots(text, numbers);
@@ -87,6 +89,7 @@ export class MetricsPage {
     writeRecovery(text, numbers);
     if (this.#sources.isDrill)
       text.gauge("quorlet_drill_info", "Present if this member was restored with --drill.", 1);
+    writeQuotas(text, numbers);
     writeLeader(text, numbers);
     writeConstants(text);
     writeHost(text, this.#sources.peerCertFile);

@@ -23,6 +23,9 @@ const commandNames: Readonly<Record<number, string>> = {
   [CommandKind.verifyRestore]: "VerifyRestore",
   [CommandKind.raiseRevision]: "RaiseRevision",
   [CommandKind.raiseLevel]: "RaiseLevel",
+  [CommandKind.setting]: "Setting",
+  [CommandKind.quota]: "Quota",
+  [CommandKind.quotaCounts]: "QuotaCounts",
 } satisfies Record<CommandKind, string>;
 
 /** Two kinds never share a name, which would repeat a series. */

@@ -103,6 +103,12 @@ function checkMaintenanceEnds(cluster: SimCluster): void {
     () => members.every(({ member }) => member?.service.alarms().length === 0),
     () => "an alarm remains active",
   );
+  waitFor(
+    cluster,
+    requestsEndUs,
+    () => cluster.configClient.isSettled,
+    () => "a quota is not counted, or cannot be raised",
+  );
 }
 
 function checkLeasesEnd(cluster: SimCluster): void {

@@ -32,8 +32,8 @@ export function checkUsage(result: ScanResult, history: History): void {
 }
 
 /** Replays the history, starting with the keys that existed at the compacted revision. */
-function countsByKey(
-  { revision, compacted }: ScanResult,
+export function countsByKey(
+  { revision, compacted }: Pick<ScanResult, "revision" | "compacted">,
   history: History,
 ): ReadonlyMap<string, UsageCounts> {
   const counts = new Map<string, UsageCounts>();

@@ -44,6 +44,8 @@ import { type Entry, EntryKind, type Membership } from "../../raft/types.ts";
 import { type Engine, type EngineBatch, Table } from "../../storage/engine.ts";
 import { AuthState } from "../auth/authState.ts";
 import { decodeAuthChange } from "../auth/changes.ts";
+import { ClusterConfig } from "../config/clusterConfig.ts";
+import { plainPutRejection, quotaRejection } from "../config/quotaChecks.ts";
 import { Lessor } from "../lease/lessor.ts";
 import type { HashKind, HashRun } from "../mvcc/hash.ts";
 import type { RangeQuery } from "../mvcc/rangeQuery.ts";
@@ -114,6 +116,8 @@ export class Applier {
   readonly alarms: Alarms;
   /** Users and roles. */
   readonly auth: AuthState;
+  /** Settings, and the quotas of prefixes. */
+  readonly config: ClusterConfig;
   readonly revisionTimes: RevisionTimes;
   /** The state to which the cluster was restored, if it was. */
   readonly restored: RestoredState | undefined;
@@ -138,42 +142,27 @@ export class Applier {
 
   readonly #stageRow: StageRow = (table, key, value) => this.store.stage(table, key, value);
 
-  private constructor(
-    store: Store,
-    parts: {
-      members: Members;
-      lessor: Lessor;
-      alarms: Alarms;
-      auth: AuthState;
-      revisionTimes: RevisionTimes;
-      restored: RestoredState | undefined;
-      downgrade: Downgrade;
-      origins: Origins;
-      gates: Gates;
-      counters: ApplyCounters;
-      times: ApplyTimes | undefined;
-      readBounds: ReadBounds;
-    },
-  ) {
-    const { members, lessor, alarms, auth, origins, gates } = parts;
-    this.#counters = parts.counters;
-    this.#times = parts.times;
-    this.#readBounds = parts.readBounds;
-    this.store = store;
-    this.members = members;
-    this.lessor = lessor;
-    this.alarms = alarms;
-    this.auth = auth;
-    this.revisionTimes = parts.revisionTimes;
-    this.#downgrade = parts.downgrade;
-    this.#permission = new PermissionGate(auth, lessor);
-    this.#origins = origins;
-    this.#historyId = historyIdAmong(origins.all());
-    this.restored = parts.restored;
-    this.#ownGates = gates;
+  private constructor(engine: Engine, options: ApplierOptions) {
+    // Load leases first, since the store attaches keys to them.
+    this.lessor = options.lessor ?? Lessor.load(engine);
+    this.store = Store.open(engine, { leases: this.lessor, ...options });
+    this.members = Members.load(engine);
+    this.alarms = Alarms.load(engine);
+    this.auth = AuthState.load(engine);
+    this.config = new ClusterConfig(engine, this.store);
+    this.revisionTimes = new RevisionTimes(engine, this.store);
+    this.restored = loadRestoredState(engine);
+    this.#downgrade = Downgrade.load(engine);
+    this.#origins = Origins.load(engine, "origin");
+    this.#historyId = historyIdAmong(this.#origins.all());
+    this.#permission = new PermissionGate(this.auth, this.lessor);
+    this.#counters = options.counters ?? new ApplyCounters();
+    this.#times = options.times;
+    this.#readBounds = options.readBounds ?? defaultReadBounds;
+    this.#ownGates = options.gates ?? {};
     this.#renewGates();
-    this.#applied = store.savedApplied.index;
-    this.#appliedTerm = store.savedApplied.term;
+    this.#applied = this.store.savedApplied.index;
+    this.#appliedTerm = this.store.savedApplied.term;
   }
 
   /** Index of the last entry whose changes are visible, and its term. */
@@ -187,30 +176,7 @@ export class Applier {
 
   /** Loads the state of the engine's last batch. */
   static open(engine: Engine, options: ApplierOptions = {}): Applier {
-    // Load leases first, since the store attaches keys to them.
-    const lessor = options.lessor ?? Lessor.load(engine);
-    const store = Store.open(engine, { leases: lessor, ...options });
-    const members = Members.load(engine);
-    const origins = Origins.load(engine, "origin");
-    const alarms = Alarms.load(engine);
-    const auth = AuthState.load(engine);
-    const downgrade = Downgrade.load(engine);
-    const counters = options.counters ?? new ApplyCounters();
-    const { times, gates = {}, readBounds = defaultReadBounds } = options;
-    return new Applier(store, {
-      members,
-      lessor,
-      alarms,
-      auth,
-      revisionTimes: new RevisionTimes(engine, store),
-      restored: loadRestoredState(engine),
-      downgrade,
-      origins,
-      gates,
-      counters,
-      times,
-      readBounds,
-    });
+    return new Applier(engine, options);
   }
 
   /** The last applied batch of this member. */
@@ -342,7 +308,9 @@ export class Applier {
       const rejection = this.#permission.access.writeKey(latin1Of(bytes, from, to));
       if (rejection !== undefined) return rejected(rejection);
     }
-    return putPlain(this.store, this.#plainPut, wanted);
+    const { store } = this;
+    const error = store.quotas.isEmpty ? undefined : plainPutRejection(store, this.#plainPut);
+    return error === undefined ? putPlain(store, this.#plainPut, wanted) : rejected(error);
   }
 
   /** Applies the entry that changed raft's membership to `membership`. */
@@ -366,6 +334,7 @@ export class Applier {
     this.#origins.takeChanged((key, value) => this.store.stage(Table.meta, key, value));
     this.members.takeChanged(this.#stageRow);
     this.revisionTimes.stageChanges(this.#applied);
+    this.config.stageUse();
     const applied = { index: this.#applied, term: this.#appliedTerm };
     return this.store.takeBatch(applied, { hasUsers: this.auth.isUsed });
   }
@@ -453,10 +422,20 @@ export class Applier {
         return this.#completeRestore(decodeRestoreCompletion(body));
       case CommandKind.raiseLevel:
         this.store.raiseFeatureLevel(body[0] ?? 0);
-        return { kind: "done", revision: this.revision };
+        return this.#done(undefined);
+      case CommandKind.setting:
+        return this.#done(this.#permission.access.root() ?? this.config.changeSetting(body));
+      case CommandKind.quota:
+        return this.#done(this.#permission.access.root() ?? this.config.changeQuota(body));
+      case CommandKind.quotaCounts:
+        return this.#done(this.config.applyCounts(body));
       default:
         return rejected(errMalformed(`unknown command ${kind}`));
     }
+  }
+
+  #done(error: EtcdError | undefined): Outcome {
+    return error === undefined ? { kind: "done", revision: this.revision } : rejected(error);
   }
 
   #rejection(command: Command): EtcdError | undefined {
@@ -469,7 +448,8 @@ export class Applier {
     const error =
       this.#rejection({ kind: "put", request }) ??
       leaseRejection(store, request) ??
-      keyRejection(store, request);
+      keyRejection(store, request) ??
+      (store.quotas.isEmpty ? undefined : quotaRejection(store, [request]));
     if (error !== undefined) return rejected(error);
     store.write.begin();
     const result =

@@ -54,6 +54,10 @@ export const CommandKind = {
    * it in the log, so a release that stops here never sees them.
    */
   raiseLevel: 16,
+  /** These three need the feature "settings"; see state/config. */
+  setting: 17,
+  quota: 18,
+  quotaCounts: 19,
 } as const;
 export type CommandKind = (typeof CommandKind)[keyof typeof CommandKind];
 

@@ -1,4 +1,5 @@
 // Reads the layout of etcd's database, which etcdFile.ts describes, from a snapshot or a `db` file.
+
 import { asBuffer } from "../../base/bytes.ts";
 import {
   type BoltEntry,
@@ -7,6 +8,7 @@ import {
   type ByteSource,
 } from "../../storage/bolt/fileReader.ts";
 import { firstAuthRevision } from "../auth/authState.ts";
+import { configBucket, readConfigRow } from "../config/configRows.ts";
 import { revisionBytes, tombstoneMark } from "../mvcc/etcdRow.ts";
 
 export interface EtcdMeta {
@@ -40,6 +42,15 @@ export class EtcdDatabase {
   /** The revision of the last change or compaction. */
   get revision(): number {
     return Math.max(1, this.meta.compacted, this.lastChange()?.revision ?? 0);
+  }
+
+  /** See `ClusterConfig.version`. */
+  get configVersion(): number {
+    for (const { key, value } of this.rows(configBucket)) {
+      const row = readConfigRow(key, value);
+      if (row?.kind === "version") return row.version;
+    }
+    return 0;
   }
 
   lastChange(): EtcdChange | undefined {

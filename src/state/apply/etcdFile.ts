@@ -11,6 +11,7 @@
 //   auth             authEnabled u8, authRevision u64
 //   authRoles        name                                        → authpb.Role
 //   authUsers        name                                        → authpb.User          all big endian
+//   quorlet          see state/config/configRows.ts; only if there are such rows
 
 import { MemberId } from "../../base/brand.ts";
 import { asBuffer, compareBytes } from "../../base/bytes.ts";
@@ -22,6 +23,7 @@ import type { DbFileWriter } from "../../storage/bolt/dbFile.ts";
 import { type PinnedRows, Table, type TableRow } from "../../storage/engine.ts";
 import { readAuthRow } from "../auth/authRows.ts";
 import { firstAuthRevision } from "../auth/authState.ts";
+import { configBucket, isConfigKey } from "../config/configRows.ts";
 import { leaseOfRow } from "../lease/lessor.ts";
 import { EtcdKeyWriter, etcdRevisionOf, etcdValueBytes, etcdValueOf } from "../mvcc/etcdRow.ts";
 import { mainOfKey, subOfKey } from "../mvcc/revision.ts";
@@ -45,6 +47,7 @@ export class EtcdFile {
   readonly #alarms: Gathered = [];
   readonly #users: Gathered = [];
   readonly #roles: Gathered = [];
+  readonly #config: Gathered = [];
   #auth = { isEnabled: false, revision: firstAuthRevision };
   readonly #keys = new EtcdKeyWriter();
   readonly #writer = new Writer();
@@ -72,6 +75,9 @@ export class EtcdFile {
 
   #take({ table, key, value }: TableRow): void {
     switch (table) {
+      case Table.meta:
+        if (isConfigKey(key)) this.#config.push(row(key, value));
+        break;
       case Table.key:
         this.#addRevision(key, value);
         break;
@@ -161,6 +167,7 @@ export class EtcdFile {
     this.#write("alarm", this.#alarms);
     this.#write("authRoles", this.#roles);
     this.#write("authUsers", this.#users);
+    if (this.#config.length > 0) this.#write(configBucket, this.#config);
   }
 
   #write(name: string, rows: Gathered): void {

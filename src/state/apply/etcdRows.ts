@@ -4,6 +4,8 @@
 import { LogIndex, noLease, Term } from "../../base/brand.ts";
 import { compareBytes, copyBytes, emptyBytes, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
+import { features } from "../../base/features.ts";
+import { requireSetting } from "../../protocol/config/settings.ts";
 import { decodeRole, decodeUser } from "../../protocol/proto/authCodec.ts";
 import { AlarmKind } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed, Reader } from "../../protocol/proto/reader.ts";
@@ -12,6 +14,7 @@ import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { type EngineRow, Table, type TableRow } from "../../storage/engine.ts";
 import { roleKey, switchKey, switchRow, userKey } from "../auth/authRows.ts";
 import { firstAuthRevision } from "../auth/authState.ts";
+import { configBucket, readConfigRow } from "../config/configRows.ts";
 import { leaseRow, leaseRowKey } from "../lease/lessor.ts";
 import { revisionKeyBytes, writeKeyOf } from "../mvcc/revision.ts";
 import { RowFlag, StoredHead } from "../mvcc/row.ts";
@@ -60,6 +63,7 @@ export class EtcdRows {
   /** Of the leases and alarms. */
   #leaseAndAlarmDigest = 0;
   #hasCorruptAlarm = false;
+  #featureLevel = 0;
 
   constructor(database: EtcdDatabase, cluster: NewCluster) {
     this.#database = database;
@@ -71,6 +75,11 @@ export class EtcdRows {
   /** Final after the last row. */
   get revision(): number {
     return this.#revision;
+  }
+
+  /** Final after the last row. */
+  get featureLevel(): number {
+    return this.#featureLevel;
   }
 
   /** Final after the last row. */
@@ -118,6 +127,7 @@ export class EtcdRows {
       checkNamed(key, decodeUser(Buffer.from(value)));
       yield { table: Table.auth, key: userKey(utf8Text(key)), value: copyBytes(value) };
     }
+    for (const row of database.rows(configBucket)) yield this.#configRow(row);
     // The members in the file belong to the cluster that it comes from.
     yield* this.#lastRows();
   }
@@ -149,6 +159,21 @@ export class EtcdRows {
       key: revision,
       value: isTombstone ? tombstoneOf(head, main) : stored,
     };
+  }
+
+  /** Only the settings and quotas that still exist decide which releases can run the new cluster. */
+  #configRow({ key, value }: EngineRow): TableRow {
+    const row = readConfigRow(key, value);
+    if (row === undefined) {
+      throw new BoltFileError(
+        `it has the setting ${JSON.stringify(utf8Text(key))}, which needs a later release of Quorlet`,
+      );
+    }
+    if (row.kind !== "version") {
+      const feature = row.kind === "setting" ? requireSetting(row.name).feature : "settings";
+      this.#featureLevel = Math.max(this.#featureLevel, features[feature].level);
+    }
+    return { table: Table.meta, key: copyBytes(key), value: copyBytes(value) };
   }
 
   /** leasepb.Lease: id, TTL and remaining time, in seconds. */
@@ -206,7 +231,7 @@ export class EtcdRows {
         swept: this.#meta.sweptRevision,
         digest: this.#digest | 0,
         hasUsers,
-        featureLevel: 0,
+        featureLevel: this.#featureLevel,
         isAhead: false,
       }),
     };

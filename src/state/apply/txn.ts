@@ -3,7 +3,14 @@
 
 import { Revision } from "../../base/brand.ts";
 import { type EtcdError, errCompacted, errFutureRevision } from "../../base/errors.ts";
-import type { RangeRequest, RequestOp, TxnRequest } from "../../protocol/proto/kv.ts";
+import type {
+  DeleteRangeRequest,
+  PutRequest,
+  RangeRequest,
+  RequestOp,
+  TxnRequest,
+} from "../../protocol/proto/kv.ts";
+import { quotaRejection } from "../config/quotaChecks.ts";
 import { ReadBudget } from "../mvcc/readBudget.ts";
 import { ReadBytes, ResponseBytes } from "../mvcc/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
@@ -48,7 +55,8 @@ export function txn(
   bounds: ReadBounds,
 ): TxnOutcome | RejectedResult | undefined {
   const plan = planOf(store, request, byCompareResults(store, request));
-  const error = putRejection(store, plan) ?? rangeRejection(store, plan);
+  const error =
+    putRejection(store, plan) ?? rangeRejection(store, plan) ?? spaceRejection(store, plan);
   if (error !== undefined) return wanted ? { kind: "rejected", error } : undefined;
   store.write.begin();
   const allowance = wanted ? new ReadBudget(bounds) : undefined;
@@ -95,6 +103,21 @@ function putRejection(store: Store, plan: Plan): EtcdError | undefined {
     if (error !== undefined) return error;
   }
   return undefined;
+}
+
+function spaceRejection(store: Store, plan: Plan): EtcdError | undefined {
+  if (store.quotas.isEmpty) return undefined;
+  const puts: PutRequest[] = [];
+  const deletions: DeleteRangeRequest[] = [];
+  const collect = ({ steps }: Plan): void => {
+    for (const step of steps) {
+      if (step.kind === "txn") collect(step.plan);
+      else if (step.kind === "put") puts.push(step.request);
+      else if (step.kind === "deleteRange") deletions.push(step.request);
+    }
+  };
+  collect(plan);
+  return puts.length === 0 ? undefined : quotaRejection(store, puts, deletions);
 }
 
 function rangeRejection(store: Store, plan: Plan): EtcdError | undefined {

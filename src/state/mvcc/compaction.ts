@@ -47,6 +47,7 @@ export class Compaction {
   /** Raises the floor; reads below it fail from now on. `rejection` must have returned undefined. */
   start(revision: number): void {
     this.#state.compacted = revision;
+    this.#state.quotas.onCompacted();
     this.#state.dirty = true;
   }
 

@@ -6,6 +6,7 @@ import { StoreCounters } from "./counters.ts";
 import { mixBytes, mixInteger, mixWord } from "./digest.ts";
 import type { Index } from "./index.ts";
 import type { LeaseIndex } from "./leases.ts";
+import { PrefixQuotas } from "./prefixQuotas.ts";
 import { RevisionHolds } from "./revisionHolds.ts";
 import type { RowPlace, RowWriter } from "./row.ts";
 import type { Rows } from "./rows.ts";
@@ -73,6 +74,7 @@ export class StoreState {
   readonly leases: LeaseIndex;
   readonly sinks: ChangeSink[] = [];
   readonly counters = new StoreCounters();
+  readonly quotas: PrefixQuotas;
   readonly holds = new RevisionHolds();
   readonly longDeletes: LongDeleteBounds;
   /**
@@ -110,6 +112,7 @@ export class StoreState {
     this.longDeletes = parts.longDeletes;
     this.engine = parts.engine;
     this.index = parts.index;
+    this.quotas = new PrefixQuotas(parts.index);
     this.rows = parts.rows;
     this.writer = parts.writer;
     this.leases = parts.leases;

@@ -17,6 +17,7 @@ import { type VisitRevision, visitHistory } from "./history.ts";
 import { IndexBuilder } from "./indexBuilder.ts";
 import type { HashSeed } from "./keyHash.ts";
 import { type LeaseIndex, noLeases } from "./leases.ts";
+import type { PrefixQuotas } from "./prefixQuotas.ts";
 import { ReadView } from "./readView.ts";
 import { RecentRows } from "./recentRows.ts";
 import { revisionKeyBytes, writeKeyOf } from "./revision.ts";
@@ -66,6 +67,7 @@ export class Store {
   readonly read: ReadView;
   /** The only transaction object: call `begin`, make changes, call `end`. */
   readonly write: WriteTxn;
+  readonly quotas: PrefixQuotas;
   readonly #state: StoreState;
   readonly #compaction: Compaction;
   /** The state in the last complete batch. */
@@ -110,6 +112,7 @@ export class Store {
     this.rows = state.rows;
     this.read = new ReadView(state);
     this.write = new WriteTxn(state);
+    this.quotas = state.quotas;
     this.#compaction = new Compaction(state);
   }
 

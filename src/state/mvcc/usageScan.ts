@@ -12,6 +12,8 @@ import type { StoreState } from "./state.ts";
 export interface UsageBounds extends StepBounds {
   /** The sizes of about this many rows are read together. */
   readonly batchRows?: number;
+  /** Receives each counted row. `isLive`: it is the current value of its key. */
+  readonly onRow?: (keyBytes: number, valueBytes: number, isLive: boolean) => void;
 }
 
 /** With the rows of one more step, a batch has less than 2^19 rows and takes at most 20 MiB. */
@@ -118,7 +120,9 @@ export class UsageScan {
       this.#key = { slot, bytes: key.to - key.from, counts: emptyKeyCounts(key) };
     }
     const { bytes, counts } = this.#key;
-    if (counts.revisions++ === 0 && version > 0) {
+    const isLive = counts.revisions++ === 0 && version > 0;
+    this.#bounds.onRow?.(bytes, valueBytes, isLive);
+    if (isLive) {
       counts.liveBytes = bytes + valueBytes;
       counts.version = version;
     } else counts.historyBytes += bytes + valueBytes;

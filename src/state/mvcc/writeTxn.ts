@@ -63,7 +63,7 @@ export class WriteTxn {
    */
   put(pair: KeyValueSpans, lease: LeaseId): void {
     const state = this.#state;
-    const { index, leases } = state;
+    const { index, leases, quotas } = state;
     const { key, value } = pair;
     const main = this.#revisionAtBegin + 1;
     const sub = this.#nextSubRevision++;
@@ -71,6 +71,7 @@ export class WriteTxn {
     state.counters.puts++;
     state.counters.putBytes += key.to - key.from + value.to - value.from;
     const slot = index.put(key, main, sub);
+    if (!quotas.isEmpty) quotas.onPut(key, value.to - value.from, index.lastPut.version === 1);
     const place = state.writer.put(index.lastPut, pair, lease);
     state.revision = main;
     state.rows.recent.append(main, sub, place);
@@ -181,6 +182,12 @@ export class WriteTxn {
     deleted?.addLong(state, slots, { main, sub });
     this.#nextSubRevision += count;
     const [first, last] = [slots.at(0), slots.at(count - 1)];
+    if (state.quotas.hasAnyBetween(index.key(first), index.key(last))) {
+      for (let at = 0; at < count; at++) {
+        state.countWork();
+        state.quotas.onDelete(index.key(slots.at(at)));
+      }
+    }
     this.#deleted.push({ first: index.text(first), last: index.text(last) });
     state.revision = main;
     const run = new TombstoneRun(slots, main, (slot) => index.key(slot));
@@ -197,6 +204,7 @@ export class WriteTxn {
     deleted?.add(state, slot, { main, sub });
     state.countWork();
     index.tombstone(slot, main, sub);
+    if (!state.quotas.isEmpty) state.quotas.onDelete(index.key(slot));
     const place = state.writer.tombstone(index.key(slot), main);
     state.revision = main;
     state.rows.recent.append(main, sub, place);

@@ -1,4 +1,5 @@
 // The stored bytes below a prefix. Counting reads every row, so it is repeated only on request.
+
 import { useState } from "preact/hooks";
 import { requestUsage } from "../../client/usage.ts";
 import {
@@ -16,6 +17,7 @@ import type { Session } from "../live/session.ts";
 import { shownKey, typed } from "../text/byteText.ts";
 import { numberText, sizeText } from "../text/numbers.ts";
 import { FigureRow, Figures } from "./figures.tsx";
+import { Quotas } from "./quotas.tsx";
 
 const prefixesListed = 100;
 const keysListed = 5;
@@ -69,6 +71,7 @@ export function StoredBytes({
           </p>
         )}
       </Card>
+      {report?.quotas && <Quotas quotas={report.quotas} />}
       {report && (
         <Keys title="Largest keys" keys={report.largestKeys} emptyText="There are no keys." />
       )}

@@ -1,4 +1,5 @@
-// An empty setting, or its default in any spelling, has no effect, whatever its source.
+// An empty setting, or its default in any spelling, has no effect, whatever its source. The exception
+// is that it overrides a setting of the cluster.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
@@ -11,13 +12,30 @@ import { inputForms, type SettingsInput } from "../../support/settings.ts";
 
 const etcdFlags = Object.entries(serverFlags).map(([name, flag]) => ({ name, ...flag }));
 
-function config({ args = [], environment = {}, file }: SettingsInput): ServeConfig {
+function wholeConfig({ args = [], environment = {}, file }: SettingsInput): ServeConfig {
   return serveConfig({
     args: file === undefined ? args : ["--config-file=f", ...args],
     environment,
     readFile: () => Buffer.from(file ?? ""),
   });
 }
+
+function config(input: SettingsInput): ServeConfig {
+  const { settings, ...rest } = wholeConfig(input);
+  return { ...rest, settings: { ...settings, turnedOff: { quota: false, autoCompaction: false } } };
+}
+
+test("a quota or retention of 0 overrides the cluster's setting, and an empty one does not", () => {
+  for (const value of ["0", ""]) {
+    const inputs = inputForms({ "quota-backend-bytes": value, "auto-compaction-retention": value });
+    const isOff = value === "0";
+    for (const input of inputs)
+      assert.deepEqual(wholeConfig(input).settings.turnedOff, {
+        quota: isOff,
+        autoCompaction: isOff,
+      });
+  }
+});
 
 /** The default as people, charts and other programs write it. */
 function spellings({ kind, fallback }: ServerFlag): readonly string[] {

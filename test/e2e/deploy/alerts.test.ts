@@ -72,7 +72,9 @@ function namesReadBy({ expr, annotations }: Rule): {
 }
 
 test("members and backups report each metric and label that the alert rules name", async () => {
-  await using cluster = await Cluster.start();
+  await using cluster = await Cluster.start({
+    prefixQuotas: { "team/": { bytes: "1MB", keys: 1 } },
+  });
   const client = new GatewayClient(cluster.endpoints[0] ?? "");
   const alarm = { action: "ACTIVATE", alarm: "CORRUPT", memberID: "5" };
   assert.equal((await client.post("/v3/maintenance/alarm", alarm)).status, 200);

@@ -2,6 +2,7 @@
 
 import { LogIndex, MemberId, Revision, Term } from "../../../src/base/brand.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
+import type { ConfigView } from "../../../src/member/configView.ts";
 import type { LeaseRequests } from "../../../src/member/leases/leaseRequests.ts";
 import type { ChangeRequest } from "../../../src/member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../../src/member/membership/memberInfo.ts";
@@ -47,6 +48,23 @@ export class FakeMember implements MemberService {
   readonly id = MemberId(0x8000_0000_0000_0002n);
   term = Term(7);
   leader = MemberId(3n);
+
+  readonly config: ConfigView = {
+    replicated: {
+      version: 0,
+      settings: new Map(),
+      values: {
+        retention: undefined,
+        retentionMin: undefined,
+        storageQuota: undefined,
+        userLimits: new Map(),
+      },
+      quotas: () => [],
+    },
+    overrides: [],
+    history: () => ({ historyRevisions: 0, historyMs: 0, earlyCompactions: 0 }),
+    whenCounted: (done) => done(),
+  };
 
   readonly proposed: Proposed[] = [];
   readonly reads: ReadCompletion[] = [];
@@ -141,8 +159,8 @@ export class FakeMember implements MemberService {
     this.proposed.push({ kind, body: Buffer.from(body), completion });
   }
 
-  useFeature(): never {
-    throw new Error("a fake member has no features");
+  useFeature(_feature: string, completion: Completion<void>): void {
+    completion.onResult();
   }
 
   readIndex(completion: ReadCompletion): void {

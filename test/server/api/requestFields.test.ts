@@ -52,6 +52,8 @@ const byType: Readonly<Record<string, Fields>> = {
   AuthUserAddRequest: { name: "new" },
   AlarmRequest: { action: 2 },
   RangeRequest: { sort_order: 1 },
+  ConfigSetRequest: { name: "retention", text: "1h" },
+  QuotaSetRequest: { prefix: key, bytes_max: 1 },
   DowngradeRequest: { version: "3.4" },
   LockRequest: { lease: 1 },
   CampaignRequest: { lease: 1 },
@@ -161,7 +163,8 @@ function effectsOf(path: string, message: Uint8Array, isOverwritten = false): st
   for (const read of member.reads) read.onReady();
   for (const read of member.longReads) read.onReady();
   const { reads, ranges, txns, hashes, changes, transfers } = member;
-  record(call.responses, reads.length, ranges, txns, hashes, changes, transfers);
+  const responses = call.responses.map((one) => (one instanceof Error ? one.message : one));
+  record(responses, reads.length, ranges, txns, hashes, changes, transfers);
   return effects.join("\n");
 }
 

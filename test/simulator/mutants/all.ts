@@ -8,6 +8,7 @@ import { memberMutants } from "./member.ts";
 import { membershipMutants } from "./membership.ts";
 import type { Mutant } from "./mutant.ts";
 import { permissionMutants } from "./permissions.ts";
+import { quotaMutants } from "./quotas.ts";
 import { raftMutants } from "./raft.ts";
 import { recoveryMutants } from "./recovery.ts";
 import { storeMutants } from "./store.ts";
@@ -27,4 +28,5 @@ export const allMutants: readonly Mutant[] = [
   ...timeMutants,
   ...historyIdMutants,
   ...permissionMutants,
+  ...quotaMutants,
 ];

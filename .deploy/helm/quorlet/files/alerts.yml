@@ -76,7 +76,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} will reach its quota in {{ $value | humanizeDuration }}"
-          description: "Writes are rejected at the quota. Delete keys and compact the history, or raise --quota-backend-bytes."
+          description: "Writes are rejected at the quota. Delete keys and compact the history, or raise storage-quota or --quota-backend-bytes."
 
       - alert: QuorletQuotaNearlyUsed
         expr: quorlet_quota_used_bytes / etcd_server_quota_backend_bytes > 0.9
@@ -85,7 +85,19 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota"
-          description: "Writes are rejected at the quota. Delete keys and compact the history, or raise --quota-backend-bytes."
+          description: "Writes are rejected at the quota. Delete keys and compact the history, or raise storage-quota or --quota-backend-bytes."
+
+      # Every member reports the quotas of all prefixes.
+      - alert: QuorletPrefixQuotaNearlyUsed
+        expr: >-
+          max by (job, prefix) (quorlet_prefix_quota_used_bytes / quorlet_prefix_quota_limit_bytes) >= 0.8
+          or max by (job, prefix) (quorlet_prefix_quota_used_keys / quorlet_prefix_quota_limit_keys) >= 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The prefix {{ $labels.prefix }} uses {{ $value | humanizePercentage }} of its quota"
+          description: "Its puts are rejected at the quota. Delete keys and compact the history, or raise the limit with quorlet quota set."
 
       # Every member reports the alarms of the whole cluster.
       - alert: QuorletAlarm

@@ -112,7 +112,7 @@ class Operator {
     assert.match(report, new RegExp(`revision ${header.revision}\\b`));
     assert.match(report, /No problems found/);
     assert.match(report, /survive/);
-    assert.doesNotMatch(report, /--auto-compaction-retention|--quota-backend-bytes/);
+    assert.doesNotMatch(report, /config set/);
   }
 }
 

@@ -1,0 +1,110 @@
+// Checks the cluster's settings and quotas: flags that override them, prefixes that are nearly full,
+// and a retention that the store cannot hold. Without the role root, only readable quotas are checked.
+import { escapeControls } from "../../base/controlCharacters.ts";
+import { settingTable } from "../../protocol/config/settings.ts";
+import { retention } from "../../protocol/config/values.ts";
+import { quotaShare, quotaWarningShare } from "../../protocol/proto/configCodec.ts";
+import {
+  listConfig,
+  listQuotas,
+  type MemberConfig,
+  overridesOf,
+  overridesText,
+  type QuotaList,
+  readAt,
+} from "../clusterConfig.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
+import { durationText } from "../goText.ts";
+import type { CommandText } from "../printedCommand.ts";
+import { nameText } from "../usage/usageText.ts";
+import type { Problem } from "./comparison.ts";
+import type { MemberState } from "./survey.ts";
+
+/** Works without a quorum. */
+export async function policyProblems(
+  cluster: ClusterConnection,
+  members: readonly MemberState[],
+  commandText: CommandText,
+): Promise<readonly Problem[]> {
+  const reachable = members.flatMap(({ id, name, status }) =>
+    status?.url ? [{ name, url: status.url, isLeader: status.leader === id }] : [],
+  );
+  // The leader has the latest state, and it is the member that compacts.
+  const [first] = reachable.sort((a, b) => Number(b.isLeader) - Number(a.isLeader));
+  const quotas = first && (await readAt(cluster, first.url, (one) => listQuotas(one, true)));
+  const configs = await Promise.all(
+    reachable.map(async ({ name, url }) => ({
+      name,
+      config: await readAt(cluster, url, (one) => listConfig(one, true)),
+    })),
+  );
+  return [
+    ...(quotas ? quotaProblems(quotas, commandText) : []),
+    ...overrideProblems(configs),
+    ...retentionProblems(configs),
+  ];
+}
+
+function* quotaProblems(
+  { quotas, warnings }: QuotaList,
+  commandText: CommandText,
+): Generator<Problem> {
+  for (const quota of quotas.filter((one) => quotaShare(one) >= quotaWarningShare)) {
+    const prefix = nameText(quota.prefix);
+    const isOfKeys = quotaShare({ ...quota, bytesMax: 0 }) === quotaShare(quota);
+    yield {
+      problem: `The prefix ${prefix} uses ${Math.floor(100 * quotaShare(quota))}% of its quota of ${isOfKeys ? "keys" : "bytes"}.`,
+      remedy: `"${commandText("du", prefix)}" shows what fills it. Delete keys${isOfKeys ? "" : " and compact the history"}, or raise the limit with quota set.`,
+    };
+  }
+  for (const warning of warnings) {
+    yield {
+      problem: `${warning.replace(/^./, (letter) => letter.toUpperCase())}.`,
+      remedy: "Lower the quotas with quota set, or raise storage-quota with config set.",
+    };
+  }
+}
+
+/** A flag is no problem while the cluster has no such setting. */
+function* overrideProblems(members: readonly MemberConfig[]): Generator<Problem> {
+  const reported = new Set<string>();
+  for (const { name, text, isDefault } of members[0]?.config?.settings ?? []) {
+    const overrides = overridesOf(name, members);
+    const flag = overrides[0]?.flag;
+    if (isDefault || flag === undefined || reported.has(flag)) continue;
+    reported.add(flag);
+    yield {
+      problem: escapeControls(
+        `The setting ${name} is ${text}, but a flag overrides it on ${overridesText(overrides)}.`,
+      ),
+      remedy: `Remove --${flag} there, and restart those members one at a time.`,
+    };
+  }
+}
+
+function* retentionProblems(members: readonly MemberConfig[]): Generator<Problem> {
+  const config = members[0]?.config;
+  if (!config || !members.some((member) => member.config?.earlyCompactions)) return;
+  const { settings, overrides, historyMs, historyRevisions } = config;
+  const { text = "" } =
+    overrides.find(({ flag }) => flag === settingTable.retention.flag) ??
+    settings.find(({ name }) => name === "retention") ??
+    {};
+  const wanted = retention.parse(text);
+  if (wanted === undefined) return;
+  const isByTime = wanted.mode === "periodic";
+  if (
+    isByTime
+      ? historyMs === 0 || historyMs >= wanted.periodMs
+      : historyRevisions >= wanted.revisions
+  )
+    return;
+  const kept = isByTime
+    ? durationText(1_000 * Math.round(historyMs / 1_000))
+    : `${historyRevisions} revisions`;
+  yield {
+    problem: `The retention of ${text} is not met: history was compacted early to fit the storage quota, and only ${kept} of it remain.`,
+    remedy:
+      "Raise storage-quota or lower retention with config set, or limit the prefixes that write most with quota set.",
+  };
+}

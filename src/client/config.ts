@@ -1,0 +1,235 @@
+// Calls for the settings and quotas that a cluster replicates. etcd and releases before 0.7.0 lack them.
+import { base64Of, fromLatin1, toLatin1, utf8Bytes, utf8Text } from "../base/bytes.ts";
+import { requireSetting, type SettingName } from "../protocol/config/settings.ts";
+import { count, off, parseValue, size, type ValueType } from "../protocol/config/values.ts";
+import {
+  configListResponse,
+  configPaths,
+  listRequest,
+  QuotaLimit,
+  type QuotaRequest,
+  type QuotaStatus,
+  quotaPaths,
+  quotaRequest,
+  quotaResponse,
+  type SettingStatus,
+  settingRequest,
+  settingResponse,
+} from "../protocol/proto/configCodec.ts";
+import { Writer } from "../protocol/proto/writer.ts";
+import type { CallOptions, Channel } from "./connection/channel.ts";
+import type { KeyScope } from "./keyScope.ts";
+import { callOptions } from "./options.ts";
+import { type Bytes, toBytes } from "./requests.ts";
+import { parsed } from "./results.ts";
+import { unaryCall } from "./unaryCall.ts";
+import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
+
+export type { SettingName };
+
+export type Setting = {
+  readonly name: string;
+  /** Such as "72h", "2GiB" or "off". */
+  readonly value: string;
+  readonly isDefault: boolean;
+};
+
+export type ConfigWarnings = {
+  /** Why the change may not have the intended effect. */
+  readonly warnings: readonly string[];
+};
+
+/** A limit is a number, or text such as "500MB". "off" removes it, and an omitted one stays as it is. */
+export interface QuotaLimits {
+  readonly bytes?: number | string;
+  readonly keys?: number | string;
+}
+
+export type Quota = {
+  readonly prefix: string;
+  /** The exact prefix, if it is not UTF-8. */
+  readonly prefixBase64?: string;
+  /** Missing if there is no limit. */
+  readonly bytesMax?: number;
+  readonly keysMax?: number;
+  /** `dataBytes` and the overhead of the store. `bytesMax` limits this number. */
+  readonly usedBytes: number;
+  /** Keys and values with their history, as `usage` counts them. */
+  readonly dataBytes: number;
+  readonly keys: number;
+  /** Whether the bytes are still being counted, for a new quota or after a compaction. */
+  readonly isCounting: boolean;
+};
+
+const linearizable = (): Uint8Array => listRequest.encode(new Writer(), { serializable: false });
+
+function send(
+  channel: Channel,
+  name: string,
+  path: string,
+  request: Uint8Array,
+  options: CallOptions | undefined,
+): Promise<Uint8Array> {
+  const isWrite = !path.endsWith("/List");
+  (isWrite ? checkWriteOptions : warnUnknownOptions)(name, options, callOptions);
+  return unaryCall(channel, { path, name, isWrite }, request, options);
+}
+
+/** With authentication, every call needs the role root. */
+export class Config {
+  readonly #channel: Channel;
+
+  /** @internal */
+  constructor(channel: Channel) {
+    this.#channel = channel;
+  }
+
+  /** Lists all settings; the limits of a user only if they are set. */
+  async list(options?: CallOptions): Promise<readonly Setting[]> {
+    const response = await send(
+      this.#channel,
+      "config.list",
+      configPaths.list,
+      linearizable(),
+      options,
+    );
+    return parsed(configListResponse.decode(response)).settings.map(toSetting);
+  }
+
+  /** @throws {RangeError} for an unknown name. */
+  async get(name: SettingName, options?: CallOptions): Promise<string> {
+    const found = (await this.list(options)).find((setting) => setting.name === name);
+    return found?.value ?? requireSetting(name).fallback;
+  }
+
+  /**
+   * After the first change, releases before 0.7.0 can no longer run in the cluster.
+   * @example
+   * await client.config.set("retention", "72h");
+   */
+  set(
+    name: SettingName,
+    value: string | number,
+    options?: CallOptions,
+  ): Promise<Setting & ConfigWarnings> {
+    return this.#change("set", { name, text: `${value}` }, options);
+  }
+
+  /** Restores the default. */
+  unset(name: SettingName, options?: CallOptions): Promise<Setting> {
+    return this.#change("unset", { name, text: "" }, options);
+  }
+
+  async #change(
+    action: "set" | "unset",
+    fields: Pick<SettingStatus, "name" | "text">,
+    options: CallOptions | undefined,
+  ): Promise<Setting & ConfigWarnings> {
+    const request = settingRequest.encode(new Writer(), fields);
+    const response = await send(
+      this.#channel,
+      `config.${action}`,
+      configPaths[action],
+      request,
+      options,
+    );
+    const { setting, warnings } = parsed(settingResponse.decode(response));
+    return { ...toSetting(setting), warnings };
+  }
+}
+
+/** Prefixes are relative to the client's namespace. With authentication, changes need the role root. */
+export class Quotas {
+  readonly #channel: Channel;
+  readonly #namespace: string;
+
+  /** @internal */
+  constructor(channel: Channel, scope: KeyScope) {
+    this.#channel = channel;
+    this.#namespace = toLatin1(scope.key(new Uint8Array()));
+  }
+
+  /** Lists the quotas of the prefixes that the user may read. */
+  async list(options?: CallOptions): Promise<readonly Quota[]> {
+    const response = await send(
+      this.#channel,
+      "quotas.list",
+      quotaPaths.list,
+      linearizable(),
+      options,
+    );
+    return parsed(quotaResponse.decode(response))
+      .quotas.filter(({ prefix }) => prefix.startsWith(this.#namespace))
+      .map((quota) => toQuota(quota, this.#namespace.length));
+  }
+
+  /**
+   * After the first change, releases before 0.7.0 can no longer run in the cluster.
+   * @example
+   * await client.quotas.set("/team-a/", { bytes: "500MB", keys: 100_000 });
+   */
+  async set(prefix: Bytes, limits: QuotaLimits, options?: CallOptions): Promise<ConfigWarnings> {
+    return await this.#change("set", { prefix: this.#whole(prefix), ...limitsOf(limits) }, options);
+  }
+
+  /** Rejects if the prefix has no quota. */
+  async remove(prefix: Bytes, options?: CallOptions): Promise<void> {
+    await this.#change("remove", { ...quotaRequest.zero, prefix: this.#whole(prefix) }, options);
+  }
+
+  #whole(prefix: Bytes): string {
+    return this.#namespace + toLatin1(toBytes(prefix, "prefix"));
+  }
+
+  async #change(
+    action: "set" | "remove",
+    fields: QuotaRequest,
+    options: CallOptions | undefined,
+  ): Promise<ConfigWarnings> {
+    const request = quotaRequest.encode(new Writer(), fields);
+    const response = await send(
+      this.#channel,
+      `quotas.${action}`,
+      quotaPaths[action],
+      request,
+      options,
+    );
+    return { warnings: parsed(quotaResponse.decode(response)).warnings };
+  }
+}
+
+/** @throws {RangeError | TypeError} @internal */
+export function limitsOf(limits: QuotaLimits): Omit<QuotaRequest, "prefix"> {
+  checkWriteOptions("quotas.set", limits, { bytes: true, keys: true });
+  const limitOf = (name: keyof QuotaLimits, type: ValueType<number>): number =>
+    limits[name] === undefined
+      ? QuotaLimit.unchanged
+      : (parseValue(name, type, `${limits[name]}`) ?? QuotaLimit.none);
+  if (limits?.bytes === undefined && limits?.keys === undefined)
+    throw new RangeError(`bytes or keys must be given, as a limit or as "${off}"`);
+  return { bytesMax: limitOf("bytes", size), keysMax: limitOf("keys", count) };
+}
+
+/** @internal */
+export const toSetting = ({ name, text, isDefault }: SettingStatus): Setting => ({
+  name,
+  value: text,
+  isDefault,
+});
+
+/** @param namespaceBytes length of the part that is removed from the prefix. @internal */
+export function toQuota(
+  { prefix: whole, bytesMax, keysMax, ...use }: QuotaStatus,
+  namespaceBytes = 0,
+): Quota {
+  const bytes = fromLatin1(whole.slice(namespaceBytes));
+  const prefix = utf8Text(bytes);
+  const isText = toLatin1(utf8Bytes(prefix)) === toLatin1(bytes);
+  return {
+    prefix,
+    ...(!isText && { prefixBase64: base64Of(bytes, 0, bytes.length) }),
+    ...(bytesMax > 0 && { bytesMax }),
+    ...(keysMax > 0 && { keysMax }),
+    ...use,
+  };
+}

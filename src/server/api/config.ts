@@ -1,0 +1,224 @@
+// The services quorlet.Config and quorlet.Quota, which manage the replicated settings and quotas.
+import { isRangeError } from "../../base/builtins.ts";
+import { copyBytes } from "../../base/bytes.ts";
+import { EtcdError, errLearnerRejects, errMalformed, StatusCode } from "../../base/errors.ts";
+import type { FeatureName } from "../../base/features.ts";
+import { withPrefix } from "../../base/intervals.ts";
+import type { MemberService } from "../../member/service.ts";
+import {
+  normalizeSetting,
+  requireSetting,
+  settingTable,
+  userOfSetting,
+} from "../../protocol/config/settings.ts";
+import { size } from "../../protocol/config/values.ts";
+import {
+  configListResponse,
+  listRequest,
+  QuotaLimit,
+  type QuotaRequest,
+  type QuotaStatus,
+  quotaRequest,
+  quotaResponse,
+  type SettingStatus,
+  settingRequest,
+  settingResponse,
+} from "../../protocol/proto/configCodec.ts";
+import { Malformed } from "../../protocol/proto/reader.ts";
+import type { MessageType } from "../../protocol/proto/schema.ts";
+import type { Writer } from "../../protocol/proto/writer.ts";
+import { CommandKind } from "../../state/apply/command.ts";
+import { errNoLimit, errNoQuota } from "../../state/config/clusterConfig.ts";
+import { prefixText } from "../../state/config/quotaChecks.ts";
+import type { UnaryCall, UnaryMethod } from "./call.ts";
+import { Headers } from "./header.ts";
+
+const prefixBytesMax = 256;
+
+/** The quotas of prefixes that the caller may read completely. */
+export function readableQuotas(member: MemberService): readonly QuotaStatus[] {
+  const guard = member.access.guard();
+  return member.config.replicated.quotas().filter(({ prefix }) => !guard(withPrefix(prefix)));
+}
+
+export class ConfigService {
+  readonly #member: MemberService;
+  readonly #headers: Headers;
+  readonly #writer: Writer;
+  readonly #userLimitsFile: string | undefined;
+
+  constructor(member: MemberService, writer: Writer, userLimitsFile: string | undefined) {
+    this.#member = member;
+    this.#headers = new Headers(member);
+    this.#writer = writer;
+    this.#userLimitsFile = userLimitsFile;
+  }
+
+  readonly list = unary(listRequest, (call, { serializable }) =>
+    this.#read(call, serializable, () => {
+      const { config } = this.#member;
+      const fixed = Object.keys(settingTable).filter((name) => userOfSetting(name) === undefined);
+      const names = [...new Set([...fixed, ...config.replicated.settings.keys()])].sort();
+      const { flag } = settingTable["user.NAME.watchers"];
+      const file = this.#userLimitsFile === undefined ? [] : [{ flag, text: this.#userLimitsFile }];
+      const response = {
+        settings: names.map((name) => this.#statusOf(name)),
+        overrides: [...config.overrides, ...file],
+        ...config.history(),
+      };
+      call.respond(configListResponse.encode(this.#writer, this.#headers.current(), response));
+    }),
+  );
+
+  readonly set = unary(settingRequest, (call, { name, text }) => {
+    const body = this.#encode(settingRequest, { name, text: normalizeSetting(name, text) });
+    this.#withFeature(call, requireSetting(name).feature, () =>
+      this.#propose(call, CommandKind.setting, body, () => this.#respondWithSetting(call, name)),
+    );
+  });
+
+  /** Removing what does not exist must not use the feature, which would prevent a downgrade. */
+  readonly unset = unary(settingRequest, (call, { name }) => {
+    requireSetting(name);
+    const body = this.#encode(settingRequest, { name, text: "" });
+    const respond = (): void => this.#respondWithSetting(call, name);
+    this.#read(call, false, () => {
+      if (!this.#member.config.replicated.settings.has(name)) respond();
+      else this.#propose(call, CommandKind.setting, body, respond);
+    });
+  });
+
+  readonly listQuotas = unary(listRequest, (call, { serializable }) => {
+    const respond = (): void => this.#respondWithQuotas(call, readableQuotas(this.#member));
+    this.#read(call, serializable, () =>
+      serializable ? respond() : this.#member.config.whenCounted(respond),
+    );
+  });
+
+  readonly setQuota = unary(quotaRequest, (call, request) => {
+    checkQuota(request);
+    const { prefix, bytesMax, keysMax } = request;
+    const { config } = this.#member;
+    const body = this.#encode(quotaRequest, request);
+    const respond = (): void => this.#respondWithQuotas(call, this.#quotasOf(prefix), prefix);
+    const propose = (): void =>
+      this.#propose(call, CommandKind.quota, body, () => config.whenCounted(respond));
+    if (Math.max(bytesMax, keysMax) > 0) this.#withFeature(call, "settings", propose);
+    else if (Math.min(bytesMax, keysMax) === QuotaLimit.unchanged) call.fail(errNoLimit);
+    else this.#withQuota(call, prefix, propose);
+  });
+
+  readonly removeQuota = unary(quotaRequest, (call, { prefix }) => {
+    const body = this.#encode(quotaRequest, { ...quotaRequest.zero, prefix });
+    this.#withQuota(call, prefix.slice(0, prefixBytesMax + 1), () =>
+      this.#propose(call, CommandKind.quota, body, () => this.#respondWithQuotas(call, [])),
+    );
+  });
+
+  /** The result outlives the shared writer's buffer. */
+  #encode<T>(type: MessageType<T>, value: T): Uint8Array {
+    return copyBytes(type.encode(this.#writer, value));
+  }
+
+  #read(call: UnaryCall, serializable: boolean, onReady: () => void): void {
+    if (serializable) onReady();
+    else if (this.#member.rejectsClients) call.fail(errLearnerRejects);
+    else this.#member.readIndex({ onReady, onRejected: (error) => call.fail(error) });
+  }
+
+  #withFeature(call: UnaryCall, feature: FeatureName, onResult: () => void): void {
+    this.#member.useFeature(feature, { onResult, onRejected: (error) => call.fail(error) });
+  }
+
+  #withQuota(call: UnaryCall, prefix: string, onFound: () => void): void {
+    this.#read(call, false, () =>
+      this.#quotasOf(prefix).length > 0 ? onFound() : call.fail(errNoQuota(prefix)),
+    );
+  }
+
+  /** Without its call, the command does not wait behind the writes of clients. */
+  #propose(call: UnaryCall, kind: CommandKind, body: Uint8Array, onDone: () => void): void {
+    this.#member.propose(kind, body, {
+      onOutcome: (outcome) => (outcome.kind === "rejected" ? call.fail(outcome.error) : onDone()),
+      onRejected: (error) => call.fail(error),
+    });
+  }
+
+  #quotasOf(prefix: string): readonly QuotaStatus[] {
+    return this.#member.config.replicated.quotas().filter((quota) => quota.prefix === prefix);
+  }
+
+  #statusOf(name: string): SettingStatus {
+    const text = this.#member.config.replicated.settings.get(name);
+    return { name, text: text ?? requireSetting(name).fallback, isDefault: text === undefined };
+  }
+
+  #respondWithSetting(call: UnaryCall, name: string): void {
+    const setting = this.#statusOf(name);
+    const warnings = setting.isDefault ? [] : [...this.#settingWarnings(name)];
+    call.respond(
+      settingResponse.encode(this.#writer, this.#headers.current(), { setting, warnings }),
+    );
+  }
+
+  *#settingWarnings(name: string): Generator<string> {
+    const { auth, config } = this.#member;
+    const { dbQuotaBytes, dbSizeInUseBytes } = this.#member.status();
+    const user = userOfSetting(name);
+    if (user !== undefined && !auth.users.has(user))
+      yield `the user ${JSON.stringify(user)} does not exist`;
+    else if (user !== undefined && !auth.isEnabled)
+      yield "the limits of users apply only while authentication is enabled";
+    if (name === "retention-min" && config.replicated.values.retentionMin && dbQuotaBytes === 0)
+      yield "retention-min has no effect until storage-quota is set";
+    if (name !== "storage-quota") return;
+    if (dbQuotaBytes > 0 && dbSizeInUseBytes >= dbQuotaBytes)
+      yield `the store already uses ${dbSizeInUseBytes} bytes, so writes are rejected`;
+    yield* this.#sumWarnings();
+  }
+
+  *#sumWarnings(): Generator<string> {
+    const { dbQuotaBytes } = this.#member.status();
+    const sum = this.#member.config.replicated.quotas().reduce((all, one) => all + one.bytesMax, 0);
+    if (dbQuotaBytes > 0 && sum > dbQuotaBytes)
+      yield `the quotas of prefixes add up to ${Math.ceil((100 * sum) / dbQuotaBytes)}% of the storage quota of ${size.format(dbQuotaBytes)}, so one prefix can still cause NOSPACE for the others`;
+  }
+
+  /** @param changed the prefix whose quota was set. */
+  #respondWithQuotas(call: UnaryCall, quotas: readonly QuotaStatus[], changed?: string): void {
+    const warnings = this.#member.access.root() === undefined ? [...this.#sumWarnings()] : [];
+    for (const { prefix, usedBytes, bytesMax, keys, keysMax } of quotas) {
+      if (prefix !== changed) continue;
+      if (usedBytes > (bytesMax || usedBytes) || keys > (keysMax || keys))
+        warnings.push(`the prefix ${prefixText(prefix)} already exceeds its quota`);
+    }
+    call.respond(quotaResponse.encode(this.#writer, this.#headers.current(), { quotas, warnings }));
+  }
+}
+
+/** @param handle throws a RangeError for an invalid request, before it has any effect. */
+function unary<T>(
+  type: MessageType<T>,
+  handle: (call: UnaryCall, request: T) => void,
+): UnaryMethod {
+  return (call, message) => {
+    const request = type.decode(message);
+    if (request instanceof Malformed) return call.fail(errMalformed(request.reason));
+    try {
+      handle(call, request);
+    } catch (error) {
+      if (!isRangeError(error)) throw error;
+      call.fail(new EtcdError(StatusCode.invalidArgument, `quorlet: ${error.message}`));
+    }
+  };
+}
+
+/** @throws {RangeError} */
+function checkQuota({ prefix: { length }, bytesMax, keysMax }: QuotaRequest): void {
+  if (length === 0 || length > prefixBytesMax)
+    throw new RangeError(
+      `the prefix of a quota must have 1 to ${prefixBytesMax} bytes, not ${length}`,
+    );
+  const least = Math.min(bytesMax, keysMax);
+  if (least < QuotaLimit.none) throw new RangeError(`a limit must be positive, not ${least}`);
+}

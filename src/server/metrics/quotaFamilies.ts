@@ -1,0 +1,37 @@
+// Metrics of the replicated settings, and of the quotas of prefixes.
+import { fromLatin1 } from "../../base/bytes.ts";
+import type { MemberNumbers } from "../../member/numbers.ts";
+import { keyText } from "../api/accessFields.ts";
+import type { MetricsText } from "./text.ts";
+
+const families = [
+  [
+    "usedBytes",
+    "used_bytes",
+    "Bytes counted against the quota of a prefix, with history and overhead.",
+  ],
+  ["bytesMax", "limit_bytes", "Most bytes of a prefix, if they are limited."],
+  ["keys", "used_keys", "Keys of a prefix that has a quota."],
+  ["keysMax", "limit_keys", "Most keys of a prefix, if they are limited."],
+] as const;
+
+export function writeQuotas(text: MetricsText, numbers: MemberNumbers): void {
+  text.gauge(
+    "quorlet_feature_level",
+    "Highest feature level that the cluster has used. Above 0, it cannot run 0.6.0 or earlier.",
+    numbers.featureLevel,
+  );
+  text.counter(
+    "quorlet_early_compactions_total",
+    "Compactions that this member has started because the store was near its quota.",
+    numbers.counters.earlyCompactions,
+  );
+  const quotas = numbers.prefixQuotas();
+  for (const [field, suffix, help] of families) {
+    const name = `quorlet_prefix_quota_${suffix}`;
+    const known = quotas.filter((quota) => quota[field] > 0 || suffix.startsWith("used"));
+    if (known.length > 0) text.family(name, "gauge", help);
+    for (const quota of known)
+      text.sample(name, [["prefix", keyText(fromLatin1(quota.prefix))]], quota[field]);
+  }
+}

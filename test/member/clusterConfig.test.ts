@@ -1,0 +1,155 @@
+// Replicated settings and quotas on members with a virtual clock.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { MemberId } from "../../src/base/brand.ts";
+import { errNoSpace } from "../../src/base/errors.ts";
+import { silentLog } from "../../src/base/ports.ts";
+import { quotaRequest, settingRequest } from "../../src/protocol/proto/configCodec.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import { CommandKind } from "../../src/state/apply/command.ts";
+import { quotasMax, settingsMax } from "../../src/state/config/clusterConfig.ts";
+import { chargeOf } from "../../src/state/mvcc/prefixQuotas.ts";
+import { LocalCluster, type LocalOptions } from "../support/localCluster.ts";
+import { compact, kindOf, propose, put, type Result, remove } from "./support.ts";
+
+function started(count: number, options: LocalOptions = {}): LocalCluster {
+  const cluster = new LocalCluster(count, 1, { release: "0.7.0", ...options });
+  cluster.tick(40);
+  cluster.leader().service.useFeature("settings", { onResult() {}, onRejected: assert.fail });
+  cluster.tick(1);
+  return cluster;
+}
+
+const setting = (cluster: LocalCluster, name: string, text: string): Result =>
+  propose(
+    cluster.leader(),
+    CommandKind.setting,
+    settingRequest.encode(new Writer(), { name, text }),
+  );
+
+const quota = (cluster: LocalCluster, prefix: string, bytesMax: number): Result =>
+  propose(
+    cluster.leader(),
+    CommandKind.quota,
+    quotaRequest.encode(new Writer(), { prefix, bytesMax, keysMax: 0 }),
+  );
+
+function outcomeOf(cluster: LocalCluster, result: Result): string {
+  cluster.tick(1);
+  return result.outcome?.kind === "rejected" ? result.outcome.error.message : kindOf(result);
+}
+
+const storeOf = (cluster: LocalCluster) => cluster.leader().internals.applier.store;
+
+test("all members have the same use after a count, a compaction, a restart and a snapshot", () => {
+  const cluster = started(3, { compaction: { snapshotEntries: 4, catchUpEntries: 2 } });
+  const leader = cluster.leader();
+  const [restarted = leader.id, lagging = leader.id] = cluster.ids.filter((id) => id !== leader.id);
+  cluster.crash(lagging);
+  for (const key of ["a/1", "a/1", "a/2", "a0", "a"]) outcomeOf(cluster, put(leader, key, "12345"));
+  quota(cluster, "a/", 1_000_000);
+  put(leader, "a/3", "12345");
+  remove(leader, "a/2");
+  const expectUse = (keys: number, dataBytes: number, usedBytes: number): void => {
+    cluster.tick(40);
+    const expected = { prefix: "a/", bytesMax: 1_000_000, keysMax: 0, isCounting: false };
+    for (const { service } of cluster.members.values())
+      assert.deepEqual(service.config.replicated.quotas(), [
+        { ...expected, keys, dataBytes, usedBytes },
+      ]);
+  };
+  expectUse(2, 4 * 8 + 3, 3 * chargeOf(3, 5, true) + chargeOf(3, 5, false));
+  compact(leader, storeOf(cluster).revision);
+  for (let i = 0; i < 20; i++) outcomeOf(cluster, put(leader, "other", ""));
+  cluster.crash(restarted);
+  cluster.start(restarted);
+  cluster.start(lagging);
+  expectUse(2, 2 * 8, 2 * chargeOf(3, 5, true));
+  assert.equal(cluster.member(lagging).internals.numbers().counters.snapshots.received.size, 1);
+});
+
+test("the storage quota can be changed during its alarm, and removing it clears the alarm", () => {
+  const cluster = started(3);
+  const leader = cluster.leader();
+  outcomeOf(cluster, put(leader, "large", Buffer.alloc(10_000)));
+  for (const remedy of ["1MB", ""]) {
+    assert.equal(outcomeOf(cluster, setting(cluster, "storage-quota", "2KiB")), "done");
+    cluster.tick(20);
+    assert.equal(outcomeOf(cluster, put(leader, "k", "v")), errNoSpace.message);
+    assert.equal(outcomeOf(cluster, setting(cluster, "storage-quota", remedy)), "done");
+    cluster.tick(20);
+    assert.deepEqual(leader.service.alarms(), []);
+    assert.equal(outcomeOf(cluster, put(leader, "k", "v")), "put");
+  }
+});
+
+test("retention takes effect without a restart, unless a flag overrides it", () => {
+  for (const autoCompaction of [false, true]) {
+    const cluster = started(1, { turnedOff: { autoCompaction } });
+    for (let i = 0; i < 3; i++) outcomeOf(cluster, put(cluster.leader(), "k", "v"));
+    setting(cluster, "retention", "2s");
+    cluster.tick(15);
+    assert.equal(storeOf(cluster).compactedRevision, -1);
+    cluster.tick(15);
+    assert.equal(storeOf(cluster).compactedRevision, autoCompaction ? -1 : 4);
+  }
+});
+
+test("early compaction keeps the store below its quota, and never removes the minimum", () => {
+  const warnings: string[] = [];
+  const cluster = started(1, {
+    log: { ...silentLog, warn: (message) => void warnings.push(message) },
+  });
+  const leader = cluster.leader();
+  setting(cluster, "storage-quota", "100kB");
+  setting(cluster, "retention-min", "3s");
+  const write = (bytes: number): string => {
+    const outcome = outcomeOf(cluster, put(leader, "k", Buffer.alloc(bytes)));
+    const { revision, compactedRevision } = storeOf(cluster);
+    // There is at most one write in each tick of 100 ms.
+    if (outcome === "put" && bytes === 1_000)
+      assert.ok(compactedRevision <= Math.max(0, revision - 29));
+    return outcome;
+  };
+  for (let i = 0; i < 300; i++) assert.equal(write(1_000), "put");
+  const { earlyCompactions } = leader.service.config.history();
+  assert.ok(earlyCompactions > 2);
+  assert.equal(warnings.filter((text) => text.includes("history early")).length, earlyCompactions);
+  // Three seconds of these writes do not fit.
+  assert.ok(Array.from({ length: 20 }, () => write(10_000)).includes(errNoSpace.message));
+});
+
+test("after a restart, the recorded times decide which history is older than the minimum", () => {
+  const cluster = started(1, { wallStartMs: () => Date.UTC(2026, 0) });
+  const id = MemberId(1n);
+  const write = (): string => outcomeOf(cluster, put(cluster.leader(), "k", Buffer.alloc(10_000)));
+  for (let i = 0; i < 5; i++) write();
+  cluster.tick(700);
+  for (let i = 0; i < 5; i++) write();
+  cluster.crash(id);
+  cluster.start(id);
+  cluster.tick(10);
+  setting(cluster, "storage-quota", "60kB");
+  setting(cluster, "retention-min", "1m");
+  cluster.tick(50);
+  assert.equal(storeOf(cluster).compactedRevision, 6);
+});
+
+test("the numbers of settings and quotas are limited", () => {
+  const cluster = started(1);
+  for (let i = 0; i < settingsMax; i++) setting(cluster, `user.${i}.watchers`, "1");
+  assert.match(
+    outcomeOf(cluster, setting(cluster, "user.x.watchers", "1")),
+    /at most 5000 settings/,
+  );
+  assert.equal(outcomeOf(cluster, setting(cluster, "retention", "1h")), "done");
+  for (let i = 0; i < quotasMax; i++) quota(cluster, `${i}/`, 1);
+  const last = quota(cluster, "x", 1);
+  const { config } = cluster.leader().internals.applier;
+  cluster.leader().turn();
+  assert.equal(config.quotas().length, quotasMax);
+  assert.match(
+    last.outcome?.kind === "rejected" ? last.outcome.error.message : "",
+    /at most 10000 quotas/,
+  );
+});
