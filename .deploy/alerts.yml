@@ -98,6 +98,15 @@ groups:
           summary: "The prefix {{ $labels.prefix }} uses {{ $value | humanizePercentage }} of its quota"
           description: "Its puts are rejected at the quota. Delete keys and compact the history, or raise the limit with quorlet quota set."
 
+      - alert: QuorletIndexNearlyFull
+        expr: quorlet_memory_used_bytes{share="index"} / quorlet_memory_limit_bytes{share="index"} > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The keys of {{ $labels.instance }} use {{ $value | humanizePercentage }} of their share of its memory"
+          description: "Give the member more memory, or delete keys and leases and compact the history."
+
       # Every member reports the alarms of the whole cluster.
       - alert: QuorletAlarm
         expr: max by (job, server_id, alarm_type) (etcd_debugging_server_alarms) == 1

@@ -12,7 +12,7 @@ export interface ByteSpan {
 export const spanOf = (bytes: Uint8Array): ByteSpan => ({ bytes, from: 0, to: bytes.length });
 
 /** Total length of the parts. */
-export function totalBytes(parts: readonly Uint8Array[]): number {
+export function totalBytes(parts: readonly { readonly length: number }[]): number {
   let total = 0;
   for (const part of parts) total += part.length;
   return total;

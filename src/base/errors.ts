@@ -92,6 +92,8 @@ export const errNoSpace = statusError(
   resourceExhausted,
   "etcdserver: mvcc: database space exceeded",
 );
+/** In the errors of `Status`. Writes fail with `errNoSpace`, since clients compare its text. */
+export const reasonIndexFull = "the memory budget has no space for more keys";
 export const errCorrupt = statusError(dataLoss, "etcdserver: corrupt cluster");
 export const errRequestTooLarge = statusError(invalidArgument, "etcdserver: request is too large");
 // Declared as RESOURCE_EXHAUSTED, but etcd returns it as UNKNOWN; clients see code 2.
@@ -202,6 +204,7 @@ export const reasonEmptyRange = "mvcc: watcher range is empty";
 export const reasonDuplicateId = "mvcc: duplicate watch ID provided on the WatchStream";
 /** Not in etcd, which has no such limit. */
 export const reasonTooManyWatchers = "etcdserver: too many watchers";
+export const errTooManyWatchers = statusError(resourceExhausted, reasonTooManyWatchers);
 
 // Locks and elections. etcd returns all errors within these services as UNKNOWN.
 export const errElectionNotLeader = statusError(unknown, "election: not leader");
@@ -347,6 +350,18 @@ const responseTooLarge = "grpc: trying to send message larger than max";
 /** RESOURCE_EXHAUSTED: a response above the send limit; sizes in bytes. */
 export const errResponseTooLarge = (size: number, sizeMax: number): EtcdError =>
   statusError(resourceExhausted, `${responseTooLarge} (${size} vs. ${sizeMax})`);
+/** Not in etcd. */
+export const errEventsTooLarge = (bytesMax: number): EtcdError =>
+  statusError(
+    resourceExhausted,
+    `etcdserver: the events of one revision exceed the ${bytesMax} bytes that the member's memory budget allows`,
+  );
+/** Not in etcd. */
+export const errSortTooLarge = (bytesMax: number): EtcdError =>
+  statusError(
+    resourceExhausted,
+    `etcdserver: sorting this range needs more than the ${bytesMax} bytes that the member's memory budget allows; set a limit, or use the ascending order of keys`,
+  );
 /** Not in grpc-go: too many bytes wait for a client that does not read them. */
 export const errResponseBacklog = statusError(
   resourceExhausted,

@@ -19,3 +19,6 @@ export const unlimitedMemory: MemoryBudget = {
   members: 1,
   heapBytes: Number.POSITIVE_INFINITY,
 };
+
+/** A lower setting is probably meant in another unit. */
+export const configuredBytesMin = 128 << 20;

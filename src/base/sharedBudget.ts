@@ -15,6 +15,11 @@ export interface Account {
   readonly used: number;
   /** @returns false, without counting anything, if a limit is reached and nobody is heavier. */
   take(amount: number): boolean;
+  /**
+   * For a resource whose limit its owner checks.
+   * @returns false if nobody is heavier than this account with `amount` more; else asks them to release it.
+   */
+  reclaimFromOthers(amount: number): boolean;
   release(amount: number): void;
   /** Releases everything. The account must not take more afterwards. */
   close(): void;
@@ -72,9 +77,14 @@ class OpenAccount implements Account {
   take(amount: number): boolean {
     if (this.used + amount > this.#usedMax) return false;
     const totals = this.#totals;
-    if (totals.used + amount > totals.usedMax && !this.#makeSpace(amount)) return false;
+    const lacking = totals.used + amount - totals.usedMax;
+    if (lacking > 0 && !this.#makeSpace(amount, lacking)) return false;
     this.#add(amount);
     return true;
+  }
+
+  reclaimFromOthers(amount: number): boolean {
+    return this.#makeSpace(amount, amount);
   }
 
   release(amount: number): void {
@@ -88,10 +98,10 @@ class OpenAccount implements Account {
       this.#totals.groups.delete(this.#options.group);
   }
 
-  #makeSpace(amount: number): boolean {
+  #makeSpace(amount: number, needed: number): boolean {
     const totals = this.#totals;
     const asked = new Set<OpenAccount>();
-    for (let lacking = totals.used + amount - totals.usedMax; lacking > 0; ) {
+    for (let lacking = needed; lacking > 0; ) {
       const group = heaviest(totals.groups.values(), this.#group.used + amount) ?? this.#group;
       const others = [...group.accounts].filter((account) => !asked.has(account));
       const account = heaviest(others, group === this.#group ? this.used + amount : 0);

@@ -1,5 +1,6 @@
 // The options of `Cluster.start`, their validation, and the public view of a member.
 
+import { configuredBytesMin } from "../base/memoryBudget.ts";
 import type { RequestLimits } from "../base/requestLimits.ts";
 import { requestLimitsOf } from "../base/requestLimits.ts";
 import type { LogFormat, LogLevel } from "../base/system.ts";
@@ -35,8 +36,13 @@ export interface ClusterOptions {
   readonly clientPorts?: readonly number[];
   /** Address to listen on. Default 127.0.0.1. */
   readonly host?: string;
-  /** Most client connections of each member. Default 10,000. */
+  /** Most client connections of each member. Default 10,000, or fewer if memory is short. */
   readonly clientConnectionsMax?: number;
+  /**
+   * The memory that the members divide, at least 128 MiB. Set it to leave memory to the program.
+   * Default: the limit of the container or the machine.
+   */
+  readonly memoryBudgetBytes?: number;
   /** Origins whose web pages may connect, as in `["https://app.example"]`; "*": all. Default: the members' own. */
   readonly cors?: readonly string[];
   /**
@@ -143,6 +149,7 @@ export const clusterOptions: OptionsOf<ClusterOptions> = {
   clientPorts: true,
   host: true,
   clientConnectionsMax: true,
+  memoryBudgetBytes: true,
   cors: true,
   ui: true,
   leaseReads: true,
@@ -200,6 +207,12 @@ export function checkOptions(options: ClusterOptions): void {
   }
   if (options.arbiter && options.members !== undefined && members < 3)
     throw new RangeError(`arbiter requires at least 3 members; received ${members}`);
+  const { memoryBudgetBytes: bytes = 0 } = options;
+  if (bytes !== 0 && !(Number.isInteger(bytes) && bytes >= configuredBytesMin)) {
+    throw new RangeError(
+      `memoryBudgetBytes must be an integer of at least ${configuredBytesMin}; received ${describe(bytes)}`,
+    );
+  }
   if (storeEngineOf(storeEngine) === undefined) {
     throw new RangeError(
       `storeEngine must be one of ${storeEngines.join(", ")}; received ${describe(storeEngine)}`,

@@ -1,6 +1,9 @@
 // The main thread's side of a member thread: starts it, sends messages to it, stops or kills it.
-import { Worker } from "node:worker_threads";
+
+import { type ResourceLimits, Worker } from "node:worker_threads";
 import { isError } from "../base/builtins.ts";
+import type { MemoryBudget } from "../base/memoryBudget.ts";
+import { ampleMemoryBytes } from "../base/memoryLimits.ts";
 import { ThreadGate } from "../base/threadGate.ts";
 import { realTime } from "../client/platform.ts";
 import type { FromMember, MemberThreadData, ToMember } from "../server/host/control.ts";
@@ -33,13 +36,19 @@ export class MemberThread {
     this.#drainMs = handOverMsMax + drainMsMax(data.settings.timing);
     const files = reserveFiles();
     // The running threads include those of other clusters, but not yet all of this one.
-    const members = Math.max(data.localMembers ?? 1, Atomics.load(files.members, 0));
-    const memory = memoryBudgetOf(members, data.settings.memoryBudgetBytes);
+    // A configured budget belongs to one cluster.
+    const {
+      localMembers = 1,
+      settings: { memoryBudgetBytes },
+    } = data;
+    const others = memoryBudgetBytes > 0 ? 0 : Atomics.load(files.members, 0);
+    const memory = memoryBudgetOf(Math.max(localMembers, others), memoryBudgetBytes);
     const settings = { ...data.settings, memory };
     try {
       this.#worker = new Worker(threadFile(import.meta.url), {
         workerData: { ...data, settings, gate: this.#gate.cell, files } satisfies MemberThreadData,
         name: data.name,
+        resourceLimits: threadLimits(memory),
         execArgv: threadFlags(process.execArgv),
         transferList: data.logFeed === undefined ? [] : [data.logFeed.port],
       });
@@ -108,6 +117,12 @@ export class MemberThread {
     await this.#exited;
     realTime.stop(timer);
   }
+}
+
+/** V8 sizes the young generation as if the thread had the container or the machine to itself. */
+function threadLimits({ bytes }: MemoryBudget): ResourceLimits {
+  if (bytes >= ampleMemoryBytes) return {};
+  return { maxYoungGenerationSizeMb: Math.max(12, Math.floor(bytes / 2 ** 26)) };
 }
 
 /**

@@ -109,6 +109,13 @@ export class Admission {
   acceptsEntries(message: Extract<Message, { readonly kind: "append" | "forward" }>): boolean {
     // With a stalled disk, they would only accumulate in memory.
     if (this.stalls.rejectsRequests) return false;
+    // So would the entries of a follower that catches up faster than its store is written.
+    if (
+      this.#context.state.isBacklogFull &&
+      message.kind === "append" &&
+      message.entries.length > 0
+    )
+      return false;
     if (!this.diskSpace.isFull) return true;
     return this.diskSpace.accepts(
       message.kind === "forward" ? message.datas : message.entries.map(({ data }) => data),

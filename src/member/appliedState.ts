@@ -1,15 +1,15 @@
 // A stable handle to the state machine. Installing a snapshot replaces the state machine, so components
 // keep this handle and read `current` when they need it.
 
+import type { MemoryLimits } from "../base/memoryLimits.ts";
 import { Applier, type ApplierOptions } from "../state/apply/applier.ts";
 import { ArrivingState } from "../state/apply/arrivingState.ts";
 import type { HashSeed } from "../state/mvcc/keyHash.ts";
 import type { StoreBackend } from "../storage/storeBackend.ts";
 
-/** Writes are rejected while more applied bytes than this are not written to the store. */
-export const backlogBytesMax = 128 << 20;
-
 type Options = ApplierOptions & {
+  /** Writes are rejected while more applied bytes than this are not written to the store. */
+  readonly limits: Pick<MemoryLimits, "storeBacklogBytes">;
   readonly hashSeed: HashSeed;
   readonly unsortedKeysMax?: number | undefined;
 };
@@ -30,12 +30,12 @@ export class AppliedState {
 
   /** Whether the changes that wait for the store have reached their limit. */
   get isBacklogFull(): boolean {
-    return this.current.unflushedBytes > backlogBytesMax;
+    return this.current.unflushedBytes > this.#options.limits.storeBacklogBytes;
   }
 
   /** Whether clients that write much must wait, so that the limit does not reject everybody. */
   get isBacklogHigh(): boolean {
-    return this.current.unflushedBytes > backlogBytesMax / 2;
+    return this.current.unflushedBytes > this.#options.limits.storeBacklogBytes / 2;
   }
 
   /** Listeners are called in the order in which they were added. */

@@ -13,12 +13,14 @@ import type { Admission } from "./admission.ts";
 import { ClockMonitor } from "./clockMonitor.ts";
 import type { MemberContext } from "./context.ts";
 import { fullTickIntervalMsMax } from "./events.ts";
+import { encodeProbeFrame } from "./leadership/probeFrames.ts";
 import type { MembershipManager } from "./membership/membershipManager.ts";
 import type { ProposalCompletion } from "./service.ts";
 import type { AutoCompaction } from "./settings.ts";
 import { AutoCompactor } from "./store/autoCompactor.ts";
 import { DataChecks } from "./store/dataChecks.ts";
 import { EarlyCompactor } from "./store/earlyCompactor.ts";
+import { MemoryAlarm } from "./store/memoryAlarm.ts";
 import { Quota } from "./store/quota.ts";
 import { QuotaCounter } from "./store/quotaCounter.ts";
 import type { StoreMaintenance } from "./store/storeMaintenance.ts";
@@ -40,6 +42,7 @@ export class AutoMaintenance {
   #followed = { version: 0, kept: "", keptMin: "" };
   readonly quotaCounter: QuotaCounter;
   readonly quota: Quota;
+  readonly memory: MemoryAlarm;
   readonly checks: DataChecks;
   readonly clocks: ClockMonitor;
 
@@ -47,6 +50,8 @@ export class AutoMaintenance {
     this.#context = context;
     this.#parts = parts;
     this.quota = this.#newQuota();
+    this.memory = this.#newMemoryAlarm();
+    parts.store.onWritten(() => this.memory.check());
     this.checks = this.#newDataChecks();
     this.clocks = new ClockMonitor(context);
     this.quotaCounter = new QuotaCounter(context, (body, done) =>
@@ -72,6 +77,7 @@ export class AutoMaintenance {
   /** @returns whether a data check is in progress, a request waits, or a compaction may be due soon. */
   tick(): boolean {
     this.compactor?.tick();
+    this.memory.check();
     this.quota.tick();
     this.clocks.tick();
     this.#earlyCompactor?.check();
@@ -126,8 +132,26 @@ export class AutoMaintenance {
       storeBytes: () => backend.engine.size().inUseBytes,
       unflushedBytes: () => state.current.unflushedBytes,
       raised: () => state.current.alarms.list(kind).map(({ memberId }) => MemberId(memberId)),
+      isHeld: () => this.memory.isFull,
       isOrphaned: (member) => raft.role === "leader" && state.current.members.isRemoved(member),
       setAlarm: ({ member, isOn }, done) => this.#setAlarm({ member, kind, isOn }, done),
+    });
+  }
+
+  #newMemoryAlarm(): MemoryAlarm {
+    const { identity, limits, ports, raft, state } = this.#context;
+    const [self, kind] = [identity.id, AlarmKind.noSpace];
+    return new MemoryAlarm({
+      self,
+      clock: ports.clock,
+      log: ports.log,
+      bytesMax: () => limits.indexBytes,
+      state: () => state.current,
+      voters: () => raft.membership.voters,
+      report: (to) => ports.link.send(to, encodeProbeFrame({ type: "indexFull" })),
+      isRaised: () => state.current.alarms.list(kind).some(({ memberId }) => memberId === self),
+      raise: (done) => this.#setAlarm({ member: self, kind, isOn: true }, done),
+      onRecovered: () => this.quota.onReleased(),
     });
   }
 

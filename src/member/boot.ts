@@ -1,9 +1,12 @@
 // Builds a member from the data on its disk: first the state machine, then raft.
 
 import { type MemberId, Term } from "../base/brand.ts";
+import { type MemoryLimits, memoryLimitsOf } from "../base/memoryLimits.ts";
 import { RateLimitedLog } from "../base/rateLimitedLog.ts";
+import { messageBytesMax } from "../base/requestLimits.ts";
 import { RaftNode } from "../raft/node.ts";
 import type { Applier } from "../state/apply/applier.ts";
+import { defaultReadBounds } from "../state/apply/readBounds.ts";
 import type { IndexBuilder } from "../state/mvcc/indexBuilder.ts";
 import { drawHashSeed } from "../state/mvcc/keyHash.ts";
 import { LogFault, type RaftLog } from "../storage/wal/log.ts";
@@ -25,9 +28,6 @@ type MemberConfig = Pick<MemberContext, "identity" | "settings">;
 const appendBytesMax = 1 << 20;
 /** Most unacknowledged appends to one peer. */
 const inflightAppendsMax = 256;
-const inflightBytesMax = 32 << 20;
-/** Most bytes that a leader has proposed and not committed yet. */
-const uncommittedBytesMax = 64 << 20;
 
 /**
  * Builds a member on an opened log and engine. Its first turns apply the committed entries.
@@ -45,12 +45,18 @@ export function bootMember(
   const { ports } = turns;
   const { recentBytesMax, readBounds, longDeletes, keysPerIndexChunk, stepRows } =
     settings.thresholds;
+  const limits = limitsOf(settings);
   const counters = new MemberCounters(settings.slowMs.request);
   const times = new RequestTimes(ports, counters, settings.slowMs.apply);
   const state = new AppliedState(ports.backend, {
     builder,
-    recentBytesMax,
-    readBounds,
+    limits,
+    recentBytesMax: recentBytesMax ?? limits.recentRowBytes,
+    readBounds: {
+      ...(readBounds ?? defaultReadBounds),
+      keptBytesMax: limits.keptResponseBytes,
+      sortBytesMax: limits.sortBytes,
+    },
     longDeletes,
     keysPerIndexChunk,
     unsortedKeysMax: settings.thresholds.unsortedKeysMax,
@@ -78,6 +84,7 @@ export function bootMember(
   return new Member({
     ...config,
     effective: new EffectiveSettings(settings, state),
+    limits,
     ports,
     turns,
     raft,
@@ -91,6 +98,15 @@ export function bootMember(
   });
 }
 
+function limitsOf({ memory, requests, thresholds }: MemberConfig["settings"]): MemoryLimits {
+  const limits = memoryLimitsOf(memory);
+  // A few writes of the largest size must not make a small member reject all others.
+  const largeWritesBytes = limits.isAmple ? 0 : 4 * messageBytesMax(requests);
+  const storeBacklogBytes = Math.max(limits.storeBacklogBytes, largeWritesBytes);
+  const replaced = Object.getOwnPropertyDescriptors(thresholds.memoryLimits ?? {});
+  return Object.defineProperties({ ...limits, storeBacklogBytes }, replaced);
+}
+
 function bootRaft(
   { identity, settings }: MemberConfig,
   ports: MemberPorts,
@@ -98,6 +114,7 @@ function bootRaft(
 ): RaftNode {
   const { raftLog, random, wallClock } = ports;
   const { applied, members } = state.current;
+  const limits = limitsOf(settings);
   return new RaftNode(
     {
       id: identity.id,
@@ -105,8 +122,8 @@ function bootRaft(
       heartbeatTicks: settings.timing.heartbeatTicks,
       maxAppendBytes: settings.thresholds.appendBytesMax ?? appendBytesMax,
       inflightMax: inflightAppendsMax,
-      inflightBytesMax,
-      uncommittedBytesMax,
+      inflightBytesMax: limits.inflightBytes,
+      uncommittedBytesMax: limits.uncommittedBytes,
       preVote: settings.preVote,
       checkQuorum: true,
       isArbiter: settings.placement.arbiter,

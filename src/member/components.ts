@@ -1,7 +1,6 @@
 // Creates the components of a member. Each one depends only on those that are created before it.
 
 import { Admission } from "./admission.ts";
-import { backlogBytesMax } from "./appliedState.ts";
 import { AutoMaintenance } from "./autoMaintenance.ts";
 import type { MemberContext } from "./context.ts";
 import { readRetryMs } from "./counters.ts";
@@ -19,11 +18,9 @@ import { Pump, type PumpHooks } from "./turn/pump.ts";
 import { Reads } from "./turn/reads.ts";
 import { Rounds } from "./turn/rounds.ts";
 import { deferMsMax } from "./turn/writeSeries.ts";
+import { defaultWindowBounds } from "./turn/writeWindow.ts";
 import { WatchDelivery } from "./watchDelivery.ts";
 import { mustWaitForStore, rejectsWrite } from "./writeChecks.ts";
-
-/** Writes slow down when this much waits behind the rows of a long deletion. */
-const congestedBytesMin = backlogBytesMax / 4;
 
 export interface Components extends MemberContext {
   /** Commands of this member's clients that wait for their outcome. */
@@ -105,7 +102,7 @@ function createPending(
   context: MemberContext,
   checks: Pick<PendingOptions, "mustWait" | "rejects">,
 ): Pending {
-  const { identity, settings, raft, counters, times, rateLimitedLog } = context;
+  const { identity, settings, limits, raft, counters, times, rateLimitedLog } = context;
   const { timing } = settings;
   return new Pending({
     self: identity.id,
@@ -113,7 +110,11 @@ function createPending(
     waitTicksMax: requestTicksMax(timing),
     resendTicksMin: 2 * timing.electionTicks,
     tickMs: timing.tickMs,
-    window: settings.thresholds.writeWindow,
+    window: settings.thresholds.writeWindow ?? {
+      costMin: Math.min(defaultWindowBounds.costMin, limits.writeWindowBytes),
+      costMax: limits.writeWindowBytes,
+    },
+    queuedBytesMax: limits.queuedWriteBytes,
     memberCount: () => raft.membership.voters.length + raft.membership.learners.length,
     ...checks,
     times,
@@ -125,11 +126,12 @@ function createPending(
 }
 
 function createReads(context: MemberContext): Reads {
-  const { identity, settings, ports, raft, fetches, times } = context;
+  const { identity, settings, limits, ports, raft, fetches, times } = context;
   const { timing } = settings;
   return new Reads({
     incarnation: identity.incarnation,
     waitTicksMax: requestTicksMax(timing),
+    readsMax: limits.waitingRequests,
     retryTicks: Math.ceil(readRetryMs / timing.tickMs),
     nowMs: () => times.nowMs(),
     requestReadIndex: (requestId) => raft.readIndex(requestId),
@@ -139,7 +141,9 @@ function createReads(context: MemberContext): Reads {
 }
 
 function createRounds(context: MemberContext, pending: Pending): Rounds {
-  const { settings, ports, turns, raft, state } = context;
+  const { settings, limits, ports, turns, raft, state } = context;
+  // Writes slow down when this much waits behind the rows of a long deletion.
+  const congestedBytesMin = limits.storeBacklogBytes / 4;
   const { congestedBytes = congestedBytesMin, deferMs = deferMsMax } = settings.thresholds;
   return new Rounds({
     raft,

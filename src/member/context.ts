@@ -2,6 +2,7 @@
 // outside, its Raft node and its applied state.
 
 import type { LeaseId, MemberId } from "../base/brand.ts";
+import type { MemoryLimits } from "../base/memoryLimits.ts";
 import type { Clock, Log, OnProgress, Random } from "../base/ports.ts";
 import type { RateLimitedLog } from "../base/rateLimitedLog.ts";
 import type { RaftNode } from "../raft/node.ts";
@@ -30,6 +31,8 @@ export interface MemberContext {
   readonly settings: MemberSettings;
   /** Read the quota and the retention here, since the cluster may set them. */
   readonly effective: EffectiveSettings;
+  /** The shares of `settings.memory`. */
+  readonly limits: MemoryLimits;
   readonly ports: MemberPorts;
   readonly turns: TurnRequests;
   readonly raft: RaftNode;

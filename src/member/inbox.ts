@@ -1,6 +1,8 @@
 // Passes each frame from a peer to the component that handles its kind.
+
 import type { MemberId } from "../base/brand.ts";
 import type { Components } from "./components.ts";
+import { isIndexFullFrame } from "./leadership/probeFrames.ts";
 import { decodeFrame, FrameKind, frameKind } from "./peer/frame.ts";
 
 /** Requests a turn if the frame leaves work. */
@@ -22,7 +24,8 @@ export function dispatchFrame(components: Components, from: MemberId, bytes: Uin
       if (!leases.onFrame(from, bytes)) counters.onBadFrame(from);
       break;
     case FrameKind.probe:
-      if (!monitor.onFrame(from, bytes)) counters.onBadFrame(from);
+      if (isIndexFullFrame(bytes)) maintenance.memory.onReport(from);
+      else if (!monitor.onFrame(from, bytes)) counters.onBadFrame(from);
       break;
     default:
       dispatchMessages(components, from, bytes);

@@ -1,6 +1,7 @@
 // The values of a member from which its metrics are written.
 
 import type { MemberId } from "../base/brand.ts";
+import type { MemoryLimits } from "../base/memoryLimits.ts";
 import type { QuotaStatus } from "../protocol/proto/configCodec.ts";
 import type { RecoveryMethod } from "../state/apply/historyId.ts";
 import type { Rows } from "../state/mvcc/rows.ts";
@@ -41,6 +42,12 @@ export interface MemberNumbers {
   readonly authRevision: number;
   readonly recoveryMethod: RecoveryMethod | undefined;
   readonly keys: number;
+  /** The memory in use, by the name of its limit. */
+  readonly memory: Pick<
+    MemoryLimits,
+    "indexBytes" | "watcherBytes" | "queuedWriteBytes" | "storeBacklogBytes"
+  >;
+  readonly memoryLimits: MemoryLimits;
   readonly compactedRevision: number;
   /** Applied bytes that are not written to the store yet. */
   readonly unflushedBytes: number;
@@ -90,6 +97,13 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
     authRevision: applier.auth.revision,
     recoveryMethod: applier.recoveryMethod,
     keys: applier.store.liveKeyCount,
+    memory: {
+      indexBytes: maintenance.memory.usedBytes,
+      watcherBytes: hub.bytes,
+      queuedWriteBytes: pending.queuedBytes,
+      storeBacklogBytes: applier.unflushedBytes,
+    },
+    memoryLimits: components.limits,
     compactedRevision: applier.store.compactedRevision,
     unflushedBytes: applier.unflushedBytes,
     coldReads: applier.store.rows.coldNumbers,

@@ -3,6 +3,7 @@
 import type { MemberId, Term } from "../base/brand.ts";
 import { errDefragmentFailed, errStopped } from "../base/errors.ts";
 import type { FeatureName } from "../base/features.ts";
+import type { MemoryLimits } from "../base/memoryLimits.ts";
 import type { AlarmRecord } from "../state/apply/alarms.ts";
 import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
 import { CommandKind } from "../state/apply/command.ts";
@@ -32,6 +33,7 @@ import { rejectsWrite } from "./writeChecks.ts";
 export class RequestService implements MemberService {
   readonly clusterId: bigint;
   readonly id: MemberId;
+  readonly limits: MemoryLimits;
   readonly times: ReadTimes;
   readonly leases: LeaseRequests;
   readonly downloads: DownloadRequests;
@@ -48,6 +50,7 @@ export class RequestService implements MemberService {
     this.#components = components;
     this.clusterId = identity.clusterId;
     this.id = identity.id;
+    this.limits = components.limits;
     this.times = times;
     this.leases = leases;
     this.config = configViewOf(components);
@@ -168,6 +171,7 @@ export class RequestService implements MemberService {
       isLearner: membership.directory.isLearner,
       isRepairing: raft.isRepairing,
       isDiskFull: this.#components.admission.diskSpace.isFull,
+      isOutOfMemory: this.#components.maintenance.memory.isAlarmed,
       hasLostStore: this.#components.hasLostStore,
     };
   }

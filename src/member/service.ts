@@ -4,6 +4,7 @@
 import type { LogIndex, MemberId, Revision, Term } from "../base/brand.ts";
 import type { EtcdError } from "../base/errors.ts";
 import type { FeatureName } from "../base/features.ts";
+import type { MemoryLimits } from "../base/memoryLimits.ts";
 import type { RangeRequest, TxnRequest } from "../protocol/proto/kv.ts";
 import type { RaftRole } from "../raft/types.ts";
 import type { AlarmRecord } from "../state/apply/alarms.ts";
@@ -87,6 +88,8 @@ export interface MemberStatus {
   /** During a repair: whether the store caused it, and not the log. */
   readonly hasLostStore?: boolean;
   readonly isDiskFull?: boolean;
+  /** Whether its NOSPACE alarm is active, and its index of keys has no memory left. */
+  readonly isOutOfMemory?: boolean;
 }
 
 /** Synchronous local reads of the applied state. */
@@ -142,6 +145,7 @@ export interface ReadTimes {
 }
 
 export interface MemberService {
+  readonly limits: MemoryLimits;
   readonly clusterId: bigint;
   readonly id: MemberId;
   /** The current term, for the headers of responses. */

@@ -1,6 +1,7 @@
 // The settings of a member and their defaults. They are resolved once, before the member starts.
 
 import { type MemoryBudget, unlimitedMemory } from "../base/memoryBudget.ts";
+import type { MemoryLimits } from "../base/memoryLimits.ts";
 import { defaultRequestLimits, type RequestLimits } from "../base/requestLimits.ts";
 import { type Overrides, withDefaults } from "../base/withDefaults.ts";
 import type { ReadBounds } from "../state/apply/readBounds.ts";
@@ -156,6 +157,8 @@ export interface Thresholds {
   /** Limits of the reads in one turn. */
   readonly readBounds?: ReadBounds;
   readonly longDeletes?: LongDeleteBounds;
+  /** Replaces some shares of the memory budget. Those of the index and the backlog may be getters. */
+  readonly memoryLimits?: Partial<MemoryLimits>;
   /** Most data in one append to a peer. */
   readonly appendBytesMax?: number;
   /** The revision to which a restored cluster is raised at a Unix time. */

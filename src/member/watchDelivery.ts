@@ -23,7 +23,7 @@ export class WatchDelivery {
   #checkedAuthChangeCount = 0;
 
   constructor(context: MemberContext, localClients: LocalClients) {
-    const { settings, ports, state, scheduler } = context;
+    const { settings, limits, ports, state, scheduler } = context;
     const { tickMs } = settings.timing;
     this.#context = context;
     this.#localClients = localClients;
@@ -37,6 +37,8 @@ export class WatchDelivery {
       progressTicks: Math.max(1, Math.round(settings.watchProgressMs / tickMs)),
       stalledTicksMax: watchStallMsMax / tickMs,
       fragmentBytesMax: messageBytesMax(settings.requests),
+      revisionBytesMax: limits.bufferedResponseBytes,
+      limits: { bytesMax: limits.watcherBytes },
       ...settings.thresholds.watch,
     });
     this.hub.beforeSending = () => this.#reauthorize();

@@ -24,6 +24,7 @@ import { type Outcome, type RangeOutcome, unreadOf } from "../state/apply/outcom
 import type { CheckerSet } from "./checkerSet.ts";
 import { override } from "./doubles.ts";
 import type { Features } from "./features.ts";
+import { mayRunOutOfSpace } from "./features.ts";
 import { callHandler, rejectRead } from "./handlerCall.ts";
 import {
   describeOperation,
@@ -104,10 +105,14 @@ export class Call {
     }
     const form = this.#readForm;
     if (form !== "range") this.#parts.sites.count(`read.${form}`);
-    const read = new StepwiseRead(readForms[form](service, this.op), this.at.coverage, {
-      onResult: (result) => this.#onRead(result),
-      onRejected: (error) => this.#onRejected(error),
-    });
+    const read = new StepwiseRead(
+      readForms[form](service, this.op, this.#parts.sites),
+      this.at.coverage,
+      {
+        onResult: (result) => this.#onRead(result),
+        onRejected: (error) => this.#onRejected(error),
+      },
+    );
     read.call = call;
     // A third of the long reads use the queue of moderate ones.
     if (this.op.id % 6 < 2) read.keysToVisit = 1;
@@ -222,11 +227,16 @@ export class Call {
       this.#readForm === "stream" &&
       ((error === errCompacted && this.#revisionMin < this.#parts.compacted()) ||
         (error === errLeaderChanged && this.at.applier !== this.#applier));
+    // Rows that are read a second time must come from the same store.
+    const isReplaced =
+      this.#parts.features.memoryBytes > 0 &&
+      error === errLeaderChanged &&
+      this.at.applier !== this.#applier;
     // During log repair, historical reads are rejected too.
     const isRepairing =
       error === errNoLeader && this.at.member?.service.status().isRepairing === true;
     check(
-      isCompacted || isStreamEnded || isRepairing,
+      isCompacted || isStreamEnded || isReplaced || isRepairing,
       name,
       () => `${describeOperation(this.op)} is rejected: ${error.message}`,
     );
@@ -269,7 +279,7 @@ export class Call {
         (error === errCompacted || error === errFutureRevision)) ||
       // It was proposed before authentication was enabled, and applied afterwards.
       (error === errUserEmpty && this.#parts.features.userClients > 0) ||
-      (error === errNoSpace && this.#parts.features.quotaBytes > 0);
+      (error === errNoSpace && mayRunOutOfSpace(this.#parts.features));
     check(isExpected, name, () => `${describeOperation(this.op)} is rejected: ${error.message}`);
   }
 

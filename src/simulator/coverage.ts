@@ -1,7 +1,9 @@
 // Coverage marks: rare states, and pairs of activities that were in progress on one member at once.
+
 import { AlarmKind } from "../protocol/proto/maintenanceCodec.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import type { WatchHub } from "../state/watch/hub.ts";
+import { backlogShare } from "./features.ts";
 import type { World } from "./world.ts";
 
 /** In the order of their bits. */
@@ -38,6 +40,8 @@ export const coverageMarks: readonly string[] = [
   "index.split",
   "loneClient.distant",
   "loneClient.slowDisk",
+  "memory.alarm",
+  "memory.backlogFull",
   "permission.granted",
   "permission.denied",
   "permission.watchCancelled",
@@ -47,6 +51,7 @@ export const coverageMarks: readonly string[] = [
   "read.fetched",
   "read.fetchedCompares",
   "read.fetchedRun",
+  "read.twice",
   "read.waited",
   "read.txn",
   "read.stream",
@@ -63,6 +68,7 @@ export const coverageMarks: readonly string[] = [
   "usage.verified",
   "watch.deferredProgress",
   "watch.fragment",
+  "watch.postponed",
   "watch.turnAwaited",
   "write.responseLost",
   "write.throttled",
@@ -92,11 +98,14 @@ export class Coverage {
 
   afterTurn({ store, alarms }: Applier, hub: WatchHub): void {
     const { sites, config, queue } = this.#world;
-    const { quotaBytes, chunkKeys, congestedBytes } = config.features;
+    const { quotaBytes, indexBytes, memoryBytes, chunkKeys, congestedBytes } = config.features;
     const { download, defragment, read } = this.open;
     const isFull = quotaBytes > 0 && alarms.list(AlarmKind.noSpace).length > 0;
     if (this.#wasFull && !isFull && queue.nowUs < config.faultsUs) sites.count("quota.recovered");
     this.#wasFull = isFull;
+    if (indexBytes > 0 && quotaBytes === 0 && alarms.isOutOfSpace) sites.count("memory.alarm");
+    if (memoryBytes > 0 && store.pendingBytes > backlogShare * memoryBytes)
+      sites.count("memory.backlogFull");
     if (chunkKeys > 0 && this.#keyCount !== undefined) {
       if (this.#keyCount <= chunkKeys && store.keyCount > chunkKeys) sites.count("index.split");
       this.#keyCount = store.keyCount;

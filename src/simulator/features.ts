@@ -1,6 +1,9 @@
 // Swarm testing: each seed enables a random subset of the features and shrinks some thresholds, so
 // that small data takes the paths of large data.
+
 import type { MemberId } from "../base/brand.ts";
+import { unlimitedMemory } from "../base/memoryBudget.ts";
+import { fullMemoryLimits } from "../base/memoryLimits.ts";
 import type { Prng } from "../base/prng.ts";
 import type { Overrides } from "../base/withDefaults.ts";
 import type { MemberSettings, QuotaSettings, Thresholds } from "../member/settings.ts";
@@ -62,6 +65,10 @@ const choices = {
   restoreBump: [0, 0, 20],
   /** Mean time between changes of settings and quotas. The storage quota is then a setting too. */
   configUs: [150_000, 800_000],
+  /** A memory budget so small that the workload reaches its shares. */
+  memoryBytes: [0, 0, 256 << 10, 1 << 20],
+  /** The limit of the index of member 1. That of each further member is a little higher. */
+  indexBytes: [0, 700, 2_000],
 } as const;
 
 export type Features = Readonly<Record<keyof typeof choices, number>>;
@@ -84,16 +91,49 @@ export function drawFeatures(random: Prng): Features {
   );
 }
 
+export const mayRunOutOfSpace = ({ quotaBytes, indexBytes }: Features): boolean =>
+  quotaBytes > 0 || indexBytes > 0;
+
 /** @param hasFaults the quota is raised when the faults end, so that the final checks can write. */
 export function quotaOf(
-  { quotaBytes, configUs }: Features,
+  { quotaBytes, configUs, indexBytes }: Features,
   hasFaults: () => boolean,
 ): QuotaSettings {
   return {
     get bytes() {
-      if (quotaBytes === 0) return Number.POSITIVE_INFINITY;
+      // With a quota, a member also ends an alarm whose cause it has forgotten in a crash.
+      if (quotaBytes === 0) return indexBytes > 0 ? 2 ** 30 : Number.POSITIVE_INFINITY;
       if (!hasFaults()) return 2 ** 30;
       return configUs > 0 ? Number.POSITIVE_INFINITY : quotaBytes;
+    },
+  };
+}
+
+export const backlogShare = 1 / 128;
+
+/** Like the quota, the limits of the index and the backlog are raised when the faults end. */
+export function memoryOf(
+  { memoryBytes, indexBytes }: Features,
+  id: number,
+  hasFaults: () => boolean,
+): Pick<MemberSettings, "memory" | "thresholds"> {
+  const unlimited = Number.POSITIVE_INFINITY;
+  const { storeBacklogBytes, watcherBytes, bufferedResponseBytes, sortBytes, waitingRequests } =
+    fullMemoryLimits;
+  return {
+    memory: { ...unlimitedMemory, bytes: memoryBytes || unlimited },
+    thresholds: {
+      memoryLimits: {
+        get indexBytes() {
+          return indexBytes > 0 && hasFaults() ? indexBytes + 50 * (id - 1) : unlimited;
+        },
+        get storeBacklogBytes() {
+          return memoryBytes > 0 && hasFaults() ? backlogShare * memoryBytes : storeBacklogBytes;
+        },
+        keptResponseBytes: memoryBytes > 0 ? 60 : unlimited,
+        // The checkers do not expect the rejections of these limits.
+        ...{ watcherBytes, bufferedResponseBytes, sortBytes, waitingRequests },
+      },
     },
   };
 }

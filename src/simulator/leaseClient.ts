@@ -8,6 +8,7 @@ import { encodeLeaseIdRequest } from "../protocol/proto/leaseCodec.ts";
 import { CommandKind } from "../state/apply/command.ts";
 import type { Outcome } from "../state/apply/outcome.ts";
 import type { HeldLease, LeaseChecker } from "./checkers/leases.ts";
+import { mayRunOutOfSpace } from "./features.ts";
 import { Leaseholder } from "./leaseholder.ts";
 import { putRequest } from "./requests.ts";
 import type { SimMember } from "./simMember.ts";
@@ -150,8 +151,11 @@ export class LeaseClient {
 
   /** The quota was reached, or authentication was enabled after the request was proposed. */
   #isExpected(error: EtcdError): boolean {
-    const { quotaBytes, userClients } = this.#world.config.features;
-    return (error === errNoSpace && quotaBytes > 0) || (error === errUserEmpty && userClients > 0);
+    const { features } = this.#world.config;
+    return (
+      (error === errNoSpace && mayRunOutOfSpace(features)) ||
+      (error === errUserEmpty && features.userClients > 0)
+    );
   }
 
   #propose(

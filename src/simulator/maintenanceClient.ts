@@ -1,5 +1,6 @@
 // Requests defragmentations, downloads, physical compactions and usage scans from any member, and
 // checks the results.
+
 import type { MemberId } from "../base/brand.ts";
 import {
   EtcdError,
@@ -16,7 +17,7 @@ import { ReadTask } from "../state/apply/readTask.ts";
 import type { CheckerSet } from "./checkerSet.ts";
 import { checkDownload } from "./checkers/downloads.ts";
 import { checkUsage, type ScanResult } from "./checkers/usage.ts";
-import { readStep } from "./features.ts";
+import { mayRunOutOfSpace, readStep } from "./features.ts";
 import type { SimMember } from "./simMember.ts";
 import { finish, StepwiseRead } from "./stepwiseRead.ts";
 import { check } from "./violation.ts";
@@ -153,7 +154,7 @@ export class MaintenanceClient {
         end();
         // Only a snapshot may interrupt it, or the recovery from NOSPACE if it stalls.
         const mayBeInterrupted =
-          member.applier !== applier || (stalls && config.features.quotaBytes > 0);
+          member.applier !== applier || (stalls && mayRunOutOfSpace(config.features));
         check(
           error !== errDownloadInterrupted || mayBeInterrupted,
           name,

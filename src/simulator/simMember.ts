@@ -23,7 +23,7 @@ import { checkBuiltIndex } from "./checkers/builtIndex.ts";
 import { Coverage } from "./coverage.ts";
 import type { SimDisk } from "./disk.ts";
 import type { EventOwner } from "./eventQueue.ts";
-import { isArbiterIn, maintenanceOf, quotaOf, thresholdsOf } from "./features.ts";
+import { isArbiterIn, maintenanceOf, memoryOf, quotaOf, thresholdsOf } from "./features.ts";
 import type { Network } from "./network.ts";
 import type { SeedConfig } from "./seedConfig.ts";
 import { backendWith } from "./simBackend.ts";
@@ -249,7 +249,13 @@ export class SimMember implements EventOwner {
   #settings(): MemberSettings {
     const { config, queue } = this.#world;
     const { features, operator, compactEntries } = config;
+    const { memory, thresholds } = memoryOf(
+      features,
+      Number(this.id),
+      () => queue.nowUs < config.faultsUs,
+    );
     return memberSettings({
+      memory,
       quota: quotaOf(features, () => queue.nowUs < config.faultsUs),
       ...maintenanceOf(features),
       preVote: queue.nowUs >= config.preVoteFromUs,
@@ -277,6 +283,7 @@ export class SimMember implements EventOwner {
       }),
       thresholds: {
         ...thresholdsOf(features),
+        ...thresholds,
         recentBytesMax: config.recentBytesMax,
         appendBytesMax: config.appendBytesMax,
         longDeletes: longDeletesOf(config),

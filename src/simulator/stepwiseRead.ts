@@ -1,4 +1,5 @@
 // Reads as the KV service does: what is not done at once continues in later turns, while others write.
+
 import { unreachable } from "../base/assert.ts";
 import { Revision } from "../base/brand.ts";
 import { EtcdError } from "../base/errors.ts";
@@ -6,6 +7,7 @@ import type { Task } from "../base/task.ts";
 import type { ClientCall } from "../member/requester.ts";
 import type { MemberService, ReadCompletion } from "../member/service.ts";
 import { Reader } from "../protocol/proto/reader.ts";
+import type { LaterRows } from "../state/apply/laterRows.ts";
 import {
   closeUnread,
   type LongRangeOutcome,
@@ -19,6 +21,7 @@ import type { Coverage } from "./coverage.ts";
 import type { Operation } from "./operation.ts";
 import { checkCompare, guardedRead } from "./rangeGuard.ts";
 import { rangeRequestOf } from "./requests.ts";
+import type { Sites } from "./sites.ts";
 
 interface ReadSink<T> {
   /** Receives the result of the task, or its error. */
@@ -66,17 +69,20 @@ export class StepwiseRead<T> implements ReadCompletion {
 
 /** Three ways to read the same range. */
 export const readForms = {
-  *range(service: MemberService, op: Operation): Task<RangeOutcome> {
+  *range(service: MemberService, op: Operation, sites: Sites): Task<RangeOutcome> {
     if (service.state.wantRows?.({ ranges: () => [rangeRequestOf(op.action)] })) yield;
     const started = service.state.beginRange(rangeRequestOf(op.action), Number.POSITIVE_INFINITY);
-    return "kind" in started ? started : decoded(yield* finish(service, started));
+    return "kind" in started
+      ? started
+      : yield* decoded(service, yield* finish(service, started), sites);
   },
 
-  *txn(service: MemberService, op: Operation): Task<RangeOutcome> {
+  *txn(service: MemberService, op: Operation, sites: Sites): Task<RangeOutcome> {
     const request = rangeRequestOf(op.action);
     const started = service.state.beginTxn(guardedRead(op, request), Number.POSITIVE_INFINITY);
     const { results, succeeded } = "kind" in started ? started : yield* finish(service, started);
-    const range = results[0]?.kind === "longRange" ? decoded(results[0]) : results[0];
+    const range =
+      results[0]?.kind === "longRange" ? yield* decoded(service, results[0], sites) : results[0];
     if (range?.kind !== "range") return unreachable("the transaction reads a range");
     if (request.revision === 0) checkCompare(op, range.rows, succeeded);
     return range;
@@ -124,7 +130,29 @@ export function* finish<T>(service: MemberService, read: ReadTask<T>): Task<T> {
   }
 }
 
-function decoded({ revision, parts, more, count }: LongRangeOutcome): RangeOutcome {
+/** Reads rows that were only measured a second time. */
+function* readAgain(service: MemberService, later: LaterRows): Task<readonly Uint8Array[]> {
+  const release = later.hold();
+  try {
+    const parts: Uint8Array[] = [];
+    while (!later.isRead) {
+      yield;
+      parts.push(service.state.step(later));
+    }
+    return parts;
+  } finally {
+    release();
+  }
+}
+
+function* decoded(
+  service: MemberService,
+  outcome: LongRangeOutcome,
+  sites: Sites,
+): Task<RangeOutcome> {
+  const { revision, later, more, count } = outcome;
+  if (later !== undefined) sites.count("read.twice");
+  const parts = later === undefined ? outcome.parts : yield* readAgain(service, later);
   const rows: Uint8Array[] = [];
   for (const part of parts) {
     const reader = new Reader(part);

@@ -147,6 +147,7 @@ export class WatchClient {
       return takesMore;
     };
     const sink: WatchSink = {
+      mustPostpone: () => this.#postpones(connection),
       onEvents: (id, message) => take({ kind: "events", id, message }),
       onProgress: (id, revision) => take({ kind: "progress", id, revision }),
       onCompacted: (id, floor) => take({ kind: "compacted", id, floor }),
@@ -160,6 +161,16 @@ export class WatchClient {
     for (const view of this.#views) this.#resume(connection, view);
     while (this.#views.length < 1 + (this.#parts.id % watchersMax))
       this.#watch(connection, service);
+  }
+
+  /** With little memory, the unread responses of other clients sometimes delay a message. */
+  #postpones(connection: Connection): boolean {
+    const { config, random, sites, queue } = this.#world;
+    if (config.features.memoryBytes === 0 || !random.oneIn(8)) return false;
+    sites.count("watch.postponed");
+    connection.lag.setStalled(true);
+    queue.after(1 + random.integer(this.#readUsMax), () => this.#drain(connection));
+    return true;
   }
 
   #watch(connection: Connection, service: MemberService): void {
@@ -238,6 +249,10 @@ export class WatchClient {
     if (!connection.stalled) return;
     connection.stalled = false;
     this.#world.sites.count("watch.stall");
+    this.#drain(connection);
+  }
+
+  #drain(connection: Connection): void {
     this.#runAtMember(connection, () => {
       connection.lag.setStalled(false);
       connection.stream.drained();

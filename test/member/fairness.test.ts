@@ -3,12 +3,11 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { MemberId, noLease, Revision } from "../../src/base/brand.ts";
 import { errCanceled, errTimeout, errTooManyRequests } from "../../src/base/errors.ts";
-import { backlogBytesMax } from "../../src/member/appliedState.ts";
+import { fullMemoryLimits } from "../../src/base/memoryLimits.ts";
 import type { ReadCompletion } from "../../src/member/service.ts";
 import { completeAll, Pending } from "../../src/member/turn/pending.ts";
-import { readsMax, reservedReadsPerClient } from "../../src/member/turn/reads.ts";
+import { reservedReadsPerClient } from "../../src/member/turn/reads.ts";
 import { ReadyReads } from "../../src/member/turn/readyReads.ts";
-import { queuedBytesMax } from "../../src/member/turn/writeQueue.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { Applier } from "../../src/state/apply/applier.ts";
@@ -98,7 +97,7 @@ test("the connections of one user share one place in the queue", () => {
 
 test("a full queue rejects the newest writes of the heaviest client", () => {
   const writes = new Writes();
-  const greedy = writes.flood(Math.ceil(queuedBytesMax / large.length) + 4);
+  const greedy = writes.flood(Math.ceil(fullMemoryLimits.queuedWriteBytes / large.length) + 4);
   assert.deepEqual([...writes.rejected], [[greedy.at(-1), errTooManyRequests]]);
   writes.add("other", large, "other");
   writes.add("own", small);
@@ -178,7 +177,11 @@ test("while the store is behind, large writes wait or expire, and small ones are
       onRejected: (error) => void results.push(`${address}: ${error.message}`),
     });
   };
-  const behind = t.mock.getter(Applier.prototype, "unflushedBytes", () => backlogBytesMax - 1);
+  const behind = t.mock.getter(
+    Applier.prototype,
+    "unflushedBytes",
+    () => fullMemoryLimits.storeBacklogBytes - 1,
+  );
   put("expired", large);
   put("bystander", small);
   cluster.tick(70);
@@ -239,7 +242,7 @@ test("at the limit of unanswered reads, a client that has sent few is still serv
     const read = { call, onReady: () => {}, onRejected: () => void rejected.push(address) };
     for (let i = 0; i < count; i++) reads.add(read);
   };
-  add("greedy", readsMax + reservedReadsPerClient + 1);
+  add("greedy", fullMemoryLimits.waitingRequests + reservedReadsPerClient + 1);
   add("bystander", reservedReadsPerClient);
   assert.deepEqual(rejected, ["greedy"]);
 });

@@ -3,6 +3,7 @@
 import { type Call, command } from "../command.ts";
 import type { Problem } from "../doctor/comparison.ts";
 import { diagnose } from "../doctor/diagnosis.ts";
+import { memoryNotes } from "../doctor/memory.ts";
 import { arbiterNotes, drillNotes, settingNotes, slowedClientNotes } from "../doctor/notes.ts";
 import { policyProblems } from "../doctor/policies.ts";
 import { reportLines } from "../doctor/report.ts";
@@ -47,6 +48,7 @@ export const doctor = command(flags, async (call) => {
   const policies = await policyProblems(cluster, members, call.commandText);
   const diagnosis = { ...found, problems: [...found.problems, ...policies] };
   const notes = [
+    ...memoryNotes(members),
     ...drillNotes(members),
     ...arbiterNotes(members),
     ...slowedClientNotes(members),

@@ -1,7 +1,9 @@
 // Derives a cluster's fault tolerance and its problems from the state of its members.
+import { reasonIndexFull } from "../../base/errors.ts";
 import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.ts";
 import type { CommandText } from "../printedCommand.ts";
 import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
+import { memoryProblems } from "./memory.ts";
 import type { MemberState, Status } from "./survey.ts";
 
 const syncMsMax = 100;
@@ -61,6 +63,7 @@ export function diagnose(
   }
   problems.unshift(...copyProblems(members));
   problems.push(...recoveryProblems(voters, isOfInit), ...settingProblems(members));
+  problems.push(...memoryProblems(members));
   const versions = new Set(members.flatMap(({ status }) => status?.version ?? []));
   if (versions.size > 1) {
     problems.push({
@@ -202,6 +205,15 @@ function* memberProblems(
     const first = members.find((other) => other.status?.errors.includes(text));
     const [, id, alarm] = /memberID:(\d+)\s+alarm:(\w+)/.exec(text) ?? [];
     if (id !== undefined && first !== member) continue;
+    // memory.ts reports this cause of an alarm, which has another remedy.
+    const raiser = members.find(
+      (other) => id !== undefined && other.id === BigInt(id).toString(16),
+    );
+    if (
+      text === reasonIndexFull ||
+      (alarm === "NOSPACE" && raiser?.status?.errors.includes(reasonIndexFull))
+    )
+      continue;
     const remedy = remedyOf(text, () => freeSpace(status), commandText("alarm disarm"));
     if (id === undefined) yield { problem: `${name} reports: ${text.trim()}.`, remedy };
     else {

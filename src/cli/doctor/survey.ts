@@ -1,4 +1,5 @@
 // Collects the state of each member from the Status call, /metrics and /readyz, of Quorlet or etcd.
+
 import { EtcdError } from "../../base/errors.ts";
 import { decodeStatusResponse } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
@@ -13,6 +14,7 @@ import { type OperationState, operationsOf } from "../operations.ts";
 import type { Page } from "../page.ts";
 import { type SlowedClient, slowedClientsOf } from "../slowedClients.ts";
 import { releaseOf } from "../top/samples.ts";
+import { type MemoryState, memoryOf } from "./memory.ts";
 
 const linkStates = ["direct", "relayed", "down"] as const;
 const writeObstacles = ["disk stalled", "disk full", "commit stalled"] as const;
@@ -60,6 +62,7 @@ export type Status = {
   /** The duration of all those syncs, and how many of them took at most 64 ms. */
   readonly syncTotalMs?: number | undefined;
   readonly fastSyncs?: number | undefined;
+  readonly memory?: MemoryState | undefined;
   readonly quotaPercent?: number | undefined;
   /** Undefined without a quota. */
   readonly store?: Pick<StoreSize, "usedBytes" | "quotaBytes"> | undefined;
@@ -253,6 +256,7 @@ function statusOf(
     syncMs: meanMs(values, syncHistogram),
     syncTotalMs: msOf(values, `${syncHistogram}_sum`),
     fastSyncs: values.get(`${syncHistogram}_bucket{le="0.064"}`),
+    memory: memoryOf(values),
     quotaPercent: quotaBytes > 0 ? (100 * usedBytes) / quotaBytes : undefined,
     store: quotaBytes > 0 ? { usedBytes, quotaBytes } : undefined,
     clockOffsetMs: page && clockOffsetOf(page, msOf(values, "quorlet_time_seconds")),

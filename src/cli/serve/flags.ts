@@ -188,7 +188,15 @@ const extensions = {
   "access-log": flag("", "log every change and its user to this file, or to stdout"),
   "access-log-reads": flag(false, "include reads in the access log"),
   "user-limits-file": flag("", "JSON file with limits per user; it is read again when it changes"),
-  "max-client-connections": flag(10_000, "maximum client connections per member", [1, 2 ** 31 - 1]),
+  "max-client-connections": flag(
+    10_000,
+    "maximum client connections per member; the default is lower with less than 1.3 GiB of memory",
+    [1, 2 ** 31 - 1],
+  ),
+  "memory-budget-bytes": flag(
+    0,
+    "memory of the process; 0 means the limit of its container or machine",
+  ),
   "promote-learners": setting(
     false,
     "promote learners automatically once they have caught up",
@@ -346,6 +354,7 @@ export const devFlags: ServerFlagTable = {
   "max-request-bytes": requests["max-request-bytes"],
   "watch-progress-notify-interval": requests["watch-progress-notify-interval"],
   "max-client-connections": extensions["max-client-connections"],
+  "memory-budget-bytes": extensions["memory-budget-bytes"],
   "lease-reads": extensions["lease-reads"],
   "warm-up": flag(false, "has no effect"),
   "no-warm-up": flag(false, "has no effect"),

@@ -1,5 +1,7 @@
 // Reads the flags that the server and `quorlet dev` share, so that they mean the same in both.
+
 import { parseDuration } from "../../base/duration.ts";
+import { configuredBytesMin } from "../../base/memoryBudget.ts";
 import { type RequestLimits, requestBytesCeiling } from "../../base/requestLimits.ts";
 import type { LogLevel } from "../../base/system.ts";
 import type { ClusterOptions } from "../../cluster/clusterOptions.ts";
@@ -7,7 +9,12 @@ import type { AutoCompaction } from "../../member/settings.ts";
 import { ConfigError } from "./configError.ts";
 import type { Settings } from "./settings.ts";
 
-type AlwaysSet = "requests" | "watchProgressMs" | "leaseReads" | "storeEngine";
+type AlwaysSet =
+  | "requests"
+  | "watchProgressMs"
+  | "leaseReads"
+  | "storeEngine"
+  | "memoryBudgetBytes";
 type SharedOptions = Required<Pick<ClusterOptions, AlwaysSet | "logLevel">> &
   Pick<ClusterOptions, "walDir" | "autoCompaction">;
 
@@ -20,6 +27,7 @@ export function sharedOptions(settings: Settings): SharedOptions {
     watchProgressMs: watchProgress(settings),
     leaseReads: settings.bool("lease-reads"),
     storeEngine: settings.choice("store-engine"),
+    memoryBudgetBytes: memoryBudget(settings),
     logLevel: logLevelOf(settings),
   };
 }
@@ -59,6 +67,12 @@ function requestLimits(settings: Settings): RequestLimits {
   }
   const txnOpsMax = Math.min(settings.integer("max-txn-ops"), Number.MAX_SAFE_INTEGER);
   return { txnOpsMax, requestBytesMax };
+}
+
+function memoryBudget(settings: Settings): number {
+  const bytes = settings.integer("memory-budget-bytes");
+  if (bytes === 0 || bytes >= configuredBytesMin) return bytes;
+  throw settings.invalid("memory-budget-bytes", `0, or at least ${configuredBytesMin} (128 MiB)`);
 }
 
 /** etcd's minimum. */

@@ -17,6 +17,7 @@ const types = [
   "offer",
   "replica",
   "watchers",
+  "indexFull",
 ] as const;
 
 export interface ProbeFrame {
@@ -24,6 +25,7 @@ export interface ProbeFrame {
    * Four types are reports to the leader. "stalled": forwarded writes are not committed. "offer":
    * the sender has a leader priority and could take over, or is an arbiter. "replica": it is a read replica.
    * "watchers": it has watchers or local reads, so the leader must not defer its messages.
+   * "indexFull" goes to all voters (store/memoryAlarm.ts). Releases before 0.7.0 drop it.
    */
   readonly type: (typeof types)[number];
   /** Probe and echo: the number of the probe. Offer: the sender's priority. */
@@ -49,6 +51,9 @@ const unknownDelay = 0xffff_ffff;
 
 export const isLarge = ({ type }: ProbeFrame): boolean =>
   type === "largeProbe" || type === "largeEcho";
+
+export const isIndexFullFrame = (bytes: Uint8Array): boolean =>
+  types[bytes[2] ?? 0] === "indexFull";
 
 export function encodeProbeFrame(frame: ProbeFrame): Uint8Array {
   const bytes = Buffer.allocUnsafeSlow(isLarge(frame) ? largeBytes : smallBytes).fill(0);

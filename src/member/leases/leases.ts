@@ -40,8 +40,6 @@ import {
 import { LeaseTerm } from "./leaseTerm.ts";
 import { LeaseView } from "./leaseView.ts";
 
-/** Most unanswered requests, from this member's clients and its peers together. */
-const leaseRequestsMax = 200_000;
 /** Time before a silent leader is asked again, as for linearizable reads. */
 const retryMs = 500;
 const notLeaderReply = { isLeader: false, ttlSec: 0, grantedTtlSec: 0 };
@@ -287,7 +285,8 @@ export class Leases implements LeaseRequests {
 
   #addLocal(query: LocalQuery): void {
     // Queries must not displace other clients' renewals.
-    const countMax = query.kind === "renew" ? leaseRequestsMax : leaseRequestsMax / 2;
+    const { waitingRequests } = this.#context.limits;
+    const countMax = query.kind === "renew" ? waitingRequests : waitingRequests / 2;
     if (this.#isStopped) rejectLocal(query, errStopped);
     else if (this.#view.isRepairing) rejectLocal(query, errNoLeader);
     else if (this.#count >= countMax) rejectLocal(query, errTooManyRequests);
@@ -396,7 +395,7 @@ export class Leases implements LeaseRequests {
     const ttlSec = isRenewal(query) ? this.#renewImmediately(id) : undefined;
     if (ttlSec !== undefined) {
       this.#forwards.reply(peer, { request, isLeader: true, ttlSec, grantedTtlSec: ttlSec });
-    } else if (this.#count < leaseRequestsMax) {
+    } else if (this.#count < this.#context.limits.waitingRequests) {
       this.#count++;
       this.#queuedQueries.push(query);
     }

@@ -34,6 +34,8 @@ export interface QuotaParts {
   readonly unflushedBytes: () => number;
   /** Members with an active NOSPACE alarm. */
   readonly raised: () => readonly MemberId[];
+  /** Whether the alarm has another cause, so that it must not end (memoryAlarm.ts). */
+  readonly isHeld?: () => boolean;
   /** Whether the member was removed from the cluster, and this one must end its alarms. */
   readonly isOrphaned: (member: MemberId) => boolean;
   /**
@@ -105,6 +107,11 @@ export class Quota {
   /** Called when the quota may have been set, changed or removed. */
   onSettingsChanged(): void {
     this.onWritten();
+    this.onReleased();
+  }
+
+  /** Called when a cause of the alarm has ended. */
+  onReleased(): void {
     this.#isAlarmOutdated = !this.#hasQuota && this.#clearsAutomatically;
   }
 
@@ -153,7 +160,7 @@ export class Quota {
   }
 
   #change(isOn: boolean): void {
-    if (this.#isAlarmChangePending) return;
+    if (this.#isAlarmChangePending || (!isOn && this.#parts.isHeld?.() === true)) return;
     this.#isAlarmChangePending = true;
     const { self: member, log, setAlarm } = this.#parts;
     setAlarm({ member, isOn }, (error) => {

@@ -65,7 +65,7 @@ export class StoreMaintenance {
       state,
       scheduler,
       locks,
-      changedKeysMax: settings.thresholds.changedKeysMax,
+      changedKeysMax: settings.thresholds.changedKeysMax ?? context.limits.changedKeys,
       tookSec: counters.defragSec,
     });
   }

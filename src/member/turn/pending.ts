@@ -102,6 +102,7 @@ export interface PendingOptions {
   readonly waitTicksMax: number;
   readonly resendTicksMin: number;
   readonly window?: WindowBounds | undefined;
+  readonly queuedBytesMax?: number;
   readonly times?: ReadTimes;
   /** The members that share the log. Default: one. */
   readonly memberCount?: () => number;
@@ -157,6 +158,7 @@ export class Pending {
     this.#window = new WriteWindow(window, (waitTicksMax * tickMs) / 2);
     this.#queue = new WriteQueue({
       windowCostMin: window.costMin,
+      bytesMax: options.queuedBytesMax,
       isTooLate: (command) => this.#isTooLate(command),
     });
     this.#propose = options.propose;
@@ -175,6 +177,10 @@ export class Pending {
   /** Commands in batches and in the queue. */
   get count(): number {
     return this.commands + this.#queue.length;
+  }
+
+  get queuedBytes(): number {
+    return this.#queue.bytes;
   }
 
   /** The commands of each client that wait for the write window. */

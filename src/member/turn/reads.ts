@@ -1,8 +1,10 @@
 // Linearizable reads. All reads requested in one turn share a quorum round (thesis 6.4). They are
 // served once the index from that round is applied on this member.
+
 import type { LogIndex } from "../../base/brand.ts";
 import { EtcdError, errLeaderChanged, errTimeout, errTooManyRequests } from "../../base/errors.ts";
 import type { ClientBacklog, ClientKey } from "../../base/fairQueue.ts";
+import { fullMemoryLimits } from "../../base/memoryLimits.ts";
 import type { Task } from "../../base/task.ts";
 import type { ReadState } from "../../raft/ready.ts";
 import { clientOf } from "../requester.ts";
@@ -12,9 +14,7 @@ import type { ReadCompletion } from "../service.ts";
 import { isModerate, LongReads } from "./longReads.ts";
 import { ReadyReads } from "./readyReads.ts";
 
-/** Most unanswered reads. Beyond this, each client may add only a few, up to half as many again in all. */
-export const readsMax = 200_000;
-/** Per connection and tick. */
+/** What each connection may add per tick beyond the limit of reads, up to half of the limit in all. */
 export const reservedReadsPerClient = 100;
 /** Steps of moderate reads per turn. With only one, the long turns of a flood would prolong them. */
 const moderateStepsMax = 4;
@@ -48,6 +48,7 @@ export class Reads {
   readonly #requestReadIndex: RequestReadIndex;
   readonly #waitTicksMax: number;
   readonly #retryTicks: number;
+  readonly #readsMax: number;
   #queuedReads: ReadCompletion[] = [];
   /** When the oldest of them arrived. Ticks may pass before the next turn. */
   #queuedTick = 0;
@@ -78,6 +79,8 @@ export class Reads {
     incarnation: number;
     waitTicksMax: number;
     retryTicks: number;
+    /** Most unanswered reads. */
+    readsMax?: number;
     nowMs: () => number;
     requestReadIndex: RequestReadIndex;
     fetches: RowFetches;
@@ -90,6 +93,7 @@ export class Reads {
     this.#lastRequestId = (options.incarnation % incarnationsMax) * idsPerIncarnation;
     this.#waitTicksMax = options.waitTicksMax;
     this.#retryTicks = options.retryTicks;
+    this.#readsMax = options.readsMax ?? fullMemoryLimits.waitingRequests;
   }
 
   /** Reads rejected since the start of the member. */
@@ -115,7 +119,7 @@ export class Reads {
   }
 
   add(completion: ReadCompletion): void {
-    if (this.count >= readsMax && !this.#takeReserve(completion)) {
+    if (this.count >= this.#readsMax && !this.#takeReserve(completion)) {
       completion.onRejected(errTooManyRequests);
       return;
     }
@@ -125,7 +129,7 @@ export class Reads {
 
   /** Adds a read that has already started and needs no quorum round. */
   addLong(completion: ReadCompletion): void {
-    if (this.count >= readsMax && !this.#takeReserve(completion)) {
+    if (this.count >= this.#readsMax && !this.#takeReserve(completion)) {
       completion.onRejected(errTooManyRequests);
       return;
     }
@@ -256,7 +260,7 @@ export class Reads {
   #takeReserve(read: ReadCompletion): boolean {
     const { connection } = clientOf(read);
     const used = this.#reserveUsed.get(connection) ?? 0;
-    if (used >= reservedReadsPerClient || this.count >= 1.5 * readsMax) return false;
+    if (used >= reservedReadsPerClient || this.count >= 1.5 * this.#readsMax) return false;
     this.#reserveUsed.set(connection, used + 1);
     return true;
   }

@@ -8,6 +8,7 @@ import {
   type ClientKey,
   FairQueue,
 } from "../../base/fairQueue.ts";
+import { fullMemoryLimits } from "../../base/memoryLimits.ts";
 import { type CommandKind, commandCountOf } from "../../state/apply/command.ts";
 import { clientOf } from "../requester.ts";
 import type { ProposalCompletion } from "../service.ts";
@@ -19,8 +20,6 @@ export const costOf = (body: Uint8Array): number => body.length + commandCost;
 export const costOfBatch = (data: Uint8Array): number =>
   data.length + commandCost * commandCountOf(data);
 
-/** The last accepted command may exceed this limit. */
-export const queuedBytesMax = 128 << 20;
 const queuedCommandsMax = 200_000;
 /** Between two applied batches, a client may pass the queue with this cost, and all clients with 16 times as much. */
 const bypassCostMax = 16 * commandCost;
@@ -36,6 +35,8 @@ export interface QueuedCommand {
 export interface WriteQueueOptions {
   /** A small window also lowers the cost that may pass the queue. */
   readonly windowCostMin: number;
+  /** The last accepted command may exceed this limit. */
+  readonly bytesMax?: number | undefined;
   /** Whether the command could no longer finish within its timeout. */
   readonly isTooLate: (command: QueuedCommand) => boolean;
 }
@@ -44,11 +45,13 @@ export class WriteQueue {
   readonly #queue: FairQueue<QueuedCommand>;
   readonly #isTooLate: (command: QueuedCommand) => boolean;
   readonly #bypassCostMax: number;
+  readonly #bytesMax: number;
   readonly #bypassed = new Map<ClientKey, number>();
   #bypassedCost = 0;
   #bytes = 0;
 
-  constructor({ windowCostMin, isTooLate }: WriteQueueOptions) {
+  constructor({ windowCostMin, bytesMax, isTooLate }: WriteQueueOptions) {
+    this.#bytesMax = bytesMax ?? fullMemoryLimits.queuedWriteBytes;
     this.#isTooLate = isTooLate;
     this.#bypassCostMax = Math.min(bypassCostMax, windowCostMin);
     this.#queue = new FairQueue(this.#bypassCostMax, ({ body }) => costOf(body));
@@ -56,6 +59,10 @@ export class WriteQueue {
 
   get length(): number {
     return this.#queue.length;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
   }
 
   backlogs(): readonly ClientBacklog[] {
@@ -117,7 +124,7 @@ export class WriteQueue {
 
   /** @returns false if the queue is full and no other client is heavier than this one. */
   #makeSpace(client: Client, cost: number): boolean {
-    while (this.#bytes >= queuedBytesMax || this.#queue.length >= queuedCommandsMax) {
+    while (this.#bytes >= this.#bytesMax || this.#queue.length >= queuedCommandsMax) {
       const evicted = this.#queue.evictFor(client, cost);
       if (evicted === undefined) return false;
       this.#reject(evicted, errTooManyRequests);

@@ -4,8 +4,8 @@ import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { addressOf, hostOfAddress } from "../../base/addressOf.ts";
 import { asBuffer } from "../../base/bytes.ts";
-import type { SharedBudget } from "../../base/sharedBudget.ts";
 import { readDirectly } from "../net/directIo.ts";
+import type { ClientMemory } from "./clientMemory.ts";
 import { ConnectionWindow } from "./flow.ts";
 import {
   ConnectionFault,
@@ -27,7 +27,7 @@ import { ReadShare } from "./readShare.ts";
 import { Requests } from "./requests.ts";
 import { ResetLimit } from "./resetLimit.ts";
 import { type DefaultFields, ResponseBlocks } from "./responseBlocks.ts";
-import { ResponseCapacity, type ServerResponseCapacity } from "./responseCapacity.ts";
+import { ResponseCapacity } from "./responseCapacity.ts";
 import { Sender } from "./sender.ts";
 import type { RequestHandler } from "./stream.ts";
 import { StreamTable } from "./streamTable.ts";
@@ -40,8 +40,7 @@ export interface ConnectionHost {
   readonly defaultFields: DefaultFields;
   readonly pool: ChunkPool;
   readonly timers: Timers;
-  readonly responses: ServerResponseCapacity;
-  readonly held: SharedBudget;
+  readonly memory: ClientMemory;
   readonly heldPings: HeldPings;
   writtenBytes: number;
   /** Requests a `flush` at the end of this turn; called once until then. */
@@ -107,14 +106,14 @@ export class Connection {
     this.#socketCopiesWrites = socket.constructor === Socket;
     this.#readShare = new ReadShare(host.timers);
     this.#out = new Output(host.pool);
-    this.#window = new ConnectionWindow(limits.connectionWindowBytes);
+    this.#window = new ConnectionWindow(host.memory.connectionWindowBytes);
     this.#idleFrames = new TokenBucket("too many frames without work", {
       burstMax: limits.idleFramesBurstMax,
       perSecMax: limits.idleFramesPerSecMax,
     });
     this.#resets = new ResetLimit(limits, host.timers);
     const address = socket instanceof Socket ? addressOf(socket) : "";
-    this.#responses = new ResponseCapacity(host.responses, {
+    this.#responses = new ResponseCapacity(host.memory.responses, {
       group: hostOfAddress(address),
       bytesMax: limits.queuedBytesPerConnectionMax,
       drop: (bytes) => this.#requests.dropResponses(bytes),
@@ -127,6 +126,7 @@ export class Connection {
         onOutput: () => this.#markDirty(),
       },
       limits,
+      memory: host.memory,
       responses: this.#responses,
       idleFrames: this.#idleFrames,
     });
@@ -139,7 +139,7 @@ export class Connection {
       isSecure: "encrypted" in socket,
       caller: { name: callerName, address },
       limits,
-      held: host.held,
+      memory: host.memory,
       resets: this.#resets,
       responses: this.#responses,
       idleFrames: this.#idleFrames,
@@ -184,7 +184,8 @@ export class Connection {
 
   #flushOutput(): void {
     if (this.#phase === "closed" || this.#blocked) return;
-    if (this.#window.isLow) this.#out.windowUpdate(0, this.#window.replenish());
+    if (this.#window.isLow)
+      this.#out.windowUpdate(0, this.#window.replenish(this.#host.memory.connectionWindowBytes));
     if (this.#sender.hasWork) this.#sender.pump();
     this.#respondToPing();
     this.#resets.flushedId = this.#streams.lastId;
@@ -252,7 +253,7 @@ export class Connection {
   // A client has less time if its unread responses take much of the capacity for which others wait.
   get #stallMsMax(): number {
     const { stallMsMax, contendedStallMsMax } = this.#limits;
-    const isHeavy = this.#responses.bytes > smallResponseBytes;
+    const isHeavy = this.#responses.bytes > smallResponseBytes(this.#limits);
     return isHeavy && this.#responses.isContended ? contendedStallMsMax : stallMsMax;
   }
 
@@ -262,6 +263,7 @@ export class Connection {
     if (advertisedStreamsMax > 0)
       settings.push([Setting.maxConcurrentStreams, advertisedStreamsMax]);
     this.#out.settings(settings);
+    this.#requests.start();
     const { openingBytes } = this.#window;
     if (openingBytes > 0) this.#out.windowUpdate(0, openingBytes);
     this.#markDirty();

@@ -3,7 +3,7 @@ import { initialWindowBytes } from "./frames.ts";
 
 /** Tracks how much the peer may still send on the connection. */
 export class ConnectionWindow {
-  readonly #sizeBytes: number;
+  #sizeBytes: number;
   #leftBytes: number;
   /** Whether half is used, so that the window should be replenished. */
   isLow = false;
@@ -25,9 +25,14 @@ export class ConnectionWindow {
     return this.#leftBytes >= 0;
   }
 
-  /** @returns the increment to announce. */
-  replenish(): number {
+  /**
+   * @param sizeBytes the size of the window from now on.
+   * @returns the increment to announce.
+   */
+  replenish(sizeBytes = this.#sizeBytes): number {
     this.isLow = false;
+    // Window that was announced cannot be withdrawn, and an increment must not be 0.
+    this.#sizeBytes = Math.max(sizeBytes, initialWindowBytes, this.#leftBytes + 1);
     const increment = this.#sizeBytes - this.#leftBytes;
     this.#leftBytes = this.#sizeBytes;
     return increment;

@@ -38,6 +38,10 @@ export class HeaderAssembly {
     this.#limits = limits;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** Opens a block; copies the bytes. */
   start(frame: Frame, fragment: Fragment): void {
     this.streamId = frame.streamId;

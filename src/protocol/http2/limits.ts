@@ -42,6 +42,15 @@ export interface Http2Limits {
    */
   readonly queuedBytesPerConnectionMax: number;
   readonly queuedBytesServerMax: number;
+  /** The longest response. Default: `queuedBytesPerConnectionMax`. A longer one is written in portions. */
+  readonly responseBytesMax?: number;
+  /** Open calls and their complete requests, in all connections. Beyond this, the heaviest loses some. */
+  readonly callBytesServerMax: number;
+  /**
+   * Whether these limits are so low that a few hundred clients reach them. Then connections divide the
+   * buffers that each otherwise has for itself, and the messages of streams wait for capacity.
+   */
+  readonly isMemoryScarce: boolean;
   /**
    * Bytes of incomplete request messages. Flow control normally keeps them far lower. Beyond this,
    * requests of the heaviest connection are rejected.
@@ -98,6 +107,8 @@ export const defaultHttp2Limits: Http2Limits = {
   outputBytesMax: mib,
   queuedBytesPerConnectionMax: 256 * mib,
   queuedBytesServerMax: 512 * mib,
+  callBytesServerMax: Number.POSITIVE_INFINITY,
+  isMemoryScarce: false,
   heldBytesPerConnectionMax: 128 * mib,
   heldBytesServerMax: 512 * mib,
   lentBytesPerConnectionMax: 16 * mib,
@@ -111,7 +122,8 @@ export const defaultHttp2Limits: Http2Limits = {
 };
 
 /** Responses up to this size take too little memory to matter. */
-export const smallResponseBytes = mib;
+export const smallResponseBytes = ({ isMemoryScarce }: Http2Limits): number =>
+  isMemoryScarce ? 16 * kib : mib;
 
 /**
  * So much output reaches even a slow client at once. More may wait in the kernel, which discards it

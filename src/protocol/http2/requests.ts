@@ -3,7 +3,8 @@
 
 import { hostOfAddress } from "../../base/addressOf.ts";
 import { uint32BeAt } from "../../base/integers.ts";
-import type { Account, SharedBudget } from "../../base/sharedBudget.ts";
+import type { Account } from "../../base/sharedBudget.ts";
+import { type ClientMemory, callBytes, lentShare, streamCallBytes } from "./clientMemory.ts";
 import type { ConnectionWindow } from "./flow.ts";
 import {
   ConnectionFault,
@@ -32,7 +33,7 @@ import {
   type StreamHost,
 } from "./stream.ts";
 import { ClosedBy, type StreamTable } from "./streamTable.ts";
-import { StreamWindows } from "./streamWindows.ts";
+import { reducedWindowBytes, StreamWindows } from "./streamWindows.ts";
 
 export interface RequestsParts {
   readonly out: Output;
@@ -43,8 +44,7 @@ export interface RequestsParts {
   readonly isSecure: boolean;
   readonly caller: ConnectionCaller;
   readonly limits: Http2Limits;
-  /** The memory for the unfinished requests of all connections. */
-  readonly held: SharedBudget;
+  readonly memory: ClientMemory;
   readonly resets: ResetLimit;
   readonly responses: ResponseCapacity;
   readonly idleFrames: TokenBucket;
@@ -54,8 +54,6 @@ export interface RequestsParts {
 /** Idle-frame tokens for each request, since working clients send pings and window updates. */
 const tokensPerRequest = 8;
 const recentRequestsMax = 4;
-/** Loans of all connections may use this part of the server's memory for unfinished requests. */
-const lentShare = 1 / 4;
 /** An eviction visits all streams, so it frees at least this part of the connection's bytes. */
 const evictedShareMin = 1 / 16;
 /** A longer header list counts as held until its stream closes, and is not cached. */
@@ -77,30 +75,38 @@ export class Requests implements StreamHost {
   readonly #window: ConnectionWindow;
   readonly #windows: StreamWindows;
   readonly #held: Account;
+  readonly #calls: Account | undefined;
   readonly #fragment: Fragment = { from: 0, to: 0 };
   readonly #recentRoutes: RoutedRequest[] = [];
   #nextRecentRouteIndex = 0;
   #request = noRequest;
   #rejectsNewStreams = false;
+  /** The part of `#held` for an incomplete header block. */
+  #assemblyBytes = 0;
 
   constructor(parts: RequestsParts) {
-    const { limits } = parts;
+    const { limits, memory } = parts;
+    const group = hostOfAddress(parts.caller.address);
     this.#parts = parts;
     this.#decoder = new HpackDecoder({ listBytesMax: limits.headerListBytesMax });
     this.#assembly = new HeaderAssembly(limits);
     this.#streams = parts.streams;
     this.#window = parts.window;
-    this.#held = parts.held.open({
-      group: hostOfAddress(parts.caller.address),
+    this.#held = memory.held.open({
+      group,
       usedMax: limits.heldBytesPerConnectionMax,
       reclaim: (bytes) => this.#evict(bytes),
     });
+    this.#calls = memory.calls?.open({ group, reclaim: (bytes) => this.#dropCalls(bytes) });
     this.#windows = new StreamWindows({
+      loans: memory.loans,
+      usualBytes: () => memory.streamWindowBytes,
+      isMemoryShort: () => memory.isShort,
       openStreams: parts.streams.open,
       lentBytesMax: () =>
         Math.min(
           limits.lentBytesPerConnectionMax,
-          (lentShare * limits.heldBytesServerMax) / Math.max(1, parts.held.activeCount),
+          (lentShare * limits.heldBytesServerMax) / Math.max(1, memory.held.activeCount),
         ),
       announce: ({ id }, increment) => {
         parts.out.windowUpdate(id, increment);
@@ -118,7 +124,17 @@ export class Requests implements StreamHost {
   }
 
   get responseBytesMax(): number {
-    return this.#parts.limits.queuedBytesPerConnectionMax;
+    const { limits } = this.#parts;
+    return limits.responseBytesMax ?? limits.queuedBytesPerConnectionMax;
+  }
+
+  get isMemoryScarce(): boolean {
+    return this.#parts.limits.isMemoryScarce;
+  }
+
+  /** Call it after the server's preface. */
+  start(): void {
+    this.#windows.start();
   }
 
   /** Rejects new streams from now on. */
@@ -153,7 +169,16 @@ export class Requests implements StreamHost {
   onContinuation(frame: Frame): void {
     const id = this.#assembly.streamId;
     const block = this.#assembly.append(frame);
-    if (block === undefined) return;
+    this.#held.release(this.#assemblyBytes);
+    this.#assemblyBytes = 0;
+    if (block === undefined) {
+      // Rejecting an incomplete block ends the whole connection, so it is a last resort.
+      if (!this.isMemoryScarce) return;
+      if (!this.#held.take(this.#assembly.bytes))
+        throw new ConnectionFault(ErrorCode.enhanceYourCalm, "no memory for this header block");
+      this.#assemblyBytes = this.#assembly.bytes;
+      return;
+    }
     const inList = this.#decoder.decode(block, 0, block.length);
     this.#onBlock(id, inList, this.#assembly.ended);
   }
@@ -232,16 +257,18 @@ export class Requests implements StreamHost {
   sweep(nowMs: number, elapsedMs: number): void {
     for (const { stream, code } of this.#parts.sender.unread(nowMs, elapsedMs))
       this.#drop(stream, code);
-    this.#windows.sweep(this.#held.used);
+    this.#windows.sweep(this.#requestBytes);
   }
 
   /** Resets the streams with the most unsent bytes, until `bytes` are released. */
   dropResponses(bytes: number): void {
-    const streams = [...this.#streams.open.values()].filter(({ backlogBytes }) => backlogBytes > 0);
+    const streams = [...this.#streams.open.values()].filter(
+      ({ responseBytes }) => responseBytes > 0,
+    );
     let left = Math.max(bytes, evictedShareMin * this.#parts.responses.bytes);
-    for (const stream of streams.sort((a, b) => b.backlogBytes - a.backlogBytes)) {
+    for (const stream of streams.sort((a, b) => b.responseBytes - a.responseBytes)) {
       if (left <= 0) return;
-      left -= stream.backlogBytes;
+      left -= stream.responseBytes;
       if (!stream.closed) this.#drop(stream, ErrorCode.enhanceYourCalm);
     }
   }
@@ -250,6 +277,7 @@ export class Requests implements StreamHost {
   abortAll(): void {
     for (const stream of [...this.#streams.open.values()]) this.#abort(stream, ClosedBy.ourReset);
     this.#held.close();
+    this.#calls?.close();
   }
 
   reset(stream: Http2Stream, code: ErrorCode): void {
@@ -261,7 +289,7 @@ export class Requests implements StreamHost {
     if (stream.remoteEnded) return;
     stream.bufferedBytes = bufferedBytes;
     stream.missingBytes = missingBytes;
-    this.#windows.reduceIfHeavy(this.#held.used);
+    this.#windows.reduceIfHeavy(this.#requestBytes);
     this.#windows.update(stream);
   }
 
@@ -283,9 +311,33 @@ export class Requests implements StreamHost {
     return true;
   }
 
+  keep(stream: Http2Stream, bytes: number): boolean {
+    if (this.#calls === undefined) return true;
+    if (!this.#calls.take(bytes)) return false;
+    stream.keptBytes += bytes;
+    if (bytes > reducedWindowBytes) this.#windows.reduceIfHeavy(this.#requestBytes);
+    return true;
+  }
+
   mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean {
     stream.waitsForCapacity = this.#parts.responses.mustWait(stream, isLong, read);
     return stream.waitsForCapacity;
+  }
+
+  /** The memory of the requests, as far as it is counted and a smaller window can lower it. */
+  get #requestBytes(): number {
+    const fixedBytes = this.#streams.open.size * (callBytes + streamCallBytes);
+    return this.#held.used + Math.max(0, (this.#calls?.used ?? 0) - fixedBytes);
+  }
+
+  /** Resets the newest streams. Their requests may be running, so they must not be rejected. */
+  #dropCalls(bytes: number): void {
+    let left = Math.max(bytes, evictedShareMin * (this.#calls?.used ?? 0));
+    for (const stream of [...this.#streams.open.values()].reverse()) {
+      if (left <= 0) return;
+      left -= stream.keptBytes;
+      if (!stream.closed) this.#drop(stream, ErrorCode.enhanceYourCalm);
+    }
   }
 
   /** Ends the newest streams that hold memory. */
@@ -326,7 +378,8 @@ export class Requests implements StreamHost {
     const stream = new Http2Stream(id, this, this.#parts.sender, ended);
     stream.headBytes = this.#headBytes;
     this.#parts.resets.onOpened(stream);
-    if (this.#streams.open.size >= this.#parts.limits.streamsPerConnectionMax) {
+    const isFull = this.#streams.open.size >= this.#parts.limits.streamsPerConnectionMax;
+    if (isFull || !this.keep(stream, callBytes)) {
       this.#parts.handler.reject(this.#request.head, stream);
       return;
     }
@@ -447,7 +500,8 @@ export class Requests implements StreamHost {
     this.#streams.close(stream.id, by);
     const heldBytes = stream.headBytes + stream.heldBytes;
     if (heldBytes > 0) this.#held.release(heldBytes);
-    stream.headBytes = stream.heldBytes = 0;
+    if (stream.keptBytes > 0) this.#calls?.release(stream.keptBytes);
+    stream.headBytes = stream.heldBytes = stream.keptBytes = 0;
     if (stream.lentBytes > 0 || stream.waitsForWindow) this.#windows.release(stream);
     if (stream.waitsForCapacity) this.#parts.responses.leave(stream);
     this.#parts.sender.discard(stream);

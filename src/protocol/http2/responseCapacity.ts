@@ -2,11 +2,10 @@
 
 import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
 import { type CapacityWaiter, inFlightFactor, ResponseQueue } from "./responseQueue.ts";
-import type { Http2Stream } from "./stream.ts";
 
 export class ServerResponseCapacity {
   readonly budget: SharedBudget;
-  readonly waiters: ResponseQueue<Http2Stream>;
+  readonly waiters: ResponseQueue<object>;
 
   /** @param bytesMax waiting bytes above which reads wait. */
   constructor(bytesMax: number) {
@@ -26,8 +25,8 @@ export interface ResponseCapacityOptions {
 /** The part of one connection. */
 export class ResponseCapacity {
   readonly #account: Account;
-  readonly #waiters: ResponseQueue<Http2Stream>;
-  readonly #serverWaiters: ResponseQueue<Http2Stream>;
+  readonly #waiters: ResponseQueue<object>;
+  readonly #serverWaiters: ResponseQueue<object>;
   #bytesToDrop = 0;
 
   constructor(server: ServerResponseCapacity, { group, bytesMax, drop }: ResponseCapacityOptions) {
@@ -59,18 +58,18 @@ export class ResponseCapacity {
   }
 
   /** Like `UnaryCall.mustWait`. */
-  mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean {
-    if (this.#waiters.join(stream, isLong, read)) return true;
+  mustWait(call: object, isLong: boolean, read: CapacityWaiter): boolean {
+    if (this.#waiters.join(call, isLong, read)) return true;
     const hasReadAll = this.bytes === 0;
     // Other clients never delay such a read: its response makes space for itself if necessary.
     if (hasReadAll && !isLong) return false;
-    return this.#serverWaiters.join(stream, isLong, read, hasReadAll);
+    return this.#serverWaiters.join(call, isLong, read, hasReadAll);
   }
 
-  /** Call it when a stream closes: its read no longer waits. */
-  leave(stream: Http2Stream): void {
-    this.#waiters.leave(stream);
-    this.#serverWaiters.leave(stream);
+  /** Call it when a call ends: its read no longer waits. */
+  leave(call: object): void {
+    this.#waiters.leave(call);
+    this.#serverWaiters.leave(call);
   }
 
   take(bytes: number): boolean {
@@ -85,5 +84,6 @@ export class ResponseCapacity {
 
   close(): void {
     this.#account.close();
+    this.#serverWaiters.onTaken();
   }
 }

@@ -1,8 +1,10 @@
 // The sending half of a connection: frames responses as far as the peer's windows and the socket
 // allow. The rest is queued by stream, and the streams take turns.
+
 import { totalBytes } from "../../base/bytes.ts";
 import { Fifo } from "../../base/fifo.ts";
 import { ByteQueue } from "./byteQueue.ts";
+import type { ClientMemory } from "./clientMemory.ts";
 import {
   ConnectionFault,
   ErrorCode,
@@ -43,6 +45,7 @@ export class Sender {
   readonly #blocks: ResponseBlocks;
   readonly #host: SenderHost;
   readonly #limits: Http2Limits;
+  readonly #memory: ClientMemory;
   readonly #responses: ResponseCapacity;
   readonly #idleFrames: TokenBucket;
   readonly #ready = new Fifo<Http2Stream>();
@@ -60,6 +63,7 @@ export class Sender {
     readonly blocks: ResponseBlocks;
     readonly host: SenderHost;
     readonly limits: Http2Limits;
+    readonly memory: ClientMemory;
     readonly responses: ResponseCapacity;
     readonly idleFrames: TokenBucket;
   }) {
@@ -67,6 +71,7 @@ export class Sender {
     this.#blocks = parts.blocks;
     this.#host = parts.host;
     this.#limits = parts.limits;
+    this.#memory = parts.memory;
     this.#responses = parts.responses;
     this.#idleFrames = parts.idleFrames;
   }
@@ -130,8 +135,17 @@ export class Sender {
     this.#host.onOutput();
   }
 
+  /** @see Http2Stream.reserve */
+  reserve(stream: Http2Stream, bytes: number): boolean {
+    if (!this.#responses.take(bytes)) return false;
+    stream.reservedBytes += bytes;
+    return true;
+  }
+
   /** Drops the queue of a stream, which must then be ended or closed. */
   discard(stream: Http2Stream): void {
+    if (stream.reservedBytes > 0) this.#responses.release(stream.reservedBytes);
+    stream.reservedBytes = 0;
     if (stream.queue === undefined) return;
     this.#responses.release(stream.queue.length);
     stream.queue.clear();
@@ -173,7 +187,7 @@ export class Sender {
 
   /** Frames queued data, one frame per stream in turn, up to the limit of the output. */
   pump(): void {
-    while (this.#window > 0 && this.#out.bytes + this.unsentBytes < this.#limits.outputBytesHigh) {
+    while (this.#window > 0 && this.#out.bytes + this.unsentBytes < this.#memory.outputBytesHigh) {
       const stream = this.#ready.shift();
       if (stream === undefined) break;
       if (!stream.closed) this.#sendPart(stream);
@@ -182,21 +196,25 @@ export class Sender {
   }
 
   /**
-   * Complete responses that their clients did not read in time, or that got no window for too long.
+   * Responses that their clients did not read in time, or that got no window for too long. A stream
+   * that its method keeps open may stall without limit, unless others wait for scarce memory.
    */
   unread(nowMs: number, elapsedMs: number): readonly Unread[] {
     const unread: Unread[] = [];
     const { isContended } = this.#responses;
-    const { responseStallMsMax, contendedStallMsMax } = this.#limits;
+    const { responseStallMsMax, contendedStallMsMax, isMemoryScarce } = this.#limits;
+    const smallBytes = smallResponseBytes(this.#limits);
     const look = (stream: Http2Stream, isStarved: boolean): void => {
-      if (stream.closed || stream.ending === undefined) return;
+      const isOpenEnded = stream.ending === undefined && stream.reservedBytes === 0;
+      if (stream.closed || (isOpenEnded && !isMemoryScarce)) return;
       const hasMoved = !isStarved || stream.backlogBytes !== stream.stalledBytes;
       stream.stalledMs = hasMoved ? 0 : stream.stalledMs + elapsedMs;
       stream.stalledBytes = stream.backlogBytes;
       if (nowMs >= stream.readDeadlineMs) unread.push({ stream, code: ErrorCode.cancel });
       else {
-        const isInTheWay = isContended && stream.backlogBytes > smallResponseBytes;
-        if (stream.stalledMs > (isInTheWay ? contendedStallMsMax : responseStallMsMax))
+        const isInTheWay = isContended && stream.responseBytes > smallBytes;
+        const usualMsMax = isOpenEnded ? Number.POSITIVE_INFINITY : responseStallMsMax;
+        if (stream.stalledMs > (isInTheWay ? contendedStallMsMax : usualMsMax))
           unread.push({ stream, code: ErrorCode.enhanceYourCalm });
       }
     };
@@ -214,7 +232,7 @@ export class Sender {
       length <= this.#initialWindow + stream.sendCredit &&
       // As soon as any stream has queued data, all streams take turns, so that none waits for ever.
       this.#ready.length === 0 &&
-      this.#out.bytes + this.unsentBytes < this.#limits.outputBytesHigh
+      this.#out.bytes + this.unsentBytes < this.#memory.outputBytesHigh
     );
   }
 
@@ -290,6 +308,7 @@ export class Sender {
       const at = this.#out.begin(FrameType.data, 0, stream.id, length);
       queue.moveTo(this.#out.chunk, at, length);
       this.#responses.release(length);
+      stream.stalledMs = 0;
       this.#spend(stream, length);
     }
     if (queue.length <= stream.notifyAtBytes) this.#drained.push(stream);

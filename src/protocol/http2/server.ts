@@ -1,12 +1,11 @@
 // The HTTP/2 connections of a listener: flushing, timeouts and shutdown.
 import type { Duplex } from "node:stream";
-import { SharedBudget } from "../../base/sharedBudget.ts";
+import { ClientMemory } from "./clientMemory.ts";
 import { Connection, type ConnectionHost } from "./connection.ts";
 import { HeldPings } from "./heldPings.ts";
 import type { Http2Limits } from "./limits.ts";
 import { ChunkPool } from "./output.ts";
 import type { DefaultFields } from "./responseBlocks.ts";
-import { ServerResponseCapacity } from "./responseCapacity.ts";
 import type { RequestHandler } from "./stream.ts";
 import type { Timers } from "./timers.ts";
 
@@ -14,6 +13,8 @@ export interface Http2ServerOptions {
   readonly handler: RequestHandler;
   readonly defaultFields: DefaultFields;
   readonly limits: Http2Limits;
+  /** Default: memory of its own, with the same limits. */
+  readonly memory?: ClientMemory | undefined;
   readonly timers: Timers;
   /** Asks the owner to call `flush` once, at the end of the turn. */
   readonly requestFlush: () => void;
@@ -39,8 +40,7 @@ export class Http2Server {
       defaultFields: options.defaultFields,
       pool: new ChunkPool(),
       timers: options.timers,
-      responses: new ServerResponseCapacity(limits.queuedBytesServerMax),
-      held: new SharedBudget(limits.heldBytesServerMax),
+      memory: options.memory ?? new ClientMemory(limits),
       heldPings: new HeldPings(options.timers, limits.pingHoldMs),
       writtenBytes: 0,
       onDirty: (connection) => this.#onDirty(connection),
@@ -68,6 +68,7 @@ export class Http2Server {
       socket.destroy();
       return;
     }
+    this.#host.memory.divideAmong(this.#connections.size + 1);
     const connection = new Connection(socket, this.#host, callerName);
     this.#connections.add(connection);
     this.#planSweep();
@@ -114,6 +115,7 @@ export class Http2Server {
 
   #onClosed(connection: Connection): void {
     this.#connections.delete(connection);
+    this.#host.memory.divideAmong(this.#connections.size);
     if (this.#connections.size > 0) return;
     this.#host.heldPings.close();
     this.#onEmpty?.();
@@ -130,6 +132,7 @@ export class Http2Server {
     const nowMs = this.#options.timers.nowMs();
     const elapsedMs = nowMs - this.#sweptMs;
     for (const connection of [...this.#connections]) connection.sweep(nowMs, elapsedMs);
+    this.#host.memory.loans.sweep(nowMs);
     this.#cancelSweep = undefined;
     if (this.#connections.size > 0) this.#planSweep();
   }

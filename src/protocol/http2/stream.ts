@@ -2,7 +2,7 @@
 // without a doc comment belong to connection.ts and sender.ts.
 
 import type { ByteQueue } from "./byteQueue.ts";
-import { type ErrorCode, initialWindowBytes } from "./frames.ts";
+import { type ErrorCode, framePayloadBytesMax, initialWindowBytes } from "./frames.ts";
 import type { RequestHead } from "./requestHead.ts";
 import type { CapacityWaiter } from "./responseQueue.ts";
 import type { Sender } from "./sender.ts";
@@ -57,12 +57,14 @@ export interface PartialMessage {
 export interface StreamHost {
   /** Limit for a queued response. */
   readonly responseBytesMax: number;
+  readonly isMemoryScarce: boolean;
   /** What a stream may receive without a loan. */
   readonly initialWindowBytes: number;
   reset(stream: Http2Stream, code: ErrorCode): void;
   expect(stream: Http2Stream, unfinished: PartialMessage): void;
   hold(stream: Http2Stream, bytes: number): boolean;
   settle(stream: Http2Stream): void;
+  keep(stream: Http2Stream, bytes: number): boolean;
   withhold(stream: Http2Stream, bytes: number): void;
   mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean;
 }
@@ -97,6 +99,9 @@ export class Http2Stream {
   heldBytes = 0;
   /** Size of its headers if they are unusually long, else 0. */
   headBytes = 0;
+  /** What it has taken from the memory for open calls. */
+  keptBytes = 0;
+  reservedBytes = 0;
   waitsForWindow = false;
   waitsForCapacity = false;
 
@@ -138,6 +143,25 @@ export class Http2Stream {
   /** Bytes written and not yet framed. */
   get backlogBytes(): number {
     return this.queue === undefined ? 0 : this.queue.length;
+  }
+
+  /** The memory of its response. */
+  get responseBytes(): number {
+    return this.backlogBytes + this.reservedBytes;
+  }
+
+  /**
+   * Counts bytes as an unread response until the stream closes, for a response that is written in
+   * portions.
+   * @returns false as `respond` does.
+   */
+  reserve(bytes: number): boolean {
+    return !this.closed && this.#sender.reserve(this, bytes);
+  }
+
+  /** Like `mustWait`, for a message of a stream. It waits only where memory is scarce. */
+  mustPostpone(bytes: number, sender: CapacityWaiter): boolean {
+    return this.#host.isMemoryScarce && this.mustWait(bytes > framePayloadBytesMax, sender);
   }
 
   /**
@@ -225,6 +249,14 @@ export class Http2Stream {
    */
   hold(bytes: number): boolean {
     return this.closed || this.#host.hold(this, bytes);
+  }
+
+  /**
+   * Counts memory that the call may need until the stream closes, such as its complete request.
+   * @returns false if the limit is reached, and no other connection has more.
+   */
+  keep(bytes: number): boolean {
+    return this.closed || this.#host.keep(this, bytes);
   }
 
   /** Counts a complete request as lent window until the stream closes, which delays further long ones. */

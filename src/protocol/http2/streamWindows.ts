@@ -6,8 +6,10 @@
 // of initial windows also add up, so a connection that holds too much gets a smaller initial window.
 // Closing the connection's window instead could deadlock, since the client chooses the streams on
 // which to spend it, and would block its lease renewals.
+
 import { Fifo } from "../../base/fifo.ts";
 import { initialWindowBytes } from "./frames.ts";
+import type { Borrower, Loans } from "./loans.ts";
 import type { Http2Stream } from "./stream.ts";
 
 /** Enough for lease renewals, and for most reads and watch requests. */
@@ -15,13 +17,18 @@ export const reducedWindowBytes = 2_048;
 
 export interface StreamWindowsHost {
   readonly openStreams: ReadonlyMap<number, Http2Stream>;
+  readonly loans: Loans;
+  /** The initial window while the connection holds little. */
+  usualBytes(): number;
+  /** Whether the connections together hold so much that each with more than one window is heavy. */
+  isMemoryShort(): boolean;
   /** Further messages wait while this much is lent. It falls when other connections need memory. */
   lentBytesMax(): number;
   announce(stream: Http2Stream, increment: number): void;
   announceInitial(bytes: number): void;
 }
 
-export class StreamWindows {
+export class StreamWindows implements Borrower {
   readonly #host: StreamWindowsHost;
   #waiting = new Fifo<Http2Stream>();
   #lentBytes = 0;
@@ -57,20 +64,32 @@ export class StreamWindows {
   /** Counts the bytes as lent until `release`, without enlarging the window. */
   withhold(stream: Http2Stream, bytes: number): void {
     this.#lentBytes += bytes;
+    this.#host.loans.add(bytes);
     stream.lentBytes += bytes;
   }
 
   /** The message is complete, or its stream was closed. */
   release(stream: Http2Stream): void {
-    this.#lentBytes -= stream.lentBytes;
+    const { lentBytes } = stream;
+    this.#lentBytes -= lentBytes;
     stream.lentBytes = 0;
+    this.#host.loans.release(lentBytes);
     this.#serve();
   }
 
-  /** @param heldBytes the memory that the connection's unfinished requests use now. */
+  onTurn(): void {
+    this.#serve();
+  }
+
+  /** Announces the initial window if it differs from the protocol's. */
+  start(): void {
+    this.#setInitial(this.#host.usualBytes());
+  }
+
+  /** @param heldBytes the memory that the connection's requests use now. */
   reduceIfHeavy(heldBytes: number): void {
     if (this.initialBytes === reducedWindowBytes || heldBytes <= initialWindowBytes) return;
-    if (heldBytes <= 2 * this.#host.lentBytesMax()) return;
+    if (heldBytes <= 2 * this.#host.lentBytesMax() && !this.#host.isMemoryShort()) return;
     this.#setInitial(reducedWindowBytes);
     // The change also shrinks the windows of open streams (RFC 9113, 6.9.2).
     for (const stream of this.#host.openStreams.values())
@@ -81,8 +100,10 @@ export class StreamWindows {
   sweep(heldBytes: number): void {
     this.#forgetClosed();
     this.#serve();
-    if (this.initialBytes === initialWindowBytes || this.#waiting.length > 0) return;
-    if (heldBytes <= this.#host.lentBytesMax()) this.#setInitial(initialWindowBytes);
+    const usualBytes = this.#host.usualBytes();
+    if (this.initialBytes >= usualBytes || this.#waiting.length > 0) return;
+    const lightBytesMax = this.#host.isMemoryShort() ? 0 : this.#host.lentBytesMax();
+    if (heldBytes <= lightBytesMax) this.#setInitial(usualBytes);
   }
 
   // They would accumulate behind a message whose client does not finish it.
@@ -96,6 +117,7 @@ export class StreamWindows {
   }
 
   #setInitial(bytes: number): void {
+    if (bytes === this.initialBytes) return;
     this.initialBytes = bytes;
     this.#host.announceInitial(bytes);
   }
@@ -110,16 +132,19 @@ export class StreamWindows {
   }
 
   #serve(): void {
+    const { loans } = this.#host;
     for (let stream = this.#waiting.first; stream !== undefined; stream = this.#waiting.first) {
       const isOver = stream.closed || stream.remoteEnded || stream.missingBytes === 0;
       const bytes = isOver ? 0 : this.#lackingBytes(stream);
       // A single loan is always granted, whatever the limit.
       const fits = this.#lentBytes === 0 || this.#lentBytes + bytes <= this.#host.lentBytesMax();
-      if (bytes > 0 && !fits) return;
+      if (bytes > 0 && !fits) break;
+      if (bytes > 0 && !loans.mayLend(this, bytes)) return;
       this.#waiting.shift();
       stream.waitsForWindow = false;
       if (bytes > 0) this.#lend(stream, bytes);
     }
+    loans.withdraw(this);
   }
 
   #lend(stream: Http2Stream, bytes: number): void {

@@ -18,6 +18,11 @@ import type {
 } from "./responses.ts";
 import { sendBytesMax, varintBytes, type Writer } from "./writer.ts";
 
+/** Encoded rows, or a placeholder for them. */
+interface Sized {
+  readonly length: number;
+}
+
 const opTag = 0x1a;
 const rowTag = 0x12;
 const deletedRowTag = 0x1a;
@@ -60,22 +65,22 @@ export const encodeDeletedRows = (rows: readonly Uint8Array[]): Uint8Array =>
  * @returns the parts of the message, in order.
  * @throws {EtcdError} if the message is too large.
  */
-export function encodeRangeParts(
+export function encodeRangeParts<Rows extends Sized>(
   writer: Writer,
   header: ReplyHeader,
-  reply: RangePartsReply,
-): readonly Uint8Array[] {
+  reply: RangePartsReply<Rows>,
+): readonly (Uint8Array | Rows)[] {
   writeHeader(writer, header);
   const head = copyBytes(writer.finish());
   return withinSendLimit([head, ...reply.parts, tailOf(writer, reply)]);
 }
 
 /** Like `encodeRangeParts`, for a txn of ranges. */
-export function encodeTxnParts(
+export function encodeTxnParts<Rows extends Sized>(
   writer: Writer,
   header: ReplyHeader,
-  { succeeded, results }: TxnPartsReply,
-): readonly Uint8Array[] {
+  { succeeded, results }: TxnPartsReply<Rows>,
+): readonly (Uint8Array | Rows)[] {
   writer.bool(0x10, succeeded);
   writeHeader(writer, header);
   const head = copyBytes(writer.finish());
@@ -136,23 +141,26 @@ function opWithin(writer: Writer, reply: OpReply, rows: RowParts): readonly Uint
   }
 }
 
-function rangeWithin(writer: Writer, reply: RangePartsReply): readonly Uint8Array[] {
+function rangeWithin<Rows extends Sized>(
+  writer: Writer,
+  reply: RangePartsReply<Rows>,
+): readonly (Uint8Array | Rows)[] {
   const rest = [...reply.parts, tailOf(writer, reply)];
   return within(writer, { tag: 0x0a, revision: reply.revision }, rest);
 }
 
-function tailOf(writer: Writer, { more, count }: RangePartsReply): Uint8Array {
+function tailOf(writer: Writer, { more, count }: RangePartsReply<unknown>): Uint8Array {
   writer.integer(0x20, count);
   writer.bool(0x18, more);
   return copyBytes(writer.finish());
 }
 
 /** An operation within a txn: type, length and header, what the writer holds, then `rest`. */
-function within(
+function within<Part extends Sized>(
   writer: Writer,
   { tag, revision }: { readonly tag: number; readonly revision: number },
-  rest: readonly Uint8Array[],
-): readonly Uint8Array[] {
+  rest: readonly Part[],
+): readonly (Uint8Array | Part)[] {
   const restBytes = totalBytes(rest);
   writeNestedHeader(writer, revision);
   writer.lengthOf(tag, writer.mark() + restBytes);
@@ -161,7 +169,7 @@ function within(
 }
 
 /** @throws {EtcdError} if the message is too large. */
-export function withinSendLimit(parts: readonly Uint8Array[]): readonly Uint8Array[] {
+export function withinSendLimit<Part extends Sized>(parts: readonly Part[]): readonly Part[] {
   const length = totalBytes(parts);
   if (length > sendBytesMax) throw errResponseTooLarge(length, sendBytesMax);
   return parts;

@@ -26,17 +26,17 @@ export interface RangeStreamEnd {
 }
 
 /** Each part contains consecutive rows, encoded as in the response. */
-export interface RangePartsReply {
+export interface RangePartsReply<Rows = Uint8Array> {
   readonly revision: number;
-  readonly parts: readonly Uint8Array[];
+  readonly parts: readonly Rows[];
   readonly more: boolean;
   readonly count: number;
 }
 
 /** The same for a txn of ranges. */
-export interface TxnPartsReply {
+export interface TxnPartsReply<Rows = Uint8Array> {
   readonly succeeded: boolean;
-  readonly results: readonly RangePartsReply[];
+  readonly results: readonly RangePartsReply<Rows>[];
 }
 
 export interface PutReply {

@@ -1,6 +1,6 @@
 // The interface of a call for the methods of api/. Sockets implement it through http2/, embedded
 // callers by themselves.
-import { joinBytes } from "../../base/bytes.ts";
+import { joinBytes, totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 
 export interface CallMetadata {
@@ -21,6 +21,28 @@ export interface CallMetadata {
 
 /** Size above which a response is sent in parts if the listener would otherwise split it. */
 export const singlePartBytesMax = 131_072;
+
+/** The end of a response that is too long to keep in memory. It is read as the client receives it. */
+export interface LaterParts {
+  /** Of all parts. */
+  readonly length: number;
+  /** The memory that reading needs. It counts as an unread response until the last part. */
+  readonly heldBytes: number;
+  /** Calls one method of the receiver in a later turn. Request one part at a time. */
+  request(receiver: PartReceiver): void;
+  /** Nothing more is needed, and the receiver is not called any more. */
+  close(): void;
+}
+
+export interface PartReceiver {
+  /** Takes ownership of the part. */
+  onPart(part: Uint8Array, isLast: boolean): void;
+  /** The response cannot be completed. */
+  onFailed(error: EtcdError): void;
+}
+
+export const responseBytesOf = (parts: readonly Uint8Array[], later?: LaterParts): number =>
+  totalBytes(parts) + (later?.length ?? 0);
 
 export interface UnaryCall extends CallMetadata {
   /** Size limit of the response. A read that would exceed it can be rejected before it starts. */
@@ -56,8 +78,9 @@ export interface UnaryCall extends CallMetadata {
   /**
    * The same for a long response in several parts, in order. The call takes ownership of them,
    * sends them as fast as the client reads, and releases each after it is sent.
+   * @param later follows `parts`. The call must read it to its end or close it, even if it is cancelled.
    */
-  respondInParts(parts: readonly Uint8Array[]): void;
+  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void;
   /** Whether the listener only copies parts out. A part may then be shared, and may end within a field. */
   readonly takesSharedParts?: boolean;
   fail(error: EtcdError): void;
@@ -81,6 +104,11 @@ export interface StreamCall extends CallMetadata {
   write(message: Uint8Array): boolean;
   /** The same without a copy, if the listener can: the parts of the message must never change. */
   writeInParts?(parts: readonly Uint8Array[]): boolean;
+  /**
+   * Call it before a message that can be postponed. If memory is short, it may have to wait for
+   * clients to read their responses. Then `sender.onCapacity` is called, unless the call has ended.
+   */
+  mustPostpone?(bytes: number, sender: { onCapacity(): void }): boolean;
   /** Bytes that are queued and not passed to the socket yet. */
   readonly backlogBytes: number;
   /** Ends the call with status OK. */

@@ -11,7 +11,15 @@ import type { Clock } from "../../base/ports.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import type { MemberService } from "../../member/service.ts";
 import type { Access } from "../../state/auth/access.ts";
-import type { CallMetadata, StreamCall, StreamHandler, StreamMethod, UnaryCall } from "./call.ts";
+import type {
+  CallMetadata,
+  LaterParts,
+  StreamCall,
+  StreamHandler,
+  StreamMethod,
+  UnaryCall,
+} from "./call.ts";
+import { responseBytesOf } from "./call.ts";
 import { StreamWrapper, UnaryWrapper } from "./callWrappers.ts";
 import { LeaseHolders } from "./leaseHolders.ts";
 import { type RequestSummary, type Summarize, summarizers } from "./requestSummary.ts";
@@ -232,10 +240,10 @@ class ObservedCall extends UnaryWrapper {
     this.call.respond(message);
   }
 
-  respondInParts(parts: readonly Uint8Array[]): void {
-    this.#request.responseBytes = totalBytes(parts);
+  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
+    this.#request.responseBytes = responseBytesOf(parts, later);
     this.#request.end();
-    this.call.respondInParts(parts);
+    this.call.respondInParts(parts, later);
   }
 
   override fail(error: EtcdError): void {

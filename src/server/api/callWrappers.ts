@@ -1,5 +1,7 @@
 // Base classes of calls that pass everything on to another call, and observe or change a part of it.
+
 import { type EtcdError, errCanceled } from "../../base/errors.ts";
+import type { LaterParts } from "./call.ts";
 import {
   type CallMetadata,
   type StreamCall,
@@ -43,7 +45,7 @@ export class CallWrapper<Call extends UnaryCall | StreamCall> implements CallMet
 
 export abstract class UnaryWrapper extends CallWrapper<UnaryCall> implements UnaryCall {
   abstract respond(message: Uint8Array): void;
-  abstract respondInParts(parts: readonly Uint8Array[]): void;
+  abstract respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void;
 
   get responseBytesMax(): number {
     return this.call.responseBytesMax;
@@ -84,8 +86,8 @@ export class ForwardingCall extends UnaryWrapper {
     this.call.respond(message);
   }
 
-  respondInParts(parts: readonly Uint8Array[]): void {
-    this.call.respondInParts(parts);
+  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
+    this.call.respondInParts(parts, later);
   }
 }
 
@@ -111,6 +113,10 @@ export abstract class StreamWrapper extends CallWrapper<StreamCall> implements S
         handler.onCancel();
       },
     };
+  }
+
+  mustPostpone(bytes: number, sender: { onCapacity(): void }): boolean {
+    return this.call.mustPostpone?.(bytes, sender) === true;
   }
 
   get backlogBytes(): number {

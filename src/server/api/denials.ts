@@ -108,6 +108,10 @@ export class ConfirmingStream extends CallWrapper<StreamCall> implements StreamC
     return this;
   }
 
+  mustPostpone(bytes: number, sender: { onCapacity(): void }): boolean {
+    return this.call.mustPostpone?.(bytes, sender) === true;
+  }
+
   get backlogBytes(): number {
     return this.call.backlogBytes;
   }

@@ -226,7 +226,8 @@ class ResponseEncoder {
       if (bytes > call.responseBytesMax) throw errResponseTooLarge(bytes, call.responseBytesMax);
       call.respondInParts(parts);
     };
-    const read = new UnreadOutcome(call, outcome, onRows, this.user);
+    const { bufferedResponseBytes } = this.#member.limits;
+    const read = new UnreadOutcome(call, outcome, onRows, this.user, bufferedResponseBytes);
     // A read that waits for a fetch takes its first step without waiting for large reads.
     unreadOf(outcome)?.unread?.wantRows();
     this.#member.readOn(read);

@@ -14,9 +14,16 @@ import {
 } from "../../protocol/proto/rangeParts.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { rangeText, txnText } from "../../protocol/proto/requestText.ts";
+import type { RangePartsReply } from "../../protocol/proto/responses.ts";
 import { comparedRanges } from "../../state/apply/compare.ts";
-import type { OpOutcome, RangeOutcome, TxnOutcome } from "../../state/apply/outcome.ts";
+import type {
+  LongRangeOutcome,
+  OpOutcome,
+  RangeOutcome,
+  TxnOutcome,
+} from "../../state/apply/outcome.ts";
 import type { UnaryCall } from "./call.ts";
+import type { ResponsePart } from "./laterResponse.ts";
 import { type LongRead, Read, type ReadContext, type ReadReply } from "./read.ts";
 
 export class RangeRead extends Read {
@@ -34,7 +41,7 @@ export class RangeRead extends Read {
     const step = (): ReadReply | undefined => {
       const result = member.state.step(started);
       if (result === undefined) return undefined;
-      const parts = encodeRangeParts(writer, headers.at(result.revision), result);
+      const parts = encodeRangeParts(writer, headers.at(result.revision), replyOf(result));
       return { parts, counts: () => countText(result.rowCount) };
     };
     return { step, end: () => started.end(), keysToVisit: started.keysToVisit };
@@ -86,7 +93,8 @@ export class TxnRead extends Read {
     const step = (): ReadReply | undefined => {
       const result = member.state.step(started);
       if (result === undefined) return undefined;
-      const parts = encodeTxnParts(writer, headers.at(result.revision), result);
+      const reply = { ...result, results: result.results.map(replyOf) };
+      const parts = encodeTxnParts(writer, headers.at(result.revision), reply);
       return { parts, counts: () => countsText(result.results.map(({ rowCount }) => rowCount)) };
     };
     return { step, end: () => started.end(), keysToVisit: started.keysToVisit };
@@ -113,6 +121,9 @@ export class TxnRead extends Read {
     return request instanceof Malformed ? unreachable("it was checked") : request;
   }
 }
+
+const replyOf = (outcome: LongRangeOutcome): RangePartsReply<ResponsePart> =>
+  outcome.later === undefined ? outcome : { ...outcome, parts: [outcome.later] };
 
 const countText = (rows: number): string => `range_response_count:${rows}`;
 

@@ -3,6 +3,7 @@
 
 import type { LeaseId } from "../../base/brand.ts";
 import { copyBytes, emptyBytes, fromLatin1 } from "../../base/bytes.ts";
+import { errResponseTooLarge } from "../../base/errors.ts";
 import type { SortSteps } from "../../base/sortSteps.ts";
 import type { LeaseEnd } from "../../member/leases/leaseRequests.ts";
 import type { LeaseTimeToLiveReply } from "../../protocol/proto/lease.ts";
@@ -45,6 +46,8 @@ abstract class ListRead<T> extends Read {
     const parts: Uint8Array[] = [];
     let list: SortSteps<T> | undefined;
     let count = 0;
+    let bytes = 0;
+    const bytesMax = this.readContext.member.limits.bufferedResponseBytes;
     const step = (): ReadReply | undefined => {
       if (list === undefined) {
         list = this.#open();
@@ -53,7 +56,11 @@ abstract class ListRead<T> extends Read {
       const items = list.step(listedPerStep);
       if (items === undefined) return { parts, counts: () => `count:${count}` };
       count += items.length;
-      if (items.length > 0) parts.push(copyBytes(this.part(items)));
+      if (items.length === 0) return undefined;
+      const part = copyBytes(this.part(items));
+      parts.push(part);
+      bytes += part.length;
+      if (bytes > bytesMax) throw errResponseTooLarge(bytes, bytesMax);
       return undefined;
     };
     return { step, end: () => list?.end() };

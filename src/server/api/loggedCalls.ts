@@ -1,9 +1,10 @@
 // Wrappers that report the outcome of calls to the access log. The methods use them like the
 // original calls.
+
 import { type EtcdError, StatusCode } from "../../base/errors.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import { decodeWatchHead } from "../../protocol/proto/watchCodec.ts";
-import type { StreamCall, UnaryCall } from "./call.ts";
+import type { LaterParts, StreamCall, UnaryCall } from "./call.ts";
 import { StreamWrapper, UnaryWrapper } from "./callWrappers.ts";
 
 /** A logged request. Only the first result counts. */
@@ -26,9 +27,9 @@ export class LoggedCall extends UnaryWrapper {
     this.call.respond(message);
   }
 
-  respondInParts(parts: readonly Uint8Array[]): void {
+  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
     this.#logged.onSuccess(parts[0]);
-    this.call.respondInParts(parts);
+    this.call.respondInParts(parts, later);
   }
 
   override fail(error: EtcdError): void {

@@ -11,6 +11,7 @@ import {
   errMalformed,
   errNoLeader,
   errUnknownAlarm,
+  reasonIndexFull,
 } from "../../base/errors.ts";
 import { etcdVersion, storageVersion } from "../../base/etcdVersion.ts";
 import type { KeySpaceHash, MemberService, MemberStatus } from "../../member/service.ts";
@@ -201,8 +202,14 @@ function alarmText({ memberId, kind }: AlarmReply): string {
   return `${member}alarm:${kind === AlarmKind.corrupt ? "CORRUPT" : "NOSPACE"} `;
 }
 
-function errorsOf({ leader, isRepairing, hasLostStore }: MemberStatus): readonly string[] {
+function errorsOf({
+  leader,
+  isRepairing,
+  hasLostStore,
+  isOutOfMemory,
+}: MemberStatus): readonly string[] {
   const errors = leader === noMember ? [errNoLeader.message] : [];
+  if (isOutOfMemory) errors.push(reasonIndexFull);
   if (isRepairing)
     errors.push(
       `the ${hasLostStore ? "store" : "log"} was damaged and is being repaired; the member cannot vote or serve requests`,

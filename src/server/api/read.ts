@@ -1,5 +1,6 @@
 // The common part of all reads. A read is answered at once or in steps, between which others are
 // served. Slow reads are logged; the duration includes the wait.
+
 import { totalBytes } from "../../base/bytes.ts";
 import { EtcdError, errCanceled } from "../../base/errors.ts";
 import type {
@@ -12,6 +13,7 @@ import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
 import type { UnaryCall } from "./call.ts";
 import type { Headers } from "./header.ts";
+import { type ResponsePart, respondWithParts } from "./laterResponse.ts";
 
 export interface ReadContext {
   readonly member: MemberService;
@@ -88,7 +90,7 @@ export abstract class Read implements ReadCompletion {
       const { parts, counts } = response;
       const size = parts === undefined ? response.bytes.length : totalBytes(parts);
       if (parts === undefined) this.call.respond(response.bytes);
-      else this.call.respondInParts(parts);
+      else respondWithParts(this.readContext.member, this.call, parts);
       this.#finish(true, () => ({ response: `${counts()} size:${size}` }));
     } catch (error) {
       this.onRejected(rejectionOf(error));
@@ -144,7 +146,7 @@ export function readNow(read: ReadCompletion, { member }: Pick<ReadContext, "mem
 /** `counts` describes the response for the log. */
 export type ReadReply = { readonly counts: () => string } & (
   | { readonly bytes: Uint8Array; readonly parts?: undefined }
-  | { readonly parts: readonly Uint8Array[] }
+  | { readonly parts: readonly ResponsePart[] }
 );
 
 export interface LongRead {

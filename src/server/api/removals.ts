@@ -6,7 +6,7 @@ import type { EtcdError } from "../../base/errors.ts";
 import type { ClientKey } from "../../base/fairQueue.ts";
 import { type ClientCall, clientOf } from "../../member/requester.ts";
 import { pathsWhere } from "../../protocol/methods.ts";
-import type { MethodTable, UnaryCall, UnaryMethod } from "./call.ts";
+import type { LaterParts, MethodTable, UnaryCall, UnaryMethod } from "./call.ts";
 import { ForwardingCall } from "./callWrappers.ts";
 
 export class Removals {
@@ -139,8 +139,8 @@ class RemovalCall extends ForwardingCall {
     this.end({ hasFailed: false });
   }
 
-  override respondInParts(parts: readonly Uint8Array[]): void {
-    super.respondInParts(parts);
+  override respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
+    super.respondInParts(parts, later);
     this.end({ hasFailed: false });
   }
 

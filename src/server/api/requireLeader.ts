@@ -41,6 +41,10 @@ class LeaderBoundStream implements StreamCall, StreamHandler {
     return this.#isEnded || this.#call.cancelled;
   }
 
+  mustPostpone(bytes: number, sender: { onCapacity(): void }): boolean {
+    return this.#call.mustPostpone?.(bytes, sender) === true;
+  }
+
   get backlogBytes(): number {
     return this.#call.backlogBytes;
   }

@@ -21,10 +21,19 @@ export class UnreadOutcome implements ReadCompletion {
   readonly #outcome: Outcome;
   readonly #onRows: RowsCallback;
   readonly #parts = new Map<OpOutcome, Uint8Array[]>();
+  readonly #bytesMax: number;
   #bytes = 0;
   hasMore = false;
 
-  constructor(call: UnaryCall, outcome: Outcome, onRows: RowsCallback, user = "") {
+  /** @param bytesMax the memory for one response. */
+  constructor(
+    call: UnaryCall,
+    outcome: Outcome,
+    onRows: RowsCallback,
+    user = "",
+    bytesMax = Infinity,
+  ) {
+    this.#bytesMax = Math.min(call.responseBytesMax, bytesMax);
     this.user = user;
     this.call = call;
     this.#outcome = outcome;
@@ -53,9 +62,8 @@ export class UnreadOutcome implements ReadCompletion {
     const op = unreadOf(this.#outcome);
     if (op?.unread === undefined) return false;
     const { unread } = op;
-    const { responseBytesMax } = this.call;
     this.#bytes += unread.read(rowsPerStep, bytesPerStep);
-    if (this.#bytes > responseBytesMax) throw errResponseTooLarge(this.#bytes, responseBytesMax);
+    if (this.#bytes > this.#bytesMax) throw errResponseTooLarge(this.#bytes, this.#bytesMax);
     const rows = unread.rows.splice(0);
     const parts = this.#parts.get(op) ?? [];
     if (rows.length > 0)

@@ -1,12 +1,18 @@
 // The optional limits of users on this member. Rates allow a burst of one second.
 
-import { totalBytes } from "../../base/bytes.ts";
 import { errTooManyRequests } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import { methodProperties } from "../../protocol/methods.ts";
 import type { UserLimit } from "../../state/config/clusterConfig.ts";
-import type { MethodTable, StreamCall, StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
-import { noopStreamHandler } from "./call.ts";
+import type {
+  LaterParts,
+  MethodTable,
+  StreamCall,
+  StreamMethod,
+  UnaryCall,
+  UnaryMethod,
+} from "./call.ts";
+import { noopStreamHandler, responseBytesOf } from "./call.ts";
 import { StreamWrapper, UnaryWrapper } from "./callWrappers.ts";
 
 /** A token bucket that may be overdrawn, since the size of a response is known only afterwards. */
@@ -156,9 +162,9 @@ class MeteredCall extends UnaryWrapper {
     this.call.respond(message);
   }
 
-  respondInParts(parts: readonly Uint8Array[]): void {
-    this.#bytes.take(totalBytes(parts));
-    this.call.respondInParts(parts);
+  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
+    this.#bytes.take(responseBytesOf(parts, later));
+    this.call.respondInParts(parts, later);
   }
 }
 

@@ -188,6 +188,14 @@ class WatchCall implements StreamHandler, WatchSink {
     this.#stream.close();
   }
 
+  mustPostpone(bytes: number): boolean {
+    return this.#call.mustPostpone?.(bytes, this) === true;
+  }
+
+  onCapacity(): void {
+    this.onDrain();
+  }
+
   onEvents(watchId: WatchId, message: EventMessage): boolean {
     this.#observers.load?.onWatchEvents(
       this.client,

@@ -1,5 +1,6 @@
 // Sends a long response as JSON: one part per turn, as fast as the client reads. The complete text
 // never exists in memory, and sent parts are released.
+import type { LaterParts, PartReceiver } from "../api/call.ts";
 import type { Deadline, DeadlineWheel, Expiring } from "../grpc/deadlines.ts";
 import { type HttpReply, responseFields } from "./exchange.ts";
 import type { JsonParts } from "./jsonWriter.ts";
@@ -8,30 +9,36 @@ export interface ChunkedResponseParts {
   readonly reply: HttpReply;
   readonly json: JsonParts;
   readonly message: readonly Uint8Array[];
+  /** Follows `message`. */
+  readonly later?: LaterParts | undefined;
   readonly deadlines: DeadlineWheel;
   /** The response is aborted if the client reads nothing for this long. */
   readonly stallMsMax: number;
 }
 
-export class ChunkedResponse implements Expiring {
-  readonly #parts: ChunkedResponseParts;
+export class ChunkedResponse implements Expiring, PartReceiver {
+  readonly #parts: Omit<ChunkedResponseParts, "message" | "later">;
   /** In reverse order. */
   readonly #unsentParts: Uint8Array[];
+  /** Undefined once it has been read. */
+  #later: LaterParts | undefined;
   /** Set while sending waits for the client to read. */
   #deadline: Deadline | undefined;
   /** Backlog when the deadline was set. */
   #backlogBytes = 0;
 
-  constructor(parts: ChunkedResponseParts) {
+  // An idle connection keeps its last response object, so this must not keep the message.
+  constructor({ message, later, ...parts }: ChunkedResponseParts) {
     this.#parts = parts;
-    this.#unsentParts = parts.message.toReversed();
+    this.#unsentParts = message.toReversed();
+    this.#later = later;
   }
 
   start(): void {
     const { reply } = this.#parts;
     reply.listen({
       onDrain: () => this.#onDrain(),
-      onClose: () => this.#disarm(),
+      onClose: () => this.#stop(),
       onIdleTimeout: () => {},
     });
     reply.begin(200, responseFields);
@@ -42,18 +49,39 @@ export class ChunkedResponse implements Expiring {
     this.#deadline = undefined;
     // A slow client still gets the whole response.
     if (this.#parts.reply.backlogBytes < this.#backlogBytes) this.#arm();
-    else this.#parts.reply.abort();
+    else this.onFailed();
+  }
+
+  onPart(part: Uint8Array, isLast: boolean): void {
+    if (isLast) this.#later = undefined;
+    this.#unsentParts.push(part);
+    this.#step();
+  }
+
+  onFailed(): void {
+    this.#stop();
+    this.#parts.reply.abort();
+  }
+
+  #stop(): void {
+    this.#disarm();
+    this.#later?.close();
   }
 
   #step(): void {
     const { reply, json } = this.#parts;
-    if (reply.isOver) return;
     const part = this.#unsentParts.pop();
-    if (part === undefined) {
+    if (reply.isOver) {
+      this.#stop();
+      return;
+    }
+    if (part === undefined && this.#later !== undefined) this.#later.request(this);
+    else if (part === undefined) {
       reply.write(json.end());
       reply.end();
     } else if (reply.write(json.next(part))) this.#stepLater();
-    else if (!reply.isOver) this.#arm();
+    else if (reply.isOver) this.#stop();
+    else this.#arm();
   }
 
   #arm(): void {

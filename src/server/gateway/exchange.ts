@@ -42,8 +42,14 @@ export interface HttpReply {
   listen(events: ReplyEvents): void;
   /** Like `UnaryCall.withholdWindow`; present if the protocol has flow control. */
   withholdWindow?(bytes: number): void;
-  /** Like `UnaryCall.mustWait`; present if several calls share a connection. */
+  /** Like `UnaryCall.mustWait`. */
   mustWait?(isLong: boolean, read: { onCapacity(): void }): boolean;
+  /** Like `StreamCall.mustPostpone`. */
+  mustPostpone?(bytes: number, sender: { onCapacity(): void }): boolean;
+  /** Counts memory of the call until the response ends. @returns false if there is not enough. */
+  keep?(bytes: number): boolean;
+  /** The same for memory of the response, besides what is written. */
+  reserve?(bytes: number): boolean;
 }
 
 export interface GatewayLimits {

@@ -7,6 +7,7 @@ import { addressOf, remoteHostOf } from "../../base/addressOf.ts";
 import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
 import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
 import { immediateBytesMax } from "../../protocol/http2/limits.ts";
+import { reducedWindowBytes } from "../../protocol/http2/streamWindows.ts";
 import { certificateUsers } from "./clientCertificate.ts";
 import { badRequest, errBodyBacklog, rejectRequest } from "./errors.ts";
 import {
@@ -19,6 +20,8 @@ import {
 import { JsonSockets } from "./jsonSockets.ts";
 import { readTarget } from "./requestTarget.ts";
 import type { Gateway } from "./server.ts";
+import type { SocketMemories, SocketMemory } from "./socketMemory.ts";
+import { SocketReply } from "./socketReply.ts";
 
 export type UpgradeHandler = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
 
@@ -29,6 +32,7 @@ export interface Http1Options {
    * (RFC 9110, 7.8).
    */
   readonly upgrades: ReadonlyMap<string, UpgradeHandler>;
+  readonly memory?: SocketMemories | undefined;
 }
 
 /** Number of waiting pipelined requests above which their socket is not read. */
@@ -57,6 +61,7 @@ export class Http1Server {
   readonly #jsonSockets: JsonSockets;
   readonly #server: Server;
   readonly #held: SharedBudget;
+  readonly #memory: SocketMemories | undefined;
   readonly #sockets = new Set<Socket>();
   readonly #upgraded = new WeakSet<Duplex>();
   /** The last request's reply on each socket, until it is complete. */
@@ -67,12 +72,13 @@ export class Http1Server {
   readonly #metricsOnlySockets = new WeakSet<Duplex>();
   #onEmpty: (() => void) | undefined;
 
-  constructor({ gateway, upgrades }: Http1Options) {
+  constructor({ gateway, upgrades, memory }: Http1Options) {
     const { limits } = gateway;
     this.#gateway = gateway;
     this.#upgrades = upgrades;
-    this.#jsonSockets = new JsonSockets(gateway);
-    this.#held = new SharedBudget(limits.heldBytesMax);
+    this.#jsonSockets = new JsonSockets(gateway, memory);
+    this.#memory = memory;
+    this.#held = memory?.shared.held ?? new SharedBudget(limits.heldBytesMax);
     this.#server = createServer({
       headersTimeout: limits.headersMsMax,
       // The client of a stream may send requests for as long as the stream is open.
@@ -245,6 +251,7 @@ export class Http1Server {
       socket: incoming.socket,
       commonHeaders: this.#gateway.commonFields(request),
       backlogBytesMax: this.#gateway.limits.streamBacklogBytesMax,
+      memory: this.#memory?.of(incoming.socket),
     });
     const isHidden =
       this.#metricsOnlySockets.has(incoming.socket) && !isHealthOrMetricsPath(request.path);
@@ -253,11 +260,21 @@ export class Http1Server {
       : this.#gateway.handle(request, reply);
     if (consumer.kind !== "parts") this.#limitBody(incoming);
     if (consumer.kind === "none") incoming.resume();
-    else if (consumer.kind === "buffered") this.#collect(incoming, reply, consumer.onBody);
+    else if (consumer.kind === "buffered")
+      this.#afterLoan(incoming, response, () => this.#collect(incoming, reply, consumer.onBody));
     else {
       incoming.on("data", (chunk: Buffer) => consumer.onPart(chunk, false));
       incoming.on("end", () => consumer.onPart(noBytes, true));
     }
+  }
+
+  /** Where memory is scarce, a long body waits in the socket until there is memory for it. */
+  #afterLoan(incoming: IncomingMessage, response: ServerResponse, read: () => void): void {
+    const loans = this.#memory?.shared.loans;
+    const announced = Number(incoming.headers["content-length"] ?? 0);
+    const bytes = Math.min(announced, this.#gateway.limits.bodyBytesMax);
+    if (loans === undefined || bytes <= reducedWindowBytes) read();
+    else response.once("close", loans.borrow(bytes, read));
   }
 
   #limitBody(incoming: IncomingMessage): void {
@@ -315,7 +332,9 @@ export class Http1Server {
     });
     incoming.on("end", () => {
       account?.close();
-      onBody(parts.length > 1 ? Buffer.concat(parts) : (parts[0] ?? noBytes));
+      // An idle connection keeps its last request object, and these listeners with it.
+      const all = parts.splice(0);
+      onBody(all.length > 1 ? Buffer.concat(all) : (all[0] ?? noBytes));
     });
     // The client may disconnect before the end of the body.
     incoming.on("close", () => account?.close());
@@ -373,7 +392,7 @@ class Http1Request implements HttpRequest {
   }
 }
 
-class Http1Reply implements HttpReply {
+class Http1Reply extends SocketReply implements HttpReply {
   readonly #response: ServerResponse;
   readonly #socket: Duplex;
   readonly #commonHeaders: Fields;
@@ -387,8 +406,11 @@ class Http1Reply implements HttpReply {
       readonly socket: Duplex;
       readonly commonHeaders: Fields;
       readonly backlogBytesMax: number;
+      readonly memory: SocketMemory | undefined;
     },
   ) {
+    super(options.memory);
+    if (options.memory !== undefined) response.once("close", () => this.releaseMemory());
     this.#response = response;
     this.#socket = options.socket;
     this.#commonHeaders = options.commonHeaders;
@@ -407,6 +429,7 @@ class Http1Reply implements HttpReply {
     for (const [name, value] of fields) head.push(name, headerValue(value));
     head.push("Content-Length", `${length}`);
     this.#response.writeHead(status, head).end(body);
+    this.countOutput();
   }
 
   begin(status: number, fields: Fields): void {
@@ -419,7 +442,8 @@ class Http1Reply implements HttpReply {
 
   write(part: string): boolean {
     if (this.isOver) return false;
-    this.#response.write(part);
+    this.#response.write(part, this.countOutput);
+    this.countOutput();
     this.#isFull = this.backlogBytes > this.#backlogBytesMax;
     return !this.#isFull;
   }

@@ -181,6 +181,18 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     return this.#stream.mustWait(isLong, read);
   }
 
+  mustPostpone(bytes: number, sender: { onCapacity(): void }): boolean {
+    return this.#stream.mustPostpone(bytes, sender);
+  }
+
+  keep(bytes: number): boolean {
+    return this.#stream.keep(bytes);
+  }
+
+  reserve(bytes: number): boolean {
+    return this.#stream.reserve(bytes);
+  }
+
   withholdWindow(bytes: number): void {
     this.#stream.withholdWindow(bytes);
   }
@@ -220,7 +232,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     const consumer = this.#consumer;
     this.#consumer = noBody;
     this.#stream.settle();
-    if (consumer.kind === "buffered") consumer.onBody(Buffer.concat(this.#parts));
+    if (consumer.kind === "buffered") consumer.onBody(Buffer.concat(this.#parts.splice(0)));
     else if (consumer.kind === "parts") consumer.onPart(noBytes, true);
   }
 }

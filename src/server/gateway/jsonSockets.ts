@@ -1,10 +1,13 @@
 // The gateway's calls over WebSockets: one JSON message per frame, in both directions. A call lives
 // as long as its socket, so a client sends further watches or renewals on the same one.
+
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import type { Fields, HttpReply, HttpRequest, ReplyEvents } from "./exchange.ts";
 import type { Gateway } from "./server.ts";
+import type { SocketMemories, SocketMemory } from "./socketMemory.ts";
+import { SocketReply } from "./socketReply.ts";
 import { WebSockets } from "./webSockets.ts";
 
 /** Pages cannot set headers, so they send their token as a second protocol after this one. */
@@ -15,10 +18,12 @@ const normalClosure = 1000;
 export class JsonSockets {
   readonly #gateway: Gateway;
   readonly #sockets: WebSockets;
+  readonly #memory: SocketMemories | undefined;
   /** Sockets with a request for a finite method. They close after its response. */
   readonly #closeAfterResponse = new WeakSet<WebSocket>();
 
-  constructor(gateway: Gateway) {
+  constructor(gateway: Gateway, memory?: SocketMemories) {
+    this.#memory = memory;
     const { bodyBytesMax } = gateway.limits;
     this.#gateway = gateway;
     this.#sockets = new WebSockets({
@@ -32,7 +37,9 @@ export class JsonSockets {
   accept(httpRequest: HttpRequest, request: IncomingMessage, socket: Duplex, head: Buffer): void {
     this.#sockets.accept(request, socket, head, (opened) => {
       const { streamBacklogBytesMax } = this.#gateway.limits;
-      const exchange = new SocketExchange(opened, streamBacklogBytesMax);
+      const memory = this.#memory?.of(request.socket);
+      memory?.countMessages(opened);
+      const exchange = new SocketExchange(opened, streamBacklogBytesMax, memory);
       exchange.start(this.#gateway, asSocketRequest(httpRequest));
       if (this.#gateway.isFinite(httpRequest.path))
         opened.once("message", () => this.#closeAfterResponse.add(opened));
@@ -62,7 +69,7 @@ function asSocketRequest(httpRequest: HttpRequest): HttpRequest {
 }
 
 /** One call and its socket. */
-class SocketExchange implements HttpReply {
+class SocketExchange extends SocketReply implements HttpReply {
   readonly #socket: WebSocket;
   readonly #backlogBytesMax: number;
   #events: ReplyEvents | undefined;
@@ -72,7 +79,8 @@ class SocketExchange implements HttpReply {
   #isMidMessage = false;
   #hasRequest = false;
 
-  constructor(socket: WebSocket, backlogBytesMax: number) {
+  constructor(socket: WebSocket, backlogBytesMax: number, memory: SocketMemory | undefined) {
+    super(memory);
     this.#socket = socket;
     this.#backlogBytesMax = backlogBytesMax;
   }
@@ -137,9 +145,11 @@ class SocketExchange implements HttpReply {
   #send(text: string, isLast: boolean): void {
     this.#isMidMessage = !isLast;
     this.#socket.send(text, { fin: isLast }, () => this.#onSent());
+    this.countOutput();
   }
 
   #onSent(): void {
+    this.countOutput();
     if (this.#isOver) this.#closeAfterFlush();
     else if (this.#isFull && this.backlogBytes <= this.#backlogBytesMax / 2) {
       this.#isFull = false;

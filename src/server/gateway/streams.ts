@@ -11,7 +11,13 @@ import {
 } from "../../base/errors.ts";
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "../grpc/deadlines.ts";
-import { errContextCanceled, rejectRequest, rejectStream, streamRejection } from "./errors.ts";
+import {
+  errBodyBacklog,
+  errContextCanceled,
+  rejectRequest,
+  rejectStream,
+  streamRejection,
+} from "./errors.ts";
 import { type Fields, GatewayMetadata, responseFields } from "./exchange.ts";
 import { scanValue, unexpectedEnd } from "./jsonSyntax.ts";
 import { jsonRejection } from "./jsonTokens.ts";
@@ -40,6 +46,8 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   #deadline: Deadline | undefined;
   /** The part of the body that is not a complete message yet. */
   #incompleteMessage: Buffer = noBody;
+  /** The longest that it has been, which counts as memory of the call. */
+  #keptBytes = 0;
   /** Set while a long message is sent. */
   #lines: StreamLines | undefined;
   #endsAfterLines = false;
@@ -75,6 +83,10 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
 
   get cancelled(): boolean {
     return this.#cancelled;
+  }
+
+  mustPostpone(bytes: number, sender: { onCapacity(): void }): boolean {
+    return this.#parts.reply.mustPostpone?.(bytes, sender) === true;
   }
 
   get backlogBytes(): number {
@@ -216,8 +228,13 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
 
   #checkSize(): void {
     const { bodyBytesMax, messageBytesMax } = this.#parts.environment.limits;
-    if (this.#incompleteMessage.length <= bodyBytesMax) return;
-    this.#abort(errMessageTooLarge(this.#incompleteMessage.length, messageBytesMax), rejectRequest);
+    const { length } = this.#incompleteMessage;
+    if (length > bodyBytesMax)
+      this.#abort(errMessageTooLarge(length, messageBytesMax), rejectRequest);
+    else if (length <= this.#keptBytes) return;
+    else if (this.#parts.reply.keep?.(length - this.#keptBytes) === false)
+      this.#abort(errBodyBacklog, rejectRequest);
+    else this.#keptBytes = length;
   }
 
   #message(at: number): void {

@@ -6,10 +6,17 @@ import {
   EtcdError,
   errDeadlineExceeded,
   errMessageTooLarge,
+  errResponseBacklog,
+  errTooManyRequests,
   StatusCode,
 } from "../../base/errors.ts";
 import type { MessageDescriptor, MethodDescriptor } from "../../protocol/proto/descriptors.ts";
-import { singlePartBytesMax, type UnaryCall, type UnaryMethod } from "../api/call.ts";
+import {
+  type LaterParts,
+  singlePartBytesMax,
+  type UnaryCall,
+  type UnaryMethod,
+} from "../api/call.ts";
 import type { Deadline, Expiring } from "../grpc/deadlines.ts";
 import type { MethodStats } from "../grpc/stats.ts";
 import { ChunkedResponse } from "./chunkedResponse.ts";
@@ -108,7 +115,8 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
 
   run(method: UnaryMethod, message: Uint8Array): void {
     try {
-      method(this, message);
+      if (this.#reply.keep?.(message.length) === false) this.fail(errTooManyRequests);
+      else method(this, message);
     } catch (thrown) {
       if (thrown instanceof EtcdError) this.fail(thrown);
       else {
@@ -131,15 +139,20 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
     this.#reply.respond(200, responseFields, text);
   }
 
-  respondInParts(parts: readonly Uint8Array[]): void {
+  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
     const length = totalBytes(parts);
-    if (length < singlePartBytesMax) {
+    if (later === undefined && length < singlePartBytesMax) {
       this.respond(Buffer.concat(parts));
       return;
     }
     this.#disarm();
-    if (this.#reply.isOver) return;
-    this.#countResponse(length);
+    if (this.#reply.reserve?.(length + (later?.heldBytes ?? 0)) === false)
+      this.#reject(errResponseBacklog);
+    if (this.#reply.isOver) {
+      later?.close();
+      return;
+    }
+    this.#countResponse(length + (later?.length ?? 0));
     const { deadlines, limits } = this.#environment;
     const json = new JsonParts(this.#response, { utf8: this.#utf8 });
     const stallMsMax = limits.responseStallMsMax;
@@ -147,6 +160,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
       reply: this.#reply,
       json,
       message: parts,
+      later,
       deadlines,
       stallMsMax,
     }).start();

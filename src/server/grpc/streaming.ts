@@ -7,11 +7,12 @@ import {
   errResponseBacklog,
   StatusCode,
 } from "../../base/errors.ts";
+import { streamCallBytes } from "../../protocol/http2/clientMemory.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "./deadlines.ts";
-import { errRequestBacklog, errTruncatedMessage } from "./errors.ts";
+import { errRequestBacklog, errTooManyStreams, errTruncatedMessage } from "./errors.ts";
 import { type CallHead, messagePrefix, metadataOf, rejectionIn } from "./exchange.ts";
 import { MessageReader, type MessageSink } from "./messageReader.ts";
 
@@ -40,6 +41,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   /** Runs the method; `halfClosed` if the client sends no messages. */
   start(method: StreamMethod, halfClosed: boolean): void {
     this.#guard(() => {
+      if (!this.#stream.keep(streamCallBytes)) throw errTooManyStreams;
       this.#handler = method(this);
       if (halfClosed && !this.#ended) this.#handler.onHalfClose();
     });
@@ -47,6 +49,10 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
 
   get cancelled(): boolean {
     return this.#cancelled;
+  }
+
+  mustPostpone(bytes: number, sender: { onCapacity(): void }): boolean {
+    return this.#stream.mustPostpone(bytes, sender);
   }
 
   get backlogBytes(): number {

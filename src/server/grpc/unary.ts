@@ -1,11 +1,11 @@
 // A unary call: one message in, one response out.
 
 import { assert } from "../../base/assert.ts";
-import { totalBytes } from "../../base/bytes.ts";
 import {
   type EtcdError,
   errDeadlineExceeded,
   errResponseBacklog,
+  errTooManyRequests,
   StatusCode,
 } from "../../base/errors.ts";
 import { uint32BeAt } from "../../base/integers.ts";
@@ -13,7 +13,7 @@ import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
 import { viewOf } from "../../protocol/proto/reader.ts";
-import type { UnaryCall, UnaryMethod } from "../api/call.ts";
+import { type LaterParts, responseBytesOf, type UnaryCall, type UnaryMethod } from "../api/call.ts";
 import type { Deadline, Expiring } from "./deadlines.ts";
 import {
   errManyRequestMessages,
@@ -22,6 +22,7 @@ import {
   errTruncatedMessage,
 } from "./errors.ts";
 import { type CallHead, messagePrefix, metadataOf, rejectionIn } from "./exchange.ts";
+import { LaterSender } from "./laterSender.ts";
 import {
   MessageReader,
   type MessageSink,
@@ -104,11 +105,18 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     this.#countResponse(this.#stream.respond(prefix, message), message.length);
   }
 
-  respondInParts(parts: readonly Uint8Array[]): void {
-    if (!this.#claimResponse()) return;
-    const length = totalBytes(parts);
+  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
+    if (!this.#claimResponse()) {
+      later?.close();
+      return;
+    }
+    const length = responseBytesOf(parts, later);
     const prefix = messagePrefix(this.#call.context, length);
-    this.#countResponse(this.#stream.respondInParts(prefix, parts), length);
+    const isTaken =
+      later === undefined
+        ? this.#stream.respondInParts(prefix, parts)
+        : LaterSender.start(this.#stream, prefix, parts, later);
+    this.#countResponse(isTaken, length);
   }
 
   fail(error: EtcdError): void {
@@ -192,7 +200,8 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     stats.received++;
     context.stats.receivedBytes += message.length;
     try {
-      this.#method(this, message);
+      if (this.#stream.keep(message.length)) this.#method(this, message);
+      else this.fail(errTooManyRequests);
     } catch (thrown) {
       this.#onThrown(thrown);
     }

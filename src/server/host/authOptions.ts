@@ -1,19 +1,23 @@
 // Authentication of this member's users: its thread for password hashes, and its tokens.
+
 import { readFileSync } from "node:fs";
 import { errorMessage } from "../../base/builtins.ts";
 import { namingFile } from "../../base/fileError.ts";
+import { fullMemoryLimits } from "../../base/memoryLimits.ts";
 import { JwtTokens } from "../api/jwtTokens.ts";
 import type { AuthOptions } from "../api/methods.ts";
 import { SimpleTokens } from "../api/simpleTokens.ts";
-import { bcryptCostDefault, PasswordPool } from "./passwordPool.ts";
+import { bcryptCostDefault, PasswordPool, threadsMaxDefault } from "./passwordPool.ts";
 import type { AuthSettings, JwtSettings } from "./settings.ts";
 
 /** @throws {AuthKeyError} for unusable key files. */
 export function authOptionsOf(
   { bcryptCost = bcryptCostDefault, tokenTtlSec, jwt }: AuthSettings = {},
   onInternalError: (error: unknown) => void,
+  { passwordThreads, waitingLogins } = fullMemoryLimits,
 ): AuthOptions {
-  const passwords = new PasswordPool(bcryptCost, onInternalError);
+  const threadsMax = Math.min(threadsMaxDefault, passwordThreads);
+  const passwords = new PasswordPool(bcryptCost, onInternalError, threadsMax, waitingLogins);
   if (jwt !== undefined) {
     const tokens = jwtTokensOf(jwt);
     return { passwords, tokensOf: () => tokens };

@@ -22,18 +22,24 @@ export interface ThreadMemory {
   /** Share of busy time since the last call. */
   busyShare(): number;
   usedBytes(): number;
+  /** Also compacts the heap. */
   collect(onDone: () => void): void;
+  collectOnce(onDone: () => void): void;
 }
 
 export class IdleMemory {
-  readonly #memory: ThreadMemory;
+  readonly #memory: Omit<ThreadMemory, "collectOnce">;
   readonly #log: Log;
   readonly #trimStore: () => boolean;
   #idleChecks = 0;
   #lowestUsedBytes = Number.POSITIVE_INFINITY;
 
   /** @param trimStore see Engine.trim. */
-  constructor(log: Log, memory: ThreadMemory, trimStore = (): boolean => false) {
+  constructor(
+    log: Log,
+    memory: Omit<ThreadMemory, "collectOnce">,
+    trimStore = (): boolean => false,
+  ) {
     this.#trimStore = trimStore;
     this.#log = log;
     this.#memory = memory;
@@ -75,20 +81,26 @@ export function thisThread(): ThreadMemory {
       return heap + external;
     },
     collect: (onDone) => {
-      // A server process has `gc` (see tuneThreads). A program that embeds a cluster usually does
-      // not, and its V8 flags must not be changed: they apply to all of its threads.
       const { gc } = globalThis;
-      if (gc === undefined) {
-        // Some runtimes have no inspector. The memory then stays until V8 collects it.
-        collectWithInspector().then(onDone, onDone);
-        return;
-      }
-      gc();
       // The first collection leaves pages nearly empty; only the next one compacts them.
-      setTimeout(() => gc(), everyMs / 2).unref();
-      onDone();
+      if (gc !== undefined) setTimeout(() => gc(), everyMs / 2).unref();
+      collectOnce(onDone);
     },
+    collectOnce,
   };
+}
+
+function collectOnce(onDone: () => void): void {
+  // A server process has `gc` (see tuneThreads). A program that embeds a cluster usually does
+  // not, and its V8 flags must not be changed: they apply to all of its threads.
+  const { gc } = globalThis;
+  if (gc === undefined) {
+    // Some runtimes have no inspector. The memory then stays until V8 collects it.
+    collectWithInspector().then(onDone, onDone);
+    return;
+  }
+  gc();
+  onDone();
 }
 
 let session: Session | undefined;

@@ -54,7 +54,7 @@ export class MemberPages {
   open(
     member: Member,
     id: MemberId,
-    more: Pick<MetricsSources, "settings" | "peerInstances" | "isDrill">,
+    more: Pick<MetricsSources, "settings" | "clientMemory" | "peerInstances" | "isDrill">,
   ): ReadonlyMap<string, Page> {
     const link = this.#link;
     const writeObstacle = (): string | undefined => member.internals.writeObstacle;

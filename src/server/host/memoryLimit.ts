@@ -4,6 +4,8 @@ import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import type { MemoryBudget } from "../../base/memoryBudget.ts";
+import { memoryLimitsOf, supportedMemoryBytes } from "../../base/memoryLimits.ts";
+import type { Log } from "../../base/ports.ts";
 
 export interface MemorySystem {
   /** @returns "" if the file cannot be read. */
@@ -38,6 +40,14 @@ export function memoryBudgetOf(
       ? { bytes: configuredBytes, source: "setting" as const }
       : processLimit(system);
   return { bytes: Math.floor(bytes / members), source, members, heapBytes: system.heapBytes() };
+}
+
+export function logMemoryBudget(log: Log, budget: MemoryBudget): void {
+  const { bytes, source, members, heapBytes } = budget;
+  const { indexBytes, connections } = memoryLimitsOf(budget);
+  const fields = { bytes, source, members, heapBytes, indexBytes, connections };
+  if (bytes >= 0.95 * supportedMemoryBytes) log.info("memory budget", fields);
+  else log.warn("memory budget is below 256 MiB, so heavy load can end this member", fields);
 }
 
 function processLimit(system: MemorySystem): Pick<MemoryBudget, "bytes" | "source"> {

@@ -37,7 +37,7 @@ const knownMax = 10_000;
 /** bcrypt ignores further bytes. */
 const passwordBytesMax = 72;
 /** Leaves one processor to the member. */
-const threadsMaxDefault = Math.max(1, Math.min(4, availableParallelism() - 1));
+export const threadsMaxDefault = Math.max(1, Math.min(4, availableParallelism() - 1));
 const idleMs = 30_000;
 /** A valid hash that no password matches, for unknown users. */
 export const dummyHash = (cost: number): string =>
@@ -60,6 +60,7 @@ export class PasswordPool implements Passwords {
   readonly #queue = new FairQueue<Waiting>(1, ({ places }) => places);
   #queuedPlaces = 0;
   readonly #threadsMax: number;
+  readonly #placesMax: number;
   #busyThreads = 0;
   #pool: Piscina | undefined;
 
@@ -67,8 +68,10 @@ export class PasswordPool implements Passwords {
     cost: number,
     onInternalError: (error: unknown) => void,
     threadsMax = threadsMaxDefault,
+    placesMax = queueMax,
   ) {
     this.#threadsMax = threadsMax;
+    this.#placesMax = placesMax;
     this.#cost = cost;
     this.#onInternalError = onInternalError;
   }
@@ -118,7 +121,7 @@ export class PasswordPool implements Passwords {
     const call = asked.requester;
     const client = { ...clientOf({ call }), group: hostOfAddress(call.address ?? "") };
     const places = 1 + Math.floor(task.password.length / charactersPerPlace);
-    while (this.#queuedPlaces + places > queueMax) {
+    while (this.#queuedPlaces + places > this.#placesMax) {
       const evicted = this.#queue.evictFor(client, places);
       if (evicted === undefined) {
         asked.done(errTooManyRequests);

@@ -1,11 +1,16 @@
 // What a member's thread has before its data is opened: its log, its listeners and its event loop.
 
+import { type MemoryLimits, memoryLimitsOf } from "../../base/memoryLimits.ts";
 import { MovableClock } from "../../base/movableClock.ts";
 import type { Log } from "../../base/ports.ts";
 import { systemClock, systemLog } from "../../base/system.ts";
 import { ThreadGate } from "../../base/threadGate.ts";
+import { ClientMemory } from "../../protocol/http2/clientMemory.ts";
+import { defaultHttp2Limits } from "../../protocol/http2/limits.ts";
+import { systemTimers } from "../../protocol/http2/timers.ts";
 import { PkiDirectory } from "../enrollment/pkiDirectory.ts";
 import { TrustStore } from "../enrollment/trustStore.ts";
+import { SocketMemories } from "../gateway/socketMemory.ts";
 import { BatchServer } from "../listener/batchServer.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
 import { type ServerLimits, serverLimitsFor } from "../listener/limits.ts";
@@ -14,6 +19,7 @@ import { feedWriter } from "../logging/outputs.ts";
 import { bindClientListeners, http2LimitsOf } from "./clientListeners.ts";
 import type { FromMember, MemberThreadData } from "./control.ts";
 import { EventLoop } from "./eventLoop.ts";
+import { GarbageLimit } from "./garbageLimit.ts";
 import { MemberPages } from "./memberPages.ts";
 import { FileBudget } from "./openFiles.ts";
 import { PeerNetwork } from "./peerNetwork.ts";
@@ -29,6 +35,11 @@ export class HostResources {
   readonly data: MemberThreadData;
   readonly loop: EventLoop;
   readonly limits: ServerLimits;
+  readonly memoryLimits: MemoryLimits;
+  readonly clientMemory: ClientMemory;
+  /** Undefined if memory is ample: HTTP/1.1 and WebSockets then have only their own limits. */
+  readonly socketMemory: SocketMemories | undefined;
+  readonly #garbage: GarbageLimit | undefined;
   readonly gate: ThreadGate;
   /** Sends a message to the main thread. */
   readonly post: (message: FromMember) => void;
@@ -49,7 +60,9 @@ export class HostResources {
     const { requestFlush } = this.loop;
     this.gate = new ThreadGate(data.gate);
     this.data = data;
-    this.limits = serverLimitsFor(settings.requests);
+    this.memoryLimits = memoryLimitsOf(settings.memory);
+    this.limits = serverLimitsFor(settings.requests, this.memoryLimits);
+    this.#garbage = GarbageLimit.ofThisThread(this.memoryLimits.garbageBytes);
     this.post = post;
     this.log = systemLog({
       level: settings.logLevel,
@@ -69,14 +82,19 @@ export class HostResources {
     });
     const { stats } = this.pages;
     const { http2, grpc, sockets, embedded } = this.limits;
+    this.clientMemory = new ClientMemory({ ...defaultHttp2Limits, ...http2 });
+    this.socketMemory = this.memoryLimits.isAmple
+      ? undefined
+      : new SocketMemories(this.clientMemory, systemTimers, () => this.#garbage?.check());
     this.listener = new Listener({
+      memory: this.clientMemory,
       requestFlush,
       onInternalError,
       log: this.log,
       stats,
       http2: { ...http2, ...http2LimitsOf(data.listeners) },
       grpc,
-      connectionsMax: data.listeners?.connectionsMax,
+      connectionsMax: data.listeners?.connectionsMax ?? this.memoryLimits.connections,
       metricsConnectionsMax: files?.shares.metrics,
       files,
       connections: this.trust?.clients,
@@ -91,6 +109,7 @@ export class HostResources {
       attach: (port, limits) => this.embedded.attach(port, limits),
       origins: data.listeners?.cors ?? [],
       limits: sockets,
+      memory: this.socketMemory,
     });
   }
 
@@ -109,6 +128,7 @@ export class HostResources {
   readonly flush = (): void => {
     this.listener.flush();
     this.embedded.flush();
+    this.#garbage?.check();
   };
 }
 

@@ -37,6 +37,7 @@ import { DashboardRoutes } from "./dashboardRoutes.ts";
 import { LostDataError } from "./failure.ts";
 import { IdleMemory } from "./idleMemory.ts";
 import { MembershipLog } from "./membershipLog.ts";
+import { logMemoryBudget } from "./memoryLimit.ts";
 import { largeStoreFile, openStore } from "./openStore.ts";
 import type { HostResources } from "./resources.ts";
 import { StartReports } from "./startReports.ts";
@@ -101,6 +102,7 @@ export async function startMember(
   );
   const start = { host, message, lifecycle, reports };
   const guard = folders && new IncarnationGuard(path.dirname(folders.store), incarnation);
+  logMemoryBudget(host.log, host.data.settings.memory);
   const accessLog = openAccessLog(start);
   if (!message.mayCreate) guard?.waitForPredecessor();
   const survey = (file: string | undefined): Promise<IndexBuilder | undefined> | undefined =>
@@ -313,7 +315,7 @@ function serve(
 ): Pick<RunningMember, "dashboard" | "frontend"> {
   const { host, lifecycle } = start;
   const { settings, listeners } = host.data;
-  const auth = authOptionsOf(settings.auth, lifecycle.crash);
+  const auth = authOptionsOf(settings.auth, lifecycle.crash, host.memoryLimits);
   const bound = bindMethods(member.service, settings.requests, {
     ...auth,
     accessLog,
@@ -331,6 +333,7 @@ function serve(
   const dashboard = openDashboard(start, member, bound);
   const pages = host.pages.open(member, member.id, {
     settings,
+    clientMemory: host.clientMemory,
     peerInstances: () => host.peers.instances.recent,
     isDrill: host.data.mesh?.enrollment?.drillClusterId === host.data.clusterId.toString(16),
   });
@@ -344,6 +347,7 @@ function serve(
     access: accessOf(listeners),
     onInternalError: lifecycle.crash,
     limits: host.limits.gateway,
+    memory: host.socketMemory,
   };
   host.listener.serve(dashboard.withInspectMethods(methods), openHttpFrontend(frontend));
   host.embedded.serve(methods);
@@ -373,6 +377,7 @@ function openDashboard(
         attach: (port, limits) => host.embedded.attach(port, limits, offered),
         origins: ["*"],
         limits: host.limits.sockets,
+        memory: host.socketMemory,
       }),
   });
 }

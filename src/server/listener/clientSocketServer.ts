@@ -5,6 +5,7 @@
 // handles an HTTP/1.1 upgrade for /v1/ws, after Host and path were checked. Browsers let any page
 // open a WebSocket to any address, so pages are rejected unless their origin is the member's own or
 // allowed.
+
 import type { IncomingMessage } from "node:http";
 import { Socket } from "node:net";
 import type { Duplex } from "node:stream";
@@ -12,6 +13,7 @@ import type { WebSocket } from "ws";
 import { addressOf } from "../../base/addressOf.ts";
 import { heartbeatMs } from "../../protocol/batch/callBatch.ts";
 import { webSocketUser } from "../gateway/clientCertificate.ts";
+import type { SocketMemories, SocketMemory } from "../gateway/socketMemory.ts";
 import { WebSockets } from "../gateway/webSockets.ts";
 import { defaultSessionLimits, type SessionLimits } from "./session.ts";
 import { postedBytesMax, type SessionPort } from "./sessionPort.ts";
@@ -66,6 +68,7 @@ export interface ClientSocketOptions {
   /** Origins whose pages may connect, besides the member's own; "*": all. */
   readonly origins?: readonly string[];
   readonly limits?: Partial<ClientSocketLimits>;
+  readonly memory?: SocketMemories | undefined;
 }
 
 interface Connection {
@@ -127,7 +130,9 @@ export class ClientSocketServer {
 
   #open(socket: WebSocket, request: IncomingMessage): void {
     const stream = request.socket;
-    const port = overSocket(socket, this.#limits, request);
+    const memory = this.#options.memory?.of(stream);
+    memory?.countMessages(socket);
+    const port = overSocket(socket, this.#limits, request, memory);
     const session = this.#options.attach(port, this.#limits.session, request);
     this.#connections.set(socket, { session, stream, bytesRead: 0, missedHeartbeats: 0 });
     socket.on("close", () => this.#connections.delete(socket));
@@ -137,7 +142,7 @@ export class ClientSocketServer {
   #onHeartbeat(): void {
     for (const [socket, connection] of this.#connections) {
       const { bytesRead } = connection.stream;
-      if (bytesRead !== connection.bytesRead) connection.missedHeartbeats = 0;
+      if (bytesRead !== connection.bytesRead || socket.isPaused) connection.missedHeartbeats = 0;
       connection.bytesRead = bytesRead;
       // A ping would wait behind the unsent data of a slow client.
       if (socket.bufferedAmount > 0) connection.missedHeartbeats = 0;
@@ -156,13 +161,26 @@ function overSocket(
   socket: WebSocket,
   limits: ClientSocketLimits,
   request: IncomingMessage,
+  memory: SocketMemory | undefined,
 ): SessionPort {
   let hasSpace = (): void => {};
+  let isThrottled = false;
+  const resumeIfIdle = (): void => {
+    if (socket.isPaused && !isThrottled && socket.bufferedAmount <= limits.pauseBytes / 2)
+      socket.resume();
+  };
   const onSent = (): void => {
+    memory?.update();
     if (socket.bufferedAmount <= postedBytesMax) hasSpace();
-    if (socket.isPaused && socket.bufferedAmount <= limits.pauseBytes / 2) socket.resume();
+    resumeIfIdle();
   };
   return {
+    memory,
+    setThrottled: (value) => {
+      isThrottled = value;
+      if (value) socket.pause();
+      else resumeIfIdle();
+    },
     address: addressOf(request.socket),
     commonName: webSocketUser(request),
     listen: (onBatch) =>

@@ -7,6 +7,7 @@ import { defaultGatewayLimits, type GatewayLimits } from "../gateway/exchange.ts
 import { Http1Server, type UpgradeHandler } from "../gateway/http1.ts";
 import { versionPage } from "../gateway/pages.ts";
 import { Gateway, type Page } from "../gateway/server.ts";
+import type { SocketMemories } from "../gateway/socketMemory.ts";
 import { GrpcStats } from "../grpc/stats.ts";
 
 export interface HttpFrontendOptions {
@@ -15,6 +16,7 @@ export interface HttpFrontendOptions {
   readonly json?: boolean;
   readonly access?: AccessRules;
   readonly limits?: Partial<GatewayLimits>;
+  readonly memory?: SocketMemories | undefined;
   readonly timers?: Timers;
   /** Pages besides `/version`, by path. */
   readonly pages?: ReadonlyMap<string, Page>;
@@ -40,6 +42,10 @@ export function openHttpFrontend(options: HttpFrontendOptions): HttpFrontend {
     stats: options.stats ?? new GrpcStats(),
     onInternalError: options.onInternalError,
   });
-  const http1 = new Http1Server({ gateway, upgrades: options.upgrades ?? new Map() });
+  const http1 = new Http1Server({
+    gateway,
+    upgrades: options.upgrades ?? new Map(),
+    memory: options.memory,
+  });
   return { gateway, http1 };
 }

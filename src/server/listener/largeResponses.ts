@@ -1,9 +1,12 @@
 // The long responses and stream messages of one client, sent in parts. Calls take turns; the messages
 // of one stream keep their order.
-import { emptyBytes, totalBytes } from "../../base/bytes.ts";
 
-/** The record that completes something: a response, a message of a stream, or the stream itself. */
-type LastKind = "response" | "message" | "end";
+import { emptyBytes, totalBytes } from "../../base/bytes.ts";
+import type { EtcdError } from "../../base/errors.ts";
+import type { LaterParts } from "../api/call.ts";
+
+/** The last record: it completes a response, a message of a stream or the stream itself, or more follows. */
+type LastKind = "response" | "message" | "end" | "part";
 
 interface LargeResponse {
   /** Unsent parts, in reverse order. */
@@ -14,25 +17,43 @@ interface LargeResponse {
 export interface ResponsePart {
   readonly id: number;
   readonly bytes: Uint8Array;
-  readonly kind: LastKind | "part";
+  readonly kind: LastKind;
+}
+
+export interface LaterHooks {
+  /** `next` has another part. */
+  onPart(): void;
+  onFailed(id: number, error: EtcdError): void;
 }
 
 export class LargeResponses {
   /** By call; the next one to send is first. */
   readonly #waiting = new Map<number, LargeResponse[]>();
+  /** The ends of responses that are read as the client receives them. */
+  readonly #later = new Map<number, LaterParts>();
+  readonly #hooks: LaterHooks;
   #bytes = 0;
 
-  /** Bytes that were not sent yet. */
+  constructor(hooks: LaterHooks) {
+    this.#hooks = hooks;
+  }
+
+  /** The memory of what was not sent yet. */
   get bytes(): number {
     return this.#bytes;
   }
 
   get isEmpty(): boolean {
-    return this.#waiting.size === 0;
+    return this.#waiting.size === 0 && this.#later.size === 0;
+  }
+
+  /** Whether `next` would return a part. */
+  get hasPart(): boolean {
+    return this.#waiting.size > 0;
   }
 
   has(id: number): boolean {
-    return this.#waiting.has(id);
+    return this.#waiting.has(id) || this.#later.has(id);
   }
 
   add(id: number, kind: LastKind, parts: readonly Uint8Array[]): void {
@@ -42,8 +63,20 @@ export class LargeResponses {
     this.#waiting.set(id, responses);
   }
 
+  /** Adds a response that ends with `later`. */
+  addWithLater(id: number, parts: readonly Uint8Array[], later: LaterParts): void {
+    this.#later.set(id, later);
+    this.#bytes += later.heldBytes;
+    this.add(id, "part", parts);
+  }
+
+  dropAll(): void {
+    for (const id of [...this.#waiting.keys(), ...this.#later.keys()]) this.drop(id);
+  }
+
   /** Drops what the client no longer needs. */
   drop(id: number): void {
+    this.#endLater(id);
     for (const { parts } of this.#waiting.get(id) ?? []) this.#bytes -= totalBytes(parts);
     this.#waiting.delete(id);
   }
@@ -59,6 +92,27 @@ export class LargeResponses {
     // Move the call to the end of the queue.
     this.#waiting.delete(id);
     if (responses.length > 0) this.#waiting.set(id, responses);
+    else this.#requestLater(id);
     return { id, bytes, kind: isLast ? response.kind : "part" };
+  }
+
+  #requestLater(id: number): void {
+    this.#later.get(id)?.request({
+      onPart: (part, isLast) => {
+        if (isLast) this.#endLater(id);
+        this.add(id, isLast ? "response" : "part", [part]);
+        this.#hooks.onPart();
+      },
+      // The failure may come within `next`, and must follow the part that it returns.
+      onFailed: (error) => queueMicrotask(() => this.#hooks.onFailed(id, error)),
+    });
+  }
+
+  #endLater(id: number): void {
+    const later = this.#later.get(id);
+    if (later === undefined) return;
+    this.#later.delete(id);
+    this.#bytes -= later.heldBytes;
+    later.close();
   }
 }

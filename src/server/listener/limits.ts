@@ -1,7 +1,9 @@
-// Derives the limits of a member's listeners from the limits of requests. With etcd's defaults, the
-// listeners keep their own defaults.
+// Derives the limits of a member's listeners from the limits of requests and from its memory. With
+// etcd's defaults and ample memory, the listeners keep their own defaults.
+import type { MemoryLimits } from "../../base/memoryLimits.ts";
 import { messageBytesMax, type RequestLimits } from "../../base/requestLimits.ts";
 import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";
+import { inFlightFactor } from "../../protocol/http2/responseQueue.ts";
 import { defaultGatewayLimits, type GatewayLimits } from "../gateway/exchange.ts";
 import type { GrpcLimits } from "../grpc/exchange.ts";
 import { type ClientSocketLimits, defaultClientSocketLimits } from "./clientSocketServer.ts";
@@ -21,20 +23,23 @@ export interface ServerLimits {
  */
 const messagesPerLimit = 4;
 
-export function serverLimitsFor(requests: RequestLimits): ServerLimits {
+/** Where memory is scarce, few clients that do not read can make all others wait. */
+const scarceStallMsMax = 10_000;
+
+export function serverLimitsFor(requests: RequestLimits, memory: MemoryLimits): ServerLimits {
   const messageBytes = messageBytesMax(requests);
   const atLeast = (usualBytes: number): number =>
     Math.max(usualBytes, messagesPerLimit * messageBytes);
   const { session } = defaultClientSocketLimits;
+  const streamBacklogBytesMax = memory.streamBacklogBytes;
   return {
-    http2: {
-      queuedBytesPerConnectionMax: atLeast(defaultHttp2Limits.queuedBytesPerConnectionMax),
-      queuedBytesServerMax: atLeast(defaultHttp2Limits.queuedBytesServerMax),
-      heldBytesPerConnectionMax: atLeast(defaultHttp2Limits.heldBytesPerConnectionMax),
-      heldBytesServerMax: atLeast(defaultHttp2Limits.heldBytesServerMax),
+    http2: http2LimitsFor(memory, atLeast),
+    grpc: { messageBytesMax: messageBytes, streamBacklogBytesMax },
+    gateway: {
+      ...gatewayLimitsFor(messageBytes, atLeast),
+      streamBacklogBytesMax,
+      headerBytesMax: memory.headerBytes,
     },
-    grpc: { messageBytesMax: messageBytes },
-    gateway: gatewayLimitsFor(messageBytes, atLeast),
     sockets: {
       // The frame also contains calls that the client made earlier in the same turn.
       frameBytesMax: messageBytes + batchOverheadBytes,
@@ -53,6 +58,24 @@ export function serverLimitsFor(requests: RequestLimits): ServerLimits {
 }
 
 const batchOverheadBytes = 6 << 20;
+
+function http2LimitsFor(
+  memory: MemoryLimits,
+  atLeast: (usualBytes: number) => number,
+): Partial<Http2Limits> {
+  const { queuedBytesPerConnectionMax, heldBytesPerConnectionMax } = defaultHttp2Limits;
+  const queuedBytes = memory.responseBytes / inFlightFactor;
+  const heldBytes = memory.unfinishedRequestBytes;
+  return {
+    responseBytesMax: atLeast(queuedBytesPerConnectionMax),
+    queuedBytesPerConnectionMax: atLeast(Math.min(queuedBytesPerConnectionMax, queuedBytes)),
+    queuedBytesServerMax: atLeast(queuedBytes),
+    heldBytesPerConnectionMax: atLeast(Math.min(heldBytesPerConnectionMax, heldBytes)),
+    heldBytesServerMax: atLeast(heldBytes),
+    callBytesServerMax: atLeast(memory.callBytes),
+    ...(!memory.isAmple && { isMemoryScarce: true, contendedStallMsMax: scarceStallMsMax }),
+  };
+}
 
 function gatewayLimitsFor(
   messageBytes: number,

@@ -6,6 +6,7 @@ import { remoteHostOf } from "../../base/addressOf.ts";
 import { type Log, silentLog } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { SharedBudget } from "../../base/sharedBudget.ts";
+import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
 import { connectionPreface } from "../../protocol/http2/frames.ts";
 import { defaultHttp2Limits, type Http2Limits } from "../../protocol/http2/limits.ts";
 import type { RequestHead } from "../../protocol/http2/requestHead.ts";
@@ -42,6 +43,8 @@ export interface ListenerOptions {
   /** The file descriptors for clients, which the members of a process share. */
   readonly files?: { take(): boolean; give(): void } | undefined;
   readonly grpc?: Partial<GrpcLimits>;
+  /** Default: memory of its own. */
+  readonly memory?: ClientMemory;
   /** Counts the calls. */
   readonly stats?: GrpcStats;
   readonly timers?: Timers;
@@ -195,6 +198,7 @@ export class Listener {
       handler: http === undefined ? grpc : grpcOrGateway(grpc, http.gateway),
       defaultFields: usualFields,
       limits: this.#http2Limits,
+      memory: this.#options.memory,
       timers,
       requestFlush: this.#options.requestFlush ?? (() => setImmediate(() => this.flush())),
     });

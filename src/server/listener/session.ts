@@ -20,6 +20,7 @@ import {
   type OpenHead,
   readCalls,
 } from "../../protocol/batch/callBatch.ts";
+import { streamCallBytes } from "../../protocol/http2/clientMemory.ts";
 import {
   type CapacityWaiter,
   inFlightFactor,
@@ -27,6 +28,7 @@ import {
 } from "../../protocol/http2/responseQueue.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
 import {
+  type LaterParts,
   type MethodTable,
   type StreamMethod,
   singlePartBytesMax,
@@ -35,6 +37,7 @@ import {
 import { errNotStream, errNotUnary } from "../grpc/errors.ts";
 import { LargeResponses } from "./largeResponses.ts";
 import { type CallOwner, SessionCall, SessionStream } from "./sessionCalls.ts";
+import { SessionMemory } from "./sessionMemory.ts";
 import { postedBytesMax, type SessionPort } from "./sessionPort.ts";
 
 export interface SessionLimits {
@@ -92,6 +95,7 @@ type Route =
   | { readonly kind: "none"; readonly rejection: EtcdError };
 
 export class Session implements CallVisitor, CallOwner {
+  readonly memory: SessionMemory | undefined;
   readonly #port: SessionPort;
   readonly #host: SessionHost;
   readonly #limits: SessionLimits;
@@ -101,7 +105,10 @@ export class Session implements CallVisitor, CallOwner {
   /** The calls and streams that a graceful shutdown does not wait for. */
   readonly #openEnded = new WeakSet<SessionCall | SessionStream>();
   #isDraining = false;
-  readonly #largeResponses = new LargeResponses();
+  readonly #largeResponses = new LargeResponses({
+    onPart: () => this.#sendPartLater(),
+    onFailed: (id, error) => this.onFailed(id, error),
+  });
   /** Reads that wait for buffer space, by call. */
   readonly #waitingReads: ResponseQueue<number>;
   /** Whether the next part of a long response is planned for the next turn. */
@@ -115,6 +122,7 @@ export class Session implements CallVisitor, CallOwner {
 
   constructor(port: SessionPort, host: SessionHost, limits: SessionLimits) {
     this.#port = port;
+    this.memory = port.memory && new SessionMemory(port.memory, port);
     this.#host = host;
     this.#limits = limits;
     this.#waitingReads = new ResponseQueue(() => this.#waitingBytes, limits.responseBytesMax);
@@ -140,6 +148,7 @@ export class Session implements CallVisitor, CallOwner {
   flush(): void {
     if (this.#responses.isEmpty || this.#closed) return;
     this.#port.post(this.#responses.finish());
+    this.#countOutput();
     this.#waitingReads.onTaken();
   }
 
@@ -179,6 +188,8 @@ export class Session implements CallVisitor, CallOwner {
     else if (this.#calls.size >= this.#limits.callsMax) this.onFailed(head.id, errTooManyRequests);
     // This error means that the request was not applied, and sends clients to another member.
     else if (this.#isDraining) this.onFailed(head.id, errNoLeader);
+    else if (this.memory?.open(head.id, message.length) === false)
+      this.onFailed(head.id, errTooManyRequests);
     else this.#run(route, head, message);
   }
 
@@ -189,7 +200,11 @@ export class Session implements CallVisitor, CallOwner {
       this.close();
     } else if (route.kind === "none") this.onFailed(head.id, route.rejection);
     else if (route.kind === "unary") this.onFailed(head.id, errNotStream);
-    else if (this.#streams.size >= streamsMax) this.onFailed(head.id, errTooManyRequests);
+    else if (
+      this.#streams.size >= streamsMax ||
+      this.memory?.open(head.id, streamCallBytes) === false
+    )
+      this.onFailed(head.id, errTooManyRequests);
     else {
       const stream = new SessionStream(this, head, this.#limits);
       this.#streams.set(head.id, stream);
@@ -216,6 +231,8 @@ export class Session implements CallVisitor, CallOwner {
     this.#calls.delete(id);
     this.#largeResponses.drop(id);
     this.#waitingReads.leave(id);
+    this.memory?.close(id);
+    this.#countOutput();
     const stream = this.#streams.get(id);
     this.#streams.delete(id);
     stream?.cancel();
@@ -223,6 +240,7 @@ export class Session implements CallVisitor, CallOwner {
 
   onResponse(id: number, message: Uint8Array): void {
     this.#calls.delete(id);
+    this.memory?.close(id);
     if (this.#isFull(message.length)) {
       this.onFailed(id, errResponseBacklog);
       return;
@@ -232,13 +250,19 @@ export class Session implements CallVisitor, CallOwner {
     this.#postIfLarge();
   }
 
-  onResponseInParts(id: number, parts: readonly Uint8Array[]): void {
-    const bytes = totalBytes(parts);
-    if (this.#isFull(bytes)) this.onFailed(id, errResponseBacklog);
-    else if (bytes < singlePartBytesMax) this.onResponse(id, Buffer.concat(parts));
+  onResponseInParts(id: number, parts: readonly Uint8Array[], later?: LaterParts): void {
+    const bytes = totalBytes(parts) + (later?.heldBytes ?? 0);
+    if (this.#isFull(bytes)) {
+      later?.close();
+      this.onFailed(id, errResponseBacklog);
+    } else if (later === undefined && bytes < singlePartBytesMax)
+      this.onResponse(id, Buffer.concat(parts));
     else {
       this.#calls.delete(id);
-      this.#sendInParts(id, "response", parts);
+      this.memory?.close(id);
+      if (later === undefined) this.#largeResponses.add(id, "response", parts);
+      else this.#largeResponses.addWithLater(id, parts, later);
+      this.#sendPartLater();
     }
   }
 
@@ -246,6 +270,7 @@ export class Session implements CallVisitor, CallOwner {
     this.#calls.delete(id);
     this.#streams.delete(id);
     this.#largeResponses.drop(id);
+    this.memory?.close(id);
     this.#requestFlushOnce();
     this.#responses.failure(id, error);
   }
@@ -267,6 +292,7 @@ export class Session implements CallVisitor, CallOwner {
   }
 
   onStreamEnded(id: number): void {
+    this.memory?.close(id);
     this.#streams.delete(id);
     this.#requestFlushOnce();
     if (this.#largeResponses.has(id)) this.#sendInParts(id, "end", []);
@@ -290,7 +316,9 @@ export class Session implements CallVisitor, CallOwner {
   }
 
   mustWait(id: number, isLong: boolean, read: CapacityWaiter): boolean {
-    return this.#waitingReads.join(id, isLong, read);
+    return (
+      this.#waitingReads.join(id, isLong, read) || this.memory?.mustWait(id, isLong, read) === true
+    );
   }
 
   nowMs(): number {
@@ -352,7 +380,9 @@ export class Session implements CallVisitor, CallOwner {
   // Sends one part per turn, or several short ones, as long as the client reads them.
   #sendPart(): void {
     this.#isSending = false;
-    if (this.#closed || this.#port.backlogBytes > postedBytesMax) return;
+    // Scarce memory is not used to keep the socket busy.
+    const unreadBytesMax = this.memory === undefined ? postedBytesMax : singlePartBytesMax;
+    if (this.#closed || this.#port.backlogBytes > unreadBytesMax) return;
     for (let sentBytes = 0; sentBytes < turnBytesMin; ) {
       const part = this.#largeResponses.next();
       if (part === undefined) break;
@@ -365,13 +395,19 @@ export class Session implements CallVisitor, CallOwner {
   }
 
   #sendPartLater(): void {
-    if (this.#isSending || this.#largeResponses.isEmpty) return;
+    this.#countOutput();
+    if (this.#isSending || !this.#largeResponses.hasPart) return;
     this.#isSending = true;
     setImmediate(() => this.#sendPart());
   }
 
   #postIfLarge(): void {
     if (this.#responses.bytes >= this.#limits.batchBytesMax) this.flush();
+    else this.#countOutput();
+  }
+
+  #countOutput(): void {
+    this.#port.memory?.update(this.#responses.bytes + this.#largeResponses.bytes);
   }
 
   #requestFlushOnce(): void {
@@ -384,6 +420,7 @@ export class Session implements CallVisitor, CallOwner {
     this.#host.onClosed(this);
     for (const call of this.#calls.values()) call.cancel();
     this.#calls.clear();
+    this.#largeResponses.dropAll();
     const streams = [...this.#streams.values()];
     this.#streams.clear();
     for (const stream of streams) stream.cancel();

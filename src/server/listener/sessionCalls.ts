@@ -5,7 +5,14 @@ import type { EtcdError } from "../../base/errors.ts";
 import { errResponseBacklog } from "../../base/errors.ts";
 import { messageCostBytes, type OpenHead, StreamFlag } from "../../protocol/batch/callBatch.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
-import type { StreamCall, StreamHandler, StreamMethod, UnaryCall } from "../api/call.ts";
+import type {
+  LaterParts,
+  StreamCall,
+  StreamHandler,
+  StreamMethod,
+  UnaryCall,
+} from "../api/call.ts";
+import type { SessionMemory } from "./sessionMemory.ts";
 
 /** The session as its calls and streams see it. */
 export interface CallOwner {
@@ -13,12 +20,13 @@ export interface CallOwner {
   readonly address: string;
   readonly commonName: string | undefined;
   readonly responseBytesMax: number;
+  readonly memory: SessionMemory | undefined;
   /** Like `UnaryCall.mustWait`. */
   mustWait(id: number, isLong: boolean, read: CapacityWaiter): boolean;
   nowMs(): number;
   header(name: string): string | undefined;
   onResponse(id: number, message: Uint8Array): void;
-  onResponseInParts(id: number, parts: readonly Uint8Array[]): void;
+  onResponseInParts(id: number, parts: readonly Uint8Array[], later?: LaterParts): void;
   onFailed(id: number, error: EtcdError): void;
   onStreamMessage(id: number, message: Uint8Array): void;
   /** @returns false if too much is waiting for the client. */
@@ -72,6 +80,10 @@ export class SessionCall implements UnaryCall {
     return !this.#ended && this.#owner.mustWait(this.#id, isLong, read);
   }
 
+  withholdWindow(bytes: number): void {
+    this.#owner.memory?.onQueued(this.#id, bytes);
+  }
+
   /** A deadline does not call the listener directly: the client measures it and then cancels. */
   onCancel(listener: () => void): void {
     if (!this.cancelled) this.#onCancel = listener;
@@ -91,10 +103,12 @@ export class SessionCall implements UnaryCall {
     this.#owner.onResponse(this.#id, message);
   }
 
-  respondInParts(parts: readonly Uint8Array[]): void {
-    if (this.#ended) return;
-    this.#ended = true;
-    this.#owner.onResponseInParts(this.#id, parts);
+  respondInParts(parts: readonly Uint8Array[], later?: LaterParts): void {
+    if (this.#ended) later?.close();
+    else {
+      this.#ended = true;
+      this.#owner.onResponseInParts(this.#id, parts, later);
+    }
   }
 
   fail(error: EtcdError): void {
@@ -156,6 +170,10 @@ export class SessionStream implements StreamCall {
 
   get cancelled(): boolean {
     return this.#ended;
+  }
+
+  mustPostpone(bytes: number, sender: CapacityWaiter): boolean {
+    return this.#owner.memory?.mustPostpone(this.id, bytes, sender) === true;
   }
 
   get backlogBytes(): number {

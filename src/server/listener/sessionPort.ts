@@ -1,8 +1,10 @@
 // The member's side of a connection to one client: a MessagePort or a WebSocket. Both carry whole
 // batches.
+
 import type { MessagePort } from "node:worker_threads";
 import { isUint8Array } from "../../base/builtins.ts";
 import { postBytes } from "../../protocol/batch/postBytes.ts";
+import type { SocketMemory } from "../gateway/socketMemory.ts";
 
 /** No further part of a long response is sent while more than this is unread. */
 export const postedBytesMax = 1 << 20;
@@ -27,6 +29,10 @@ export interface SessionPort {
   onCapacity(hasSpace: () => void): void;
   /** Bytes that the other side has not read yet, as far as known. */
   readonly backlogBytes: number;
+  /** Present if the client shares scarce memory with others. */
+  readonly memory?: SocketMemory | undefined;
+  /** While it is true, nothing more is read from the client. */
+  setThrottled?(isThrottled: boolean): void;
   close(): void;
 }
 

@@ -3,6 +3,7 @@
 
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
+import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
 import type { ServerSettings } from "../host/settings.ts";
 import type { PeerInstance } from "../transport/instances.ts";
@@ -21,6 +22,7 @@ import {
   writeLeases,
   writeSnapshots,
 } from "./memberFamilies.ts";
+import { writeMemory } from "./memoryFamilies.ts";
 import { readProcess, writeProcess } from "./process.ts";
 import { writeQuotas } from "./quotaFamilies.ts";
 import { writeApply, writeRequests } from "./requestFamilies.ts";
@@ -49,6 +51,7 @@ export interface MetricsSources {
   readonly alarms: () => readonly { readonly memberId: bigint; readonly kind: number }[];
   readonly settings: ServerSettings;
   readonly peerInstances: () => readonly PeerInstance[];
+  readonly clientMemory?: ClientMemory;
   readonly peerCertFile: string | undefined;
   readonly isDrill?: boolean;
   readonly id: MemberId;
@@ -107,6 +110,7 @@ export class MetricsPage {
     writeClients(text, this.#sources.grpc);
     writeGrpc(text, this.#sources.grpc);
     writeQuorletFamilies(text, numbers);
+    writeMemory(text, this.#sources.settings.memory, numbers, this.#sources.clientMemory);
     this.#loop.write(text);
     writeProcess(text, readProcess());
     this.#runtime.write(text);

@@ -1,14 +1,16 @@
 // A range with many keys or bytes, read and encoded in steps, so that other requests need not wait
 // for all of it. The response shows the state at one revision, as if it had been read at once.
+
 import type { Revision } from "../../base/brand.ts";
+import { errSortTooLarge } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import { encodeRows } from "../../protocol/proto/rangeParts.ts";
 import { sendBytesMax } from "../../protocol/proto/writer.ts";
 import { isByKey, keyRange, Order, Target } from "../mvcc/rangeQuery.ts";
 import { ResponseBytes } from "../mvcc/responseBytes.ts";
-import type { StepBounds } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
+import { LaterRows } from "./laterRows.ts";
 import type { LongRangeOutcome, RangeOutcome } from "./outcome.ts";
 import { range } from "./range.ts";
 import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
@@ -17,7 +19,7 @@ import { ReadTask } from "./readTask.ts";
 export interface LongReadLimits {
   /** Most bytes of encoded rows; a longer response is rejected. */
   readonly bytesMax: number;
-  readonly step: StepBounds;
+  readonly bounds: ReadBounds;
 }
 
 export type LongRange = ReadTask<LongRangeOutcome>;
@@ -26,14 +28,18 @@ export type LongRange = ReadTask<LongRangeOutcome>;
 function* longRange(
   store: Store,
   request: RangeRequest,
-  { bytesMax, step }: LongReadLimits,
+  { bytesMax, bounds }: LongReadLimits,
 ): Task<LongRangeOutcome> {
   const error = store.read.rejectionAt(request.revision);
   if (error !== undefined) throw error;
   const { revision } = store;
   const release = store.hold(request.revision > 0 ? request.revision : revision);
   try {
-    return yield* readRange(store, request, { revision, step, size: new ResponseBytes(bytesMax) });
+    return yield* readRange(store, request, {
+      revision,
+      bounds,
+      size: new ResponseBytes(bytesMax),
+    });
   } finally {
     release();
   }
@@ -43,22 +49,36 @@ function* longRange(
 export function* readRange(
   store: Store,
   request: RangeRequest,
-  { revision, step, size }: { revision: Revision; step: StepBounds; size: ResponseBytes },
+  { revision, bounds, size }: { revision: Revision; bounds: ReadBounds; size: ResponseBytes },
 ): Task<LongRangeOutcome> {
-  const steps = store.read.steps(request, request.revision > 0 ? request.revision : revision);
+  const { step, keptBytesMax = Infinity, sortBytesMax = Infinity } = bounds;
+  const readRevision = request.revision > 0 ? request.revision : revision;
+  const steps = store.read.steps(request, readRevision);
   const parts: Uint8Array[] = [];
+  const measured = { length: 0, rowBytesMax: 0, sortBytes: 0 };
   for (let rowCount = 0; ; yield) {
     const rows: Uint8Array[] = [];
     const hasMore = steps.step(step, rows);
     if (rows.length > 0) {
       const part = encodeRows(rows);
       size.add(part);
-      parts.push(part);
+      measured.length += part.length;
+      measured.rowBytesMax = rows.reduce(
+        (max, row) => Math.max(max, row.length),
+        measured.rowBytesMax,
+      );
+      if (size.bytes <= keptBytesMax) parts.push(part);
+      else parts.length = 0;
       rowCount += rows.length;
     }
     size.expect(steps.waitingBytes);
-    if (!hasMore)
-      return { kind: "longRange", revision, rowCount, parts, more: steps.more, count: steps.count };
+    measured.sortBytes = Math.max(measured.sortBytes, steps.sortBytes);
+    if (measured.sortBytes > sortBytesMax) throw errSortTooLarge(sortBytesMax);
+    if (hasMore) continue;
+    const { more, count } = steps;
+    const isDropped = rowCount > 0 && parts.length === 0;
+    const later = isDropped && { later: new LaterRows(store, request, readRevision, measured) };
+    return { kind: "longRange", revision, rowCount, parts, more, count, ...later };
   }
 }
 
@@ -71,7 +91,7 @@ export function beginRange(
   request: RangeRequest,
   { bytesMax, bounds = defaultReadBounds }: { bytesMax: number; bounds?: ReadBounds },
 ): RangeOutcome | LongRange {
-  const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), step: bounds.step };
+  const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), bounds };
   if (request.rangeEnd.length === 0)
     return range(store, request, new ResponseBytes(parts.bytesMax));
   const keys = keysToScan(store, request);

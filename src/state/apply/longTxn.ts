@@ -28,7 +28,7 @@ const taskOf = (request: TxnRequest, limits: LongReadLimits, keys: number): Long
 function* longTxn(
   store: Store,
   { compare, success, failure }: TxnRequest,
-  { bytesMax, step }: LongReadLimits,
+  { bytesMax, bounds }: LongReadLimits,
 ): Task<LongTxnOutcome> {
   const { revision, compactedRevision } = store;
   const requested = rangesOf([...success, ...failure])
@@ -36,7 +36,7 @@ function* longTxn(
     .filter((at) => at > 0 && at >= compactedRevision);
   const release = store.hold(minOf([revision, ...requested]));
   try {
-    const succeeded = yield* allHoldAt(store, compare, { revision, step });
+    const succeeded = yield* allHoldAt(store, compare, { revision, step: bounds.step });
     const ranges = rangesOf(succeeded ? success : failure);
     for (const range of ranges) {
       const error = revisionRejection({ revision, compactedRevision }, range.revision);
@@ -46,7 +46,7 @@ function* longTxn(
     const results: LongRangeOutcome[] = [];
     for (const range of ranges) {
       yield;
-      results.push(yield* readRange(store, range, { revision, step, size }));
+      results.push(yield* readRange(store, range, { revision, bounds, size }));
     }
     return { kind: "longTxn", revision, succeeded, results };
   } finally {
@@ -63,7 +63,7 @@ export function beginTxn(
   request: TxnRequest,
   { bytesMax, bounds = defaultReadBounds }: { bytesMax: number; bounds?: ReadBounds },
 ): TxnOutcome | LongTxn {
-  const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), step: bounds.step };
+  const parts = { bytesMax: Math.min(bytesMax, sendBytesMax), bounds };
   const keys = txnKeysToScan(store, request);
   const isLong =
     keys >= bounds.singleStepKeysMax ||

@@ -1,10 +1,12 @@
 // Outcomes of commands and reads. Pairs are rows: mvccpb.KeyValue messages that were encoded at the
 // put and are copied into every response.
+
 import type { LeaseId, LogIndex, Revision } from "../../base/brand.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { PreviousRows } from "../mvcc/previousRows.ts";
 import type { AlarmRecord } from "./alarms.ts";
+import type { LaterRows } from "./laterRows.ts";
 
 export interface RangeOutcome {
   readonly kind: "range";
@@ -27,6 +29,8 @@ export interface LongRangeOutcome {
   readonly rowCount: number;
   /** Consecutive rows, encoded as in the response (protocol/proto/rangeParts.ts). */
   readonly parts: readonly Uint8Array[];
+  /** Replaces `parts` if the response is too long to keep in memory. */
+  readonly later?: LaterRows;
   readonly more: boolean;
   readonly count: number;
 }

@@ -29,6 +29,9 @@ const noSeed: HashSeed = { low: 0, high: 0 };
 /** Visiting this many keys in their order takes about as long as sorting and finding one. */
 const visitsPerSearch = 2_048;
 
+/** The record of a key, its bucket, and its place in a chunk. */
+const slotBytes = 64;
+
 export class Index {
   /** Revisions and version of the last `put`; the object is reused. */
   readonly lastPut = { created: 0, main: 0, version: 0 };
@@ -63,6 +66,11 @@ export class Index {
   /** Number of keys, including deleted ones with history. */
   get size(): number {
     return this.#table.size;
+  }
+
+  /** The memory in use. What removed keys have left is reused, and is not counted. */
+  get bytes(): number {
+    return slotBytes * this.#table.size + this.#table.keyBytes + this.#runs.usedBytes;
   }
 
   /** @returns the slot of a key, even if it is deleted, or `noKey`. */

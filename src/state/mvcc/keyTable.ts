@@ -55,6 +55,8 @@ export class KeyTable {
   #bucketsAtRoundStart = 1;
   #splitBucketCount = 0;
   #size = 0;
+  /** The bytes of all keys. */
+  keyBytes = 0;
   /** Number of slots ever used, and the first free one among them. */
   #allocatedSlotCount = 0;
   #firstFreeSlot = noKey;
@@ -179,6 +181,7 @@ export class KeyTable {
     page[at + Word.address] = this.#bytes.add(key);
     page[at + Word.length] = key.to - key.from;
     this.#size++;
+    this.keyBytes += key.to - key.from;
     if (this.#size > this.#bucketsAtRoundStart + this.#splitBucketCount) this.#splitGroup();
     const bucket = this.#bucketOf(hash);
     page[at + Word.next] = this.#headOf(bucket);
@@ -195,6 +198,7 @@ export class KeyTable {
       while (this.#word(before, Word.next) !== slot) before = this.#word(before, Word.next);
       this.#setWord(before, Word.next, next);
     }
+    this.keyBytes -= this.#word(slot, Word.length);
     this.#bytes.free(this.#word(slot, Word.address), this.#word(slot, Word.length));
     this.#setWord(slot, Word.next, this.#firstFreeSlot);
     this.#setWord(slot, Word.length, freeLength);

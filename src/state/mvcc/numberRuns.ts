@@ -27,6 +27,8 @@ interface PageUse {
 }
 
 export class NumberRuns {
+  /** The size of the runs in use. */
+  usedBytes = 0;
   readonly #pages: Float64Array[] = [none];
   readonly #pageUsage: (PageUse | undefined)[] = [undefined];
   /** Pages with a free run, by the size of their runs. */
@@ -44,6 +46,7 @@ export class NumberRuns {
     const address = (use.number << unitBits) | (use.firstFreeRun >>> runBitsMin);
     use.firstFreeRun = (this.page(address)[use.firstFreeRun] ?? noPlace) | 0;
     use.usedRunCount++;
+    this.usedBytes += runBytes(bits);
     if (use.firstFreeRun === noPlace) this.#close(use);
     return address;
   }
@@ -56,6 +59,7 @@ export class NumberRuns {
     this.page(address)[placeOf(address)] = use.firstFreeRun;
     use.firstFreeRun = placeOf(address);
     use.usedRunCount--;
+    this.usedBytes -= runBytes(use.bits);
     // One empty page stays, so that a list that comes and goes allocates nothing.
     if (use.usedRunCount > 0 || (open.length === 1 && use.bits <= pageBits)) return;
     this.#close(use);
@@ -97,5 +101,7 @@ export class NumberRuns {
     return use;
   }
 }
+
+const runBytes = (bits: number): number => Float64Array.BYTES_PER_ELEMENT << bits;
 
 export const placeOf = (address: number): number => (address & ((1 << unitBits) - 1)) << runBitsMin;

@@ -78,6 +78,11 @@ export class RangeSteps {
     return returnsAll ? (this.#topResults?.bytes ?? 0) : 0;
   }
 
+  /** The memory of the results that wait to be sorted or returned. */
+  get sortBytes(): number {
+    return this.#topResults?.memoryBytes ?? 0;
+  }
+
   /**
    * @param rows receives the rows of this step.
    * @returns false if everything was read.

@@ -181,6 +181,10 @@ export class Store {
     return this.#state.index.size;
   }
 
+  get indexBytes(): number {
+    return this.#state.index.bytes;
+  }
+
   /** Number of keys that exist at the current revision. */
   get liveKeyCount(): number {
     return this.#state.index.countAlive({ from: new Uint8Array(0), to: undefined });

@@ -4,7 +4,9 @@ import { type Match, SortedRuns } from "./sortedRuns.ts";
 
 /** Finds and bytes beyond twice the needed ones, before a clean-up pays off. */
 const spareMatches = 8_192;
-const spareBytes = 16 << 20;
+const spareBytes = 4 << 20;
+/** The memory of a `Match` without its row. */
+const matchBytes = 96;
 
 export class TopResults {
   readonly #isDescending: boolean;
@@ -27,6 +29,10 @@ export class TopResults {
   /** Size of all rows that are kept. */
   get bytes(): number {
     return this.#runs.bytes;
+  }
+
+  get memoryBytes(): number {
+    return this.#runs.bytes + matchBytes * this.#runs.count;
   }
 
   /** Whether `pick` must be called before more finds are added. */

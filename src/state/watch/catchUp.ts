@@ -10,12 +10,14 @@
 // changes if there is at most one per `seekRows` revisions. Its chunks have 256 events or 1 MiB of
 // one range. All other watchers use the history until they have caught up. Its chunks have 1,000
 // revisions, 8,192 rows or 1 MiB, and serve all ranges.
+
 import { FairQueue } from "../../base/fairQueue.ts";
 import type { RangeTree } from "../../base/rangeTree.ts";
 import type { ReadAhead } from "../mvcc/readAhead.ts";
 import type { ListRow } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { EventCoding } from "./event.ts";
+import { Want } from "./flags.ts";
 import { type Chunk, type ChunkOptions, HistoryChunk } from "./historyChunk.ts";
 import { costOfBytes, IndexReader, seekRows } from "./indexedCatchUp.ts";
 import type { EventMessage } from "./message.ts";
@@ -33,6 +35,7 @@ const sentBytesMax = 16 << 20;
 
 export interface CatchUpHost {
   readonly roundRowsMax: number;
+  readonly revisionBytesMax: number | undefined;
   readonly tree: RangeTree<WatchedRange>;
   readonly coding: EventCoding;
   /**
@@ -43,6 +46,8 @@ export interface CatchUpHost {
   /** @returns false if the watcher was not cancelled, because its history is held. */
   onCompacted(watcher: Watcher, floor: number): boolean;
   onCaughtUp(watcher: Watcher): void;
+  /** Its next revision does not fit in memory, so it must be cancelled. */
+  onTooLarge(watcher: Watcher): void;
 }
 
 /** A chunk of history that is being read or sent, in the turn of `watcher`. */
@@ -80,6 +85,7 @@ export class CatchUp {
       coding: host.coding,
       rowsMax: host.roundRowsMax,
       bytesMax: chunkBytesMax,
+      revisionBytesMax: host.revisionBytesMax,
       stepRowsMax: Math.min(host.roundRowsMax, stepRowsMax),
     };
     this.#index = new IndexReader(this.#options);
@@ -210,7 +216,7 @@ export class CatchUp {
       // The stream may have stalled, or its watcher may have been served, since it was queued.
       const watcher = watcherInTurn(stream);
       if (watcher && this.#historyReaders.has(watcher) && !this.#finish(store, watcher)) {
-        const chunk = new HistoryChunk(store, this.#host.tree, watcher.next, this.#options);
+        const chunk = new HistoryChunk(store, this.#host.tree, watcher, this.#options);
         return { chunk, watcher };
       }
       this.#endTurn(stream);
@@ -231,12 +237,25 @@ export class CatchUp {
       const watchers = [watcher, ...this.#historyReaders];
       for (const { behind } of chunk.backlogs.keys())
         for (const each of behind) watchers.push(each);
-      const early = watchers.filter((each) => !this.#lateWatchers.has(each));
-      const sentBytes = this.#distribute(chunk, early, store.revision);
+      const early = watchers.filter(
+        (each) => !this.#lateWatchers.has(each) && each.span === (chunk.onlyRange ?? each.span),
+      );
+      if (chunk.isTooLarge) this.#cancelHeaviest(chunk, early);
+      const sentBytes = chunk.isTooLarge ? 0 : this.#distribute(chunk, early, store.revision);
       // Keep a long revision for the remaining watchers, since reading it again takes many rounds.
       if (chunk.isOversizedRevision && sentBytes >= sentBytesMax) return;
     }
     this.#endScan(scan);
+  }
+
+  /** The events may fit without previous key-values, so watchers that want none try again. */
+  #cancelHeaviest({ from }: Chunk, watchers: readonly Watcher[]): void {
+    const readers = [...new Set(watchers)].filter(
+      (watcher) => watcher.next <= from && watcher.stream.lagging.has(watcher),
+    );
+    const withPrevKv = readers.filter(({ wants }) => (wants & Want.prevKv) !== 0);
+    for (const watcher of withPrevKv.length > 0 ? withPrevKv : readers)
+      this.#host.onTooLarge(watcher);
   }
 
   #endScan({ chunk, watcher }: Scan): void {

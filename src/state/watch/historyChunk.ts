@@ -9,7 +9,7 @@ import type { ListRow, RowCursor } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 import { type EventCoding, KeyEvent } from "./event.ts";
 import { Backlog, messageRevisionsMax } from "./message.ts";
-import type { WatchedRange } from "./watcher.ts";
+import type { WatchedRange, Watcher } from "./watcher.ts";
 
 /** A revision with more bytes, previous pairs included, is long. */
 export const bytesAtOnceMax = 4 << 20;
@@ -23,6 +23,8 @@ export interface ChunkOptions {
   readonly bytesMax: number;
   /** A revision with more rows is long, and a step reads and encodes this many of them. */
   readonly stepRowsMax: number;
+  /** The memory for the events of one long revision. Default: no limit. */
+  readonly revisionBytesMax?: number | undefined;
 }
 
 /** The events of some ranges in the revisions from `from` to `last`. */
@@ -39,6 +41,10 @@ export class HistoryChunk implements Chunk {
   readonly backlogs = new Map<WatchedRange, Backlog>();
   /** Whether it is one revision that is too long for one step. */
   isOversizedRevision = false;
+  /** Set if a long revision is too large for all ranges at once. The others need a chunk of their own. */
+  onlyRange: WatchedRange | undefined;
+  /** Whether it is too large even for that range. The chunk is then incomplete, and must not be sent. */
+  isTooLarge = false;
   /** Ends the hold that keeps these revisions from being compacted. */
   readonly release: () => void;
   readonly #store: Store;
@@ -52,10 +58,17 @@ export class HistoryChunk implements Chunk {
   #rows = 0;
   #bytes = 0;
   #matches = 0;
+  readonly #firstRange: WatchedRange;
+  /** The encoded events of a long revision: for all ranges, and for the first one. */
+  #longBytes = 0;
+  #firstRangeBytes = 0;
   /** Its positions are the rows of the history, at which previous key-values are read. */
   readonly #cursor: RowCursor;
 
-  constructor(store: Store, tree: RangeTree<WatchedRange>, from: number, options: ChunkOptions) {
+  /** @param first the watcher whose turn it is. The chunk begins with its next revision. */
+  constructor(store: Store, tree: RangeTree<WatchedRange>, first: Watcher, options: ChunkOptions) {
+    const from = first.next;
+    this.#firstRange = first.span;
     this.#store = store;
     this.#cursor = store.rows.cursor((list) => this.#listPrevious(list));
     this.#tree = tree;
@@ -155,7 +168,7 @@ export class HistoryChunk implements Chunk {
     let isComplete = true;
     this.#rows = this.#bytes = 0;
     this.#store.history(this.#position, (main, sub, stored) => {
-      if (main > this.last) return false;
+      if (main > this.last || this.isTooLarge) return false;
       isComplete = this.#rows < stepRowsMax && this.#bytes < bytesMax && !this.#cursor.isStepOver;
       if (isComplete) this.#collect(main, stored);
       else this.#position = { main, sub };
@@ -172,7 +185,7 @@ export class HistoryChunk implements Chunk {
     const kind = isTombstone(stored) ? "delete" : "put";
     let event: KeyEvent | undefined;
     this.#tree.visit(key, (span) => {
-      if (span.behind.length === 0) return;
+      if (span.behind.length === 0 || span !== (this.onlyRange ?? span)) return;
       if (event === undefined) this.#bytes += stored.length;
       event ??= new KeyEvent({ revision, kind, key, row: Buffer.from(borrowed) });
       let backlog = this.backlogs.get(span);
@@ -190,8 +203,20 @@ export class HistoryChunk implements Chunk {
       if (!this.isOversizedRevision) return;
       if (backlog.events.length >= stepRowsMax || this.#bytes >= bytesMax)
         backlog.pack(span.behind, coding);
+      this.#countLong(span, event.encoded(withPrevious, coding).length);
     });
     this.#rows++;
     this.#cursor.advance();
+  }
+
+  #countLong(span: WatchedRange, bytes: number): void {
+    const { revisionBytesMax = Number.POSITIVE_INFINITY } = this.#options;
+    this.#longBytes += bytes;
+    if (span === this.#firstRange) this.#firstRangeBytes += bytes;
+    this.isTooLarge = this.#firstRangeBytes > revisionBytesMax;
+    if (this.#longBytes <= revisionBytesMax || this.onlyRange !== undefined) return;
+    this.onlyRange = this.#firstRange;
+    for (const other of this.backlogs.keys())
+      if (other !== this.onlyRange) this.backlogs.delete(other);
   }
 }

@@ -8,6 +8,7 @@
 
 import { Revision } from "../../base/brand.ts";
 import { toLatin1 } from "../../base/bytes.ts";
+import { type EtcdError, errEventsTooLarge, errTooManyWatchers } from "../../base/errors.ts";
 import type { ClientKey } from "../../base/fairQueue.ts";
 import type { Random } from "../../base/ports.ts";
 import { type Interval, RangeTree } from "../../base/rangeTree.ts";
@@ -15,6 +16,7 @@ import { defaultRequestLimits, messageBytesMax } from "../../base/requestLimits.
 import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { Change, LongChange } from "../mvcc/state.ts";
 import type { Store } from "../mvcc/store.ts";
+import { defaultWatchLimits, WatchCapacity, type WatchLimits } from "./capacity.ts";
 import { CatchUp, roundRowsMax } from "./catchUp.ts";
 import { Deferrals } from "./deferrals.ts";
 import { type EncodeEvent, type EventCoding, KeyEvent } from "./event.ts";
@@ -31,19 +33,6 @@ import {
 } from "./stream.ts";
 import { Pace, WatchedRange, Watcher } from "./watcher.ts";
 
-export interface WatchLimits {
-  readonly watchersMax: number;
-  readonly watchersPerStreamMax: number;
-  /** Keys and range ends of all watchers. */
-  readonly keyBytesMax: number;
-}
-
-const defaultWatchLimits: WatchLimits = {
-  watchersMax: 1_000_000,
-  watchersPerStreamMax: 250_000,
-  keyBytesMax: 256 << 20,
-};
-
 const stalledTicksDefault = 50;
 /** So many bytes in one delivery can fill the stream of a client that keeps up. */
 const burstBytesMin = 64 << 10;
@@ -57,6 +46,8 @@ export interface WatchHubOptions {
   /** Interval of progress messages to an idle watcher; each stream adds up to a tenth. */
   readonly progressTicks: number;
   readonly limits?: Partial<WatchLimits>;
+  /** The memory for the events of one revision. Default: no limit. */
+  readonly revisionBytesMax?: number;
   /** Most rows of history read in one turn. Default: the hub's own limit. */
   readonly roundRowsMax?: number;
   /** Size of a large delivery, in previous key-values read or bytes sent. Default: the hub's limits. */
@@ -74,7 +65,7 @@ export class WatchHub implements WatchStreamHost {
   /** Called before events are sent in the middle of applying: the owner calls `reauthorize` if permissions have changed. */
   beforeSending: () => void = () => {};
   readonly #options: WatchHubOptions;
-  readonly #limits: WatchLimits;
+  readonly #capacity: WatchCapacity;
   readonly #tree = new RangeTree<WatchedRange>();
   readonly #streams = new Set<WatchStream>();
   /** Streams with watchers that want progress messages. */
@@ -85,10 +76,8 @@ export class WatchHub implements WatchStreamHost {
   readonly #coding: EventCoding;
   #store: Store;
   #stopListening: (() => void) | undefined;
-  watcherCount = 0;
   /** Events given to streams since this member started. */
   eventCount = 0;
-  #keyBytes = 0;
   /** Spans with changes of this turn, and the revision of the last change. */
   #changedRanges: WatchedRange[] = [];
   #lastChangeRevision = 0;
@@ -103,8 +92,11 @@ export class WatchHub implements WatchStreamHost {
   #nextProgressTick = Number.POSITIVE_INFINITY;
 
   constructor(options: WatchHubOptions) {
+    const { revisionBytesMax = Number.POSITIVE_INFINITY } = options;
     this.#options = options;
-    this.#limits = { ...defaultWatchLimits, ...options.limits };
+    this.#capacity = new WatchCapacity({ ...defaultWatchLimits, ...options.limits }, (watcher) =>
+      this.#cancel(watcher, errTooManyWatchers),
+    );
     this.#store = options.store;
     this.#deferrals = new Deferrals(options.stalledTicksMax ?? stalledTicksDefault);
     this.#coding = {
@@ -117,9 +109,20 @@ export class WatchHub implements WatchStreamHost {
       roundRowsMax: options.roundRowsMax ?? roundRowsMax,
       send: (watcher, messages) => this.#send(watcher, messages),
       onCompacted: (watcher, floor) => this.#onCompacted(watcher, floor),
+      revisionBytesMax,
+      onTooLarge: (watcher) => this.#cancel(watcher, errEventsTooLarge(revisionBytesMax)),
       onCaughtUp: (watcher) => this.#goLive(watcher),
       coding: this.#coding,
     });
+  }
+
+  get watcherCount(): number {
+    return this.#capacity.watcherCount;
+  }
+
+  /** The memory of the watchers. */
+  get bytes(): number {
+    return this.#capacity.bytes;
   }
 
   get streams(): Iterable<WatchStream> {
@@ -245,14 +248,7 @@ export class WatchHub implements WatchStreamHost {
     const interval = intervalOf(spec);
     if (interval.to !== undefined && interval.to <= interval.from) return "emptyRange";
     if (spec.id !== 0 && stream.isUsed(spec.id)) return "duplicateId";
-    const bytes = keyBytesOf(interval);
-    if (
-      this.watcherCount >= this.#limits.watchersMax ||
-      stream.idCount >= this.#limits.watchersPerStreamMax ||
-      this.#keyBytes + bytes > this.#limits.keyBytesMax
-    ) {
-      return "tooMany";
-    }
+    if (!this.#capacity.makeSpace(stream, interval)) return "tooMany";
     this.deliver();
     const revision = this.#store.revision;
     const next = spec.start === 0 ? revision + 1 : spec.start;
@@ -261,9 +257,8 @@ export class WatchHub implements WatchStreamHost {
     const watcher = new Watcher({ id, stream, span: this.#spanOf(interval), wants, next });
     stream.watchers.set(id, watcher);
     stream.startRevisionMax = Math.max(stream.startRevisionMax, next);
-    this.watcherCount++;
+    this.#capacity.add(watcher, watcher.span.isEmpty);
     this.#watcherCounts.set(stream.queueClient.group, stream.clientWatcherCount + 1);
-    this.#keyBytes += bytes;
     if ((wants & Want.progress) !== 0) this.#notify(watcher);
     if (next > revision) watcher.span.add(watcher);
     else this.#addBehind(watcher);
@@ -283,8 +278,7 @@ export class WatchHub implements WatchStreamHost {
       this.#catchUp.delete(watcher);
     }
     if (span.isEmpty) this.#tree.delete(span.interval);
-    this.#keyBytes -= keyBytesOf(span.interval);
-    this.watcherCount--;
+    this.#capacity.remove(watcher, span.isEmpty);
     if (stream.clientWatcherCount === 1) this.#watcherCounts.delete(stream.queueClient.group);
     else this.#watcherCounts.set(stream.queueClient.group, stream.clientWatcherCount - 1);
     if (this.watcherCount === 0) {
@@ -323,7 +317,13 @@ export class WatchHub implements WatchStreamHost {
   /** @see WatchStream.close */
   close(stream: WatchStream): void {
     for (const watcher of stream.watchers.values()) this.remove(watcher);
+    this.#capacity.close(stream);
     this.#streams.delete(stream);
+  }
+
+  #cancel(watcher: Watcher, error: EtcdError): void {
+    this.remove(watcher);
+    watcher.stream.sink.onDenied(watcher.id, error);
   }
 
   #spanOf(interval: Interval): WatchedRange {
@@ -422,6 +422,7 @@ export class WatchHub implements WatchStreamHost {
     let bytes = 0;
     let within = false;
     for (const message of messages) {
+      if (!within && !stream.stalled) this.#postponeIfShort(watcher, message);
       if (stream.stalled && !within) {
         this.#fallBehind(watcher, message.first);
         return bytes;
@@ -434,6 +435,13 @@ export class WatchHub implements WatchStreamHost {
       bytes += message.bytes;
     }
     return bytes;
+  }
+
+  /** The client is not at fault if memory is short, so a live watcher's events count as deferred. */
+  #postponeIfShort({ stream, pace }: Watcher, { bytes }: EventMessage): void {
+    if (stream.sink.mustPostpone?.(bytes) !== true) return;
+    stream.stalled = true;
+    if (pace === Pace.live) this.#beginDeferral(stream);
   }
 
   /** Postpones events that are too large for one turn, or that need rows from the disk. */
@@ -514,8 +522,6 @@ export class WatchHub implements WatchStreamHost {
 }
 
 const allowAll: WatchGuard = () => undefined;
-
-const keyBytesOf = ({ from, to }: Interval): number => from.length + (to?.length ?? 0);
 
 function intervalOf({ key, rangeEnd }: WatchSpec): Interval {
   const { from, to } = keyRange(key, rangeEnd);

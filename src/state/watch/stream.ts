@@ -17,6 +17,8 @@ export interface WatchSink {
   readonly client?: { readonly user: string; readonly address: string };
   /** Whose turns the stream uses to catch up. Default: it is a client of its own. */
   readonly queueClient?: Client;
+  /** Whether memory is too short for a message now. `WatchStream.drained` resumes. */
+  mustPostpone?(bytes: number): boolean;
   onEvents(id: WatcherId, message: EventMessage): boolean;
   /** The watcher was cancelled, because it needs revisions below `compactRevision`. */
   onCompacted(id: WatcherId, compactRevision: number): boolean;
@@ -25,7 +27,7 @@ export interface WatchSink {
    * have.
    */
   onProgress(id: WatcherId | undefined, revision: number): boolean;
-  /** The watcher was cancelled, because the caller may no longer see its keys. */
+  /** The watcher was cancelled, because the caller may no longer see its keys, or because of a limit. */
   onDenied(id: WatcherId, error: EtcdError): void;
   /** The member stops; nothing more follows. */
   onStopped(): void;

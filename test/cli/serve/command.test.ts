@@ -190,6 +190,7 @@ test("every flag that dev shares with the server produces the same option", () =
     "max-request-bytes": ["1e9", "requests"],
     "watch-progress-notify-interval": ["1ms", "watchProgressMs"],
     "max-client-connections": ["5", "clientConnectionsMax"],
+    "memory-budget-bytes": ["268435456", "memoryBudgetBytes"],
     "lease-reads": ["true", "leaseReads"],
   };
   assert.deepEqual(
@@ -232,7 +233,7 @@ test("dev rejects invalid and contradictory flags", () => {
 
 test("completion offers the flags and choices of each kind of command", async () => {
   for (const [line, expected] of [
-    ["dev --mem", "--members= --memory"],
+    ["dev --mem", "--members= --memory --memory-budget-bytes="],
     ["dev --ui ", "off read write"],
     ["--listen-p", "--listen-peer-urls="],
     ["--name a --log-format=c", "--log-format=console"],

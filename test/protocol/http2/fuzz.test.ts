@@ -4,13 +4,12 @@ import { Duplex } from "node:stream";
 import { test } from "node:test";
 import fc from "fast-check";
 import { Prng } from "../../../src/base/prng.ts";
-import { SharedBudget } from "../../../src/base/sharedBudget.ts";
+import { ClientMemory } from "../../../src/protocol/http2/clientMemory.ts";
 import { Connection, type ConnectionHost } from "../../../src/protocol/http2/connection.ts";
 import { connectionPreface, FrameType } from "../../../src/protocol/http2/frames.ts";
 import { HeldPings } from "../../../src/protocol/http2/heldPings.ts";
 import { defaultHttp2Limits } from "../../../src/protocol/http2/limits.ts";
 import { ChunkPool } from "../../../src/protocol/http2/output.ts";
-import { ServerResponseCapacity } from "../../../src/protocol/http2/responseCapacity.ts";
 import type { StreamCall, UnaryMethod } from "../../../src/server/api/call.ts";
 import { defaultGrpcLimits } from "../../../src/server/grpc/exchange.ts";
 import { GrpcServer } from "../../../src/server/grpc/server.ts";
@@ -48,8 +47,11 @@ function testHost(timers: ManualTimers): ConnectionHost {
     defaultFields: usualFields,
     pool: new ChunkPool(),
     timers,
-    responses: new ServerResponseCapacity(100_000),
-    held: new SharedBudget(200_000),
+    memory: new ClientMemory({
+      ...defaultHttp2Limits,
+      queuedBytesServerMax: 100_000,
+      heldBytesServerMax: 200_000,
+    }),
     writtenBytes: 0,
     heldPings: new HeldPings(timers, defaultHttp2Limits.pingHoldMs),
     onDirty() {},
@@ -167,8 +169,8 @@ function play(seed: number): { readonly written: number } {
   connection.destroy();
   pending = [];
   assert.equal(connection.streamCount, 0);
-  assert.equal(host.responses.budget.used, 0, "bytes of answers");
-  assert.equal(host.held.used, 0, "held bytes");
+  assert.equal(host.memory.responses.budget.used, 0, "bytes of answers");
+  assert.equal(host.memory.held.used, 0, "held bytes");
   assert.equal(timers.pending <= 1, true, "alarms");
   return { written };
 }

@@ -1,12 +1,11 @@
 // What a single connection needs, without a server around it.
 
-import { SharedBudget } from "../../../src/base/sharedBudget.ts";
+import { ClientMemory } from "../../../src/protocol/http2/clientMemory.ts";
 import type { ConnectionHost } from "../../../src/protocol/http2/connection.ts";
 import { HeldPings } from "../../../src/protocol/http2/heldPings.ts";
 import { defaultHttp2Limits } from "../../../src/protocol/http2/limits.ts";
 import { ChunkPool } from "../../../src/protocol/http2/output.ts";
 import { DefaultFields } from "../../../src/protocol/http2/responseBlocks.ts";
-import { ServerResponseCapacity } from "../../../src/protocol/http2/responseCapacity.ts";
 import { ManualTimers } from "./manualTimers.ts";
 
 export function connectionHost(): ConnectionHost {
@@ -19,8 +18,11 @@ export function connectionHost(): ConnectionHost {
     timers,
     writtenBytes: 0,
     heldPings: new HeldPings(timers, defaultHttp2Limits.pingHoldMs),
-    responses: new ServerResponseCapacity(1 << 20),
-    held: new SharedBudget(1 << 20),
+    memory: new ClientMemory({
+      ...defaultHttp2Limits,
+      queuedBytesServerMax: 1 << 20,
+      heldBytesServerMax: 1 << 20,
+    }),
     onDirty() {},
     onClosed() {},
   };

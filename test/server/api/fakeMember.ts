@@ -2,6 +2,7 @@
 
 import { LogIndex, MemberId, Revision, Term } from "../../../src/base/brand.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
+import { fullMemoryLimits } from "../../../src/base/memoryLimits.ts";
 import type { ConfigView } from "../../../src/member/configView.ts";
 import type { LeaseRequests } from "../../../src/member/leases/leaseRequests.ts";
 import type { ChangeRequest } from "../../../src/member/membership/changeRequest.ts";
@@ -44,6 +45,7 @@ export interface Proposed {
 
 /** Collects what is asked of it; the test completes it by hand. */
 export class FakeMember implements MemberService {
+  readonly limits = fullMemoryLimits;
   readonly clusterId = 0xf000_0000_0000_0001n;
   readonly id = MemberId(0x8000_0000_0000_0002n);
   term = Term(7);

@@ -9,7 +9,7 @@ import {
   errTimeout,
   isOutcomeUnknown,
 } from "../../../src/base/errors.ts";
-import { backlogBytesMax } from "../../../src/member/appliedState.ts";
+import { fullMemoryLimits } from "../../../src/base/memoryLimits.ts";
 import { Quota } from "../../../src/member/store/quota.ts";
 import { Reads } from "../../../src/member/turn/reads.ts";
 import { Applier } from "../../../src/state/apply/applier.ts";
@@ -50,7 +50,11 @@ test("queued writes do not exceed the quota by more than one of them", async () 
 
 test("a write that has waited in the queue does not also wait for the NOSPACE alarm", async (t) => {
   const server = new LocalServer({ quota: { bytes: 100_000_000 } });
-  const unflushed = t.mock.getter(Applier.prototype, "unflushedBytes", () => backlogBytesMax - 1);
+  const unflushed = t.mock.getter(
+    Applier.prototype,
+    "unflushedBytes",
+    () => fullMemoryLimits.storeBacklogBytes - 1,
+  );
   const hasSpace = t.mock.method(Quota.prototype, "hasSpace", () => true);
   const [put] = server.flood("a", 1);
   await server.settle();

@@ -6,6 +6,7 @@ import { historyIdMutants } from "./historyId.ts";
 import { lockMutants } from "./locks.ts";
 import { memberMutants } from "./member.ts";
 import { membershipMutants } from "./membership.ts";
+import { memoryMutants } from "./memory.ts";
 import type { Mutant } from "./mutant.ts";
 import { permissionMutants } from "./permissions.ts";
 import { quotaMutants } from "./quotas.ts";
@@ -25,6 +26,7 @@ export const allMutants: readonly Mutant[] = [
   ...recoveryMutants,
   ...watchMutants,
   ...backgroundMutants,
+  ...memoryMutants,
   ...timeMutants,
   ...historyIdMutants,
   ...permissionMutants,

@@ -7,8 +7,9 @@ import { Prng } from "../../../src/base/prng.ts";
 import { pairOf, rowKeyText, rowModRevision, rowValue } from "../../../src/protocol/proto/row.ts";
 import type { LongDeleteBounds } from "../../../src/state/mvcc/state.ts";
 import { Store } from "../../../src/state/mvcc/store.ts";
+import type { WatchLimits } from "../../../src/state/watch/capacity.ts";
 import { Want, type WatchFlags } from "../../../src/state/watch/flags.ts";
-import { WatchHub, type WatchLimits } from "../../../src/state/watch/hub.ts";
+import { WatchHub } from "../../../src/state/watch/hub.ts";
 import type { EventMessage } from "../../../src/state/watch/message.ts";
 import type { WatchSink, WatchStream } from "../../../src/state/watch/stream.ts";
 import type { WatcherId } from "../../../src/state/watch/watcher.ts";
@@ -120,6 +121,7 @@ export class WatchHarness {
       progressTicks?: number;
       fragmentBytesMax?: number;
       roundRowsMax?: number;
+      revisionBytesMax?: number;
       longDeletes?: LongDeleteBounds;
     } = {},
   ) {
@@ -135,6 +137,7 @@ export class WatchHarness {
       wake: () => void this.wakes++,
       progressTicks: options.progressTicks ?? 10,
       limits: options.limits ?? {},
+      ...(options.revisionBytesMax && { revisionBytesMax: options.revisionBytesMax }),
       ...(roundRowsMax && { roundRowsMax }),
       ...(options.fragmentBytesMax && { fragmentBytesMax: options.fragmentBytesMax }),
     });

@@ -1,0 +1,120 @@
+// Raises the alarm NOSPACE before the index of keys outgrows the memory budget. A member that is killed
+// for its index would be killed again at every start.
+//
+// A voter whose index is full reports that to the others, and raises the alarm only if the voters with
+// space left are no majority. So a learner, or a minority with less memory, never stops the writes of
+// the cluster. It logs warnings instead, and `doctor` reports it.
+import type { MemberId } from "../../base/brand.ts";
+import type { EtcdError } from "../../base/errors.ts";
+import type { Clock, Log } from "../../base/ports.ts";
+
+/** The memory of a lease with its deadline on the leader, and of a key's attachment to one. */
+const leaseBytes = 256;
+const attachmentBytes = 24;
+/** A warning is logged from this share of the limit on. */
+const indexWarningShare = 0.8;
+/** A full index has space again below this share. */
+const recoveryShare = 0.9;
+const reportEveryMs = 1_000;
+const reportLifetimeMs = 5 * reportEveryMs;
+const warnEveryMs = 600_000;
+
+const remedy = "give the member more memory, or delete keys and leases and compact the history";
+
+export interface MemoryAlarmParts {
+  readonly self: MemberId;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly bytesMax: () => number;
+  readonly state: () => {
+    readonly store: { readonly indexBytes: number };
+    readonly lessor: { readonly count: number; readonly attachedCount: number };
+  };
+  readonly voters: () => readonly MemberId[];
+  /** Tells a voter that this member's index is full. */
+  readonly report: (to: MemberId) => void;
+  /** Whether this member's NOSPACE alarm is active. */
+  readonly isRaised: () => boolean;
+  readonly raise: (done: (error: EtcdError | undefined) => void) => void;
+  /** The index has space again, so the alarm may end. */
+  readonly onRecovered: () => void;
+}
+
+export class MemoryAlarm {
+  /** Whether the index has reached its limit. The alarm must not end meanwhile. */
+  isFull = false;
+  readonly #parts: MemoryAlarmParts;
+  /** When each voter last reported a full index. */
+  readonly #reportsMs = new Map<MemberId, number>();
+  #reportedMs = Number.NEGATIVE_INFINITY;
+  #warnedMs = Number.NEGATIVE_INFINITY;
+  #isRaising = false;
+  #wasNearlyFull = false;
+
+  constructor(parts: MemoryAlarmParts) {
+    this.#parts = parts;
+    this.isFull = this.usedBytes >= parts.bytesMax();
+  }
+
+  get usedBytes(): number {
+    const { store, lessor } = this.#parts.state();
+    return store.indexBytes + leaseBytes * lessor.count + attachmentBytes * lessor.attachedCount;
+  }
+
+  /** Whether memory is a cause of an active alarm. */
+  get isAlarmed(): boolean {
+    return this.isFull && this.#parts.isRaised();
+  }
+
+  onReport(from: MemberId): void {
+    this.#reportsMs.set(from, this.#parts.clock.nowMs());
+    this.check();
+  }
+
+  /** Call it with each tick, and when the store has been written. */
+  check(): void {
+    const { bytesMax, clock, log, isRaised, onRecovered } = this.#parts;
+    const [used, limit, wasFull] = [this.usedBytes, bytesMax(), this.isFull];
+    this.isFull = used >= (wasFull ? recoveryShare : 1) * limit;
+    if (wasFull !== this.isFull) this.#warnedMs = Number.NEGATIVE_INFINITY;
+    if (wasFull && !this.isFull)
+      log.info("the index of keys is within the memory budget again", { used, limit });
+    // The alarm may be applied late: after its proposal has timed out, or after a restart.
+    if (this.#wasNearlyFull && !this.isFull && isRaised()) onRecovered();
+    if (used < indexWarningShare * limit) return;
+    this.#wasNearlyFull = true;
+    const nowMs = clock.nowMs();
+    if (nowMs - this.#warnedMs >= warnEveryMs) {
+      this.#warnedMs = nowMs;
+      const state = this.isFull ? "has reached" : "is approaching";
+      log.warn(`the index of keys ${state} its share of the memory budget`, {
+        used,
+        limit,
+        remedy,
+      });
+    }
+    if (this.isFull) this.#onFull(nowMs);
+  }
+
+  #onFull(nowMs: number): void {
+    const { self, log, report, isRaised, raise, bytesMax } = this.#parts;
+    const voters = this.#parts.voters();
+    if (!voters.includes(self)) return;
+    const others = voters.filter((id) => id !== self);
+    if (nowMs - this.#reportedMs >= reportEveryMs) {
+      this.#reportedMs = nowMs;
+      for (const id of others) report(id);
+    }
+    const withSpace = others.filter(
+      (id) => nowMs - (this.#reportsMs.get(id) ?? Number.NEGATIVE_INFINITY) > reportLifetimeMs,
+    );
+    if (2 * withSpace.length > voters.length || this.#isRaising || isRaised()) return;
+    this.#isRaising = true;
+    raise((error) => {
+      this.#isRaising = false;
+      if (error !== undefined) return;
+      const fields = { used: this.usedBytes, limit: bytesMax(), remedy };
+      log.warn("no memory is left for the index of keys: raised the NOSPACE alarm", fields);
+    });
+  }
+}

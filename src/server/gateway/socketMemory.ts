@@ -1,0 +1,156 @@
+// Counts the buffers of HTTP/1.1 and WebSocket connections in the memory that HTTP/2 connections share.
+// A part of their data cannot be dropped, so the heaviest connection is closed when a limit is reached.
+import type { Socket } from "node:net";
+import type { WebSocket } from "ws";
+import { remoteHostOf } from "../../base/addressOf.ts";
+import type { Account } from "../../base/sharedBudget.ts";
+import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
+import { smallResponseBytes } from "../../protocol/http2/limits.ts";
+import { ResponseCapacity } from "../../protocol/http2/responseCapacity.ts";
+import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
+import type { Timers } from "../../protocol/http2/timers.ts";
+
+const sweepEveryMs = 1_000;
+/** The header and mask of a control frame from a client. */
+const controlFrameBytes = 6;
+
+export class SocketMemories {
+  readonly shared: ClientMemory;
+  readonly #timers: Timers;
+  readonly #onOutput: () => void;
+  readonly #open = new Map<Socket, SocketMemory>();
+  #isSweepPlanned = false;
+
+  /** @param onOutput called after writes, many of which happen outside the member's turns. */
+  constructor(shared: ClientMemory, timers: Timers, onOutput = (): void => {}) {
+    this.#onOutput = onOutput;
+    this.shared = shared;
+    this.#timers = timers;
+  }
+
+  /** @returns undefined if the socket is closed. */
+  of(socket: Socket): SocketMemory | undefined {
+    const known = this.#open.get(socket);
+    if (known !== undefined || socket.destroyed) return known;
+    const memory = new SocketMemory(this.shared, socket, this.#onOutput);
+    this.#open.set(socket, memory);
+    socket.once("close", () => {
+      this.#open.delete(socket);
+      memory.close();
+    });
+    this.#planSweep();
+    return memory;
+  }
+
+  #planSweep(): void {
+    if (this.#isSweepPlanned || this.#open.size === 0) return;
+    this.#isSweepPlanned = true;
+    this.#timers.after(sweepEveryMs, () => {
+      this.#isSweepPlanned = false;
+      for (const memory of this.#open.values()) memory.sweep(sweepEveryMs);
+      this.shared.loans.sweep(this.#timers.nowMs());
+      this.#planSweep();
+    });
+  }
+}
+
+export class SocketMemory {
+  readonly shared: ClientMemory;
+  readonly #socket: Socket;
+  readonly #onOutput: () => void;
+  readonly #held: Account;
+  readonly #calls: Account | undefined;
+  readonly #responses: ResponseCapacity;
+  /** The calls that wait for capacity, or did. */
+  readonly #waiting = new Set<object>();
+  #reservedBytes = 0;
+  #stalledMs = 0;
+  #isClosed = false;
+
+  constructor(shared: ClientMemory, socket: Socket, onOutput: () => void) {
+    this.#onOutput = onOutput;
+    const group = remoteHostOf(socket) ?? "";
+    const drop = (): void => this.close();
+    this.shared = shared;
+    this.#socket = socket;
+    this.#held = shared.held.open({ group, reclaim: drop });
+    this.#calls = shared.calls?.open({ group, reclaim: drop });
+    const bytesMax = shared.limits.queuedBytesPerConnectionMax;
+    this.#responses = new ResponseCapacity(shared.responses, { group, bytesMax, drop });
+  }
+
+  /** Counts the incomplete messages of a WebSocket on this socket. */
+  countMessages(webSocket: WebSocket): void {
+    const held = this.#held;
+    const onControl = ({ length }: Buffer): void =>
+      held.release(Math.min(held.used, length + controlFrameBytes));
+    this.#socket.prependListener("data", ({ length }: Buffer) => {
+      if (!this.#isClosed && !held.take(length)) this.close();
+    });
+    webSocket.on("ping", onControl).on("pong", onControl);
+    webSocket.prependListener("message", () => held.release(held.used));
+  }
+
+  /** Counts the memory of a call. @returns false if the limit is reached, and nobody has more. */
+  keep(bytes: number): boolean {
+    return !this.#isClosed && this.#calls?.take(bytes) !== false;
+  }
+
+  release(bytes: number): void {
+    if (!this.#isClosed) this.#calls?.release(bytes);
+  }
+
+  /**
+   * Call it when the socket was given data or has sent some.
+   * @param reservedBytes the memory of responses outside the socket. Default: as before.
+   * @returns false if the connection is closed.
+   */
+  update(reservedBytes = this.#reservedBytes): boolean {
+    if (this.#isClosed) return false;
+    this.#onOutput();
+    this.#reservedBytes = reservedBytes;
+    const change = this.#socket.writableLength + reservedBytes - this.#responses.bytes;
+    if (change > 0 && !this.#responses.take(change)) this.close();
+    if (change < 0) {
+      this.#stalledMs = 0;
+      this.#responses.release(-change);
+    }
+    return !this.#isClosed;
+  }
+
+  /** Like `UnaryCall.mustWait`. */
+  mustWait(call: object, isLong: boolean, read: CapacityWaiter): boolean {
+    if (this.#isClosed || !this.#responses.mustWait(call, isLong, read)) return false;
+    this.#waiting.add(call);
+    return true;
+  }
+
+  /** Like `StreamCall.mustPostpone`. */
+  mustPostpone(call: object, bytes: number, sender: CapacityWaiter): boolean {
+    return this.mustWait(call, bytes > smallResponseBytes(this.shared.limits), sender);
+  }
+
+  /** Call it when a call ends. */
+  leave(call: object): void {
+    if (this.#waiting.delete(call)) this.#responses.leave(call);
+  }
+
+  /** Closes the connection if its client does not read, while others wait for the memory. */
+  sweep(elapsedMs: number): void {
+    const { limits } = this.shared;
+    this.update();
+    const isHeavy = this.#responses.bytes > smallResponseBytes(limits);
+    this.#stalledMs = isHeavy && this.#socket.writableLength > 0 ? this.#stalledMs + elapsedMs : 0;
+    if (this.#stalledMs > limits.contendedStallMsMax && this.#responses.isContended) this.close();
+  }
+
+  close(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    for (const call of this.#waiting) this.leave(call);
+    this.#held.close();
+    this.#calls?.close();
+    this.#responses.close();
+    this.#socket.destroy();
+  }
+}

@@ -1,0 +1,71 @@
+// Sends a response whose end is read as the client receives it (server/api/laterResponse.ts).
+import { emptyBytes } from "../../base/bytes.ts";
+import { ErrorCode } from "../../protocol/http2/frames.ts";
+import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
+import type { LaterParts, PartReceiver } from "../api/call.ts";
+
+/** The next part is read when at most this much is unsent. */
+const backlogBytesLow = 64 << 10;
+
+export class LaterSender implements StreamReceiver, PartReceiver {
+  readonly #stream: Http2Stream;
+  readonly #later: LaterParts;
+
+  private constructor(stream: Http2Stream, later: LaterParts) {
+    this.#stream = stream;
+    this.#later = later;
+  }
+
+  /**
+   * Takes over a stream whose request is complete.
+   * @returns false, without sending anything, if the limit of queued bytes is reached.
+   */
+  static start(
+    stream: Http2Stream,
+    prefix: Uint8Array,
+    parts: readonly Uint8Array[],
+    later: LaterParts,
+  ): boolean {
+    if (!stream.reserve(later.heldBytes) || !stream.writeInParts(prefix, parts)) {
+      later.close();
+      return false;
+    }
+    const sender = new LaterSender(stream, later);
+    stream.receiver = sender;
+    sender.#continue();
+    return true;
+  }
+
+  onPart(part: Uint8Array, isLast: boolean): void {
+    if (!this.#stream.writeInParts(emptyBytes, [part])) this.#reset(ErrorCode.enhanceYourCalm);
+    else if (isLast) this.#stream.end();
+    else this.#continue();
+  }
+
+  /** A status cannot follow half a message. Clients report this code as UNAVAILABLE, and may retry. */
+  onFailed(): void {
+    this.#reset(ErrorCode.refusedStream);
+  }
+
+  onDrain(): void {
+    this.#later.request(this);
+  }
+
+  onAborted(): void {
+    this.#later.close();
+  }
+
+  onData(): void {}
+
+  onEvicted(): void {}
+
+  #continue(): void {
+    if (this.#stream.backlogBytes > backlogBytesLow) this.#stream.notifyBelow(backlogBytesLow);
+    else this.#later.request(this);
+  }
+
+  #reset(code: ErrorCode): void {
+    this.#later.close();
+    this.#stream.reset(code);
+  }
+}

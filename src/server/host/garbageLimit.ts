@@ -1,0 +1,50 @@
+// Collects garbage before it exceeds its share of a small memory budget. V8 lets about 64 MiB of
+// unreachable buffers accumulate, and its heap grow to several times the size of what is reachable.
+import type { Clock } from "../../base/ports.ts";
+import { systemClock } from "../../base/system.ts";
+import { type ThreadMemory, thisThread } from "./idleMemory.ts";
+
+/** A thread allocates at most a few MiB in this time. */
+const checkEveryMs = 4;
+
+export class GarbageLimit {
+  readonly #bytesMax: number;
+  readonly #memory: Pick<ThreadMemory, "usedBytes" | "collectOnce">;
+  readonly #clock: Clock;
+  #checkedMs = Number.NEGATIVE_INFINITY;
+  /** Since the last collection. V8 frees buffers in the background, so the figure falls after it. */
+  #lowestUsedBytes = Number.POSITIVE_INFINITY;
+  #isCollecting = false;
+
+  constructor(
+    bytesMax: number,
+    memory: Pick<ThreadMemory, "usedBytes" | "collectOnce">,
+    clock: Clock,
+  ) {
+    this.#bytesMax = bytesMax;
+    this.#memory = memory;
+    this.#clock = clock;
+  }
+
+  /** @returns undefined if there is no limit. */
+  static ofThisThread(bytesMax: number): GarbageLimit | undefined {
+    return Number.isFinite(bytesMax)
+      ? new GarbageLimit(bytesMax, thisThread(), systemClock)
+      : undefined;
+  }
+
+  /** Call it after each turn, and after other work that allocates much. */
+  check(): void {
+    const nowMs = this.#clock.nowMs();
+    if (this.#isCollecting || nowMs - this.#checkedMs < checkEveryMs) return;
+    this.#checkedMs = nowMs;
+    const usedBytes = this.#memory.usedBytes();
+    this.#lowestUsedBytes = Math.min(this.#lowestUsedBytes, usedBytes);
+    if (usedBytes - this.#lowestUsedBytes < this.#bytesMax) return;
+    this.#isCollecting = true;
+    this.#memory.collectOnce(() => {
+      this.#isCollecting = false;
+      this.#lowestUsedBytes = this.#memory.usedBytes();
+    });
+  }
+}

@@ -1,0 +1,67 @@
+// What the calls of one WebSocket client take from memory that is scarce.
+import { callBytes } from "../../protocol/http2/clientMemory.ts";
+import { initialWindowBytes } from "../../protocol/http2/frames.ts";
+import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
+import type { SocketMemory } from "../gateway/socketMemory.ts";
+import type { SessionPort } from "./sessionPort.ts";
+
+interface OpenCall {
+  readonly keptBytes: number;
+  queuedBytes: number;
+}
+
+export class SessionMemory {
+  readonly #socket: SocketMemory;
+  readonly #port: SessionPort;
+  readonly #calls = new Map<number, OpenCall>();
+  /** Of writes that wait for the write window. */
+  #queuedBytes = 0;
+
+  constructor(socket: SocketMemory, port: SessionPort) {
+    this.#socket = socket;
+    this.#port = port;
+  }
+
+  /** @returns false if there is no memory for a call with `bytes` of its own. */
+  open(id: number, bytes: number): boolean {
+    const keptBytes = callBytes + bytes;
+    if (!this.#socket.keep(keptBytes)) return false;
+    this.#calls.set(id, { keptBytes, queuedBytes: 0 });
+    return true;
+  }
+
+  /** Does nothing for a call that is not open. */
+  close(id: number): void {
+    const call = this.#calls.get(id);
+    if (call === undefined) return;
+    this.#calls.delete(id);
+    this.#socket.release(call.keptBytes);
+    this.#socket.leave(call);
+    if (call.queuedBytes > 0) this.#addQueued(-call.queuedBytes);
+  }
+
+  /** The protocol has no window for requests, so the client is slowed by not reading from it. */
+  onQueued(id: number, bytes: number): void {
+    const call = this.#calls.get(id);
+    if (call === undefined) return;
+    call.queuedBytes += bytes;
+    this.#addQueued(bytes);
+  }
+
+  mustWait(id: number, isLong: boolean, read: CapacityWaiter): boolean {
+    const call = this.#calls.get(id);
+    return call !== undefined && this.#socket.mustWait(call, isLong, read);
+  }
+
+  mustPostpone(id: number, bytes: number, sender: CapacityWaiter): boolean {
+    const call = this.#calls.get(id);
+    return call !== undefined && this.#socket.mustPostpone(call, bytes, sender);
+  }
+
+  #addQueued(bytes: number): void {
+    this.#queuedBytes += bytes;
+    this.#port.setThrottled?.(
+      this.#queuedBytes > initialWindowBytes && this.#socket.shared.isShort,
+    );
+  }
+}

@@ -1,0 +1,131 @@
+// The limits of all watchers together. When one is reached, the heaviest client loses its newest
+// watchers, or cannot create more.
+import type { ClientKey } from "../../base/fairQueue.ts";
+import type { Interval } from "../../base/rangeTree.ts";
+import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
+import type { WatchStream } from "./stream.ts";
+import type { Watcher } from "./watcher.ts";
+
+export interface WatchLimits {
+  readonly watchersMax: number;
+  readonly watchersPerStreamMax: number;
+  /** Keys and range ends of all watchers. */
+  readonly keyBytesMax: number;
+  /** The memory of all watchers. */
+  readonly bytesMax: number;
+}
+
+export const defaultWatchLimits: WatchLimits = {
+  watchersMax: 1_000_000,
+  watchersPerStreamMax: 250_000,
+  keyBytesMax: 256 << 20,
+  bytesMax: Number.POSITIVE_INFINITY,
+};
+
+/** The memory of a watcher, and without its keys of a range that watchers share. */
+const watcherBytes = 200;
+const rangeBytes = 400;
+/** Finding the newest watchers visits all of a stream, so at least this part of a client's is cancelled. */
+const evictedShareMin = 1 / 64;
+
+/** The streams of one connection. */
+interface Holder {
+  readonly account: Account;
+  readonly streams: Set<WatchStream>;
+}
+
+export class WatchCapacity {
+  watcherCount = 0;
+  /** The memory of all watchers. */
+  bytes = 0;
+  readonly #limits: WatchLimits;
+  readonly #evict: (watcher: Watcher) => void;
+  /** Only compares clients. It counts every watcher as if its range were its own. */
+  readonly #weights = new SharedBudget(Number.POSITIVE_INFINITY);
+  readonly #holders = new Map<ClientKey, Holder>();
+  #keyBytes = 0;
+
+  /** @param evict must cancel the watcher. */
+  constructor(limits: WatchLimits, evict: (watcher: Watcher) => void) {
+    this.#limits = limits;
+    this.#evict = evict;
+  }
+
+  /** @returns whether the stream may add a watcher, after heavier clients have lost some if necessary. */
+  makeSpace(stream: WatchStream, interval: Interval): boolean {
+    if (stream.idCount >= this.#limits.watchersPerStreamMax) return false;
+    while (this.#isFull(interval)) {
+      const { watcherCount } = this;
+      const hasAsked = this.#holderOf(stream).account.reclaimFromOthers(weightOf(interval));
+      if (!hasAsked || this.watcherCount === watcherCount) return false;
+    }
+    return true;
+  }
+
+  /** @param isAlone whether its range has no other watcher. */
+  add({ stream, span: { interval } }: Watcher, isAlone: boolean): void {
+    this.#holderOf(stream).account.take(weightOf(interval));
+    this.#count(interval, isAlone, 1);
+  }
+
+  remove({ stream, span: { interval } }: Watcher, isAlone: boolean): void {
+    this.#holderOf(stream).account.release(weightOf(interval));
+    this.#count(interval, isAlone, -1);
+  }
+
+  /** Call it after the stream's watchers were removed. */
+  close(stream: WatchStream): void {
+    const { connection } = stream.queueClient;
+    const holder = this.#holders.get(connection);
+    if (holder?.streams.delete(stream) !== true || holder.streams.size > 0) return;
+    holder.account.close();
+    this.#holders.delete(connection);
+  }
+
+  #count(interval: Interval, isAlone: boolean, sign: 1 | -1): void {
+    this.watcherCount += sign;
+    this.#keyBytes += sign * keyBytesOf(interval);
+    this.bytes += sign * (isAlone ? weightOf(interval) : watcherBytes);
+  }
+
+  #isFull(interval: Interval): boolean {
+    const { watchersMax, keyBytesMax, bytesMax } = this.#limits;
+    return (
+      this.watcherCount >= watchersMax ||
+      this.#keyBytes + keyBytesOf(interval) > keyBytesMax ||
+      this.bytes + weightOf(interval) > bytesMax
+    );
+  }
+
+  #holderOf(stream: WatchStream): Holder {
+    const { group, connection } = stream.queueClient;
+    let holder = this.#holders.get(connection);
+    if (holder === undefined) {
+      const streams = new Set<WatchStream>();
+      // `makeSpace` asks again if this is not enough.
+      const reclaim = (): void => this.#evictFrom(streams, evictedShareMin * account.used);
+      const account = this.#weights.open({ group, reclaim });
+      holder = { account, streams };
+      this.#holders.set(connection, holder);
+    }
+    holder.streams.add(stream);
+    return holder;
+  }
+
+  #evictFrom(streams: ReadonlySet<WatchStream>, weight: number): void {
+    let left = weight;
+    // The member's own watchers, such as those of waiting locks, are never cancelled.
+    const ofClients = [...streams].filter(({ sink }) => sink.client !== undefined);
+    for (const stream of ofClients.sort((a, b) => b.watchers.size - a.watchers.size)) {
+      for (const watcher of [...stream.watchers.values()].reverse()) {
+        if (left <= 0) return;
+        left -= weightOf(watcher.span.interval);
+        this.#evict(watcher);
+      }
+    }
+  }
+}
+
+const keyBytesOf = ({ from, to }: Interval): number => from.length + (to?.length ?? 0);
+
+const weightOf = (interval: Interval): number => watcherBytes + rangeBytes + keyBytesOf(interval);

@@ -1,0 +1,109 @@
+// A member with a small memory budget serves requests and responses that are larger than its shares.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { connect as connectHttp2 } from "node:http2";
+import { join } from "node:path";
+import { after, before, test } from "node:test";
+import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { connect } from "../../../src/client.ts";
+import { decodeRangeResponse } from "../../../src/protocol/proto/decodeResponses.ts";
+import { Malformed } from "../../../src/protocol/proto/reader.ts";
+import { grpcMessage } from "../../protocol/http2/rawPeer.ts";
+import { type ServedMember, serveMember } from "../../support/servedMember.ts";
+
+/** Together, the values exceed the 16 MiB for unread responses and the 6 MiB for queued writes. */
+const keys = Array.from({ length: 200 }, (_, i) => `k/${`${i}`.padStart(3, "0")}`);
+const valueFor = (key: string): string => key.repeat(20_000);
+const rangeRequest = Buffer.from("\x0a\x02k/\x12\x02k0", "latin1");
+
+const patient = { timeoutMs: 120_000 };
+const textOf = (bytes: Uint8Array = new Uint8Array()): string => Buffer.from(bytes).toString();
+
+let member: ServedMember;
+let address: string;
+let client: ReturnType<typeof connect>;
+
+function grpcCall(session: ReturnType<typeof connectHttp2>, method: string, message: Buffer) {
+  const headers = { ":method": "POST", "content-type": "application/grpc" };
+  return session
+    .request({ ...headers, ":path": `/etcdserverpb.KV/${method}` })
+    .end(grpcMessage(message));
+}
+
+before(async () => {
+  // The access log wraps every call.
+  const log = ["--access-log-reads", `--access-log=${join(tempDir(), "access.log")}`];
+  member = await serveMember([`--memory-budget-bytes=${128 << 20}`, ...log]);
+  address = member.endpoints[0] ?? "";
+  client = connect(address);
+  for (let from = 0; from < keys.length; from += 20)
+    await Promise.all(
+      keys.slice(from, from + 20).map((key) => client.put(key, valueFor(key), patient)),
+    );
+});
+
+after(async () => {
+  await client.close();
+  await member[Symbol.asyncDispose]();
+});
+
+test("the typed client receives a long range in either order", async () => {
+  const { pairs } = await client.getAll({ prefix: "k/" }, patient);
+  assert.deepEqual(
+    pairs.map(({ key }) => textOf(key)),
+    keys,
+  );
+  assert.ok(pairs.every(({ key, value }) => textOf(value) === valueFor(textOf(key))));
+  const reversed = await client.getAll({ prefix: "k/" }, { ...patient, order: "descend" });
+  assert.deepEqual(
+    reversed.pairs.map(({ key }) => textOf(key)),
+    keys.toReversed(),
+  );
+});
+
+test("sorting more values than fit is rejected with the limit", async () => {
+  await assert.rejects(
+    client.getAll({ prefix: "k/" }, { sortBy: "value" }),
+    /8388608 bytes .* memory budget/,
+  );
+});
+
+test("a JSON client receives a transaction with a long range", async () => {
+  const [key, range_end] = [btoa("k/"), btoa("k0")];
+  const success = [
+    { request_range: { key, range_end } },
+    { request_range: { key, range_end, limit: 1 } },
+  ];
+  const response = await fetch(`http://${address}/v3/kv/txn`, {
+    method: "POST",
+    body: JSON.stringify({ success }),
+  });
+  const { responses } = (await response.json()) as {
+    responses: { response_range: { kvs: { value: string }[] } }[];
+  };
+  const [all, first] = responses.map(({ response_range }) =>
+    response_range.kvs.map(({ value }) => atob(value)),
+  );
+  assert.ok(keys.every((each, i) => all?.[i] === valueFor(each)));
+  assert.equal(first?.length, 1);
+});
+
+test("a long gRPC response shows one revision, although its keys are deleted and compacted meanwhile", async (t) => {
+  const session = connectHttp2(`http://${address}`);
+  t.after(() => session.destroy());
+  const [read, abandoned] = [
+    grpcCall(session, "Range", rangeRequest),
+    grpcCall(session, "Range", rangeRequest),
+  ];
+  await Promise.all([once(read, "response"), once(abandoned, "response")]);
+  await client.compact((await client.delete({ prefix: "k/" })).header.revision);
+  abandoned.destroy();
+  const response = decodeRangeResponse(Buffer.concat(await read.toArray()).subarray(5));
+  assert.ok(!(response instanceof Malformed));
+  assert.ok(keys.every((key, i) => textOf(response.kvs[i]?.value) === valueFor(key)));
+  // This waits until neither response holds its revision.
+  await client.compact((await client.put("other", "")).header.revision, { physical: true });
+  const metrics = await (await fetch(`http://${address}/metrics`)).text();
+  assert.match(metrics, /^quorlet_memory_budget_bytes\{source="setting"\} 1.34217728e\+08$/m);
+  assert.match(metrics, /^quorlet_memory_used_bytes\{share="unread_responses"\} 0$/m);
+});

@@ -1,0 +1,28 @@
+// Defects of a member with a small memory budget. Ordinary seeds must find them, so none has a focus.
+import type { Mutant } from "./mutant.ts";
+
+const trap = "own";
+
+export const memoryMutants: readonly Mutant[] = [
+  {
+    name: "a long response is read a second time at the current revision",
+    trap,
+    file: "src/state/apply/laterRows.ts",
+    find: `store.read.steps(this.#request, this.#revision)`,
+    replace: `store.read.steps(this.#request, store.revision)`,
+  },
+  {
+    name: "a full index never has space again",
+    trap,
+    file: "src/member/store/memoryAlarm.ts",
+    find: `this.isFull = used >= (wasFull ? recoveryShare : 1) * limit;`,
+    replace: `this.isFull ||= used >= limit;`,
+  },
+  {
+    name: "a postponed watch event is skipped",
+    trap,
+    file: "src/state/watch/hub.ts",
+    find: `if (!within && !stream.stalled) this.#postponeIfShort(watcher, message);`,
+    replace: `if (!within && stream.sink.mustPostpone?.(message.bytes) === true) continue;`,
+  },
+];

@@ -1,0 +1,71 @@
+// At the limit of watchers, the heaviest client loses some, and not whoever comes next.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { reasonTooManyWatchers } from "../../../src/base/errors.ts";
+import { defaultLongDeletes } from "../../../src/state/mvcc/state.ts";
+import { spec, TestSink, WatchHarness } from "./support.ts";
+
+function openClient({ hub }: WatchHarness) {
+  const sink = Object.assign(new TestSink(), { client: { user: "", address: "" } });
+  return { sink, stream: hub.open(sink) };
+}
+
+for (const limits of [{ watchersMax: 10 }, { bytesMax: 6_100 }])
+  test(`at ${JSON.stringify(limits)}, a new client displaces the newest watcher of the heaviest`, () => {
+    const harness = new WatchHarness({ limits });
+    const [light, heavy, late] = [openClient(harness), openClient(harness), openClient(harness)];
+    light.stream.create(spec("light"));
+    const ids = Array.from({ length: 10 }, (_, i) => heavy.stream.create(spec(`k${i}`)));
+    assert.deepEqual(ids.slice(8), [8, "tooMany"]);
+    assert.equal(late.stream.create(spec("late")), 0);
+    assert.deepEqual(heavy.sink.denied, [{ id: 8, reason: reasonTooManyWatchers }]);
+    assert.deepEqual(light.sink.denied, []);
+    assert.equal(heavy.stream.create(spec("again")), "tooMany");
+    for (const { stream } of [light, heavy, late]) stream.close();
+    assert.equal(harness.hub.bytes, 0);
+  });
+
+test("watchers of one range share its memory, until the last of them is cancelled", () => {
+  const harness = new WatchHarness();
+  const { stream } = openClient(harness);
+  stream.create(spec("k".repeat(1_000)));
+  const alone = harness.hub.bytes;
+  stream.create(spec("k".repeat(1_000)));
+  assert.ok(harness.hub.bytes < alone + 1_000);
+  stream.cancel(0);
+  assert.equal(harness.hub.bytes, alone);
+});
+
+test("a revision that exceeds the memory cancels only the watchers whose own events exceed it", () => {
+  const longDeletes = { ...defaultLongDeletes, keysMin: 4 };
+  const harness = new WatchHarness({ revisionBytesMax: 20_000, roundRowsMax: 2, longDeletes });
+  for (const group of "abc")
+    for (let i = 0; i < 10; i++) harness.put(`${group}${i}`, "v".repeat(1_000));
+  const watch = (key: string, rangeEnd: string, prevKv: boolean) => {
+    const { sink, stream } = openClient(harness);
+    const wanted = spec(key);
+    stream.create({
+      ...wanted,
+      rangeEnd: Buffer.from(rangeEnd),
+      wants: { ...wanted.wants, prevKv },
+    });
+    return sink;
+  };
+  const sinks = [
+    watch("a", "d", true),
+    watch("a", "d", false),
+    ...["ab", "bc", "cd"].map(([from = "", to = ""]) => watch(from, to, true)),
+  ];
+  harness.deleteFrom("a");
+  harness.settle();
+  assert.deepEqual(
+    sinks.map((sink) => sink.events(0).length),
+    [0, 30, 10, 10, 10],
+  );
+  assert.deepEqual(
+    sinks.map(({ denied }) => denied.length),
+    [1, 0, 0, 0, 0],
+  );
+  assert.match(sinks[0]?.denied[0]?.reason ?? "", /exceed the 20000 bytes/);
+});
