@@ -11,7 +11,7 @@ const readBytes = 1 << 20;
  * A cloud volume that has spent its bandwidth delays all requests, also those of the log. The reads
  * therefore start at its usual 125 MB/s, speed up, and return to that rate after a slow one.
  */
-const pacing = { gapMsMax: 8, gapFactor: 0.97, slowReadMs: 20 };
+const pacing = { intervalMsMax: 8, intervalFactor: 0.97, slowReadMs: 20 };
 /** The other half of a member's memory is for its index, its queues and the log. */
 const memoryShareMax = 0.5;
 /** A store may be evicted again and again. Loading it then takes a tenth of the disk's time at most. */
@@ -60,14 +60,17 @@ export class Preload {
     const file = await fs.open(this.#file, "r");
     try {
       const buffer = Buffer.allocUnsafeSlow(readBytes);
-      let gapMs = pacing.gapMsMax;
+      let [intervalMs, dueMs] = [pacing.intervalMsMax, this.#nowMs()];
       for (let offset = 0; offset < size && !signal.aborted; offset += readBytes) {
         const startMs = this.#nowMs();
         const { bytesRead } = await file.read(buffer, 0, readBytes, offset);
         this.bytes += bytesRead;
-        const isSlow = this.#nowMs() - startMs > pacing.slowReadMs;
-        gapMs = isSlow ? pacing.gapMsMax : gapMs * pacing.gapFactor;
-        if (gapMs >= 1) await delay(gapMs);
+        const endMs = this.#nowMs();
+        if (endMs - startMs > pacing.slowReadMs)
+          [intervalMs, dueMs] = [pacing.intervalMsMax, endMs];
+        else intervalMs *= pacing.intervalFactor;
+        dueMs += intervalMs;
+        if (dueMs - endMs >= 1) await delay(Math.min(intervalMs, dueMs - endMs));
       }
       return !signal.aborted;
     } finally {
