@@ -21,6 +21,7 @@ import { type QueuePosition, QueueView } from "./queueView.ts";
 import { Removals } from "./removals.ts";
 import {
   isTransient,
+  KeyCalls,
   type QueuePlace,
   type QueueSpec,
   Waiter,
@@ -54,7 +55,7 @@ export class WaitQueue implements WatchSink {
   readonly #defer: (run: () => void) => void;
   readonly #waiters = new Set<Waiter>();
   /** Calls with the same name and lease share a key. */
-  readonly #waitersByKey = new Map<string, Set<Waiter>>();
+  readonly #callsByKey = new Map<string, KeyCalls>();
   /** Calls that have ended but whose keys are not deleted yet. */
   #pendingDeletes = 0;
   /** Views of the queues in which calls are waiting on this member, by name. */
@@ -148,20 +149,23 @@ export class WaitQueue implements WatchSink {
   }
 
   /** Called before the call proposes to create its key. */
-  register(waiter: Waiter, key: string): void {
-    this.#waitersByKey.set(key, (this.#waitersByKey.get(key) ?? new Set<Waiter>()).add(waiter));
+  register(waiter: Waiter, key: string): KeyCalls {
+    const calls = this.#callsByKey.get(key) ?? new KeyCalls();
+    this.#callsByKey.set(key, calls);
+    calls.waiters.add(waiter);
+    return calls;
   }
 
   /** A call in progress that uses this key. */
   waiterWith(key: string): Waiter | undefined {
-    const [waiter] = this.#waitersByKey.get(key) ?? [];
+    const [waiter] = this.#callsByKey.get(key)?.waiters ?? [];
     return waiter;
   }
 
   forget(waiter: Waiter, key: string): void {
     this.#waiters.delete(waiter);
-    const waiters = this.#waitersByKey.get(key);
-    if (waiters?.delete(waiter) && waiters.size === 0) this.#waitersByKey.delete(key);
+    const waiters = this.#callsByKey.get(key)?.waiters;
+    if (waiters?.delete(waiter) && waiters.size === 0) this.#callsByKey.delete(key);
   }
 
   /**

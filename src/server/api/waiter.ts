@@ -70,6 +70,9 @@ export interface WaiterCompletion {
  * 1. A call acquires the lock only with a valid claim. If it has none, it writes the key again.
  * 2. A call that fails deletes the key in a transaction that compares its claim.
  * 3. It does so only if no call can have acquired the lock before the claim was written.
+ *
+ * A claim with which a call has acquired the lock is never used for a deletion, so it also satisfies
+ * rule 1 for the other calls that know of it.
  */
 interface Claim {
   readonly modRevision: number;
@@ -78,6 +81,18 @@ interface Claim {
 }
 
 const noClaim: Claim = { modRevision: 0, allowsDeletion: false };
+
+/**
+ * The calls in progress that share a key on this member. Without the revisions, each of them would write
+ * the key, and all but one would have to try again.
+ */
+export class KeyCalls {
+  readonly waiters = new Set<Waiter>();
+  /** The last claim that one of them has written. */
+  writtenRevision = 0;
+  /** The last claim with which one of them has acquired the lock. */
+  acquiredRevision = 0;
+}
 
 export class Waiter {
   readonly #queue: WaitQueue;
@@ -89,6 +104,7 @@ export class Waiter {
   #lease: LeaseId;
   /** Empty until the lease is known. */
   #key: Uint8Array = emptyBytes;
+  #keyCalls: KeyCalls | undefined;
   #place: QueuePlace | undefined;
   #claim = noClaim;
   /** Whether a command is in progress. Its outcome decides what a failed call must delete. */
@@ -143,7 +159,7 @@ export class Waiter {
 
   #enter(): void {
     this.#key = queueKey(this.name, this.#lease);
-    this.#queue.register(this, toLatin1(this.#key));
+    this.#keyCalls = this.#queue.register(this, toLatin1(this.#key));
     this.#enqueue();
   }
 
@@ -176,7 +192,9 @@ export class Waiter {
       return;
     }
     const { value = rowValue(row) } = this.#spec;
-    if (this.#hasClaimTo(row) && equalBytes(value, rowValue(row)))
+    // Such a claim is passed on if its call fails, so it keeps the place for this call too.
+    const isWrittenHere = rowModRevision(row) === this.#keyCalls?.writtenRevision;
+    if ((this.#hasClaimTo(row) || isWrittenHere) && equalBytes(value, rowValue(row)))
       this.#takePlace(rowCreateRevision(row), enteredRevision);
     else this.#rewrite(row, value, ({ revision }) => this.#claimExistingKey(revision));
   }
@@ -219,8 +237,15 @@ export class Waiter {
     const row = this.#readKey();
     if (row === undefined || rowCreateRevision(row) !== place.createRevision)
       this.#reject(this.#spec.errExpired);
-    else if (!this.#hasClaimTo(row)) this.#rewrite(row, rowValue(row), () => this.#acquire(place));
-    else if (this.#finish()) this.#completion.onFirst(place, this.#queue.member.state.revision);
+    else if (!this.#mayAcquire(row)) this.#rewrite(row, rowValue(row), () => this.#acquire(place));
+    else if (this.#finish()) {
+      if (this.#keyCalls) this.#keyCalls.acquiredRevision = rowModRevision(row);
+      this.#completion.onFirst(place, this.#queue.member.state.revision);
+    }
+  }
+
+  #mayAcquire(row: Uint8Array): boolean {
+    return this.#hasClaimTo(row) || rowModRevision(row) === this.#keyCalls?.acquiredRevision;
   }
 
   #hasClaimTo(row: Uint8Array): boolean {
@@ -258,8 +283,10 @@ export class Waiter {
       call: this.#call,
       onDone: (outcome) =>
         end(() => {
-          if (outcome.succeeded)
+          if (outcome.succeeded) {
             this.#claim = { modRevision: outcome.revision, allowsDeletion: allowsDeletion() };
+            if (this.#keyCalls) this.#keyCalls.writtenRevision = outcome.revision;
+          }
           if (!this.#isOver) then(outcome);
         }),
       onRejected: (error) => end(() => this.#reject(error)),

@@ -120,6 +120,35 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
     assert.equal(locks.hasKey(2), false);
   });
 
+  test(`many ${method} calls with one lease need only a few writes of their key`, async () => {
+    const locks = new LockCluster(path);
+    await locks.acquire(1, locks.leader);
+    const { state } = locks.cluster.leader().service;
+    const { revision } = state;
+    const calls = Array.from({ length: 20 }, () => [locks.leader, locks.follower])
+      .flat()
+      .map((at) => locks.send(2, at));
+    await locks.settle(5);
+    await locks.release(1);
+    await locks.settle(5);
+    assert.deepEqual(new Set(calls.map(({ result }) => result)), new Set(["ok"]));
+    assert.ok(state.revision - revision <= 8, `${state.revision - revision} revisions`);
+  });
+
+  for (const cancelled of ["all but one", "all"]) {
+    test(`${method} calls with one lease on one member are cancelled: ${cancelled}`, async () => {
+      const locks = new LockCluster(path);
+      await locks.acquire(1, locks.leader);
+      const calls: CallState[] = [];
+      for (let i = 0; i < 3; i++) calls.push(await locks.acquire(2, locks.follower));
+      const kept = cancelled === "all" ? undefined : calls.pop();
+      for (const call of calls) call.cancel();
+      await locks.settle();
+      await locks.release(1);
+      assert.deepEqual([kept?.result, locks.hasKey(2)], kept ? ["ok", true] : [undefined, false]);
+    });
+  }
+
   test(`a delayed first ${method} does not remove its repetition from the queue`, async () => {
     const locks = new LockCluster(path);
     await locks.acquire(1, locks.leader);

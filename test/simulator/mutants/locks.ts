@@ -67,7 +67,7 @@ export const lockMutants: readonly Mutant[] = [
     name: "a lock is granted although a later call can still delete its key",
     trap,
     file,
-    find: "    else if (!this.#hasClaimTo(row)) this.#rewrite(row, rowValue(row), () => this.#acquire(place));\n",
+    find: "    else if (!this.#mayAcquire(row)) this.#rewrite(row, rowValue(row), () => this.#acquire(place));\n",
     replace: "",
   },
   {
