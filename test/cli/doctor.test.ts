@@ -2,7 +2,10 @@
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { test } from "node:test";
+import { Child } from "../../bench/harness/child.ts";
+import { freePorts } from "../../bench/harness/ports.ts";
 import { ProcessCluster } from "../../bench/harness/processCluster.ts";
+import { quorlet } from "../../bench/harness/programs.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { diagnose } from "../../src/cli/doctor/diagnosis.ts";
 import { reportLines } from "../../src/cli/doctor/report.ts";
@@ -47,6 +50,30 @@ test("doctor reports the loss of etcd members", { skip: !program && noEtcdReason
   assert.ok(program);
   await using cluster = await ProcessCluster.start({ program });
   await loseMembers(cluster, "3");
+});
+
+test("a member of a new cluster without a quorum is not shown as an arbiter", async (t) => {
+  const urls = (await freePorts(6)).map((port) => `http://127.0.0.1:${port}`);
+  const [clientUrls, peerUrls] = [urls.slice(0, 2), urls.slice(2)];
+  for (const [i, url] of clientUrls.entries()) {
+    const args = [
+      quorlet.path,
+      `--name=m${i}`,
+      `--data-dir=${tempDir()}`,
+      `--listen-client-urls=${url}`,
+      `--advertise-client-urls=${url}`,
+      `--listen-peer-urls=${peerUrls[i]}`,
+      `--initial-advertise-peer-urls=${peerUrls[i]}`,
+      `--initial-cluster=${peerUrls.map((peer, at) => `m${at}=${peer}`)}`,
+    ];
+    const member = new Child({ command: process.execPath, args });
+    t.after(() => member.kill9());
+  }
+  await retryTransient(async () => {
+    const args = ["doctor", `--endpoints=${clientUrls}`];
+    const { stdout } = await ownCtl({ tool: "quorlet", args });
+    assert.match(stdout, /^m0 +follower .*\nm1 +follower /m);
+  }, "both members");
 });
 
 /** Writes until doctor reports the problem, because a member notices a disk fault at its next write. */

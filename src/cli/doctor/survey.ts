@@ -210,15 +210,18 @@ function statesOf(list: Message, own: readonly Sample[], all: Samples): readonly
     const sample = all.get(url);
     return typeof sample === "string" ? sample : `${url} leads to another member`;
   };
-  const isLinked = (id: string): boolean =>
-    [...statuses.values()].some(({ links }) => (links[id]?.state ?? "down") !== "down");
+  const reachesLeader = (id: string): boolean =>
+    [...statuses].some(
+      ([from, { leader, links }]) =>
+        leader !== "0" && (from === id || (links[id]?.state ?? "down") !== "down"),
+    );
   const states = members.map((member): MemberState => {
     const id = member.id("ID").toString(16);
     const status = statuses.get(id);
     const copyUrls = [...(instanceUrls.get(id)?.values() ?? [])].sort();
     const [url] = member.texts("clientURLs");
-    // The initial members have a name before they have started.
-    const hasStarted = member.text("name") !== "" && (status !== undefined || isLinked(id));
+    // The initial members have a name before they have started, and publish their URLs through a leader.
+    const hasStarted = member.text("name") !== "" && reachesLeader(id);
     return {
       id,
       name: member.text("name") || id,
