@@ -1,0 +1,20 @@
+version: 2
+updates:
+  - package-ecosystem: npm
+    directory: /
+    schedule: { interval: weekly }
+    # Many devDependencies ship in the bundle, so they are updated like the others.
+    groups:
+      minor:
+        update-types: [minor, patch]
+        exclude-patterns: ["@aws-sdk/*", "@smithy/*"]
+      # Separate, because its releases from January 2027 on require Node 22.
+      aws-sdk:
+        patterns: ["@aws-sdk/*", "@smithy/*"]
+    ignore:
+      # The types must be those of the oldest supported Node.
+      - dependency-name: "@types/node"
+        update-types: ["version-update:semver-major"]
+  - package-ecosystem: github-actions
+    directory: /
+    schedule: { interval: monthly }
