@@ -26,7 +26,7 @@ export type {
   Credentials,
 } from "./client/connection/channel.ts";
 export type { WaitOptions } from "./client/connection/retry.ts";
-export type { TlsOptions } from "./client/connection/tlsOptions.ts";
+export type { TlsFileOptions, TlsOptions } from "./client/connection/tlsOptions.ts";
 export type { FollowBatch, FollowOptions } from "./client/follow.ts";
 export type { HelperOptions } from "./client/helpers/backgroundTask.ts";
 export type { LeaderLoop, LeaderTerm, LeadOptions } from "./client/helpers/leaderLoop.ts";

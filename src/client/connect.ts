@@ -5,19 +5,24 @@ import { asUser } from "./connection/authChannel.ts";
 import { memberUrl, splitAddresses } from "./connection/memberUrl.ts";
 import { dialNode } from "./connection/nodeSocket.ts";
 import { SocketChannel, type SocketOptions } from "./connection/socketChannel.ts";
-import type { TlsOptions } from "./connection/tlsOptions.ts";
+import type { TlsFileOptions, TlsOptions } from "./connection/tlsOptions.ts";
+import { TlsSource } from "./connection/tlsSource.ts";
+import type { Dial } from "./connection/transport.ts";
 import { socketOptions } from "./options.ts";
 import { type OptionsOf, warnUnknownOptions } from "./unknownOptions.ts";
 
 export interface ConnectOptions extends SocketOptions {
   /** TLS options for members with https and wss. If set, addresses without a scheme use https. */
-  readonly tls?: TlsOptions;
+  readonly tls?: TlsOptions & TlsFileOptions;
 }
 
 const connectOptions: OptionsOf<ConnectOptions> = {
   ...socketOptions,
   // These are passed to Node, so the less common options of `tls.connect` work too.
   tls: {
+    caFile: true,
+    certFile: true,
+    keyFile: true,
     ca: true,
     cert: true,
     key: true,
@@ -65,10 +70,12 @@ export function openChannel(
   method: string,
 ): SocketChannel {
   warnUnknownOptions(method, options, connectOptions);
-  const { tls } = options;
-  if (tls !== undefined) process.getBuiltinModule("node:tls").createSecureContext(tls);
+  const tls = options.tls && new TlsSource(options.tls);
   const urls = splitAddresses(addresses).map((text) =>
     memberUrl(text, { isSecure: tls !== undefined }),
   );
-  return new SocketChannel(urls, dialNode(tls), options);
+  const dial: Dial = (url, listener) => dialNode(tls?.current())(url, listener);
+  const channel = new SocketChannel(urls, dial, options);
+  tls?.watch(channel, () => channel.reconnect());
+  return channel;
 }

@@ -2,7 +2,7 @@
 import type { Client } from "./client.ts";
 import { type ConnectOptions, connect } from "./connect.ts";
 import type { Credentials } from "./connection/channel.ts";
-import type { TlsOptions } from "./connection/tlsOptions.ts";
+import type { TlsFileOptions } from "./connection/tlsOptions.ts";
 
 type Variables = Readonly<Record<string, string | undefined>>;
 
@@ -10,6 +10,7 @@ type Variables = Readonly<Record<string, string | undefined>>;
  * Like `connect`, with `ETCDCTL_ENDPOINTS`, `ETCDCTL_CACERT`, `ETCDCTL_CERT`, `ETCDCTL_KEY`,
  * `ETCDCTL_USER` and `ETCDCTL_PASSWORD`, as `quorlet credentials` and `quorlet dev` print them.
  * Only the endpoints are required. Without a user, the client certificate identifies the user.
+ * The client uses renewed files without a restart.
  *
  * @param options take precedence over the variables.
  * @param env replaces `process.env`.
@@ -25,19 +26,23 @@ export function connectFromEnv(options: ConnectOptions = {}, env: Variables = pr
   });
 }
 
-function tlsOf(env: Variables): TlsOptions {
+function tlsOf(env: Variables): TlsFileOptions {
   if (!env.ETCDCTL_CERT !== !env.ETCDCTL_KEY)
     throw new TypeError("ETCDCTL_CERT and ETCDCTL_KEY must be set together");
-  const read = (name: string): Buffer => {
+  const pathIn = (name: string): string => {
+    const { accessSync, constants, statSync } = process.getBuiltinModule("node:fs");
+    const path = env[name] ?? "";
     try {
-      return process.getBuiltinModule("node:fs").readFileSync(env[name] ?? "");
+      accessSync(path, constants.R_OK);
+      if (statSync(path).isDirectory()) throw new Error(`${path} is a directory`);
+      return path;
     } catch (cause) {
       throw new Error(`${name} must be the path of a readable file: ${cause}`, { cause });
     }
   };
   return {
-    ...(env.ETCDCTL_CACERT && { ca: read("ETCDCTL_CACERT") }),
-    ...(env.ETCDCTL_CERT && { cert: read("ETCDCTL_CERT"), key: read("ETCDCTL_KEY") }),
+    ...(env.ETCDCTL_CACERT && { caFile: pathIn("ETCDCTL_CACERT") }),
+    ...(env.ETCDCTL_CERT && { certFile: pathIn("ETCDCTL_CERT"), keyFile: pathIn("ETCDCTL_KEY") }),
   };
 }
 

@@ -93,6 +93,8 @@ export interface BatchChannelOptions extends ClientOptions {
   readonly limits?: Partial<BatchChannelLimits>;
   /** Called once, by `close`. */
   onClose?(): void;
+  /** Called when a connection has opened, before it receives the waiting calls. */
+  onOpen?(key: string): void;
   /** Called when a connection was lost, before its open calls are completed. */
   onLost?(connection: MemberConnection): void;
   /**
@@ -159,6 +161,7 @@ export class BatchChannel implements Channel {
       onUnhealthy: (connection) => this.#pool.onUnhealthy(connection),
       onLeader: (leader, term) => this.#pool.onLeader(leader, term),
       onOpen: ({ key }) => {
+        options.onOpen?.(key);
         this.#emit(key, "connected");
         this.#waiting.onOpened(key);
         this.#sendWaiting();
@@ -187,6 +190,16 @@ export class BatchChannel implements Channel {
   /** Fails the calls of a connection now, without waiting until the transport reports its end. */
   detach(key: string): void {
     this.#pool.connections.get(key)?.close();
+  }
+
+  /** Lets a connection finish its writes, and then closes it. Its reads and streams move elsewhere. */
+  protected retire(key: string): void {
+    const connection = this.#pool.connections.get(key);
+    if (connection === undefined) return;
+    connection.retire();
+    connection.endStreams({ all: true });
+    this.#moveReads(connection);
+    this.#pool.armCheck();
   }
 
   /** Adds a connection to a member. Calls on an earlier connection with the same key are lost. */

@@ -116,6 +116,7 @@ export class MemberConnection implements TransportListener {
   #checksSinceActivity = 0;
   #progress = 0;
   #retired = false;
+  #wasSilent = false;
   #heartbeatTimer: { stop(): void } | undefined;
   #missedHeartbeats = 0;
   #closed = false;
@@ -156,7 +157,7 @@ export class MemberConnection implements TransportListener {
 
   /** Whether the member has not even responded to a probe while calls or streams are open. */
   get isSilent(): boolean {
-    return this.#retired || this.#checksSinceActivity > 2 * quietChecksMax;
+    return this.#wasSilent || this.#checksSinceActivity > 2 * quietChecksMax;
   }
 
   get isProbeOverdue(): boolean {
@@ -176,7 +177,9 @@ export class MemberConnection implements TransportListener {
     return this.#retired;
   }
 
+  /** A connection that is replaced because it is silent counts as silent from then on. */
   retire(): void {
+    this.#wasSilent = this.isSilent;
     this.#retired = true;
   }
 

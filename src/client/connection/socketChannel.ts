@@ -19,6 +19,8 @@ interface Endpoint {
   readonly url: string;
   /** Key of the connection. It changes each time a silent member gets a new connection. */
   key: string;
+  /** Connections that `reconnect` replaces. */
+  previousKeys: string[];
   readonly backoff: Backoff;
   /** Delays the next connection attempt. */
   timer?: { stop(): void };
@@ -42,6 +44,7 @@ export class SocketChannel extends BatchChannel {
       retryForMs: retryForMs ?? 0,
       ...(tracer && { tracer }),
       ...(limits && { limits }),
+      onOpen: (key) => this.#onOpen(key),
       onLost: (connection) => this.#onLost(connection),
       onSilent: (key) => this.#onSilent(key),
       onClose: () => {
@@ -54,7 +57,12 @@ export class SocketChannel extends BatchChannel {
     });
     this.#dial = dial;
     for (const [name, value] of Object.entries(headers ?? {})) this.header(name, value);
-    this.#endpoints = [...new Set(urls)].map((url) => ({ url, key: url, backoff: new Backoff() }));
+    this.#endpoints = [...new Set(urls)].map((url) => ({
+      url,
+      key: url,
+      previousKeys: [],
+      backoff: new Backoff(),
+    }));
     for (const [i, endpoint] of this.#endpoints.entries()) {
       if (i * staggerMs === 0) this.#connect(endpoint);
       else endpoint.timer = quietTimer(() => this.#connect(endpoint), i * staggerMs);
@@ -68,6 +76,21 @@ export class SocketChannel extends BatchChannel {
     );
   }
 
+  /** Opens new connections, as for a new certificate. Each old one serves until its successor is open. */
+  reconnect(): void {
+    for (const endpoint of this.#endpoints) {
+      endpoint.timer?.stop();
+      // An earlier connection has ended with its certificate.
+      endpoint.previousKeys = [...endpoint.previousKeys.slice(-1), endpoint.key];
+      this.#connectAgain(endpoint);
+    }
+  }
+
+  #onOpen(key: string): void {
+    const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
+    for (const previous of endpoint?.previousKeys.splice(0) ?? []) this.retire(previous);
+  }
+
   #connect({ key, url }: Endpoint): void {
     this.attach(key, (listener) => this.#dial(url, listener), { hasHeartbeats: true });
   }
@@ -75,10 +98,13 @@ export class SocketChannel extends BatchChannel {
   /** Opens a second connection to a silent member, since the first one may be dead. */
   #onSilent(key: string): boolean {
     const endpoint = this.#endpoints.find((endpoint) => endpoint.key === key);
-    if (endpoint === undefined) return false;
+    if (endpoint !== undefined) this.#connectAgain(endpoint);
+    return endpoint !== undefined;
+  }
+
+  #connectAgain(endpoint: Endpoint): void {
     endpoint.key = `${endpoint.url}#${++this.#replacedConnectionCount}`;
     this.#connect(endpoint);
-    return true;
   }
 
   #onLost({ key, closeReason, wasOpen }: MemberConnection): void {

@@ -1,5 +1,7 @@
 // Explains why a server closed a connection before its first response. A TLS port gives no reason to
 // a client without TLS, and none to a client whose certificate it rejects.
+import { X509Certificate } from "node:crypto";
+import type { ConnectionOptions } from "node:tls";
 import { type DialOptions, dial } from "../../protocol/net/dial.ts";
 
 const probeMsMax = 1_000;
@@ -11,6 +13,8 @@ export async function explainEarlyClose(
   { socketPath, tls, signal }: DialOptions,
 ): Promise<string> {
   if (url.protocol === "https:" || url.protocol === "wss:") {
+    const expiredAt = expiryOf(tls?.cert);
+    if (expiredAt !== undefined) return `the client certificate has expired at ${expiredAt}`;
     const hasCertificate = (tls?.cert ?? tls?.pfx ?? tls?.secureContext) !== undefined;
     return hasCertificate
       ? `${reason}; it may have rejected the client certificate, and its log has the reason`
@@ -29,4 +33,14 @@ export async function explainEarlyClose(
   return usesTls
     ? "the port requires TLS: use an https:// endpoint, with the CA and client certificates"
     : reason;
+}
+
+/** @returns undefined unless the certificate has expired by this host's clock. */
+function expiryOf(cert: ConnectionOptions["cert"]): string | undefined {
+  try {
+    const expiresMs = Date.parse(new X509Certificate([cert].flat()[0] ?? "").validTo);
+    return expiresMs <= Date.now() ? new Date(expiresMs).toISOString() : undefined;
+  } catch {
+    return undefined;
+  }
 }

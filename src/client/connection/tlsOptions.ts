@@ -6,3 +6,10 @@ export type TlsOptions = Pick<
   ConnectionOptions,
   "ca" | "cert" | "key" | "passphrase" | "servername" | "rejectUnauthorized"
 >;
+
+/** Paths of PEM files, in place of `ca`, `cert` and `key`. The client uses renewed files without a restart. */
+export interface TlsFileOptions {
+  readonly caFile?: string;
+  readonly certFile?: string;
+  readonly keyFile?: string;
+}
