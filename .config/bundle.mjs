@@ -70,6 +70,14 @@ const externalBench = {
   },
 };
 
+/** The same for the client that `credentials` uses with endpoints, which would add 18 chunks to the server. */
+const externalCredentials = {
+  name: "external-credentials",
+  setup({ onResolve }) {
+    onResolve({ filter: /^\.\/remoteCredentials\.js$/ }, () => ({ path: "./remoteCredentials.js", external: true }));
+  },
+};
+
 /** Keeps the AWS SDK out of the bundles that may load it. See `bundleS3`. */
 const externalS3 = {
   name: "external-s3",
@@ -306,7 +314,8 @@ async function bundleCommand() {
     const variantOf = (line) => (isLongRunning(line) ? process.getBuiltinModule("node:v8").cachedDataVersionTag() : 0);
     export const runInProcess = (line) => runScript(import.meta.dirname + "/${file}", variantOf(line)).runInProcess(line);`;
   const loader = replaceModule(/[/\\]cli[/\\]process\.js$/, contents);
-  await bundleForNode([".build/src/main.js"], { plugins: [loader], ...compact });
+  await bundleForNode([".build/src/main.js"], { plugins: [loader, externalCredentials], ...compact });
+  await bundleForNode([".build/src/cli/setup/remoteCredentials.js"], compact);
 }
 
 /** @returns the name of the script's file. */

@@ -38,6 +38,15 @@ groups:
           summary: "{{ $labels.instance }} is not connected to member {{ $labels.Remote }}"
           description: "If both members are up, check the network between their peer ports and their certificates."
 
+      - alert: QuorletClientCertificateExpiresSoon
+        expr: quorlet_client_certificate_expiry_seconds - time() < 30 * 86400
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The newest certificate of the client {{ $labels.user }} expires in {{ $value | humanizeDuration }}"
+          description: "Run quorlet credentials renew DIR on the client's host, or revoke the certificate if it is no longer used."
+
       # A write is acknowledged after a majority has synced its log.
       - alert: QuorletSlowLogSync
         expr: histogram_quantile(0.99, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5m])) > 0.5

@@ -6,7 +6,7 @@ import { settingsOf } from "../../src/cli/clusterSettings.ts";
 import { valueErrorOf } from "../../src/cli/flags/clientSyntax.ts";
 import { globalFlags, globalsOf, variableOf } from "../../src/cli/globals.ts";
 import { StandardOutput } from "../../src/cli/output/standardOutput.ts";
-import { processIo } from "../../src/cli/process.ts";
+import { processIo } from "../../src/cli/processIo.ts";
 import { isInUse, nestedName, pkiName } from "../../src/storage/directory/dataDir.ts";
 import { type ConnectionSettings, conditionFlags, inGroup, pidList } from "../options.ts";
 

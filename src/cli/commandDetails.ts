@@ -55,6 +55,10 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
   "credentials list": [
     "Each certificate is valid, revoked, expired or old-ca. One that a stopped member issued is listed from its first use on. A cluster lists 10,000 certificates and keeps 10,000 revocations; a CA rotation clears both.",
   ],
+  "credentials renew": [
+    "Without --endpoints or ETCDCTL_ENDPOINTS, it uses the members that DIR lists. The files become symbolic links, so that the key and the certificate change together; on Windows, they are replaced one after the other.",
+    "The daemon retries until the certificate has expired or is denied, and then exits with 1. It repeats a command of --exec that fails.",
+  ],
   "credentials revoke": [
     "To revoke a certificate that is not listed yet, print its serial number with: openssl x509 -noout -serial -in client.crt",
     "A client command with --data-dir issues itself a certificate for root, which is neither stored nor listed. Revoking root also disconnects such commands.",

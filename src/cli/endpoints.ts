@@ -18,13 +18,13 @@ export interface TlsFlags {
  * @returns undefined if no flag requires TLS.
  * @throws {Failure} if a file cannot be read.
  */
-export async function tlsOf(flags: TlsFlags): Promise<TlsOptions | undefined> {
+export async function tlsOf(flags: TlsFlags, mayRetry = true): Promise<TlsOptions | undefined> {
   const { cacert, cert, key } = flags;
   if ((cert === "") !== (key === "")) {
     throw badArguments(`KeyFile and CertFile must both be present[key: ${key}, cert: ${cert}]`);
   }
   if (cacert === "" && cert === "" && flags["insecure-transport"]) return undefined;
-  const { readFile } = await import("node:fs/promises");
+  const { readFile, stat } = await import("node:fs/promises");
   const textOf = async (path: string): Promise<string> => {
     try {
       return utf8Text(await readFile(path));
@@ -42,6 +42,12 @@ export async function tlsOf(flags: TlsFlags): Promise<TlsOptions | undefined> {
   try {
     if (cert !== "") createSecureContext({ ...tls, ca: [] });
   } catch (error) {
+    // A renewal may have replaced the files between the two reads. A pipe can be read only once.
+    const isFile = async (path: string): Promise<boolean> =>
+      path === "" || (await stat(path)).isFile();
+    const isRenewed = mayRetry && errorCode(error) === "ERR_OSSL_X509_KEY_VALUES_MISMATCH";
+    if (isRenewed && !(await Promise.all([cacert, cert, key].map(isFile))).includes(false))
+      return tlsOf(flags, false);
     throw new Failure(
       `${cert} and ${key} must contain a PEM certificate and its key: ${errorMessage(error)}`,
     );

@@ -1,11 +1,10 @@
 // Runs the command in its own process, with real streams, signals and an exit code.
 
 import { type ClientLine, isKeyValueLine } from "./clientLine.ts";
-import type { CommandIo } from "./environment.ts";
 import { Failure } from "./failure.ts";
-import type { LineReader } from "./lineReader.ts";
 import { StandardOutput } from "./output/standardOutput.ts";
-import { exactArguments, exactVariables } from "./processInput.ts";
+import { exactArguments } from "./processInput.ts";
+import { processIo } from "./processIo.ts";
 import { run } from "./run.ts";
 
 export async function runInProcess(line: ClientLine): Promise<void> {
@@ -21,68 +20,4 @@ export async function runInProcess(line: ClientLine): Promise<void> {
     code = error.exitCode;
   }
   stdout.flush(() => process.exit(code));
-}
-
-/** Streams are opened when they are first used, since each takes a millisecond. */
-export function processIo(stdout: StandardOutput): CommandIo {
-  let interruption: AbortController | undefined;
-  let lines: LineReader | undefined;
-  const reader = async (): Promise<LineReader> => {
-    const { LineReader } = await import("./lineReader.ts");
-    lines ??= new LineReader(process.stdin);
-    return lines;
-  };
-  return {
-    environment: process.platform === "win32" ? process.env : exactVariables(),
-    input: { [Symbol.asyncIterator]: () => process.stdin[Symbol.asyncIterator]() },
-    get isTerminal() {
-      return stdout.isTerminal;
-    },
-    get rows() {
-      return process.stdout.rows;
-    },
-    get columns() {
-      return process.stdout.columns;
-    },
-    write: (output) => stdout.write(output),
-    drained: () => new Promise((resolve) => stdout.flush(resolve)),
-    writeError: (text) => void process.stderr.write(`${text}\n`),
-    readLine: async () => await (await reader()).next(),
-    promptSecret: async (prompt) => {
-      const input = await reader();
-      const showPrompt = (): void => stdout.write(prompt);
-      const { stdin } = process;
-      if (!stdin.isTTY) showPrompt();
-      const typed = stdin.isTTY
-        ? await input.secret(stdin, showPrompt)
-        : (await input.next())?.replace(/\r?\n$/, "");
-      stdout.write("\n");
-      return typed;
-    },
-    onKey: (listener) => {
-      const { stdin } = process;
-      const onData = (typed: Buffer): void => {
-        for (const key of typed.toString("utf8")) listener(key);
-      };
-      if (stdin.isTTY) stdin.setRawMode(true);
-      stdin.on("data", onData);
-      return () => {
-        stdin.off("data", onData);
-        if (stdin.isTTY) stdin.setRawMode(false);
-        stdin.pause();
-      };
-    },
-    execute: async (command, variables) => {
-      const { execute } = await import("./execute.ts");
-      await execute(command, { environment: { ...exactVariables(), ...variables } });
-    },
-    interrupted: () => {
-      if (interruption === undefined) {
-        const abort = new AbortController();
-        interruption = abort;
-        for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => abort.abort());
-      }
-      return interruption.signal;
-    },
-  };
 }

@@ -138,6 +138,7 @@ function callOf(line: ParsedLine, context: Context): Omit<Call, "flags"> {
     const chosen = await settingsOf(globals, { tool, io, local });
     const mayLackKeys = tool === "quorlet" && globals === typed && !local && globals.cert === "";
     const opened = new ClusterConnection({ ...chosen, ...(mayLackKeys && { failures }) }, timeouts);
+    opened.followCertificates();
     open.push(opened);
     return opened;
   };

@@ -118,6 +118,12 @@ const table = {
   "/quorlet.Quota/Set": { access: "root", effect: "write" },
   "/quorlet.Quota/Remove": { access: "root", effect: "write" },
 
+  "/quorlet.Credentials/Authorities": { access: "handler", effect: "probe", servesLearner: true },
+  "/quorlet.Credentials/Renew": { access: "handler", effect: "write", isIdempotent: true },
+  "/quorlet.Credentials/Issue": { access: "root", effect: "write" },
+  "/quorlet.Credentials/List": { access: "root", effect: "read" },
+  "/quorlet.Credentials/Revoke": { access: "root", effect: "write", isIdempotent: true },
+
   "/quorlet.Inspect/Hello": { access: "handler", effect: "probe", servesLearner: true, isForDashboard: true },
   "/quorlet.Inspect/List": { access: "user", effect: "read", servesLearner: true, isForDashboard: true },
   "/quorlet.Inspect/Search": { access: "user", effect: "read", servesLearner: true, isForDashboard: true },

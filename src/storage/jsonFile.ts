@@ -36,11 +36,16 @@ export async function writeJsonFile(
   await writeFileDurably(file, `${JSON.stringify(json, undefined, 2)}\n`);
 }
 
-/** Writes a temporary file that only its owner can read, and renames it; durable on return. */
-export const writeFileDurably = (file: string, text: string): Promise<void> =>
-  namingFile("write", file, () => replaceFile(file, text));
+type Prepare = (handle: fs.FileHandle) => Promise<void>;
 
-async function replaceFile(file: string, text: string): Promise<void> {
+/**
+ * Writes a temporary file that only its owner can read, and renames it; durable on return.
+ * @param prepare may change its owner and mode.
+ */
+export const writeFileDurably = (file: string, text: string, prepare?: Prepare): Promise<void> =>
+  namingFile("write", file, () => replaceFile(file, text, prepare));
+
+async function replaceFile(file: string, text: string, prepare?: Prepare): Promise<void> {
   const temporary = `${file}.tmp`;
   const create = (): Promise<fs.FileHandle> => fs.open(temporary, "wx", 0o600);
   const handle = await create().catch(async (error: NodeJS.ErrnoException) => {
@@ -50,6 +55,7 @@ async function replaceFile(file: string, text: string): Promise<void> {
     return create();
   });
   try {
+    await prepare?.(handle);
     await handle.writeFile(text);
     await syncHandle(handle);
   } finally {

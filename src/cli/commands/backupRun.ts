@@ -69,7 +69,6 @@ export const run = command(runFlags, (call) =>
     const metricsUrls = metricsUrlsOf(call.flags["listen-metrics-urls"]);
     const bundleSource = await bundleSourceOf(call);
     const cluster = await call.cluster();
-    cluster.followCertificates();
     const destination = await openLocation(call, "to");
     const progress = new TransferProgress(io);
     const write = (line: string): void => {

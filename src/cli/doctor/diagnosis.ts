@@ -2,6 +2,7 @@
 import { reasonIndexFull } from "../../base/errors.ts";
 import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.ts";
 import type { CommandText } from "../printedCommand.ts";
+import { clientCertificateProblems } from "./clientCertificates.ts";
 import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
 import { memoryProblems } from "./memory.ts";
 import type { MemberState, Status } from "./survey.ts";
@@ -64,6 +65,7 @@ export function diagnose(
   problems.unshift(...copyProblems(members));
   problems.push(...recoveryProblems(voters, isOfInit), ...settingProblems(members));
   problems.push(...memoryProblems(members));
+  problems.push(...clientCertificateProblems(members));
   const versions = new Set(members.flatMap(({ status }) => status?.version ?? []));
   if (versions.size > 1) {
     problems.push({

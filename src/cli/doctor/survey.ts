@@ -14,6 +14,7 @@ import { type OperationState, operationsOf } from "../operations.ts";
 import type { Page } from "../page.ts";
 import { type SlowedClient, slowedClientsOf } from "../slowedClients.ts";
 import { releaseOf } from "../top/samples.ts";
+import { clientExpiriesOf } from "./clientCertificates.ts";
 import { type MemoryState, memoryOf } from "./memory.ts";
 
 const linkStates = ["direct", "relayed", "down"] as const;
@@ -51,6 +52,8 @@ export type Status = {
     readonly earliestMs: number;
   }[];
   readonly slowedClients?: readonly SlowedClient[];
+  /** The clients whose newest certificate expires soon. */
+  readonly clientExpiries?: readonly (readonly [user: string, atMs: number])[];
   /** Long operations in progress. */
   readonly operations?: readonly OperationState[];
   /** Why writes through this member make no progress. */
@@ -253,6 +256,7 @@ function statusOf(
     errors: message.texts("errors"),
     recoveryMethod: /^quorlet_recovery_info\{method="([\w-]+)"\} 1$/m.exec(page?.text ?? "")?.[1],
     isDrill: values.has("quorlet_drill_info"),
+    clientExpiries: clientExpiriesOf(page?.text ?? ""),
     slowedClients: slowedClientsOf(page?.text ?? ""),
     compactableRevision: revision > compacted ? revision : undefined,
     links: Object.fromEntries(peers.map((peer) => [peer, linkOf(values, id, peer)])),

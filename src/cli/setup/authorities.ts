@@ -94,7 +94,8 @@ function describe(local: LocalMember, status: RotationStatus): string {
     lines.push(
       `The members use CA generation ${generation}. Old peer keys and join tokens are rejected.`,
       `The old client CA is accepted until ${new Date(overlapEndsMs).toISOString()}.`,
-      "Renew each client with quorlet credentials before then. To end the overlap now:",
+      "Run quorlet credentials renew on each client before then, unless it runs as a",
+      "daemon there. To end the overlap now:",
       `  ${command(local, "finish")}`,
     );
   } else lines.push(`The cluster accepts only CA generation ${generation}.`);

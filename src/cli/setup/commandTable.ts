@@ -6,6 +6,20 @@ import { autojoinRecoveryFlags, recoveryFlags } from "./recoveryFlags.ts";
 
 const directory = { "data-dir": flag("", "data directory of the member on this host (required)") };
 
+/** For `credentials` without a data directory. The ETCDCTL_ variables can also set them. */
+export const connectionFlags = {
+  endpoints: flag("", "comma-separated member addresses, instead of --data-dir"),
+  cacert: flag("", "with --endpoints: CA file for verifying the members"),
+  cert: flag("", "with --endpoints: client certificate file"),
+  key: flag("", "with --endpoints: private key file for --cert"),
+  user: flag("", "with --endpoints: NAME or NAME:PASSWORD, instead of the certificate's user"),
+};
+
+const anyMember = {
+  "data-dir": flag("", "data directory of the member on this host"),
+  ...connectionFlags,
+};
+
 const member = {
   "data-dir": flag("", "data directory; without it, init and join set up the systemd service"),
   advertise: flag("", "host name or IP address of this host (required)"),
@@ -105,9 +119,10 @@ export const setupCommands = {
     example: "credentials alice --out alice --data-dir /var/lib/quorlet",
     topic: "Access",
     flags: {
-      ...directory,
+      ...anyMember,
       out: flag("", "directory for ca.crt, client.crt and client.key (required)"),
       ttl: flag("8760h", "lifetime of the certificate"),
+      renewable: flag(true, "whether credentials renew can extend the access beyond --ttl"),
     },
   },
   "credentials list": {
@@ -115,14 +130,28 @@ export const setupCommands = {
     usage: "",
     summary: "List the client certificates",
     example: "credentials list --data-dir /var/lib/quorlet",
-    flags: directory,
+    flags: anyMember,
+  },
+  "credentials renew": {
+    syntax: "server",
+    usage: "DIR",
+    summary: "Replace the client certificate in a directory with a new one",
+    example: "credentials renew alice --daemon --exec 'systemctl reload app'",
+    flags: {
+      endpoints: flag("", "comma-separated member addresses"),
+      daemon: flag(
+        false,
+        "keep running, and renew after two thirds of the lifetime or a CA rotation",
+      ),
+      exec: flag("", "shell command to run after each renewal"),
+    },
   },
   "credentials revoke": {
     syntax: "server",
     usage: "NAME|SERIAL",
     summary: "Revoke a user's certificates, or one certificate",
     example: "credentials revoke alice --data-dir /var/lib/quorlet",
-    flags: directory,
+    flags: anyMember,
   },
   "ca rotate": {
     syntax: "server",

@@ -2,7 +2,7 @@
 
 import { StartError } from "../../base/startError.ts";
 import type { TlsOptions } from "../../client/connection/tlsOptions.ts";
-import { localCommandHost } from "../../server/enrollment/pkiDirectory.ts";
+import { localCommandHost } from "../../server/enrollment/clientCertificate.ts";
 import { yearMs } from "../../server/tls/issue.ts";
 import { isHttpsUrl } from "../../setup/joinToken.ts";
 import { LocalMember } from "../../setup/localMember.ts";

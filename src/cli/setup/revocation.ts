@@ -1,13 +1,22 @@
 // `quorlet credentials list` and `quorlet credentials revoke`.
 import { escapeControls } from "../../base/controlCharacters.ts";
 import { StartError } from "../../base/startError.ts";
+import { type Json, listOf } from "../../server/enrollment/protocol.ts";
 import { type CertificateRecord, isTrustState } from "../../server/enrollment/trustState.ts";
-import type { LocalMember } from "../../setup/localMember.ts";
+import { LocalMember } from "../../setup/localMember.ts";
 import { printInfo, printWarning, table } from "../serve/print.ts";
 import { unconfirmedIn } from "./authorities.ts";
+import { isRemote, withRemote } from "./remoteAccess.ts";
+import type { SetupLine } from "./setupLine.ts";
 
-export async function listCredentials(local: LocalMember): Promise<void> {
-  const response = await local.request("credentials-list");
+function request(line: SetupLine, method: "List" | "Revoke", body: Json = {}): Promise<Json> {
+  if (isRemote(line)) return withRemote(line, (remote) => remote.call(method, body));
+  const operation = method === "List" ? "credentials-list" : "credentials-revoke";
+  return new LocalMember(line.settings.text("data-dir")).request(operation, body);
+}
+
+export async function listCredentials(line: SetupLine): Promise<void> {
+  const response = await request(line, "List");
   const current = Number(response.generation);
   if (!isTrustState(response)) throw new StartError("the member sent a malformed list");
   const stateOf = ({ revoked, expiresMs, generation }: CertificateRecord): string => {
@@ -27,8 +36,8 @@ export async function listCredentials(local: LocalMember): Promise<void> {
 }
 
 /** @param target a user's name or a certificate's serial number. */
-export async function revokeCredentials(local: LocalMember, target: string): Promise<void> {
-  const response = await local.request("credentials-revoke", { target });
+export async function revokeCredentials(line: SetupLine, target: string): Promise<void> {
+  const response = await request(line, "Revoke", { target });
   const { unreachable, outdated } = unconfirmedIn(response);
   if (response.listed === 0) {
     printWarning(`no listed certificate matches "${target}": check the spelling`);
@@ -48,7 +57,9 @@ export async function revokeCredentials(local: LocalMember, target: string): Pro
   }
   printInfo(
     response.isSerial === true
-      ? `Certificate ${target} is revoked.`
+      ? `Certificate ${target} is revoked, together with its renewals.`
       : `All certificates issued to ${target} so far are revoked.`,
   );
+  const others = listOf(response.otherNames).join(", ");
+  if (others !== "") printInfo(`This also revoked the certificates that it issued to ${others}.`);
 }

@@ -6,6 +6,7 @@ import { StartError } from "../../base/startError.ts";
 import { isSecured } from "../../cluster/securedDirectory.ts";
 import { EnrollmentError, reasonOf } from "../../server/enrollment/protocol.ts";
 import { hashOf, parseRecords, tokenId, tokenState } from "../../server/enrollment/tokenStore.ts";
+import { CertificateFileError } from "../../server/tls/certificateFiles.ts";
 import { parseToken, redactTokens } from "../../setup/joinToken.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 import { isFinal } from "../../setup/request.ts";
@@ -19,6 +20,7 @@ import { autojoinMember } from "./autojoin.ts";
 import { isSetupName, type SetupName, setupCommands } from "./commandTable.ts";
 import { writeCredentials } from "./credentials.ts";
 import { initMember, joinMember } from "./member.ts";
+import { renewCredentials } from "./renewal.ts";
 import { listCredentials, revokeCredentials } from "./revocation.ts";
 import { rotationAdvice } from "./rotationAdvice.ts";
 import { lifetimeMs, parseSetupLine, required, type SetupLine } from "./setupLine.ts";
@@ -46,9 +48,10 @@ const handlers: Readonly<Record<SetupName, Handler>> = {
   "token create": (line) => createToken(localOf(line), lifetimeMs(line.settings, "ttl")),
   "token list": (line) => listTokens(localOf(line)),
   "token revoke": (line) => revokeToken(localOf(line), line.operands[0] ?? ""),
-  credentials: (line) => writeCredentials(localOf(line), line.operands[0] ?? "", line.settings),
-  "credentials list": (line) => listCredentials(localOf(line)),
-  "credentials revoke": (line) => revokeCredentials(localOf(line), line.operands[0] ?? ""),
+  credentials: writeCredentials,
+  "credentials list": listCredentials,
+  "credentials renew": renewCredentials,
+  "credentials revoke": (line) => revokeCredentials(line, line.operands[0] ?? ""),
   "ca rotate": (line) => rotateAuthorities(localOf(line), line.settings),
   "ca status": (line) => printAuthorities(localOf(line)),
   "ca finish": (line) => finishRotation(localOf(line)),
@@ -76,14 +79,15 @@ export async function runSetup(
     if (!isError(error)) throw error;
     // Errors quote invalid values, and a token may have been passed in the wrong place.
     error.message = redactTokens(error.message);
-    const isExpected = error instanceof EnrollmentError || "code" in error;
+    const isOwn = error instanceof EnrollmentError || error instanceof CertificateFileError;
+    const isExpected = isOwn || error.name === "Failure" || "code" in error;
     throw isExpected ? new StartError(error.message) : error;
   }
 }
 
 function nameOf(word: string, { operands: [second], given }: SetupLine): SetupName {
   const name = `${word} ${second}`;
-  // With --out, "list" and "revoke" are the names of users.
+  // With --out, "list", "renew" and "revoke" are the names of users.
   if (isSetupName(name) && !given.get("out")) return name;
   if (isSetupName(word)) return word;
   const place = { tool: "quorlet", table: setupCommands, group: word };

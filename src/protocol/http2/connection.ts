@@ -137,7 +137,7 @@ export class Connection {
       window: this.#window,
       handler: host.handler,
       isSecure: "encrypted" in socket,
-      caller: { name: callerName, address },
+      caller: { name: callerName, address, socket },
       limits,
       memory: host.memory,
       resets: this.#resets,

@@ -12,6 +12,8 @@ export interface ConnectionCaller {
   /** Name in the verified certificate; undefined if the listener does not accept it as a user. */
   readonly name: string | undefined;
   readonly address: string;
+  /** For the methods that need the whole certificate. */
+  readonly socket?: object;
 }
 
 /** The layer above. It checks the head of a request once for many requests with the same head. */

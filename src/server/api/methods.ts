@@ -90,9 +90,10 @@ export function bindMethods(
 
 const simpleTokensOf = (member: MemberService): Tokens => new SimpleTokens(member);
 
-/** The methods of `server/inspect`, `server/tracing` and `server/grpc/reflection.ts`. */
+/** The methods of `server/inspect`, `server/enrollment`, `server/tracing` and `server/grpc/reflection.ts`. */
 type BoundElsewhere =
   | Exclude<Extract<MethodPath, `/quorlet.Inspect/${string}`>, typeof usagePath>
+  | `/quorlet.Credentials/${string}`
   | `/grpc.reflection.${string}`;
 
 /** What the handlers of all users have in common. */

@@ -14,7 +14,10 @@ import {
   type AuthorityName,
   acceptedAuthorities,
   authorityNames,
+  isRotating,
+  issueTimeMs,
   Phase,
+  type Rotation,
   readTrust,
   type TrustState,
 } from "./trustState.ts";
@@ -23,9 +26,6 @@ const pairNames = [...authorityNames, "peer", "server"] as const;
 type PairName = (typeof pairNames)[number];
 
 const authorityValidMs = 100 * yearMs;
-
-/** A name in the certificates that commands with --data-dir issue themselves, which are not listed. */
-export const localCommandHost = "local-command.invalid";
 
 export interface MemberSubject {
   readonly commonName: string;
@@ -101,9 +101,13 @@ export class PkiDirectory {
 
   /** Whether this cluster has, or once had, a CA with this fingerprint. */
   hasHadAuthority(fingerprint: string): boolean {
-    const current = authorityNames.map((name) => fingerprintOf(this.read(name).cert));
-    const { formerFingerprints = [] } = this.readTrust().rotation ?? {};
-    return [...current, ...formerFingerprints].includes(fingerprint);
+    return this.fingerprints(this.readTrust().rotation).includes(fingerprint);
+  }
+
+  /** Of the current CAs and all earlier ones. */
+  fingerprints(rotation: Rotation | undefined): readonly string[] {
+    const current = authorityNames.map((name) => fingerprintOf(this.issuer(name, rotation).cert));
+    return [...current, ...(rotation?.formerFingerprints ?? [])];
   }
 
   issueClientCertificate(
@@ -111,9 +115,7 @@ export class PkiDirectory {
     validMs: number,
     hosts: readonly string[] = [],
   ): CertificatePair {
-    // It is dated after a revocation of the name, whatever this host's clock shows.
-    const revocation = this.readTrust().names.find((one) => one.name === commonName);
-    const nowMs = Math.max(Date.now(), (revocation?.untilMs ?? 0) + 1000);
+    const nowMs = issueTimeMs(this.readTrust(), commonName);
     const issuer = this.read("client-ca");
     return issueCertificate({
       commonName,
@@ -123,6 +125,18 @@ export class PkiDirectory {
       nowMs,
       validMs,
     });
+  }
+
+  /** The CA that signs new certificates. Its file can be older than the rotation. */
+  issuer(name: AuthorityName, rotation: Rotation | undefined): CertificatePair {
+    if (rotation === undefined || rotation.phase < Phase.switching) return this.read(name);
+    return rotation.authorities[name];
+  }
+
+  /** A client's ca.crt. Until all members have switched, it may meet a certificate from either CA. */
+  clientBundle(rotation: Rotation | undefined): string {
+    if (isRotating(rotation)) return acceptedAuthorities(rotation, "client-ca").join("");
+    return this.issuer("client-ca", rotation).cert;
   }
 
   /**
@@ -136,7 +150,7 @@ export class PkiDirectory {
       ["peer", "peer-ca", ["serverAuth", "clientAuth"]],
       ["server", "client-ca", ["serverAuth"]],
     ] as const) {
-      const issuer = (phase >= Phase.switching && rotation?.authorities[ca]) || this.read(ca);
+      const issuer = this.issuer(ca, rotation);
       if (rotation) await this.saveAuthority(ca, issuer, acceptedAuthorities(rotation, ca));
       const { cert, key } = issueCertificate({ ...subject, purposes, issuer });
       const isCrossed = name === "server" && phase >= Phase.switching && phase < Phase.complete;

@@ -15,6 +15,8 @@ import { checkPeerUrls } from "../api/peerUrls.ts";
 import type { EnrollmentSettings } from "../host/control.ts";
 import { commonNameIn } from "../tls/remoteCertificate.ts";
 import { AttemptLimiter } from "./attemptLimiter.ts";
+import { ClientIssuer } from "./clientIssuer.ts";
+import { CredentialMethods } from "./credentialMethods.ts";
 import { JoinController } from "./joinController.ts";
 import { PkiDirectory } from "./pkiDirectory.ts";
 import {
@@ -30,7 +32,7 @@ import {
 import { isTokenFrame, TokenExchange } from "./tokenExchange.ts";
 import { parseRecords, type TokenRecord, TokenStore, tokenId, tokenState } from "./tokenStore.ts";
 import { TrustController } from "./trustController.ts";
-import { authorityNames, generationOf } from "./trustState.ts";
+import { authorityNames } from "./trustState.ts";
 import type { TrustStore } from "./trustStore.ts";
 
 const requestLengthMax = 8_192;
@@ -50,6 +52,9 @@ interface ServiceParts {
 }
 
 export class EnrollmentService {
+  /** Served on the client port. */
+  readonly credentials: CredentialMethods;
+  readonly #issuer: ClientIssuer;
   readonly #member: Member;
   readonly #log: Log;
   readonly #warnings: RateLimitedLog;
@@ -82,6 +87,24 @@ export class EnrollmentService {
       exchange: this.#exchange,
       pki: this.#pki,
       store: trust,
+      log,
+    });
+    this.#issuer = new ClientIssuer({
+      member: member.service,
+      pki: this.#pki,
+      store: trust,
+      synchronize: () => this.#synchronize(),
+      log,
+    });
+    this.credentials = new CredentialMethods({
+      issuer: this.#issuer,
+      controller: this.#trustController,
+      catchUp: () => this.#joinController.catchUp(),
+      onRejected: (address, error) =>
+        this.#warnings.warn(error, "rejected credentials request", {
+          "remote-addr": address,
+          error,
+        }),
     });
     const { onFrame } = link;
     // A member that was down asks for missed revocations as soon as it hears from a peer.
@@ -114,6 +137,7 @@ export class EnrollmentService {
         error: reasonOf(error),
       });
     });
+    this.#trust.closeExpired();
     this.#advanceRotation();
   }
 
@@ -260,22 +284,15 @@ export class EnrollmentService {
       case "credentials-record": {
         const certificate = new X509Certificate(textField(body, "cert"));
         await this.#trustController.record(certificate);
+        this.#issuer.log(certificate);
         const { users, isEnabled } = this.#member.service.auth;
         const isUnknownUser = users.size > 0 && !users.has(commonNameIn(certificate) ?? "");
         return { isUnknownUser, isAuthEnabled: isEnabled };
       }
-      case "credentials-list": {
-        await this.#exchange.withMajority();
-        await this.#trust.merge();
-        const { certificates, names } = this.#trust.state;
-        return { certificates, names, generation: generationOf(this.#trust.state) };
-      }
-      case "credentials-revoke": {
-        const target = textField(body, "target");
-        const result = await this.#trustController.revoke(target);
-        this.#log.info("revoked client credentials", { target });
-        return result;
-      }
+      case "credentials-list":
+        return this.#trustController.list();
+      case "credentials-revoke":
+        return this.#trustController.revoke(textField(body, "target"));
       case "ca-rotate":
         if (typeof body.overlapMs !== "number" || body.overlapMs < 0) {
           throw new EnrollmentError(

@@ -1,8 +1,10 @@
-// Revokes client certificates and rotates the CAs, on behalf of the commands on this host.
+// Revokes client certificates and rotates the CAs.
 import { randomUUID, type X509Certificate } from "node:crypto";
 import type { MemberId } from "../../base/brand.ts";
+import type { Log } from "../../base/ports.ts";
 import type { MemberService } from "../../member/service.ts";
 import { issueCertificate } from "../tls/issue.ts";
+import { familyOf, nameLabel } from "./clientCertificate.ts";
 import { authorityRequest, fingerprintOf, type PkiDirectory } from "./pkiDirectory.ts";
 import { EnrollmentError, type Json, Status } from "./protocol.ts";
 import { isMajority, type TokenExchange, votersOf } from "./tokenExchange.ts";
@@ -17,6 +19,7 @@ interface ControllerParts {
   readonly exchange: TokenExchange;
   readonly pki: PkiDirectory;
   readonly store: TrustStore;
+  readonly log: Log;
 }
 
 /** Members that have not confirmed a change, by name. */
@@ -60,6 +63,14 @@ export class TrustController {
     void exchange.until(() => true);
   }
 
+  async list(): Promise<Json> {
+    const { store, exchange } = this.#parts;
+    await exchange.withMajority();
+    await store.merge();
+    const { certificates, names } = store.state;
+    return { certificates, names, generation: generationOf(store.state) };
+  }
+
   /** @param target a user's name or a certificate's serial number. */
   async revoke(target: string): Promise<Json> {
     const { store, exchange, member } = this.#parts;
@@ -76,18 +87,31 @@ export class TrustController {
     const named = certificates.filter(({ name }) => name === target);
     const numbered = certificates.find((one) => one.serial === serial);
     const isSerial = named.length === 0 && (numbered !== undefined || serialPattern.test(serial));
-    const found = isSerial ? [numbered ?? { serial, name: "", expiresMs: 0, generation }] : named;
+    const family = certificates.filter((one) => familyOf(one.serial) === familyOf(serial));
+    // The records of the name's own certificates may have expired before those that it issued.
+    const label = nameLabel(target);
+    const issued = certificates.filter(({ terms }) => terms?.origins.includes(label));
+    const found = isSerial
+      ? [numbered ?? { serial, name: "", expiresMs: 0 }]
+      : [...named, ...issued];
     // A certificate that followed the last revocation is dated up to a second after it.
     const earlierMs = names.find(({ name }) => name === target)?.untilMs ?? 0;
     const untilMs = Math.max(Date.now(), earlierMs + 1000);
     await store.merge({
-      certificates: found.map((record) => ({ ...record, revoked: true })),
+      // With the current generation, the revocation also outlasts renewals from a new CA.
+      certificates: found.map((record) => ({ ...record, generation, revoked: true })),
       names: isSerial ? [] : [{ name: target, untilMs, generation }],
     });
+    this.#parts.log.info("revoked client credentials", { target });
     const responded = await this.#exchangeWithAll();
+    const before = new Set(certificates.flatMap((one) => (one.revoked ? [] : [one.serial])));
+    const revoked = store.state.certificates.filter((one) => one.revoked && before.has(one.serial));
+    const own = isSerial ? family.filter(({ expiresMs }) => expiresMs > 0) : named;
+    const others = revoked.filter(({ name }) => name !== (isSerial ? own[0]?.name : target));
     return {
       isSerial,
-      listed: isSerial ? Number(Boolean(numbered?.expiresMs)) : named.length,
+      listed: own.length,
+      otherNames: [...new Set(others.map(({ name }) => name))].sort(),
       hasMajority: isMajority(votersOf(member), responded),
       ...this.#unconfirmed(responded),
     };
@@ -122,6 +146,9 @@ export class TrustController {
         ...[oldPeerCa, oldClientCa].map(({ cert }) => fingerprintOf(cert)),
       ],
       removedMembers: removedMembers(),
+      listedClients: store.state.certificates.flatMap(({ revoked, terms }) =>
+        revoked || !terms ? [] : [terms.fingerprint],
+      ),
       overlapMs,
     };
     await store.merge({ rotation });

@@ -5,7 +5,8 @@ import { existsSync } from "node:fs";
 import { StartError } from "../../base/startError.ts";
 import { readTextFile } from "../../storage/jsonFile.ts";
 import type { CertificatePair } from "../tls/certificateFiles.ts";
-import { fieldsOf, parseFields } from "./protocol.ts";
+import { type ClientTerms, familyOf } from "./clientCertificate.ts";
+import { fieldsOf, listOf, parseFields } from "./protocol.ts";
 
 export const authorityNames = ["peer-ca", "client-ca"] as const;
 export type AuthorityName = (typeof authorityNames)[number];
@@ -36,6 +37,8 @@ export interface Rotation {
   readonly formerFingerprints: readonly string[];
   /** The IDs of the members that had been removed when the rotation started. */
   readonly removedMembers: readonly string[];
+  /** The fingerprints of the client certificates that were listed when it started. Since 0.7.0. */
+  readonly listedClients?: readonly string[];
   readonly overlapMs: number;
   /** Set from the overlap phase on. */
   readonly overlapEndsMs?: number;
@@ -51,6 +54,14 @@ export interface CertificateRecord {
   /** Of the CA that issued it. */
   readonly generation: number;
   readonly revoked: boolean;
+  /** Missing until a member of release 0.7.0 or later has seen the certificate. */
+  readonly terms?: RecordedTerms | undefined;
+}
+
+export interface RecordedTerms extends ClientTerms {
+  readonly fingerprint: string;
+  /** Whether a member has signed it for a client. Anyone with the CA key can have signed the others. */
+  readonly isRemote: boolean;
 }
 
 /** Revokes all certificates of a user that were issued until a time, including unrecorded ones. */
@@ -69,6 +80,22 @@ export interface TrustState {
 export const emptyTrust: TrustState = { certificates: [], names: [] };
 /** How long an expired certificate stays listed. */
 const retentionMs = 86_400_000;
+/** Of one certificate's renewals, only the newest are listed, so that one client cannot fill the list. */
+export const familyRecordsMax = 100;
+
+/** A certificate is dated after a revocation of its name, whatever this host's clock shows. */
+export function issueTimeMs({ names }: TrustState, name: string): number {
+  return Math.max(Date.now(), (names.find((one) => one.name === name)?.untilMs ?? 0) + 1000);
+}
+
+export const revokedFamilies = (records: readonly CertificateRecord[]): ReadonlySet<string> =>
+  new Set(records.flatMap(({ serial, revoked }) => (revoked ? [familyOf(serial)] : [])));
+
+/** Whether the certificate belongs to one of the families, or was obtained with one. */
+export const descendsFrom = (
+  families: ReadonlySet<string>,
+  { serial, terms }: { readonly serial: string; readonly terms?: ClientTerms | undefined },
+): boolean => [familyOf(serial), ...(terms?.origins ?? [])].some((one) => families.has(one));
 
 export const generationOf = ({ rotation }: TrustState): number => rotation?.generation ?? 1;
 
@@ -91,6 +118,7 @@ export function mergeTrust(a: TrustState, b: Partial<TrustState>, nowMs: number)
     (x, y) => ({
       ...((x.expiresMs - y.expiresMs || x.generation - y.generation) >= 0 ? x : y),
       revoked: x.revoked || y.revoked,
+      ...laterTerms(x.terms, y.terms),
     }),
   );
   const names = mergeBy(
@@ -102,14 +130,38 @@ export function mergeTrust(a: TrustState, b: Partial<TrustState>, nowMs: number)
       generation: Math.max(x.generation, y.generation),
     }),
   );
+  // A revocation ends with its CA and not with the clock, which may be wrong.
+  const kept = withoutSuperseded(certificates, nowMs).filter(
+    (one) => one.generation >= oldest && (one.revoked || nowMs < one.expiresMs + retentionMs),
+  );
+  // Each descendant is marked, because it can outlive that CA, and earlier releases know no families.
+  const revoked = revokedFamilies(certificates);
   return {
     rotation,
-    // A revocation ends with its CA and not with the clock, which may be wrong.
-    certificates: certificates.filter(
-      (one) => one.generation >= oldest && (one.revoked || nowMs < one.expiresMs + retentionMs),
-    ),
+    certificates: kept.map((one) => (descendsFrom(revoked, one) ? { ...one, revoked: true } : one)),
     names: names.filter(({ generation }) => generation >= oldest),
   };
+}
+
+function laterTerms(...all: (RecordedTerms | undefined)[]): Pick<CertificateRecord, "terms"> {
+  const rank = ({ isRemote, fingerprint }: RecordedTerms): string => `${+isRemote}${fingerprint}`;
+  const [terms] = all.flatMap((one) => one ?? []).sort((x, y) => (rank(x) < rank(y) ? 1 : -1));
+  return terms === undefined ? {} : { terms };
+}
+
+/** Removes renewed certificates that have expired, or exceed the limit of their family. */
+function withoutSuperseded(
+  records: readonly CertificateRecord[],
+  nowMs: number,
+): readonly CertificateRecord[] {
+  const counts = new Map<string, number>();
+  const superseded = new Set<CertificateRecord>();
+  for (const one of records.toSorted((x, y) => y.expiresMs - x.expiresMs)) {
+    const newer = counts.get(familyOf(one.serial)) ?? 0;
+    counts.set(familyOf(one.serial), newer + 1);
+    if (newer >= (nowMs < one.expiresMs ? familyRecordsMax : 1)) superseded.add(one);
+  }
+  return records.filter((one) => one.revoked || !superseded.has(one));
 }
 
 function laterRotation(a: Rotation | undefined, b: Rotation | undefined): Rotation | undefined {
@@ -159,6 +211,12 @@ function isRotation(value: unknown): boolean {
   );
 }
 
+function hasValidTerms(record: unknown): boolean {
+  const { terms } = fieldsOf(record);
+  const types = { lifetimeMs: "number", fingerprint: "string", isRemote: "boolean" };
+  return terms === undefined || (hasFields(terms, types) && Array.isArray(fieldsOf(terms).origins));
+}
+
 export function isTrustState(value: unknown): value is TrustState {
   const { rotation, certificates, names } = fieldsOf(value);
   const common = { name: "string", generation: "number" };
@@ -170,6 +228,7 @@ export function isTrustState(value: unknown): value is TrustState {
       expiresMs: "number",
       revoked: "boolean",
     }) &&
+    listOf(certificates).every(hasValidTerms) &&
     isListOf(names, { ...common, untilMs: "number" })
   );
 }

@@ -2,17 +2,26 @@
 // and closes the connections that are no longer trusted.
 import { createHash, X509Certificate } from "node:crypto";
 import type { Log } from "../../base/ports.ts";
-import { backdateMs } from "../tls/issue.ts";
 import { OpenConnections } from "../tls/openConnections.ts";
 import { commonNameIn } from "../tls/remoteCertificate.ts";
-import { localCommandHost, type MemberSubject, type PkiDirectory } from "./pkiDirectory.ts";
+import {
+  expiresMsOf,
+  issuedMsOf,
+  localCommandHost,
+  serialOf,
+  termsOf,
+} from "./clientCertificate.ts";
+import { fingerprintOf, type MemberSubject, type PkiDirectory } from "./pkiDirectory.ts";
+import { listOf } from "./protocol.ts";
 import {
   type AuthorityName,
   acceptedAuthorities,
   type CertificateRecord,
+  descendsFrom,
   generationOf,
   mergeTrust,
   type Rotation,
+  revokedFamilies,
   type TrustState,
 } from "./trustState.ts";
 
@@ -20,7 +29,7 @@ import {
 export const certificateRecordsMax = 10_000;
 
 export class TrustStore {
-  readonly clients = new OpenConnections((certificate) => this.#clientError(certificate));
+  readonly clients = new OpenConnections((certificate) => this.clientError(certificate));
   readonly peers = new OpenConnections((certificate) => this.#issuerError(certificate, "peer-ca"));
   readonly #pki: PkiDirectory;
   readonly #subject: MemberSubject;
@@ -29,6 +38,7 @@ export class TrustStore {
   #digest = "";
   #bySerial = new Map<string, CertificateRecord>();
   #revokedUntilMs = new Map<string, number>();
+  #revokedFamilies: ReadonlySet<string> = new Set();
   #issuers: Partial<Record<AuthorityName, readonly X509Certificate[]>> = {};
   /** Certificates that clients have presented and the state does not list yet. */
   readonly #seen = new Map<string, CertificateRecord>();
@@ -58,20 +68,57 @@ export class TrustStore {
     return this.#digest;
   }
 
-  /** Lists a client certificate from the next `merge` on, unless the list is full. */
-  record(certificate: X509Certificate): void {
+  /** Whether no further certificate can be listed. */
+  get isFull(): boolean {
+    return this.#bySerial.size + this.#seen.size >= certificateRecordsMax;
+  }
+
+  /**
+   * Lists a client certificate from the next `merge` on, unless the list is full.
+   * @param isRemote whether this member has just signed it for a client.
+   */
+  record(certificate: X509Certificate, isRemote = false): void {
     const serial = serialOf(certificate);
     const known = this.#bySerial.get(serial);
-    if ((known !== undefined && known.expiresMs > 0) || this.#seen.has(serial)) return;
-    if (this.#bySerial.size + this.#seen.size >= certificateRecordsMax) return;
-    const isOld = this.#issuers["client-ca"]?.slice(1).some((ca) => certificate.checkIssued(ca));
+    if (known?.terms !== undefined || this.#seen.has(serial)) return;
+    if (known === undefined && this.isFull) return;
     this.#seen.set(serial, {
       serial,
       name: commonNameIn(certificate) ?? "",
-      expiresMs: Date.parse(certificate.validTo),
-      generation: generationOf(this.#state) - (isOld ? 1 : 0),
+      expiresMs: expiresMsOf(certificate),
+      generation: generationOf(this.#state) - (this.#hasOldIssuer(certificate) ? 1 : 0),
       revoked: false,
+      terms: { ...termsOf(certificate), fingerprint: fingerprintOf(`${certificate}`), isRemote },
     });
+  }
+
+  /** @returns why no other certificate may be obtained with this one; undefined if that is allowed. */
+  renewalError(certificate: X509Certificate): string | undefined {
+    const error = this.clientError(certificate);
+    if (error !== undefined) return error;
+    if (!termsOf(certificate).isRenewable) return "the client certificate is not renewable";
+    const { rotation } = this.#state;
+    if (rotation === undefined || !this.#hasOldIssuer(certificate)) return undefined;
+    if (rotation.overlapMs === 0)
+      return "the client certificate's CA is being replaced without an overlap";
+    // Whoever has the old CA key can copy a serial number, but not a fingerprint.
+    const fingerprint = fingerprintOf(`${certificate}`);
+    const terms = this.#bySerial.get(serialOf(certificate))?.terms;
+    const isRemote = terms?.isRemote === true && terms.fingerprint === fingerprint;
+    if (isRemote || listOf(rotation.listedClients).includes(fingerprint)) return undefined;
+    return "the client certificate was not listed when the rotation of its CA started";
+  }
+
+  /** The signature decides, because the holder of a CA key can name any issuer. */
+  #hasOldIssuer(certificate: X509Certificate): boolean {
+    const [current] = this.#issuers["client-ca"] ?? [];
+    return current !== undefined && !certificate.verify(current.publicKey);
+  }
+
+  /** Closes the connections of clients whose certificate has expired. */
+  closeExpired(): void {
+    const clients = this.clients.closeExpired(Date.now());
+    if (clients > 0) this.#log.info("closed connections with expired certificates", { clients });
   }
 
   /**
@@ -114,6 +161,7 @@ export class TrustStore {
     this.#digest = createHash("sha256").update(json).digest("base64url");
     this.#bySerial = new Map(certificates.map((record) => [record.serial, record]));
     this.#revokedUntilMs = new Map(names.map(({ name, untilMs }) => [name, untilMs]));
+    this.#revokedFamilies = revokedFamilies(certificates);
     if (rotation === undefined) return;
     const parse = (name: AuthorityName): readonly X509Certificate[] =>
       acceptedAuthorities(rotation, name).map((pem) => new X509Certificate(pem));
@@ -126,7 +174,13 @@ export class TrustStore {
     this.#log.info("closed connections with revoked or replaced certificates", { peers, clients });
   }
 
-  #clientError(certificate: X509Certificate): string | undefined {
+  /** @returns why a certificate that TLS has accepted is rejected; otherwise it is listed. */
+  clientError(certificate: X509Certificate): string | undefined {
+    const serial = serialOf(certificate);
+    // TLS does not check the dates again when it resumes a session.
+    if (expiresMsOf(certificate) <= Date.now()) {
+      return `client certificate ${serial} has expired at ${new Date(expiresMsOf(certificate)).toISOString()}`;
+    }
     const issuerError = this.#issuerError(certificate, "client-ca");
     if (issuerError !== undefined) return issuerError;
     const issuedMs = issuedMsOf(certificate);
@@ -134,8 +188,9 @@ export class TrustStore {
       this.#revokedUntilMs.size > 0
         ? this.#revokedUntilMs.get(commonNameIn(certificate) ?? "")
         : undefined;
-    if (this.#bySerial.get(serialOf(certificate))?.revoked || issuedMs <= (untilMs ?? -Infinity)) {
-      return `client certificate ${serialOf(certificate)} is revoked`;
+    const isRevoked = descendsFrom(this.#revokedFamilies, { serial, terms: termsOf(certificate) });
+    if (isRevoked || issuedMs <= (untilMs ?? -Infinity)) {
+      return `client certificate ${serial} is revoked`;
     }
     if (!certificate.subjectAltName?.includes(localCommandHost)) this.record(certificate);
     return undefined;
@@ -147,10 +202,6 @@ export class TrustStore {
     return isAccepted ? undefined : "failed to verify certificate: its CA has been replaced";
   }
 }
-
-const serialOf = ({ serialNumber }: X509Certificate): string => serialNumber.toLowerCase();
-
-const issuedMsOf = ({ validFrom }: X509Certificate): number => Date.parse(validFrom) + backdateMs;
 
 /** The parts of a state that can end a connection. */
 const restrictionsOf = ({ rotation, certificates, names }: TrustState): string =>

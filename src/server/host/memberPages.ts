@@ -54,7 +54,10 @@ export class MemberPages {
   open(
     member: Member,
     id: MemberId,
-    more: Pick<MetricsSources, "settings" | "clientMemory" | "peerInstances" | "isDrill">,
+    more: Pick<
+      MetricsSources,
+      "settings" | "clientMemory" | "peerInstances" | "isDrill" | "expiringClients"
+    >,
   ): ReadonlyMap<string, Page> {
     const link = this.#link;
     const writeObstacle = (): string | undefined => member.internals.writeObstacle;

@@ -22,6 +22,7 @@ import { openRaftLog } from "../../storage/wal/raftLog.ts";
 import { SharedDisk } from "../../storage/wal/sharedDisk.ts";
 import { type BoundMethods, bindMethods } from "../api/methods.ts";
 import { UserLimits } from "../api/userLimits.ts";
+import { expiringClients } from "../enrollment/expiringClients.ts";
 import { EnrollmentService } from "../enrollment/service.ts";
 import { withReflection } from "../grpc/reflection.ts";
 import { ClientSocketServer } from "../listener/clientSocketServer.ts";
@@ -329,12 +330,17 @@ function serve(
   const stages = new StageStreams({ ...observed, disk: host.pages.disk, link: host.peers.link });
   lifecycle.onClose(() => stages.close());
   const stream = new Map([...bound.stream, ...bound.bindMore(() => stages.methods).stream]);
-  const methods = withReflection({ unary: bound.unary, stream });
+  const { trust, peers } = host;
+  const credentials = peers.enrollment && bound.bindMore(peers.enrollment.credentials.tableFor);
+  const unary = new Map([...bound.unary, ...(credentials?.unary ?? [])]);
+  const methods = withReflection({ unary, stream });
   const dashboard = openDashboard(start, member, bound);
   const pages = host.pages.open(member, member.id, {
     settings,
     clientMemory: host.clientMemory,
     peerInstances: () => host.peers.instances.recent,
+    expiringClients: () =>
+      trust ? expiringClients(trust.state, member.service.auth, Date.now()) : [],
     isDrill: host.data.mesh?.enrollment?.drillClusterId === host.data.clusterId.toString(16),
   });
   const site = (listeners?.ui ?? "off") === "off" ? undefined : dashboard;

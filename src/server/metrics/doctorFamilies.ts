@@ -2,6 +2,7 @@
 import { remainingMsOf } from "../../base/remainingTime.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
 import type { Operation } from "../../member/store/operations.ts";
+import type { ExpiringClient } from "../enrollment/expiringClients.ts";
 import type { ServerSettings } from "../host/settings.ts";
 import { ownInstance, type PeerInstance } from "../transport/instances.ts";
 import type { MetricsText } from "./text.ts";
@@ -52,6 +53,18 @@ export function writeRecovery(text: MetricsText, { recoveryMethod }: MemberNumbe
   const name = "quorlet_recovery_info";
   text.family(name, "gauge", "Present if the history began with a restore or --force-new-cluster.");
   text.sample(name, [["method", recoveryMethod]], 1);
+}
+
+export function writeExpiringClients(text: MetricsText, clients: readonly ExpiringClient[]): void {
+  if (clients.length === 0) return;
+  const name = "quorlet_client_certificate_expiry_seconds";
+  text.family(
+    name,
+    "gauge",
+    "Unix time at which a user's newest certificate expires, if that is soon.",
+  );
+  for (const client of clients)
+    text.sample(name, [["user", client.name]], client.expiresMs / 1_000);
 }
 
 /** Prometheus reserves the label `instance`. */

@@ -4,13 +4,20 @@
 import { type MemberId, noMember } from "../../base/brand.ts";
 import type { MemberNumbers } from "../../member/numbers.ts";
 import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
+import type { ExpiringClient } from "../enrollment/expiringClients.ts";
 import type { GrpcStats } from "../grpc/stats.ts";
 import type { ServerSettings } from "../host/settings.ts";
 import type { PeerInstance } from "../transport/instances.ts";
 import { writeConstants } from "./constantFamilies.ts";
 import type { CountedLink } from "./countedLink.ts";
 import type { DiskCounters } from "./diskCounters.ts";
-import { writeInstances, writeOperations, writeRecovery, writeSettings } from "./doctorFamilies.ts";
+import {
+  writeExpiringClients,
+  writeInstances,
+  writeOperations,
+  writeRecovery,
+  writeSettings,
+} from "./doctorFamilies.ts";
 import { writeFeatures } from "./features.ts";
 import { writeClients, writeGrpc } from "./grpcFamilies.ts";
 import { writeHost } from "./hostFamilies.ts";
@@ -53,6 +60,7 @@ export interface MetricsSources {
   readonly peerInstances: () => readonly PeerInstance[];
   readonly clientMemory?: ClientMemory;
   readonly peerCertFile: string | undefined;
+  readonly expiringClients?: () => readonly ExpiringClient[];
   readonly isDrill?: boolean;
   readonly id: MemberId;
   /** Version of etcd whose API this release implements, such as "3.5.30". */
@@ -93,6 +101,7 @@ export class MetricsPage {
     if (this.#sources.isDrill)
       text.gauge("quorlet_drill_info", "Present if this member was restored with --drill.", 1);
     writeQuotas(text, numbers);
+    writeExpiringClients(text, this.#sources.expiringClients?.() ?? []);
     writeLeader(text, numbers);
     writeConstants(text);
     writeHost(text, this.#sources.peerCertFile);

@@ -4,6 +4,7 @@ import {
   createPrivateKey,
   createPublicKey,
   generateKeyPairSync,
+  type KeyObject,
   randomBytes,
   sign,
   X509Certificate,
@@ -36,19 +37,37 @@ export interface CertificateRequest {
   readonly issuer?: CertificatePair;
   /** An existing private key to certify. Default: a new one. */
   readonly key?: string;
+  /** The first bytes of the serial number, in hexadecimal. The others are random. */
+  readonly serialPrefix?: string | undefined;
   readonly nowMs?: number;
   readonly validMs: number;
 }
 
+export const newPrivateKey = (): KeyObject =>
+  generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey;
+
+export const privateKeyText = (key: KeyObject): string =>
+  `${key.export({ type: "pkcs8", format: "pem" })}`;
+
 export function issueCertificate(request: CertificateRequest): CertificatePair {
+  const privateKey = request.key === undefined ? newPrivateKey() : createPrivateKey(request.key);
+  const key = privateKeyText(privateKey);
+  return { cert: certify(createPublicKey(privateKey), request.issuer?.key ?? key, request), key };
+}
+
+/** @param signingKey the private key of `request.issuer`, or else that of `publicKey`. */
+export function certify(
+  publicKey: KeyObject,
+  signingKey: string,
+  request: CertificateRequest,
+): string {
   const { AsnConvert, ...x509 } = loadX509();
-  const { issuer, nowMs = Date.now(), validMs } = request;
-  const privateKey =
-    request.key === undefined
-      ? generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey
-      : createPrivateKey(request.key);
+  // The first byte keeps the number positive and its encoding minimal.
+  const { issuer, serialPrefix = "40", nowMs = Date.now(), validMs } = request;
+  const serial = randomBytes(16);
+  serial.write(serialPrefix, "hex");
   const signatureAlgorithm = new x509.AlgorithmIdentifier({ algorithm: ecdsaWithSha256Oid });
-  const spki = createPublicKey(privateKey).export({ type: "spki", format: "der" });
+  const spki = publicKey.export({ type: "spki", format: "der" });
   const subjectPublicKeyInfo = AsnConvert.parse(spki, x509.SubjectPublicKeyInfo);
   const subject = nameOf(request.commonName);
   const parent =
@@ -56,8 +75,7 @@ export function issueCertificate(request: CertificateRequest): CertificatePair {
     AsnConvert.parse(new X509Certificate(issuer.cert).raw, x509.Certificate).tbsCertificate;
   const tbsCertificate = new x509.TBSCertificate({
     version: x509.Version.v3,
-    // The first byte keeps the number positive and its encoding minimal.
-    serialNumber: Uint8Array.of(0x40, ...randomBytes(15)).buffer,
+    serialNumber: Uint8Array.from(serial).buffer,
     signature: signatureAlgorithm,
     issuer: parent?.subject ?? subject,
     subject,
@@ -70,12 +88,9 @@ export function issueCertificate(request: CertificateRequest): CertificatePair {
     extensions: new x509.Extensions(extensionsFor(request, subjectPublicKeyInfo, parent)),
   });
   const signed = Buffer.from(AsnConvert.serialize(tbsCertificate));
-  const signatureValue = Uint8Array.from(sign("sha256", signed, issuer?.key ?? privateKey)).buffer;
+  const signatureValue = Uint8Array.from(sign("sha256", signed, signingKey)).buffer;
   const certificate = new x509.Certificate({ tbsCertificate, signatureAlgorithm, signatureValue });
-  return {
-    cert: new X509Certificate(Buffer.from(AsnConvert.serialize(certificate))).toString(),
-    key: `${privateKey.export({ type: "pkcs8", format: "pem" })}`,
-  };
+  return new X509Certificate(Buffer.from(AsnConvert.serialize(certificate))).toString();
 }
 
 /**

@@ -11,7 +11,8 @@ const checksPerTurn = 64;
 
 export class OpenConnections {
   readonly #rule: CertificateRule;
-  readonly #sockets = new Set<TLSSocket>();
+  /** With the time at which each certificate expires. */
+  readonly #sockets = new Map<TLSSocket, number>();
 
   constructor(rule: CertificateRule) {
     this.#rule = rule;
@@ -19,9 +20,11 @@ export class OpenConnections {
 
   /** @returns why the caller must close the socket; otherwise it is tracked until it closes. */
   admit(socket: TLSSocket): string | undefined {
-    const error = this.#errorOf(socket);
+    const certificate = remoteCertificate(socket);
+    if (certificate === undefined) return "client didn't provide a certificate";
+    const error = this.#rule(certificate);
     if (error !== undefined || socket.destroyed) return error;
-    this.#sockets.add(socket);
+    this.#sockets.set(socket, Date.parse(certificate.validTo));
     socket.once("close", () => this.#sockets.delete(socket));
     return undefined;
   }
@@ -32,8 +35,9 @@ export class OpenConnections {
    */
   async recheck(): Promise<number> {
     let closed = 0;
-    for (const [at, socket] of [...this.#sockets].entries()) {
-      if (!socket.destroyed && this.#errorOf(socket) !== undefined) {
+    for (const [at, socket] of [...this.#sockets.keys()].entries()) {
+      const certificate = socket.destroyed ? undefined : remoteCertificate(socket);
+      if (certificate !== undefined && this.#rule(certificate) !== undefined) {
         socket.destroy();
         closed++;
       }
@@ -43,8 +47,14 @@ export class OpenConnections {
     return closed;
   }
 
-  #errorOf(socket: TLSSocket): string | undefined {
-    const certificate = remoteCertificate(socket);
-    return certificate ? this.#rule(certificate) : "client didn't provide a certificate";
+  /** @returns how many connections it closed. */
+  closeExpired(nowMs: number): number {
+    let closed = 0;
+    for (const [socket, expiresMs] of this.#sockets) {
+      if (nowMs < expiresMs || socket.destroyed) continue;
+      socket.destroy();
+      closed++;
+    }
+    return closed;
   }
 }

@@ -8,6 +8,8 @@ import { parse } from "yaml";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { metricsPage } from "../../../src/backup/metrics.ts";
 import { Cluster } from "../../../src/quorlet.ts";
+import { writeExpiringClients } from "../../../src/server/metrics/doctorFamilies.ts";
+import { MetricsText } from "../../../src/server/metrics/text.ts";
 import { GatewayClient } from "../../support/gatewayClient.ts";
 import { parseMetrics } from "../../support/metricsPage.ts";
 import { projectRoot } from "../../support/paths.ts";
@@ -85,6 +87,11 @@ test("members and backups report each metric and label that the alert rules name
   );
   const reported = new Map(samples.map(({ name, labels }) => [name, Object.keys(labels)]));
   reported.set("up", []);
+  // Only a cluster of `init` has this one.
+  const page = new MetricsText();
+  writeExpiringClients(page, [{ name: "app", expiresMs: 0 }]);
+  for (const { samples } of parseMetrics(page.take()).values())
+    for (const { name, labels } of samples) reported.set(name, Object.keys(labels));
   assert.ok(rules.length > 0);
   for (const rule of rules) {
     const { metrics, labels } = namesReadBy(rule);

@@ -60,6 +60,7 @@ async function clusterOf(size: number, listed = size) {
       exchange,
       pki,
       store,
+      log: silentLog,
     };
     return { id, pki, store, exchange, controller: new TrustController(parts) };
   };

@@ -145,9 +145,11 @@ async function followPages(context: TestContext, hosts: Hosts): Promise<void> {
 
   await part("the walkthrough creates a monitored cluster with users and a backup", async () => {
     const walkthrough = [...sections.keys()].filter((name) => name.startsWith("production.md"));
-    await operator.follow(
+    const output = await operator.follow(
       walkthrough.slice(0, walkthrough.indexOf(checkSection) + 1).flatMap(stepsOf),
     );
+    assert.match(output, /^Renewed the certificate of app /m);
+    assert.match(output, /"user":"app".*"method":"KV\/Put"/);
   });
   // Taken before the drill, because members know the time of a write only to within a second.
   operator.values.set("TIME", new Date().toISOString());

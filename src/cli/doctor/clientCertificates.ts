@@ -1,0 +1,29 @@
+// Reports the clients whose certificates the members expect to expire soon.
+import type { Problem } from "./comparison.ts";
+import type { MemberState } from "./survey.ts";
+
+/** Reads the expiry time of each such client from a page of metrics. */
+export function clientExpiriesOf(page: string): readonly (readonly [user: string, atMs: number])[] {
+  const samples = page.matchAll(
+    /^quorlet_client_certificate_expiry_seconds\{user="(.*)"\} (\S+)$/gm,
+  );
+  return [...samples].map(([, label = "", seconds]) => [
+    label.replace(/\\(.)/g, "$1"),
+    1_000 * Number(seconds),
+  ]);
+}
+
+export function clientCertificateProblems(members: readonly MemberState[]): readonly Problem[] {
+  const expiries = new Map(members.flatMap(({ status }) => status?.clientExpiries ?? []));
+  return [...expiries].map(([user, atMs]) => {
+    const hasExpired = atMs <= Date.now();
+    const time = new Date(atMs).toISOString().replace(".000", "");
+    const step = hasExpired
+      ? "Issue a new one with quorlet credentials"
+      : 'Run "quorlet credentials renew DIR" on its host, or issue a new one';
+    return {
+      problem: `The newest certificate of the client ${user} ${hasExpired ? "expired" : "expires"} at ${time}.`,
+      remedy: `${step}. If the client no longer exists, revoke its certificate.`,
+    };
+  });
+}

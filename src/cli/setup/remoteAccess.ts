@@ -1,0 +1,28 @@
+// Chooses between --data-dir and --endpoints for `credentials`, and loads the client for the latter.
+import { usageError } from "../flags/serverSyntax.ts";
+import { connectionFlags } from "./commandTable.ts";
+import type { RemoteCredentials } from "./remoteCredentials.ts";
+import type { SetupLine } from "./setupLine.ts";
+
+/** Whether a command uses endpoints. As for other commands, --data-dir overrides the variables. */
+export function isRemote({ given, settings }: SetupLine): boolean {
+  const flag = Object.keys(connectionFlags).find((one) => given.has(one));
+  if (flag !== undefined && given.has("data-dir")) {
+    throw usageError(`--${flag} cannot be used with --data-dir`);
+  }
+  if (flag === undefined && settings.isSet("data-dir")) return false;
+  if (given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS) return true;
+  throw usageError(`${flag === undefined ? "--data-dir or " : ""}--endpoints is required`);
+}
+
+export const openRemote: typeof RemoteCredentials.open = async (flags, environment) =>
+  (await import("./remoteCredentials.ts")).RemoteCredentials.open(flags, environment);
+
+export async function withRemote<T>(
+  { given }: SetupLine,
+  use: (remote: RemoteCredentials) => Promise<T>,
+): Promise<T> {
+  const flags = new Map([...given].filter(([flag]) => flag in connectionFlags));
+  const remote = await openRemote(flags, process.env);
+  return use(remote).finally(() => remote.close());
+}

@@ -1,0 +1,175 @@
+// `quorlet credentials renew`: replaces a client's certificate once, or whenever that is due.
+import { spawn } from "node:child_process";
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { errorCode } from "../../base/builtins.ts";
+import { StatusCode } from "../../base/errors.ts";
+import { StartError } from "../../base/startError.ts";
+import { expiresMsOf, termsOf } from "../../server/enrollment/clientCertificate.ts";
+import { reasonOf, textField } from "../../server/enrollment/protocol.ts";
+import { readCertificates } from "../../server/tls/certificateFiles.ts";
+import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
+import { CredentialFiles } from "../../setup/credentialFiles.ts";
+import { usageError } from "../flags/serverSyntax.ts";
+import { printInfo, printWarning } from "../serve/print.ts";
+import { openRemote } from "./remoteAccess.ts";
+import type { RemoteCredentials } from "./remoteCredentials.ts";
+import type { SetupLine } from "./setupLine.ts";
+
+/** Interval at which the daemon asks whether the CAs have changed, and retries after a failure. */
+const pollMs = 10_000;
+const retryMsMin = 200;
+/** A command that hangs must not prevent the next renewal. */
+const commandMsMin = 10_000;
+const commandMsMax = 300_000;
+
+const timeText = (ms: number): string => new Date(ms).toISOString().replace(".000", "");
+
+/** The files of a directory as they were at one moment, and a connection that uses them. */
+class Holder {
+  readonly certificate: X509Certificate;
+  readonly #files: CredentialFiles;
+  readonly #endpoints: string | undefined;
+  #remote: RemoteCredentials | undefined;
+
+  /** @param endpoints replace those that the directory lists. */
+  constructor(files: CredentialFiles, endpoints: string | undefined) {
+    const [certificate] = readCertificates(files.file("cert"));
+    if (certificate === undefined) throw new StartError(`${files.file("cert")} has no certificate`);
+    if (!endpoints && files.endpoints === "") {
+      throw usageError(`--endpoints is required, because ${files.path} does not list any`);
+    }
+    this.certificate = certificate;
+    this.#files = files;
+    this.#endpoints = endpoints;
+  }
+
+  get hasExpired(): boolean {
+    return expiresMsOf(this.certificate) <= Date.now();
+  }
+
+  /** @returns the time until a renewal is due, by the member's clock; 0 if the CAs have changed. */
+  async remainingMs(): Promise<number> {
+    const response = await (await this.#connect()).call("Authorities");
+    const own = readCertificates(this.#files.file("ca"));
+    const isCurrent =
+      own.join("") === textField(response, "ca") &&
+      own.some(({ publicKey }) => this.certificate.verify(publicKey));
+    const dueMs = expiresMsOf(this.certificate) - termsOf(this.certificate).lifetimeMs / 3;
+    return isCurrent ? Math.max(0, dueMs - Number(response.nowMs)) : 0;
+  }
+
+  async renew(): Promise<void> {
+    const { credentials, endpoints } = await (await this.#connect()).obtain("Renew");
+    const renewed = new X509Certificate(credentials.cert);
+    const [fromMs, expiresMs] = [Date.parse(renewed.validFrom), expiresMsOf(renewed)];
+    if (Date.now() < fromMs || expiresMs <= Date.now()) {
+      throw new StartError(
+        `the new certificate would be valid only from ${timeText(fromMs)} to ${timeText(expiresMs)}: correct the clock of this host or of the member`,
+      );
+    }
+    await this.#files.replace(credentials);
+    if (!this.#endpoints) await this.#files.saveEndpoints(endpoints);
+    const name = commonNameIn(this.certificate);
+    printInfo(`Renewed the certificate of ${name} until ${timeText(expiresMs)}.`);
+  }
+
+  close(): void {
+    this.#remote?.close();
+  }
+
+  async #connect(): Promise<RemoteCredentials> {
+    const files = this.#files;
+    if (this.hasExpired) {
+      const time = timeText(expiresMsOf(this.certificate));
+      throw new StartError(
+        `${files.file("cert")} has expired at ${time}: issue a new certificate with quorlet credentials NAME`,
+      );
+    }
+    const flags = {
+      endpoints: this.#endpoints || files.endpoints,
+      cacert: files.file("ca"),
+      cert: files.file("cert"),
+      key: files.file("key"),
+    };
+    // The other variables, such as a user, do not describe this certificate.
+    const { ETCDCTL_COMMAND_TIMEOUT } = process.env;
+    const variables = ETCDCTL_COMMAND_TIMEOUT ? { ETCDCTL_COMMAND_TIMEOUT } : {};
+    this.#remote ??= await openRemote(new Map(Object.entries(flags)), variables);
+    return this.#remote;
+  }
+}
+
+export async function renewCredentials({
+  operands: [directory = ""],
+  given,
+  settings,
+}: SetupLine): Promise<void> {
+  const unused = [...given.keys()].find((flag) => !["endpoints", "daemon", "exec"].includes(flag));
+  if (unused !== undefined) throw usageError(`--${unused} cannot be used with credentials renew`);
+  const files = new CredentialFiles(directory);
+  const open = (): Holder =>
+    new Holder(files, given.get("endpoints") || process.env.ETCDCTL_ENDPOINTS);
+  const command = given.get("exec") ?? "";
+  if (given.has("daemon") && settings.bool("daemon")) return keepRenewed(open, files, command);
+  const holder = open();
+  await holder.renew().finally(() => holder.close());
+  await runCommand(command, commandMsMax);
+}
+
+/** Rejects only if no retry can succeed. */
+async function keepRenewed(
+  open: () => Holder,
+  files: CredentialFiles,
+  command: string,
+): Promise<never> {
+  // As the first process of a container, it would otherwise ignore these. Stopping is safe at any time.
+  for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(0));
+  let holder = open();
+  let isCommandDue = false;
+  let warning = "";
+  printInfo(`Keeping the certificate in ${files.path} renewed.`);
+  for (;;) {
+    const { lifetimeMs, isRenewable } = termsOf(holder.certificate);
+    if (!isRenewable) throw new StartError(`${files.file("cert")} is not renewable`);
+    let waitMs = Math.max(retryMsMin, lifetimeMs / 30);
+    try {
+      const remainingMs = await holder.remainingMs();
+      if (remainingMs > 0) waitMs = remainingMs;
+      else {
+        await holder.renew();
+        isCommandDue = true;
+      }
+      if (isCommandDue) await runCommand(command, Math.max(commandMsMin, lifetimeMs / 3));
+      isCommandDue = false;
+      warning = "";
+    } catch (error) {
+      const isDenied = errorCode(error) === StatusCode.permissionDenied;
+      if (isDenied || (holder.hasExpired && open().hasExpired)) {
+        holder.close();
+        throw error;
+      }
+      if (reasonOf(error) !== warning) printWarning(`${reasonOf(error)}; retrying`);
+      warning = reasonOf(error);
+    }
+    await sleep(Math.min(waitMs, pollMs));
+    // Someone else may have replaced the files too.
+    const next = open();
+    if (next.certificate.raw.equals(holder.certificate.raw)) continue;
+    holder.close();
+    holder = next;
+  }
+}
+
+async function runCommand(command: string, timeoutMs: number): Promise<void> {
+  if (command === "") return;
+  const child = spawn(command, {
+    shell: true,
+    stdio: ["ignore", "inherit", "inherit"],
+    timeout: Math.ceil(Math.min(timeoutMs, commandMsMax)),
+    killSignal: "SIGKILL",
+  });
+  const [code, signal] = await once(child, "exit");
+  if (code !== 0) throw new StartError(`the command of --exec ended with ${code ?? signal}`);
+}

@@ -1,0 +1,60 @@
+// What a client certificate of a cluster from `init` says about itself: whether it may be renewed,
+// and which revocations apply to it (docs/internals/enrollment.md).
+//
+// A certificate and its renewals are a family, and their serial numbers share the first ten bytes.
+// The other facts are alternative names in the reserved domain `invalid`.
+import { createHash, type X509Certificate } from "node:crypto";
+import { backdateMs, yearMs } from "../tls/issue.ts";
+import { commonNameIn } from "../tls/remoteCertificate.ts";
+
+/** A name in the certificates that commands with --data-dir issue themselves, which are not listed. */
+export const localCommandHost = "local-command.invalid";
+
+export interface ClientTerms {
+  readonly lifetimeMs: number;
+  readonly isRenewable: boolean;
+  /** The families and `nameLabel`s of the certificates with which this one was obtained. */
+  readonly origins: readonly string[];
+}
+
+export const isClientName = (name: string): boolean => /^\P{Cc}{1,64}$/u.test(name);
+
+export const serialOf = ({ serialNumber }: X509Certificate): string => serialNumber.toLowerCase();
+
+export const familyOf = (serial: string): string => serial.slice(0, 20);
+
+/** A user's name in a form that is valid in a host name. */
+export const nameLabel = (name: string): string =>
+  `user-${createHash("sha256").update(name).digest("hex").slice(0, 20)}`;
+
+export const issuedMsOf = ({ validFrom }: X509Certificate): number =>
+  Date.parse(validFrom) + backdateMs;
+
+export const expiresMsOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
+
+export function termsOf(certificate: X509Certificate): ClientTerms {
+  const hosts = (certificate.subjectAltName ?? "")
+    .split(", ")
+    .map((one) => one.replace(/^DNS:/, ""));
+  const lifetimeMs = expiresMsOf(certificate) - issuedMsOf(certificate);
+  // Releases before 0.7.0 add no name. There, a lifetime below the default was meant to end access.
+  const isRenewable =
+    hosts.includes("renewable.invalid") || (!certificate.subjectAltName && lifetimeMs >= yearMs);
+  const origins = hosts.flatMap((host) => /^([\w-]+)\.origin\.invalid$/.exec(host)?.[1] ?? []);
+  return { lifetimeMs, isRenewable, origins };
+}
+
+/** The alternative names from which `termsOf` reads these terms. */
+export const hostsFor = ({
+  isRenewable,
+  origins,
+}: Omit<ClientTerms, "lifetimeMs">): readonly string[] => [
+  isRenewable ? "renewable.invalid" : "non-renewable.invalid",
+  ...origins.map((origin) => `${origin}.origin.invalid`),
+];
+
+/** The origins of a certificate that is issued to the holder of this one. */
+export function originsFrom(certificate: X509Certificate): readonly string[] {
+  const own = [familyOf(serialOf(certificate)), nameLabel(commonNameIn(certificate) ?? "")];
+  return [...new Set([...termsOf(certificate).origins, ...own])];
+}

@@ -1,0 +1,175 @@
+// Signs certificates for clients that ask over the client port. docs/reference/security.md has the rules.
+import { createPublicKey, type KeyObject, verify, X509Certificate } from "node:crypto";
+import type { Log } from "../../base/ports.ts";
+import type { MemberService } from "../../member/service.ts";
+import { provenBytes } from "../../protocol/credentials.ts";
+import { certify, yearMs } from "../tls/issue.ts";
+import { commonNameIn } from "../tls/remoteCertificate.ts";
+import {
+  type ClientTerms,
+  expiresMsOf,
+  familyOf,
+  hostsFor,
+  isClientName,
+  issuedMsOf,
+  originsFrom,
+  serialOf,
+  termsOf,
+} from "./clientCertificate.ts";
+import type { PkiDirectory } from "./pkiDirectory.ts";
+import { EnrollmentError, type Json, Status, textField } from "./protocol.ts";
+import { issueTimeMs, type Rotation } from "./trustState.ts";
+import { certificateRecordsMax, type TrustStore } from "./trustStore.ts";
+
+/** Each remote issue adds up to two, so this ends a chain in which each certificate issued the next. */
+export const originsMax = 32;
+
+interface IssuerParts {
+  readonly member: Pick<MemberService, "auth" | "members">;
+  readonly pki: PkiDirectory;
+  readonly store: TrustStore;
+  /** Exchanges the trust state with a majority, after a linearizable read. */
+  readonly synchronize: () => Promise<void>;
+  readonly log: Log;
+}
+
+export interface RemoteCaller {
+  /** TLS has verified it. */
+  readonly certificate: X509Certificate;
+  readonly address: string;
+}
+
+interface Order extends ClientTerms {
+  readonly name: string;
+  readonly family?: string;
+}
+
+const invalid = (message: string): Error => new EnrollmentError(Status.invalid, message);
+
+export class ClientIssuer {
+  readonly #parts: IssuerParts;
+  #authorities: { readonly rotation: Rotation | undefined; readonly json: Json } | undefined;
+
+  constructor(parts: IssuerParts) {
+    this.#parts = parts;
+  }
+
+  /** Every daemon asks regularly, so the files are read only when the rotation has changed. */
+  authorities(): Json {
+    const { pki, store } = this.#parts;
+    const { rotation } = store.state;
+    if (this.#authorities === undefined || this.#authorities.rotation !== rotation) {
+      const json = { ca: pki.clientBundle(rotation), fingerprints: pki.fingerprints(rotation) };
+      this.#authorities = { rotation, json };
+    }
+    return { ...this.#authorities.json, nowMs: Date.now() };
+  }
+
+  async renew(caller: RemoteCaller, request: Json): Promise<Json> {
+    const { certificate } = caller;
+    const [name, family] = [commonNameIn(certificate) ?? "", familyOf(serialOf(certificate))];
+    return this.#sign(caller, request, { ...termsOf(certificate), name, family });
+  }
+
+  /** The caller must have the role root. */
+  async issue(caller: RemoteCaller, request: Json): Promise<Json> {
+    const { store, member } = this.#parts;
+    const { name, ttlMs, isRenewable } = request;
+    if (typeof name !== "string" || !isClientName(name)) {
+      throw invalid(
+        `the name must have 1 to 64 printable characters; received ${JSON.stringify(name)}`,
+      );
+    }
+    if (typeof ttlMs !== "number" || !(ttlMs >= 1000 && ttlMs <= 100 * yearMs)) {
+      throw invalid(
+        `ttlMs must be from one second to 100 years; received ${JSON.stringify(ttlMs)}`,
+      );
+    }
+    const origins = originsFrom(caller.certificate);
+    if (origins.length > originsMax) {
+      throw invalid(
+        "the client certificate ends too long a chain of remote issues: use --data-dir",
+      );
+    }
+    // A revocation of the issuer's name finds only listed certificates.
+    if (store.isFull) {
+      const message = `the cluster lists ${certificateRecordsMax} certificates, which is the limit: use --data-dir`;
+      throw new EnrollmentError(Status.conflict, message);
+    }
+    const order = { name, lifetimeMs: ttlMs, isRenewable: isRenewable === true, origins };
+    const response = await this.#sign(caller, request, order);
+    return { ...response, isUnknownUser: !member.auth.users.has(name) };
+  }
+
+  /** Logs a certificate that a member, or a command on its host, has signed. */
+  log(certificate: X509Certificate, caller?: RemoteCaller): void {
+    const [serial, by] = [serialOf(certificate), caller && serialOf(caller.certificate)];
+    const isRenewal = by !== undefined && familyOf(by) === familyOf(serial);
+    this.#parts.log.info(`${isRenewal ? "renewed" : "issued"} client certificate`, {
+      user: commonNameIn(certificate) ?? "",
+      serial,
+      expires: new Date(expiresMsOf(certificate)).toISOString(),
+      ...(caller && {
+        "requested-by": commonNameIn(caller.certificate) ?? "",
+        "requested-with": serialOf(caller.certificate),
+        "remote-addr": caller.address,
+      }),
+    });
+  }
+
+  async #sign(caller: RemoteCaller, request: Json, order: Order): Promise<Json> {
+    const { pki, store, synchronize, member } = this.#parts;
+    this.#check(caller.certificate);
+    const publicKey = provenKey(caller.certificate, request);
+    const issuer = pki.issuer("client-ca", store.state.rotation);
+    const cert = certify(publicKey, issuer.key, {
+      commonName: order.name,
+      hosts: hostsFor(order),
+      purposes: ["clientAuth"],
+      issuer,
+      serialPrefix: order.family,
+      nowMs: issueTimeMs(store.state, order.name),
+      validMs: order.lifetimeMs,
+    });
+    const certificate = new X509Certificate(cert);
+    if (Date.parse(certificate.validFrom) > Date.now()) {
+      const message = `${order.name} was revoked on a host whose clock was ahead, so a new certificate would be dated ${new Date(issuedMsOf(certificate)).toISOString()}`;
+      throw new EnrollmentError(Status.conflict, message);
+    }
+    store.record(certificate, true);
+    await store.merge();
+    await synchronize();
+    // Either a concurrent revocation has arrived by now, or it will find the new record.
+    this.#check(caller.certificate);
+    this.log(certificate, caller);
+    const endpoints = member.members().flatMap((one) => (one.isLearner ? [] : one.clientUrls));
+    return { cert, ca: pki.clientBundle(store.state.rotation), endpoints };
+  }
+
+  #check(certificate: X509Certificate): void {
+    const { store, member } = this.#parts;
+    const name = commonNameIn(certificate) ?? "";
+    const hasUser = !member.auth.isEnabled || member.auth.users.has(name);
+    const error = hasUser
+      ? store.renewalError(certificate)
+      : `no user is named ${JSON.stringify(name)}`;
+    if (error !== undefined) throw new EnrollmentError(Status.denied, error);
+  }
+}
+
+function provenKey(certificate: X509Certificate, request: Json): KeyObject {
+  const text = textField(request, "publicKey", /^-----BEGIN PUBLIC KEY-----\n/);
+  const proof = Buffer.from(textField(request, "proof"), "base64");
+  if (!verify("sha256", provenBytes(text), certificate.publicKey, proof)) {
+    const message =
+      "the request must be signed with the key of the connection's certificate: connect without a proxy";
+    throw new EnrollmentError(Status.denied, message);
+  }
+  try {
+    const key = createPublicKey(text);
+    if (key.asymmetricKeyDetails?.namedCurve === "prime256v1") return key;
+  } catch {
+    // Reported below.
+  }
+  throw invalid('the field "publicKey" must be a P-256 key');
+}
