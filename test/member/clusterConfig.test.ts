@@ -1,10 +1,12 @@
 // Replicated settings and quotas on members with a virtual clock.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
 import { errNoSpace } from "../../src/base/errors.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import { quotaRequest, settingRequest } from "../../src/protocol/proto/configCodec.ts";
+import { encodeDeleteRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
 import { quotasMax, settingsMax } from "../../src/state/config/clusterConfig.ts";
@@ -66,6 +68,37 @@ test("all members have the same use after a count, a compaction, a restart and a
   cluster.start(lagging);
   expectUse(2, 2 * 8, 2 * chargeOf(3, 5, true));
   assert.equal(cluster.member(lagging).internals.numbers().counters.snapshots.received.size, 1);
+});
+
+test("a large deletion across several quotas is counted in each of them", () => {
+  const cluster = started(1);
+  const leader = cluster.leader();
+  for (const prefix of ["e/", "cc/", "removed", "b/", "ddd/", "\xff"]) quota(cluster, prefix, 1e9);
+  quota(cluster, "removed", 0);
+  for (const [prefix, count] of Object.entries({
+    "a/": 5,
+    "b/": 10_001,
+    "c/": 5,
+    "ddd/": 600,
+    "e/": 2,
+  }))
+    for (let i = 0; i < count; i++) put(leader, `${prefix}${10_000 + i}`, "");
+  cluster.tick(20);
+  const range = { key: Buffer.from("a"), rangeEnd: Buffer.from("e/10001"), prevKv: false };
+  propose(leader, CommandKind.deleteRange, encodeDeleteRangeRequest(new Writer(), range));
+  cluster.tick(20);
+  assert.deepEqual(
+    leader.service.config.replicated
+      .quotas()
+      .map(({ prefix, keys, dataBytes }) => [prefix, keys, dataBytes]),
+    [
+      ["b/", 0, 2 * 10_001 * 7],
+      ["cc/", 0, 0],
+      ["ddd/", 0, 2 * 600 * 9],
+      ["e/", 1, 3 * 7],
+      ["\xff", 0, 0],
+    ],
+  );
 });
 
 test("the storage quota can be changed during its alarm, and removing it clears the alarm", () => {

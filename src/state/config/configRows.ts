@@ -54,14 +54,23 @@ export function encodeNumbers(numbers: readonly number[]): Uint8Array {
   return new Uint8Array(view.buffer);
 }
 
-const useFields = ["rows", "dataBytes", "usedBytes", "staleEpoch", "countedEpoch"] as const;
-
 /** One row for all quotas, since a batch of the store may change most of them. */
 export function encodeUse({ epoch, all }: PrefixQuotas): Uint8Array {
-  const numbers = [epoch];
-  for (const quota of all) for (const field of useFields) numbers.push(quota[field]);
-  return encodeNumbers(numbers);
+  const view = new DataView(new ArrayBuffer(8 + 40 * all.length));
+  view.setFloat64(0, epoch);
+  let at = 8;
+  for (const { rows, dataBytes, usedBytes, staleEpoch, countedEpoch } of all) {
+    view.setFloat64(at, rows);
+    view.setFloat64(at + 8, dataBytes);
+    view.setFloat64(at + 16, usedBytes);
+    view.setFloat64(at + 24, staleEpoch);
+    view.setFloat64(at + 32, countedEpoch);
+    at += 40;
+  }
+  return new Uint8Array(view.buffer);
 }
+
+const useFields = ["rows", "dataBytes", "usedBytes", "staleEpoch", "countedEpoch"] as const;
 
 export function restoreUse(quotas: PrefixQuotas, row: Uint8Array): void {
   const bytes = asBuffer(row);

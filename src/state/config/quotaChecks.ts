@@ -1,5 +1,5 @@
 // Rejects the writes that would exceed the quota of a prefix, before they change anything.
-import { type ByteSpan, compareBytes, fromLatin1, spanOf, utf8Text } from "../../base/bytes.ts";
+import { compareBytes, fromLatin1, spanOf, utf8Text } from "../../base/bytes.ts";
 import { type EtcdError, errPrefixQuota } from "../../base/errors.ts";
 import { size } from "../../protocol/config/values.ts";
 import type { DeleteRangeRequest, PutRequest } from "../../protocol/proto/kv.ts";
@@ -19,15 +19,14 @@ export function plainPutRejection(
 ): EtcdError | undefined {
   const quota = store.quotas.find(key);
   if (quota === undefined) return undefined;
-  const [keyBytes, valueBytes] = [lengthOf(key), lengthOf(value)];
+  const keyBytes = key.to - key.from;
+  const valueBytes = value.to - value.from;
   // Far from the limits, it does not matter whether the key exists.
   const fits = quota.usedBytes + chargeOf(keyBytes, valueBytes, true) <= quota.bytesMax;
   if (fits && quota.keys < quota.keysMax) return undefined;
   const isNew = store.read.version(key.bytes.subarray(key.from, key.to)) === undefined;
   return rejectionOf(quota, { bytes: chargeOf(keyBytes, valueBytes, isNew), keys: Number(isNew) });
 }
-
-const lengthOf = ({ from, to }: ByteSpan): number => to - from;
 
 interface Growth {
   bytes: number;

@@ -3,8 +3,10 @@
 // (docs/internals/storage.md#quotas-of-prefixes). All members therefore have the same numbers.
 import { type ByteSpan, fromLatin1, spanOf } from "../../base/bytes.ts";
 import { withPrefix } from "../../base/intervals.ts";
+import type { SlotList } from "./deletedKeys.ts";
 import type { Index } from "./index.ts";
 import type { KeyBounds } from "./sortedKeys.ts";
+import { SortedPrefixes } from "./sortedPrefixes.ts";
 
 // Members decide by these numbers, so they must never change, whatever the engine's real layout is.
 const rowOverheadBytes = 80;
@@ -12,11 +14,16 @@ const pageBytes = 4_096;
 const pageHeadBytes = 16;
 const pageDataBytes = pageBytes - pageHeadBytes;
 
-/** The share of the store's pages that a row with so many bytes of key and value takes. */
+/** A deletion of more keys of one quota causes a count, instead of reading each key's length. */
+const summedKeysMax = 10_000;
+
+/**
+ * The space that a row with so many bytes of key and value can take in the store. A small row may leave
+ * up to its own size empty in the previous page, and a large one has pages of its own.
+ */
 function storedBytesOf(dataBytes: number): number {
   const bytes = dataBytes + rowOverheadBytes;
-  const rowsPerPage = Math.floor(pageDataBytes / bytes);
-  if (rowsPerPage >= 2) return Math.ceil(pageBytes / rowsPerPage);
+  if (2 * bytes <= pageDataBytes) return Math.ceil((bytes * pageBytes) / (pageDataBytes - bytes));
   return Math.ceil((bytes + pageHeadBytes) / pageBytes) * pageBytes + rowOverheadBytes;
 }
 
@@ -27,7 +34,6 @@ export const chargeOf = (keyBytes: number, valueBytes: number, isNewKey: boolean
 export class PrefixQuota {
   /** In latin1. */
   readonly prefix: string;
-  readonly prefixBytes: Uint8Array;
   readonly range: KeyBounds;
   bytesMax = Number.POSITIVE_INFINITY;
   keysMax = Number.POSITIVE_INFINITY;
@@ -44,8 +50,7 @@ export class PrefixQuota {
   constructor(prefix: string) {
     const { to } = withPrefix(prefix);
     this.prefix = prefix;
-    this.prefixBytes = fromLatin1(prefix);
-    this.range = { from: this.prefixBytes, to: to === undefined ? undefined : fromLatin1(to) };
+    this.range = { from: fromLatin1(prefix), to: to === undefined ? undefined : fromLatin1(to) };
   }
 
   get isCounted(): boolean {
@@ -61,8 +66,10 @@ export class PrefixQuotas {
   /** Whether a number has changed since it was last stored. */
   hasChanged = false;
   readonly #index: Index;
-  /** The last result of `find`: a put is first checked and then counted. */
-  #recent: PrefixQuota | undefined;
+  /** The prefixes of `all`. */
+  readonly #prefixes = new SortedPrefixes();
+  /** The position that `find` last returned: a put is first checked and then counted. */
+  #recent = 0;
 
   constructor(index: Index) {
     this.#index = index;
@@ -74,16 +81,17 @@ export class PrefixQuotas {
 
   /** The quota that applies to a key. */
   find(key: ByteSpan): PrefixQuota | undefined {
-    if (this.#recent !== undefined && compare(key, this.#recent) === 0) return this.#recent;
-    const quota = this.all[this.#positionOf(key)];
-    if (quota === undefined || compare(key, quota) !== 0) return undefined;
-    this.#recent = quota;
-    return quota;
+    const prefixes = this.#prefixes;
+    if (prefixes.compare(key, this.#recent) !== 0) {
+      this.#recent = prefixes.positionOf(key);
+      if (prefixes.compare(key, this.#recent) !== 0) return undefined;
+    }
+    return this.all[this.#recent];
   }
 
   /** The first quota whose prefix begins with this one, or with whose prefix this one begins. */
   overlapping(prefix: string): PrefixQuota | undefined {
-    const quota = this.all[this.#positionOf(spanOf(fromLatin1(prefix)))];
+    const quota = this.all[this.#prefixes.positionOf(spanOf(fromLatin1(prefix)))];
     if (quota === undefined) return undefined;
     return quota.prefix.startsWith(prefix) || prefix.startsWith(quota.prefix) ? quota : undefined;
   }
@@ -94,25 +102,20 @@ export class PrefixQuotas {
     quota.keys = this.countKeys(quota.range);
     quota.countedEpoch = ++this.epoch;
     quota.staleEpoch = ++this.epoch;
-    this.all.splice(this.#positionOf(spanOf(quota.prefixBytes)), 0, quota);
+    this.all.splice(this.#prefixes.add(quota.range.from), 0, quota);
     this.hasChanged = true;
     return quota;
   }
 
   remove(quota: PrefixQuota): void {
-    this.all.splice(this.all.indexOf(quota), 1);
-    this.#recent = undefined;
+    const position = this.all.indexOf(quota);
+    this.all.splice(position, 1);
+    this.#prefixes.remove(position);
     this.hasChanged = true;
   }
 
   countKeys(range: KeyBounds): number {
     return this.#index.countAlive(range);
-  }
-
-  /** Whether any key from `first` to `last` could have a quota. */
-  hasAnyBetween(first: ByteSpan, last: ByteSpan): boolean {
-    const quota = this.all[this.#positionOf(first)];
-    return quota !== undefined && compare(last, quota) >= 0;
   }
 
   onPut(key: ByteSpan, valueBytes: number, isNewKey: boolean): void {
@@ -135,6 +138,36 @@ export class PrefixQuotas {
     this.hasChanged = true;
   }
 
+  /** @param slots in the order of their keys. */
+  onLongDelete(slots: SlotList): void {
+    const prefixes = this.#prefixes;
+    const keyAt = (at: number): ByteSpan => this.#index.key(slots.at(at));
+    /** The first of the slots whose key compares with a prefix as at least `order`. */
+    const search = (position: number, order: number): number => {
+      let low = 0;
+      for (let high = slots.length; low < high; ) {
+        const middle = (low + high) >>> 1;
+        if (prefixes.compare(keyAt(middle), position) < order) low = middle + 1;
+        else high = middle;
+      }
+      return low;
+    };
+    for (let next = 0; next < slots.length; ) {
+      const position = prefixes.positionOf(keyAt(next));
+      const quota = this.all[position];
+      if (quota === undefined) return;
+      const from = search(position, 0);
+      next = search(position, 1);
+      if (next - from <= summedKeysMax)
+        for (let at = from; at < next; at++) this.onDelete(keyAt(at));
+      else {
+        quota.keys -= next - from;
+        quota.staleEpoch = ++this.epoch;
+        this.hasChanged = true;
+      }
+    }
+  }
+
   onCompacted(): void {
     if (this.isEmpty) return;
     this.epoch++;
@@ -143,25 +176,4 @@ export class PrefixQuotas {
       if (!quota.isCounted || quota.rows > quota.keys) quota.staleEpoch = this.epoch;
     this.hasChanged = true;
   }
-
-  /** The position of the first quota that applies to the key or to later ones. */
-  #positionOf(key: ByteSpan): number {
-    let low = 0;
-    for (let high = this.all.length; low < high; ) {
-      const middle = (low + high) >>> 1;
-      if (compare(key, this.all[middle] as PrefixQuota) > 0) low = middle + 1;
-      else high = middle;
-    }
-    return low;
-  }
-}
-
-/** @returns 0 if the key has the prefix; otherwise whether it sorts before or after those that do. */
-function compare({ bytes, from, to }: ByteSpan, { prefixBytes }: PrefixQuota): number {
-  for (let at = 0; at < prefixBytes.length; at++) {
-    if (from + at === to) return -1;
-    const difference = (bytes[from + at] ?? 0) - (prefixBytes[at] ?? 0);
-    if (difference !== 0) return difference;
-  }
-  return 0;
 }

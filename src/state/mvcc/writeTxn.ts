@@ -182,12 +182,7 @@ export class WriteTxn {
     deleted?.addLong(state, slots, { main, sub });
     this.#nextSubRevision += count;
     const [first, last] = [slots.at(0), slots.at(count - 1)];
-    if (state.quotas.hasAnyBetween(index.key(first), index.key(last))) {
-      for (let at = 0; at < count; at++) {
-        state.countWork();
-        state.quotas.onDelete(index.key(slots.at(at)));
-      }
-    }
+    if (!state.quotas.isEmpty) state.quotas.onLongDelete(slots);
     this.#deleted.push({ first: index.text(first), last: index.text(last) });
     state.revision = main;
     const run = new TombstoneRun(slots, main, (slot) => index.key(slot));

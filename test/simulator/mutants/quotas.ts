@@ -29,7 +29,7 @@ export const quotaMutants: readonly Mutant[] = [
     name: "a large deletion is not counted against a quota",
     trap,
     file: "src/state/mvcc/writeTxn.ts",
-    find: `        state.quotas.onDelete(index.key(slots.at(at)));\n`,
+    find: `    if (!state.quotas.isEmpty) state.quotas.onLongDelete(slots);\n`,
     replace: ``,
   },
   {
