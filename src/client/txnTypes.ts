@@ -16,10 +16,11 @@ export type With<Builder, Name extends string, Value> = Name extends keyof Build
 
 type KindOf<Name> = Name extends `~${infer Kind}` ? Kind : never;
 
+/** The fields are those of the operation. `kind` stays general, so that a program may test it. */
 type OpResult<Operation> = Operation extends unknown
   ? [KindOf<keyof Operation>] extends [never]
     ? TxnOpResult
-    : Extract<TxnOpResult, { kind: KindOf<keyof Operation> }>
+    : TxnOpResult & Omit<Extract<TxnOpResult, { kind: KindOf<keyof Operation> }>, "kind">
   : never;
 
 /** A program may have added any operation to an array, so only a fixed list has known results. */

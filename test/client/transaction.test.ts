@@ -83,6 +83,20 @@ withEachServer(({ server, client: root }) => {
     await Promise.all(cases.map(check));
   });
 
+  test("a limited range that ends at an own write keeps the conditions on that key", async () => {
+    const client = await spaceWith("a");
+    let runs = 0;
+    const append = async (tx: Transaction): Promise<void> => {
+      tx.put("a", `${(await tx.get("a"))?.text() ?? ""}+`);
+      await tx.getAll({ from: "a" }, { limit: 1 });
+      if (++runs === 1) await client.delete("a");
+    };
+    await client.transaction(append);
+    assert.deepEqual([await contentsOf(client), runs], ["a=+", 2]);
+    await client.transaction(append);
+    assert.deepEqual([await contentsOf(client), runs], ["a=++", 3]);
+  });
+
   test("reads show one revision, and a function that throws writes nothing", async () => {
     const client = await spaceWith("a", "b");
     let ended: Transaction | undefined;
@@ -118,6 +132,11 @@ withEachServer(({ server, client: root }) => {
     await assert.rejects(
       client.transaction(async (tx) => tx.put("count", `${await count(tx)}`)),
       { message: /too many operations.* 129 comparisons.*--max-txn-ops/, maybeApplied: false },
+    );
+    const guard = { if: compare("count").version("=", 1) };
+    await assert.rejects(
+      client.transaction(async (tx) => tx.put("count", `${await count(tx, 127)}`), guard),
+      /128 comparisons.* minus 1 for the option "if"/,
     );
     assert.equal((await client.get("count"))?.text(), "127");
   });
@@ -205,6 +224,8 @@ withEachServer(({ server, client: root }) => {
     assert.equal(free.succeeded && free.results[0].pairs, undefined);
 
     // Programs for earlier releases still compile.
+    const [first] = results;
+    assert.equal(first.kind === "delete" ? first.deleted : first.kind, "range");
     const ops = [op.get("a")];
     ops.push(op.put("c", ""));
     let txn = client.txn();

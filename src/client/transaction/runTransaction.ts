@@ -124,7 +124,7 @@ class Commit {
     const isNested = this.#required.length > 0;
     const outer = isNested ? this.#txnOf(this.#required, [op.txn(txn)]) : txn;
     const result = await outer.commit({ signal, retryForMs: 0 }).catch((error: unknown) => {
-      throw explain(error, conditions.length + this.#required.length, operations.length);
+      throw explain(error, conditions.length, operations.length, this.#required.length);
     });
     if (isNested && !result.succeeded)
       throw failure(StatusCode.failedPrecondition, "a condition of the transaction is false");
@@ -142,13 +142,19 @@ class Commit {
   }
 }
 
-function explain(error: unknown, conditions: number, operations: number): unknown {
+function explain(
+  error: unknown,
+  conditions: number,
+  operations: number,
+  required: number,
+): unknown {
   if (!(error instanceof EtcdError)) return error;
   // The response arrived, but could not be decoded.
   if (!(error instanceof CallError)) return failure(error.code, error.message, true);
   if (error.message !== errTooManyOps.message) return error;
   const counts = `${conditions} comparisons, one for each key and range that was read, and ${operations} writes`;
-  const limit = "neither may exceed the server's --max-txn-ops (default 128)";
+  const reserved = required > 0 ? ` minus ${required} for the option "if"` : "";
+  const limit = `neither may exceed the server's --max-txn-ops (default 128)${reserved}`;
   return failure(error.code, `${error.message}: the commit has ${counts}; ${limit}`);
 }
 

@@ -71,7 +71,9 @@ export class Transaction {
       .sort((a, b) => (a.key < b.key ? -1 : 1))
       .slice(0, limit);
     const last = pairs[limit - 1];
-    this.#recordRead(last ? { from: interval.from, to: after(last.key) } : interval, stored);
+    const read = last ? { from: interval.from, to: after(last.key) } : interval;
+    // A limit can reduce the interval to a key that this transaction has put, and so has not read.
+    if (!(isSingleKey(read) && own.hides(read.from))) this.#recordRead(read, stored);
     return pairs.map(({ pair }) => pair);
   }
 
