@@ -6,6 +6,7 @@ import { CallError, deadlineExceeded } from "../client/callError.ts";
 import { UserChannel } from "../client/connection/authChannel.ts";
 import type { Channel, Credentials } from "../client/connection/channel.ts";
 import { dialGrpc } from "../client/connection/grpcTransport.ts";
+import { finalUntilMemberResponds } from "../client/connection/proxyErrors.ts";
 import { retryWithin, type WaitOptions, within } from "../client/connection/retry.ts";
 import { SocketChannel } from "../client/connection/socketChannel.ts";
 import type { TlsOptions } from "../client/connection/tlsOptions.ts";
@@ -210,9 +211,10 @@ export class ClusterConnection {
     const valid = this.endpoints.filter((text) => this.#parsed.get(text) !== undefined);
     if (valid.length === 0) throw this.#timeoutError(commandTimeoutMs);
     const timeoutMs = Math.max(dialTimeoutMs, commandTimeoutMs) || timerMsMax;
+    const filter = finalUntilMemberResponds();
     const dial: Dial = (text, listener) => {
       const { origin, socketPath } = this.#parsed.get(text) ?? unreachable("not an endpoint");
-      dialGrpc(origin, listener, { socketPath, tls: this.#tls, timeoutMs });
+      dialGrpc(origin, listener, { socketPath, tls: this.#tls, timeoutMs, filter });
       void this.#reloadTlsIfDue();
     };
     const { commandMs = 0 } = this.#explicit;

@@ -3,7 +3,11 @@
 import assert from "node:assert/strict";
 import { EventEmitter, once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
-import { createSecureServer, type ServerHttp2Stream } from "node:http2";
+import {
+  createServer as createHttp2Server,
+  createSecureServer,
+  type ServerHttp2Stream,
+} from "node:http2";
 import { type AddressInfo, createServer } from "node:net";
 import { after, type TestContext, test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
@@ -47,6 +51,31 @@ test("an unreachable endpoint gives etcdctl's error or the reason", async () => 
   } finally {
     closing.close();
   }
+});
+
+test("a proxy's rejection ends a command, unless a member has responded before", async (t) => {
+  let statuses: number[] = [];
+  const proxy = createHttp2Server().on("stream", (stream) => {
+    const status = statuses.shift() ?? 403;
+    stream.on("error", () => {});
+    if (status !== 200) return stream.respond({ ":status": status }, { endStream: true });
+    // The member is unavailable until the last response.
+    const trailers = { "grpc-status": statuses.length > 0 ? 14 : 0, "grpc-message": "busy" };
+    stream.respond({ "content-type": "application/grpc" }, { waitForTrailers: true });
+    stream.on("wantTrailers", () => stream.sendTrailers(trailers));
+    stream.end(framed(new Uint8Array()));
+  });
+  t.after(() => void proxy.close());
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const flags = [`--endpoints=127.0.0.1:${(proxy.address() as AddressInfo).port}`];
+  for (const command of ["get k", "watch k", "lock k", "elect -l k", "lease keep-alive 1"]) {
+    const { code, stderr } = await ownCtl({ args: [...command.split(" "), ...flags] });
+    assert.match(stderr, /received HTTP status 403/, command);
+    assert.notEqual(code, 0, command);
+  }
+  statuses = [503, 200, 404, 403, 200];
+  const { stderr } = await ownCtl({ args: ["get", "k", "--command-timeout=1m", ...flags] });
+  assert.deepEqual([stderr, statuses], ["", []]);
 });
 
 /** A server that completes the HTTP/2 handshake, if `greets`, and never responds to a request. */

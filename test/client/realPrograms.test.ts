@@ -187,6 +187,7 @@ test("a response from a proxy is a temporary error that names the HTTP status", 
   const responses: [OutgoingHttpHeaders, string, maybeApplied: boolean][] = [
     [{ ":status": 404 }, "404", false],
     [{ ":status": 403 }, "403", false],
+    [{ ":status": 408 }, "408", true],
     [{ ":status": 500 }, "500", true],
     [{ "content-type": "text/html" }, "200 with text/html", true],
     [{ "grpc-status": 12 }, "200 with gRPC status 12", true],
@@ -200,6 +201,9 @@ test("a response from a proxy is a temporary error that names the HTTP status", 
       [`HTTP status ${status}`, "unavailable", maybeApplied],
     );
   }
+  // A missing route for one of Quorlet's own services is not waited for.
+  headers = { ":status": 404 };
+  assert.equal(await proxied.historyId({ retryForMs: 3_600_000 }), undefined);
   const http1 = createHttp1Server((_, response) => response.writeHead(404).end());
   await assert.rejects((await connectTo(t, http1)).get("k"), /HTTP status 404 from a server/);
 });

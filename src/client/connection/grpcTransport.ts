@@ -14,7 +14,7 @@ import type { FieldPair } from "../../protocol/http2/responseBlocks.ts";
 import { connectTimeoutMessage, type DialOptions, dial } from "../../protocol/net/dial.ts";
 import { quietTimer, realTime } from "../platform.ts";
 import { framed, MessageCollector } from "./grpcMessages.ts";
-import { proxyFailure } from "./proxyErrors.ts";
+import { finalIfUnrouted, type OutcomeFilter, proxyFailure } from "./proxyErrors.ts";
 import {
   handshakeMsDefault,
   type Transport,
@@ -34,6 +34,10 @@ interface OpenCall {
   creditBytes: number;
 }
 
+interface GrpcOptions extends DialOptions {
+  readonly filter?: OutcomeFilter;
+}
+
 /**
  * @param url http or https, with host and port.
  * @param timeoutMs limits the time until the server has sent its HTTP/2 settings.
@@ -43,7 +47,12 @@ interface OpenCall {
 export function dialGrpc(
   url: string,
   listener: TransportListener,
-  { socketPath, tls, timeoutMs = handshakeMsDefault }: DialOptions = {},
+  {
+    socketPath,
+    tls,
+    timeoutMs = handshakeMsDefault,
+    filter = (outcome) => outcome,
+  }: GrpcOptions = {},
   upgradeStatus?: number,
 ): void {
   const timer = quietTimer(() => listener.onClose(connectTimeoutMessage), timeoutMs);
@@ -59,7 +68,13 @@ export function dialGrpc(
     listener.onClose(`HTTP status ${upgradeStatus ?? status} from a server without HTTP/2`);
   dial(origin, { socketPath, tls: { ALPNProtocols: ["h2"], ...tls }, signal }).then(
     (socket) =>
-      new GrpcTransport(socket, origin, listener, { onOpen: timer.stop, onEarlyClose, onHttp1 }),
+      new GrpcTransport(
+        socket,
+        origin,
+        listener,
+        { onOpen: timer.stop, onEarlyClose, onHttp1 },
+        filter,
+      ),
     (error) => listener.onClose(reasonOf(error)),
   );
 }
@@ -75,6 +90,7 @@ class GrpcTransport implements Transport {
   readonly #socket: Socket;
   readonly #url: URL;
   readonly #listener: TransportListener;
+  readonly #filter: OutcomeFilter;
   readonly #client: Http2Client;
   readonly #paths: string[] = [];
   readonly #headers = new Map<string, string>();
@@ -82,10 +98,17 @@ class GrpcTransport implements Transport {
   /** Defined once the transport is open. */
   #pingTimer: { stop(): void } | undefined;
 
-  constructor(socket: Socket, url: URL, listener: TransportListener, events: HandshakeEvents) {
+  constructor(
+    socket: Socket,
+    url: URL,
+    listener: TransportListener,
+    events: HandshakeEvents,
+    filter: OutcomeFilter,
+  ) {
     this.#socket = socket;
     this.#url = url;
     this.#listener = listener;
+    this.#filter = filter;
     socket.on("data", () => listener.onActivity());
     socket.once("data", (chunk: Buffer) => {
       const status = http1StatusOf(chunk);
@@ -196,11 +219,12 @@ class GrpcTransport implements Transport {
       realTime.nextTick(() => this.#fail(id, draining));
       return;
     }
+    const path = this.#paths[method] ?? "/";
     const fields: FieldPair[] = [
       [":method", "POST"],
       [":scheme", this.#url.protocol.slice(0, -1)],
       [":authority", this.#url.host],
-      [":path", this.#paths[method] ?? "/"],
+      [":path", path],
       ["content-type", "application/grpc"],
       ["te", "trailers"],
       ...this.#headers,
@@ -212,7 +236,8 @@ class GrpcTransport implements Transport {
     let outcome: Failure | undefined;
     const request = this.#client.request(fields, {
       onHeaders: (received) => {
-        outcome = outcomeOf(received) ?? outcome;
+        const status = this.#filter(outcomeOf(received));
+        if (status !== undefined) outcome = finalIfUnrouted(path, status);
       },
       onData: (chunk) => {
         const messages = collector.add(chunk);

@@ -25,6 +25,35 @@ export const proxyFailure = (
 
 export const isFromProxy = ({ message }: Failure): boolean => message.startsWith(messagePrefix);
 
-/** A proxy responds with a redirection or a client error before it forwards the request. */
+/**
+ * A proxy responds with a redirection or a client error before it forwards the request, except for
+ * a timeout (408) and a cancellation (499).
+ */
 export const mayHaveForwarded = (error: Failure): boolean =>
-  isFromProxy(error) && !/^[34]/.test(error.message.slice(messagePrefix.length));
+  isFromProxy(error) && !/^(?!408|499)[34]/.test(error.message.slice(messagePrefix.length));
+
+/** The same error, which is then handled like a member's. */
+const asFinal = ({ code, message }: Failure): Failure => ({ code, message: `received ${message}` });
+
+/**
+ * A proxy may have routes only for etcd's own services. Callers of the others can do without them,
+ * as with etcd, and must not wait for a route.
+ */
+export function finalIfUnrouted(path: string, outcome: Failure): Failure {
+  const isUnrouted = isFromProxy(outcome) && outcome.code === StatusCode.unimplemented;
+  return isUnrouted && path.startsWith("/quorlet.") ? asFinal(outcome) : outcome;
+}
+
+/** Receives the status in each header block of a response, or undefined if the call continues. */
+export type OutcomeFilter = (outcome: Failure | undefined) => Failure | undefined;
+
+/** Until a member has responded, a rejection most likely means that the address is wrong. */
+export function finalUntilMemberResponds(): OutcomeFilter {
+  let hasMemberResponded = false;
+  return (outcome) => {
+    if (outcome === undefined || !isFromProxy(outcome)) hasMemberResponded = true;
+    else if (!hasMemberResponded && outcome.code !== StatusCode.unavailable)
+      return asFinal(outcome);
+    return outcome;
+  };
+}
