@@ -113,7 +113,8 @@ export class ViewContents<T> {
   }
 }
 
-const idOf = (name: string): string => toLatin1(utf8Bytes(name));
+/** Sorting needs the ID of every key, and ASCII text is its own. */
+const idOf = (name: string): string => (/[^ -~]/.test(name) ? toLatin1(utf8Bytes(name)) : name);
 
 /** @returns undefined for a binary key, whose text could equal that of another key. */
 function nameOf(id: string): string | undefined {
