@@ -30,7 +30,7 @@ export function openingEntry(context: Context, state: Applier, term: Term): Uint
   if (restored?.revision === from) {
     const to = restored.isProvisional ? raisedRevision(context, from) : from;
     const kind = to > from ? CommandKind.raiseRevision : CommandKind.verifyRestore;
-    batch.add(kind, encodeRestoreCompletion({ from, to }));
+    batch.add(kind, encodeRestoreCompletion({ from, to, configDigest: restored.configDigest }));
   }
   return batch.finish(initialHistoryId(term, context.ports.random));
 }

@@ -26,6 +26,7 @@ function restored(
   fileRevisions: readonly number[],
   timeMs: number,
   warnings: string[] = [],
+  configDigests: (number | undefined)[] = [],
 ): LocalCluster {
   const revisions = fileRevisions.map(provisionalRevision);
   return new LocalCluster(3, 1, {
@@ -34,7 +35,8 @@ function restored(
     engineOf: (options) => {
       const revision = (revisions.length > 1 ? revisions.shift() : revisions[0]) ?? 0;
       const value = encodeSavedState({ ...freshState, revision, compacted: revision });
-      const rows = [{ key: savedStateKey, value }, restoredRow({ revision, isProvisional: true })];
+      const state = { revision, isProvisional: true, configDigest: configDigests.shift() };
+      const rows = [{ key: savedStateKey, value }, restoredRow(state)];
       const source = new MemoryEngine({ defer: (run) => run() });
       source.submit(
         { puts: rows.map((row) => ({ table: Table.meta, ...row })), deletes: [] },
@@ -117,4 +119,12 @@ test("with a wrong clock, a restore warns and continues above its file, with roo
 
 test("a member that was restored from another file than the leader stops", () => {
   assert.throws(() => restored([5, 6, 7], nowMs).tick(30), RestoreMismatchError);
+});
+
+test("a member that was restored with other settings or quotas than the leader stops", () => {
+  const start = (...digests: (number | undefined)[]) => restored([5], nowMs, [], digests).tick(30);
+  assert.doesNotThrow(() => start(7, 7, 7));
+  assert.throws(() => start(7, 7, 8), /other settings or quotas/);
+  assert.throws(() => start(7, 7, undefined), /other settings or quotas/);
+  assert.throws(() => start(undefined, undefined, 7), /other settings or quotas/);
 });

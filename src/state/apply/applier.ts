@@ -78,11 +78,11 @@ import { range } from "./range.ts";
 import { defaultReadBounds, type ReadBounds } from "./readBounds.ts";
 import type { IncrementalRead } from "./readTask.ts";
 import {
+  checkRestore,
   decodeRestoreCompletion,
   loadRestoredState,
   type RestoreCompletion,
   type RestoredState,
-  RestoreMismatchError,
 } from "./restoredState.ts";
 import { RevisionTimes } from "./revisionTimes.ts";
 import type { ApplyTimes } from "./slowCommand.ts";
@@ -553,8 +553,7 @@ export class Applier {
   #completeRestore(completion: RestoreCompletion | undefined): Outcome | undefined {
     if (completion === undefined) return rejected(errMalformed("not the completion of a restore"));
     const { from, to } = completion;
-    if (this.restored !== undefined && this.restored.revision !== from)
-      throw new RestoreMismatchError(this.restored.revision, from);
+    if (this.restored !== undefined) checkRestore(this.restored, completion);
     if (this.revision !== from || to <= from) return undefined;
     this.store.raiseRevision(to);
     this.revisionTimes.onCompacted();

@@ -64,6 +64,7 @@ export class EtcdRows {
   #leaseAndAlarmDigest = 0;
   #hasCorruptAlarm = false;
   #featureLevel = 0;
+  #configDigest: number | undefined;
 
   constructor(database: EtcdDatabase, cluster: NewCluster) {
     this.#database = database;
@@ -172,6 +173,8 @@ export class EtcdRows {
     if (row.kind !== "version") {
       const feature = row.kind === "setting" ? requireSetting(row.name).feature : "settings";
       this.#featureLevel = Math.max(this.#featureLevel, features[feature].level);
+      const bytes = Buffer.concat([key, value]);
+      this.#configDigest = crc32c(bytes, 0, bytes.length, this.#configDigest) >>> 0;
     }
     return { table: Table.meta, key: copyBytes(key), value: copyBytes(value) };
   }
@@ -219,7 +222,8 @@ export class EtcdRows {
         `the restored revision must be at most ${restoredRevisionMax}, but would be ${this.#revision}`,
       );
     }
-    yield { table: Table.meta, ...restoredRow({ revision: this.#revision, isProvisional }) };
+    const restored = { revision: this.#revision, isProvisional, configDigest: this.#configDigest };
+    yield { table: Table.meta, ...restoredRow(restored) };
     yield {
       table: Table.meta,
       key: savedStateKey,

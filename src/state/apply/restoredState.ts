@@ -3,12 +3,17 @@
 //
 //   Table.meta  "restored"  →  | revision f64 | whether to raise it u8 |
 //   command                    | restored revision f64 | new revision f64 |        all big endian
-import { asBuffer } from "../../base/bytes.ts";
+//
+// If settings or quotas were restored, both end with their digest, a u32. Members with different quotas
+// would reject different writes, and a release before 0.7.0 restores the same file without them.
+import { asBuffer, copyBytes } from "../../base/bytes.ts";
 import { earliestPlausibleMs } from "../../base/plausibleTime.ts";
 import { type Engine, type EngineRow, Table } from "../../storage/engine.ts";
 
 const rowKey = Buffer.from("restored");
+const rowBytes = 9;
 const commandBytes = 16;
+const digestBytes = 4;
 
 /** More than any cluster writes between a snapshot and its loss. */
 export const fixedBump = 1_000_000_000;
@@ -19,21 +24,33 @@ export interface RestoredState {
   readonly revision: number;
   /** Whether the first leader raises the revision. */
   readonly isProvisional: boolean;
+  /** Of the restored settings and quotas; undefined without any. */
+  readonly configDigest?: number | undefined;
 }
 
 export interface RestoreCompletion {
   readonly from: number;
   /** Equal to `from` if the revision stays. */
   readonly to: number;
+  readonly configDigest?: number | undefined;
 }
 
-/** This member was restored from another file, or with another bump, than the first leader. */
+/** This member was restored from another file, or with another bump or release, than the first leader. */
 export class RestoreMismatchError extends Error {
   override readonly name = "RestoreMismatchError";
+}
 
-  constructor(own: number, leaders: number) {
-    super(
-      `this member was restored to revision ${own}, but the leader to revision ${leaders}; stop all members, and restore them from the same file with the same --bump-revision`,
+/** @throws {RestoreMismatchError} */
+export function checkRestore(own: RestoredState, leaders: RestoreCompletion): void {
+  const remedy = "stop all members, and restore them from the same file with the same";
+  if (own.revision !== leaders.from) {
+    throw new RestoreMismatchError(
+      `this member was restored to revision ${own.revision}, but the leader to revision ${leaders.from}; ${remedy} --bump-revision`,
+    );
+  }
+  if (own.configDigest !== leaders.configDigest) {
+    throw new RestoreMismatchError(
+      `this member was restored with other settings or quotas than the leader; ${remedy} release of Quorlet`,
     );
   }
 }
@@ -63,29 +80,42 @@ export const fallbackRevision = (provisional: number, timeMs = earliestPlausible
     provisional + fixedBump + Math.floor(timeMs - earliestPlausibleMs),
   );
 
-export function restoredRow({ revision, isProvisional }: RestoredState): EngineRow {
-  const value = Buffer.alloc(9);
+function withDigest(bytes: Uint8Array, digest: number | undefined): Uint8Array {
+  if (digest === undefined) return bytes;
+  const longer = Buffer.concat([bytes], bytes.length + digestBytes);
+  longer.writeUInt32BE(digest, bytes.length);
+  return copyBytes(longer);
+}
+
+const digestAt = (bytes: Uint8Array, at: number): Pick<RestoredState, "configDigest"> =>
+  bytes.length > at ? { configDigest: asBuffer(bytes).readUInt32BE(at) } : {};
+
+export function restoredRow({ revision, isProvisional, configDigest }: RestoredState): EngineRow {
+  const value = Buffer.alloc(rowBytes);
   value.writeDoubleBE(revision);
   value[8] = Number(isProvisional);
-  return { key: rowKey, value };
+  return { key: rowKey, value: withDigest(value, configDigest) };
 }
 
 /** @returns undefined if the cluster was not restored, or by a release before 0.5.0. */
 export function loadRestoredState(engine: Engine): RestoredState | undefined {
   const row = engine.get(Table.meta, rowKey);
-  return row && { revision: asBuffer(row).readDoubleBE(0), isProvisional: row[8] === 1 };
+  if (row === undefined) return undefined;
+  const revision = asBuffer(row).readDoubleBE(0);
+  return { revision, isProvisional: row[8] === 1, ...digestAt(row, rowBytes) };
 }
 
-export function encodeRestoreCompletion({ from, to }: RestoreCompletion): Uint8Array {
+export function encodeRestoreCompletion({ from, to, configDigest }: RestoreCompletion): Uint8Array {
   const body = Buffer.alloc(commandBytes);
   body.writeDoubleBE(from);
   body.writeDoubleBE(to, 8);
-  return body;
+  return withDigest(body, configDigest);
 }
 
 /** @returns undefined for invalid bytes. */
 export function decodeRestoreCompletion(body: Uint8Array): RestoreCompletion | undefined {
-  if (body.length !== commandBytes) return undefined;
+  if (body.length !== commandBytes && body.length !== commandBytes + digestBytes) return undefined;
   const [from, to] = [asBuffer(body).readDoubleBE(0), asBuffer(body).readDoubleBE(8)];
-  return Number.isSafeInteger(from) && Number.isSafeInteger(to) ? { from, to } : undefined;
+  if (!Number.isSafeInteger(from) || !Number.isSafeInteger(to)) return undefined;
+  return { from, to, ...digestAt(body, commandBytes) };
 }
