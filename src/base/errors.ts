@@ -319,10 +319,13 @@ export const errDowngradeUnderWay = statusError(
 // Maintenance. The texts are ours: etcd's process exits for an unknown alarm, and etcd has no limit
 // of alarms.
 export const errUnknownAlarm = statusError(invalidArgument, "etcdserver: unknown alarm or action");
+const prefixQuotaExceeded = "quorlet: quota exceeded for prefix";
+export const isPrefixQuota = ({ message }: EtcdError): boolean =>
+  message.startsWith(prefixQuotaExceeded);
 export const errPrefixQuota = (prefix: string, limit: string, remedy: string): EtcdError =>
   statusError(
     resourceExhausted,
-    `quorlet: quota exceeded for prefix ${prefix}: its limit is ${limit}; ${remedy}, or raise the limit with "quorlet quota set"`,
+    `${prefixQuotaExceeded} ${prefix}: its limit is ${limit}; ${remedy}, or raise the limit with "quorlet quota set"`,
   );
 export const errTooManyAlarms = statusError(resourceExhausted, "etcdserver: too many alarms");
 /**

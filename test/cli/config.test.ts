@@ -96,6 +96,12 @@ test("a full prefix rejects writes without an effect, until its history is compa
     overQuota,
   );
   await assert.rejects(client.lock("/a/lock"), overQuota);
+  for (const method of ["lock/lock", "election/campaign"]) {
+    const body = JSON.stringify({ name: btoa("/a/service"), lease: `${lease.id}` });
+    const url = `http://${cluster.endpoints[0]}/v3/${method}`;
+    const response = await fetch(url, { method: "POST", body });
+    assert.match(await response.text(), /quota exceeded for prefix.*"code":8/);
+  }
   assert.equal((await client.getAll("x")).header.revision, revision);
   assert.deepEqual(await client.maintenance.alarms(), []);
   assert.match(await succeeds("du /a/"), /QUOTA\n +9\d% .* of 10kB +3 +\/a\//);

@@ -3,7 +3,13 @@
 import { unreachable } from "../../base/assert.ts";
 import type { LeaseId } from "../../base/brand.ts";
 import { emptyBytes } from "../../base/bytes.ts";
-import { type EtcdError, errStopped, errUnknownFrom, StatusCode } from "../../base/errors.ts";
+import {
+  type EtcdError,
+  errStopped,
+  errUnknownFrom,
+  isPrefixQuota,
+  StatusCode,
+} from "../../base/errors.ts";
 import { defaultRequestLimits, type RequestLimits } from "../../base/requestLimits.ts";
 import type { ClientCall } from "../../member/requester.ts";
 import type { MemberService, ProposalCompletion } from "../../member/service.ts";
@@ -159,11 +165,12 @@ function isOutcome<Kind extends Outcome["kind"]>(
 
 /**
  * Converts a member's error to the one that the services return. `errStopped` stays unchanged, so
- * that clients try another member.
+ * that clients try another member. So does the error of a prefix's quota, which etcd does not have.
  * @param mayRunAgain whether to keep the cause, by which denials.ts recognizes a denial.
  */
 export function toClientError(error: EtcdError, { mayRunAgain = true } = {}): EtcdError {
-  if (error === errStopped || error.code === StatusCode.unknown) return error;
+  if (error === errStopped || error.code === StatusCode.unknown || isPrefixQuota(error))
+    return error;
   return errUnknownFrom(error, mayRunAgain ? { cause: error } : {});
 }
 
