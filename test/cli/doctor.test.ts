@@ -186,6 +186,14 @@ test("a setting that differs is reported with the value of each member that has 
   );
 });
 
+test("the remedy for a flag that differs names the setting that replaces it", () => {
+  const members = membersWith({}).map((member, at) => {
+    const settings = { "quota-backend-bytes": `${at}` };
+    return { ...member, status: { ...(member.status as Status), settings } };
+  });
+  assert.match(diagnose(members).problems[0]?.remedy ?? "", /remove the flag.* storage-quota/);
+});
+
 test("the history ID is shown", () => {
   const text = reportLines(diagnose(membersWith({ historyId: "a1" }))).join("\n");
   assert.match(text, /History ID: a1\n.*No problems/s);

@@ -30,6 +30,7 @@ test("an unknown name or a bad value is rejected with a suggestion", () => {
     ["user.Ann.watcher", "1", /Did you mean user\.Ann\.watchers\?/],
     ["constructor", "1", /Use one of retention, /],
     ["retention", "72", /received "72"\. Did you mean 72h or "72 revisions"\?/],
+    ["retention", "3 days", /received "3 days"$/],
     ["retention", "0", /Did you mean off\?/],
     ["retention", "-1h", /must be a duration/],
     ["storage-quota", "2", /Did you mean 2MB or 2GiB\?/],

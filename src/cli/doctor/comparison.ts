@@ -1,4 +1,5 @@
 // Finds the problems that only a comparison of members shows: different settings or data, and copies.
+import { settingTable } from "../../protocol/config/settings.ts";
 import type { MemberState, Status } from "./survey.ts";
 
 export type Problem = { readonly problem: string; readonly remedy: string };
@@ -9,9 +10,14 @@ export function* settingProblems(members: readonly MemberState[]): Generator<Pro
   for (const flag of flags) {
     const values = differences(members, ({ settings }) => settings?.[flag]);
     if (values === undefined) continue;
+    const [setting] =
+      Object.entries(settingTable).find(([, one]) => "flag" in one && one.flag === flag) ?? [];
+    const alternative = setting
+      ? ` Or remove the flag: a member without it uses the cluster's setting ${setting}.`
+      : "";
     yield {
       problem: `--${flag} differs between the members: ${values}.`,
-      remedy: "Set the same value on all members, and restart them one at a time.",
+      remedy: `Set the same value on all members, and restart them one at a time.${alternative}`,
     };
   }
 }

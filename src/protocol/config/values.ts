@@ -82,7 +82,8 @@ export function parseValue<T>(subject: string, type: ValueType<T>, given: string
   if (text.toLowerCase() === off) return undefined;
   const value = type.parse(text);
   if (value !== undefined) return value;
-  const [number] = /^[1-9]\d{0,8}(?![\d.,])/.exec(text) ?? [];
+  // Replacing an unknown unit could suggest a much smaller value, such as an hour for "1w".
+  const [number] = /^[1-9]\d{0,8}$/.exec(text) ?? [];
   const meant = text === "0" ? off : number && type.suggest?.(number);
   throw new RangeError(
     `${subject} must be ${type.expected}, or ${off}; received ${JSON.stringify(given.slice(0, 100))}${meant ? `. Did you mean ${meant}?` : ""}`,
