@@ -24,6 +24,10 @@ export class Loans {
     this.#bytesMax = bytesMax;
   }
 
+  get isLimited(): boolean {
+    return Number.isFinite(this.#bytesMax);
+  }
+
   /** @returns false if the borrower must wait for its turn. A single loan may exceed the limit. */
   mayLend(borrower: Borrower, bytes: number): boolean {
     const [first = borrower] = this.#waiting;

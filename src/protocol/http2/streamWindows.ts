@@ -139,10 +139,14 @@ export class StreamWindows implements Borrower {
       // A single loan is always granted, whatever the limit.
       const fits = this.#lentBytes === 0 || this.#lentBytes + bytes <= this.#host.lentBytesMax();
       if (bytes > 0 && !fits) break;
-      if (bytes > 0 && !loans.mayLend(this, bytes)) return;
+      // What has arrived also counts, or the complete messages would exceed the shared limit.
+      const receivedBytes = loans.isLimited ? stream.bufferedBytes : 0;
+      if (bytes > 0 && !loans.mayLend(this, receivedBytes + bytes)) return;
       this.#waiting.shift();
       stream.waitsForWindow = false;
-      if (bytes > 0) this.#lend(stream, bytes);
+      if (bytes <= 0) continue;
+      this.withhold(stream, receivedBytes);
+      this.#lend(stream, bytes);
     }
     loans.withdraw(this);
   }
