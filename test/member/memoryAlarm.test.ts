@@ -4,8 +4,11 @@ import { test } from "node:test";
 import { MemberId } from "../../src/base/brand.ts";
 import { errNoSpace } from "../../src/base/errors.ts";
 import { silentLog } from "../../src/base/ports.ts";
+import { encodeDeleteRangeRequest } from "../../src/protocol/proto/encodeRequests.ts";
+import { Writer } from "../../src/protocol/proto/writer.ts";
+import { CommandKind } from "../../src/state/apply/command.ts";
 import { LocalCluster } from "../support/localCluster.ts";
-import { compact, kindOf, put, remove } from "./support.ts";
+import { compact, kindOf, propose, put } from "./support.ts";
 
 const [m1, m2] = [MemberId(1n), MemberId(2n)];
 const small = { thresholds: { memoryLimits: { indexBytes: 2_000 } } };
@@ -41,7 +44,9 @@ test("a warning precedes the alarm, which ends when keys are deleted and compact
   restart(cluster, m1, small);
   restart(cluster, m2, small);
   assert.equal(cluster.leader().service.alarms().length, 2);
-  for (const name of ["a", "b"]) remove(cluster.leader(), longKey(name));
+  // The compaction keeps these tombstones, and no later revision can be written.
+  const all = { key: Buffer.from("a"), rangeEnd: Buffer.from("z"), prevKv: false };
+  propose(cluster.leader(), CommandKind.deleteRange, encodeDeleteRangeRequest(new Writer(), all));
   cluster.tick(5);
   compact(cluster.leader(), cluster.leader().service.status().revision);
   cluster.tick(60);

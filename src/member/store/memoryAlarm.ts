@@ -4,9 +4,11 @@
 // A voter whose index is full reports that to the others, and raises the alarm only if the voters with
 // space left are no majority. So a learner, or a minority with less memory, never stops the writes of
 // the cluster. It logs warnings instead, and `doctor` reports it.
+
 import type { MemberId } from "../../base/brand.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
+import type { Store } from "../../state/mvcc/store.ts";
 
 /** The memory of a lease with its deadline on the leader, and of a key's attachment to one. */
 const leaseBytes = 256;
@@ -27,7 +29,7 @@ export interface MemoryAlarmParts {
   readonly log: Log;
   readonly bytesMax: () => number;
   readonly state: () => {
-    readonly store: { readonly indexBytes: number };
+    readonly store: Store;
     readonly lessor: { readonly count: number; readonly attachedCount: number };
   };
   readonly voters: () => readonly MemberId[];
@@ -50,6 +52,7 @@ export class MemoryAlarm {
   #warnedMs = Number.NEGATIVE_INFINITY;
   #isRaising = false;
   #wasNearlyFull = false;
+  #discount = { revision: Number.NaN, bytes: 0 };
 
   constructor(parts: MemoryAlarmParts) {
     this.#parts = parts;
@@ -58,7 +61,8 @@ export class MemoryAlarm {
 
   get usedBytes(): number {
     const { store, lessor } = this.#parts.state();
-    return store.indexBytes + leaseBytes * lessor.count + attachmentBytes * lessor.attachedCount;
+    const leasesBytes = leaseBytes * lessor.count + attachmentBytes * lessor.attachedCount;
+    return store.indexBytes - this.#discountFor(store) + leasesBytes;
   }
 
   /** Whether memory is a cause of an active alarm. */
@@ -94,6 +98,19 @@ export class MemoryAlarm {
       });
     }
     if (this.isFull) this.#onFull(nowMs);
+  }
+
+  /**
+   * The keys that were deleted in the compacted revision stay until a later one is compacted, and the
+   * alarm prevents later revisions. They count half, so that a deletion and a compaction can end it.
+   */
+  #discountFor(store: Store): number {
+    const { revision, compactedRevision, keyCount } = store;
+    if (this.#discount.revision === compactedRevision) return this.#discount.bytes;
+    if (revision !== compactedRevision || !store.compactionSettled) return 0;
+    const deletedShare = 1 - store.liveKeyCount / Math.max(1, keyCount);
+    this.#discount = { revision, bytes: Math.floor((deletedShare * store.indexBytes) / 2) };
+    return this.#discount.bytes;
   }
 
   #onFull(nowMs: number): void {
