@@ -18,6 +18,7 @@ import type { MembershipManager } from "./membership/membershipManager.ts";
 import type { ProposalCompletion } from "./service.ts";
 import type { AutoCompaction } from "./settings.ts";
 import { AutoCompactor } from "./store/autoCompactor.ts";
+import { AutoDefragment } from "./store/autoDefragment.ts";
 import { DataChecks } from "./store/dataChecks.ts";
 import { EarlyCompactor } from "./store/earlyCompactor.ts";
 import { MemoryAlarm } from "./store/memoryAlarm.ts";
@@ -42,6 +43,7 @@ export class AutoMaintenance {
   #followed = { version: 0, kept: "", keptMin: "" };
   readonly quotaCounter: QuotaCounter;
   readonly quota: Quota;
+  readonly #autoDefragment: AutoDefragment;
   readonly memory: MemoryAlarm;
   readonly checks: DataChecks;
   readonly clocks: ClockMonitor;
@@ -50,6 +52,7 @@ export class AutoMaintenance {
     this.#context = context;
     this.#parts = parts;
     this.quota = this.#newQuota();
+    this.#autoDefragment = new AutoDefragment(context, parts.store.defragment, this.quota);
     this.memory = this.#newMemoryAlarm();
     parts.store.onWritten(() => this.memory.check());
     this.checks = this.#newDataChecks();
@@ -61,6 +64,7 @@ export class AutoMaintenance {
     context.state.onReplaced(() => this.onControlCommands());
     parts.store.onWritten(() => {
       this.quota.onWritten();
+      this.#autoDefragment.check();
       this.#earlyCompactor?.check();
     });
   }
@@ -78,6 +82,7 @@ export class AutoMaintenance {
   tick(): boolean {
     this.compactor?.tick();
     this.memory.check();
+    this.#autoDefragment.check();
     this.quota.tick();
     this.clocks.tick();
     this.#earlyCompactor?.check();

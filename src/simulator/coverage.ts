@@ -78,6 +78,7 @@ export const coverageMarks: readonly string[] = [
 export const rareMarks: readonly string[] = [
   ...["read", "catchUp", "deletion"].map((name) => `${name}+noSpace`),
   ...["download", "defragment", "compaction", "noSpace"].map((name) => `${name}+snapshot`),
+  "defragment.automatic",
   "usage.overtakenByCompaction",
 ];
 

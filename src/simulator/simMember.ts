@@ -215,6 +215,8 @@ export class SimMember implements EventOwner {
       ...silentLog,
       info: (message, fields) => {
         if (message.endsWith("is an arbiter")) this.#world.sites.count("arbiter.handedOver");
+        if (message.startsWith("defragmenting auto"))
+          this.#world.sites.count("defragment.automatic");
         if (!message.startsWith("starting auto")) return;
         this.#world.sites.count("compaction.automatic");
         checkers.watches.onCompact(Number(fields?.revision));

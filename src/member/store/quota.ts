@@ -56,6 +56,8 @@ export interface QuotaNumbers {
 }
 
 export class Quota {
+  /** At most so many used bytes will soon be free. They reject no write; see autoDefragment.ts. */
+  reclaimableBytes = 0;
   readonly #settings: QuotaSettings;
   readonly #parts: QuotaParts;
   readonly #warnings: RateLimitedLog;
@@ -86,7 +88,7 @@ export class Quota {
 
   /** Whether the store has space for a request of `bytes`. */
   hasSpace(bytes: number): boolean {
-    return this.#usedBytes + bytes < this.#settings.bytes;
+    return this.#usedBytes - this.reclaimableBytes + bytes < this.#settings.bytes;
   }
 
   /**

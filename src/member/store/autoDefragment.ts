@@ -1,0 +1,86 @@
+// Keeps the pages that compactions leave partly empty from raising NOSPACE. No prefix's quota counts
+// them, so a prefix could otherwise fill the store far below its limit. A member whose cluster has such
+// quotas therefore defragments near the store's quota, and may exceed that quota until it has finished.
+import type { MemberContext } from "../context.ts";
+import type { Defragment } from "./defragment.ts";
+import type { Quota } from "./quota.ts";
+
+/** A defragmentation begins at this share of the store's quota ... */
+const startShare = 0.9;
+/** ... if the size has changed by this share since the last one, or the quota is reached. */
+const changeShare = 0.05;
+/** A larger row has pages of its own, which become free. */
+const emptyBytesPerRowMax = 2_048;
+const retryMs = 600_000;
+
+export class AutoDefragment {
+  readonly #context: MemberContext;
+  readonly #defragment: Pick<Defragment, "add">;
+  readonly #quota: Quota;
+  /** `compactedRows` when the store last had no gaps; -Infinity if that was before this start. */
+  #denseRows: number;
+  #denseBytes = 0;
+  #limits = { version: -1, bytes: 0 };
+  #isRunning = false;
+  #notBeforeMs = Number.NEGATIVE_INFINITY;
+
+  constructor(context: MemberContext, defragment: Pick<Defragment, "add">, quota: Quota) {
+    const { state } = context;
+    this.#context = context;
+    this.#defragment = defragment;
+    this.#quota = quota;
+    this.#denseRows = state.current.store.compactedRevision > 0 ? Number.NEGATIVE_INFINITY : 0;
+    state.onReplaced(() => {
+      this.#denseRows = 0;
+    });
+  }
+
+  /** Call it in ticks, and when the store has changed. */
+  check(): void {
+    const { effective, state, ports } = this.#context;
+    const { store } = state.current;
+    const quota = this.#quota;
+    // The size must not be that from before a defragmentation.
+    if (quota.reclaimableBytes > 0) quota.onWritten();
+    quota.reclaimableBytes = 0;
+    const { quotaBytes } = effective;
+    if (store.quotas.isEmpty || !Number.isFinite(quotaBytes)) return;
+    if (ports.clock.nowMs() < this.#notBeforeMs) return;
+    const emptyBytes = emptyBytesPerRowMax * (store.counters.compactedRows - this.#denseRows);
+    quota.reclaimableBytes = Math.min(emptyBytes, this.#sumOfLimits(), quotaBytes);
+    if (this.#isRunning || quota.reclaimableBytes === 0) return;
+    const { usedBytes } = quota.numbers;
+    const hasChanged = Math.abs(usedBytes - this.#denseBytes) >= changeShare * quotaBytes;
+    if (usedBytes >= (hasChanged ? startShare : 1) * quotaBytes) this.#start(usedBytes, quotaBytes);
+  }
+
+  /** The most that the prefixes can write between two compactions. */
+  #sumOfLimits(): number {
+    const { config, store } = this.#context.state.current;
+    if (config.version !== this.#limits.version) {
+      const limits = store.quotas.all.map(({ bytesMax }) => bytesMax).filter(Number.isFinite);
+      this.#limits = { version: config.version, bytes: limits.reduce((a, b) => a + b, 0) };
+    }
+    return this.#limits.bytes;
+  }
+
+  #start(used: number, quota: number): void {
+    const { state, ports } = this.#context;
+    const { store } = state.current;
+    const { compactedRows } = store.counters;
+    this.#isRunning = true;
+    ports.log.info("defragmenting automatically: the database is near its quota", { used, quota });
+    this.#defragment.add({
+      onResult: () => {
+        this.#isRunning = false;
+        if (store === state.current.store) this.#denseRows = compactedRows;
+        this.#denseBytes = ports.backend.engine.size().inUseBytes;
+      },
+      onRejected: () => {
+        this.#isRunning = false;
+        this.#notBeforeMs = ports.clock.nowMs() + retryMs;
+      },
+    });
+    ports.requestTurn();
+  }
+}
