@@ -7,7 +7,8 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
-import { errorCode } from "../base/builtins.ts";
+import { errorCode, errorMessage } from "../base/builtins.ts";
+import { StartError } from "../base/startError.ts";
 import { readTextFile, writeFileDurably } from "../storage/jsonFile.ts";
 import { makeDirectoryDurably, syncDirectoryAsync } from "../storage/syncDirectory.ts";
 
@@ -55,6 +56,18 @@ export class CredentialFiles {
     await makeDirectoryDurably(this.path);
     if (await this.#isLinked()) return this.replace(credentials);
     for (const part of parts) await writeFileDurably(this.file(part), credentials[part]);
+  }
+
+  /** @throws {StartError} if the directory cannot take new files, as on a read-only or full volume. */
+  async checkWritable(): Promise<void> {
+    const probe = path.join(this.path, newVersion());
+    try {
+      await fs.writeFile(probe, "\n", { flag: "wx" });
+    } catch (error) {
+      throw new StartError(`${this.path} must be writable for a renewal: ${errorMessage(error)}`);
+    } finally {
+      await fs.unlink(probe).catch(() => {});
+    }
   }
 
   /** The files keep their owner and mode. */

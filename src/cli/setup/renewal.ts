@@ -61,6 +61,8 @@ class Holder {
   }
 
   async renew(): Promise<void> {
+    // A certificate that is signed but not stored would suppress the warning for the one in use.
+    await this.#files.checkWritable();
     const { credentials, endpoints } = await (await this.#connect()).obtain("Renew");
     const renewed = new X509Certificate(credentials.cert);
     const [fromMs, expiresMs] = [Date.parse(renewed.validFrom), expiresMsOf(renewed)];
@@ -70,7 +72,8 @@ class Holder {
       );
     }
     await this.#files.replace(credentials);
-    if (!this.#endpoints) await this.#files.saveEndpoints(endpoints);
+    // The directory of an earlier release lists none.
+    if (!this.#endpoints || !this.#files.endpoints) await this.#files.saveEndpoints(endpoints);
     const name = commonNameIn(this.certificate);
     printInfo(`Renewed the certificate of ${name} until ${timeText(expiresMs)}.`);
   }
@@ -127,6 +130,8 @@ async function keepRenewed(
   // As the first process of a container, it would otherwise ignore these. Stopping is safe at any time.
   for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(0));
   let holder = open();
+  // The first renewal may be months away.
+  await files.checkWritable();
   let isCommandDue = false;
   let warning = "";
   printInfo(`Keeping the certificate in ${files.path} renewed.`);

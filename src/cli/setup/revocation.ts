@@ -1,5 +1,7 @@
 // `quorlet credentials list` and `quorlet credentials revoke`.
+import { errorCode, errorMessage } from "../../base/builtins.ts";
 import { escapeControls } from "../../base/controlCharacters.ts";
+import { StatusCode } from "../../base/errors.ts";
 import { StartError } from "../../base/startError.ts";
 import { type Json, listOf } from "../../server/enrollment/protocol.ts";
 import { type CertificateRecord, isTrustState } from "../../server/enrollment/trustState.ts";
@@ -37,7 +39,13 @@ export async function listCredentials(line: SetupLine): Promise<void> {
 
 /** @param target a user's name or a certificate's serial number. */
 export async function revokeCredentials(line: SetupLine, target: string): Promise<void> {
-  const response = await request(line, "Revoke", { target });
+  const response = await request(line, "Revoke", { target }).catch((error: unknown) => {
+    const code = errorCode(error);
+    if (code !== StatusCode.deadlineExceeded && code !== StatusCode.unavailable) throw error;
+    throw new StartError(
+      `${errorMessage(error)}\nThe revocation may have taken effect, because revoking the command's own certificate ends its connection. Check with quorlet credentials list and another certificate.`,
+    );
+  });
   const { unreachable, outdated } = unconfirmedIn(response);
   if (response.listed === 0) {
     printWarning(`no listed certificate matches "${target}": check the spelling`);

@@ -1,7 +1,8 @@
 // The rules for renewing and issuing client certificates over the client port. The tests build on each other.
 import assert from "node:assert/strict";
 import { createPublicKey, sign, X509Certificate } from "node:crypto";
-import { cpSync, existsSync } from "node:fs";
+import { cpSync, existsSync, rmSync } from "node:fs";
+import fs from "node:fs/promises";
 import { join } from "node:path";
 import { after, mock, test } from "node:test";
 import { freePorts } from "../../../bench/harness/ports.ts";
@@ -128,6 +129,24 @@ test("a certificate that was meant to end is not renewed", async () => {
   await renew(await unlisted(yearMs));
 });
 
+test("a directory without endpoints, as from an earlier release, needs them only once", async () => {
+  const files = await unlisted(yearMs);
+  rmSync(join(files.path, "endpoints"));
+  await assert.rejects(renew(files), /--endpoints is required/);
+  await renew(files, `--endpoints=${endpoints}`);
+  assert.equal(files.endpoints, endpoints);
+});
+
+test("no certificate is requested for a directory that cannot store it", async (t) => {
+  const files = await issue("read-only", atMember);
+  // Permissions would not stop root.
+  for (const method of ["writeFile", "symlink"] as const)
+    t.mock.method(fs, method, () => Promise.reject(new Error("EROFS")));
+  await assert.rejects(renew(files), /must be writable for a renewal: EROFS/);
+  const listed = await credentials("list", atMember);
+  assert.equal(listed.match(/read-only/g)?.length, 1);
+});
+
 test("the errors for an expired certificate say when it expired", async () => {
   const files = await unlisted(-60_000);
   await assert.rejects(renew(files), /client.crt has expired at \d{4}-/);
@@ -190,6 +209,16 @@ test("with authentication, only root does, and a deleted user cannot renew", asy
   const output = await credentials("revoke", "admin", ...as(await issue("root", atMember)));
   assert.match(output, /also revoked the certificates that it issued to ap, app, leaver/);
   assert.equal(await isRevoked(app), true);
+});
+
+test("a revocation that gets no response says that it may have taken effect", async (t) => {
+  const files = await issue("admin", atMember);
+  const serial = serialOf(certificateIn(files));
+  await credentials("revoke", serial, atMember);
+  // This is what the command's retry meets after it has revoked its own certificate.
+  process.env.ETCDCTL_COMMAND_TIMEOUT = "300ms";
+  t.after(() => delete process.env.ETCDCTL_COMMAND_TIMEOUT);
+  await assert.rejects(credentials("revoke", serial, ...as(files)), /may have taken effect/);
 });
 
 test("concurrent requests and chains of remote issues are limited", async () => {
