@@ -48,11 +48,11 @@ export const doctor = command(flags, async (call) => {
   const policies = await policyProblems(cluster, members, call.commandText);
   const diagnosis = { ...found, problems: [...found.problems, ...policies] };
   const notes = [
-    ...memoryNotes(members),
     ...drillNotes(members),
     ...arbiterNotes(members),
     ...slowedClientNotes(members),
     ...(isOfInit ? settingNotes(members) : []),
+    ...memoryNotes(members),
   ];
   await call.print({
     simple: () => reportLines(diagnosis, notes),
