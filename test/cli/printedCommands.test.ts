@@ -67,7 +67,7 @@ test("on the host of an init cluster, the advice of doctor and of a failed comma
   };
   const fresh = await quorlet("doctor");
   assert.match(fresh.stdout, /^Note: +Automatic compaction is off/m);
-  assert.doesNotMatch(fresh.stdout, /no quota|^.{81}/m);
+  assert.doesNotMatch(fresh.stdout, /no quota|^(?!.*"quorlet ).{81}/m);
   // A busy machine can have a slow disk.
   assert.equal(fresh.code, fresh.stdout.includes("disk sync") ? 1 : 0);
 

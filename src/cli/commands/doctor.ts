@@ -51,7 +51,7 @@ export const doctor = command(flags, async (call) => {
     ...drillNotes(members),
     ...arbiterNotes(members),
     ...slowedClientNotes(members),
-    ...(isOfInit ? settingNotes(members) : []),
+    ...(isOfInit ? settingNotes(members, call.commandText) : []),
     ...memoryNotes(members),
   ];
   await call.print({

@@ -1,6 +1,7 @@
 // Finds what an operator should know although the cluster works: a drill, an arbiter, slowed clients, and default
 // settings that will fill the disk unless an application compacts.
 import { escapeControls } from "../../base/controlCharacters.ts";
+import type { CommandText } from "../printedCommand.ts";
 import { slowedText } from "../slowedClients.ts";
 import { isDrill } from "./diagnosis.ts";
 import type { MemberState } from "./survey.ts";
@@ -9,12 +10,12 @@ const disabledSettings = [
   {
     flag: "auto-compaction-retention",
     effect: "Automatic compaction is off, so every write adds to the history.",
-    example: "retention 72h",
+    example: ["retention", "72h"],
   },
   {
     flag: "quota-backend-bytes",
     effect: "There is no quota, so the store can grow until the disk is full.",
-    example: "storage-quota 2GiB",
+    example: ["storage-quota", "2GiB"],
   },
 ];
 
@@ -37,12 +38,17 @@ export const slowedClientNotes = (members: readonly MemberState[]): readonly str
   );
 
 /** For a cluster of `init`. Settings that differ between the members are reported as problems. */
-export function settingNotes(members: readonly MemberState[]): readonly string[] {
+export function settingNotes(
+  members: readonly MemberState[],
+  commandText: CommandText,
+): readonly string[] {
   const disabled = disabledSettings.filter(({ flag }) => {
     const values = members.flatMap(({ status }) => status?.settings?.[flag] ?? []);
     return values.length > 0 && values.every((value) => value === "0");
   });
   if (disabled.length === 0) return [];
-  const commands = disabled.map(({ example }) => `"quorlet config set ${example}"`).join(" and ");
+  const commands = disabled
+    .map(({ example }) => `"${commandText("config", "set", ...example)}"`)
+    .join(" and ");
   return [...disabled.map(({ effect }) => effect), `To change this, run for example ${commands}.`];
 }

@@ -53,7 +53,7 @@ export function problemLines(
       `Problem: ${wrap(escapeControls(problem), 9)}`,
       `Remedy:  ${wrapRemedy(remedy)}`,
     );
-  if (notes.length > 0) lines.push("", `Note:    ${wrap(notes.join(" "), 9)}`);
+  if (notes.length > 0) lines.push("", `Note:    ${wrapRemedy(notes.join(" "))}`);
   return lines;
 }
 
