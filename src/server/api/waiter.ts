@@ -196,7 +196,7 @@ export class Waiter {
     const isWrittenHere = rowModRevision(row) === this.#keyCalls?.writtenRevision;
     if ((this.#hasClaimTo(row) || isWrittenHere) && equalBytes(value, rowValue(row)))
       this.#takePlace(rowCreateRevision(row), enteredRevision);
-    else this.#rewrite(row, value, ({ revision }) => this.#claimExistingKey(revision));
+    else this.#rewrite(row, value, () => this.#claimExistingKey(enteredRevision));
   }
 
   #takePlace(createRevision: number, enteredRevision: number): void {

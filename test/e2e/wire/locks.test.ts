@@ -80,7 +80,6 @@ async function play(cluster: RunningCluster): Promise<readonly string[]> {
   for (const verb of ["Proclaim", "Resign"]) await record(send(first, election(verb), {}));
 
   await record(send(first, lock("Lock"), { name, lease: 16 }));
-  await record(send(last, lock("Lock"), { name, lease: 16 }));
   const second = send(last, lock("Lock"), { name, lease: 32 });
   await awaitWaiters(first, 2);
   const third = send(first, lock("Lock"), { name, lease: -5 });
@@ -105,6 +104,9 @@ async function play(cluster: RunningCluster): Promise<readonly string[]> {
   await record(send(first, lock("Unlock"), { key: Buffer.from("line/10") }));
   await record(next);
   await record(send(first, range, all));
+  // Unlike in etcd, a repeated call adds a revision, so that no earlier call can delete the key.
+  const repeated = await send(first, lock("Lock"), { name, lease: 32 });
+  printed.push(repeated.replace(/^@\d+/, ""));
   for (const client of clients) client.close();
   return printed;
 }
