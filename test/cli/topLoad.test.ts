@@ -144,6 +144,8 @@ test("a user sees only its own client and the keys that it may read, and root se
   const ann = cluster.client({ user: "ann", password: "a" });
   const bob = cluster.client({ user: "bob", password: "b" });
   await bob.put("/secret/leased", "", { ttl: 600 });
+  // The login could otherwise last longer than top's sample.
+  await ann.get("/app/shared/ann/config");
   await using _ = repeated(async () => {
     await bob.put("/app/shared/secret", "1");
     await bob.put("/app/shared/ann/inbox", "1");

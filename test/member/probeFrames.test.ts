@@ -22,6 +22,6 @@ test("truncated frames and unknown types are rejected", () => {
   const bytes = encodeProbeFrame({ type: "probe" });
   for (let length = 0; length < bytes.length; length++)
     assert.equal(decodeProbeFrame(bytes.subarray(0, length)), undefined);
-  bytes[2] = 8;
+  bytes[2] = 255;
   assert.equal(decodeProbeFrame(bytes), undefined);
 });

@@ -62,6 +62,8 @@ const constantReasons: Readonly<Record<string, string>> = {
   promhttp_metric_handler_requests_in_flight: "the scrape itself",
   etcd_server_slow_apply_total: "no disk is slow enough: test/member/slowRequests.test.ts",
   quorlet_setting_info: "settings",
+  quorlet_feature_level: "no cluster setting is used",
+  quorlet_early_compactions_total: "retention-min is off: test/member/clusterConfig.test.ts",
   quorlet_store_cold: "the store stays in memory: test/storage/coldReads.test.ts",
   quorlet_store_disk_waits_total: "the same",
   quorlet_store_preloaded_bytes_total: "the same",
