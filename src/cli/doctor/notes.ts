@@ -48,7 +48,7 @@ export function settingNotes(
   });
   if (disabled.length === 0) return [];
   const commands = disabled
-    .map(({ example }) => `"${commandText("config", "set", ...example)}"`)
+    .map(({ example }) => `"${commandText("config set", ...example)}"`)
     .join(" and ");
   return [...disabled.map(({ effect }) => effect), `To change this, run for example ${commands}.`];
 }
