@@ -132,7 +132,10 @@ export function memoryOf(
         },
         keptResponseBytes: memoryBytes > 0 ? 60 : unlimited,
         // The checkers do not expect the rejections of these limits.
-        ...{ watcherBytes, bufferedResponseBytes, sortBytes, waitingRequests },
+        watcherBytes,
+        bufferedResponseBytes,
+        sortBytes,
+        waitingRequests,
       },
     },
   };
