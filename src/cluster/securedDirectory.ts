@@ -1,5 +1,7 @@
 // Recognizes the data directories of `quorlet init` and `quorlet join`, which must never be served
 // without mutual TLS.
+//
+// The evidence is their keys, or the file requires-tls that the server writes beside the data.
 import { existsSync } from "node:fs";
 import { readdir, realpath } from "node:fs/promises";
 import path from "node:path";

@@ -1,6 +1,8 @@
 // The event loop of one Raft member. Its owner passes ticks and peer frames to `handle`, and clients
 // submit requests through `service`. Both only queue work and request a turn; `turn` then does all of
 // it at once. Nothing here waits: a disk write or a peer's reply completes in a later turn.
+//
+// A peer's reply that leaves Raft without work causes no turn.
 
 import { type MemberId, noMember } from "../base/brand.ts";
 import { errStopped } from "../base/errors.ts";

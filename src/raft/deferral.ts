@@ -1,6 +1,11 @@
 // Quorum-first replication: while rounds follow each other quickly, a leader sends at once only what
 // a commit or a peer's clients are waiting for. Deferring a message cannot affect safety, since the
 // network could delay it too.
+//
+// Deferred messages are sent when the series of writes ends, when a commit is late, with every
+// heartbeat, at `deferredBytesMax`, and as soon as a command other than a put, a deletion or a
+// transaction is applied. Nothing is deferred during a leadership transfer or a membership change,
+// or while the leader's own disk is slow.
 import { type MemberId, noMember } from "../base/brand.ts";
 import type { Core, LeaderState } from "./core.ts";
 import type { Progress } from "./progress.ts";

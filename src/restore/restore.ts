@@ -6,6 +6,12 @@
 //
 // The staging folder is inside the data directory, because that may be a mount point. quorlet.json
 // is written last, so no member starts on an incomplete restore, and the next restore replaces it.
+//
+// As in etcd, the log begins in term 1 at an index equal to the number of members. If it began at
+// 0, a member without the state could replay it and diverge.
+//
+// The file's checksum is verified first. Without one, every page must be reached exactly once,
+// revisions must ascend, and each row must match its key and revision.
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import fs from "node:fs/promises";

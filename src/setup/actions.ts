@@ -1,4 +1,7 @@
 // What each command does in each phase of a data directory, or why it rejects the directory.
+//
+// `init` adopts existing data only if its initial membership is this member's peer URL alone. In
+// the phases `creating` and `keysLost`, it creates new CAs.
 import path from "node:path";
 import { shellWord } from "../base/shellWord.ts";
 import { StartError } from "../base/startError.ts";

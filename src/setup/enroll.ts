@@ -1,4 +1,16 @@
 // The joiner's side of enrollment: verifies a member, is added as a learner and stores the CAs.
+//
+// The steps of a join, in order:
+// - The joiner fetches the peer CA's certificate (`ca`) and compares it with the fingerprint. It
+//   sends the secret only on new connections that TLS has verified against this CA.
+// - It stores a random member ID, and the ID of the member to replace (`resolve`). Repeating the
+//   next step then changes nothing more.
+// - A member validates the token (`join`), removes the member to replace if it does not respond for
+//   three seconds, adds a learner, and returns the member list and the CAs.
+// - The joiner stores both. The server issues its certificates and starts. From here on, it needs
+//   no token.
+// - After five consecutive linearizable reads, each within an election timeout, it requests its own
+//   promotion.
 
 import { randomBytes, X509Certificate } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,5 +1,9 @@
 // Checks that a data directory which already has a member belongs to the cluster of a join token.
 // The CA cannot decide this, because restores and drills keep it (docs/internals/enrollment.md).
+//
+// The directory must have the token's cluster ID, and must have had its history ID. If either lacks
+// the IDs, `join` asks the token's members, and restarts the member if none responds. An empty host
+// joins only the cluster with the token's cluster ID.
 import { StartError } from "../base/startError.ts";
 import { fieldsOf, type Json, listOf } from "../server/enrollment/protocol.ts";
 import { hashOf, parseRecords, TokenStore } from "../server/enrollment/tokenStore.ts";

@@ -1,4 +1,7 @@
 // Coverage marks: rare states, and pairs of activities that were in progress on one member at once.
+//
+// A run of at least 200 seeds fails if a common mark is never reached. From 1,500 seeds, the rare
+// marks and every fault and crash point in sites.ts must also occur.
 
 import { AlarmKind } from "../protocol/proto/maintenanceCodec.ts";
 import type { Applier } from "../state/apply/applier.ts";

@@ -1,4 +1,14 @@
 // The error that a checker throws when an invariant is violated.
+//
+// Most checkers are files in checkers/. The other names in a report stand for these properties:
+// - call: each request gets one response in time.
+// - rangeGuard: a compare over a range has the correct result.
+// - maintenance: a physical compaction responds neither early nor late.
+// - ticks: a component that a tick skips has no timeout running. One seed in three checks this by
+//   ticking it anyway.
+// - fairness: a put does not wait behind the queued puts of a greedy client, and a client that is
+//   alone gets its burst served, unless the memory budget is small.
+// - membership: only removed members leave, and they never return.
 
 export class Violation extends Error {
   override readonly name = "Violation";

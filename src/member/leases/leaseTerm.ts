@@ -2,6 +2,9 @@
 // their expiry. A client may count its TTL from the moment when it receives a response, which is
 // later than any time that the leader knows. src/docs/internals/leases.md explains why two margins of half
 // an election timeout keep a lease from expiring too early.
+//
+// The size and number of expiry commands are limited. That bounds the delay for other writes, so
+// expiries need not be spread over time as in etcd.
 
 import type { LeaseId, LogIndex, Term } from "../../base/brand.ts";
 import type { Clock } from "../../base/ports.ts";

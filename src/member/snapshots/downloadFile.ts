@@ -1,5 +1,9 @@
 // Writes pinned rows as a database file of etcd, in pieces. The rows are read twice, first for the
 // length of the file and then for its bytes, so that memory is needed only for the largest row.
+//
+// The layout must be known first, because the file begins with a reference to its root and the
+// first response states its size. In-memory members have no space for a temporary file. Passing the
+// rows to another thread would cost more than it saves.
 
 import { assert } from "../../base/assert.ts";
 import { EtcdFile } from "../../state/apply/etcdFile.ts";

@@ -1,5 +1,8 @@
 // Sends the whole state as a file to callers (Maintenance.Snapshot). Each file shows one pinned
 // moment, and each turn sends a limited part.
+//
+// Each download buffers 1 MiB and one row. If its pin is lost, it restarts if nothing was sent yet,
+// and fails otherwise.
 import type { LogIndex } from "../../base/brand.ts";
 import {
   type EtcdError,

@@ -1,6 +1,18 @@
 // Transfers snapshots of the state between members. A leader sends them to peers that need entries
 // which its log no longer has. A follower builds a new store from the snapshot, after which raft's
 // log then starts. See src/docs/internals/consensus.md.
+//
+// After a crash, the base of the log shows which store is valid (`incomingOutcome`). Pending
+// requests whose batches the snapshot covers fail with a timeout, because their results are
+// unknown.
+//
+// The steps of a transfer, in order:
+// - A peer needs an entry that store/logCompaction.ts has discarded, so the leader pins the store.
+// - snapshotSender.ts sends the rows in chunks, and resumes after a lost connection.
+// - snapshotReceiver.ts writes them to a second store, indexes them, and makes that store durable.
+// - raft/follower.ts restarts the log after the snapshot, unless the commit index has reached it.
+// - turn/pump.ts applies nothing until the new store has been renamed into place.
+// - appliedState.ts replaces the state machine, and watches resume from their next revision.
 
 import { type MemberId, noMember } from "../../base/brand.ts";
 import { isError } from "../../base/builtins.ts";

@@ -1,4 +1,7 @@
 // The whole state of a member at one moment: pinned rows, and the metadata that raft needs.
+//
+// The index and term come from the pinned rows, because LMDB can expose a batch before its callback
+// has run.
 
 import type { RaftNode } from "../../raft/node.ts";
 import type { SnapshotMeta } from "../../raft/types.ts";

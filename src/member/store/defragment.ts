@@ -1,5 +1,14 @@
 // Controls when the store is rebuilt, and responds to the callers that wait for it. The new store uses
 // the same directory as a snapshot from a leader, which has priority.
+//
+// Conflicts with other work:
+// - Downloads and outgoing snapshots would lose their pins, so the replacement waits up to ten
+//   minutes for them. During a NOSPACE alarm, it does not wait for a download that has stalled for
+//   three seconds.
+// - The copy would record every row that a compaction removes, so compactions wait, except while
+//   the copy waits for a download. A copy that cannot keep up restarts three times and then pauses
+//   store writes.
+// - After an incoming snapshot, the copy restarts.
 import { AssertionFailure } from "../../base/assert.ts";
 import { isError } from "../../base/builtins.ts";
 import { errDefragmentFailed, errStopped, errTooManyRequests } from "../../base/errors.ts";

@@ -1,5 +1,8 @@
 // Keeps the use of quotas current. The leader counts the prefixes that are new or were compacted, in the
 // background, and proposes the results.
+//
+// The index lacks the sizes of rows, so a compaction only marks the quotas that have history. The
+// leader proposes their corrections once it has removed the compacted rows.
 import type { EtcdError } from "../../base/errors.ts";
 import type { Task } from "../../base/task.ts";
 import { Writer } from "../../protocol/proto/writer.ts";

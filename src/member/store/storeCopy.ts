@@ -3,6 +3,12 @@
 // The rows are read as they are at the time of reading: a pinned state would make the old file
 // grow. When a batch changes a key that was already read, the key is recorded and looked up again.
 // A key that is not read yet will be read with its new value.
+//
+// Store writes pause for the final pass, which begins when one batch remains, after
+// `catchUpStepsMax` passes, or at `changedKeysMax` keys.
+//
+// LMDB's `env.copy` is not used: it keeps half-empty pages, ignores row checksums, cannot be
+// cancelled, and crashes the process if its thread dies.
 import { compareBytes, copyBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
 import { started, type Task } from "../../base/task.ts";

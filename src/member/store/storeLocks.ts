@@ -1,5 +1,14 @@
 // The rules by which background tasks share the store. A task waits for one of these conditions, or
 // declares what it excludes; no task knows another.
+//
+// What each background task waits for and holds:
+// - Large reads and hashes wait for their turn. They hold a revision, as do usage scans and
+//   watchers that catch up.
+// - A large deletion waits 1 ms between steps, or for any earlier turn.
+// - A compaction waits for `canSweep`, and for the release of older revisions.
+// - A download or an outgoing snapshot waits for `canPin`, and holds a pin.
+// - A defragmentation waits for earlier compactions, and excludes sweeps. At its end, it waits for
+//   an idle writer and for all pins, and excludes writes and pins too.
 
 /** Removing compacted rows, starting a batch, and pinning the store's present state. */
 type StoreUse = "sweep" | "write" | "pin";

@@ -1,5 +1,7 @@
 // Reads that may be served now. They are served in order while a turn has time for all of them. The
 // rest are shared between clients by the time that their reads take.
+//
+// Health checks and the confirmations of lease renewals count as one more client.
 import { type ClientBacklog, FairQueue } from "../../base/fairQueue.ts";
 import { clientOf } from "../requester.ts";
 import type { ReadCompletion } from "../service.ts";

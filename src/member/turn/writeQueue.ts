@@ -1,5 +1,9 @@
 // The clients' commands that wait for the write window. Clients share the window equally by cost, and
 // under overload the commands of the heaviest client are rejected first.
+//
+// A command is rejected with `too many requests` when less than 1.5 times the recent latency is
+// left of the request timeout or the client's deadline. When it leaves the queue, the quota, the
+// disk space and the leader are checked again.
 
 import { type EtcdError, errCanceled, errTooManyRequests } from "../../base/errors.ts";
 import {

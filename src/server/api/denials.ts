@@ -1,5 +1,9 @@
 // Clients do not retry a denied request, so a member must not deny one because its own users and
 // roles are out of date. A denial is sent only after a quorum round has confirmed it.
+//
+// If users or roles have changed meanwhile, the request runs again. Without a quorum, the client
+// gets `Unavailable`. The exception is a request without credentials at a member that knows no
+// leader, which is denied at once.
 
 import { noMember } from "../../base/brand.ts";
 import {

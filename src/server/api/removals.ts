@@ -1,6 +1,9 @@
 // Tracks each connection's unfinished requests that can remove keys. Requests can overtake each other
 // in many places: authentication, long compares, the write queue, and a batch that is lost on its way
 // to the leader. They are therefore tracked from their arrival to their response.
+//
+// If such a request was sent before a Lock or Campaign, and has not succeeded when that call's
+// command is applied, the call waits for its end and proposes the command again.
 
 import type { EtcdError } from "../../base/errors.ts";
 import type { ClientKey } from "../../base/fairQueue.ts";

@@ -3,6 +3,10 @@
 //
 // A certificate and its renewals are a family, and their serial numbers share the first ten bytes.
 // The other facts are alternative names in the reserved domain `invalid`.
+//
+// A remotely issued certificate names the families of its issuers, so a revocation applies to
+// descendants without any record of them. Members also mark the listed descendants, which is how
+// releases before 0.7.0 reject them.
 import { createHash, type X509Certificate } from "node:crypto";
 import { backdateMs, yearMs } from "../tls/issue.ts";
 import { commonNameIn } from "../tls/remoteCertificate.ts";

@@ -1,4 +1,6 @@
 // Signs certificates for clients that ask over the client port. docs/reference/security.md has the rules.
+//
+// A member responds only when a majority has the new record.
 import { createPublicKey, type KeyObject, verify, X509Certificate } from "node:crypto";
 import type { Log } from "../../base/ports.ts";
 import type { MemberService } from "../../member/service.ts";

@@ -6,6 +6,10 @@
 //
 // Periodic frames carry only the digest of the trust state, and the state follows if the digests
 // differ. It is sent only to listed members. A frame without a digest identifies a release before 0.4.0.
+//
+// Creating or revoking a token succeeds once a majority of voters has the record on disk. A member
+// merges the complete lists of a majority before it accepts a token, is promoted or leaves. It also
+// exchanges its list with all others every two seconds.
 
 import { randomUUID } from "node:crypto";
 import type { MemberId } from "../../base/brand.ts";

@@ -1,4 +1,8 @@
 // Revokes client certificates and rotates the CAs.
+//
+// Any member can advance the phase of a rotation. Of two rotations that start together, only one
+// can be confirmed by all members. In phases 2 and 3, the client port also presents the new client
+// CA signed by the old one, so that a client needs only one of the two in its ca.crt.
 import { randomUUID, type X509Certificate } from "node:crypto";
 import type { MemberId } from "../../base/brand.ts";
 import type { Log } from "../../base/ports.ts";

@@ -1,5 +1,8 @@
 // What a cluster of `init` trusts: its latest CA rotation, and the issued and revoked client
 // certificates. Copies merge in any order with the same result (docs/internals/enrollment.md).
+//
+// A revocation wins over its absence, and rotations are ordered by generation, phase and a random
+// ID.
 
 import { existsSync } from "node:fs";
 import { StartError } from "../../base/startError.ts";

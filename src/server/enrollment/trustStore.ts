@@ -1,5 +1,11 @@
 // One member's copy of the trust state. It stores changes, keeps the member's certificates current,
 // and closes the connections that are no longer trusted.
+//
+// Certificates are checked after each handshake, and on all open connections when a revocation or a
+// phase arrives, so requests cost nothing more. Revocations are kept until their CA is retired.
+//
+// A member stores a rotation's phase, derives the other key files from it, and only then confirms
+// it. It derives them again at each start, which repairs a crash between the writes.
 import { createHash, X509Certificate } from "node:crypto";
 import type { Log } from "../../base/ports.ts";
 import { OpenConnections } from "../tls/openConnections.ts";

@@ -1,5 +1,11 @@
 // The peers of a member: MessagePorts to members of this process, at any time, and sockets to
 // members of others, according to the list of members. Until `open`, callers are asked to retry.
+//
+// In a cluster of `init`, both the member that receives `member add` or `member update` and the
+// leader reject a peer URL without TLS. If a release before 0.4.0 stored one, members log a
+// warning, never dial it, and do not reach its member through a relay. That member can still open
+// connections with a peer certificate. Members that run such a release keep dialling the URL until
+// they are upgraded.
 
 import type { MessagePort } from "node:worker_threads";
 import { type MemberId, noMember } from "../../base/brand.ts";

@@ -20,6 +20,8 @@
 //   410  the sender was removed from the cluster; it stops permanently
 //   412  the cluster ID or the receiver's ID does not match, or the sender's feature level is too low
 //   503  the member is starting
+//
+// Repeated rejections for the same reason are logged at most once in ten minutes.
 
 import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import { MemberId } from "../../base/brand.ts";

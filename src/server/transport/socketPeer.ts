@@ -5,6 +5,9 @@
 //
 // A connection without traffic in both directions is pinged, and one ping and its pong serve both
 // ends. These checks run in the member's tick, and so at most once per --heartbeat-interval.
+//
+// A connection is closed after three ping intervals without a byte from the peer. A member tries a
+// peer's URLs in turn, and backs off from 25 ms to 1 s.
 import type { Socket } from "node:net";
 import type { WebSocket } from "ws";
 import type { MemberId } from "../../base/brand.ts";

@@ -1,5 +1,12 @@
-// Decides the compares of a txn from the findings in its command and the changes since (decision
-// 0024). The result is always that of `holds`, which members of release 0.1.0 use.
+// Decides the compares of a txn from the findings in its command and the changes since.
+// The result is always that of `holds`, which members of release 0.1.0 use.
+//
+// The command carries a revision and, for each compare, up to eight failing keys and whether all
+// others passed. The first matching rule applies:
+// - If a failing key is unchanged, the compare fails.
+// - An empty range is treated as a missing key.
+// - If all other keys passed, only the keys written since that revision are compared.
+// - Otherwise, or if the results exceeded 256 KiB, the whole compare is evaluated at once.
 
 import { fromLatin1 } from "../../base/bytes.ts";
 import { decodeCompareResults } from "../../protocol/proto/compareResults.ts";

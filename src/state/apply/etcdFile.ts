@@ -12,6 +12,8 @@
 //   authRoles        name                                        → authpb.Role
 //   authUsers        name                                        → authpb.User          all big endian
 //   quorlet          see state/config/configRows.ts; only if there are such rows
+//
+// An unfinished compaction is recorded in the file, and etcd completes it at startup.
 
 import { MemberId } from "../../base/brand.ts";
 import { asBuffer, compareBytes } from "../../base/bytes.ts";

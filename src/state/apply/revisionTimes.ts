@@ -4,6 +4,14 @@
 //
 // Snapshots between members include the rows of the series (spanSeries.ts), whereas hashes and
 // snapshot files do not.
+//
+// If the leader's clock is at most a second behind the newest time, its writes get that time. If it
+// is further behind, they get the time of that clock. After eight such steps back in a row, writes
+// get no time until the clock catches up.
+//
+// After a clock was far ahead, times work again from the first write after its correction. If it
+// was ahead for a longer time than the size of its error, such as one minute ahead for an hour, the
+// times that it recorded keep that error.
 import { earliestPlausibleMs, isPlausibleTime } from "../../base/plausibleTime.ts";
 import { timestampIntervalMs } from "../../raft/timestamp.ts";
 import type { Engine } from "../../storage/engine.ts";

@@ -4,6 +4,9 @@
 // At startup, the keys are sorted at the end, which takes up to 32 bytes per key. Those of a
 // snapshot are sorted in steps, at the end or after 4,000,000 keys; later keys are sorted on
 // insertion.
+//
+// The index is not saved to a file: verification would still read every page, and compaction
+// removes the tombstones that would bring a saved index up to date.
 import { assert } from "../../base/assert.ts";
 import { LeaseId, noLease } from "../../base/brand.ts";
 import type { OnProgress } from "../../base/ports.ts";

@@ -1,5 +1,12 @@
 // Counts the stored bytes of keys in steps, with writes and compactions in between. It counts the
 // history that was readable at its start, whether or not older rows are already deleted.
+//
+// Rows are stored by revision, so the scan lists up to 500,000 of them (20 MiB) and reads their
+// sizes in that order (rowBatch.ts). It keeps one open prefix per level and the top entries of each
+// list, and is exact for any number of prefixes.
+//
+// Counters per prefix would add work to every write, and would fix the separator and depth in
+// advance.
 import { copyOf } from "../../base/bytes.ts";
 import type { Task } from "../../base/task.ts";
 import type { UsageLists, UsageRequest } from "../../protocol/usage/report.ts";

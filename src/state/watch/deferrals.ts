@@ -1,6 +1,9 @@
 // Hides deferred delivery from clients. When the hub postpones a large revision, the affected
 // watchers are behind although their client kept up. Until they have caught up, their history is
 // protected from compaction and their progress requests are queued.
+//
+// The protection ends when the client has delayed a compaction for five seconds, or accepted no
+// message for 30 seconds.
 import type { Store } from "../mvcc/store.ts";
 import type { WatchStream } from "./stream.ts";
 import type { Watcher } from "./watcher.ts";
