@@ -42,7 +42,7 @@ import { htmlReport } from "./report/html.ts";
 import { checkWritable, reportResults } from "./report/output.ts";
 import { ratioPicture } from "./report/picture.ts";
 import { summaryTables } from "./report/summaryTables.ts";
-import { textTable } from "./report/table.ts";
+import { columnsMax, textTable, wrap } from "./report/table.ts";
 import { writeOutput } from "./report/writeOutput.ts";
 import type { OnResult } from "./result.ts";
 import { addScale } from "./scale/scale.ts";
@@ -53,6 +53,8 @@ import {
   redactedCommand,
   resolveConnection,
 } from "./targets/connectionFlags.ts";
+import { usesExisting } from "./targets/openTarget.ts";
+import { warmUpMsMax } from "./warmUp.ts";
 import { builtInWorkloads } from "./workloads/builtIn.ts";
 import { loadWorkload } from "./workloads/file.ts";
 
@@ -63,7 +65,9 @@ const introduction = `Benchmark Quorlet or any server with the etcd v3 API. For 
   quorlet bench capacity --p99 10ms --endpoints HOST:2379`;
 
 const mainGroup = "Main commands:";
-const requestGroup = "Single request types:";
+const mainRequests: readonly LoadKind[] = ["put", "range", "watch"];
+/** A warm server can complete the default total in less than a second, which is too short to trust. */
+const warmRunMs = 3_000;
 
 /** @param args the arguments after `bench`. */
 export async function runBenchCommand(args: readonly string[]): Promise<void> {
@@ -93,16 +97,21 @@ export async function runBenchCommand(args: readonly string[]): Promise<void> {
 }
 
 function printMainCommands(program: Command): void {
-  const visibleCommands = () =>
-    program.commands.filter((one) => [mainGroup, requestGroup].includes(one.helpGroup()));
-  program.configureHelp({ ...program.configureHelp(), visibleCommands }).outputHelp();
+  const isMain = (command: Command): boolean => command.helpGroup() === mainGroup;
+  const visibleCommands = () => program.commands.filter(isMain);
+  const others = program.commands.flatMap((command) => (isMain(command) ? [] : command.name()));
+  const lines = wrap(others.join(", "), columnsMax - 2);
+  program
+    .configureHelp({ ...program.configureHelp(), visibleCommands })
+    .addHelpText("after", ["\nSpecialized commands:", ...lines].join("\n  "))
+    .outputHelp();
 }
 
 export function benchCommand(commandLine: string): Command {
   const program = new Command("quorlet bench")
     .description(introduction)
     .helpCommand(false)
-    .option("--help-all", "also list the specialized commands")
+    .option("--help-all", "also describe the specialized commands")
     .configureHelp({ subcommandTerm: (command) => command.name() })
     .hook("preAction", (_, command) => resolveConnection(command));
   const add = <Options extends ApplyOptions | BenchOptions>(
@@ -125,7 +134,7 @@ export function benchCommand(commandLine: string): Command {
   const runLoad =
     (kind: LoadKind) => async (given: BenchOptions, onResult: OnResult, command: Command) => {
       const isDefault = (name: string): boolean => command.getOptionValueSource(name) !== "cli";
-      const options = fitDefaults(kind, withDefaults(given), isDefault);
+      const options = withWarmUp(fitDefaults(kind, withDefaults(given), isDefault), command);
       await using session = new Session(options);
       await session.alternate(kind, options, onResult);
     };
@@ -154,7 +163,7 @@ export function benchCommand(commandLine: string): Command {
   add(
     "run",
     "run a workload and report latency per operation",
-    [workload, ...timedFlags({ duration: "30s", "warmup-time": "3s" })],
+    [workload, ...describeWarmUp(timedFlags({ duration: "30s" }))],
     runLoad("run"),
   );
   add(
@@ -163,23 +172,26 @@ export function benchCommand(commandLine: string): Command {
     [
       workload,
       count("--steps <n>", "maximum number of rates to try", 15),
-      ...timedFlags(
-        { duration: "5s", "warmup-time": "5s", p99: "10ms" },
-        "rate rounds loss-max profile start-at",
+      ...describeWarmUp(
+        timedFlags({ duration: "5s", p99: "10ms" }, "rate rounds loss-max profile start-at"),
       ),
     ],
-    (options: CapacityOptions, onResult) => runCapacity(withDefaults(options), onResult),
+    (options: CapacityOptions, onResult, command) =>
+      runCapacity(withWarmUp(withDefaults(options), command), onResult),
   );
   addFailover(program, commandLine);
   addConditions(program, commandLine);
   addCompare(program);
-
-  program.commandsGroup(requestGroup);
-  for (const [kind, text] of Object.entries(requestCommands) as [LoadKind, string][])
-    addEtcdSyntax(add(kind, text, allFlags(kind), runLoad(kind)));
-
-  program.commandsGroup("Workloads and result files:");
   addWorkloads(program);
+
+  program.commandsGroup("Other request types:");
+  for (const [kind, text] of Object.entries(requestCommands) as [LoadKind, string][]) {
+    const command = add(kind, text, describeWarmUp(allFlags(kind)), runLoad(kind));
+    if (mainRequests.includes(kind)) command.helpGroup(mainGroup);
+    addEtcdSyntax(command);
+  }
+
+  program.commandsGroup("Result files:");
   addResultCommands(program, commandLine);
 
   program.commandsGroup("Specialized measurements:");
@@ -241,6 +253,28 @@ function adjustToComparison(command: Command): void {
   // These servers run each member as a process.
   if (/^(etcd|zookeeper)/.test(peer ?? "") && endpoints.length === 0 && isDefault("transport"))
     command.setOptionValue("transport", "ws").setOptionValue("label", label ?? "quorlet");
+}
+
+/** Selects the warm-up until the speed is steady, unless a flag gives its length. */
+function withWarmUp<Options extends BenchOptions>(options: Options, command: Command): Options {
+  const isGiven = (name: string): boolean => command.getOptionValueSource(name) === "cli";
+  if (isGiven("warmup") || isGiven("warmupTime")) return options;
+  const { client, peer, total, rate, duration = warmRunMs } = options;
+  const autoWarmup = isGiven("total") ? { givenTotal: total } : {};
+  // These generators start anew for each run, and need the counted warm-up for themselves.
+  if (client === "go" || peer?.startsWith("zookeeper")) return { ...options, autoWarmup };
+  const isTimed = !isGiven("total") && rate === 0 && !usesExisting(options);
+  return { ...options, autoWarmup, warmup: 0, ...(isTimed && { duration }) };
+}
+
+/** Makes the help show the defaults of `withWarmUp`. */
+function describeWarmUp(flags: readonly Option[]): readonly Option[] {
+  for (const flag of only(flags, "warmup")) flag.default(flag.defaultValue, "until steady");
+  for (const flag of only(flags, "warmup-time"))
+    flag.description += `; by default until the speed is steady, at most ${warmUpMsMax / 1000}s`;
+  for (const flag of only(flags, "total"))
+    flag.description += `; without this, a rate or a warm-up flag, a new cluster is measured for ${warmRunMs / 1000}s`;
+  return flags;
 }
 
 function allFlags(kind: LoadKind): readonly Option[] {

@@ -43,7 +43,8 @@ export function mergeResults(parts: readonly Part[]): BenchResult {
   const shares = { rate, total: total("total"), generators: total("generators") };
   const merged = {
     ...first,
-    // It describes the requests of one generator.
+    // These describe the requests of one generator.
+    warmUp: undefined,
     explanation: undefined,
     row: `${loadOf(first)}${rate > 0 ? ` ${rate}/s` : ""} × ${clients}`,
     mergedFrom: sum(({ mergedFrom = 1 }) => mergedFrom),

@@ -111,6 +111,8 @@ export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOpti
   readonly warmup: number;
   readonly duration?: number | undefined;
   readonly warmupTime?: number | undefined;
+  /** Warms up until the speed is steady. An explicit --total limits its writes to an existing cluster. */
+  readonly autoWarmup?: { readonly givenTotal?: number };
   /** Operations per second; 0: closed loop. */
   readonly rate: number;
   readonly seed: number;

@@ -1,4 +1,4 @@
-// Two sides of a comparison, run by run: the ratio of each pair, then the median of the ratios.
+// Compares two sides: the ratio of their medians, and the range of the ratios of their rounds.
 import { verdictOf } from "./failures.ts";
 import type { BenchResult } from "./result.ts";
 import { type Difference, differencesOf } from "./settings.ts";
@@ -87,16 +87,12 @@ function comparison(
 ): RowComparison {
   const pairs = Math.min(first.length, second.length);
   const ratio = (figure: Figure): Ratio | undefined => {
-    const ratios: number[] = [];
-    for (let i = 0; i < pairs; i++) {
-      const [one, two] = [first[i], second[i]].map((result) => result && figure(result));
-      if (one === undefined || two === undefined || two === 0) return undefined;
-      ratios.push(one / two);
-    }
-    const [ours, theirs] = [first, second].map((side) =>
-      spreadOf(side.map((result) => Math.log(figure(result) ?? 0))),
+    const [dividends = [], divisors = []] = [first, second].map((side) =>
+      side.flatMap((result) => figure(result) ?? []),
     );
-    const spread = spreadOf(ratios);
+    if (dividends.length < first.length || divisors.length < second.length) return undefined;
+    const [ours, theirs] = [dividends, divisors].map((side) => spreadOf(side.map(Math.log)));
+    const spread = ratioOfMedians(dividends, divisors);
     if (!spread || !ours || !theirs) return undefined;
     const noise = Math.max(ours.max - ours.min, theirs.max - theirs.min);
     const hasRounds = first.length + second.length > 2;
@@ -115,6 +111,26 @@ function comparison(
     cpu: ratio(figures.cpuUs),
     rss: ratio(figures.rssMiB),
   };
+}
+
+/** The n-th value of one side divided by the n-th of the other. */
+export const pairedRatios = (
+  dividends: readonly number[],
+  divisors: readonly number[],
+): readonly number[] =>
+  dividends.slice(0, divisors.length).map((dividend, at) => dividend / (divisors[at] ?? 0));
+
+/** Tables show each side's median, with which the median of the paired ratios would not agree. */
+export function ratioOfMedians(
+  dividends: readonly number[],
+  divisors: readonly number[],
+): Spread | undefined {
+  const [dividend, divisor] = [spreadOf(dividends), spreadOf(divisors)];
+  if (!dividend || !divisor || divisor.min === 0) return undefined;
+  const median = dividend.median / divisor.median;
+  // With unequal numbers of runs, it can lie outside the range of the pairs.
+  const range = spreadOf([median, ...pairedRatios(dividends, divisors)]);
+  return range && { ...range, median };
 }
 
 export function mediansOf(results: readonly BenchResult[]): RowMedians {

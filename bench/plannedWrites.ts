@@ -1,6 +1,7 @@
 // What a run has to write before it starts, and how much it writes in all.
 import { storedBytes } from "../src/cli/storeQuota.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
+import { warmUpMsMax } from "./warmUp.ts";
 import type { OperationType, Workload } from "./workloads/workload.ts";
 
 export interface PlannedWrites {
@@ -8,7 +9,12 @@ export interface PlannedWrites {
   readonly bytes: number;
   /** Whether the run writes more than that, in an amount that depends on its speed. */
   readonly isOpenEnded: boolean;
+  /** The most that the default warm-up adds. */
+  readonly warmUpBytes?: number;
 }
+
+/** What the default warm-up may write, and its share of the quota that the runs leave free. */
+const warmUpWritesMax = { newBytes: 512 * 2 ** 20, existingBytes: 64 * 2 ** 20, freeShare: 0.1 };
 
 /** Typical length of a workload's key, with its prefix. */
 const workloadKeyBytes = 64;
@@ -49,8 +55,47 @@ export function plannedWrites(
   options: BenchOptions,
   cluster: { readonly isFilled: boolean; readonly prefix: string; readonly mayCompact: boolean },
 ): PlannedWrites {
-  const { workload, keySize, valSize, keySpace, txnOps, reads } = options;
-  const put = storedBytes(cluster.prefix.length + keySize + valSize);
+  const { fill, each } = bytesOf(verb, options, cluster.prefix);
+  const compacts = cluster.mayCompact && (options.workload?.compactEvery ?? 0) > 0;
+  const run = each && each * operationsOf(options);
+  const isOpenEnded = run === Infinity || compacts;
+  return { bytes: (cluster.isFilled ? 0 : fill) + (isOpenEnded ? 0 : run), isOpenEnded };
+}
+
+/**
+ * The limit of the default warm-up.
+ * @param freeBytes of the fullest existing cluster; undefined if all clusters are new.
+ */
+export function warmUpWrites(
+  verb: LoadKind,
+  options: BenchOptions,
+  { prefix, freeBytes }: { readonly prefix: string; readonly freeBytes: number | undefined },
+): { readonly operations: number; readonly bytes: number } {
+  const { fill, each } = bytesOf(verb, options, prefix);
+  if (each === 0) return { operations: Infinity, bytes: 0 };
+  const { newBytes, existingBytes, freeShare } = warmUpWritesMax;
+  let limit = newBytes / each;
+  if (freeBytes !== undefined) {
+    const { rounds, rate, workload, autoWarmup } = options;
+    const runs = rounds * each * operationsOf(options);
+    const needed = (workload || needsKeys(verb, options) ? fill : 0) + (runs < Infinity ? runs : 0);
+    limit = Math.min(
+      Math.min(existingBytes, freeShare * (freeBytes - needed)) / each,
+      autoWarmup?.givenTotal ?? Infinity,
+      ((rate || Infinity) * warmUpMsMax) / 1000,
+    );
+  }
+  const operations = Math.max(1, Math.floor(limit));
+  return { operations, bytes: operations * each };
+}
+
+/** The size of the initial keys, and of the average operation. */
+function bytesOf(
+  verb: LoadKind,
+  { workload, keySize, valSize, keySpace, txnOps, reads }: BenchOptions,
+  prefix: string,
+): { fill: number; each: number } {
+  const put = storedBytes(prefix.length + keySize + valSize);
   const putsPerOperation: Partial<Record<LoadKind, number>> = {
     range: 0,
     "lease-keepalive": 0,
@@ -59,13 +104,9 @@ export function plannedWrites(
     mixed: 1 / (reads + 1),
     "txn-mixed": txnOps / (reads + 1),
   };
-  const { fill, each } = workload
+  return workload
     ? workloadBytes(workload)
     : { fill: keySpace * put, each: (putsPerOperation[verb] ?? 1) * put };
-  const compacts = cluster.mayCompact && (workload?.compactEvery ?? 0) > 0;
-  const run = each && each * operationsOf(options);
-  const isOpenEnded = run === Infinity || compacts;
-  return { bytes: (cluster.isFilled ? 0 : fill) + (isOpenEnded ? 0 : run), isOpenEnded };
 }
 
 function workloadBytes({ keys, operations }: Workload): { fill: number; each: number } {

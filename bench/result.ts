@@ -11,6 +11,7 @@ import type { Shares } from "./measure/profile.ts";
 import type { ServerUsage } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import type { Setup } from "./targets/setup.ts";
+import type { WarmUp } from "./warmUp.ts";
 
 export interface BenchResult {
   /** The cluster: "quorlet", "etcd 3.5.30", a label. */
@@ -54,6 +55,8 @@ export interface BenchResult {
   readonly shares?: Shares;
   /** Only with --explain. */
   readonly explanation?: Explanation | undefined;
+  /** The first seconds of the load, which are in no other figure. Only without warm-up flags. */
+  readonly warmUp?: WarmUp | undefined;
   readonly load: LoadFigures;
   /** Cores busy with anything but servers and load; undefined when the servers are unknown. */
   readonly foreignCores: number | undefined;

@@ -63,38 +63,17 @@ export function loadPool(generators: number): LoadPool {
 
 export async function runBench(plan: RunPlan): Promise<BenchResult> {
   const { verb, options, target } = plan;
-  const { keySpace, warmup, warmupTime, total, duration, seed, rate, sequential } = options;
+  const { warmup, warmupTime, total, duration, seed, rate, sequential } = options;
   const access = await target.access();
   const limit = (operations: number, ms?: number) =>
     ms === undefined
       ? { total: operations, durationMs: Infinity }
       : { total: Infinity, durationMs: ms };
-  const prepare = async (title: string, phase: Phase, fatal: string): Promise<void> => {
-    const observation = plan.observation?.forWarmUp();
-    const results = await runObserved({ ...plan, observation }, title, {
-      ...phase,
-      isWarmUp: true,
-    });
-    interrupted.throwIfAborted();
-    const reason =
-      results.find(({ stopped }) => stopped)?.stopped ??
-      results.flatMap(({ errors }) => [...errors.keys()]).find((text) => text.startsWith(fatal));
-    if (reason !== undefined) throw new Error(`${target.name}: error while ${title}: ${reason}`);
-  };
   const notes = await checkGivenRange(plan);
-  if (!plan.isFilled)
-    await prepare(
-      "writing keys",
-      { verb: "put", access, seed: undefined, ratePerSec: 0, ...limit(keySpace) },
-      "",
-    );
+  await writeKeys(plan, access);
   if ((warmupTime ?? warmup) > 0) {
     const ratePerSec = warmupTime === undefined ? 0 : rate;
-    await prepare(
-      "warming up",
-      { verb, access, seed: seed + 1_000_000, ratePerSec, ...limit(warmup, warmupTime) },
-      verificationFailed,
-    );
+    await warmUp(plan, { access, ratePerSec, ...limit(warmup, warmupTime) });
   }
   const before = await countersOf(target.endpoints, access);
   const eviction = await target.evict?.();
@@ -112,6 +91,46 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
   const result = summarize(plan, results, { before, after });
   const noted = { ...result, warnings: [...result.warnings, ...notes] };
   return plan.observation?.explain(noted, results) ?? noted;
+}
+
+/** One interval of the default warm-up. It ends at the total or the duration, whichever comes first. */
+export async function runWarmUpInterval(plan: RunPlan): Promise<BenchResult> {
+  const { total, duration: durationMs = Infinity, rate: ratePerSec } = plan.options;
+  const access = await plan.target.access();
+  await writeKeys(plan, access);
+  const results = await warmUp(plan, { access, ratePerSec, total, durationMs });
+  return summarize(plan, results, { before: undefined, after: undefined });
+}
+
+async function writeKeys(plan: RunPlan, access: Phase["access"]): Promise<void> {
+  if (plan.isFilled) return;
+  const all = { total: plan.options.keySpace, durationMs: Infinity, seed: undefined };
+  await prepare(plan, "writing keys", { verb: "put", access, ratePerSec: 0, ...all }, "");
+}
+
+function warmUp(
+  plan: RunPlan,
+  phase: Omit<Phase, "verb" | "seed">,
+): Promise<readonly LoadResult[]> {
+  const seed = plan.options.seed + 1_000_000;
+  return prepare(plan, "warming up", { ...phase, verb: plan.verb, seed }, verificationFailed);
+}
+
+/** @throws if the phase ends early, or has an error that starts with `fatal`. */
+async function prepare(
+  plan: RunPlan,
+  title: string,
+  phase: Phase,
+  fatal: string,
+): Promise<readonly LoadResult[]> {
+  const observation = plan.observation?.forWarmUp();
+  const results = await runObserved({ ...plan, observation }, title, { ...phase, isWarmUp: true });
+  interrupted.throwIfAborted();
+  const reason =
+    results.find(({ stopped }) => stopped)?.stopped ??
+    results.flatMap(({ errors }) => [...errors.keys()]).find((text) => text.startsWith(fatal));
+  if (reason !== undefined) throw new Error(`${plan.target.name}: error while ${title}: ${reason}`);
+  return results;
 }
 
 /** An observation starts when all generators have written their keys and opened their streams. */

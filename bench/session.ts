@@ -1,20 +1,30 @@
 // The targets and generator threads of one command. Two targets are measured alternately, so that
 // changes in the machine's speed affect both.
 import { setTimeout as delay } from "node:timers/promises";
+import { minOf } from "../src/base/extremes.ts";
 import { Observation } from "./explain/observation.ts";
 import { verdictOf } from "./failures.ts";
 import { runGoClient } from "./load/goClient.ts";
 import { profiled } from "./measure/profile.ts";
 import { cpuMsOf, usageOf } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
-import { needsKeys, plannedWrites } from "./plannedWrites.ts";
+import { needsKeys, plannedWrites, warmUpWrites } from "./plannedWrites.ts";
 import { type BenchResult, type OnResult, wasDisturbed } from "./result.ts";
-import { type LoadPool, loadPool, type RunPlan, runBench } from "./run.ts";
+import { type LoadPool, loadPool, type RunPlan, runBench, runWarmUpInterval } from "./run.ts";
 import { type OpenTarget, targetsOf, usesExisting } from "./targets/openTarget.ts";
 import { leaderOnly, type Target } from "./targets/target.ts";
+import {
+  type RunInterval,
+  type WarmUp,
+  warmUpEqually,
+  warmUpIntervalMs,
+  warmUpMsMax,
+} from "./warmUp.ts";
 
 /** Servers are idle if they use less than `cpuMs` in `ms`. */
 const idleCheck = { ms: 200, cpuMs: 30, attemptsMax: 15 };
+/** No interval of the warm-up starts later than this before --start-at. */
+const startLeadMs = 3_000;
 
 interface RunRequest extends Pick<RunPlan, "verb" | "options" | "target" | "round"> {
   readonly isFilled?: true;
@@ -28,7 +38,8 @@ export class Session implements AsyncDisposable {
   readonly #pool: LoadPool | undefined;
   /** The key space that each target holds. */
   readonly #filled = new WeakMap<Target, string>();
-
+  /** In the order of the targets. */
+  #warmUps: readonly WarmUp[] | undefined;
   #repeatsLeft: number;
 
   constructor(options: BenchOptions) {
@@ -67,24 +78,81 @@ export class Session implements AsyncDisposable {
   }
 
   async run(request: RunRequest): Promise<BenchResult> {
-    const { verb, options, target, others = this.#targets } = request;
+    if (!request.options.autoWarmup) return await this.#measure(request);
+    this.#warmUps ??= await this.#warmUp(request);
+    const warmUp = this.#warmUps[this.#targets.indexOf(request.target)];
+    const result = await this.#measure(request);
+    const isUnsteady = warmUp?.outcome === "time limit" && request.round === 0;
+    const warnings = isUnsteady ? ["the speed was not steady after the warm-up"] : [];
+    return { ...result, warmUp, warnings: [...result.warnings, ...warnings] };
+  }
+
+  async #warmUp({ verb, options, target: { scope } }: RunRequest): Promise<readonly WarmUp[]> {
+    const targets = await this.targets();
+    const free = await Promise.all(targets.flatMap((target) => target.freeBytes?.() ?? []));
+    const freeBytes = free.length > 0 ? minOf(free) : undefined;
+    const writes = warmUpWrites(verb, options, { ...scope, freeBytes });
+    // A low rate would take minutes to warm up a server, but it protects the users of an existing one.
+    const rate = usesExisting(options) ? options.rate : 0;
+    const donePerOperation = verb.startsWith("watch") ? options.watchers : 1;
+    let leftMs = warmUpMsMax * targets.length;
+    const runs: RunInterval[] = [];
+    for (const target of targets) {
+      const plan = await this.#admit({ verb, options, target, round: 0 }, writes.bytes);
+      runs.push(async (total, earlier) => {
+        const [startMs, last] = [performance.now(), earlier.at(-1)];
+        const seed = options.seed + earlier.length * options.generators;
+        const result = await runInterval(
+          {
+            ...plan,
+            options: { ...options, rate, seed, total },
+            isFilled: plan.isFilled || last !== undefined,
+          },
+          last && last.perSec / donePerOperation,
+        );
+        // The time for writing the keys does not count.
+        leftMs -= last ? performance.now() - startMs : 1000 * result.elapsedSec;
+        return result;
+      });
+    }
+    const warmUps = await warmUpEqually(runs, {
+      operationsMax: writes.operations,
+      donePerOperation,
+      isFixedRate: rate > 0,
+      isTimeUp: () => leftMs <= 0 || Date.now() > (options.startAt ?? Infinity) - startLeadMs,
+    });
+    if (rate !== options.rate) await untilIdle(targets.flatMap(({ pids }) => pids));
+    return warmUps;
+  }
+
+  /** Checks the quota. The caller must run the plan, because its keys count as written. */
+  async #admit(request: RunRequest, warmUpBytes = 0): Promise<RunPlan> {
+    const { verb, options, target } = request;
     const { workload, keySize, valSize, keySpace } = options;
     const keys = workload?.name ?? `${keySize} ${valSize} ${keySpace}`;
     const isNeeded = workload !== undefined || needsKeys(verb, options);
     const isFilled = request.isFilled ?? (!isNeeded || this.#filled.get(target) === keys);
-    await target.admit?.(plannedWrites(verb, options, { ...target.scope, isFilled }));
+    await target.admit?.({
+      ...plannedWrites(verb, options, { ...target.scope, isFilled }),
+      warmUpBytes,
+    });
     if (isNeeded) this.#filled.set(target, keys);
     // The run may overwrite the keys with values of another size.
     else if (this.#filled.get(target) !== keys) this.#filled.delete(target);
     // A workload writes its own keys.
-    const plan = {
+    return {
       ...request,
       ...(options.targetLeader && { target: await leaderOnly(target) }),
       isFilled: isFilled || workload !== undefined,
       pool: this.#pool,
     };
+  }
+
+  async #measure(request: RunRequest): Promise<BenchResult> {
+    const { options, target, others = this.#targets } = request;
+    const plan = await this.#admit(request);
     await untilIdle(others.flatMap((other) => (other === target ? [] : other.pids)));
-    const isExternal = options.client === "go" || target.generator !== undefined;
+    const isExternal = hasExternalGenerator(plan);
     const run = isExternal ? runGoClient : runBench;
     const observation = options.explain ? new Observation(target, options) : undefined;
     if (!options.profile && !(isExternal && observation))
@@ -106,6 +174,25 @@ export class Session implements AsyncDisposable {
     await this.#pool?.destroy();
     for (const outcome of closed) if (outcome.status === "rejected") throw outcome.reason;
   }
+}
+
+const hasExternalGenerator = ({ options, target }: RunPlan): boolean =>
+  options.client === "go" || target.generator !== undefined;
+
+/** An external generator has no time limit, so its total follows from the last interval's rate. */
+function runInterval(plan: RunPlan, lastPerSec: number | undefined): Promise<BenchResult> {
+  const { options, target } = plan;
+  if (hasExternalGenerator(plan)) {
+    const perSec = options.rate || lastPerSec || 10 * options.clients;
+    const total = Math.min(options.total, Math.ceil((perSec * warmUpIntervalMs) / 1000));
+    return runGoClient({ ...plan, options: { ...options, total, warmup: 0 } });
+  }
+  const observation = options.explain ? new Observation(target, options) : undefined;
+  return runWarmUpInterval({
+    ...plan,
+    observation,
+    options: { ...options, duration: warmUpIntervalMs },
+  });
 }
 
 /** Each side runs `rounds` times, in the order AB, BA, AB. */

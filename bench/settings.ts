@@ -53,7 +53,7 @@ function settingsOf(result: BenchResult, hasSetups: boolean): Readonly<Record<st
     "--duration": duration === undefined ? "none" : `${duration / 1000}s`,
     "--total": duration === undefined ? total : undefined,
     // Only the first round has a timed warm-up.
-    "warm-up": warmupTime === undefined ? warmup : "timed",
+    "warm-up": options.autoWarmup ? "until steady" : warmupTime === undefined ? warmup : "timed",
     ...flags("clients conns rate generators client batch store"),
     ...flags("targetLeader compact profile explain", false),
     ...(verb !== "run" && flags("keySize valSize keySpace sequential serializable limit")),

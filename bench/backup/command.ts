@@ -121,13 +121,14 @@ async function measureCost(program: Program, { clients, ms, rounds }: Options): 
   }
   caller.close();
   const lost = running.map(({ perSec }, i) => 100 * (1 - perSec / (without[i]?.perSec ?? perSec)));
+  const rateOf = (costs: readonly Cost[]): number => median(costs.map(({ perSec }) => perSec));
   const of = (costs: readonly Cost[], field: keyof Cost, digits: number): string =>
     median(costs.map((cost) => cost[field])).toFixed(digits);
   console.log(
     [
       `${program.name}, 3 members, ${clients} clients, medians of ${rounds} rounds:`,
       `  puts per second   ${of(without, "perSec", 0)} without a backup, ${of(running, "perSec", 0)} with one`,
-      `  throughput lost   ${median(lost).toFixed(1)} % (rounds: ${lost.map((one) => one.toFixed(0)).join(", ")})`,
+      `  throughput lost   ${(100 * (1 - rateOf(running) / rateOf(without))).toFixed(1)} % (rounds: ${lost.map((one) => one.toFixed(0)).join(", ")})`,
       `  CPU µs per put    members ${of(without, "memberCpuUs", 1)} without, ${of(running, "memberCpuUs", 1)} with; backup process ${of(running, "backupCpuUs", 1)}`,
     ].join("\n"),
   );

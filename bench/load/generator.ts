@@ -112,7 +112,8 @@ class Generator implements Recorder {
       this.#flush();
     });
     const unsent = this.#total - this.#startedCount;
-    if (unsent > 0 && unsent < Infinity) this.fail("not sent before the end of the run", unsent);
+    if (unsent > 0 && unsent < Infinity && !this.#task.isWarmUp)
+      this.fail("not sent before the end of the run", unsent);
     if (this.#stopped === undefined)
       await new Promise<void>((resolve, reject) => {
         this.#onEnd = resolve;

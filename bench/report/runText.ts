@@ -4,8 +4,15 @@ import { failuresOf, verdictOf } from "../failures.ts";
 import { sharesText } from "../measure/profile.ts";
 import { type BenchResult, wasDisturbed } from "../result.ts";
 import { counted } from "../targets/setup.ts";
+import { warmUpText } from "../warmUp.ts";
 import { explanationLines } from "./explanationTables.ts";
-import { cpuText, errorLines, operationsTable, otherWarnings } from "./summaryTables.ts";
+import {
+  cpuText,
+  errorLines,
+  firstIntervals,
+  operationsTable,
+  otherWarnings,
+} from "./summaryTables.ts";
 import { columns, columnsMax, digits, integerText, wrap } from "./table.ts";
 
 const timeAxisColumnsMax = 60;
@@ -73,10 +80,22 @@ export function detailLines(result: BenchResult): readonly string[] {
       costLine(result),
       counterLine(result),
       shares ? `server CPU profile: ${sharesText(shares)}` : "",
+      ...warmUpLines(result),
     ]),
     ...(rows.length > 0 ? ["", ...columns([head, ...rows]), ""] : []),
     ...indented(otherWarnings(result).map((text) => `do not trust: ${text}`)),
     ...indented(explanationLines(result)),
+  ];
+}
+
+function warmUpLines({ warmUp, round }: BenchResult): readonly string[] {
+  if (warmUp === undefined || round > 0) return [];
+  const first = warmUp.intervals.slice(0, firstIntervals);
+  const rates = first.map(({ perSec }) => integerText(perSec)).join(", ");
+  const cpu = first.flatMap(({ cpuUs }) => (cpuUs ? digits(cpuUs) : [])).join(", ");
+  return [
+    `warm-up: ${warmUpText(warmUp)}`,
+    `its first seconds: ${rates} operations/s${cpu && `; ${cpu} µs each`}`,
   ];
 }
 

@@ -11,6 +11,7 @@ import {
 import { type BenchResult, capacityOf, capacityResolution, disturbancesOf } from "../result.ts";
 import { differencesOf } from "../settings.ts";
 import type { Setup } from "../targets/setup.ts";
+import { warmUpText } from "../warmUp.ts";
 import { digits, integerText, type Table } from "./table.ts";
 
 /** Failures come first, because they invalidate the figures. */
@@ -102,7 +103,33 @@ export function figureTables(results: readonly BenchResult[]): readonly Table[] 
     { ...runsTable(single), ...(second.length > 0 && { title: "Runs without a counterpart" }) },
     costTable(section("cost")),
     ...sidesOf(section("capacity")).map(capacityTable),
+    warmUpTable(results),
   ]);
+}
+
+/** How many of the first intervals of a warm-up are shown. */
+export const firstIntervals = 3;
+
+function warmUpTable(results: readonly BenchResult[]): Table {
+  const warmUps = [
+    ...new Map(
+      results.flatMap(({ name, row, warmUp }) => (warmUp ? [[`${name}: ${row}`, warmUp]] : [])),
+    ),
+  ];
+  return {
+    title: "First and last seconds of the warm-up, which the other figures exclude",
+    head: ["load × clients", "second", "ops/s", "p50 ms", "p99 ms", "CPU µs/op"],
+    rows: warmUps.flatMap(([name, { intervals }]) =>
+      intervals
+        .map(({ perSec, latencyMs: { p50, p99 }, cpuUs }, at) => [
+          at === 0 ? name : "",
+          `${at + 1}`,
+          ...[perSec, p50, p99, cpuUs].map(digits),
+        ])
+        .filter((_, at) => at < firstIntervals || at === intervals.length - 1),
+    ),
+    note: warmUps.map(([name, warmUp]) => `${name} was ${warmUpText(warmUp)}.`).join(" "),
+  };
 }
 
 export function warningTables(results: readonly BenchResult[]): readonly Table[] {
@@ -151,7 +178,7 @@ function comparisonTables(rows: readonly RowComparison[]): readonly Table[] {
   const noise =
     pairs === 1
       ? "One run each, so the noise is unknown. Use --rounds for more."
-      : `Medians of ${pairs} runs each, with the range of the ratios in parentheses.`;
+      : `Medians of ${pairs} runs each, with the range of the rounds' ratios in parentheses.`;
   const note = `Each ratio is ${first?.name} divided by ${second?.name}. ${noise}`;
   const throughput = (side: RowMedians) => integerText(side.perSec);
   return [

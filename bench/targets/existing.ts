@@ -49,7 +49,7 @@ export async function existingTarget(
     scope.allowance,
   );
   let announced = "";
-  const admit = async ({ bytes, isOpenEnded }: PlannedWrites): Promise<void> => {
+  const admit = async ({ bytes, isOpenEnded, warmUpBytes }: PlannedWrites): Promise<void> => {
     const { fits, available } = await quota.admit(bytes);
     const amount = `about ${sizeText(bytes)}`;
     if (!fits)
@@ -60,6 +60,7 @@ export async function existingTarget(
       ? `${bytes > 0 ? `${amount}, and then ` : ""}as much as its speed allows`
       : amount;
     if (planned !== announced) console.error(`The run writes ${planned}; ${available}.`);
+    if (warmUpBytes) console.error(`Its warm-up writes up to ${sizeText(warmUpBytes)} more.`);
     announced = planned;
   };
   const cleanUp = async (): Promise<void> => {
@@ -94,6 +95,7 @@ export async function existingTarget(
     ...cluster,
     setup,
     admit,
+    freeBytes: () => quota.freeBytes(),
     access: async () => {
       // The first member may be restarting.
       const { token, credentials } = await endpoints

@@ -23,6 +23,8 @@ export interface Target extends AsyncDisposable {
   readonly generator?: readonly string[];
   /** For an existing cluster: announces the writes, and throws if they exceed its quota. */
   admit?(writes: PlannedWrites): Promise<void>;
+  /** For an existing cluster: how much the benchmark may still write. */
+  freeBytes?(): Promise<number>;
   /** With --uncached: keeps the stores out of the page cache until disposal. */
   evict?(): Promise<AsyncDisposable>;
   /** Logs in if the cluster has users. Each run calls it, because tokens expire. */

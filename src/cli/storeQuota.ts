@@ -70,8 +70,7 @@ export class StoreQuota implements Disposable {
    * limits a run whose size is not known beforehand.
    */
   async admit(bytes: number): Promise<{ readonly fits: boolean; readonly available: string }> {
-    this.#quotas ??= await Promise.all(this.#members.map(quotaOf));
-    const free = await this.#freeBytes();
+    const free = await this.freeBytes();
     if (free === Infinity) return { fits: true, available: "the cluster reports no quota" };
     this.#recentUnits = [];
     this.#grant(free);
@@ -86,7 +85,7 @@ export class StoreQuota implements Disposable {
   async #poll(): Promise<void> {
     if (this.#isPolling) return;
     this.#isPolling = true;
-    const free = await this.#freeBytes();
+    const free = await this.freeBytes();
     this.#isPolling = false;
     if (free === Infinity) return;
     const spent = this.#grantedUnits - Atomics.load(this.#allowance, 0);
@@ -100,7 +99,8 @@ export class StoreQuota implements Disposable {
   }
 
   /** Of the fullest member that responds. */
-  async #freeBytes(): Promise<number> {
+  async freeBytes(): Promise<number> {
+    this.#quotas ??= await Promise.all(this.#members.map(quotaOf));
     const free = this.#members.map(async (member, i) => {
       const quota = this.#quotas?.[i] ?? Infinity;
       const used = quota < Infinity ? await usedBytesOf(member) : undefined;

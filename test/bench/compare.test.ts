@@ -80,7 +80,7 @@ test("the first requests of a cold cluster have every warning except that the ru
   ]);
 });
 
-test("a ratio is the median of the pairs' ratios, and unknown where a figure is missing", () => {
+test("a ratio is that of the medians, and unknown where a figure is missing", () => {
   const first = [30, 1000, 20].map((perSec) => resultOf({ name: "a", perSec }));
   const second = [10, 5, 20].map((perSec, i) =>
     resultOf({ name: "b", perSec, ...(i === 1 && { server: undefined }) }),

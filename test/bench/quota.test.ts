@@ -28,7 +28,10 @@ async function bench(
 test("a short run writes only what it needs, and announces the amount", async () => {
   const put = await bench("put --total 20 --val-size 20000");
   assert.deepEqual([put.status, put.writes], [0, 41], put.stderr);
-  assert.match(put.stderr, /The run writes about 9\d\d KiB; .* is free/);
+  assert.match(
+    put.stderr,
+    /The run writes about 49\d KiB; .* is free.*\n.*warm-up .* 49\d KiB more/,
+  );
   const range = await bench("range --total 20 --warmup 0 --val-size 20000");
   assert.deepEqual([range.status, range.writes], [0, 21], range.stderr);
 });

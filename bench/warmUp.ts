@@ -1,0 +1,80 @@
+// The default warm-up: the targets take turns under the load, a second each, until all have a steady speed.
+import type { BenchResult } from "./result.ts";
+
+export interface WarmUp {
+  /** Why it ended. */
+  readonly outcome: "steady" | "time limit" | "write limit";
+  readonly intervals: readonly WarmUpInterval[];
+}
+
+export interface WarmUpInterval
+  extends Pick<BenchResult, "done" | "errors" | "elapsedSec" | "perSec" | "latencyMs"> {
+  /** The servers' CPU time for one operation. */
+  readonly cpuUs: number | undefined;
+}
+
+export interface WarmUpLimits {
+  /** Of each target. */
+  readonly operationsMax: number;
+  /** What one operation adds to `done`, which counts the events of a watch. */
+  readonly donePerOperation: number;
+  /** At a fixed rate, only the latency shows the speed. */
+  readonly isFixedRate: boolean;
+  isTimeUp(): boolean;
+}
+
+export type RunInterval = (
+  operationsMax: number,
+  earlier: readonly WarmUpInterval[],
+) => Promise<BenchResult>;
+
+export const warmUpIntervalMs = 1_000;
+/** Of each target. */
+export const warmUpMsMax = 12_000;
+/** Single seconds of a warm server differ by 15% on a small virtual machine, so several are compared. */
+const steadiness = { intervals: 3, factorMax: 1.1 };
+
+/** Every target runs the same number of intervals, even if it is steady earlier. */
+export async function warmUpEqually(
+  targets: readonly RunInterval[],
+  { operationsMax, donePerOperation, isFixedRate, isTimeUp }: WarmUpLimits,
+): Promise<readonly WarmUp[]> {
+  const states = targets.map((run) => {
+    const intervals: WarmUpInterval[] = [];
+    return { run, intervals, left: operationsMax, isSteady: false };
+  });
+  const speedOf = ({ perSec, latencyMs }: WarmUpInterval): number =>
+    isFixedRate ? 1 / latencyMs.p50 : perSec;
+  const mayWrite = (): boolean => states.every(({ left }) => left > 0);
+  do {
+    for (const state of states) {
+      const { run, left, intervals } = state;
+      const { done, errors, elapsedSec, perSec, latencyMs, server } = await run(left, intervals);
+      intervals.push({ done, errors, elapsedSec, perSec, latencyMs, cpuUs: server?.cpuUs });
+      // A request that failed may still have been written.
+      state.left -= Math.ceil(done / donePerOperation) + sum(Object.values(errors));
+      state.isSteady ||= isSteady(intervals.map(speedOf));
+    }
+  } while (states.some((state) => !state.isSteady) && mayWrite() && !isTimeUp());
+  const limit = mayWrite() ? "time limit" : "write limit";
+  return states.map(({ intervals, isSteady }) => ({
+    outcome: isSteady ? "steady" : limit,
+    intervals,
+  }));
+}
+
+function isSteady(speeds: readonly number[]): boolean {
+  const { intervals, factorMax } = steadiness;
+  if (speeds.length < 2 * intervals) return false;
+  const factor = sum(speeds.slice(-intervals)) / sum(speeds.slice(-2 * intervals, -intervals));
+  return factor <= factorMax && factor >= 1 / factorMax;
+}
+
+export function warmUpText({ outcome, intervals }: WarmUp): string {
+  const length = `${sum(intervals.map(({ elapsedSec }) => elapsedSec)).toFixed(1)} s`;
+  return outcome === "steady"
+    ? `steady after ${length}`
+    : `not steady at its ${outcome}, after ${length}; see --warmup-time`;
+}
+
+const sum = (values: readonly number[]): number => values.reduce((total, n) => total + n, 0);
