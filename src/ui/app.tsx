@@ -4,8 +4,9 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Credentials } from "../client/connection/channel.ts";
 import { ClusterView } from "./cluster/clusterView.tsx";
 import { KeysView } from "./keys/keysView.tsx";
+import { discardEdit, unsavedEdit } from "./keys/unsavedEdit.ts";
 import { Empty } from "./kit/parts.tsx";
-import { useRoute } from "./kit/route.ts";
+import { useRoute, useUnloadWarning } from "./kit/route.ts";
 import { LeasesView } from "./lists/leasesView.tsx";
 import { LocksView } from "./lists/locksView.tsx";
 import { UsersView } from "./lists/usersView.tsx";
@@ -40,7 +41,8 @@ export function App() {
   const [credentials, setCredentials] = useState<Credentials>();
   const session = useMemo(() => new Session(credentials), [credentials]);
   useEffect(() => () => session.close(), [session]);
-  const route = useRoute();
+  const route = useRoute(discardEdit);
+  useUnloadWarning(() => unsavedEdit.peek() !== undefined);
   const view = views.find(({ name }) => name === route.view) ?? views[0];
   useEffect(() => {
     document.title = `${view.title} · Quorlet`;
@@ -66,7 +68,7 @@ export function App() {
           <div class="row">
             <Status session={session} />
             {credentials && (
-              <button type="button" onClick={() => setCredentials(undefined)}>
+              <button type="button" onClick={() => discardEdit() && setCredentials(undefined)}>
                 Log out {credentials.user}
               </button>
             )}

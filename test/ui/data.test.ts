@@ -16,6 +16,9 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
   await using tab = await Tab.open(browser, url);
   const { page } = tab;
   const row = (name: string) => page.getByRole("treeitem", { name, exact: true });
+  /** Performs an action that must open a dialog. */
+  const answer = (choice: "accept" | "dismiss", act: () => Promise<unknown>): Promise<unknown> =>
+    Promise.all([page.waitForEvent("dialog").then((dialog) => dialog[choice]()), act()]);
 
   await t.test("100,000 keys load during scrolling and can be searched", async () => {
     const fill = (part: number) => {
@@ -59,7 +62,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       await tab.button("Edit").click();
       await tab.button("Format JSON").click();
       assert.equal(await tab.field("New value").inputValue(), '{\n  "a": 1.10\n}');
-      await page.goto(`${url}/keys/`);
+      await answer("accept", () => page.goto(`${url}/keys/`));
       await tab.field("Prefix to delete").fill("many/10000");
       await tab.button("Count keys").click();
       await tab.button("Delete 10 keys").click();
@@ -200,8 +203,28 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     await row("key").waitFor();
   });
 
+  await t.test("every way of leaving an unsaved edit asks first", async () => {
+    await page.goto(`${url}/keys/out/text`);
+    await tab.card("out/text").getByRole("button", { name: "Edit" }).click();
+    await tab.field("New value").fill("unsaved");
+    for (const leave of [
+      () => tab.visit("Leases"),
+      () => page.getByRole("link", { name: "New, import, export" }).click(),
+      () => tab.button("Cancel").click(),
+      () => page.evaluate("history.back()"),
+      () => page.evaluate("location.reload()"),
+    ]) {
+      await answer("dismiss", leave);
+      await retryTransient(
+        async () => assert.equal(await page.evaluate("location.hash"), "#/keys/out/text"),
+        "the address is restored",
+      );
+      assert.equal(await tab.field("New value").inputValue(), "unsaved");
+    }
+  });
+
   await t.test(
-    "enabling authentication shows a login form, and a user without permissions sees no keys",
+    "enabling authentication shows a login form and keeps an edit, and a user without permissions sees no keys",
     async () => {
       const users = {
         root: { password: "r" },
@@ -209,6 +232,9 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
         bob: { password: "b" },
       };
       await cluster.asOwner((channel) => enableTestUsers(channel, users));
+      await tab.logIn("ann", "a");
+      assert.equal(await tab.field("New value").inputValue(), "unsaved");
+      await answer("accept", () => tab.button("Log out ann").click());
       await tab.logIn("bob", "wrong");
       await tab.waitForText("Incorrect user name or password.");
       await tab.logIn("bob", "b");

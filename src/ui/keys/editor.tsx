@@ -8,6 +8,7 @@ import { useAction } from "../kit/tasks.ts";
 import { bytesOfDraft, draftOf, indented, isJson } from "../text/valueText.ts";
 import { Difference } from "./difference.tsx";
 import { type Seen, writeIfUnchanged } from "./guardedWrite.ts";
+import { discardEdit, unsavedEdit } from "./unsavedEdit.ts";
 
 interface EditorProps {
   readonly client: Client;
@@ -17,10 +18,11 @@ interface EditorProps {
 }
 
 export function Editor({ client, seen, onDone }: EditorProps) {
-  const [initial] = useState(seen);
+  const [initial] = useState(unsavedEdit.peek()?.initial ?? seen);
   const before = initial.pair?.value ?? emptyBytes;
-  const [draft, setDraft] = useState(() => draftOf(before));
-  const wasJson = useMemo(() => isJson(draft.text), []);
+  const original = useMemo(() => draftOf(before), []);
+  const [draft, setDraft] = useState(unsavedEdit.peek()?.draft ?? original);
+  const wasJson = useMemo(() => isJson(original.text), []);
   const [conflict, setConflict] = useState<Seen>();
   const action = useAction();
   const area = useRef<HTMLTextAreaElement>(null);
@@ -32,10 +34,18 @@ export function Editor({ client, seen, onDone }: EditorProps) {
     };
   }, []);
 
+  function edit(text: string): void {
+    const edited = { ...draft, text };
+    setDraft(edited);
+    unsavedEdit.value = text === original.text ? undefined : { initial, draft: edited };
+  }
+
   async function save(): Promise<void> {
     const other = await writeIfUnchanged(client, conflict ?? initial, bytesOfDraft(draft));
-    if (other === undefined) onDone();
-    else setConflict(other);
+    if (other !== undefined) return setConflict(other);
+    // During a slow write, the user may have started to edit another key.
+    if (unsavedEdit.peek()?.initial === initial) unsavedEdit.value = undefined;
+    onDone();
   }
 
   return (
@@ -44,9 +54,10 @@ export function Editor({ client, seen, onDone }: EditorProps) {
         ref={area}
         aria-label="New value"
         rows={10}
+        readOnly={action.isBusy}
         spellcheck={false}
         value={draft.text}
-        onInput={(event) => setDraft({ ...draft, text: event.currentTarget.value })}
+        onInput={(event) => edit(event.currentTarget.value)}
       />
       {draft.isEscaped && (
         <p class="muted">
@@ -73,14 +84,15 @@ export function Editor({ client, seen, onDone }: EditorProps) {
         <button type="submit" class="primary" disabled={action.isBusy}>
           {conflict ? "Overwrite" : "Save"}
         </button>
-        <button type="button" onClick={onDone}>
+        <button type="button" onClick={() => discardEdit() && onDone()}>
           Cancel
         </button>
         {!draft.isEscaped && isJson(draft.text) && (
           <button
             type="button"
             class="apart"
-            onClick={() => setDraft({ ...draft, text: indented(draft.text) })}
+            disabled={action.isBusy}
+            onClick={() => edit(indented(draft.text))}
           >
             Format JSON
           </button>

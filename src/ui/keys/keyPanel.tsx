@@ -13,6 +13,7 @@ import { counted, numberText } from "../text/numbers.ts";
 import { Editor } from "./editor.tsx";
 import { type Seen, writeIfUnchanged } from "./guardedWrite.ts";
 import { Revisions } from "./revisions.tsx";
+import { unsavedEdit } from "./unsavedEdit.ts";
 import { Value } from "./value.tsx";
 
 interface KeyPanelProps {
@@ -25,7 +26,7 @@ interface KeyPanelProps {
 
 export function KeyPanel({ session, name, isPrefix }: KeyPanelProps) {
   const { client, mayWrite } = session;
-  const [isEditing, setEditing] = useState(false);
+  const [isEditing, setEditing] = useState(unsavedEdit.peek() !== undefined);
   const action = useAction();
 
   // A member serves these without a quorum. The value is read only if it has changed.

@@ -5,6 +5,7 @@ import { fromLatin1 } from "../../base/bytes.ts";
 import { exportLines, importPairs, leasedWarning, withoutLeased } from "../../client/transfer.ts";
 import { Check, Field, Form } from "../kit/inputs.tsx";
 import { Card, Problem } from "../kit/parts.tsx";
+import { useUnloadWarning } from "../kit/route.ts";
 import { useAction, useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { typed } from "../text/byteText.ts";
@@ -52,6 +53,7 @@ export function ImportCard({ session }: { readonly session: Session }) {
   const [skipsLeased, setSkipsLeased] = useState(false);
   const [notice, setNotice] = useState("");
   const action = useAction();
+  useUnloadWarning(() => action.isBusy);
   const { value: parsed, problem } = useLoaded(async () => file && pairsIn(file), [file]);
   const { pairs: all = [], count: total = 0, leased = 0 } = parsed ?? {};
   const count = skipsLeased ? total - leased : total;

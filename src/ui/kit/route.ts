@@ -1,5 +1,5 @@
 // The address of a view: #/view/subject. Links and the browser's history work without a server.
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 
 export interface Route {
   readonly view: string;
@@ -12,14 +12,40 @@ export function hrefOf(view: string, subject: string): string {
   return `#/${view}/${subject.replace(/[^\w./:-]/g, percent)}`;
 }
 
-export function useRoute(): Route {
+/** @param mayLeave is called before the route changes. If it returns false, the address is restored. */
+export function useRoute(mayLeave: () => boolean): Route {
   const [hash, setHash] = useState(location.hash);
   useEffect(() => {
-    const onChange = (): void => setHash(location.hash);
+    // A hashchange cannot be cancelled. Each history entry stores its position, so that it can be undone.
+    let shown = { hash, position: -1 };
+    const onChange = (): void => {
+      const position: number = history.state ?? shown.position + 1;
+      history.replaceState(position, "");
+      const [from, to] = [routeOf(shown.hash), routeOf(location.hash)];
+      if ((from.view === to.view && from.subject === to.subject) || mayLeave()) {
+        shown = { hash: location.hash, position };
+        setHash(shown.hash);
+      } else history.go(shown.position - position);
+    };
     onChange();
     addEventListener("hashchange", onChange);
     return () => removeEventListener("hashchange", onChange);
   }, []);
+  return routeOf(hash);
+}
+
+/** Makes the browser ask before it reloads, closes or leaves the page while `isNeeded` returns true. */
+export function useUnloadWarning(isNeeded: () => boolean): void {
+  useLayoutEffect(() => {
+    const onUnload = (event: Event): void => {
+      if (isNeeded()) event.preventDefault();
+    };
+    addEventListener("beforeunload", onUnload);
+    return () => removeEventListener("beforeunload", onUnload);
+  }, [isNeeded]);
+}
+
+function routeOf(hash: string): Route {
   const [, view = "", escaped = ""] = /^#\/(\w+)\/?(.*)$/.exec(hash) ?? [];
   const subject = escaped.replace(/%([\da-f]{2})/gi, (_, hex: string) =>
     String.fromCharCode(Number.parseInt(hex, 16)),
