@@ -10,6 +10,7 @@ import { range, verificationFailed } from "./load/requests.ts";
 import { closeScope } from "./load/scope.ts";
 import { newStartGate, openGate, type StartGate, waitingAt } from "./load/startGate.ts";
 import { countersOf } from "./measure/counters.ts";
+import { kernelThreads } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import { showProgress } from "./report/progress.ts";
 import { type BenchResult, rowName } from "./result.ts";
@@ -26,6 +27,8 @@ export interface RunPlan {
   /** Whether the keys already exist. */
   readonly isFilled: boolean;
   readonly pool: LoadPool | undefined;
+  /** The processes of the clusters that wait for their turn. */
+  readonly waitingPids?: readonly number[];
   /** With --explain. */
   readonly observation?: Observation | undefined;
 }
@@ -42,6 +45,7 @@ type Phase = Pick<
   | "gate"
   | "recording"
   | "isWarmUp"
+  | "related"
 >;
 
 const defaultTimeoutMs = 15_000;
@@ -83,6 +87,10 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
     seed: sequential ? undefined : seed,
     ratePerSec: rate,
     startAtMs: options.startAt,
+    related: {
+      support: kernelThreads().concat(eviction?.pid ?? []),
+      waiting: plan.waitingPids ?? [],
+    },
     ...limit(total, duration),
   }).finally(() => eviction?.[Symbol.asyncDispose]());
   if (results.every(({ latencies }) => latencies.count === 0)) interrupted.throwIfAborted();

@@ -150,8 +150,9 @@ export class Session implements AsyncDisposable {
 
   async #measure(request: RunRequest): Promise<BenchResult> {
     const { options, target, others = this.#targets } = request;
-    const plan = await this.#admit(request);
-    await untilIdle(others.flatMap((other) => (other === target ? [] : other.pids)));
+    const waitingPids = others.flatMap((other) => (other === target ? [] : other.pids));
+    const plan = { ...(await this.#admit(request)), waitingPids };
+    await untilIdle(waitingPids);
     const isExternal = hasExternalGenerator(plan);
     const run = isExternal ? runGoClient : runBench;
     const observation = options.explain ? new Observation(target, options) : undefined;
@@ -205,7 +206,7 @@ export function* alternating<Side>(
 }
 
 /** Waits for background work, such as compaction, that would slow the other server's run. */
-async function untilIdle(pids: readonly number[]): Promise<void> {
+export async function untilIdle(pids: readonly number[]): Promise<void> {
   for (let i = 0; pids.length > 0 && i < idleCheck.attemptsMax; i++) {
     const before = cpuMsOf(usageOf(pids));
     await delay(idleCheck.ms);

@@ -17,6 +17,9 @@ import {
 } from "./result.ts";
 import type { Target } from "./targets/target.ts";
 
+/** Waiting clusters need this much in every run. More, such as for a garbage collection, is a disturbance. */
+const heartbeatCoresMax = 0.1;
+
 interface CounterWindow {
   readonly before: Counters | undefined;
   readonly after: Counters | undefined;
@@ -46,8 +49,24 @@ export function summarize(
   const serverMs = target.sharesProcess
     ? ownMs - loadCpuMs
     : change((sample) => cpuMsOf(sample.server));
+  // The sums fall when a process exits.
+  const relatedMs =
+    Math.max(
+      0,
+      change(({ supportMs }) => supportMs),
+    ) +
+    Math.min(
+      Math.max(
+        0,
+        change(({ waitingMs }) => waitingMs),
+      ),
+      heartbeatCoresMax * wallMs,
+    );
   const foreignMs =
-    change(({ machine }) => machine.busyMs) - ownMs - (target.sharesProcess ? 0 : serverMs);
+    change(({ machine }) => machine.busyMs) -
+    ownMs -
+    relatedMs -
+    (target.sharesProcess ? 0 : serverMs);
   const timeline = new TimelineRecorder();
   for (const result of results) timeline.add(result.timeline);
   const stopped = results.find((result) => result.stopped)?.stopped;

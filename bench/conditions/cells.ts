@@ -1,6 +1,7 @@
 // A cell is one load under one condition. This file compares its rounds with those of each peer.
+import { minOf } from "../../src/base/extremes.ts";
 import { failedCount, verdictOf } from "../failures.ts";
-import { type Spread, spreadOf } from "../pairs.ts";
+import { pairedRatios, ratioOfMedians, type Spread, spreadOf } from "../pairs.ts";
 import { type BenchResult, generatorBusyMax, wasDisturbed } from "../result.ts";
 
 export interface Cell {
@@ -10,6 +11,8 @@ export interface Cell {
   readonly isFixedRate: boolean;
   /** Quorlet, followed by the peers. */
   readonly sides: readonly Side[];
+  /** How many disturbed rounds were measured again. */
+  replacedRounds?: number;
 }
 
 export interface Side {
@@ -32,61 +35,85 @@ export interface Tolerances {
 export const hasTolerance = ({ lossMax, memoryGrowthMax }: Tolerances): boolean =>
   (lossMax ?? memoryGrowthMax) !== undefined;
 
-/** Rounds disagree if the highest ratio is more than this factor above the lowest. */
-const agreementFactorMax = 1.25;
+/** Of the logarithm of a ratio. Two rounds reach it if their ratios differ by 25%. */
+const standardErrorMax = Math.log(1.25) / 2;
+/** Large writes to a virtual disk alone caused this share of steal time on two cores. */
+const ownStealShareMax = 0.12;
 
 export const hasFailed = ({ error, runs }: Side): boolean =>
   error !== undefined || runs.some((run) => failedCount(run) > 0);
 
-const figureOf = ({ isFixedRate }: Cell, run: BenchResult): number =>
-  isFixedRate ? run.latencyMs.mean : run.perSec;
+const figuresOf = ({ isFixedRate }: Cell, { runs }: Side): readonly number[] =>
+  runs.filter(({ done }) => done > 0).map((run) => (isFixedRate ? run.latencyMs.mean : run.perSec));
 
-export const medianOf = (cell: Cell, { runs }: Side): number | undefined =>
-  spreadOf(runs.filter(({ done }) => done > 0).map((run) => figureOf(cell, run)))?.median;
+const peaksOf = ({ runs }: Side): readonly number[] =>
+  runs.flatMap(({ peakMemoryMiB }) => peakMemoryMiB ?? []);
 
-export const peakMemoryOf = ({ runs }: Side): number | undefined =>
-  spreadOf(runs.flatMap(({ peakMemoryMiB }) => peakMemoryMiB ?? []))?.max;
+export const medianOf = (cell: Cell, side: Side): number | undefined =>
+  spreadOf(figuresOf(cell, side))?.median;
 
-/** Quorlet's speed divided by the peer's, round by round. Undefined if either side failed. */
+export const peakMemoryOf = (side: Side): number | undefined => spreadOf(peaksOf(side))?.median;
+
+/** Quorlet's speed divided by the peer's. Undefined if either side failed. */
 export const ratioOf = (cell: Cell, peer: Side): Spread | undefined =>
-  compareRounds(cell, peer, (run) => (cell.isFixedRate ? 1 / run.latencyMs.mean : run.perSec));
+  ratioOfMedians(...speedOperands(cell, peer));
 
 /** The same for the peak memory. */
 export const memoryRatioOf = (cell: Cell, peer: Side): Spread | undefined =>
-  compareRounds(cell, peer, (run) => run.peakMemoryMiB);
+  ratioOfMedians(...operands(cell, peer, peaksOf));
 
-function compareRounds(
+type Operands = readonly [dividends: readonly number[], divisors: readonly number[]];
+
+const operands = (
   { sides: [own] }: Cell,
   peer: Side,
-  figure: (run: BenchResult) => number | undefined,
-): Spread | undefined {
-  if (own === undefined || hasFailed(own) || hasFailed(peer)) return undefined;
-  return spreadOf(
-    own.runs.flatMap((run, round) => {
-      const other = peer.runs[round];
-      if (other === undefined || run.done === 0 || other.done === 0) return [];
-      const [dividend, divisor] = [figure(run), figure(other)];
-      return dividend === undefined || divisor === undefined ? [] : [dividend / divisor];
-    }),
-  );
+  of: (side: Side) => readonly number[],
+): Operands =>
+  own === undefined || hasFailed(own) || hasFailed(peer) ? [[], []] : [of(own), of(peer)];
+
+function speedOperands(cell: Cell, peer: Side): Operands {
+  const [own, other] = operands(cell, peer, (side) => figuresOf(cell, side));
+  return cell.isFixedRate ? [other, own] : [own, other];
 }
 
-const disagrees = (ratio: Spread | undefined): boolean =>
-  ratio !== undefined && ratio.max > agreementFactorMax * ratio.min;
+/** Unlike the range of the rounds, the standard error falls when further rounds agree. */
+function disagrees(cell: Cell, peer: Side): boolean {
+  const logs = pairedRatios(...speedOperands(cell, peer)).map(Math.log);
+  const { length } = logs;
+  const mean = logs.reduce((sum, value) => sum + value, 0) / length;
+  const squares = logs.reduce((sum, value) => sum + (value - mean) ** 2, 0);
+  return length > 1 && Math.sqrt(squares / (length - 1) / length) > standardErrorMax;
+}
+
+/** The steal time that a server has in all of its rounds is attributed to its own I/O, up to a limit. */
+function disturbedRounds({ runs }: Side): readonly number[] {
+  const common = runs.length > 1 ? minOf(runs.map(({ stealCores = 0 }) => stealCores)) : 0;
+  return runs.flatMap((run, round) => {
+    const own = Math.min(common, ownStealShareMax * run.machine.cores);
+    return wasDisturbed({ ...run, stealCores: (run.stealCores ?? 0) - own }) ? [round] : [];
+  });
+}
+
+/** The first disturbed round, whatever its figures. One that failed or stalled is never replaced. */
+export const roundToReplace = ({ sides }: Cell): number | undefined =>
+  sides
+    .flatMap(disturbedRounds)
+    .find((round) => !sides.some(({ runs: { [round]: run } }) => run && verdictOf(run)));
 
 /** The reasons to distrust a ratio, by their mark in the table. */
 export const marks = {
-  "~": `the ratios of the rounds differ by more than ${Math.round(100 * (agreementFactorMax - 1))}%`,
+  "~": `the rounds disagree, with a standard error above ${Math.round(100 * standardErrorMax)}%`,
   "!": "the hypervisor or another process took CPU time",
   g: "the load generator was saturated",
   s: "a run stalled for a second or more",
 } as const;
 
 export function marksOf(cell: Cell, peer: Side): readonly (keyof typeof marks)[] {
-  const runs = [...(cell.sides[0]?.runs ?? []), ...peer.runs];
+  const sides = [...cell.sides.slice(0, 1), peer];
+  const runs = sides.flatMap((side) => side.runs);
   const applies = {
-    "~": disagrees(ratioOf(cell, peer)),
-    "!": runs.some(wasDisturbed),
+    "~": disagrees(cell, peer),
+    "!": sides.flatMap(disturbedRounds).length > 0,
     g: runs.some(({ load }) => load.busy > generatorBusyMax),
     s: runs.some((run) => verdictOf(run) === "STALLED"),
   };
@@ -120,7 +147,7 @@ function lossesOf(cell: Cell, { lossMax, memoryGrowthMax }: Tolerances): readonl
 /** Whether another round could change the conclusion. */
 export const isInDoubt = (cell: Cell, tolerances: Tolerances): boolean =>
   lossesOf(cell, tolerances).length > 0 ||
-  cell.sides.slice(1).some((peer) => disagrees(ratioOf(cell, peer)));
+  cell.sides.slice(1).some((peer) => disagrees(cell, peer));
 
 export const failureOf = ({ error, runs }: Side): string | undefined =>
   error ?? runs.flatMap(({ errors }) => Object.keys(errors))[0];

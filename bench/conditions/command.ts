@@ -21,8 +21,10 @@ import type { BenchResult } from "../result.ts";
 import { programOf } from "../targets/openTarget.ts";
 import { startTarget } from "../targets/started.ts";
 import { type Cell, hasTolerance, type Tolerances, violationsOf } from "./cells.ts";
+import { heatMaps, heatMapsHtml } from "./heatMap.ts";
 import { measureCondition, type Server } from "./measure.ts";
 import { type Condition, conditions, type Load, loads } from "./plan.ts";
+import { Schedule } from "./rounds.ts";
 import { cellText, conditionTables } from "./table.ts";
 
 interface Options extends Omit<BenchOptions, "peer"> {
@@ -31,9 +33,12 @@ interface Options extends Omit<BenchOptions, "peer"> {
   readonly loads: readonly Load[];
   readonly conditions: readonly Condition[];
   readonly memoryGrowthMax?: number;
+  readonly timeLimit?: number;
 }
 
 const defaultMemoryGrowthMax = 15;
+/** The default time limit of each server, in multiples of --duration. */
+const defaultLimit = { perRun: 1.75, perCondition: 12 };
 
 export function addConditions(program: Command, commandLine: string): void {
   const command = program
@@ -49,7 +54,12 @@ export function addConditions(program: Command, commandLine: string): void {
     selection("--loads <list>", "loads to run", loads),
     selection("--conditions <list>", "conditions to create", conditions),
     duration("--duration <time>", "length of each run").default(1_500, "1.5s"),
-    count("--rounds <n>", "runs per cell and server; one more if in doubt", 2),
+    count("--rounds <n>", "runs per cell and server", 2),
+    duration(
+      "--time-limit <time>",
+      "repeat disturbed rounds, and add rounds if in doubt, only within this total time; by default 7m per server for the whole table",
+      0,
+    ),
     count(
       "--loss-max <percent>",
       "exit with code 1 if every round of a cell is slower than a commit or build by more than this",
@@ -72,7 +82,7 @@ export function addConditions(program: Command, commandLine: string): void {
 }
 
 async function run(given: Options, commandLine: string): Promise<void> {
-  const { peer: peers, loads, conditions, memoryGrowthMax, ...flags } = given;
+  const { peer: peers, loads, conditions, memoryGrowthMax, timeLimit, ...flags } = given;
   const { lossMax } = flags;
   const tolerances: Tolerances = {
     lossMax,
@@ -99,19 +109,23 @@ async function run(given: Options, commandLine: string): Promise<void> {
     if (isFinished || cells.length === 0) return;
     isFinished = true;
     const tables = conditionTables(cells, isPartial);
+    const maps = heatMaps(cells, isPartial);
     const html = htmlPage({
       title: servers.map(({ name }) => name).join(" compared with "),
       machine: output.machine,
       commands: [commandLine],
       failures: [],
       answers: [],
-      body: tables.map(htmlTable),
+      body: [heatMapsHtml(maps), ...tables.map(htmlTable)],
     });
-    output.finish({
-      records: isPartial ? records.map((record) => ({ ...record, isPartial })) : records,
+    output.finish(
+      {
+        records: isPartial ? records.map((record) => ({ ...record, isPartial })) : records,
+        tables: [...maps, ...tables],
+        html,
+      },
       tables,
-      html,
-    });
+    );
   };
   const onResult = (measured: BenchResult): void => {
     const result = { ...measured, command: commandLine, machine: output.machine };
@@ -122,10 +136,21 @@ async function run(given: Options, commandLine: string): Promise<void> {
     const position = `${cells.push(cell)}/${loads.length * conditions.length}`;
     console.error(wrap(`${position} ${cellText(cell)}`).join("\n"));
   };
+  const runs = defaultLimit.perRun * loads.length * flags.rounds + defaultLimit.perCondition;
+  const limitMs = timeLimit ?? conditions.length * servers.length * runs * flags.duration;
+  const schedule = new Schedule(performance.now(), limitMs, loads, conditions.length);
   using _ = onInterruptedExit(() => finish(true));
   try {
     for (const condition of conditions)
-      await measureCondition(condition, { options, servers, loads, tolerances, onResult, onCell });
+      await measureCondition(condition, {
+        options,
+        servers,
+        loads,
+        tolerances,
+        schedule,
+        onResult,
+        onCell,
+      });
     finish(false);
   } finally {
     finish(true);
@@ -173,6 +198,6 @@ function listsText(): string {
     ...loads.map(({ name, text }) => line(name, text)),
     "\nConditions, with the flags that create them in other commands:",
     ...conditions.map(({ name, flags }) => line(name, flags)),
-    "\nAll loads under all conditions take about twelve minutes with one peer.",
+    "\nAll loads under all conditions take about fourteen minutes with one peer.",
   ].join("\n");
 }

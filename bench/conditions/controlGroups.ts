@@ -20,6 +20,8 @@ interface ReadLimits {
 
 export interface ControlGroup extends Disposable {
   add(pid: number): void;
+  /** For a group that was created with a CPU limit. Undefined removes the limit. */
+  setCores(cores: number | undefined): void;
 }
 
 /** The kernel's files. Tests replace them. */
@@ -73,6 +75,11 @@ export class ControlGroups implements Disposable {
     const group: ControlGroup = {
       add: (pid) => {
         for (const path of directories) this.#files.write(join(path, "cgroup.procs"), `${pid}`);
+      },
+      setCores: (cores) => {
+        const { version, parent } = this.#hierarchyOf("cpu");
+        for (const [file, text] of settingsOf("cpu", version, { cores }))
+          this.#set(join(parent, name, file), text);
       },
       [Symbol.dispose]: () => {
         if (this.#groups.delete(group)) for (const path of directories) this.#remove(path);
@@ -197,14 +204,14 @@ export function ownControlGroups(): ControlGroups {
 function settingsOf(
   controller: Controller,
   version: 1 | 2,
-  { cores = 0, memoryBytes, reads }: Limits,
+  { cores, memoryBytes, reads }: Limits,
 ): readonly (readonly [file: string, text: string])[] {
   if (controller === "cpu") {
-    const quotaUs = Math.round(cores * periodUs);
-    if (version === 2) return [["cpu.max", `${quotaUs} ${periodUs}`]];
+    const quotaUs = cores && Math.round(cores * periodUs);
+    if (version === 2) return [["cpu.max", `${quotaUs ?? "max"} ${periodUs}`]];
     return [
       ["cpu.cfs_period_us", `${periodUs}`],
-      ["cpu.cfs_quota_us", `${quotaUs}`],
+      ["cpu.cfs_quota_us", `${quotaUs ?? -1}`],
     ];
   }
   // Swap would hide that a member exceeds the limit.

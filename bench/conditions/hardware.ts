@@ -56,6 +56,14 @@ export class Hardware implements AsyncDisposable {
     for (const at of cluster.all) this.#syncs?.disks.setDelay(at, syncDelay);
   }
 
+  liftCpuLimit(): Disposable {
+    const set = (cores: number | undefined): void => {
+      for (const group of this.#groups) group.setCores(cores);
+    };
+    set(undefined);
+    return { [Symbol.dispose]: () => set(this.#options.cpuLimit) };
+  }
+
   /** The members must have ended. */
   async [Symbol.asyncDispose](): Promise<void> {
     for (const group of this.#groups) group[Symbol.dispose]();

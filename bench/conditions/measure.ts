@@ -4,10 +4,11 @@ import { interrupted } from "../interrupt.ts";
 import { anonMiB } from "../measure/usage.ts";
 import type { BenchOptions } from "../options.ts";
 import type { BenchResult } from "../result.ts";
-import { Session } from "../session.ts";
+import { Session, untilIdle } from "../session.ts";
 import type { Target } from "../targets/target.ts";
-import { type Cell, hasFailed, isInDoubt, type Side, type Tolerances } from "./cells.ts";
+import { type Cell, hasFailed, type Side, type Tolerances } from "./cells.ts";
 import { type Condition, type Load, optionsOf } from "./plan.ts";
+import { measureRounds, type Schedule } from "./rounds.ts";
 import { Unavailable } from "./unavailable.ts";
 
 export interface Server extends Pick<Side, "name" | "isBaseline"> {
@@ -20,18 +21,19 @@ export interface Measurement {
   readonly servers: readonly Server[];
   readonly loads: readonly Load[];
   readonly tolerances: Tolerances;
+  readonly schedule: Schedule;
   onResult(result: BenchResult): void;
   onCell(cell: Cell): void;
 }
 
-/** Per condition. This bounds the duration of the command on a noisy machine. */
-const extraRoundsMax = 3;
 /** Runs of this load continue until V8 has optimised most of the request path. */
 const warmUp = {
   options: { clients: 1_000, reads: 1, keySpace: 500, warmup: 0 },
   requests: 20_000,
   runsMax: 4,
 };
+/** Many clients make few batches, so the code that runs once per batch needs this load as well. */
+const unbatchedWarmUp = { clients: 3, conns: 3, valSize: 2_048, keySpace: 20 };
 /** Each load also warms up its own code, for this share of a run. */
 const loadWarmUpShare = 0.25;
 const memorySampleMs = 50;
@@ -40,9 +42,8 @@ export async function measureCondition(
   condition: Condition,
   measurement: Measurement,
 ): Promise<void> {
-  const { options, servers, loads, tolerances, onCell } = measurement;
+  const { options, servers, loads, tolerances, schedule, onResult, onCell } = measurement;
   await using runner = new Runner(condition, measurement);
-  let extraRounds = 0;
   for (const load of loads) {
     const cell: Cell = {
       condition: condition.name,
@@ -50,9 +51,17 @@ export async function measureCondition(
       isFixedRate: load.options.rate !== undefined,
       sides: servers.map(({ name, isBaseline }) => ({ name, isBaseline, runs: [] })),
     };
-    for (let round = 0; round < options.rounds; round++) await runner.round(cell, load, round);
-    if (isInDoubt(cell, tolerances) && extraRounds++ < extraRoundsMax)
-      await runner.round(cell, load, options.rounds);
+    try {
+      await measureRounds(cell, {
+        rounds: options.rounds,
+        tolerances,
+        deadlineMs: schedule.next(load),
+        nowMs: () => performance.now(),
+        measure: (round) => runner.round(cell, load, round),
+      });
+    } finally {
+      for (const run of cell.sides.flatMap(({ runs }) => runs)) onResult(run);
+    }
     onCell(cell);
     // Memory is comparable only between clusters that have served the same loads.
     if (cell.sides.some(hasFailed)) await runner.closeClusters();
@@ -73,22 +82,23 @@ class Runner implements AsyncDisposable {
     this.#session = new Session(measurement.options);
   }
 
-  /** Runs the load once on each server. The order reverses in each round. */
+  /**
+   * Runs the load once on each server. Two servers swap places in each round. More keep their order,
+   * or the first and the last would wait long enough to collect garbage during the others' runs.
+   */
   async round(cell: Cell, load: Load, round: number): Promise<void> {
-    const { servers, onResult } = this.#measurement;
+    const { servers } = this.#measurement;
     const order = [...servers.entries()];
-    for (const [at, server] of round % 2 === 0 ? order : order.toReversed()) {
+    for (const [at, server] of round % 2 === 0 || order.length > 2 ? order : order.toReversed()) {
       const side = cell.sides[at];
       // Without Quorlet's figures, those of the peers are of no use.
       if (side === undefined || hasFailed(side) || cell.sides[0]?.unavailable) continue;
       try {
         const known = this.#unavailable.get(server);
         if (known !== undefined) throw new Unavailable(known);
-        const result = await this.#run(server, load, round);
+        const result = await this.#run(server, load, round, side.runs.length === 0);
         interrupted.throwIfAborted();
-        const named = { ...result, name: side.name, row: `${cell.load}, ${cell.condition}` };
-        side.runs.push(named);
-        onResult(named);
+        side.runs[round] = { ...result, name: side.name, row: `${cell.load}, ${cell.condition}` };
       } catch (error) {
         interrupted.throwIfAborted();
         if (error instanceof Unavailable) {
@@ -110,7 +120,7 @@ class Runner implements AsyncDisposable {
     await this.#session[Symbol.asyncDispose]();
   }
 
-  async #run(server: Server, load: Load, round: number): Promise<BenchResult> {
+  async #run(server: Server, load: Load, round: number, isFirst: boolean): Promise<BenchResult> {
     const { verb, needsNewCluster } = load;
     const base = this.#measurement.options;
     const options = { ...base, ...optionsOf(load, this.#condition), warmup: 0 };
@@ -119,8 +129,11 @@ class Runner implements AsyncDisposable {
       return await withPeakMemory(target, this.#session.run({ verb, options, target, round }));
     }
     const target = this.#targets.get(server) ?? (await this.#openWarm(server));
-    const needsWarmUp = round === 0 && options.duration !== undefined;
+    const needsWarmUp = isFirst && options.duration !== undefined;
     const warmupTime = needsWarmUp ? loadWarmUpShare * base.duration : undefined;
+    // Large values need little compilation, and would leave a backlog to the limited members.
+    if (needsWarmUp && target.liftCpuLimit && options.valSize <= unbatchedWarmUp.valSize)
+      await withoutCpuLimit(target, () => this.#session.run({ verb, options, target, round }));
     const others = [...this.#targets.values()];
     const plan = { verb, options: { ...options, warmupTime }, target, round, others };
     return await withPeakMemory(target, this.#session.run(plan));
@@ -131,8 +144,15 @@ class Runner implements AsyncDisposable {
     this.#targets.set(server, target);
     const options = { ...this.#measurement.options, ...warmUp.options };
     // Errors are left to the measured runs, which attribute them to a load.
-    for (let [runs, done] = [0, 0]; runs < warmUp.runsMax && done < warmUp.requests; runs++)
-      done += (await this.#session.run({ verb: "mixed", options, target, round: 0 })).done;
+    const run = (changes: Partial<BenchOptions> = {}): Promise<BenchResult> =>
+      this.#session.run({ verb: "mixed", options: { ...options, ...changes }, target, round: 0 });
+    const { syncDelay, rtt } = this.#condition.options;
+    await withoutCpuLimit(target, async () => {
+      for (let [runs, done] = [0, 0]; runs < warmUp.runsMax && done < warmUp.requests; runs++)
+        done += (await run()).done;
+      // With these delays, a few clients complete too few requests to have an effect.
+      if (!syncDelay && !rtt) await run({ ...unbatchedWarmUp, duration: 2 * options.duration });
+    });
     return target;
   }
 
@@ -141,6 +161,13 @@ class Runner implements AsyncDisposable {
     this.#targets.delete(server);
     await target?.[Symbol.asyncDispose]();
   }
+}
+
+/** On a fraction of a core, compilation would continue throughout the measurements. */
+async function withoutCpuLimit(target: Target, run: () => Promise<unknown>): Promise<void> {
+  using lifted = target.liftCpuLimit?.();
+  await run();
+  if (lifted) await untilIdle(target.pids);
 }
 
 /** The kernel records only the peak of the resident memory, which includes the mapped store. */

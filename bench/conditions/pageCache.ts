@@ -116,7 +116,7 @@ int main(int count, char **arguments) {
 export async function keepEvicting(
   folder: string,
   pids: readonly number[],
-): Promise<AsyncDisposable> {
+): Promise<AsyncDisposable & { readonly pid: number }> {
   const command = compileC("evict", source);
   if (command === undefined)
     throw new Unavailable("evicting the stores requires Linux and a C compiler (cc)");
@@ -130,5 +130,5 @@ export async function keepEvicting(
     await stop();
     throw error;
   }
-  return { [Symbol.asyncDispose]: stop };
+  return { pid: child.pid, [Symbol.asyncDispose]: stop };
 }

@@ -25,14 +25,7 @@ export function conditionTables(cells: readonly Cell[], isPartial = false): read
     ...cell.sides.slice(0, hasDetails ? 2 : 1).map((side) => figureText(cell, side)),
     ...cell.sides.slice(1).map((peer) => ratioText(cell, peer)),
   ]);
-  const used = new Set<string>(
-    cells.flatMap((cell) =>
-      cell.sides.slice(1).flatMap((peer) => (ratioOf(cell, peer) ? marksOf(cell, peer) : [])),
-    ),
-  );
-  const legend = Object.entries(marks).flatMap(([mark, text]) =>
-    used.has(mark) ? [`(${mark}) ${text}`] : [],
-  );
+  const replaced = cells.reduce((sum, { replacedRounds = 0 }) => sum + replacedRounds, 0);
   const ratios: Table = {
     title: `${isPartial ? "PARTIAL: " : ""}Speed under each condition, worst first`,
     head: [
@@ -44,14 +37,28 @@ export function conditionTables(cells: readonly Cell[], isPartial = false): read
     rows,
     isText: true,
     note: [
-      `Above 1, ${own?.name} is faster. Each ratio is the median of those of the rounds. The steady loads compare the mean latency, and the others the throughput.`,
-      ...(legend.length > 0 ? [`Marks: ${legend.join("; ")}.`] : []),
+      `Above 1, ${own?.name} is faster. Each figure is the median of the rounds, and each ratio that of two figures. The steady loads compare the mean latency, and the others the throughput.`,
+      ...(replaced > 0 ? [`Disturbed rounds that were replaced: ${replaced}.`] : []),
+      ...legendOf(cells),
     ].join(" "),
   };
   const reasons = reasonRows(cells);
   const head = ["where", "server", "reason"];
   const missing = { title: "Failed or not measured", head, rows: reasons, isText: true };
   return [ratios, memoryTable(cells, ratios.head), missing].filter(({ rows }) => rows.length > 0);
+}
+
+/** A sentence that explains the marks in these cells, if they have any. */
+export function legendOf(cells: readonly Cell[]): readonly string[] {
+  const used = new Set<string>(
+    cells.flatMap((cell) =>
+      cell.sides.slice(1).flatMap((peer) => (ratioOf(cell, peer) ? marksOf(cell, peer) : [])),
+    ),
+  );
+  const legend = Object.entries(marks).flatMap(([mark, text]) =>
+    used.has(mark) ? [`(${mark}) ${text}`] : [],
+  );
+  return legend.length > 0 ? [`Marks: ${legend.join("; ")}.`] : [];
 }
 
 function memoryTable(cells: readonly Cell[], head: Table["head"]): Table {
@@ -101,7 +108,7 @@ function figureText(cell: Cell, side: Side): string {
   return `${digits(median)}${cell.isFixedRate ? " ms" : "/s"}`;
 }
 
-function ratioText(cell: Cell, peer: Side): string {
+export function ratioText(cell: Cell, peer: Side): string {
   const ratio = ratioOf(cell, peer);
   if (ratio !== undefined) return [digits(ratio.median), ...marksOf(cell, peer)].join(" ");
   if (hasFailed(peer)) return "peer failed";

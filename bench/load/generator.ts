@@ -94,12 +94,12 @@ class Generator implements Recorder {
   }
 
   async run(): Promise<LoadResult> {
-    const { ratePerSec, durationMs, pids, scope, gate, startAtMs = 0 } = this.#task;
+    const { ratePerSec, durationMs, pids, related, scope, gate, startAtMs = 0 } = this.#task;
     await this.#scenario.prepare?.(this.#clients.map(({ caller }) => caller));
     if (gate !== undefined) await passGate(gate);
     while (Date.now() < startAtMs && !isClosed(scope))
       await delay(Math.min(pollMs, startAtMs - Date.now()));
-    const before = sampleUsage(pids);
+    const before = sampleUsage(pids, related);
     const usage = new UsageMonitor();
     const startedAtMs = Date.now();
     this.#startedMs = performance.now();
@@ -130,7 +130,7 @@ class Generator implements Recorder {
       errors: this.#errors,
       elapsedMs,
       usage: usage.end(),
-      window: { before, after: sampleUsage(pids) },
+      window: { before, after: sampleUsage(pids, related) },
       sendDelays: this.#sendDelays,
       sampled: this.#sampler?.operations,
     };

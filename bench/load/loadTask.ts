@@ -1,5 +1,5 @@
 // The input and the result of one load generator thread.
-import type { UsageWindow } from "../measure/usage.ts";
+import type { RelatedPids, UsageWindow } from "../measure/usage.ts";
 import type { LoadKind, ScenarioOptions } from "../options.ts";
 import type { Access } from "./grpcConnection.ts";
 import type { Latencies } from "./histogram.ts";
@@ -17,6 +17,7 @@ export interface LoadTask {
   readonly scope: Scope;
   /** Server processes whose CPU time is measured. */
   readonly pids: readonly number[];
+  readonly related?: RelatedPids;
   readonly conns: number;
   /** "ws": WebSockets, otherwise gRPC. */
   readonly client: "node" | "ws" | "go";

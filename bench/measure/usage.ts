@@ -24,16 +24,40 @@ export interface UsageSample {
   readonly server: ServerUsage;
   readonly own: ServerUsage;
   readonly machine: MachineUsage;
+  /** CPU time of the processes of `RelatedPids`. */
+  readonly supportMs: number;
+  readonly waitingMs: number;
 }
+
+/** Processes that are neither measured nor other people's work. */
+export interface RelatedPids {
+  /** They work for the run: the kernel's threads, and the program that evicts the stores. */
+  readonly support: readonly number[];
+  /** The other clusters of a comparison. */
+  readonly waiting: readonly number[];
+}
+
+/** The children of kthreadd, which do the disk I/O. A container sees none. */
+export const kernelThreads = (): readonly number[] =>
+  readText("/proc/2/comm") === "kthreadd\n"
+    ? (readText("/proc/2/task/2/children").match(/\d+/g) ?? []).map(Number)
+    : [];
 
 export interface UsageWindow {
   readonly before: UsageSample;
   readonly after: UsageSample;
 }
 
-export function sampleUsage(pids: readonly number[]): UsageSample {
+export function sampleUsage(pids: readonly number[], related?: RelatedPids): UsageSample {
   const atMs = performance.timeOrigin + performance.now();
-  return { atMs, server: usageOf(pids), own: ownUsage(), machine: machineUsage() };
+  return {
+    atMs,
+    server: usageOf(pids),
+    own: ownUsage(),
+    machine: machineUsage(),
+    supportMs: cpuMsOf(usageOf(related?.support ?? [])),
+    waitingMs: cpuMsOf(usageOf(related?.waiting ?? [])),
+  };
 }
 
 export const cpuMsOf = ({ userMs, systemMs }: ServerUsage): number => userMs + systemMs;

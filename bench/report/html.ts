@@ -131,6 +131,8 @@ table { border-collapse: collapse; width: 100%; font-variant-numeric: tabular-nu
 th, td { padding: 4px 8px; border-bottom: 1px solid var(--line); text-align: right; vertical-align: top; }
 th:first-child, td:first-child, .text th, .text td, td.text { text-align: left; } th { font-weight: 600; }
 td:first-child { width: 28%; } .table { overflow-x: auto; } summary { cursor: pointer; }
+.heat table { width: auto; } .heat :is(th, td) { width: 116px; padding: 7px 8px; border: 2px solid var(--paper); white-space: nowrap; }
+.heat :is(th, td):not(:first-child) { text-align: center; } .heat td + td { background: var(--card); }
 figure { margin: 28px 0 0; }
 .charts { display: grid; grid-template-columns: repeat(auto-fill, minmax(min(480px, 100%), 1fr)); gap: 16px; }
 svg { max-width: 100%; height: auto; } svg text { fill: var(--soft); font: 11px system-ui, sans-serif; }

@@ -100,19 +100,19 @@ export function markdownTable(table: Table): string {
   return `### ${plain(title)}\n\n${lines.join("\n")}\n${note ? `\n${plain(note)}\n` : ""}`;
 }
 
-export function htmlTable({
-  title,
-  head,
-  rows,
-  isText,
-  textColumns = 1,
-  note = "",
-}: Table): string {
-  const look = (at: number) => (at > 0 && at < textColumns ? ' class="text"' : "");
-  const line = (tag: string, row: readonly string[]) =>
-    `<tr>${row.map((cell, at) => `<${tag}${look(at)}>${escapeHtml(cell)}</${tag}>`).join("")}</tr>`;
+export const htmlTable = (table: Table): string => styledHtmlTable(table, () => "");
+
+/** @param styleOf returns the CSS of a cell of the body. */
+export function styledHtmlTable(
+  { title, head, rows, isText, textColumns = 1, note = "" }: Table,
+  styleOf: (row: number, column: number) => string,
+): string {
+  const look = (at: number, style: string): string =>
+    (at > 0 && at < textColumns ? ' class="text"' : "") + (style && ` style="${style}"`);
+  const line = (tag: string, cells: readonly string[], row?: number) =>
+    `<tr>${cells.map((cell, at) => `<${tag}${look(at, row === undefined ? "" : styleOf(row, at))}>${escapeHtml(cell)}</${tag}>`).join("")}</tr>`;
   return `<h3>${escapeHtml(title)}</h3><div class="table${isText ? " text" : ""}"><table><thead>${line("th", head)}</thead>
-<tbody>${rows.map((row) => line("td", row)).join("\n")}</tbody></table></div><p>${escapeHtml(note)}</p>`;
+<tbody>${rows.map((cells, row) => line("td", cells, row)).join("\n")}</tbody></table></div><p>${escapeHtml(note)}</p>`;
 }
 
 export const escapeHtml = (text: string): string =>

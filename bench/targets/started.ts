@@ -66,6 +66,7 @@ export async function startTarget(
       adminAccess: () => logIn(endpoint, access, credentials && { ...credentials, user: "root" }),
       ...(isProfiled && { profiler: processProfiler(cluster) }),
       ...(options.uncached && { evict: () => keepEvicting(folder, pids) }),
+      ...(options.cpuLimit && { liftCpuLimit: () => hardware.liftCpuLimit() }),
       [Symbol.asyncDispose]: close,
     };
   } catch (error) {

@@ -26,7 +26,9 @@ export interface Target extends AsyncDisposable {
   /** For an existing cluster: how much the benchmark may still write. */
   freeBytes?(): Promise<number>;
   /** With --uncached: keeps the stores out of the page cache until disposal. */
-  evict?(): Promise<AsyncDisposable>;
+  evict?(): Promise<AsyncDisposable & { readonly pid: number }>;
+  /** With --cpu-limit: removes the limit until disposal. */
+  liftCpuLimit?(): Disposable;
   /** Logs in if the cluster has users. Each run calls it, because tokens expire. */
   access(): Promise<Access>;
   /** The same for a user with the role root, if the load runs as another one. */

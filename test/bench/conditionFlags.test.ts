@@ -79,7 +79,7 @@ test("--cpu-limit puts each member in a control group, which an interrupt remove
 });
 
 test("conditions compares with another build, and reports a missing tool as not measured", () => {
-  const flags = "--members=1 --rounds=1 --duration=50ms --loads=one-writer";
+  const flags = "--members=1 --rounds=1 --time-limit=0 --duration=50ms --loads=one-writer";
   const { status, stdout, stderr } = spawnSync(
     process.execPath,
     [

@@ -9,7 +9,11 @@ import {
   type Side,
   violationsOf,
 } from "../../bench/conditions/cells.ts";
+import { heatMaps, heatMapsHtml } from "../../bench/conditions/heatMap.ts";
+import { loads } from "../../bench/conditions/plan.ts";
+import { measureRounds, Schedule } from "../../bench/conditions/rounds.ts";
 import { conditionTables } from "../../bench/conditions/table.ts";
+import { comparisons } from "../../bench/pairs.ts";
 import { textTable } from "../../bench/report/table.ts";
 import type { BenchResult } from "../../bench/result.ts";
 import { targetsOf } from "../../bench/targets/openTarget.ts";
@@ -43,10 +47,56 @@ test("a cell is marked if its rounds disagree or its runs were disturbed", () =>
   assert.deepEqual(marksOf(against([100, 120]), old), []);
   assert.deepEqual(marksOf(against([100, 130]), old), ["~"]);
   assert.deepEqual(marksOf(against([100, 100], { stealCores: 0.5 }), old), ["!"]);
+  assert.deepEqual(marksOf(against([100, 100], { stealCores: 0.2 }), old), []);
+  assert.deepEqual(marksOf(against([100], { stealCores: 0.2 }), old), ["!"]);
+  assert.deepEqual(marksOf(against([100, 100], { foreignCores: 0.3 }), old), ["!"]);
   assert.deepEqual(marksOf(against([100, 100], { load: { cpuUs: 5, busy: 1 } }), old), ["g"]);
   assert.equal(isInDoubt(against([100, 130]), {}), true);
   assert.equal(isInDoubt(against([70, 70]), {}), false);
   assert.equal(isInDoubt(against([70, 70]), { lossMax: 20 }), true);
+});
+
+test("a ratio is that of the two figures beside it", () => {
+  const [own, peer] = [side("quorlet", [100, 200, 400]), side("old", [50, 400, 160])];
+  const [speed] = conditionTables([cell("gets", own, peer)]);
+  assert.deepEqual(speed?.rows[0]?.slice(2), ["200/s", "160/s", "1.25 ~"]);
+  assert.equal(comparisons(own.runs, peer.runs)[0]?.perSec?.median, 1.25);
+});
+
+/** Each round takes 1 ms, and gives Quorlet the next result. @returns the rates that remain. */
+async function keptRates(
+  results: readonly Partial<BenchResult>[],
+  deadlineMs = 9,
+): Promise<readonly number[]> {
+  const [own, peer] = [side("quorlet", []), side("old", [])];
+  let now = 0;
+  const measure = async (round: number): Promise<void> => {
+    own.runs[round] = resultOf({ perSec: 100, ...results[now++] });
+    peer.runs[round] = resultOf({ perSec: 100 });
+  };
+  const plan = { rounds: 2, tolerances: {}, deadlineMs, nowMs: () => now, measure };
+  await measureRounds(cell("gets", own, peer), plan);
+  return own.runs.map(({ perSec }) => perSec);
+}
+
+test("only a disturbed round is replaced, and only within the time limit", async () => {
+  const disturbed = { perSec: 110, stealCores: 0.2 };
+  assert.deepEqual(await keptRates([disturbed, {}, { perSec: 90 }]), [90, 100]);
+  assert.deepEqual(await keptRates([disturbed], 2.5), [110, 100]);
+  assert.deepEqual(await keptRates([{ ...disturbed, errors: { lost: 1 } }]), [110, 100]);
+  assert.deepEqual(await keptRates([{ perSec: 75 }]), [75, 100, 100]);
+  const schedule = new Schedule(0, 21_000, loads, 2);
+  assert.equal([...loads, ...loads].map((load) => schedule.next(load)).at(-1), 21_000);
+});
+
+test("the heat maps mark a loss of speed or memory with a symbol as well as a colour", () => {
+  const burst = cell("burst", withPeaks("quorlet", [150]), withPeaks("old", [100]));
+  const maps = heatMaps([against([50, 50]), { ...against([200, 200]), condition: "local" }, burst]);
+  assert.deepEqual(
+    maps.map(({ rows }) => rows.join(";")),
+    ["gets,▼ 0.50,2.00;burst,1.00,-", "gets,-,-;burst,▼ 1.50,-"],
+  );
+  assert.match(heatMapsHtml(maps), /700">▼ 0.50<\/td><td style="background[^;]*">2.00/);
 });
 
 test("--loss-max fails a loss in every round against another build, but not against etcd", () => {
@@ -86,7 +136,7 @@ test("a second table has the peak memory of every cell, also of a failed one", (
   assert.deepEqual(
     memory?.rows.map((row) => row.slice(1)),
     [
-      ["burst", "160 MiB", "100 MiB", "1.50"],
+      ["burst", "150 MiB", "100 MiB", "1.50"],
       ["gets", "80 MiB", "100 MiB", "0.80"],
       ["lock", "250 MiB", "100 MiB", "-"],
     ],
@@ -121,7 +171,7 @@ test("the table starts with the worst cells, explains the missing ones and fits 
     tables[0]?.rows.map((row) => row.slice(1)),
     [
       ["burst", "FAILED", "-", "-"],
-      ["steady-first", "100/s", "1.00", "0.38 ~"],
+      ["steady-first", "100/s", "1.00", "0.33 ~"],
       ["small-puts", "100/s", "1.00", "2.00"],
       ["gets", "-", "not measured", "not measured"],
     ],

@@ -1,0 +1,96 @@
+// The ratios of `bench conditions` as matrices of loads and conditions: speed and memory for each peer.
+import { digits, styledHtmlTable, type Table } from "../report/table.ts";
+import { type Cell, hasFailed, memoryRatioOf, ratioOf, type Side } from "./cells.ts";
+import { legendOf, ratioText } from "./table.ts";
+
+interface HeatMap extends Table {
+  /** By row and condition: the factor by which Quorlet is better. */
+  readonly advantages: readonly (readonly (number | undefined)[])[];
+}
+
+interface Entry {
+  readonly text: string;
+  readonly advantage?: number | undefined;
+}
+
+/** A ratio within this factor of 1 has no colour and no symbol. */
+const evenFactorMax = 1 / 0.95;
+const fullColourFactor = 3;
+
+export function heatMaps(cells: readonly Cell[], isPartial = false): readonly HeatMap[] {
+  const [own, ...peers] = cells[0]?.sides ?? [];
+  return peers.flatMap(({ name }, at) => {
+    const pairs = cells.map((cell) => ({
+      ...cell,
+      sides: cell.sides.filter((_, i) => i === 0 || i === at + 1),
+    }));
+    const title = (figure: string): string =>
+      `${isPartial ? "PARTIAL: " : ""}${figure} of ${own?.name} divided by that of ${name}`;
+    const symbol = `▼: ${own?.name} is more than 5% worse.`;
+    return [
+      {
+        title: title("Speed"),
+        ...matrixOf(pairs, speedEntry),
+        note: ["Higher is better.", symbol, ...legendOf(pairs)].join(" "),
+      },
+      {
+        title: title("Peak memory"),
+        ...matrixOf(pairs, memoryEntry),
+        note: `Lower is better. ${symbol}`,
+      },
+    ];
+  });
+}
+
+const speedEntry = (cell: Cell, peer: Side): Entry => ({
+  text: ratioText(cell, peer),
+  advantage: ratioOf(cell, peer)?.median,
+});
+
+function memoryEntry(cell: Cell, peer: Side): Entry {
+  const ratio = memoryRatioOf(cell, peer)?.median;
+  return { text: digits(ratio), advantage: ratio && 1 / ratio };
+}
+
+const isWorse = (advantage = 1): boolean => advantage < 1 / evenFactorMax;
+
+function matrixOf(
+  cells: readonly Cell[],
+  entryOf: (cell: Cell, peer: Side) => Entry,
+): Omit<HeatMap, "title"> {
+  const loads = [...new Set(cells.map(({ load }) => load))];
+  const conditions = [...new Set(cells.map(({ condition }) => condition))];
+  const entries = loads.map((load) =>
+    conditions.map((condition): Entry => {
+      const cell = cells.find((one) => one.load === load && one.condition === condition);
+      const [own, peer] = cell?.sides ?? [];
+      if (!cell || !own || !peer) return { text: "-" };
+      return hasFailed(own) ? { text: "FAILED", advantage: 0 } : entryOf(cell, peer);
+    }),
+  );
+  return {
+    head: ["load", ...conditions],
+    rows: entries.map((row, at) => [
+      loads[at] ?? "",
+      ...row.map(({ text, advantage }) => (isWorse(advantage) ? `▼ ${text}` : text)),
+    ]),
+    advantages: entries.map((row) => row.map(({ advantage }) => advantage)),
+  };
+}
+
+export function heatMapsHtml(maps: readonly HeatMap[]): string {
+  const tables = maps.map((map) =>
+    styledHtmlTable(map, (row, column) => styleOf(map.advantages[row]?.[column - 1])),
+  );
+  return `<div class="heat">${tables.join("\n")}</div>`;
+}
+
+/** Blue and orange differ in the common colour deficiencies. Losses are also bold and have a symbol. */
+function styleOf(advantage = 1): string {
+  if (!isWorse(advantage) && advantage <= evenFactorMax) return "";
+  const strength = Math.min(1, Math.abs(Math.log(advantage)) / Math.log(fullColourFactor));
+  const alpha = (0.12 + 0.48 * strength).toFixed(2);
+  return isWorse(advantage)
+    ? `background: rgb(230 110 0 / ${alpha}); font-weight: 700`
+    : `background: rgb(40 120 220 / ${alpha})`;
+}
