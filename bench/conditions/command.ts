@@ -138,7 +138,7 @@ async function run(given: Options, commandLine: string): Promise<void> {
   };
   const runs = defaultLimit.perRun * loads.length * flags.rounds + defaultLimit.perCondition;
   const limitMs = timeLimit ?? conditions.length * servers.length * runs * flags.duration;
-  const schedule = new Schedule(performance.now(), limitMs, loads, conditions.length);
+  const schedule = new Schedule(performance.now(), limitMs, loads, conditions);
   using _ = onInterruptedExit(() => finish(true));
   try {
     for (const condition of conditions)

@@ -3,6 +3,7 @@ import { errorMessage } from "../../src/base/builtins.ts";
 import { interrupted } from "../interrupt.ts";
 import { anonMiB } from "../measure/usage.ts";
 import type { BenchOptions } from "../options.ts";
+import { needsKeys } from "../plannedWrites.ts";
 import type { BenchResult } from "../result.ts";
 import { Session, untilIdle } from "../session.ts";
 import type { Target } from "../targets/target.ts";
@@ -51,11 +52,12 @@ export async function measureCondition(
       isFixedRate: load.options.rate !== undefined,
       sides: servers.map(({ name, isBaseline }) => ({ name, isBaseline, runs: [] })),
     };
+    if (!load.needsNewCluster) await runner.prepare(cell, load);
     try {
       await measureRounds(cell, {
         rounds: options.rounds,
         tolerances,
-        deadlineMs: schedule.next(load),
+        deadlineMs: schedule.next(condition, load),
         nowMs: () => performance.now(),
         measure: (round) => runner.round(cell, load, round),
       });
@@ -82,23 +84,48 @@ class Runner implements AsyncDisposable {
     this.#session = new Session(measurement.options);
   }
 
+  /** Does the slow steps for all servers first, so that none is idle for long between its rounds. */
+  async prepare(cell: Cell, load: Load): Promise<void> {
+    await this.#forEach(cell, false, (server) => this.#warmTarget(server));
+    const options = this.#optionsOf(load);
+    // Large values need little compilation, and would leave a backlog to the limited members.
+    const compiles = options.cpuLimit !== undefined && options.valSize <= unbatchedWarmUp.valSize;
+    if (!compiles && !needsKeys(load.verb, options)) return;
+    const duration = this.#measurement.options.duration * (compiles ? 1 : loadWarmUpShare);
+    await this.#forEach(cell, false, async (server) => {
+      const target = await this.#warmTarget(server);
+      const plan = { verb: load.verb, options: { ...options, duration }, target, round: 0 };
+      await withoutCpuLimit(target, () => this.#session.run(plan));
+    });
+  }
+
   /**
    * Runs the load once on each server. Two servers swap places in each round. More keep their order,
    * or the first and the last would wait long enough to collect garbage during the others' runs.
    */
   async round(cell: Cell, load: Load, round: number): Promise<void> {
-    const { servers } = this.#measurement;
-    const order = [...servers.entries()];
-    for (const [at, server] of round % 2 === 0 || order.length > 2 ? order : order.toReversed()) {
+    await this.#forEach(cell, round % 2 === 1 && cell.sides.length === 2, async (server, side) => {
+      const result = await this.#run(server, load, round, side.runs.length === 0);
+      interrupted.throwIfAborted();
+      side.runs[round] = { ...result, name: side.name, row: `${cell.load}, ${cell.condition}` };
+    });
+  }
+
+  /** Records a failed step in its side, which later steps then skip. */
+  async #forEach(
+    cell: Cell,
+    isReversed: boolean,
+    step: (server: Server, side: Side) => Promise<unknown>,
+  ): Promise<void> {
+    const order = [...this.#measurement.servers.entries()];
+    for (const [at, server] of isReversed ? order.toReversed() : order) {
       const side = cell.sides[at];
       // Without Quorlet's figures, those of the peers are of no use.
       if (side === undefined || hasFailed(side) || cell.sides[0]?.unavailable) continue;
       try {
         const known = this.#unavailable.get(server);
         if (known !== undefined) throw new Unavailable(known);
-        const result = await this.#run(server, load, round, side.runs.length === 0);
-        interrupted.throwIfAborted();
-        side.runs[round] = { ...result, name: side.name, row: `${cell.load}, ${cell.condition}` };
+        await step(server, side);
       } catch (error) {
         interrupted.throwIfAborted();
         if (error instanceof Unavailable) {
@@ -123,23 +150,26 @@ class Runner implements AsyncDisposable {
   async #run(server: Server, load: Load, round: number, isFirst: boolean): Promise<BenchResult> {
     const { verb, needsNewCluster } = load;
     const base = this.#measurement.options;
-    const options = { ...base, ...optionsOf(load, this.#condition), warmup: 0 };
+    const options = this.#optionsOf(load);
     if (needsNewCluster) {
       await using target = await server.open(this.#condition);
       return await withPeakMemory(target, this.#session.run({ verb, options, target, round }));
     }
-    const target = this.#targets.get(server) ?? (await this.#openWarm(server));
+    const target = await this.#warmTarget(server);
     const needsWarmUp = isFirst && options.duration !== undefined;
     const warmupTime = needsWarmUp ? loadWarmUpShare * base.duration : undefined;
-    // Large values need little compilation, and would leave a backlog to the limited members.
-    if (needsWarmUp && target.liftCpuLimit && options.valSize <= unbatchedWarmUp.valSize)
-      await withoutCpuLimit(target, () => this.#session.run({ verb, options, target, round }));
     const others = [...this.#targets.values()];
     const plan = { verb, options: { ...options, warmupTime }, target, round, others };
     return await withPeakMemory(target, this.#session.run(plan));
   }
 
-  async #openWarm(server: Server): Promise<Target> {
+  #optionsOf(load: Load): BenchOptions {
+    return { ...this.#measurement.options, ...optionsOf(load, this.#condition), warmup: 0 };
+  }
+
+  async #warmTarget(server: Server): Promise<Target> {
+    const known = this.#targets.get(server);
+    if (known !== undefined) return known;
     const target = await server.open(this.#condition);
     this.#targets.set(server, target);
     const options = { ...this.#measurement.options, ...warmUp.options };

@@ -1,6 +1,6 @@
 // Decides which rounds of a cell are measured, within the time limit of the whole command.
 import { type Cell, hasFailed, isInDoubt, roundToReplace, type Tolerances } from "./cells.ts";
-import type { Load } from "./plan.ts";
+import type { Condition, Load } from "./plan.ts";
 
 /** Of each cell, so that one noisy cell does not use the time that earlier ones left. */
 const furtherRoundsMax = 3;
@@ -11,23 +11,31 @@ export class Schedule {
   readonly #shareMs: number;
   #deadlineMs: number;
 
-  constructor(startMs: number, limitMs: number, loads: readonly Load[], conditions: number) {
+  constructor(
+    startMs: number,
+    limitMs: number,
+    loads: readonly Load[],
+    conditions: readonly Condition[],
+  ) {
     this.#loads = loads;
-    this.#shareMs =
-      limitMs / conditions / loads.reduce((sum, load) => sum + this.#sharesOf(load), 0);
+    const shares = conditions.flatMap((one) => loads.map((load) => this.#sharesOf(one, load)));
+    this.#shareMs = limitMs / shares.reduce((sum, share) => sum + share);
     this.#deadlineMs = startMs;
   }
 
   /** @returns the time by which the next cell should end. */
-  next(load: Load): number {
-    this.#deadlineMs += this.#sharesOf(load) * this.#shareMs;
+  next(condition: Condition, load: Load): number {
+    this.#deadlineMs += this.#sharesOf(condition, load) * this.#shareMs;
     return this.#deadlineMs;
   }
 
-  /** Starting and warming up clusters takes longer than the runs. */
-  #sharesOf(load: Load): number {
-    if (load.needsNewCluster) return 2;
-    return load === this.#loads.find(({ needsNewCluster }) => !needsNewCluster) ? 2.5 : 1;
+  /** Preparing clusters takes longer than the runs, especially with little CPU or an uncached store. */
+  #sharesOf({ options }: Condition, load: Load): number {
+    const firstWarm = this.#loads.find(({ needsNewCluster }) => !needsNewCluster);
+    return (
+      (load.needsNewCluster ? 1.5 : load === firstWarm ? 2.25 : 1) *
+      (options.cpuLimit || options.uncached ? 1.3 : 1)
+    );
   }
 }
 

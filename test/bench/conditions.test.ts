@@ -10,7 +10,7 @@ import {
   violationsOf,
 } from "../../bench/conditions/cells.ts";
 import { heatMaps, heatMapsHtml } from "../../bench/conditions/heatMap.ts";
-import { loads } from "../../bench/conditions/plan.ts";
+import { conditions, loads } from "../../bench/conditions/plan.ts";
 import { measureRounds, Schedule } from "../../bench/conditions/rounds.ts";
 import { conditionTables } from "../../bench/conditions/table.ts";
 import { comparisons } from "../../bench/pairs.ts";
@@ -85,8 +85,9 @@ test("only a disturbed round is replaced, and only within the time limit", async
   assert.deepEqual(await keptRates([disturbed], 2.5), [110, 100]);
   assert.deepEqual(await keptRates([{ ...disturbed, errors: { lost: 1 } }]), [110, 100]);
   assert.deepEqual(await keptRates([{ perSec: 75 }]), [75, 100, 100]);
-  const schedule = new Schedule(0, 21_000, loads, 2);
-  assert.equal([...loads, ...loads].map((load) => schedule.next(load)).at(-1), 21_000);
+  const schedule = new Schedule(0, 21_000, loads, conditions);
+  const deadlines = conditions.flatMap((one) => loads.map((load) => schedule.next(one, load)));
+  assert.equal(deadlines.at(-1)?.toFixed(), "21000");
 });
 
 test("the heat maps mark a loss of speed or memory with a symbol as well as a colour", () => {
