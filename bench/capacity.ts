@@ -3,6 +3,7 @@ import { interruptedReason } from "./failures.ts";
 import { interrupted } from "./interrupt.ts";
 import { type BenchOptions, clientsMax } from "./options.ts";
 import {
+  achievedShareMin,
   type BenchResult,
   type CapacityStep,
   capacityResolution,
@@ -18,8 +19,6 @@ export interface CapacityOptions extends BenchOptions {
 }
 
 const rateMin = 10;
-/** The share of the offered rate that must be achieved. The rest allows for the last responses. */
-const achievedShareMin = 0.98;
 
 export async function runCapacity(options: CapacityOptions, onResult: OnResult): Promise<void> {
   const { p99, steps, warmupTime, duration, workload } = options;

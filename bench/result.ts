@@ -115,6 +115,8 @@ const stealShareMax = 0.08;
 const rateShareMin = 0.95;
 /** A capacity search ends when the lowest failed rate is within this factor of the highest passed one. */
 export const capacityResolution = 1.05;
+/** The share of the offered rate that a capacity step must achieve. The rest allows for the last responses. */
+export const achievedShareMin = 0.98;
 const startLateMsMax = 250;
 
 /** The highest rate of a capacity search that met the target; 0 if none did. */

@@ -96,7 +96,7 @@ export function summarize(
             systemUs: (change((sample) => sample[server].systemMs) * 1000) / done,
             rssMiB: after[server].rssMiB,
             // A workload writes its keys between the two readings.
-            ...(verb !== "run" && counterFigures(counters, done)),
+            ...(verb !== "run" && counterFigures(counters, done, options.memory)),
           }
         : undefined,
     load: {
@@ -141,15 +141,20 @@ export function sumOfErrors(
   return Object.fromEntries(errors);
 }
 
-function counterFigures({ before, after }: CounterWindow, done: number): Partial<ServerFigures> {
+function counterFigures(
+  { before, after }: CounterWindow,
+  done: number,
+  isInMemory = false,
+): Partial<ServerFigures> {
   const [syncs, entries, gcSec] = (["syncs", "entries", "gcSec"] as const).map((name) => {
     const [from, to] = [before?.[name], after?.[name]];
     return from === undefined || to === undefined ? undefined : to - from;
   });
   const { loopDelayP99Ms } = after ?? {};
   return {
-    ...(syncs !== undefined && { syncs }),
-    ...(syncs && { opsPerSync: done / syncs }),
+    // A log in memory counts its syncs too, although they do nothing.
+    ...(!isInMemory && syncs !== undefined && { syncs }),
+    ...(!isInMemory && syncs && { opsPerSync: done / syncs }),
     ...(entries && { opsPerEntry: done / entries }),
     ...(gcSec !== undefined && { gcMs: gcSec * 1000 }),
     ...(loopDelayP99Ms !== undefined && { loopDelayP99Ms }),

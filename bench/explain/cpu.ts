@@ -3,30 +3,24 @@ import type { Profiler } from "node:inspector";
 import type { CpuBreakdown, FlameNode, FunctionCost } from "./explanation.ts";
 import type { SourceFiles } from "./sourceFiles.ts";
 import type { ThreadProfile } from "./threadProfiler.ts";
+import { cpuTimesUs, type Frame, garbageCollection, type SampledStack } from "./waiting.ts";
 
 /** Smaller parts of the total are left out, which keeps a result below about 100 kB. */
 const functionShareMin = 0.0002;
 const flameShareMin = 0.002;
-/** Native functions in which a member's thread may wait for the disk. */
-const blockingCalls = /^f(data)?sync$/;
+const waitsMax = 20;
 
 /** V8's names for time outside of any function. */
 const specialNames: Readonly<Record<string, string>> = {
-  "(garbage collector)": "garbage collection",
+  "(garbage collector)": garbageCollection,
   "(program)": "event loop and native code",
 };
 
-interface Frame {
-  readonly name: string;
-  readonly file: string;
+interface Stack extends SampledStack {
+  readonly samples: number;
 }
 
-interface Stack {
-  /** Outermost first. */
-  readonly frames: readonly Frame[];
-  readonly samples: number;
-  readonly us: number;
-}
+type Costs = Map<string, FunctionCost>;
 
 export function cpuBreakdown(
   threads: readonly ThreadProfile[],
@@ -34,33 +28,47 @@ export function cpuBreakdown(
   sources: Pick<SourceFiles, "fileAt">,
 ): Omit<CpuBreakdown, "files"> | undefined {
   const modules = new Map<string, number>();
-  const functions = new Map<string, [name: string, file: string, us: number]>();
+  const functions: Costs = new Map();
+  const waits: Costs = new Map();
   const root = newNode({ name: "all members", file: "" });
   let samples = 0;
-  for (const thread of threads)
-    for (const stack of stacksOf(thread, sources)) {
-      const us = stack.us / operations;
+  for (const thread of threads) {
+    const stacks = stacksOf(thread, sources);
+    const cpuUs = thread.kernel && cpuTimesUs(stacks, thread.kernel);
+    for (const [i, stack] of stacks.entries()) {
+      const us = (cpuUs?.[i] ?? stack.elapsedUs) / operations;
       const { name, file } = ownerOf(stack.frames);
       const module = file === "" ? name : moduleOf(file);
       modules.set(module, (modules.get(module) ?? 0) + us);
-      const cost = functions.get(`${name} ${file}`) ?? [name, file, 0];
-      cost[2] += us;
-      functions.set(`${name} ${file}`, cost);
+      addCost(functions, [name, file, us]);
+      addCost(waits, [name, file, Math.max(0, stack.elapsedUs / operations - us)]);
       addStack(root, [{ name: thread.name, file: "" }, ...stack.frames], us);
       samples += stack.samples;
     }
-  if (samples === 0 || operations === 0) return undefined;
+  }
+  if (root.us === 0 || operations === 0) return undefined;
   return {
     totalUs: root.us,
     sampleUs: root.us / samples,
     modules: [...modules].sort(([, a], [, b]) => b - a).map(([name, us]) => [name, rounded(us)]),
-    functions: [...functions.values()]
-      .filter(([, , us]) => us >= functionShareMin * root.us)
-      .sort(([, , a], [, , b]) => b - a)
-      .map(([name, file, us]): FunctionCost => [name, file, rounded(us)]),
+    functions: largest(functions, functionShareMin * root.us),
+    ...(threads.every(({ kernel }) => kernel) && {
+      waits: largest(waits, flameShareMin * root.us).slice(0, waitsMax),
+    }),
     flameGraph: pruned(root, flameShareMin * root.us),
   };
 }
+
+function addCost(costs: Costs, [name, file, us]: FunctionCost): void {
+  const key = `${name} ${file}`;
+  costs.set(key, [name, file, us + (costs.get(key)?.[2] ?? 0)]);
+}
+
+const largest = (costs: Costs, usMin: number): readonly FunctionCost[] =>
+  [...costs.values()]
+    .filter(([, , us]) => us >= usMin)
+    .sort(([, , a], [, , b]) => b - a)
+    .map(([name, file, us]) => [name, file, rounded(us)]);
 
 /** For example "state/mvcc", "ws" or "Node.js". */
 export function moduleOf(file: string): string {
@@ -69,12 +77,8 @@ export function moduleOf(file: string): string {
   return name ?? (file.split("/").slice(0, -1).slice(0, 2).join("/") || file);
 }
 
-/**
- * The profiler samples by the clock, also while a thread is blocked in a sync or waits for a processor. If
- * the thread's CPU time is known, the blocked time is deducted from the syncs, and the rest is scaled to it.
- */
 function stacksOf(
-  { profile, cpuMs, runQueueMs = 0 }: ThreadProfile,
+  { profile }: ThreadProfile,
   sources: Pick<SourceFiles, "fileAt">,
 ): readonly Stack[] {
   const { nodes, samples = [], startTime, endTime } = profile;
@@ -91,21 +95,12 @@ function stacksOf(
     const frames = functionName === "(root)" ? [] : [...outer, frame];
     const count = counts.get(id) ?? 0;
     if (count > 0 && frames.length > 0)
-      stacks.push({ frames, samples: count, us: count * sampleUs });
+      stacks.push({ frames, samples: count, elapsedUs: count * sampleUs });
     for (const child of children.flatMap((childId) => byId.get(childId) ?? []))
       visit(child, frames);
   };
   if (nodes[0] !== undefined) visit(nodes[0], []);
-  if (cpuMs === undefined) return stacks;
-  const isSync = ({ frames }: Stack): boolean => blockingCalls.test(frames.at(-1)?.name ?? "");
-  const sumUs = (some: readonly Stack[]): number => some.reduce((sum, { us }) => sum + us, 0);
-  const [activeUs, syncUs] = [sumUs(stacks), sumUs(stacks.filter(isSync))];
-  const blockedUs = Math.min(syncUs, Math.max(0, activeUs - 1000 * (cpuMs + runQueueMs)));
-  const scale = (1000 * cpuMs) / Math.max(1, activeUs - blockedUs);
-  return stacks.map((stack) => ({
-    ...stack,
-    us: scale * stack.us * (isSync(stack) ? 1 - blockedUs / syncUs : 1),
-  }));
+  return stacks;
 }
 
 /**

@@ -26,6 +26,8 @@ export type Cause =
 
 export interface Limit {
   readonly cause: Cause;
+  /** The member that was slower than the others, or that disrupted the run. */
+  readonly member?: string;
   /** Names the cause and its evidence. */
   readonly sentence: string;
   readonly advice: string;
@@ -92,6 +94,20 @@ export interface MemberEvidence {
   /** The shortest round trip to a majority, and to the benchmark. */
   readonly roundTripMs?: number | undefined;
   readonly clientRoundTripMs?: number | undefined;
+  /** The lowest mean sync between two reports. */
+  readonly syncMsMin?: number | undefined;
+  /** The shortest round trip to each peer, by its name. */
+  readonly peerRoundTripsMs?: Readonly<Record<string, number>> | undefined;
+  /** The peers to which it had no direct connection at some time. */
+  readonly disconnectedFrom?: readonly string[] | undefined;
+  /** The longest wait for one of its reports, and whether they ended before the run did. */
+  readonly responseMsMax?: number | undefined;
+  readonly isLost?: boolean | undefined;
+  readonly hasLostLeadership?: boolean | undefined;
+  /** The first that it reported. */
+  readonly writeObstacle?: string | undefined;
+  /** Of the sampled operations that it served. */
+  readonly stages?: StageBreakdown | undefined;
 }
 
 /** All times are microseconds of CPU per operation, summed over the members. */
@@ -102,6 +118,8 @@ export interface CpuBreakdown {
   /** Largest first. */
   readonly modules: readonly (readonly [name: string, us: number])[];
   readonly functions: readonly FunctionCost[];
+  /** Time blocked or without a processor. If absent, the other figures may include such time. */
+  readonly waits?: readonly FunctionCost[];
   readonly flameGraph: FlameNode;
   /** The paths of the saved profiles. */
   readonly files: readonly string[];

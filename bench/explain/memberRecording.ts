@@ -44,6 +44,12 @@ export class MemberRecording {
   #activities: Activity[] = [];
   #clock = { roundTripMs: Infinity, offsetMs: 0 };
   #peerRoundTripMs: number | undefined;
+  readonly #peerRoundTripsMs = new Map<string, number>();
+  readonly #disconnectedFrom = new Set<string>();
+  #syncMsMin: number | undefined;
+  #writeObstacle: string | undefined;
+  #responseMsMax = 0;
+  #hasLostLeadership = false;
   readonly #stopping = new AbortController();
   #polling: Promise<void> | undefined;
   /** One request is in progress at a time. */
@@ -75,6 +81,7 @@ export class MemberRecording {
   async resetTotals(): Promise<void> {
     await this.#fetch();
     this.#first = this.#last;
+    this.#responseMsMax = 0;
   }
 
   async stop(): Promise<RecordedMember | undefined> {
@@ -97,6 +104,13 @@ export class MemberRecording {
         ...evidenceOf(first, last),
         roundTripMs: this.#peerRoundTripMs,
         clientRoundTripMs: roundTripMs,
+        syncMsMin: this.#syncMsMin,
+        peerRoundTripsMs: Object.fromEntries(this.#peerRoundTripsMs),
+        disconnectedFrom: [...this.#disconnectedFrom],
+        responseMsMax: this.#responseMsMax,
+        writeObstacle: this.#writeObstacle,
+        isLost: failure !== undefined,
+        hasLostLeadership: this.#hasLostLeadership,
       },
       samples: this.#samples.map(shifted),
       samplesPerMillion: this.#request.samplesPerMillion,
@@ -132,8 +146,8 @@ export class MemberRecording {
   #onMessage(message: Uint8Array): void {
     try {
       const report: StagesReport = JSON.parse(Buffer.from(message).toString());
-      const { samples, activities, thread, log } = report;
-      if (!Array.isArray(samples) || !Array.isArray(activities) || !thread || !log)
+      const { samples, activities, thread, log, peers = [] } = report;
+      if (![samples, activities, peers].every(Array.isArray) || !thread || !log)
         throw new TypeError();
       this.#onReport?.(report);
     } catch {
@@ -147,9 +161,25 @@ export class MemberRecording {
     this.#onReport?.(undefined);
   }
 
+  /** Keeps what the totals of the whole run would not show. */
+  #addInterval(previous: StagesReport, report: StagesReport): void {
+    const { syncMs } = evidenceOf(previous, report);
+    if (syncMs !== undefined) this.#syncMsMin = Math.min(this.#syncMsMin ?? Infinity, syncMs);
+    this.#hasLostLeadership ||= previous.isLeader && !report.isLeader;
+    this.#writeObstacle ??= report.writeObstacle;
+    const tripsMs = this.#peerRoundTripsMs;
+    for (const { name, isDirect, roundTripMs } of report.peers ?? []) {
+      if (!isDirect) this.#disconnectedFrom.add(name);
+      if (roundTripMs !== undefined)
+        tripsMs.set(name, Math.min(tripsMs.get(name) ?? Infinity, roundTripMs));
+    }
+  }
+
   #add(report: StagesReport, sentMs: number, receivedMs: number): void {
     this.#first ??= report;
+    this.#addInterval(this.#last ?? report, report);
     this.#last = report;
+    this.#responseMsMax = Math.max(this.#responseMsMax, receivedMs - sentMs);
     // As in NTP, the fastest exchange gives the most precise offset.
     if (receivedMs - sentMs < this.#clock.roundTripMs)
       this.#clock = {

@@ -3,17 +3,25 @@
 import { randomBytes } from "node:crypto";
 import { errorMessage } from "../../src/base/builtins.ts";
 import { maxOf, minOf } from "../../src/base/extremes.ts";
+import { stallsOf } from "../failures.ts";
 import { meanAbove, restore } from "../load/histogram.ts";
 import type { LoadResult } from "../load/loadTask.ts";
 import type { BenchOptions } from "../options.ts";
 import type { BenchResult } from "../result.ts";
 import type { Target } from "../targets/target.ts";
 import { monotonicMs } from "./clock.ts";
+import type { Evidence } from "./evidence.ts";
 import type { MemberActivity, MemberEvidence, StageBreakdown } from "./explanation.ts";
-import { type Evidence, limitOf } from "./limit.ts";
+import { limitOf } from "./limit.ts";
 import { MemberRecording, type RecordedMember } from "./memberRecording.ts";
 import { samplingIntervalUs, saveProfiles } from "./profiles.ts";
-import { asOperation, breakDown, joinSamples, withLatency } from "./stages.ts";
+import {
+  asOperation,
+  breakDown,
+  type DividedOperation,
+  joinSamples,
+  withLatency,
+} from "./stages.ts";
 import type { ProcessProfile, ThreadProfile } from "./threadProfiler.ts";
 
 /** Unmarked requests are sampled at this rate at first. A member's limit per report is then seldom reached. */
@@ -88,8 +96,24 @@ export class Observation {
   explain(result: BenchResult, loads: readonly LoadResult[]): BenchResult {
     const threads = this.#processes.flatMap((process) => process.threads);
     const cpu = saveProfiles(threads, result, this.#options);
-    const members = this.#evidenceOfMembers(threads);
-    const stages = this.#stagesOf(result, loads);
+    const operations = this.#operations(loads);
+    const leader = this.#members.find(({ evidence }) => evidence.isLeader)?.evidence.name;
+    const surroundings = { startMs: this.#startMs, activities: this.#activities(), leader };
+    const members = this.#evidenceOfMembers(threads).map(
+      (member): MemberEvidence => ({
+        ...member,
+        ...(this.#options.memory && {
+          syncMs: undefined,
+          syncMsMin: undefined,
+          logShare: undefined,
+        }),
+        stages: breakDown(
+          operations.filter((one) => one.members.includes(member.name)),
+          surroundings,
+        ),
+      }),
+    );
+    const stages = this.#forClient(breakDown(operations, surroundings), result);
     const limit = limitOf({ ...runEvidence(result, loads, this.#options), members, stages, cpu });
     const { activitiesMs, latencyMs = 0 } = stages?.median ?? {};
     if ((activitiesMs?.compilation ?? 0) > compilingShareMax * latencyMs)
@@ -123,34 +147,34 @@ export class Observation {
 
   /** For a release before 0.6.0, the profiler's figures are all there is. */
   #evidenceOfMembers(threads: readonly ThreadProfile[]): readonly MemberEvidence[] {
-    const fromProfile = ({ name, profile, cpuMs, runQueueMs }: ThreadProfile): MemberEvidence => {
+    const fromProfile = ({ name, profile, kernel }: ThreadProfile): MemberEvidence => {
       const wallMs = (profile.endTime - profile.startTime) / 1000;
       const share = (ms?: number) => (ms === undefined ? undefined : ms / wallMs);
-      return { name, cpuShare: share(cpuMs), runQueueShare: share(runQueueMs) };
+      return { name, cpuShare: share(kernel?.cpuMs), runQueueShare: share(kernel?.runQueueMs) };
     };
     const recorded = this.#members.map(({ evidence }) => evidence);
     const members = recorded.length > 0 ? recorded : threads.map(fromProfile);
     return members.toSorted((a, b) => a.name.localeCompare(b.name));
   }
 
-  #stagesOf(result: BenchResult, loads: readonly LoadResult[]): StageBreakdown | undefined {
+  #operations(loads: readonly LoadResult[]): readonly DividedOperation[] {
     const members = this.#members;
-    if (members.length === 0) return undefined;
     const samples = members.flatMap(({ samples, evidence }) =>
       samples.map((sample) => ({ ...sample, member: evidence.name })),
     );
     // Members that sampled by themselves may have ended at different rates.
     const samplesPerMillion = minOf(members.map((member) => member.samplesPerMillion));
-    const operations =
-      this.marks === undefined
-        ? samples.filter(({ id }) => id < samplesPerMillion).map(asOperation)
-        : joinSamples(
-            loads.flatMap(({ sampled = [] }) => sampled),
-            samples,
-          );
-    const leader = members.find(({ evidence }) => evidence.isLeader)?.evidence.name;
-    const activities = this.#activities();
-    const stages = breakDown(operations, { startMs: this.#startMs, activities, leader });
+    return this.marks === undefined
+      ? samples.filter(({ id }) => id < samplesPerMillion).map(asOperation)
+      : joinSamples(
+          loads.flatMap(({ sampled = [] }) => sampled),
+          samples,
+        );
+  }
+
+  /** Relates the stages to the latency that the client measured. */
+  #forClient(stages: StageBreakdown | undefined, result: BenchResult): StageBreakdown | undefined {
+    if (this.#members.length === 0) return undefined;
     if (stages === undefined) {
       this.#notes.add("No stages: members do not time the messages of streams.");
       return undefined;
@@ -190,12 +214,24 @@ const notQuorlet = "they require Quorlet 0.6.0 or later";
 function runEvidence(
   result: BenchResult,
   loads: readonly LoadResult[],
-  { rate, watchers }: BenchOptions,
+  { rate, watchers, p99, workload }: BenchOptions,
 ): Omit<Evidence, "members"> {
   const { perSec, clients, done, errors, load, server, foreignCores = 0, stealCores = 0 } = result;
   const failed = Object.values(errors).reduce((sum, count) => sum + count, 0);
   const runQueueShares = loads.map(({ usage, elapsedMs }) => usage.runQueueMs / elapsedMs);
+  const targets = [
+    { name: "p99", ms: result.latencyMs.p99, targetMs: p99 },
+    ...(result.operations ?? []).map(({ name, latencyMs }) => ({
+      name: `p99 of ${name}`,
+      ms: latencyMs.p99,
+      targetMs: workload?.operations.find((one) => one.name === name)?.p99Ms,
+    })),
+  ];
   return {
+    targets: targets.flatMap(({ targetMs, ...figure }) =>
+      targetMs ? { ...figure, targetMs } : [],
+    ),
+    hasStalled: stallsOf(result).length > 0,
     // The result of a watch counts events, and the rate counts puts.
     perSec: result.verb.startsWith("watch") ? perSec / watchers : perSec,
     clients,

@@ -9,8 +9,14 @@ export interface ThreadProfile {
   readonly name: string;
   readonly profile: V8Profiler.Profile;
   /** While it was profiled; absent without Linux's /proc. */
-  readonly cpuMs?: number;
-  readonly runQueueMs?: number;
+  readonly kernel?: KernelTimes;
+}
+
+export interface KernelTimes {
+  readonly cpuMs: number;
+  /** The part of `cpuMs` in the kernel. */
+  readonly systemMs: number;
+  readonly runQueueMs: number;
 }
 
 export interface ProcessProfile {
@@ -98,25 +104,32 @@ async function startProfile(
   await post("Profiler.enable");
   await post("Profiler.setSamplingInterval", { interval });
   await post("Profiler.start");
-  const before = await schedulerTimesMs(post);
+  const before = await kernelTimes(post);
   return async () => {
-    const after = await schedulerTimesMs(post);
+    const after = await kernelTimes(post);
     const { profile } = (await post("Profiler.stop")) as V8Profiler.StopReturnType;
     await post("Profiler.disable");
-    const [cpuMs, runQueueMs] = after.map((ms, i) => ms - (before[i] ?? 0));
-    const isKnown = cpuMs !== undefined && runQueueMs !== undefined;
-    return { name, profile, ...(isKnown && { cpuMs, runQueueMs }) };
+    if (before === undefined || after === undefined) return { name, profile };
+    const kernel = {
+      cpuMs: after.cpuMs - before.cpuMs,
+      systemMs: after.systemMs - before.systemMs,
+      runQueueMs: after.runQueueMs - before.runQueueMs,
+    };
+    return { name, profile, kernel };
   };
 }
 
-/** The thread's time on a processor and in the run queue; empty without Linux's /proc. */
-async function schedulerTimesMs(post: Post): Promise<readonly number[]> {
-  const expression = `process.getBuiltinModule("node:fs").readFileSync("/proc/thread-self/schedstat", "latin1")`;
+/** Of the thread since its start; undefined without Linux's /proc. */
+async function kernelTimes(post: Post): Promise<KernelTimes | undefined> {
+  const expression = `["schedstat", "stat"].map((file) => process.getBuiltinModule("node:fs").readFileSync("/proc/thread-self/" + file, "latin1")).join("")`;
   const { result } = (await post("Runtime.evaluate", { expression, silent: true })) as {
     result: { value?: unknown };
   };
-  if (typeof result.value !== "string") return [];
-  return result.value.split(" ", 2).map((ns) => Number(ns) / 1e6);
+  if (typeof result.value !== "string") return undefined;
+  const [cpuMs = 0, runQueueMs = 0] = result.value.split(" ", 2).map((ns) => Number(ns) / 1e6);
+  // The name in parentheses may contain spaces. System time is field 15, in hundredths of a second.
+  const fields = result.value.slice(result.value.lastIndexOf(")") + 2).split(" ");
+  return { cpuMs, runQueueMs, systemMs: 10 * Number(fields[12]) };
 }
 
 async function attachToMembers(session: Session): Promise<readonly { name: string; post: Post }[]> {

@@ -1,16 +1,18 @@
 // The sections of --explain in the HTML report: the limit, the stages, and a flame graph.
 import { readFileSync } from "node:fs";
-import { type Band, type FlameNode, type Stage, stageNames } from "../explain/explanation.ts";
+import { type Band, type CpuBreakdown, type Stage, stageNames } from "../explain/explanation.ts";
 import type { BenchResult } from "../result.ts";
 import {
   changeTables,
   cpuTables,
   type ExplainedResult,
   latencyTables,
+  memberTables,
   runTitle,
+  stageLabel,
   typicalRuns,
 } from "./explanationTables.ts";
-import { digits, escapeHtml, htmlTable, percentText, type Table } from "./table.ts";
+import { digits, escapeHtml, htmlTable, type Table } from "./table.ts";
 
 /** The build bundles it, and a style sheet beside it, from flameGraphPage.mjs. */
 const flameGraphScript = import.meta.url.endsWith(".ts")
@@ -55,9 +57,9 @@ const sideBySide = (tables: readonly Table[]): string =>
 function runSection(run: ExplainedResult): string {
   const { limit, notes, stages, cpu } = run.explanation;
   const bars = stages && [
-    stageBar("Median", stages.median),
-    stageBar("Slowest 1%", stages.slowest),
-    legend([stages.median, stages.slowest]),
+    stageBar(run, "Median", stages.median),
+    stageBar(run, "Slowest 1%", stages.slowest),
+    legend(run, [stages.median, stages.slowest]),
   ];
   return `<section><h2>Where the time goes: ${escapeHtml(runTitle(run))}</h2>
 ${limit ? `<div class="limit"><b>${escapeHtml(limit.sentence)}</b> ${escapeHtml(limit.advice)}</div>` : ""}
@@ -65,13 +67,13 @@ ${notes.map((note) => `<p>${escapeHtml(note)}</p>`).join("")}
 ${bars?.join("\n") ?? ""}
 ${sideBySide([...latencyTables(run), ...memberTables(run)])}
 ${sideBySide(cpuTables(run))}
-${cpu ? flameGraph(cpu.flameGraph, cpu.files) : ""}</section>`;
+${cpu ? flameGraph(cpu) : ""}</section>`;
 }
 
-function stageBar(title: string, { stagesMs, latencyMs }: Band): string {
+function stageBar(run: BenchResult, title: string, { stagesMs, latencyMs }: Band): string {
   const parts = stageNames.map((name) => {
     const share = (stagesMs[name] ?? 0) / latencyMs;
-    const label = `${name} ${digits(stagesMs[name] ?? 0)} ms`;
+    const label = `${stageLabel(name, run)} ${digits(stagesMs[name] ?? 0)} ms`;
     const look = `width:${(100 * share).toFixed(2)}%;background:${stageColours[name]}`;
     return share > 0
       ? `<span style="${look}" title="${label}">${share >= 0.15 ? label : ""}</span>`
@@ -80,32 +82,19 @@ function stageBar(title: string, { stagesMs, latencyMs }: Band): string {
   return `<h3>${title}: ${digits(latencyMs)} ms</h3><div class="stages">${parts.join("")}</div>`;
 }
 
-function legend(bands: readonly Band[]): string {
+function legend(run: BenchResult, bands: readonly Band[]): string {
   const items = stageNames
     .filter((name) => bands.some(({ stagesMs }) => stagesMs[name]))
-    .map((name) => `<span><i style="background:${stageColours[name]}"></i>${name}</span>`);
+    .map(
+      (name) =>
+        `<span><i style="background:${stageColours[name]}"></i>${stageLabel(name, run)}</span>`,
+    );
   return `<p class="legend">${items.join(" ")}</p>`;
 }
 
-function memberTables({ explanation: { members } }: ExplainedResult): readonly Table[] {
-  if (members.length === 0) return [];
-  return [
-    {
-      title: "Members",
-      head: ["", "thread running", "waiting for a core", "log busy", "sync ms", "round trip ms"],
-      rows: members.map((member) => [
-        member.isLeader ? `${member.name} (leader)` : member.name,
-        ...[member.cpuShare, member.runQueueShare, member.logShare].map(percentText),
-        ...[member.syncMs, member.roundTripMs].map(digits),
-      ]),
-      note: "Shares of the run's duration, the mean sync, and the shortest round trip to a majority.",
-    },
-  ];
-}
-
-function flameGraph(root: FlameNode, files: readonly string[]): string {
+function flameGraph({ flameGraph: root, files, waits }: CpuBreakdown): string {
   return `<h3>Flame graph</h3>
-<p>The width is CPU time, and callers are above the functions they call. Select a function to zoom in.</p>
+<p>The width is ${waits ? "CPU time without waiting" : "time, which may include waiting"}, and callers are above the functions they call. Select a function to zoom in.</p>
 <div class="flame"><input type="search" placeholder="Highlight a function or file" aria-label="Highlight a function or file">
 <p class="details"></p><div class="graph"></div>
 <script type="application/json">${JSON.stringify(root).replaceAll("<", "\\u003c")}</script></div>

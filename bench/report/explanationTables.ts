@@ -1,7 +1,13 @@
 // The tables of --explain. The terminal, Markdown and HTML show the same ones.
 import { dirname } from "node:path";
 import { type CpuChange, functionChanges, moduleChanges } from "../explain/cpuChanges.ts";
-import { type Band, type Explanation, stageNames } from "../explain/explanation.ts";
+import {
+  type Band,
+  type Explanation,
+  type MemberEvidence,
+  type Stage,
+  stageNames,
+} from "../explain/explanation.ts";
 import { sidesOf } from "../pairs.ts";
 import type { BenchResult } from "../result.ts";
 import { digits, percentText, type Table } from "./table.ts";
@@ -9,6 +15,7 @@ import { digits, percentText, type Table } from "./table.ts";
 export type ExplainedResult = BenchResult & { readonly explanation: Explanation };
 
 const rowsMax = 10;
+const waitRowsMax = 5;
 
 const isExplained = (result: BenchResult): result is ExplainedResult =>
   result.explanation !== undefined;
@@ -42,7 +49,11 @@ export function explanationTables(results: readonly BenchResult[]): readonly Tab
     const tables = runs
       .filter((run) => ofRow.includes(run))
       .flatMap((run) =>
-        [...latencyTables(run), ...(changes.length > 0 ? [] : cpuTables(run))].map((table) =>
+        [
+          ...latencyTables(run),
+          ...memberTables(run),
+          ...(changes.length > 0 ? [] : cpuTables(run)),
+        ].map((table) =>
           results.length > 1 ? { ...table, title: `${table.title} (${runTitle(run)})` } : table,
         ),
       );
@@ -61,7 +72,14 @@ export function explanationLines({ explanation }: BenchResult): readonly string[
   ];
 }
 
-export function latencyTables({ explanation: { stages } }: ExplainedResult): readonly Table[] {
+const isInMemory = ({ options }: BenchResult): boolean =>
+  "memory" in options && options.memory === true;
+
+export const stageLabel = (stage: Stage, run: BenchResult): string =>
+  stage === "log sync" && isInMemory(run) ? "log write" : stage;
+
+export function latencyTables(run: ExplainedResult): readonly Table[] {
+  const { stages } = run.explanation;
   if (stages === undefined) return [];
   const { median, slowest, sampled } = stages;
   const row = (name: string, of: (band: Band) => number | undefined): readonly string[] => [
@@ -81,7 +99,7 @@ export function latencyTables({ explanation: { stages } }: ExplainedResult): rea
       rows: [
         ...stageNames
           .filter((name) => (median.stagesMs[name] ?? slowest.stagesMs[name]) !== undefined)
-          .map((name) => row(name, (band) => band.stagesMs[name])),
+          .map((name) => row(stageLabel(name, run), (band) => band.stagesMs[name])),
         row("total", (band) => band.latencyMs),
         ...activities,
       ],
@@ -98,15 +116,54 @@ function coincidenceText({ mainActivity }: Band): string {
   return `The slowest coincided most with a ${kind} of ${digits(durationMs)} ms${member ? ` on ${member}` : ""}, ${when}.`;
 }
 
+const memberColumns: readonly (readonly [
+  head: string,
+  cell: (member: MemberEvidence) => string,
+])[] = [
+  ["median ms", ({ stages }) => digits(stages?.median.latencyMs)],
+  ["slowest 1% ms", ({ stages }) => digits(stages?.slowest.latencyMs)],
+  ["thread running", ({ cpuShare }) => percentText(cpuShare)],
+  ["waiting for a core", ({ runQueueShare }) => percentText(runQueueShare)],
+  ["log busy", ({ logShare }) => percentText(logShare && Math.min(1, logShare))],
+  ["sync ms", ({ syncMs }) => digits(syncMs)],
+  ["round trip ms", ({ roundTripMs }) => digits(roundTripMs)],
+];
+
+export function memberTables({ explanation: { members } }: ExplainedResult): readonly Table[] {
+  const columns = memberColumns.filter(([, cell]) => members.some((one) => cell(one) !== "-"));
+  if (columns.length === 0) return [];
+  return [
+    {
+      title: "Members",
+      head: ["", ...columns.map(([head]) => head)],
+      rows: members.map((member) => [
+        member.isLeader ? `${member.name} (leader)` : member.name,
+        ...columns.map(([, cell]) => cell(member)),
+      ]),
+      note: "Latencies are those of the member's own clients, and shares are of the run's duration. A round trip is the shortest to a majority.",
+    },
+  ];
+}
+
 export function cpuTables({ explanation: { cpu }, server }: ExplainedResult): readonly Table[] {
   if (cpu === undefined) return [];
   const figures = (us: number) => [digits(us), percentText(us / cpu.totalUs)];
   const restUs = cpu.modules.slice(rowsMax).reduce((sum, [, us]) => sum + us, 0);
+  const measure = cpu.waits ? "CPU" : "CPU and waiting";
+  const waits: Table = {
+    title: "Waiting per operation by function",
+    head: ["", "", "µs"],
+    textColumns: 2,
+    rows: (cpu.waits ?? [])
+      .slice(0, waitRowsMax)
+      .map(([name, file, us]) => [name, file, digits(us)]),
+    note: "The thread was blocked or had no core. The kernel counts the CPU time of each thread; its division between functions that also wait is an estimate.",
+  };
   const outsideUs = (server?.cpuUs ?? 0) - cpu.totalUs;
-  const outside = `Other threads used ${digits(outsideUs)} µs more, for compilation, collection, the store, syncs and the profiler.`;
+  const outside = `Other threads used ${digits(outsideUs)} µs more, for compilation, collection, storage and the profiler.`;
   return [
     {
-      title: "CPU per operation by module, in the members' threads",
+      title: `${measure} per operation by module, in the members' threads`,
       head: ["", "µs", "share"],
       rows: [
         ...cpu.modules.slice(0, rowsMax).map(([name, us]) => [name, ...figures(us)]),
@@ -116,12 +173,13 @@ export function cpuTables({ explanation: { cpu }, server }: ExplainedResult): re
       note: outsideUs > 0 ? outside : "",
     },
     {
-      title: "CPU per operation by function",
+      title: `${measure} per operation by function`,
       head: ["", "", "µs", "share"],
       textColumns: 2,
       rows: cpu.functions.slice(0, rowsMax).map(([name, file, us]) => [name, file, ...figures(us)]),
       note: '"a > b" is the time in b, a function of Node.js or native code, when a calls it.',
     },
+    ...(waits.rows.length > 0 ? [waits] : []),
   ];
 }
 

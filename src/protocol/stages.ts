@@ -74,4 +74,16 @@ export interface StagesReport {
   readonly log: { readonly syncs: number; readonly syncMs: number; readonly writeMs: number };
   /** The latest round trip to the nearest voters that form a majority with this member, if it is measured. */
   readonly roundTripMs?: number;
+  /** Missing before 0.7.0. */
+  readonly peers?: readonly PeerReport[];
+  /** The reason for which it rejects writes, such as "disk full". */
+  readonly writeObstacle?: string | undefined;
+}
+
+export interface PeerReport {
+  readonly name: string;
+  readonly isLearner: boolean;
+  /** False if the peer is unreachable, or only reachable through another member. */
+  readonly isDirect: boolean;
+  readonly roundTripMs?: number | undefined;
 }

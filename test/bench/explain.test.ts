@@ -7,14 +7,16 @@ import { test } from "node:test";
 import { encode } from "@jridgewell/sourcemap-codec";
 import { cpuBreakdown } from "../../bench/explain/cpu.ts";
 import { functionChanges } from "../../bench/explain/cpuChanges.ts";
+import type { Evidence } from "../../bench/explain/evidence.ts";
 import type {
   Band,
   Cause,
   FunctionCost,
   MemberEvidence,
+  Stage,
   StageBreakdown,
 } from "../../bench/explain/explanation.ts";
-import { type Evidence, limitOf } from "../../bench/explain/limit.ts";
+import { limitOf } from "../../bench/explain/limit.ts";
 import { SourceFiles } from "../../bench/explain/sourceFiles.ts";
 import { breakDown, joinSamples } from "../../bench/explain/stages.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
@@ -63,7 +65,11 @@ const local: Evidence = {
 };
 const slowSync = stagesOf({ batching: 9, "log sync": 10, quorum: 1 });
 const distant = stagesOf({ batching: 10, "log sync": 0.4, quorum: 81 }, 80.5);
-const busyLoop = { totalUs: 100, functions: [["spin", "state/apply/applier.ts", 90] as const] };
+const busyLoop = {
+  totalUs: 100,
+  waits: [],
+  functions: [["spin", "state/apply/applier.ts", 90] as const],
+};
 
 // biome-ignore format: one row per case
 const cases: readonly (readonly [string, Partial<Evidence>, Cause, RegExp])[] = [
@@ -89,7 +95,7 @@ const cases: readonly (readonly [string, Partial<Evidence>, Cause, RegExp])[] = 
   ["a long round trip on a full machine", { machine: { cores: 2, members: 0.3, generators: 0, others: 1.7 }, members: membersOf({ roundTripMs: 80 }), stages: distant }, "round trip", /80.0 ms/],
   ["one client of a stream", { stages: undefined }, "number of clients", /1.00 ms/],
   ["a remote member that waits for a core", { machine: undefined, members: membersOf({ cpuShare: 0.3, runQueueShare: 0.6 }) }, "CPU limit", /waited for a core for 60%/],
-  ["a contended lock", { stages: stagesOf({ "lock wait": 40, quorum: 1 }) }, "lock contention", /40.0 of its 41.0 ms/],
+  ["a contended lock", { stages: stagesOf({ "lock wait": 40, quorum: 1 }) }, "lock contention", /40.0 of 41.0 ms/],
   ["a rate that is reached", { rate: 1_000 }, "requested rate", /omit --rate/],
   ["a nearly saturated leader", { members: membersOf({}, { cpuShare: 0.78 }) }, "unclear", /busiest member 78%/],
   ["a long wait without a cause", { stages: stagesOf({ unexplained: 50 }) }, "unclear", /"unexplained"/],
@@ -98,12 +104,75 @@ const cases: readonly (readonly [string, Partial<Evidence>, Cause, RegExp])[] = 
   ["failed operations", { failedShare: 0.5, generator: { cpuShare: 1 } }, "unclear", /50% of the operations failed/],
 ];
 
-test("the limit is named with its evidence, or called unclear", () => {
-  for (const [name, changes, cause, pattern] of cases) {
+function assertLimits(some: typeof cases): void {
+  for (const [name, changes, cause, pattern] of some) {
     const limit = limitOf({ ...local, ...changes });
     assert.equal(limit.cause, cause, `${name}: ${limit.sentence}`);
     assert.match(`${limit.sentence} ${limit.advice}`, pattern, name);
   }
+}
+
+test("the limit is named with its evidence, or called unclear", () => {
+  assertLimits(cases);
+});
+
+const fast = stagesOf({ "log sync": 0.5, quorum: 0.5 });
+const missedTarget = {
+  rate: 1_000,
+  clients: 100,
+  targets: [{ name: "p99", ms: 100, targetMs: 50 }],
+};
+const fullMachine = { cores: 2, members: 0.6, generators: 0.1, others: 1.3 };
+const slowIn = (stage: Stage): Figures => ({
+  stages: stagesOf({ "log sync": 0.5, [stage]: 100 }, 100),
+});
+const slowOutside = { stages: stagesOf({ "client and network": 100 }) };
+
+// biome-ignore format: one row per case
+const causesOnOneMember: readonly (readonly [Figures, Cause, RegExp])[] = [
+  [{ ...slowIn("log sync"), syncMs: 100 }, "disk", /disk of m\d: a sync of the log takes 100 ms/],
+  [{ ...slowIn("quorum"), roundTripMs: 95 }, "round trip", /between m\d and the other/],
+  [{ ...slowOutside, clientRoundTripMs: 95 }, "round trip", /round trip to m\d/],
+  [{ ...slowIn("log sync"), throttledShare: 0.9, syncMs: 50 }, "CPU limit", /control group of m\d/],
+  [{ ...slowIn("read"), diskReadBytesPerSec: 12e6 }, "disk", /not in memory/],
+  [slowIn("forwarding"), "unclear", /on m\d took 101 ms.*"forwarding"/],
+  [{ ...slowIn("log sync"), syncMs: 100, hasLostLeadership: true }, "disk", /disk of m\d/],
+  [{ isLost: true }, "unclear", /stopped responding/],
+  [{ responseMsMax: 5_000 }, "unclear", /did not respond for 5000 ms/],
+  [{ writeObstacle: "disk stalled" }, "unclear", /"disk stalled"/],
+  [{ disconnectedFrom: ["m3"] }, "unclear", /disconnected from m3/],
+  [{ hasLostLeadership: true }, "unclear", /lost the leadership/],
+];
+
+test("a cause on one member is named for the leader and a follower, also on a busy machine", () => {
+  for (const [figures, cause, pattern] of causesOnOneMember)
+    for (const each of [[figures], [{}, figures]])
+      for (const isBusy of [false, true])
+        for (const load of [{}, missedTarget]) {
+          const all = { stages: fast, clientRoundTripMs: 0.2, runQueueShare: isBusy ? 0.6 : 0 };
+          const machine = isBusy ? fullMachine : local.machine;
+          const limit = limitOf({ ...local, ...load, machine, members: membersOf(all, ...each) });
+          assert.deepEqual([limit.cause, limit.member], [cause, `m${each.length}`], limit.sentence);
+          assert.match(limit.sentence, pattern);
+        }
+});
+
+// biome-ignore format: one row per case
+const misleadingCases: typeof cases = [
+  ["a missed p99 at a rate that is reached", { ...missedTarget, stages: { ...fast, slowest: stagesOf({ apply: 100 }).slowest } }, "unclear", /p99 is 100 ms, above the target of 50 ms.*slowest 1% took 100 ms.*"apply"/],
+  ["a disk that explains the median, but not the p99", { ...missedTarget, members: membersOf({ syncMs: 10, logShare: 1 }), stages: { ...slowSync, slowest: stagesOf({ "log sync": 10, apply: 90 }).slowest } }, "unclear", /"apply"/],
+  ["a throttled follower without clients", { members: membersOf({}, { stages: fast }, { throttledShare: 1 }) }, "number of clients", /./],
+  ["a slow disk without clients", { members: membersOf({}, { stages: fast }, { syncMs: 50 }) }, "number of clients", /m2 differs: its sync takes 50.0 ms/],
+  ["idle threads on a full machine", { machine: fullMachine, members: membersOf({ cpuShare: 0.05 }), stages: stagesOf({ quorum: 300 }) }, "unclear", /"quorum"/],
+  ["syncs that wait for a core", { machine: undefined, members: membersOf({ runQueueShare: 0.3, syncMs: 10, syncMsMin: 1 }), stages: { ...slowSync, commitMsMin: 6 } }, "unclear", /./],
+  ["a few requests that time out", { failedShare: 0.001 }, "unclear", /some of the operations failed/],
+  ["clients that wait for rare slow requests", { clients: 100 }, "unclear", /slowest 1%/],
+  ["a member that is down and no endpoint", { members: membersOf({ disconnectedFrom: ["m4"] }) }, "number of clients", /./],
+  ["a hot system call that also waits", { members: membersOf({ cpuShare: 0.97 }), cpu: { totalUs: 100, functions: [["a > b", "a.ts", 50]], waits: [["a > b", "a.ts", 90]] } }, "leader's thread", /followers\.$/],
+];
+
+test("a figure that does not account for the result is not named as its cause", () => {
+  assertLimits(misleadingCases);
 });
 
 test("the stages add up to the latency, and activities are attributed to the operations that they overlap", () => {
@@ -193,7 +262,7 @@ const profile = profileOf({
   "turn@member/member.ts,put@state/mvcc/store.ts": 120,
   "turn@member/member.ts,sync@storage/wal/file.ts,fdatasyncSync@node:fs,fdatasync": 360,
 });
-const thread = { name: "m1", profile, cpuMs: 100, runQueueMs: 100 };
+const thread = { name: "m1", profile, kernel: { cpuMs: 100, systemMs: 30, runQueueMs: 100 } };
 const cpu = cpuBreakdown([thread], 1_000, { fileAt: (url) => url }) ?? assert.fail();
 
 test("a profile is scaled to the thread's CPU time, without idle and blocked time", () => {
@@ -205,6 +274,22 @@ test("a profile is scaled to the thread's CPU time, without idle and blocked tim
   assert.deepEqual(cpu.functions[1], ["sync > fdatasyncSync", "storage/wal/file.ts", 30]);
   const [turn] = cpu.flameGraph.children[0]?.children.filter(({ name }) => name === "turn") ?? [];
   assert.deepEqual([cpu.flameGraph.us, turn?.us, turn?.children.length], [100, 90, 2]);
+});
+
+test("the waiting in any blocking call is separated from the CPU time that the kernel counted", () => {
+  for (const call of ["sync@node:fs,fdatasync", "writeSync@node:fs,writeBuffer", "commitTxn"])
+    for (const runQueueMs of [0, 400]) {
+      const stacks = { "(idle)": 500, "put@a.ts": 70, [`save@b.ts,${call}`]: 430 };
+      const kernel = { cpuMs: 100, systemMs: 30, runQueueMs };
+      const threads = [{ name: "m1", profile: profileOf(stacks), kernel }];
+      const {
+        functions,
+        waits = [],
+        flameGraph,
+      } = cpuBreakdown(threads, 1_000, { fileAt: (url) => url }) ?? assert.fail();
+      const costs = [...functions, ...waits].map(([, file, us]) => `${file} ${us}`);
+      assert.deepEqual([costs, flameGraph.us], [["a.ts 70", "b.ts 30", "b.ts 400"], 100], call);
+    }
 });
 
 test("decoding for an observer counts for the observer", () => {
@@ -260,6 +345,7 @@ test("an explanation fits into 80 columns, and a member's name stays text", () =
   for (const some of [results.slice(1), results]) {
     const lines = [...some.flatMap(detailLines), ...explanationTables(some).flatMap(textTable)];
     for (const line of lines) assert.match(line, /^\P{Cc}{0,80}$/u);
+    assert.ok(lines.some((line) => line.startsWith("Members")));
     assert.ok(!htmlReport(some).includes("</script><b>"));
   }
 });

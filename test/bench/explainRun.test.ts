@@ -46,6 +46,18 @@ test("members that the benchmark starts report their stages and are profiled", a
     assert.equal(JSON.parse(readFileSync(file, "utf8")).nodes[0].callFrame.functionName, "(root)");
 });
 
+test("a cluster in memory has no syncs in its output", async () => {
+  const flags = `${load} --members 1 --memory --explain --out`.split(" ");
+  const { stdout } = await promisify(execFile)(process.execPath, [
+    serverEntry,
+    "bench",
+    ...flags,
+    tempDir(),
+  ]);
+  assert.match(stdout, /log write/);
+  assert.doesNotMatch(stdout, /per\s+fsync|log sync {2}|sync ms/);
+});
+
 test("the apply benchmark names modules of the source", async () => {
   const { cpu } = await explain("apply --total 100000 --key-space 100");
   assert.ok(cpu?.modules.some(([name]) => name === "state/mvcc"));

@@ -1,6 +1,9 @@
 // Makes a member's log behave as on a slow, hung or full disk. It overrides methods of the open log
 // at the first fault, so that members without faults pay for no wrapper.
+
+import type { Histogram } from "../../base/histogram.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
+import { replaceMethod } from "../tracing/replaceMethod.ts";
 import { DelayQueue } from "../transport/delayQueue.ts";
 
 /** A number is the delay of each synced write in milliseconds. */
@@ -11,8 +14,12 @@ export class DiskFaults {
   readonly #completions = new DelayQueue();
   #delayMs = 0;
 
-  constructor(log: RaftLog) {
+  /** @param syncSec the log's measured syncs, which include the delay as they would on a slow disk. */
+  constructor(log: RaftLog, syncSec: Histogram) {
     this.#log = log;
+    replaceMethod(syncSec, "observe", (observe) => (seconds, times = 1) => {
+      observe(seconds + (Number.isFinite(this.#delayMs) ? this.#delayMs / 1000 : 0), times);
+    });
     const save = log.save.bind(log);
     log.save = (write, mustSync, done) => {
       const isDelayed = (): boolean =>

@@ -93,7 +93,8 @@ export class MemberHost implements Lifecycle {
         peers.slow(message.peers);
         break;
       case "diskFault":
-        this.#diskFaults ??= running && new DiskFaults(running.raftLog);
+        this.#diskFaults ??=
+          running && new DiskFaults(running.raftLog, this.#host.pages.disk.syncSec);
         this.#diskFaults?.set(message.fault);
         break;
       case "proxy":

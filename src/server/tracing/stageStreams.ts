@@ -3,9 +3,8 @@
 
 import { utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, errStopped, errTooManyRequests, StatusCode } from "../../base/errors.ts";
-import type { Member } from "../../member/member.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
-import { type StagesReport, stagesPath } from "../../protocol/stages.ts";
+import { type PeerReport, type StagesReport, stagesPath } from "../../protocol/stages.ts";
 import {
   type MethodTable,
   noopStreamHandler,
@@ -106,7 +105,14 @@ export class StageStreams {
 
 function takeReport(recording: Recording, parts: StageParts): StagesReport {
   const { member, name, observers, disk, link } = parts;
-  const roundTripMs = quorumRoundTripMs(member, link);
+  const members = member.service.members();
+  const peers = members.flatMap(({ id, name, isLearner }): readonly PeerReport[] => {
+    const route = id === member.id ? undefined : link.route?.(id);
+    return route
+      ? [{ name, isLearner, isDirect: route.state === "direct", roundTripMs: route.roundTripMs }]
+      : [];
+  });
+  const roundTripMs = quorumRoundTripMs(peers, members.filter((one) => !one.isLearner).length);
   return {
     id: member.id.toString(16),
     name,
@@ -120,14 +126,16 @@ function takeReport(recording: Recording, parts: StageParts): StagesReport {
       writeMs: 1000 * disk.writeSec.sum,
     },
     ...(roundTripMs !== undefined && { roundTripMs }),
+    peers,
+    writeObstacle: member.internals.writeObstacle,
     nowMs: observers.clock.nowMs(),
   };
 }
 
-function quorumRoundTripMs(member: Member, link: StageParts["link"]): number | undefined {
-  const voters = member.service.members().filter(({ isLearner }) => !isLearner);
-  const tripsMs = voters
-    .flatMap(({ id }) => (id === member.id ? [] : (link.route?.(id).roundTripMs ?? [])))
-    .sort((a, b) => a - b);
-  return tripsMs[Math.floor(voters.length / 2) - 1];
+/** A direct link without a measurement, as between threads, counts as the nearest. */
+function quorumRoundTripMs(peers: readonly PeerReport[], voters: number): number | undefined {
+  const nearestFirst = peers
+    .filter((peer) => !peer.isLearner && (peer.isDirect || peer.roundTripMs !== undefined))
+    .sort((a, b) => (a.roundTripMs ?? 0) - (b.roundTripMs ?? 0));
+  return nearestFirst[Math.floor(voters / 2) - 1]?.roundTripMs;
 }

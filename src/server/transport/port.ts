@@ -107,7 +107,8 @@ export class PortLink implements PeerLink {
 
   route(peer: MemberId): PeerRoute {
     const isUp = this.#ports.has(peer) && !this.#muted.has(peer);
-    return { state: isUp ? "direct" : "down", roundTripMs: undefined };
+    if (!isUp) return { state: "down", roundTripMs: undefined };
+    return { state: "direct", roundTripMs: this.#ports.get(peer)?.roundTripMs };
   }
 
   close(): void {
@@ -119,7 +120,9 @@ export class PortLink implements PeerLink {
     else if (isUint8Array(message)) {
       peerPort.onConsumed(message);
       this.onFrame?.(peer, message);
-    } else this.#badFrames++;
+    } else if (message === "ping") peerPort.postProbe("pong");
+    else if (message === "pong") peerPort.onPong();
+    else this.#badFrames++;
   }
 }
 
@@ -129,6 +132,9 @@ const costBytes = (frame: Uint8Array): number => frame.length + frameOverheadByt
 class PeerPort {
   /** Counts from 1. */
   readonly number: number;
+  /** Measured only while the link has an injected delay. */
+  roundTripMs: number | undefined;
+  #pingSentMs: number | undefined;
   readonly #port: MessagePort;
   readonly #limits: PortLinkLimits;
   readonly #acknowledgeEveryBytes: number;
@@ -175,12 +181,27 @@ class PeerPort {
   /** Delayed frames count towards the backlog, which limits their memory. */
   #postLater(link: SlowLink, frame: Uint8Array): void {
     link.send(frame.length, () => postBytes(this.#port, frame));
+    if (this.#pingSentMs !== undefined) return;
+    this.#pingSentMs = performance.now();
+    this.postProbe("ping");
+  }
+
+  postProbe(probe: "ping" | "pong"): void {
+    if (this.#slow === undefined) this.#port.postMessage(probe);
+    else this.#slow.send(0, () => this.#port.postMessage(probe));
+  }
+
+  onPong(): void {
+    if (this.#slow !== undefined && this.#pingSentMs !== undefined)
+      this.roundTripMs = performance.now() - this.#pingSentMs;
+    this.#pingSentMs = undefined;
   }
 
   slow(conditions: LinkConditions | undefined): void {
     if (JSON.stringify(conditions) === JSON.stringify(this.#slow?.conditions)) return;
     this.#slow?.flush();
     this.#slow = conditions && new SlowLink(conditions);
+    this.roundTripMs = undefined;
   }
 
   onAcknowledged(totalBytes: number): void {

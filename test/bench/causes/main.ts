@@ -1,15 +1,14 @@
 // Plants each cause of a limit in a real cluster, and checks that `bench --explain` names it. The results
 // depend on timing, so this needs an idle machine and is not part of CI. Arguments select cases by name.
-import { spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import type { Cause } from "../../../bench/explain/explanation.ts";
-import { tempDir } from "../../../bench/harness/tempDir.ts";
-import type { BenchResult } from "../../../bench/result.ts";
 import { projectRoot } from "../../support/paths.ts";
+import { type Case, explain, isNamed } from "./case.ts";
+import { existingClusterCases } from "./existingCluster.ts";
 
-interface Case {
+interface NewClusterCase {
   readonly name: string;
   readonly args: string;
   readonly cause: Cause;
@@ -24,7 +23,7 @@ const threeBusyThreads: Cause = availableParallelism() > 3 ? "leader's thread" :
 const inPut = "CPU time is in put";
 
 // biome-ignore format: one row per case
-const cases: readonly Case[] = [
+const newClusterCases: readonly NewClusterCase[] = [
   { name: "slow sync", args: "put --sync-delay 20ms", cause: "disk" },
   { name: "slow sync, one client", args: "put --sync-delay 10ms --clients 1", cause: "disk" },
   { name: "long round trip", args: "put --rtt 80ms", cause: "round trip" },
@@ -53,17 +52,17 @@ function withBusyLoop(folder: string): string {
   return folder;
 }
 
-function isNamed({ name, args, cause, mentions = "" }: Case, build: string): boolean {
-  const flags = [..."--explain --json --duration 2s --warmup-time 3s --out".split(" "), tempDir()];
-  const command = [join(build, "main.js"), "bench", ...args.split(" "), ...flags];
-  const { stdout, stderr } = spawnSync(process.execPath, command, { encoding: "utf8" });
-  const result: Partial<BenchResult> = JSON.parse(stdout || "{}");
-  const limit = result.explanation?.limit;
-  const text = limit === undefined ? stderr.trim() : `${limit.sentence} ${limit.advice}`;
-  const isRight = limit?.cause === cause && text.includes(mentions);
-  console.log(`${isRight ? "ok  " : "FAIL"} ${name} (bench ${args})\n     ${text}`);
-  return isRight;
-}
+const cases: readonly Case[] = [
+  ...newClusterCases.map(({ name, args, cause, mentions, hasBusyLoop }) => ({
+    name,
+    causes: [cause],
+    run: async () => {
+      const entry = join(hasBusyLoop ? withBusyLoop(copy) : bundle, "main.js");
+      return { ...(await explain(`${args} --duration 2s --warmup-time 3s`, entry)), mentions };
+    },
+  })),
+  ...existingClusterCases,
+];
 
 const filters = process.argv.slice(2);
 const selected = cases.filter(
@@ -73,8 +72,7 @@ if (selected.length === 0) throw new Error(`no case matches ${filters.join(" or 
 // Within the project, so that the copy finds the installed packages.
 const copy = mkdtempSync(join(projectRoot, ".build", "planted-"));
 try {
-  for (const one of selected)
-    if (!isNamed(one, one.hasBusyLoop ? withBusyLoop(copy) : bundle)) process.exitCode = 1;
+  for (const one of selected) if (!(await isNamed(one))) process.exitCode = 1;
 } finally {
   rmSync(copy, { recursive: true });
 }

@@ -42,6 +42,16 @@ test("a valid acknowledgement reduces the backlog, and an impossible one is igno
   await turnsUntil(sendsNow, "there is room");
 });
 
+test("the round trip is measured only while the link has a delay", async (t) => {
+  const [link, port] = linkAndPort(t);
+  new PortLink().attach(MemberId(1n), port);
+  link.slow(new Map([[peer, { latencyMs: 2 }]]));
+  link.send(peer, Uint8Array.of(1));
+  await turnsUntil(() => (link.route(peer).roundTripMs ?? 0) >= 2, "the round trip is known");
+  link.slow(new Map());
+  assert.equal(link.route(peer).roundTripMs, undefined);
+});
+
 test("a message that is not a frame is counted and ignored", async (t) => {
   const [link, port] = linkAndPort(t);
   const frames: Uint8Array[] = [];

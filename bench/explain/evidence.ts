@@ -1,0 +1,55 @@
+// What is known about a run when its limit is chosen.
+import { spreadOf } from "../pairs.ts";
+import type { CpuBreakdown, MemberEvidence, StageBreakdown } from "./explanation.ts";
+
+export interface Evidence {
+  readonly perSec: number;
+  /** The requested rate; 0 for a closed loop. */
+  readonly rate: number;
+  readonly clients: number;
+  readonly medianMs: number;
+  /** The latencies for which the user has set a target. */
+  readonly targets?: readonly {
+    readonly name: string;
+    readonly ms: number;
+    readonly targetMs: number;
+  }[];
+  readonly hasStalled?: boolean;
+  /** The part of the operations that failed. */
+  readonly failedShare: number;
+  /** Of the busiest generator thread, as in `MemberEvidence`. */
+  readonly generator: { readonly cpuShare: number; readonly runQueueShare?: number | undefined };
+  /** If the members run on the benchmark's machine: its cores, and how many were busy with what. */
+  readonly machine?: MachineEvidence | undefined;
+  readonly members: readonly MemberEvidence[];
+  readonly stages?: StageBreakdown | undefined;
+  readonly cpu?: Pick<CpuBreakdown, "totalUs" | "functions" | "waits"> | undefined;
+}
+
+export interface MachineEvidence {
+  readonly cores: number;
+  readonly members: number;
+  readonly generators: number;
+  /** Other programs and the hypervisor. */
+  readonly others: number;
+}
+
+export type Thread = Pick<MemberEvidence, "cpuShare" | "runQueueShare" | "activeShare">;
+
+/** The share of the time in which a thread ran or was ready to run. */
+export const demandOf = ({ cpuShare, activeShare, runQueueShare = 0 }: Thread): number =>
+  (cpuShare ?? activeShare ?? 0) + runQueueShare;
+
+export function most<Item>(
+  items: readonly Item[],
+  measure: (item: Item) => number | undefined,
+): Item | undefined {
+  return items.toSorted((a, b) => (measure(b) ?? 0) - (measure(a) ?? 0))[0];
+}
+
+export function medianOf(
+  members: readonly MemberEvidence[],
+  figure: (member: MemberEvidence) => number | undefined,
+): number {
+  return spreadOf(members.flatMap((member) => figure(member) ?? []))?.median ?? 0;
+}
