@@ -1,7 +1,7 @@
 // Finds the member that differs from the others, and the events that disrupted a run.
 import { minOf } from "../../src/base/extremes.ts";
 import { digits, percentText } from "../report/table.ts";
-import { type Evidence, most } from "./evidence.ts";
+import { type Evidence, measuresDisk, most } from "./evidence.ts";
 import type { MemberEvidence } from "./explanation.ts";
 import { certainlySlowMsMin } from "./rules.ts";
 
@@ -12,7 +12,7 @@ const pauseMsMin = 1_000;
 type Figure = (member: MemberEvidence) => number | undefined;
 
 export interface Finding {
-  readonly member: string;
+  readonly member?: string;
   readonly text: string;
 }
 
@@ -35,7 +35,7 @@ export function differs(
 }
 
 const compared: readonly (readonly [name: string, figure: Figure])[] = [
-  ["sync", ({ syncMs }) => syncMs],
+  ["sync", (member) => (measuresDisk(member) ? member.syncMs : member.syncMsMin)],
   // Between threads, only a link with a delay is measured.
   ["round trip to a majority", ({ roundTripMs = 0 }) => roundTripMs],
   ["round trip to the benchmark", ({ clientRoundTripMs }) => clientRoundTripMs],
@@ -58,18 +58,18 @@ export function differenceOf({ members, medianMs }: Evidence): string | undefine
 
 /** After such an event, the means of the run do not describe one state of the cluster. */
 export function disruptionOf({ members, medianMs }: Evidence): Finding | undefined {
+  // A throttled member also responds late, but has a cause.
+  const isPaused = ({ throttledShare, responseMsMax = 0 }: MemberEvidence): boolean =>
+    !throttledShare && responseMsMax >= Math.max(pauseMsMin, 10 * medianMs);
+  if (members.length > 1 && members.every((one) => one.isLost || isPaused(one)))
+    return { text: "the benchmark lost contact with all members" };
   const lost = members.find(({ isLost }) => isLost);
   if (lost) return finding(lost, "stopped responding");
   // Stalled commits, the other obstacle, are usually the consequence of another member's fault.
   const blocked = members.find(({ writeObstacle }) => writeObstacle?.startsWith("disk"));
   if (blocked) return finding(blocked, `reported "${blocked.writeObstacle}"`);
-  // A throttled member also responds late, but has a cause.
-  const paused = most(
-    members.filter(({ throttledShare }) => !throttledShare),
-    (one) => one.responseMsMax,
-  );
-  if (paused && (paused.responseMsMax ?? 0) >= Math.max(pauseMsMin, 10 * medianMs))
-    return finding(paused, `did not respond for ${digits(paused.responseMsMax)} ms`);
+  const paused = members.find(isPaused);
+  if (paused) return finding(paused, `did not respond for ${digits(paused.responseMsMax)} ms`);
   // A peer that is not an endpoint has no clients, and may have been down all the time.
   const peersOf = ({ disconnectedFrom = [] }: MemberEvidence): readonly string[] =>
     disconnectedFrom.filter((peer) => members.some(({ name }) => name === peer));

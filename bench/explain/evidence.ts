@@ -40,6 +40,21 @@ export type Thread = Pick<MemberEvidence, "cpuShare" | "runQueueShare" | "active
 export const demandOf = ({ cpuShare, activeShare, runQueueShare = 0 }: Thread): number =>
   (cpuShare ?? activeShare ?? 0) + runQueueShare;
 
+const busyDemandMin = 0.7;
+/** A write and a sync in the background each end in a later turn of the event loop. */
+const turnsPerSyncMax = 3;
+
+/**
+ * Whether the measured syncs show the speed of the disk. A busy thread notices their end late, and then
+ * responds to the requests for its reports just as late.
+ */
+export function measuresDisk(member: MemberEvidence): boolean {
+  const { syncMs = 0, responseMs = 0, clientRoundTripMs = 0 } = member;
+  return (
+    demandOf(member) < busyDemandMin || syncMs > turnsPerSyncMax * (responseMs - clientRoundTripMs)
+  );
+}
+
 export function most<Item>(
   items: readonly Item[],
   measure: (item: Item) => number | undefined,

@@ -100,7 +100,8 @@ export interface MemberEvidence {
   readonly peerRoundTripsMs?: Readonly<Record<string, number>> | undefined;
   /** The peers to which it had no direct connection at some time. */
   readonly disconnectedFrom?: readonly string[] | undefined;
-  /** The longest wait for one of its reports, and whether they ended before the run did. */
+  /** The mean and the longest wait for its reports, and whether they ended before the run did. */
+  readonly responseMs?: number | undefined;
   readonly responseMsMax?: number | undefined;
   readonly isLost?: boolean | undefined;
   readonly hasLostLeadership?: boolean | undefined;

@@ -10,7 +10,7 @@ import {
   latencyOf,
   leaderChangeOf,
 } from "./differences.ts";
-import { demandOf, type Evidence, most } from "./evidence.ts";
+import { demandOf, type Evidence, measuresDisk, most } from "./evidence.ts";
 import type { Limit, MemberEvidence } from "./explanation.ts";
 import {
   bottleneckOf,
@@ -52,7 +52,7 @@ function disrupted(
   const reason = [failure, disruption?.text].filter(Boolean).join(", and ");
   return {
     ...unclear(reason, "Check the cluster with `quorlet doctor`, or lower the load."),
-    ...(disruption && { member: disruption.member }),
+    ...(disruption?.member && { member: disruption.member }),
   };
 }
 
@@ -128,7 +128,8 @@ function ownFigures(
     name,
     isLeader,
     ...(isSlower && thread),
-    ...(differs(member, members, (one) => one.syncMs) && { syncMs, syncMsMin, logShare }),
+    ...(measuresDisk(member) &&
+      differs(member, members, (one) => one.syncMs) && { syncMs, syncMsMin, logShare }),
     ...(differs(member, members, tripOf) && { roundTripMs: tripOf(member) }),
     ...(differs(member, members, (one) => one.clientRoundTripMs) && { clientRoundTripMs }),
   };

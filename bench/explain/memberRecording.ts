@@ -48,7 +48,7 @@ export class MemberRecording {
   readonly #disconnectedFrom = new Set<string>();
   #syncMsMin: number | undefined;
   #writeObstacle: string | undefined;
-  #responseMsMax = 0;
+  #responses = { count: 0, sumMs: 0, maxMs: 0 };
   #hasLostLeadership = false;
   readonly #stopping = new AbortController();
   #polling: Promise<void> | undefined;
@@ -81,7 +81,7 @@ export class MemberRecording {
   async resetTotals(): Promise<void> {
     await this.#fetch();
     this.#first = this.#last;
-    this.#responseMsMax = 0;
+    this.#responses = { count: 0, sumMs: 0, maxMs: 0 };
   }
 
   async stop(): Promise<RecordedMember | undefined> {
@@ -107,7 +107,8 @@ export class MemberRecording {
         syncMsMin: this.#syncMsMin,
         peerRoundTripsMs: Object.fromEntries(this.#peerRoundTripsMs),
         disconnectedFrom: [...this.#disconnectedFrom],
-        responseMsMax: this.#responseMsMax,
+        responseMs: this.#responses.sumMs / Math.max(1, this.#responses.count),
+        responseMsMax: this.#responses.maxMs,
         writeObstacle: this.#writeObstacle,
         isLost: failure !== undefined,
         hasLostLeadership: this.#hasLostLeadership,
@@ -179,7 +180,9 @@ export class MemberRecording {
     this.#first ??= report;
     this.#addInterval(this.#last ?? report, report);
     this.#last = report;
-    this.#responseMsMax = Math.max(this.#responseMsMax, receivedMs - sentMs);
+    this.#responses.count++;
+    this.#responses.sumMs += receivedMs - sentMs;
+    this.#responses.maxMs = Math.max(this.#responses.maxMs, receivedMs - sentMs);
     // As in NTP, the fastest exchange gives the most precise offset.
     if (receivedMs - sentMs < this.#clock.roundTripMs)
       this.#clock = {

@@ -8,6 +8,7 @@ import {
   demandOf,
   type Evidence,
   type MachineEvidence,
+  measuresDisk,
   medianOf,
   most,
   type Thread,
@@ -231,7 +232,9 @@ function alwaysSlowDiskOrNetwork(question: Question): Limit | undefined {
     fastestMs >= certainlySlowMsMin && waitsPerWriteMax * fastestMs >= (band?.latencyMs ?? 0);
   if (!isCertain(stages?.commitMsMin ?? stages?.replicationMsMin)) return undefined;
   const found = slowDiskOrNetwork(question);
-  const syncMs = medianOf(members, (member) => member.syncMsMin ?? member.syncMs);
+  const syncMs = medianOf(members, (one) =>
+    measuresDisk(one) ? (one.syncMsMin ?? one.syncMs) : 0,
+  );
   return found?.cause === "disk" && syncMs < certainlySlowMsMin ? undefined : found;
 }
 

@@ -165,6 +165,8 @@ const misleadingCases: typeof cases = [
   ["a slow disk without clients", { members: membersOf({}, { stages: fast }, { syncMs: 50 }) }, "number of clients", /m2 differs: its sync takes 50.0 ms/],
   ["idle threads on a full machine", { machine: fullMachine, members: membersOf({ cpuShare: 0.05 }), stages: stagesOf({ quorum: 300 }) }, "unclear", /"quorum"/],
   ["syncs that wait for a core", { machine: undefined, members: membersOf({ runQueueShare: 0.3, syncMs: 10, syncMsMin: 1 }), stages: { ...slowSync, commitMsMin: 6 } }, "unclear", /./],
+  ["a busy thread that notices its syncs late", { machine: fullMachine, members: membersOf({ cpuShare: 0.35, runQueueShare: 0.6, ...slowIn("log sync") }, { syncMs: 60, responseMs: 40 }) }, "CPU limit", /machine's CPU/],
+  ["a client that loses all connections", { members: membersOf({ isLost: true }) }, "unclear", /lost contact with all/],
   ["a few requests that time out", { failedShare: 0.001 }, "unclear", /some of the operations failed/],
   ["clients that wait for rare slow requests", { clients: 100 }, "unclear", /slowest 1%/],
   ["a member that is down and no endpoint", { members: membersOf({ disconnectedFrom: ["m4"] }) }, "number of clients", /./],

@@ -38,8 +38,10 @@ const faults: readonly Fault[] = [
   { commands: "slow-link MEMBER --bandwidth 100000", causes: ["round trip", "unclear"] },
   { commands: "delay-client PROXY --latency 40ms", causes: ["round trip"] },
   { commands: "delay-client PROXY --bandwidth 20000", causes: ["round trip", "unclear"] },
+  // A member reports a hung disk only after several seconds.
+  { commands: "hang-disk MEMBER", causes: ["unclear"], load: "put --duration 8s --warmup-time 0s", isLate: true },
   ...[
-    "hang-disk MEMBER", "fill-disk MEMBER", "pause MEMBER", "kill MEMBER", "kill MEMBER, restart MEMBER",
+    "fill-disk MEMBER", "pause MEMBER", "kill MEMBER", "kill MEMBER, restart MEMBER",
     "partition MEMBER", "partition MEMBER PEER --one-way", "flap MEMBER --period 1s",
     "isolate-client PROXY", "reset-client PROXY", "lose-response PROXY",
   ].map((commands): Fault => ({ commands, causes: ["unclear"], isLate: true })),
@@ -87,7 +89,7 @@ async function withFault(
     while (!hasEnded && (await statusOf(peerEndpoint)).revision < 50n) await delay(50);
     for (const command of commands.split(", ")) await fault(command);
     // The benchmark can then remove its keys without waiting for timeouts.
-    await Promise.race([outcome, delay(4_000)]);
+    await Promise.race([outcome, delay(7_000)]);
     await fault("heal");
   }
   // The bandwidth of the leader delays all members alike, and is not measured.
@@ -124,7 +126,7 @@ export const existingClusterCases: readonly Case[] = [
   ),
   ...faults.flatMap((fault) =>
     (fault.commands.includes("MEMBER") ? roles : roles.slice(1)).map((role) => ({
-      name: `fault ${fault.commands.replaceAll("MEMBER", role)}${fault.load ? ", with --p99" : ""}${fault.isLate ? ", during the run" : ""}`,
+      name: `fault ${fault.commands.replaceAll("MEMBER", role)}${fault.load === withTarget ? ", with --p99" : ""}${fault.isLate ? ", during the run" : ""}`,
       causes: fault.causes,
       run: () => withFault(fault, role),
     })),
