@@ -14,6 +14,7 @@ import { demandOf, type Evidence, measuresDisk, most } from "./evidence.ts";
 import type { Limit, MemberEvidence } from "./explanation.ts";
 import {
   bottleneckOf,
+  hasReachedRate,
   type Question,
   slowestSubject,
   spareCapacity,
@@ -60,6 +61,8 @@ function disrupted(
 function ofCluster(evidence: Evidence, targetMs: number | undefined): Limit {
   const { stages, medianMs } = evidence;
   const question = { ...evidence, ...bandOf(stages, medianMs, targetMs) };
+  const hasMetTargets = targetMs === undefined && (evidence.targets?.length ?? 0) > 0;
+  if (hasMetTargets && hasReachedRate(evidence)) return spareCapacity(question);
   return bottleneckOf(question) ?? (targetMs === undefined ? spareCapacity : unexplained)(question);
 }
 
@@ -78,12 +81,15 @@ function ofOneMember(evidence: Evidence, targetMs = 0): Limit | undefined {
   const slowest = most(members, latencyOf);
   if (slowest === undefined || members.length < 2) return undefined;
   const isSlower = differs(slowest, members, latencyOf);
-  // A slow leader delays the clients of all members, so their latencies need not differ.
-  const candidates = members.filter((one) => one.isLeader && one !== slowest).concat(slowest);
-  for (const member of isSlower ? [slowest] : candidates) {
+  // The medians need not differ: a slow leader delays all clients, and any member can cause the slowest 1%.
+  const others = members.filter((one) => targetMs > 0 || (one.isLeader && !isSlower));
+  for (const member of new Set([slowest, ...others])) {
     const question = questionAbout(member, evidence, targetMs);
     if ((question.band?.latencyMs ?? 0) <= targetMs) continue;
-    const limit = bottleneckOf({ ...question, members: [ownFigures(member, members, isSlower)] });
+    const limit = bottleneckOf({
+      ...question,
+      members: [ownFigures(member, members, isSlower && member === slowest)],
+    });
     if (limit !== undefined) return { ...limit, member: member.name };
   }
   const isApart =

@@ -252,11 +252,13 @@ function slowDiskOrNetwork({ members, stages, band, subject, only }: Question): 
   const { latencyMs, stagesMs } = band;
   const waits = ["write window", "batching", "forwarding", "log sync", "quorum"] as const;
   // A member that blocks in a sync leaves further requests in its sockets, so they also wait outside.
-  const isWrite = stagesMs["log sync"] !== undefined;
   const waitShare = sumOfStages(stagesMs, waits) / latencyMs;
   // A commit needs a majority, so one slow disk of three does not delay it.
-  const syncMs = isWrite ? medianOf(members, (member) => member.syncMs) : 0;
-  const logShare = isWrite ? medianOf(members, (member) => member.logShare) : 0;
+  const meanSyncMs = medianOf(members, (member) => member.syncMs);
+  // On a member whose log lags behind the others, linearizable reads wait for it too.
+  const waitsForLog = only ? 4 * latencyMs >= meanSyncMs : stagesMs["log sync"] !== undefined;
+  const syncMs = waitsForLog ? meanSyncMs : 0;
+  const logShare = waitsForLog ? medianOf(members, (member) => member.logShare) : 0;
   const roundTripMs = Math.min(
     members.find(({ isLeader }) => isLeader)?.roundTripMs ??
       medianOf(members, (member) => member.roundTripMs),
@@ -316,11 +318,13 @@ function lockContention({ band, subject, only }: Question): Limit | undefined {
   );
 }
 
+export const hasReachedRate = ({ rate, perSec, targets }: Evidence): boolean =>
+  rate > 0 && perSec >= (targets?.length ? achievedShareMin : rateShareMin) * rate;
+
 /** For a run without a bottleneck, which has missed no latency target. */
 export function spareCapacity(evidence: Question): Limit {
-  const { rate, perSec, clients, medianMs, members, stages, generator, machine, targets } =
-    evidence;
-  if (rate > 0 && perSec >= (targets?.length ? achievedShareMin : rateShareMin) * rate)
+  const { rate, perSec, clients, medianMs, members, stages, generator, machine } = evidence;
+  if (hasReachedRate(evidence))
     return limit(
       "requested rate",
       "the requested rate",

@@ -22,6 +22,9 @@ const ioModules = /^node:(internal\/)?(fs|net|dgram|child_process|stream_base_co
 /** Any native function may block, but these always do. */
 const alwaysBlocking = /^(f(data)?sync|wait|sleep)$/;
 
+/** System time is counted in steps of 10 ms, so in a short run it can exceed the CPU time. */
+const systemShareMax = 0.95;
+
 interface Part {
   /** Of the innermost function. */
   readonly name: string;
@@ -37,7 +40,7 @@ export function cpuTimesUs(
   stacks: readonly SampledStack[],
   { cpuMs, systemMs, runQueueMs }: KernelTimes,
 ): readonly number[] {
-  const [cpuUs, systemUs] = [1000 * cpuMs, 1000 * Math.min(cpuMs, systemMs)];
+  const [cpuUs, systemUs] = [1000 * cpuMs, 1000 * Math.min(systemShareMax * cpuMs, systemMs)];
   const parts = stacks.map(partOf);
   const ofKind = (...kinds: Part["kind"][]) => parts.filter(({ kind }) => kinds.includes(kind));
   const calls = ofKind("system call", "native call");

@@ -140,7 +140,7 @@ export function memberTables({ explanation: { members } }: ExplainedResult): rea
         member.isLeader ? `${member.name} (leader)` : member.name,
         ...columns.map(([, cell]) => cell(member)),
       ]),
-      note: "Latencies are those of the member's own clients, and shares are of the run's duration. A round trip is the shortest to a majority.",
+      note: `Latencies are those of the member's own clients, and shares are of the run's duration.${members.some((one) => one.roundTripMs) ? " A round trip is the shortest to a majority." : ""}`,
     },
   ];
 }
