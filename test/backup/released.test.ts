@@ -69,13 +69,14 @@ test("a backup of 0.4.1 is restored, verified and continued in the same period",
   assert.deepEqual(held, [period.end.revision, 0, undefined], "resets that it recorded are held");
 });
 
-test("a backup of 0.5.0 is verified and restored", async () => {
-  const [backup, folder] = [new TestBackup(), join(releases, "68ed7424")];
-  const archive = join(folder, "backup.tgz");
-  execFileSync("tar", ["-xzf", archive, "--strip-components=1", "-C", backup.directory]);
-  assert.equal((await backup.command("verify")).code, 0);
-  for (const revision of [13, 24]) {
-    const keys = await backup.restoredKeys(`--to-revision=${revision}`);
-    assert.deepEqual(keys, expectedKeys(revision, folder));
-  }
-});
+for (const [release, commit] of Object.entries({ "0.5.0": "68ed7424", "0.6.0": "2d7025fd" }))
+  test(`a backup of ${release} is verified and restored`, async () => {
+    const [backup, folder] = [new TestBackup(), join(releases, commit)];
+    const archive = join(folder, "backup.tgz");
+    execFileSync("tar", ["-xzf", archive, "--strip-components=1", "-C", backup.directory]);
+    assert.equal((await backup.command("verify")).code, 0);
+    for (const revision of [13, 24]) {
+      const keys = await backup.restoredKeys(`--to-revision=${revision}`);
+      assert.deepEqual(keys, expectedKeys(revision, folder));
+    }
+  });

@@ -84,8 +84,9 @@ async function checkPermissions(endpoint: string): Promise<void> {
 }
 
 const releases = join(projectRoot, "test/e2e/wire/released");
-const archives = ["5093567", "14dae34", "46d0862f", "6301f553", "68ed7424"].flatMap((release) =>
-  ["dev-stopped", "dev-killed", "serve"].map((name) => `${release}/${name}`),
+const withHistoryIds = ["68ed7424", "2d7025fd"];
+const archives = ["5093567", "14dae34", "46d0862f", "6301f553", ...withHistoryIds].flatMap(
+  (release) => ["dev-stopped", "dev-killed", "serve"].map((name) => `${release}/${name}`),
 );
 
 for (const [position, archive] of archives.entries()) {
@@ -114,7 +115,10 @@ for (const [position, archive] of archives.entries()) {
       Array.from({ length: verb === "dev" ? 3 : 1 }, () => [want.revision, []]),
     );
     const hasIds = members.every(({ historyId }) => historyId !== undefined);
-    assert.equal(hasIds, archive.startsWith("68ed7424"));
+    assert.equal(
+      hasIds,
+      withHistoryIds.some((release) => archive.startsWith(release)),
+    );
     // Once as it was left, and once as this build left it.
     for (const engine of order) {
       const child = new Child({
