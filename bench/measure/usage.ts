@@ -1,5 +1,6 @@
 // CPU time and memory from /proc. On systems without it, all figures are 0.
 import { readFileSync } from "node:fs";
+import { anonymousBytes } from "../../src/base/system.ts";
 
 export interface ServerUsage {
   readonly userMs: number;
@@ -84,11 +85,7 @@ export function ownUsage(): ServerUsage {
 }
 
 /** Memory of a process excluding mapped files; 0 for none. */
-export function anonMiB(pid: number): number {
-  if (pid === 0) return 0;
-  const [, kib = "0"] = /^RssAnon:\s+(\d+)/m.exec(readText(`/proc/${pid}/status`)) ?? [];
-  return Number(kib) / 1024;
-}
+export const anonMiB = (pid: number): number => anonymousBytes(pid) / 2 ** 20;
 
 export function machineUsage(): MachineUsage {
   const [first = ""] = readText("/proc/stat").split("\n");

@@ -3,7 +3,6 @@
 import { randomInt } from "node:crypto";
 import { readFileSync, writeSync } from "node:fs";
 import { setFlagsFromString } from "node:v8";
-import { MessageChannel } from "node:worker_threads";
 import { escapeLine } from "./controlCharacters.ts";
 import { disableFastApiCalls } from "./fastApiCalls.ts";
 import { lineWriter } from "./lineWriter.ts";
@@ -27,6 +26,17 @@ export function openFilesMax(): number {
     return soft === undefined ? Number.POSITIVE_INFINITY : Number(soft);
   } catch {
     return Number.POSITIVE_INFINITY;
+  }
+}
+
+/** The resident memory of a process without its mapped files; 0 if the system does not report it. */
+export function anonymousBytes(pid: number | "self" = "self"): number {
+  try {
+    const [, kib = 0] =
+      /^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8")) ?? [];
+    return 1024 * Number(kib);
+  } catch {
+    return 0;
   }
 }
 
@@ -122,18 +132,3 @@ const tieringFlags = [
   "--ticks-before-optimization=5",
   "--bytecode-size-allowance-per-tick=1100",
 ];
-
-/**
- * Makes glibc keep freed memory and reuse it for buffers below 8 MiB, and keep up to twice as
- * much. glibc adjusts itself when a buffer of this size is freed. By default it returns the chunks
- * of a snapshot to the kernel each time, and clearing new pages then costs more than all copies
- * (bench catch-up). Call it after startup, whose temporary buffers should return to the system.
- */
-export function keepFreedMemory(): void {
-  const { port1, port2 } = new MessageChannel();
-  const bytes = new ArrayBuffer(8 << 20);
-  // A buffer sent to a closing port is freed at once, without waiting for the garbage collector.
-  port1.postMessage(bytes, [bytes]);
-  port1.close();
-  port2.close();
-}

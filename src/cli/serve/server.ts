@@ -11,7 +11,7 @@ import { etcdVersion } from "../../base/etcdVersion.ts";
 import { FileError } from "../../base/fileError.ts";
 import { silentLog } from "../../base/ports.ts";
 import { StartError } from "../../base/startError.ts";
-import { keepFreedMemory, systemClock, tuneThreads } from "../../base/system.ts";
+import { systemClock, tuneThreads } from "../../base/system.ts";
 import type { Cluster } from "../../cluster/cluster.ts";
 import type { ClusterOptions, MemberNotice } from "../../cluster/clusterOptions.ts";
 import { hasAllInitialMembers } from "../../cluster/identity.ts";
@@ -43,6 +43,7 @@ import {
 } from "./command.ts";
 import { ConfigError } from "./configError.ts";
 import { type DevConfig, devConfig } from "./dev.ts";
+import { manageFreedMemory } from "./freedMemory.ts";
 import { firstSteps, helpOf } from "./help.ts";
 import { printAsJson, printError, printInfo, printReady, printWarning, table } from "./print.ts";
 import { dataDirOf, type ServeConfig, serveConfig } from "./serve.ts";
@@ -75,7 +76,7 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
   });
   try {
     const cluster = await starting;
-    keepFreedMemory();
+    manageFreedMemory();
     printCluster(cluster, config);
     manager?.ready(`serving clients at ${cluster.endpoints.join()}`);
   } catch (error) {
@@ -312,7 +313,7 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
   });
   try {
     await member.start();
-    keepFreedMemory();
+    manageFreedMemory();
     await secured?.onStarted();
     printMember(member, options, waiting);
     const timer = setTimeout(() => manager?.ready(waiting), leaderWaitMsMax);

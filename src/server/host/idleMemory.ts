@@ -32,7 +32,7 @@ export class IdleMemory {
   readonly #log: Log;
   readonly #trimStore: () => boolean;
   #idleChecks = 0;
-  #lowestUsedBytes = Number.POSITIVE_INFINITY;
+  #lowestUsedBytes: number;
 
   /** @param trimStore see Engine.trim. */
   constructor(
@@ -43,6 +43,7 @@ export class IdleMemory {
     this.#trimStore = trimStore;
     this.#log = log;
     this.#memory = memory;
+    this.#lowestUsedBytes = memory.usedBytes();
   }
 
   /** @returns a function that stops the checks. */

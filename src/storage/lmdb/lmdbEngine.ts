@@ -198,6 +198,8 @@ export class LmdbEngine implements Engine {
 
   /** Free pages stay resident as long as the map that touched them. @throws as `reopen`. */
   trim(): boolean {
+    // Releases the buffer of a large last batch.
+    if (!this.#busy) this.#framer.start(0);
     const isInUse = this.#busy || this.#pins.size > 0;
     if (isInUse || this.#closed || this.#wasFull || this.#deletedRows < trimmedRowsMin)
       return false;

@@ -60,6 +60,14 @@ test("memory that is still in use triggers only one collection", () => {
   assert.equal(thread.collections, 1, "little more is no reason");
 });
 
+test("the garbage of a load that began before the first check is collected", () => {
+  const thread = new Thread();
+  const idle = new IdleMemory(silentLog, thread);
+  thread.used += grownBytesMin;
+  for (let i = 0; i < idleChecksMin; i++) idle.check();
+  assert.equal(thread.collections, 1);
+});
+
 test("emptying the store also triggers a collection", () => {
   const thread = new Thread();
   const idle = new IdleMemory(silentLog, thread, () => true);

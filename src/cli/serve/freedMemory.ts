@@ -1,0 +1,69 @@
+// Decides when a server process returns freed memory to the system. glibc keeps all that lies between
+// blocks in use, which is hundreds of megabytes after a flood of large requests.
+import { keepFreedMemory, loadAllocatorTrim } from "../../base/allocator.ts";
+import { anonymousBytes } from "../../base/system.ts";
+
+const checkEveryMs = 5_000;
+/** Growth for which a trim is worthwhile. The heaps of an idle process grow by less. */
+export const grownBytesMin = 32 << 20;
+/** A process that uses more of a core would probably need the memory again at once. */
+export const idleCoresMax = 0.2;
+/** The idle checks that trim. Members collect their garbage in this period (server/host/idleMemory.ts). */
+const trimmingChecks = { first: 3, last: 5 };
+/** A process that never becomes idle, or always is, trims after this many checks. */
+export const checksBetweenTrimsMax = 60;
+
+export interface ProcessSample {
+  readonly anonymousBytes: number;
+  /** The mean use of CPU since the last sample. */
+  readonly cores: number;
+}
+
+export class TrimSchedule {
+  readonly #initialBytes: number;
+  /** Since the process became idle. */
+  #lowestBytes: number;
+  #idleChecks = 0;
+  #checksSinceTrim = 0;
+
+  constructor(initialBytes: number) {
+    this.#initialBytes = this.#lowestBytes = initialBytes;
+  }
+
+  /** Call it once per check. */
+  isDue({ anonymousBytes: bytes, cores }: ProcessSample): boolean {
+    // With a slow disk or a CPU limit, only the growth indicates a flood.
+    const isIdle = cores <= idleCoresMax && bytes - this.#lowestBytes < grownBytesMin;
+    this.#idleChecks = isIdle ? this.#idleChecks + 1 : 0;
+    this.#lowestBytes = isIdle ? Math.min(this.#lowestBytes, bytes) : bytes;
+    const followsLoad =
+      this.#idleChecks >= trimmingChecks.first && this.#idleChecks <= trimmingChecks.last;
+    if (!followsLoad && ++this.#checksSinceTrim < checksBetweenTrimsMax) return false;
+    this.#checksSinceTrim = 0;
+    return bytes - this.#initialBytes >= grownBytesMin;
+  }
+}
+
+/** Keeps freed memory during a load, and returns it afterwards. Call it once, after startup. */
+export function manageFreedMemory(): void {
+  keepFreedMemory();
+  if (process.platform !== "linux" || process.versions.bun || process.versions.deno) return;
+  const schedule = new TrimSchedule(anonymousBytes());
+  let cpuBefore = process.cpuUsage();
+  let trim: (() => Promise<void>) | undefined;
+  const check = async (): Promise<void> => {
+    const { user, system } = process.cpuUsage(cpuBefore);
+    cpuBefore = process.cpuUsage();
+    const cores = (user + system) / 1_000 / checkEveryMs;
+    if (!schedule.isDue({ anonymousBytes: anonymousBytes(), cores })) return;
+    trim ??= loadAllocatorTrim();
+    await trim();
+  };
+  const timer = setTimeout(() => {
+    check().then(
+      () => timer.refresh(),
+      // Without glibc or the optional package, the checks end.
+      () => {},
+    );
+  }, checkEveryMs).unref();
+}
