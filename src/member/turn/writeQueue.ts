@@ -91,13 +91,15 @@ export class WriteQueue {
 
   /** Copies the body. Rejects this command or another one within the call if a limit is exceeded. */
   add(command: QueuedCommand): void {
-    const { body, completion } = command;
+    const { completion } = command;
+    // The caller of a rejected command may encode its cleanup into the buffer that holds this body.
+    const body = Buffer.from(command.body);
     const client = clientOf(completion);
     if (!this.#makeSpace(client, costOf(body))) {
       completion.onRejected(errTooManyRequests);
       return;
     }
-    this.#queue.push(client, { ...command, body: Buffer.from(body) });
+    this.#queue.push(client, { ...command, body });
     this.#bytes += body.length;
     completion.call?.withholdWindow?.(body.length);
   }
