@@ -413,7 +413,7 @@ test("leases expire in batches that are limited by lease count and key count", (
   cluster.settle();
   const { leases } = cluster.leader().service;
   assert.equal(leases.list().length, count);
-  assert.deepEqual(allOf(leases.longList()).toSorted(), leases.list().toSorted());
+  assert.deepEqual(allOf(leases.longList()?.()).toSorted(), leases.list().toSorted());
   const { revision } = cluster.leader().service.state;
   cluster.tick(2 * secTicks + graceTicks);
   assert.equal(cluster.leader().service.leases.list().length, 0);

@@ -55,6 +55,9 @@ export interface LeaseRequests {
   hasManyKeys(id: LeaseId): boolean;
   /** Leases in this member's state. The leader sorts them by remaining time. */
   list(): readonly LeaseId[];
-  /** The same for more than `listedPerStepMax` leases; undefined if there are fewer. */
-  longList(): SortSteps<LeaseEnd> | undefined;
+  /**
+   * The same for more than `listedPerStepMax` leases; undefined if there are fewer. The list takes
+   * memory only from the call of the returned function on.
+   */
+  longList(): (() => SortSteps<LeaseEnd>) | undefined;
 }

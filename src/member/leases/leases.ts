@@ -137,10 +137,12 @@ export class Leases implements LeaseRequests {
     return counted === undefined ? ids : ids.sort((a, b) => counted.endMs(a) - counted.endMs(b));
   }
 
-  longList(): SortSteps<LeaseEnd> | undefined {
-    const { lessor } = this.#view;
-    if (lessor.count <= listedPerStepMax) return undefined;
-    const ids = Array.from(lessor.all(), ({ id }) => id);
+  longList(): (() => SortSteps<LeaseEnd>) | undefined {
+    return this.#view.lessor.count > listedPerStepMax ? () => this.#sortedByEnd() : undefined;
+  }
+
+  #sortedByEnd(): SortSteps<LeaseEnd> {
+    const ids = Array.from(this.#view.lessor.all(), ({ id }) => id);
     const counted = this.#leadership();
     const at = (i: number): LeaseEnd => {
       const id = ids[i] ?? unreachable("a lease that was counted");

@@ -104,7 +104,7 @@ export class LeaseService {
     const { access, leases } = this.#readContext.member;
     const many = leases.longList();
     if (many !== undefined) {
-      readNow(new LeaseListRead(this.#readContext, call, () => many), this.#readContext);
+      readNow(new LeaseListRead(this.#readContext, call, many), this.#readContext);
       return;
     }
     respond(call, () => {

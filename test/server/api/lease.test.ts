@@ -1,6 +1,6 @@
 // The Lease service: requests become calls of the member, and its words become responses.
 import assert from "node:assert/strict";
-import { beforeEach, test } from "node:test";
+import { beforeEach, mock, test } from "node:test";
 import { LeaseId, Revision } from "../../../src/base/brand.ts";
 import {
   EtcdError,
@@ -180,9 +180,11 @@ test("large lists of leases and of a lease's keys are sorted and sent in steps",
   }));
   const at = (i: number) => ends[i] ?? assert.fail();
   const list = new SortSteps({ count, at, order: (a, b) => a.endMs - b.endMs });
-  member.leases = { ...member.leases, longList: () => list, hasManyKeys: () => true };
+  const open = mock.fn(() => list);
+  member.leases = { ...member.leases, longList: () => open, hasManyKeys: () => true };
   const listing = new FakeCall();
   service.leases(listing, new Uint8Array());
+  assert.equal(open.mock.callCount(), 0, "a read that waits for its turn holds no list");
   finish(listing);
   const byEnd = ends.toSorted((a, b) => a.endMs - b.endMs).map(({ id }) => ({ ID: `${id}` }));
   assert.deepEqual(responseOf(listing, "LeaseLeasesResponse"), { leases: byEnd });
