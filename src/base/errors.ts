@@ -365,6 +365,18 @@ export const errSortTooLarge = (bytesMax: number): EtcdError =>
     resourceExhausted,
     `etcdserver: sorting this range needs more than the ${bytesMax} bytes that the member's memory budget allows; set a limit, or use the ascending order of keys`,
   );
+/** Not in etcd. */
+export const errCopiesTooLarge = (bytesMax: number): EtcdError =>
+  statusError(
+    resourceExhausted,
+    `etcdserver: the puts with ignore_value would copy more than the ${bytesMax} bytes that the member's memory budget allows; use smaller transactions`,
+  );
+/** Not in etcd. */
+export const errAuthTooLarge = (bytesMax: number): EtcdError =>
+  statusError(
+    resourceExhausted,
+    `etcdserver: users and roles would need more than the ${bytesMax} bytes that the member's memory budget allows`,
+  );
 /** Not in grpc-go: too many bytes wait for a client that does not read them. */
 export const errResponseBacklog = statusError(
   resourceExhausted,

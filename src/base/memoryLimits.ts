@@ -36,6 +36,10 @@ const table = {
   keptResponseBytes: { divisor: 96, full: none },
   /** What one read holds to sort its results. */
   sortBytes: { divisor: 12, full: none, isInHeap: true },
+  /** The rows whose sizes one usage scan reads together. Each takes 40 bytes, and 16 scans run at once. */
+  scanRows: { divisor: 13 * kib, full: 500_000 },
+  /** Users, roles and their permissions. A change of a role copies all of it several times. */
+  authBytes: { divisor: 48, full: none, isInHeap: true },
   /** Unsent bytes from which a stream's method pauses. */
   streamBacklogBytes: { divisor: 1536, full: mib },
   /** Writes that wait for the write window. */
@@ -61,6 +65,8 @@ const table = {
   waitingLogins: { divisor: 128 * kib, full: 10_000, isInHeap: true },
   passwordThreads: { divisor: 192 * mib, full: 4 },
   connections: { divisor: 128 * kib, full: 10_000, isInHeap: true },
+  /** Replaces `connections` if clients use TLS, whose state and buffers take over 100 KiB under load. */
+  tlsConnections: { divisor: 256 * kib, full: 10_000, isInHeap: true },
 } as const satisfies Readonly<Record<string, Limit>>;
 
 export type MemoryLimits = { readonly [Name in keyof typeof table]: number } & {

@@ -157,7 +157,15 @@ export interface MemberService {
   /** Users and roles, as applied on this member. */
   readonly auth: Pick<
     AuthState,
-    "isEnabled" | "revision" | "users" | "roles" | "tokens" | "prepare" | "passwordRevision"
+    | "isEnabled"
+    | "revision"
+    | "users"
+    | "roles"
+    | "tokens"
+    | "bytes"
+    | "growthBy"
+    | "prepare"
+    | "passwordRevision"
   >;
   /** The caller's permissions in the current state. */
   readonly access: Access;

@@ -74,13 +74,14 @@ export class QuotaCounter {
 
   /** One pass, with the small prefixes first. The next tick starts another one if necessary. */
   *#countAll(): Task {
-    const { settings, state, scheduler } = this.#context;
+    const { settings, limits, state, scheduler } = this.#context;
     const { store } = state.current;
     const { step } = settings.thresholds.readBounds ?? defaultReadBounds;
+    const bounds = { ...step, batchRows: limits.scanRows };
     const uncounted = store.quotas.all.filter(({ isCounted }) => !isCounted);
     for (const group of groupsOf(uncounted)) {
       const counts: QuotaCount[] = [];
-      for (const quota of group) counts.push(yield* countQuota(store, quota, step));
+      for (const quota of group) counts.push(yield* countQuota(store, quota, bounds));
       // A prefix may use its space again only when the compacted rows have left the store.
       const { compactedRevision } = store;
       yield () => store.sweptRevision >= compactedRevision;

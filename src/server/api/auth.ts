@@ -6,6 +6,7 @@ import {
   errAuthFailed,
   errAuthNotEnabled,
   errAuthOldRevision,
+  errAuthTooLarge,
   errInvalidPasswordHash,
   errMalformed,
   errNoPasswordUser,
@@ -34,7 +35,7 @@ import {
   encodeAuthChange,
   readChange,
 } from "../../state/auth/changes.ts";
-import { byBytes, nothingToDo } from "../../state/auth/edit.ts";
+import { byBytes, type Edit, nothingToDo } from "../../state/auth/edit.ts";
 import type { UnaryCall, UnaryMethod } from "./call.ts";
 import type { Headers } from "./header.ts";
 import { isBcryptHash, type Passwords } from "./passwords.ts";
@@ -52,6 +53,8 @@ export class AuthService {
   readonly #headers: Headers;
   readonly #writer: Writer;
   readonly #parts: AuthParts;
+  /** The length of the changes that are proposed but not applied. */
+  #proposedBytes = 0;
 
   constructor(member: MemberService, headers: Headers, writer: Writer, parts: AuthParts) {
     this.#member = member;
@@ -198,19 +201,29 @@ export class AuthService {
         const edit = this.#access.root() ?? this.#member.auth.prepare(change);
         if (edit instanceof EtcdError) call.fail(edit);
         else if (edit === nothingToDo) call.respond(this.#encodeHeader());
+        else if (!this.#fits(edit)) call.fail(errAuthTooLarge(this.#member.limits.authBytes));
         else proceed();
       },
       onRejected: (error) => call.fail(error),
     });
   }
 
+  #fits(edit: Edit): boolean {
+    const { auth, limits } = this.#member;
+    const growth = auth.growthBy(edit);
+    return growth <= 0 || auth.bytes + this.#proposedBytes + growth <= limits.authBytes;
+  }
+
   #propose(call: UnaryCall, body: Uint8Array): void {
+    const end = (error: EtcdError | undefined): void => {
+      this.#proposedBytes -= body.length;
+      if (error !== undefined) call.fail(error);
+      else call.respond(this.#encodeHeader());
+    };
+    this.#proposedBytes += body.length;
     this.#member.propose(CommandKind.auth, body, {
-      onOutcome: (outcome) => {
-        if (outcome.kind === "rejected") call.fail(outcome.error);
-        else call.respond(this.#encodeHeader());
-      },
-      onRejected: (error) => call.fail(error),
+      onOutcome: (outcome) => end(outcome.kind === "rejected" ? outcome.error : undefined),
+      onRejected: end,
     });
   }
 

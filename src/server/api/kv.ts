@@ -5,7 +5,7 @@
 import { unreachable } from "../../base/assert.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import {
-  type EtcdError,
+  EtcdError,
   errCompacted,
   errLearnerRejects,
   errMalformed,
@@ -45,6 +45,7 @@ import {
 } from "../../state/apply/outcome.ts";
 import type { StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
 import { CheckedTxn, wantComparedRows } from "./checkedTxn.ts";
+import { padForCopies } from "./copiedValues.ts";
 import type { Headers } from "./header.ts";
 import { RangeRead, TxnRead } from "./kvReads.ts";
 import { RangeStream } from "./rangeStream.ts";
@@ -94,7 +95,7 @@ export class KvService {
     // A put of only a key and a value is valid.
     if (plainPut.read(message, 0, message.length))
       this.#propose(call, CommandKind.put, message, undefined);
-    else this.#propose(new WriteCall(call, false), CommandKind.put, message, putRejection(message));
+    else this.#proposePut(new WriteCall(call, false), message);
   };
 
   readonly deleteRange: UnaryMethod = (call, message) => {
@@ -142,11 +143,29 @@ export class KvService {
     this.#member.propose(CommandKind.compact, message, completion);
   };
 
-  #proposeTxn(call: UnaryCall, request: TxnRequest, message: Uint8Array): void {
+  #proposePut(call: UnaryCall, message: Uint8Array): void {
+    const request = decodePutRequest(message);
+    const body =
+      request instanceof Malformed
+        ? errMalformed(request.reason)
+        : (checkPut(request) ?? this.#bodyOf({ kind: "put", request }, message));
+    if (body instanceof EtcdError) call.fail(body);
+    else this.#member.propose(CommandKind.put, body, new Proposal(this.#responses, call));
+  }
+
+  #bodyOf(op: RequestOp, message: Uint8Array): Uint8Array | EtcdError {
+    const { requestBytesMax } = this.#limits;
+    return (
+      checkSize(message, requestBytesMax) ??
+      padForCopies(this.#member, op, message, requestBytesMax)
+    );
+  }
+
+  #proposeTxn(call: UnaryCall, request: TxnRequest, received: Uint8Array): void {
     const member = this.#member;
-    const rejection = checkSize(message, this.#limits.requestBytesMax);
+    const message = this.#bodyOf({ kind: "txn", request }, received);
     const completion = new Proposal(this.#responses, call);
-    if (rejection !== undefined) call.fail(rejection);
+    if (message instanceof EtcdError) call.fail(message);
     else if (mayHaveLongCompares(request) && member.state.hasLongCompares(request))
       member.readIndex(new CheckedTxn({ member, call, message: Buffer.from(message), completion }));
     else if (wantComparedRows(member.state, request)) {
@@ -265,11 +284,6 @@ class ResponseEncoder {
         return unreachable(`${outcome.kind} is no answer of the KV service`);
     }
   }
-}
-
-function putRejection(message: Uint8Array): EtcdError | undefined {
-  const request = decodePutRequest(message);
-  return request instanceof Malformed ? errMalformed(request.reason) : checkPut(request);
 }
 
 function isReadOnly(request: TxnRequest): boolean {

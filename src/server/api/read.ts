@@ -21,6 +21,9 @@ export interface ReadContext {
   readonly writer: Writer;
 }
 
+/** With a small memory budget, a longer response waits for capacity like that of a long read. */
+const immediateResponseBytesMax = 65_536;
+
 /** A read. Subclasses find the response and describe the request for the log. */
 export abstract class Read implements ReadCompletion {
   protected readonly readContext: ReadContext;
@@ -89,6 +92,7 @@ export abstract class Read implements ReadCompletion {
       }
       const { parts, counts } = response;
       const size = parts === undefined ? response.bytes.length : totalBytes(parts);
+      if (size > immediateResponseBytesMax && this.#mustReadAgain()) return;
       if (parts === undefined) this.call.respond(response.bytes);
       else respondWithParts(this.readContext.member, this.call, parts);
       this.#finish(true, () => ({ response: `${counts()} size:${size}` }));
@@ -106,6 +110,12 @@ export abstract class Read implements ReadCompletion {
     this.#longRead?.end();
     this.call.fail(error);
     this.#finish(false, () => ({ response: "", error: error.message }));
+  }
+
+  /** The size of a short read is known only afterwards. Sending it could drop other responses. */
+  #mustReadAgain(): boolean {
+    if (this.#hasStarted || this.readContext.member.limits.isAmple) return false;
+    return this.call.mustWait(true, this);
   }
 
   /** @returns undefined if not everything is read yet. */

@@ -116,7 +116,8 @@ function scanTask(member: MemberService, request: UsageRequest): ReadTask<UsageR
   let checked = { revision: member.auth.revision, isEnabled: member.auth.isEnabled };
   return new ReadTask(
     function* (store) {
-      const lists = yield* store.read.usage(request, defaultReadBounds.step).run(ranges);
+      const bounds = { ...defaultReadBounds.step, batchRows: member.limits.scanRows };
+      const lists = yield* store.read.usage(request, bounds).run(ranges);
       const quotas = readableQuotas(member).filter(
         ({ prefix }) => prefix.startsWith(request.prefix) || request.prefix.startsWith(prefix),
       );

@@ -49,6 +49,7 @@ export class AuthState implements AuthTables {
   /** The revision at which each user's password was set, if that was after `#baseRevision`. */
   readonly #passwordRevisions = new Map<string, number>();
   #baseRevision = firstAuthRevision;
+  #bytes = 0;
 
   static load(engine: Engine): AuthState {
     const state = new AuthState();
@@ -64,6 +65,8 @@ export class AuthState implements AuthTables {
       }
       return true;
     });
+    for (const user of state.#users.values()) state.#bytes += userBytes(user);
+    for (const role of state.#roles.values()) state.#bytes += roleBytes(role);
     state.#tokens = TokenTable.of(tokens);
     state.#baseRevision = state.#revision;
     return state;
@@ -125,6 +128,19 @@ export class AuthState implements AuthTables {
     return rights;
   }
 
+  /** The approximate memory of all users and roles. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** By how much an edit changes `bytes`. */
+  growthBy({ users = [], roles = [] }: Edit): number {
+    let bytes = 0;
+    for (const [name, user] of users) bytes += userBytes(user) - userBytes(this.#users.get(name));
+    for (const [name, role] of roles) bytes += roleBytes(role) - roleBytes(this.#roles.get(name));
+    return bytes;
+  }
+
   /** Computes the effect of a change without applying it. */
   prepare(change: AuthChange): Edit | EtcdError {
     return editOf(this, change);
@@ -135,6 +151,7 @@ export class AuthState implements AuthTables {
     const edit = editOf(this, change);
     if (edit instanceof EtcdError) return edit;
     const { users = [], roles = [], isEnabled = this.#isEnabled } = edit;
+    this.#bytes += this.growthBy(edit);
     const stageToken: StageToken = (hash, token) =>
       stage(Table.auth, tokenKey(hash), token && tokenRow(token));
     for (const [name, user] of users) {
@@ -171,6 +188,18 @@ export class AuthState implements AuthTables {
     return { isRoot: names.includes(rootName), read: allowing(read), write: allowing(write) };
   }
 }
+
+/** The objects of a user, a role or a permission. */
+const recordBytes = 256;
+
+const userBytes = (user: User | undefined): number =>
+  user?.roles.reduce((sum, role) => sum + role.length, recordBytes + user.name.length) ?? 0;
+
+const roleBytes = (role: Role | undefined): number =>
+  role?.permissions.reduce(
+    (sum, { key, rangeEnd }) => sum + recordBytes + key.length + rangeEnd.length,
+    recordBytes + role.name.length,
+  ) ?? 0;
 
 function replace<T>(table: Map<string, T>, name: string, item: T | undefined): void {
   if (item === undefined) table.delete(name);

@@ -8,6 +8,7 @@
 // Counters per prefix would add work to every write, and would fix the separator and depth in
 // advance.
 import { copyOf } from "../../base/bytes.ts";
+import { fullMemoryLimits } from "../../base/memoryLimits.ts";
 import type { Task } from "../../base/task.ts";
 import type { UsageLists, UsageRequest } from "../../protocol/usage/report.ts";
 import { emptyKeyCounts, type KeyCounts, UsageSummary } from "../../protocol/usage/summary.ts";
@@ -22,9 +23,6 @@ export interface UsageBounds extends StepBounds {
   /** Receives each counted row. `isLive`: it is the current value of its key. */
   readonly onRow?: (keyBytes: number, valueBytes: number, isLive: boolean) => void;
 }
-
-/** With the rows of one more step, a batch has less than 2^19 rows and takes at most 20 MiB. */
-const batchRowsDefault = 500_000;
 
 export class UsageScan {
   readonly #state: StoreState;
@@ -54,7 +52,7 @@ export class UsageScan {
    * @param ranges in ascending order, without overlap.
    */
   *run(ranges: readonly KeyBounds[]): Task<UsageLists & { readonly revision: number }> {
-    const { batchRows = batchRowsDefault } = this.#bounds;
+    const { batchRows = fullMemoryLimits.scanRows } = this.#bounds;
     const release = this.#state.holds.hold(this.#compacted);
     try {
       for (const { from, to } of ranges) {
