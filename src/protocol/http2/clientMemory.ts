@@ -23,14 +23,17 @@ export class ClientMemory {
   readonly responses: ServerResponseCapacity;
   readonly loans: Loans;
   readonly limits: Http2Limits;
+  /** Call it when a socket is read or written, which leaves garbage outside the member's turns. */
+  readonly onTransfer: (() => void) | undefined;
   /** The present limits of one connection; see `Http2Limits`. */
   connectionWindowBytes: number;
   outputBytesHigh: number;
   streamWindowBytes = initialWindowBytes;
 
-  constructor(limits: Http2Limits) {
+  constructor(limits: Http2Limits, onTransfer?: () => void) {
     const { heldBytesServerMax, callBytesServerMax, isMemoryScarce } = limits;
     this.limits = limits;
+    this.onTransfer = onTransfer;
     this.held = new SharedBudget(heldBytesServerMax);
     this.calls = Number.isFinite(callBytesServerMax)
       ? new SharedBudget(callBytesServerMax)

@@ -273,6 +273,7 @@ export class Connection {
   #onChunk(chunk: Buffer, length: number): void {
     if (this.#phase === "ending" || this.#phase === "closed") return;
     this.#hasReceived = true;
+    this.#host.memory.onTransfer?.();
     try {
       const from = this.#phase === "preface" ? this.#matchPreface(chunk, length) : 0;
       const share = this.#readShare;

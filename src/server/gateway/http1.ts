@@ -3,13 +3,10 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { Socket } from "node:net";
 import { Duplex, Readable } from "node:stream";
-import { addressOf, remoteHostOf } from "../../base/addressOf.ts";
-import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
-import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
+import { addressOf } from "../../base/addressOf.ts";
 import { immediateBytesMax } from "../../protocol/http2/limits.ts";
-import { reducedWindowBytes } from "../../protocol/http2/streamWindows.ts";
 import { certificateUsers } from "./clientCertificate.ts";
-import { badRequest, errBodyBacklog, rejectRequest } from "./errors.ts";
+import { badRequest } from "./errors.ts";
 import {
   type Fields,
   type HttpReply,
@@ -18,6 +15,7 @@ import {
   type ReplyEvents,
 } from "./exchange.ts";
 import { JsonSockets } from "./jsonSockets.ts";
+import { RequestBodies } from "./requestBodies.ts";
 import { readTarget } from "./requestTarget.ts";
 import type { Gateway } from "./server.ts";
 import type { SocketMemories, SocketMemory } from "./socketMemory.ts";
@@ -60,7 +58,7 @@ export class Http1Server {
   readonly #upgrades: ReadonlyMap<string, UpgradeHandler>;
   readonly #jsonSockets: JsonSockets;
   readonly #server: Server;
-  readonly #held: SharedBudget;
+  readonly #bodies: RequestBodies;
   readonly #memory: SocketMemories | undefined;
   readonly #sockets = new Set<Socket>();
   readonly #upgraded = new WeakSet<Duplex>();
@@ -78,7 +76,7 @@ export class Http1Server {
     this.#upgrades = upgrades;
     this.#jsonSockets = new JsonSockets(gateway, memory);
     this.#memory = memory;
-    this.#held = memory?.shared.held ?? new SharedBudget(limits.heldBytesMax);
+    this.#bodies = new RequestBodies(limits, memory?.shared);
     this.#server = createServer({
       headersTimeout: limits.headersMsMax,
       // The client of a stream may send requests for as long as the stream is open.
@@ -145,6 +143,9 @@ export class Http1Server {
     // Remove the time limit between two requests.
     if (socket instanceof Socket) socket.setTimeout(0);
     this.#server.emit("connection", socket);
+    // Node 20 also emits this event if the parser has paused the socket meanwhile, and would then read
+    // the whole body.
+    socket.once("resume", () => socket.isPaused() && socket.emit("pause"));
     socket.resume();
   }
 
@@ -261,20 +262,11 @@ export class Http1Server {
     if (consumer.kind !== "parts") this.#limitBody(incoming);
     if (consumer.kind === "none") incoming.resume();
     else if (consumer.kind === "buffered")
-      this.#afterLoan(incoming, response, () => this.#collect(incoming, reply, consumer.onBody));
+      this.#bodies.read(incoming, response, reply, consumer.onBody);
     else {
       incoming.on("data", (chunk: Buffer) => consumer.onPart(chunk, false));
       incoming.on("end", () => consumer.onPart(noBytes, true));
     }
-  }
-
-  /** Where memory is scarce, a long body waits in the socket until there is memory for it. */
-  #afterLoan(incoming: IncomingMessage, response: ServerResponse, read: () => void): void {
-    const loans = this.#memory?.shared.loans;
-    const announced = Number(incoming.headers["content-length"] ?? 0);
-    const bytes = Math.min(announced, this.#gateway.limits.bodyBytesMax);
-    if (loans === undefined || bytes <= reducedWindowBytes) read();
-    else response.once("close", loans.borrow(bytes, read));
   }
 
   #limitBody(incoming: IncomingMessage): void {
@@ -299,45 +291,6 @@ export class Http1Server {
       last.writeHead(400, ["connection", "close", "content-length", "0"]).end();
     } else
       this.#afterPendingResponses(socket, () => socket.end(badRequest, () => socket.destroy()));
-  }
-
-  #collect(incoming: IncomingMessage, reply: HttpReply, onBody: (body: Buffer) => void): void {
-    const { bodyBytesMax, messageBytesMax } = this.#gateway.limits;
-    const announced = Number(incoming.headers["content-length"] ?? 0);
-    const parts: Buffer[] = [];
-    let bytes = 0;
-    let account: Account | undefined;
-    const rejectBody = (error: EtcdError): void => {
-      incoming.removeAllListeners("data").removeAllListeners("end");
-      account?.close();
-      parts.length = 0;
-      // Read and drop the rest of the body, until the time limit of the request.
-      incoming.resume();
-      rejectRequest(reply, error);
-    };
-    const hold = (more: number): boolean => {
-      account ??= this.#held.open({
-        group: remoteHostOf(incoming.socket) ?? "",
-        reclaim: () => rejectBody(errBodyBacklog),
-      });
-      return account.take(more);
-    };
-    incoming.on("data", (chunk: Buffer) => {
-      bytes += chunk.length;
-      if (bytes > bodyBytesMax)
-        rejectBody(errMessageTooLarge(Math.max(announced, bytes), messageBytesMax));
-      // The part that completes a body is not kept for long.
-      else if (bytes === announced || hold(chunk.length)) parts.push(chunk);
-      else rejectBody(errBodyBacklog);
-    });
-    incoming.on("end", () => {
-      account?.close();
-      // An idle connection keeps its last request object, and these listeners with it.
-      const all = parts.splice(0);
-      onBody(all.length > 1 ? Buffer.concat(all) : (all[0] ?? noBytes));
-    });
-    // The client may disconnect before the end of the body.
-    incoming.on("close", () => account?.close());
   }
 }
 

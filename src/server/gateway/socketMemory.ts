@@ -17,13 +17,10 @@ const controlFrameBytes = 6;
 export class SocketMemories {
   readonly shared: ClientMemory;
   readonly #timers: Timers;
-  readonly #onOutput: () => void;
   readonly #open = new Map<Socket, SocketMemory>();
   #isSweepPlanned = false;
 
-  /** @param onOutput called after writes, many of which happen outside the member's turns. */
-  constructor(shared: ClientMemory, timers: Timers, onOutput = (): void => {}) {
-    this.#onOutput = onOutput;
+  constructor(shared: ClientMemory, timers: Timers) {
     this.shared = shared;
     this.#timers = timers;
   }
@@ -32,7 +29,7 @@ export class SocketMemories {
   of(socket: Socket): SocketMemory | undefined {
     const known = this.#open.get(socket);
     if (known !== undefined || socket.destroyed) return known;
-    const memory = new SocketMemory(this.shared, socket, this.#onOutput);
+    const memory = new SocketMemory(this.shared, socket);
     this.#open.set(socket, memory);
     socket.once("close", () => {
       this.#open.delete(socket);
@@ -57,7 +54,6 @@ export class SocketMemories {
 export class SocketMemory {
   readonly shared: ClientMemory;
   readonly #socket: Socket;
-  readonly #onOutput: () => void;
   readonly #held: Account;
   readonly #calls: Account | undefined;
   readonly #responses: ResponseCapacity;
@@ -67,8 +63,7 @@ export class SocketMemory {
   #stalledMs = 0;
   #isClosed = false;
 
-  constructor(shared: ClientMemory, socket: Socket, onOutput: () => void) {
-    this.#onOutput = onOutput;
+  constructor(shared: ClientMemory, socket: Socket) {
     const group = remoteHostOf(socket) ?? "";
     const drop = (): void => this.close();
     this.shared = shared;
@@ -85,6 +80,7 @@ export class SocketMemory {
     const onControl = ({ length }: Buffer): void =>
       held.release(Math.min(held.used, length + controlFrameBytes));
     this.#socket.prependListener("data", ({ length }: Buffer) => {
+      this.shared.onTransfer?.();
       if (!this.#isClosed && !held.take(length)) this.close();
     });
     webSocket.on("ping", onControl).on("pong", onControl);
@@ -107,7 +103,7 @@ export class SocketMemory {
    */
   update(reservedBytes = this.#reservedBytes): boolean {
     if (this.#isClosed) return false;
-    this.#onOutput();
+    this.shared.onTransfer?.();
     this.#reservedBytes = reservedBytes;
     const change = this.#socket.writableLength + reservedBytes - this.#responses.bytes;
     if (change > 0 && !this.#responses.take(change)) this.close();

@@ -34,7 +34,7 @@ export class GarbageLimit {
   }
 
   /** Call it after each turn, and after other work that allocates much. */
-  check(): void {
+  readonly check = (): void => {
     const nowMs = this.#clock.nowMs();
     if (this.#isCollecting || nowMs - this.#checkedMs < checkEveryMs) return;
     this.#checkedMs = nowMs;
@@ -46,5 +46,5 @@ export class GarbageLimit {
       this.#isCollecting = false;
       this.#lowestUsedBytes = this.#memory.usedBytes();
     });
-  }
+  };
 }

@@ -42,9 +42,9 @@ export function memoryBudgetOf(
   return { bytes: Math.floor(bytes / members), source, members, heapBytes: system.heapBytes() };
 }
 
-export function logMemoryBudget(log: Log, budget: MemoryBudget): void {
+export function logMemoryBudget(log: Log, budget: MemoryBudget, connections: number): void {
   const { bytes, source, members, heapBytes } = budget;
-  const { indexBytes, connections } = memoryLimitsOf(budget);
+  const { indexBytes } = memoryLimitsOf(budget);
   const fields = { bytes, source, members, heapBytes, indexBytes, connections };
   if (bytes >= 0.95 * supportedMemoryBytes) log.info("memory budget", fields);
   else log.warn("memory budget is below 256 MiB, so heavy load can end this member", fields);

@@ -36,6 +36,7 @@ export class HostResources {
   readonly loop: EventLoop;
   readonly limits: ServerLimits;
   readonly memoryLimits: MemoryLimits;
+  readonly connectionsMax: number;
   readonly clientMemory: ClientMemory;
   /** Undefined if memory is ample: HTTP/1.1 and WebSockets then have only their own limits. */
   readonly socketMemory: SocketMemories | undefined;
@@ -61,6 +62,9 @@ export class HostResources {
     this.gate = new ThreadGate(data.gate);
     this.data = data;
     this.memoryLimits = memoryLimitsOf(settings.memory);
+    const { connections, tlsConnections } = this.memoryLimits;
+    this.connectionsMax =
+      data.listeners?.connectionsMax ?? (data.listeners?.tls ? tlsConnections : connections);
     this.limits = serverLimitsFor(settings.requests, this.memoryLimits);
     this.#garbage = GarbageLimit.ofThisThread(this.memoryLimits.garbageBytes);
     this.post = post;
@@ -82,10 +86,10 @@ export class HostResources {
     });
     const { stats } = this.pages;
     const { http2, grpc, sockets, embedded } = this.limits;
-    this.clientMemory = new ClientMemory({ ...defaultHttp2Limits, ...http2 });
+    this.clientMemory = new ClientMemory({ ...defaultHttp2Limits, ...http2 }, this.#garbage?.check);
     this.socketMemory = this.memoryLimits.isAmple
       ? undefined
-      : new SocketMemories(this.clientMemory, systemTimers, () => this.#garbage?.check());
+      : new SocketMemories(this.clientMemory, systemTimers);
     this.listener = new Listener({
       memory: this.clientMemory,
       requestFlush,
@@ -94,7 +98,7 @@ export class HostResources {
       stats,
       http2: { ...http2, ...http2LimitsOf(data.listeners) },
       grpc,
-      connectionsMax: data.listeners?.connectionsMax ?? this.memoryLimits.connections,
+      connectionsMax: this.connectionsMax,
       metricsConnectionsMax: files?.shares.metrics,
       files,
       connections: this.trust?.clients,

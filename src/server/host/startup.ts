@@ -103,7 +103,7 @@ export async function startMember(
   );
   const start = { host, message, lifecycle, reports };
   const guard = folders && new IncarnationGuard(path.dirname(folders.store), incarnation);
-  logMemoryBudget(host.log, host.data.settings.memory);
+  logMemoryBudget(host.log, host.data.settings.memory, host.connectionsMax);
   const accessLog = openAccessLog(start);
   if (!message.mayCreate) guard?.waitForPredecessor();
   const survey = (file: string | undefined): Promise<IndexBuilder | undefined> | undefined =>

@@ -1,6 +1,7 @@
 // A member with a small memory budget serves requests and responses that are larger than its shares.
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { request as httpRequest } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -86,6 +87,30 @@ test("a JSON client receives a transaction with a long range", async () => {
   );
   assert.ok(keys.every((each, i) => all?.[i] === valueFor(each)));
   assert.equal(first?.length, 1);
+});
+
+test("many connections that read a large value at once take turns", async (t) => {
+  await client.put("large", "v".repeat(1_000_000), patient);
+  const sessions = Array.from({ length: 40 }, () => connectHttp2(`http://${address}`));
+  t.after(() => sessions.map((session) => session.destroy()));
+  await Promise.all(sessions.map((session) => once(session, "remoteSettings")));
+  const request = Buffer.from("\x0a\x05large", "latin1");
+  const responses = await Promise.all(
+    sessions.map((session) => grpcCall(session, "Range", request).toArray()),
+  );
+  assert.ok(responses.every((parts) => Buffer.concat(parts).length > 1_000_000));
+});
+
+test("only a limited number of long JSON requests wait for memory", async (t) => {
+  const options = { method: "POST", agent: false, headers: { "content-length": 1_000_000 } };
+  const requests = Array.from({ length: 200 }, () =>
+    httpRequest(`http://${address}/v3/kv/put`, options).on("error", () => {}),
+  );
+  t.after(() => requests.map((request) => request.destroy()));
+  for (const request of requests) request.write("{");
+  const [response] = await Promise.any(requests.map((request) => once(request, "response")));
+  assert.equal(response.statusCode, 429);
+  await client.put("small", "is served", patient);
 });
 
 test("a long gRPC response shows one revision, although its keys are deleted and compacted meanwhile", async (t) => {

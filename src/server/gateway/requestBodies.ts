@@ -1,0 +1,111 @@
+// Collects the bodies of HTTP/1.1 requests within the memory for unfinished requests.
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { remoteHostOf } from "../../base/addressOf.ts";
+import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
+import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
+import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
+import { reducedWindowBytes } from "../../protocol/http2/streamWindows.ts";
+import { errBodyBacklog, rejectRequest } from "./errors.ts";
+import type { GatewayLimits, HttpReply } from "./exchange.ts";
+
+/** Node reads up to two chunks of a body before it pauses the socket. */
+const readAheadBytesMax = 2 * 65_536;
+const noBytes = Buffer.alloc(0);
+
+export class RequestBodies {
+  readonly #limits: GatewayLimits;
+  readonly #memory: ClientMemory | undefined;
+  readonly #held: SharedBudget;
+  /** The beginnings of waiting bodies. In `#held`, they would displace the bodies that they wait for. */
+  readonly #readAhead: SharedBudget;
+
+  /** @param memory undefined if memory is ample. */
+  constructor(limits: GatewayLimits, memory: ClientMemory | undefined) {
+    this.#limits = limits;
+    this.#memory = memory;
+    this.#held = memory?.held ?? new SharedBudget(limits.heldBytesMax);
+    this.#readAhead = new SharedBudget(memory?.limits.heldBytesServerMax ?? Infinity);
+  }
+
+  /** Where memory is scarce, a long body waits in the socket until there is memory for it. */
+  read(
+    incoming: IncomingMessage,
+    response: ServerResponse,
+    reply: HttpReply,
+    onBody: (body: Buffer) => void,
+  ): void {
+    const loans = this.#memory?.loans;
+    const bytes = Math.min(announcedBytes(incoming), this.#limits.bodyBytesMax);
+    if (loans === undefined || bytes <= reducedWindowBytes) {
+      this.#collect(incoming, reply, onBody);
+      return;
+    }
+    const reject = (): void => {
+      waiting.close();
+      this.#reject(incoming, reply, errBodyBacklog);
+    };
+    const waiting = this.#readAhead.open({
+      group: remoteHostOf(incoming.socket) ?? "",
+      reclaim: reject,
+    });
+    if (!waiting.take(Math.min(bytes, readAheadBytesMax))) {
+      reject();
+      return;
+    }
+    const endLoan = loans.borrow(bytes, () => {
+      waiting.close();
+      if (!reply.isOver) this.#collect(incoming, reply, onBody);
+    });
+    response.once("close", () => {
+      waiting.close();
+      endLoan();
+    });
+  }
+
+  #collect(incoming: IncomingMessage, reply: HttpReply, onBody: (body: Buffer) => void): void {
+    const { bodyBytesMax, messageBytesMax } = this.#limits;
+    const announced = announcedBytes(incoming);
+    const parts: Buffer[] = [];
+    let bytes = 0;
+    let account: Account | undefined;
+    const rejectBody = (error: EtcdError): void => {
+      incoming.removeAllListeners("data").removeAllListeners("end");
+      account?.close();
+      parts.length = 0;
+      this.#reject(incoming, reply, error);
+    };
+    const hold = (more: number): boolean => {
+      account ??= this.#held.open({
+        group: remoteHostOf(incoming.socket) ?? "",
+        reclaim: () => rejectBody(errBodyBacklog),
+      });
+      return account.take(more);
+    };
+    incoming.on("data", (chunk: Buffer) => {
+      this.#memory?.onTransfer?.();
+      bytes += chunk.length;
+      if (bytes > bodyBytesMax)
+        rejectBody(errMessageTooLarge(Math.max(announced, bytes), messageBytesMax));
+      // The part that completes a body is not kept for long.
+      else if (bytes === announced || hold(chunk.length)) parts.push(chunk);
+      else rejectBody(errBodyBacklog);
+    });
+    incoming.on("end", () => {
+      account?.close();
+      // An idle connection keeps its last request object, and these listeners with it.
+      const all = parts.splice(0);
+      onBody(all.length > 1 ? Buffer.concat(all) : (all[0] ?? noBytes));
+    });
+    // The client may disconnect before the end of the body.
+    incoming.on("close", () => account?.close());
+  }
+
+  /** Reads and drops the rest of the body, until the time limit of the request. */
+  #reject(incoming: IncomingMessage, reply: HttpReply, error: EtcdError): void {
+    incoming.on("data", () => this.#memory?.onTransfer?.());
+    rejectRequest(reply, error);
+  }
+}
+
+const announcedBytes = ({ headers }: IncomingMessage): number =>
+  Number(headers["content-length"] ?? 0);
