@@ -38,10 +38,8 @@ const faults: readonly Fault[] = [
   { commands: "slow-link MEMBER --bandwidth 100000", causes: ["round trip", "unclear"] },
   { commands: "delay-client PROXY --latency 40ms", causes: ["round trip"] },
   { commands: "delay-client PROXY --bandwidth 20000", causes: ["round trip", "unclear"] },
-  // A member reports a hung disk only after several seconds.
-  { commands: "hang-disk MEMBER", causes: ["unclear"], load: "put --duration 8s --warmup-time 0s", isLate: true },
   ...[
-    "fill-disk MEMBER", "pause MEMBER", "kill MEMBER", "kill MEMBER, restart MEMBER",
+    "hang-disk MEMBER", "fill-disk MEMBER", "pause MEMBER", "kill MEMBER", "kill MEMBER, restart MEMBER",
     "partition MEMBER", "partition MEMBER PEER --one-way", "flap MEMBER --period 1s",
     "isolate-client PROXY", "reset-client PROXY", "lose-response PROXY",
   ].map((commands): Fault => ({ commands, causes: ["unclear"], isLate: true })),
@@ -82,7 +80,10 @@ async function withFault(
   const endpoints = hasProxy ? await fault("proxy PROXY") : cluster.endpoints.join();
   if (!isLate) await fault(commands);
   let hasEnded = false;
-  const outcome = explain(`${load} --endpoints ${endpoints}`).finally(() => {
+  // The command of a late fault must start in time, and a hung disk is reported only after seconds.
+  const outcome = explain(
+    `${isLate ? load.replace("3s", "8s") : load} --endpoints ${endpoints}`,
+  ).finally(() => {
     hasEnded = true;
   });
   if (isLate) {
@@ -126,7 +127,7 @@ export const existingClusterCases: readonly Case[] = [
   ),
   ...faults.flatMap((fault) =>
     (fault.commands.includes("MEMBER") ? roles : roles.slice(1)).map((role) => ({
-      name: `fault ${fault.commands.replaceAll("MEMBER", role)}${fault.load === withTarget ? ", with --p99" : ""}${fault.isLate ? ", during the run" : ""}`,
+      name: `fault ${fault.commands.replaceAll("MEMBER", role)}${fault.load ? ", with --p99" : ""}${fault.isLate ? ", during the run" : ""}`,
       causes: fault.causes,
       run: () => withFault(fault, role),
     })),
