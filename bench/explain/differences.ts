@@ -1,7 +1,7 @@
 // Finds the member that differs from the others, and the events that disrupted a run.
 import { minOf } from "../../src/base/extremes.ts";
 import { digits, percentText } from "../report/table.ts";
-import { type Evidence, measuresDisk, most } from "./evidence.ts";
+import { type Evidence, most } from "./evidence.ts";
 import type { MemberEvidence } from "./explanation.ts";
 import { certainlySlowMsMin } from "./rules.ts";
 
@@ -35,7 +35,7 @@ export function differs(
 }
 
 const compared: readonly (readonly [name: string, figure: Figure])[] = [
-  ["sync", (member) => (measuresDisk(member) ? member.syncMs : member.syncMsMin)],
+  ["sync", ({ syncMs }) => syncMs],
   // Between threads, only a link with a delay is measured.
   ["round trip to a majority", ({ roundTripMs = 0 }) => roundTripMs],
   ["round trip to the benchmark", ({ clientRoundTripMs }) => clientRoundTripMs],

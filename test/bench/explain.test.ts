@@ -166,7 +166,7 @@ const misleadingCases: typeof cases = [
   ["a slow disk without clients", { members: membersOf({}, { stages: fast }, { syncMs: 50 }) }, "number of clients", /m2 differs: its sync takes 50.0 ms/],
   ["idle threads on a full machine", { machine: fullMachine, members: membersOf({ cpuShare: 0.05 }), stages: stagesOf({ quorum: 300 }) }, "unclear", /"quorum"/],
   ["syncs that wait for a core", { machine: undefined, members: membersOf({ runQueueShare: 0.3, syncMs: 10, syncMsMin: 1 }), stages: { ...slowSync, commitMsMin: 6 } }, "unclear", /./],
-  ["a busy thread that notices its syncs late", { machine: fullMachine, members: membersOf({ cpuShare: 0.35, runQueueShare: 0.6, ...slowIn("log sync") }, { syncMs: 60, responseMs: 40 }) }, "CPU limit", /machine's CPU/],
+  ["a busy thread that notices its syncs late", { machine: fullMachine, members: membersOf({ cpuShare: 0.35, runQueueShare: 0.6, ...slowIn("log sync") }, { syncMs: 60, responseMs: 40 }) }, "CPU limit", /machine's CPU.*m1 differs: its sync/],
   ["a client that loses all connections", { members: membersOf({ isLost: true }) }, "unclear", /lost contact with all/],
   ["a target that is met on a full machine", { rate: 1_000, machine: fullMachine, members: membersOf({ runQueueShare: 0.6 }), targets: [{ name: "p99", ms: 9, targetMs: 50 }] }, "requested rate", /./],
   ["equal medians, and rare writes to one slow disk", { ...missedTarget, members: membersOf({ stages: fast }, {}, { syncMs: 100, stages: { ...fast, slowest: stagesOf({ "log sync": 100 }).slowest } }) }, "disk", /slowest 1% on m2/],
