@@ -18,14 +18,9 @@ import { type Check, FsSegmentFile, writeAll, writeAsync } from "./fsSegmentFile
 import type { LogDisk, SegmentFile } from "./logDisk.ts";
 import { useNativeCrc } from "./nativeCrc.ts";
 import { RemovalQueue } from "./removalQueue.ts";
+import { fillAhead, fillAsync, fillNow } from "./zeroFill.ts";
 
-/**
- * Zeros are written and synced in pieces, so that other syncs do not wait for all of them. Each
- * operation takes a turn, so with smaller pieces a busy log would outrun its spare file.
- */
-const chunkBytes = 4 * 1024 * 1024;
 const temporarySuffix = ".tmp";
-const zeros = Buffer.alloc(chunkBytes);
 
 interface Spare {
   readonly fd: number;
@@ -173,8 +168,7 @@ export class FsLogDisk implements LogDisk {
     const write = async (): Promise<number> => {
       fd ??= await promisify(fs.open)(temporary, "w+", 0o600);
       // The appends are waiting, so the zeros share the sync of the head.
-      for (let offset = 0; !spare && offset < file.bytes; offset += chunkBytes)
-        await promisify(writeAsync)(fd, [zeros.subarray(0, file.bytes - offset)], offset);
+      if (!spare) await fillAsync(fd, file.bytes);
       await promisify(writeAsync)(fd, [head], 0);
       await promisify(fs.fsync)(fd);
       return fd;
@@ -217,10 +211,8 @@ export class FsLogDisk implements LogDisk {
         this.#prepared(error, undefined, done);
         return;
       }
-      const fill = new Fill(fd, bytes, (failed) => {
-        this.#prepared(failed, { fd, bytes }, done);
-      });
-      fill.step(() => this.#closed);
+      const log = { writtenBytes: () => this.#queue.writtenBytes, isClosed: () => this.#closed };
+      fillAhead(fd, bytes, log, (failed) => this.#prepared(failed, { fd, bytes }, done));
     });
   }
 
@@ -250,48 +242,5 @@ export class FsLogDisk implements LogDisk {
 
   #path(name: string): string {
     return path.join(this.#directory, name);
-  }
-}
-
-/** Fills a file with zeros, one piece per turn of libuv's pool. */
-class Fill {
-  readonly #fd: number;
-  readonly #bytes: number;
-  readonly #done: (error: Error | undefined) => void;
-  #written = 0;
-
-  constructor(fd: number, bytes: number, done: (error: Error | undefined) => void) {
-    this.#fd = fd;
-    this.#bytes = bytes;
-    this.#done = done;
-  }
-
-  step(isStopped: () => boolean): void {
-    if (isStopped() || this.#written === this.#bytes) {
-      this.#done(undefined);
-      return;
-    }
-    const count = Math.min(chunkBytes, this.#bytes - this.#written);
-    fs.write(this.#fd, zeros, 0, count, this.#written, (error, written) => {
-      if (error) {
-        this.#done(error);
-        return;
-      }
-      this.#written += written;
-      this.#sync(() => this.step(isStopped));
-    });
-  }
-
-  #sync(then: () => void): void {
-    fs.fdatasync(this.#fd, (error) => {
-      if (error) this.#done(error);
-      else then();
-    });
-  }
-}
-
-function fillNow(fd: number, bytes: number): void {
-  for (let offset = 0; offset < bytes; offset += chunkBytes) {
-    writeAll(fd, zeros, Math.min(chunkBytes, bytes - offset), offset);
   }
 }

@@ -76,6 +76,7 @@ export class FsSegmentFile implements SegmentFile {
   }
 
   write(from: Uint8Array, count: number, offset: number): void {
+    this.#queue.writtenBytes += count;
     if (!this.#mayBlock) this.#enqueue([Buffer.from(from.subarray(0, count))], offset);
     else {
       this.#check?.();
@@ -84,6 +85,7 @@ export class FsSegmentFile implements SegmentFile {
   }
 
   writeParts(parts: readonly Uint8Array[], offset: number): void {
+    this.#queue.writtenBytes += totalBytes(parts);
     if (!this.#mayBlock) this.#enqueue([...parts], offset);
     else {
       this.#check?.();

@@ -1,0 +1,58 @@
+// Fills a new segment with zeros, so that the syncs of its appends need not write metadata.
+//
+// Linux can cache a write as one unit (a folio) of up to 2 MiB, and ext4 then visits all of its blocks
+// for each append and each sync. The zeros are therefore written in small pieces while there is time.
+import fs from "node:fs";
+import { promisify } from "node:util";
+import { writeAll, writeAsync } from "./fsSegmentFile.ts";
+
+export const pieceBytesMin = 128 << 10;
+/** A spare file is synced after this many bytes, so that other syncs do not wait for all of it. */
+export const pieceBytesMax = 4 << 20;
+/** Each piece takes a turn. Pieces grow if a spare file is not filled this many times as fast as the log. */
+const leadFactor = 16;
+const zeros = Buffer.alloc(pieceBytesMax);
+
+export function fillNow(fd: number, bytes: number): void {
+  for (let offset = 0; offset < bytes; offset += pieceBytesMin)
+    writeAll(fd, zeros, Math.min(pieceBytesMin, bytes - offset), offset);
+}
+
+/** For a file that appends are waiting for. It is not synced. */
+export async function fillAsync(fd: number, bytes: number): Promise<void> {
+  for (let offset = 0; offset < bytes; offset += pieceBytesMax)
+    await promisify(writeAsync)(fd, [zeros.subarray(0, bytes - offset)], offset);
+}
+
+interface LogProgress {
+  writtenBytes(): number;
+  /** Ends the fill early. */
+  isClosed(): boolean;
+}
+
+/** Fills and syncs a spare file while the log continues. */
+export function fillAhead(
+  fd: number,
+  bytes: number,
+  log: LogProgress,
+  done: (error: Error | undefined) => void,
+): void {
+  const logStart = log.writtenBytes();
+  let [written, synced] = [0, 0];
+  const step = (error: Error | null): void => {
+    const syncAt = Math.min(bytes, synced + pieceBytesMax);
+    if (error || log.isClosed() || synced === bytes) done(error ?? undefined);
+    else if (written === syncAt) {
+      synced = written;
+      fs.fdatasync(fd, step);
+    } else {
+      const lacking = leadFactor * (log.writtenBytes() - logStart) - written;
+      const wanted = pieceBytesMin * Math.max(1, Math.ceil(lacking / pieceBytesMin));
+      fs.write(fd, zeros, 0, Math.min(wanted, syncAt - written), written, (failure, count) => {
+        written += count;
+        step(failure);
+      });
+    }
+  };
+  step(null);
+}
