@@ -5,10 +5,11 @@
 // even after a restart.
 import { createHash, randomInt } from "node:crypto";
 import { assert } from "../../base/assert.ts";
-import { toLatin1 } from "../../base/bytes.ts";
+import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import type { MemberService } from "../../member/service.ts";
 import { CommandKind } from "../../state/apply/command.ts";
-import { encodeTokenChange, type TokenRecord } from "../../state/auth/changes.ts";
+import { encodeTokenChange } from "../../state/auth/changes.ts";
+import type { Token } from "../../state/auth/tokens.ts";
 import type { TokenCompletion, TokenLookup, Tokens } from "./tokens.ts";
 
 const tokenTtlSecDefault = 300;
@@ -71,16 +72,16 @@ export class SimpleTokens implements Tokens {
     if (known === undefined) this.#remember(text, hash);
     const leftMs = token.endsMs - this.#nowMs();
     if (leftMs <= 0) return undefined;
-    if (leftMs < this.#ttlMs && !token.isRenewing) this.#renew(token);
+    if (leftMs < this.#ttlMs && !token.isRenewing) this.#renew(hash, token);
     return token.caller;
   }
 
-  #renew(token: TokenRecord & { isRenewing: boolean }): void {
+  #renew(hash: string, token: Token): void {
     token.isRenewing = true;
     const nowMs = this.#nowMs();
     const renewed = {
       user: token.user,
-      hash: token.hash,
+      hash: fromLatin1(hash),
       endsMs: nowMs + this.#ttlMs * lifetimeFactor,
     };
     const change = { kind: "renew", token: renewed, nowMs, authRevision: 0 } as const;

@@ -1,14 +1,15 @@
 // Tokens of logged-in users. They are in the store, so that every member knows them and they
 // survive a restart. Applying commands does not depend on them, so a member may delete expired
 // tokens at any time.
-import { toLatin1 } from "../../base/bytes.ts";
+import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
 import type { Caller } from "./access.ts";
 import type { TokenChange, TokenRecord } from "./changes.ts";
 
 /** Most tokens. A new one then replaces the oldest. */
 const tokensMax = 100_000;
 
-export interface Token extends TokenRecord {
+/** Has no hash, because a typed array would more than double the memory of a token. */
+export interface Token extends Omit<TokenRecord, "hash"> {
   /** The caller that the token identifies. */
   readonly caller: Caller;
   /** Whether a renewal is proposed. */
@@ -48,25 +49,25 @@ export class TokenTable {
 
   /** @param user undefined: all users. */
   drop(user: string | undefined, stage: StageToken): void {
-    for (const token of this.#all.values()) {
-      if (user === undefined || token.user === user) this.#delete(token, stage);
+    for (const [hash, token] of this.#all) {
+      if (user === undefined || token.user === user) this.#delete(hash, stage);
     }
   }
 
   #dropOld(nowMs: number, stage: StageToken): void {
-    for (const token of this.#all.values()) {
+    for (const [hash, token] of this.#all) {
       if (token.endsMs > nowMs && this.#all.size < tokensMax) return;
-      this.#delete(token, stage);
+      this.#delete(hash, stage);
     }
   }
 
-  #set(token: TokenRecord): void {
-    const caller = { user: token.user, authRevision: undefined };
-    this.#all.set(toLatin1(token.hash), { ...token, caller, isRenewing: false });
+  #set({ user, hash, endsMs }: TokenRecord): void {
+    const caller = { user, authRevision: undefined };
+    this.#all.set(toLatin1(hash), { user, endsMs, caller, isRenewing: false });
   }
 
-  #delete({ hash }: TokenRecord, stage: StageToken): void {
-    this.#all.delete(toLatin1(hash));
-    stage(hash, undefined);
+  #delete(hash: string, stage: StageToken): void {
+    this.#all.delete(hash);
+    stage(fromLatin1(hash), undefined);
   }
 }

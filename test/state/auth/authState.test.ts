@@ -120,7 +120,9 @@ test("auth state is restored from the store, and a deleted role is revoked from 
   const { state } = fixture;
   assert.deepEqual([state.isEnabled, state.revision], [true, 7]);
   assert.deepEqual(state.users.get("u")?.roles, ["a"]);
-  assert.equal(state.tokens.get("t".repeat(32))?.endsMs, 900);
+  const token = state.tokens.get("t".repeat(32));
+  assert.equal(token?.endsMs, 900);
+  assert.ok(!Object.values(token).some(ArrayBuffer.isView), "a token keeps no buffer in memory");
   fixture.apply({ kind: "roleDelete", name: "a" });
   fixture.reopen();
   assert.deepEqual(fixture.state.users.get("u")?.roles, []);
