@@ -2,7 +2,6 @@
 // write window, replication and the backlog of the store measure a command by its length, so thousands of
 // such puts could be applied at once. With a small memory budget, the command is therefore padded to the
 // length of an ordinary put. The padding is an unknown field, which every release skips.
-import { joinBytes } from "../../base/bytes.ts";
 import { type EtcdError, errCopiesTooLarge } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import type { RequestOp } from "../../protocol/proto/kv.ts";
@@ -16,6 +15,11 @@ const paddingTag = 0x7a;
 /** The tag and the length. */
 const paddingHeadBytesMax = 6;
 
+export const copiesValues = (op: RequestOp): boolean =>
+  op.kind === "txn"
+    ? op.request.success.some(copiesValues) || op.request.failure.some(copiesValues)
+    : op.kind === "put" && op.request.ignoreValue;
+
 /**
  * @param message the encoded request of `op`.
  * @returns the body of the command, or an error if the copies do not fit into the memory budget.
@@ -26,16 +30,16 @@ export function padForCopies(
   message: Uint8Array,
   requestBytesMax: number,
 ): Uint8Array | EtcdError {
-  const { isAmple, writeWindowBytes } = member.limits;
-  if (isAmple) return message;
-  const bytesMax = Math.max(writeWindowBytes, requestBytesMax);
+  const bytesMax = Math.max(member.limits.writeWindowBytes, requestBytesMax);
   const bytes = copiedBytes(member, [op], bytesMax);
   if (bytes > bytesMax) return errCopiesTooLarge(bytesMax);
   const length = Math.min(bytes, requestBytesMax - message.length - paddingHeadBytesMax);
   if (length <= 0) return message;
   const writer = new Writer();
-  writer.bytes(paddingTag, new Uint8Array(length));
-  return joinBytes([message, writer.finish()]);
+  writer.lengthOf(paddingTag, length);
+  const head = writer.finish();
+  // `concat` fills the rest with zeros.
+  return Buffer.concat([message, head], message.length + head.length + length);
 }
 
 /** Measures the present values, and stops above `bytesMax`. */

@@ -3,7 +3,7 @@
 // Each call creates only one small object.
 
 import { unreachable } from "../../base/assert.ts";
-import { totalBytes } from "../../base/bytes.ts";
+import { copyBytes, totalBytes } from "../../base/bytes.ts";
 import {
   EtcdError,
   errCompacted,
@@ -45,7 +45,8 @@ import {
 } from "../../state/apply/outcome.ts";
 import type { StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
 import { CheckedTxn, wantComparedRows } from "./checkedTxn.ts";
-import { padForCopies } from "./copiedValues.ts";
+import { copiesValues, padForCopies } from "./copiedValues.ts";
+import { CopyQueue } from "./copyQueue.ts";
 import type { Headers } from "./header.ts";
 import { RangeRead, TxnRead } from "./kvReads.ts";
 import { RangeStream } from "./rangeStream.ts";
@@ -54,6 +55,7 @@ import { type RowsCallback, UnreadOutcome } from "./unreadOutcome.ts";
 import { checkDeleteRange, checkPut, checkRange, checkSize, checkTxn } from "./validate.ts";
 import { WriteCall } from "./writeCall.ts";
 
+type Write = Extract<RequestOp, { readonly kind: "put" | "txn" }>;
 type WriteOutcome = PutOutcome | DeleteRangeOutcome | TxnOutcome;
 
 /** Shared, since it keeps its last request in memory and each user has a service. */
@@ -64,13 +66,16 @@ export class KvService {
   readonly #responses: ResponseEncoder;
   readonly #readContext: ReadContext;
   readonly #limits: RequestLimits;
+  readonly #copies: CopyQueue;
 
   constructor(
     member: MemberService,
     headers: Headers,
     writer: Writer,
     limits: RequestLimits = defaultRequestLimits,
+    copies: CopyQueue = new CopyQueue(member, limits.requestBytesMax),
   ) {
+    this.#copies = copies;
     this.#member = member;
     this.#limits = limits;
     this.#readContext = { member, headers, writer };
@@ -112,7 +117,7 @@ export class KvService {
     const rejection = checkTxn(request, this.#limits.txnOpsMax);
     if (rejection !== undefined) return call.fail(rejection);
     if (!isReadOnly(request)) {
-      this.#proposeTxn(call, request, message);
+      this.#write(call, { kind: "txn", request }, message);
     } else if (isSerializable(request)) {
       readNow(new TxnRead(this.#readContext, call, Buffer.from(message)), this.#readContext);
     } else {
@@ -145,27 +150,43 @@ export class KvService {
 
   #proposePut(call: UnaryCall, message: Uint8Array): void {
     const request = decodePutRequest(message);
-    const body =
-      request instanceof Malformed
-        ? errMalformed(request.reason)
-        : (checkPut(request) ?? this.#bodyOf({ kind: "put", request }, message));
-    if (body instanceof EtcdError) call.fail(body);
-    else this.#member.propose(CommandKind.put, body, new Proposal(this.#responses, call));
+    if (request instanceof Malformed) {
+      call.fail(errMalformed(request.reason));
+      return;
+    }
+    const rejection = checkPut(request);
+    if (rejection !== undefined) call.fail(rejection);
+    else this.#write(call, { kind: "put", request }, message);
   }
 
-  #bodyOf(op: RequestOp, message: Uint8Array): Uint8Array | EtcdError {
-    const { requestBytesMax } = this.#limits;
-    return (
-      checkSize(message, requestBytesMax) ??
-      padForCopies(this.#member, op, message, requestBytesMax)
-    );
-  }
-
-  #proposeTxn(call: UnaryCall, request: TxnRequest, received: Uint8Array): void {
-    const member = this.#member;
-    const message = this.#bodyOf({ kind: "txn", request }, received);
+  #write(call: UnaryCall, op: Write, message: Uint8Array): void {
     const completion = new Proposal(this.#responses, call);
-    if (message instanceof EtcdError) call.fail(message);
+    const rejection = checkSize(message, this.#limits.requestBytesMax);
+    if (rejection !== undefined) call.fail(rejection);
+    else if (this.#member.limits.isAmple || !copiesValues(op))
+      this.#submit(op, message, completion);
+    else this.#queueCopying(op.kind, copyBytes(message), completion);
+  }
+
+  /** @param message a valid request that owns its bytes. */
+  #queueCopying(kind: Write["kind"], message: Uint8Array, completion: Proposal): void {
+    const propose = (counted: Required<ProposalCompletion>): void => {
+      const op = decodeWrite(kind, message);
+      const body = padForCopies(this.#member, op, message, this.#limits.requestBytesMax);
+      if (body instanceof EtcdError) counted.onRejected(body);
+      else this.#submit(op, body, counted);
+    };
+    this.#copies.add({ bytes: message.length, completion, propose });
+  }
+
+  #submit(
+    { kind, request }: Write,
+    message: Uint8Array,
+    completion: Required<ProposalCompletion>,
+  ): void {
+    const member = this.#member;
+    const { call } = completion;
+    if (kind === "put") member.propose(CommandKind.put, message, completion);
     else if (mayHaveLongCompares(request) && member.state.hasLongCompares(request))
       member.readIndex(new CheckedTxn({ member, call, message: Buffer.from(message), completion }));
     else if (wantComparedRows(member.state, request)) {
@@ -284,6 +305,14 @@ class ResponseEncoder {
         return unreachable(`${outcome.kind} is no answer of the KV service`);
     }
   }
+}
+
+function decodeWrite(kind: Write["kind"], message: Uint8Array): Write {
+  const valid = <T>(request: T | Malformed): T =>
+    request instanceof Malformed ? unreachable("it was checked") : request;
+  return kind === "put"
+    ? { kind, request: valid(decodePutRequest(message)) }
+    : { kind, request: valid(decodeTxnRequest(message)) };
 }
 
 function isReadOnly(request: TxnRequest): boolean {

@@ -16,6 +16,7 @@ import { Callers, userOf } from "./callers.ts";
 import { CallObservers } from "./callObservers.ts";
 import { ClusterService } from "./cluster.ts";
 import { ConfigService } from "./config.ts";
+import { CopyQueue } from "./copyQueue.ts";
 import { ElectionService } from "./election.ts";
 import { Headers } from "./header.ts";
 import { HealthService } from "./health.ts";
@@ -84,7 +85,8 @@ export function bindMethods(
     return accessLog ? withAccessLog(methods, accessLog, nameOf) : methods;
   };
   const removals = new Removals();
-  const shared = { writer, limits, authParts: auth, observers, userLimits, removals };
+  const copies = new CopyQueue(member, limits.requestBytesMax);
+  const shared = { writer, limits, authParts: auth, observers, userLimits, removals, copies };
   return { ...removals.wrap(bindMore((seen) => methodsFor(seen, shared))), bindMore, observers };
 }
 
@@ -104,12 +106,13 @@ interface SharedParts {
   readonly observers: CallObservers;
   readonly userLimits: UserLimits | undefined;
   readonly removals: Removals;
+  readonly copies: CopyQueue;
 }
 
 function methodsFor(member: MemberService, shared: SharedParts): MethodTable {
-  const { writer, limits, authParts, observers, userLimits, removals } = shared;
+  const { writer, limits, authParts, observers, userLimits, removals, copies } = shared;
   const headers = new Headers(member);
-  const kv = new KvService(member, headers, writer, limits);
+  const kv = new KvService(member, headers, writer, limits, copies);
   const cluster = new ClusterService(member, headers, writer);
   const maintenance = new MaintenanceService(member, headers, writer);
   const auth = new AuthService(member, headers, writer, authParts);

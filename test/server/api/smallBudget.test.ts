@@ -47,6 +47,18 @@ for (const [method, request] of [
     const long = apply.mock.calls.filter((call) => call.arguments[0].data.length > value.length);
     assert.equal(long.length, 3, "once on each member");
   });
+
+  test(`${method} calls with ignore_value behind an unapplied put are padded, except for the first eight`, async (t) => {
+    const server = await serverWith([]);
+    const apply = t.mock.method(Applier.prototype, "apply");
+    const length = 100_000;
+    server.call("a", `${kv}/Put`, message("k", value.slice(0, length)));
+    const writes = Array.from({ length: 30 }, () => server.call("a", `${kv}/${method}`, request));
+    await server.settle(20);
+    assert.deepEqual(new Set(writes.map(({ result }) => result)), new Set(["ok"]));
+    const logged = apply.mock.calls.reduce((sum, call) => sum + call.arguments[0].data.length, 0);
+    assert.equal(Math.floor(logged / length), 1 + writes.length - 8);
+  });
 }
 
 test("a transaction that would copy more values than fit is rejected with the limit", async () => {
