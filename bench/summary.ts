@@ -96,7 +96,7 @@ export function summarize(
             systemUs: (change((sample) => sample[server].systemMs) * 1000) / done,
             rssMiB: after[server].rssMiB,
             // A workload writes its keys between the two readings.
-            ...(verb !== "run" && counterFigures(counters, done, options.memory)),
+            ...(verb !== "run" && counterFigures(counters, done, target.setup.isInMemory)),
           }
         : undefined,
     load: {

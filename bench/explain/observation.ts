@@ -29,6 +29,7 @@ const initialSamplesPerMillion = 250_000;
 
 /** If compilations overlap more of the median operation, the run does not show the speed of warm members. */
 const compilingShareMax = 0.25;
+const injectedSyncMsMin = 1;
 
 export class Observation {
   /** The name of the members' recordings; undefined if the client cannot mark its requests. */
@@ -99,10 +100,15 @@ export class Observation {
     const operations = this.#operations(loads);
     const leader = this.#members.find(({ evidence }) => evidence.isLeader)?.evidence.name;
     const surroundings = { startMs: this.#startMs, activities: this.#activities(), leader };
-    const members = this.#evidenceOfMembers(threads).map(
+    const observed = this.#evidenceOfMembers(threads);
+    // In memory, a sync takes time only with `fault slow-disk`, which must still be found.
+    const hasSyncs =
+      !this.#target.setup.isInMemory ||
+      observed.some(({ syncMs = 0 }) => syncMs >= injectedSyncMsMin);
+    const members = observed.map(
       (member): MemberEvidence => ({
         ...member,
-        ...(this.#options.memory && {
+        ...(!hasSyncs && {
           syncMs: undefined,
           syncMsMin: undefined,
           logShare: undefined,

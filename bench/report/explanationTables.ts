@@ -72,11 +72,11 @@ export function explanationLines({ explanation }: BenchResult): readonly string[
   ];
 }
 
-const isInMemory = ({ options }: BenchResult): boolean =>
-  "memory" in options && options.memory === true;
+const hasNoSyncs = ({ setup, explanation }: BenchResult): boolean =>
+  setup?.isInMemory === true && !explanation?.members.some(({ syncMs }) => syncMs !== undefined);
 
 export const stageLabel = (stage: Stage, run: BenchResult): string =>
-  stage === "log sync" && isInMemory(run) ? "log write" : stage;
+  stage === "log sync" && hasNoSyncs(run) ? "log write" : stage;
 
 export function latencyTables(run: ExplainedResult): readonly Table[] {
   const { stages } = run.explanation;

@@ -11,6 +11,8 @@ export interface Setup {
   readonly settings: string;
   /** Of an existing cluster. */
   readonly clusterId?: string;
+  /** An existing cluster reports this from Quorlet 0.7.0 on. */
+  readonly isInMemory?: true;
 }
 
 export const counted = (count: number, noun: string): string =>
@@ -46,6 +48,7 @@ export function startedSetup(
     version,
     topology: `${counted(members, "member")} ${topology}`,
     settings: settings.join(", "),
+    ...(memory && { isInMemory: true }),
   };
 }
 
@@ -63,17 +66,22 @@ export async function existingSetup(
   const usesTls = addressOf(first, access).url.protocol === "https:";
   const fallback = status ? `etcd API ${status.text("version")}` : "unknown";
   const clusterId = (status ?? list)?.part("header")?.id("cluster_id").toString(16);
+  const page = (await metricsPage(first, access)) ?? "";
   return {
-    version: (await versionAt(first, access)) ?? fallback,
+    version: versionIn(page) ?? fallback,
     topology: `existing cluster of ${members}, ${counted(endpoints.length, "endpoint")}`,
     settings: securityOf(usesTls, !!access.token).join(", "),
     ...(clusterId && { clusterId }),
+    ...(/^quorlet_in_memory_info /m.test(page) && { isInMemory: true }),
   };
 }
 
 /** Quorlet's status has the version of etcd's API, so only the metrics identify the server. */
 export async function versionAt(endpoint: string, access: Access): Promise<string | undefined> {
-  const page = (await metricsPage(endpoint, access)) ?? "";
+  return versionIn((await metricsPage(endpoint, access)) ?? "");
+}
+
+function versionIn(page: string): string | undefined {
   const [, quorlet] = /^quorlet_build_info\{version="([^"]+)"/m.exec(page) ?? [];
   if (/^quorlet_/m.test(page)) return `Quorlet ${quorlet ?? "(unknown version)"}`;
   const [, etcd] = /^etcd_server_version\{server_version="([^"]+)"/m.exec(page) ?? [];

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { promisify } from "node:util";
 import type { Explanation } from "../../bench/explain/explanation.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
+import { Cluster } from "../../src/cluster/cluster.ts";
 import { startMutualTls } from "../support/mutualTls.ts";
 import { serverEntry } from "../support/paths.ts";
 
@@ -46,8 +47,8 @@ test("members that the benchmark starts report their stages and are profiled", a
     assert.equal(JSON.parse(readFileSync(file, "utf8")).nodes[0].callFrame.functionName, "(root)");
 });
 
-test("a cluster in memory has no syncs in its output", async () => {
-  const flags = `${load} --members 1 --memory --explain --out`.split(" ");
+async function assertNoSyncs(target: string): Promise<void> {
+  const flags = `${load} ${target} --explain --out`.split(" ");
   const { stdout } = await promisify(execFile)(process.execPath, [
     serverEntry,
     "bench",
@@ -56,6 +57,18 @@ test("a cluster in memory has no syncs in its output", async () => {
   ]);
   assert.match(stdout, /log write/);
   assert.doesNotMatch(stdout, /per\s+fsync|log sync {2}|sync ms/);
+}
+
+test("a new cluster in memory has no syncs in its output", () =>
+  assertNoSyncs("--members 1 --memory"));
+
+test("an existing cluster in memory has syncs only with a slow disk", async () => {
+  await using cluster = await Cluster.start({ members: 1 });
+  const target = `--endpoints ${cluster.endpoints.join()} --pids ${process.pid}`;
+  await assertNoSyncs(target);
+  cluster.faults.slowDisk("m1", 2);
+  const { members } = await explain(`${load} ${target}`);
+  assert.notEqual(members[0]?.syncMs, undefined);
 });
 
 test("the apply benchmark names modules of the source", async () => {

@@ -43,6 +43,7 @@ function memberPage(): string {
     peerInstances: () => [{ peer: "1", instance: "1", atMs: 0 }],
     peerCertFile,
     isDrill: true,
+    isInMemory: true,
     expiringClients: () => [{ name: "app", expiresMs: 0 }],
     etcdVersion: "3.5.0",
   });

@@ -56,7 +56,7 @@ export class MemberPages {
     id: MemberId,
     more: Pick<
       MetricsSources,
-      "settings" | "clientMemory" | "peerInstances" | "isDrill" | "expiringClients"
+      "settings" | "clientMemory" | "peerInstances" | "isDrill" | "isInMemory" | "expiringClients"
     >,
   ): ReadonlyMap<string, Page> {
     const link = this.#link;

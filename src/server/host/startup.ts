@@ -341,6 +341,7 @@ function serve(
     peerInstances: () => host.peers.instances.recent,
     expiringClients: () =>
       trust ? expiringClients(trust.state, member.service.auth, Date.now()) : [],
+    isInMemory: start.message.folders === undefined,
     isDrill: host.data.mesh?.enrollment?.drillClusterId === host.data.clusterId.toString(16),
   });
   const site = (listeners?.ui ?? "off") === "off" ? undefined : dashboard;

@@ -62,6 +62,7 @@ export interface MetricsSources {
   readonly peerCertFile: string | undefined;
   readonly expiringClients?: () => readonly ExpiringClient[];
   readonly isDrill?: boolean;
+  readonly isInMemory?: boolean;
   readonly id: MemberId;
   /** Version of etcd whose API this release implements, such as "3.5.30". */
   readonly etcdVersion: string;
@@ -100,6 +101,12 @@ export class MetricsPage {
     writeRecovery(text, numbers);
     if (this.#sources.isDrill)
       text.gauge("quorlet_drill_info", "Present if this member was restored with --drill.", 1);
+    if (this.#sources.isInMemory)
+      text.gauge(
+        "quorlet_in_memory_info",
+        "Present if this member keeps its data only in memory.",
+        1,
+      );
     writeQuotas(text, numbers);
     writeExpiringClients(text, this.#sources.expiringClients?.() ?? []);
     writeLeader(text, numbers);
