@@ -45,7 +45,7 @@ import { ratioPicture } from "./report/picture.ts";
 import { summaryTables } from "./report/summaryTables.ts";
 import { columnsMax, textTable, wrap } from "./report/table.ts";
 import { writeOutput } from "./report/writeOutput.ts";
-import type { OnResult } from "./result.ts";
+import { type OnResult, operationsPerClientMin } from "./result.ts";
 import { addScale } from "./scale/scale.ts";
 import { Session } from "./session.ts";
 import { runHeadline, runSuite, type SuiteOptions } from "./suite.ts";
@@ -260,12 +260,14 @@ function adjustToComparison(command: Command): void {
 function withWarmUp<Options extends BenchOptions>(options: Options, command: Command): Options {
   const isGiven = (name: string): boolean => command.getOptionValueSource(name) === "cli";
   if (isGiven("warmup") || isGiven("warmupTime")) return options;
-  const { client, peer, total, rate, duration = warmRunMs } = options;
+  const { client, clients, peer, total, rate, duration } = options;
   const autoWarmup = isGiven("total") ? { givenTotal: total } : {};
   // These generators start anew for each run, and need the counted warm-up for themselves.
   if (client === "go" || peer?.startsWith("zookeeper")) return { ...options, autoWarmup };
-  const isTimed = !isGiven("total") && rate === 0 && !usesExisting(options);
-  return { ...options, autoWarmup, warmup: 0, ...(isTimed && { duration }) };
+  const isTimed =
+    !isGiven("total") && duration === undefined && rate === 0 && !usesExisting(options);
+  const totalMin = Math.min(total, operationsPerClientMin * clients);
+  return { ...options, autoWarmup, warmup: 0, ...(isTimed && { duration: warmRunMs, totalMin }) };
 }
 
 /** Makes the help show the defaults of `withWarmUp`. */
@@ -274,7 +276,7 @@ function describeWarmUp(flags: readonly Option[]): readonly Option[] {
   for (const flag of only(flags, "warmup-time"))
     flag.description += `; by default until the speed is steady, at most ${warmUpMsMax / 1000}s`;
   for (const flag of only(flags, "total"))
-    flag.description += `; without this, a rate or a warm-up flag, a new cluster is measured for ${warmRunMs / 1000}s`;
+    flag.description += `; without this, a rate or a warm-up flag, a new cluster is measured for at least ${warmRunMs / 1000}s`;
   return flags;
 }
 

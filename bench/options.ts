@@ -110,6 +110,8 @@ export interface BenchOptions extends ScenarioOptions, TargetOptions, OutputOpti
   readonly total: number;
   readonly warmup: number;
   readonly duration?: number | undefined;
+  /** Extends the default duration on a slow cluster. */
+  readonly totalMin?: number;
   readonly warmupTime?: number | undefined;
   /** Warms up until the speed is steady. An explicit --total limits its writes to an existing cluster. */
   readonly autoWarmup?: { readonly givenTotal?: number };

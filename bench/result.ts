@@ -110,6 +110,8 @@ interface LoadFigures {
 
 export const generatorBusyMax = 0.85;
 const foreignShareMax = 0.1;
+/** With fewer, the start and the end of a run distort its rate. */
+export const operationsPerClientMin = 20;
 /** On a virtual disk, steal time rises with the servers' own fsyncs: up to 6% on two cores. */
 const stealShareMax = 0.08;
 const rateShareMin = 0.95;
@@ -201,7 +203,10 @@ export function warningsOf(
       elapsedSec < 1 && !isColdStart,
       `the run took ${elapsedSec.toFixed(2)} s: increase --duration or --total`,
     ],
-    [rate === 0 && done < 20 * result.clients, "fewer than 20 operations per client"],
+    [
+      rate === 0 && done < operationsPerClientMin * result.clients,
+      `fewer than ${operationsPerClientMin} operations per client`,
+    ],
     ...disturbancesOf(result).map((text) => [true, text] as const),
     [
       load.busy > generatorBusyMax,

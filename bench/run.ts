@@ -37,6 +37,7 @@ type Phase = Pick<
   LoadTask,
   | "verb"
   | "total"
+  | "totalMin"
   | "durationMs"
   | "seed"
   | "ratePerSec"
@@ -91,6 +92,7 @@ export async function runBench(plan: RunPlan): Promise<BenchResult> {
       support: kernelThreads().concat(eviction?.pid ?? []),
       waiting: plan.waitingPids ?? [],
     },
+    totalMin: options.totalMin,
     ...limit(total, duration),
   }).finally(() => eviction?.[Symbol.asyncDispose]());
   if (results.every(({ latencies }) => latencies.count === 0)) interrupted.throwIfAborted();
@@ -221,6 +223,7 @@ async function runPhase(
       conns: Math.max(1, share(conns)),
       clients: share(clients),
       total: share(total),
+      totalMin: share(phase.totalMin ?? 0),
       ratePerSec: ratePerSec / generators,
       seed: seed === undefined ? undefined : seed + i,
       firstKey: start(total < Infinity ? total : keySpace),

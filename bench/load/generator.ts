@@ -208,7 +208,8 @@ class Generator implements Recorder {
   }
 
   #isOver(nowMs: number): boolean {
-    return this.#hasStopped() || this.#startedCount >= this.#total || nowMs >= this.#deadlineMs;
+    if (this.#hasStopped() || this.#startedCount >= this.#total) return true;
+    return nowMs >= this.#deadlineMs && this.#startedCount >= (this.#task.totalMin ?? 0);
   }
 
   #nextDueMs(): number {

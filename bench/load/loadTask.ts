@@ -25,6 +25,8 @@ export interface LoadTask {
   /** The run ends at whichever limit it reaches first. One may be infinite. */
   readonly total: number;
   readonly durationMs: number;
+  /** The load continues after its duration until it has started this many operations. */
+  readonly totalMin?: number | undefined;
   /** Unix time at which to start; by default, as soon as the generator is ready. */
   readonly startAtMs?: number | undefined;
   /** Longest wait for a response or a watch event. */

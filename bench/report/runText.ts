@@ -110,7 +110,7 @@ function costLine({ server, load }: BenchResult): string {
 function counterLine({ server }: BenchResult): string {
   const counters = {
     "operations per fsync": server?.opsPerSync,
-    "per log entry": server?.opsPerEntry,
+    [server?.opsPerSync ? "per log entry" : "operations per log entry"]: server?.opsPerEntry,
     "ms of GC pauses": server?.gcMs,
     "ms p99 event loop delay": server?.loopDelayP99Ms,
   };

@@ -56,6 +56,7 @@ async function assertNoSyncs(target: string): Promise<void> {
     tempDir(),
   ]);
   assert.match(stdout, /log write/);
+  assert.match(stdout, /operations per log entry/);
   assert.doesNotMatch(stdout, /per\s+fsync|log sync {2}|sync ms/);
 }
 

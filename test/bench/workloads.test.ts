@@ -83,6 +83,12 @@ for (const name of builtInWorkloads.keys()) {
   });
 }
 
+test("a load continues after its duration until it reaches its minimum", async () => {
+  const limits = { total: Infinity, durationMs: 0, totalMin: 30 };
+  const { errors, latencies } = await run(workloadOf("count: 5", "type: put"), limits);
+  assert.deepEqual([[...errors], latencies.count], [[], 30]);
+});
+
 for (const [copies, error] of [
   [0, /missing watch event/],
   [2, /duplicate or reordered/],
