@@ -10,8 +10,8 @@ const none = Number.POSITIVE_INFINITY;
 export const ampleMemoryBytes = 3584 * mib;
 /** The least budget in which all limits fit beside the runtime. */
 export const supportedMemoryBytes = 256 * mib;
-/** For Node, the code and the idle threads. */
-const runtimeBytes = 64 * mib;
+/** For Node, the compiled code, the young generation, and the free memory that a load leaves in malloc. */
+const runtimeBytes = 112 * mib;
 
 interface Limit {
   /** The limit is the budget without the runtime, divided by this number. */

@@ -12,7 +12,7 @@ import { Malformed } from "../../../src/protocol/proto/reader.ts";
 import { grpcMessage } from "../../protocol/http2/rawPeer.ts";
 import { type ServedMember, serveMember } from "../../support/servedMember.ts";
 
-/** Together, the values exceed the 16 MiB for unread responses and the 6 MiB for queued writes. */
+/** Together, the values exceed the 16 MiB for unread responses and the 4.5 MiB for queued writes. */
 const keys = Array.from({ length: 200 }, (_, i) => `k/${`${i}`.padStart(3, "0")}`);
 const valueFor = (key: string): string => key.repeat(20_000);
 const rangeRequest = Buffer.from("\x0a\x02k/\x12\x02k0", "latin1");
@@ -65,7 +65,7 @@ test("the typed client receives a long range in either order", async () => {
 test("sorting more values than fit is rejected with the limit", async () => {
   await assert.rejects(
     client.getAll({ prefix: "k/" }, { sortBy: "value" }),
-    /8388608 bytes .* memory budget/,
+    /6291456 bytes .* memory budget/,
   );
 });
 

@@ -48,7 +48,7 @@ for (const [method, request] of [
     assert.equal(long.length, 3, "once on each member");
   });
 
-  test(`${method} calls with ignore_value behind an unapplied put are padded, except for the first eight`, async (t) => {
+  test(`${method} calls with ignore_value behind an unapplied put are padded, except for the first six`, async (t) => {
     const server = await serverWith([]);
     const apply = t.mock.method(Applier.prototype, "apply");
     const length = 100_000;
@@ -57,12 +57,12 @@ for (const [method, request] of [
     await server.settle(20);
     assert.deepEqual(new Set(writes.map(({ result }) => result)), new Set(["ok"]));
     const logged = apply.mock.calls.reduce((sum, call) => sum + call.arguments[0].data.length, 0);
-    assert.equal(Math.floor(logged / length), 1 + writes.length - 8);
+    assert.equal(Math.floor(logged / length), 1 + writes.length - 6);
   });
 }
 
 test("a transaction that would copy more values than fit is rejected with the limit", async () => {
-  const keys = ["1", "2", "3", "4"];
+  const keys = ["1", "2", "3"];
   const server = await serverWith(keys);
   const calls = [keys, keys.slice(1)].map((some) =>
     server.call("a", `${kv}/Txn`, txnOf(some.map(ignoringValue))),
@@ -82,11 +82,11 @@ test("concurrent grants stop at the limit of users and roles, and a deletion mak
     auth("RoleGrantPermission", Buffer.concat([message(role), secondField(message(0, key))]));
   for (const role of ["first", "second"]) auth("RoleAdd", message(role));
   await server.settle();
-  const grants = [1, 2, 3, 4, 5].map((i) => grant("first", i + value));
+  const grants = [1, 2, 3, 4].map((i) => grant("first", i + value));
   await server.settle();
   assert.deepEqual(
     grants.map(({ result }) => result),
-    ["ok", "ok", "ok", "ok", errAuthTooLarge(limits.authBytes)],
+    ["ok", "ok", "ok", errAuthTooLarge(limits.authBytes)],
   );
   auth("RoleDelete", message("first"));
   await server.settle();
