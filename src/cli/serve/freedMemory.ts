@@ -2,6 +2,7 @@
 // blocks in use, which is hundreds of megabytes after a flood of large requests.
 import { keepFreedMemory, loadAllocatorTrim } from "../../base/allocator.ts";
 import { anonymousBytes } from "../../base/system.ts";
+import { memoryBudgetOf } from "../../server/host/memoryLimit.ts";
 
 const checkEveryMs = 5_000;
 /** Growth for which a trim is worthwhile. The heaps of an idle process grow by less. */
@@ -44,26 +45,58 @@ export class TrimSchedule {
   }
 }
 
+/** With a lower limit, the free pages of a flood could get the process killed. */
+const smallLimitBytes = 1 << 30;
+const pressureCheckEveryMs = 200;
+const pressureShare = 3 / 4;
+const regrownBytesMin = 8 << 20;
+
+/** Trims near the memory limit of the process, whatever its load. */
+export class MemoryPressure {
+  readonly #bytesMax: number;
+  /** Since the last trim. A process that really needs its memory is not trimmed again. */
+  #lowestBytes = 0;
+
+  constructor(limitBytes: number) {
+    this.#bytesMax = pressureShare * limitBytes;
+  }
+
+  isDue(bytes: number): boolean {
+    const isDue = bytes > this.#bytesMax && bytes - this.#lowestBytes >= regrownBytesMin;
+    this.#lowestBytes = isDue ? bytes : Math.min(this.#lowestBytes, bytes);
+    return isDue;
+  }
+}
+
 /** Keeps freed memory during a load, and returns it afterwards. Call it once, after startup. */
 export function manageFreedMemory(): void {
   keepFreedMemory();
   if (process.platform !== "linux" || process.versions.bun || process.versions.deno) return;
   const schedule = new TrimSchedule(anonymousBytes());
   let cpuBefore = process.cpuUsage();
-  let trim: (() => Promise<void>) | undefined;
-  const check = async (): Promise<void> => {
+  trimWhen(checkEveryMs, () => {
     const { user, system } = process.cpuUsage(cpuBefore);
     cpuBefore = process.cpuUsage();
     const cores = (user + system) / 1_000 / checkEveryMs;
-    if (!schedule.isDue({ anonymousBytes: anonymousBytes(), cores })) return;
-    trim ??= loadAllocatorTrim();
-    await trim();
-  };
-  const timer = setTimeout(() => {
-    check().then(
-      () => timer.refresh(),
+    return schedule.isDue({ anonymousBytes: anonymousBytes(), cores });
+  });
+  const limitBytes = memoryBudgetOf(1).bytes;
+  if (limitBytes >= smallLimitBytes) return;
+  const pressure = new MemoryPressure(limitBytes);
+  trimWhen(pressureCheckEveryMs, () => pressure.isDue(anonymousBytes()));
+}
+
+function trimWhen(everyMs: number, isDue: () => boolean): void {
+  let trim: (() => Promise<void>) | undefined;
+  const timer = setTimeout(async () => {
+    try {
+      if (isDue()) {
+        trim ??= loadAllocatorTrim();
+        await trim();
+      }
+      timer.refresh();
+    } catch {
       // Without glibc or the optional package, the checks end.
-      () => {},
-    );
-  }, checkEveryMs).unref();
+    }
+  }, everyMs).unref();
 }

@@ -8,6 +8,7 @@ import {
   checksBetweenTrimsMax,
   grownBytesMin,
   idleCoresMax,
+  MemoryPressure,
   type ProcessSample,
   TrimSchedule,
 } from "../../../src/cli/serve/freedMemory.ts";
@@ -44,6 +45,12 @@ test("a process that stays busy trims rarely", () => {
 test("a process that has hardly grown never trims", () => {
   const trims = trimsOf(100, () => ({ anonymousBytes: grownBytesMin - 1, cores: 0 }));
   assert.deepEqual(trims, []);
+});
+
+test("near its limit, a process trims whenever it has grown again", () => {
+  const pressure = new MemoryPressure(256 << 20);
+  const trims = [100, 190, 200, 201, 202, 210, 170, 195].filter((mib) => pressure.isDue(mib << 20));
+  assert.deepEqual(trims, [200, 210, 195]);
 });
 
 const hasGlibc = JSON.stringify(process.report.getReport()).includes("glibcVersionRuntime");
