@@ -53,7 +53,7 @@ export async function warmUpEqually(
       intervals.push({ done, errors, elapsedSec, perSec, latencyMs, cpuUs: server?.cpuUs });
       // A request that failed may still have been written.
       state.left -= Math.ceil(done / donePerOperation) + sum(Object.values(errors));
-      state.isSteady ||= isSteady(intervals.map(speedOf));
+      state.isSteady ||= isSteady(intervals.map(speedOf)) && !isCpuFalling(intervals);
     }
   } while (states.some((state) => !state.isSteady) && mayWrite() && !isTimeUp());
   const limit = mayWrite() ? "time limit" : "write limit";
@@ -64,10 +64,19 @@ export async function warmUpEqually(
 }
 
 function isSteady(speeds: readonly number[]): boolean {
-  const { intervals, factorMax } = steadiness;
-  if (speeds.length < 2 * intervals) return false;
-  const factor = sum(speeds.slice(-intervals)) / sum(speeds.slice(-2 * intervals, -intervals));
-  return factor <= factorMax && factor >= 1 / factorMax;
+  const factor = changeOf(speeds);
+  return factor <= steadiness.factorMax && factor >= 1 / steadiness.factorMax;
+}
+
+/** If a disk or a network limits the speed, only this shows that the servers are still compiling. */
+const isCpuFalling = (intervals: readonly WarmUpInterval[]): boolean =>
+  changeOf(intervals.flatMap(({ cpuUs }) => cpuUs ?? [])) < 1 / steadiness.factorMax;
+
+/** The last values divided by those before them; NaN if there are too few. */
+function changeOf(values: readonly number[]): number {
+  const { intervals } = steadiness;
+  if (values.length < 2 * intervals) return Number.NaN;
+  return sum(values.slice(-intervals)) / sum(values.slice(-2 * intervals, -intervals));
 }
 
 export function warmUpText({ outcome, intervals }: WarmUp): string {

@@ -124,6 +124,8 @@ export class Observation {
     const { activitiesMs, latencyMs = 0 } = stages?.median ?? {};
     if ((activitiesMs?.compilation ?? 0) > compilingShareMax * latencyMs)
       this.#notes.add("The members were still compiling their code; see --warmup-time.");
+    if (this.#options.peer !== undefined && (stages || cpu))
+      this.#notes.add("Profiling and tracing slow this server, so compare without --explain.");
     const notes = [...this.#notes];
     const explanation = { limit, members, notes, ...(stages && { stages }), ...(cpu && { cpu }) };
     return { ...result, explanation };

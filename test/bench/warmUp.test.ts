@@ -49,6 +49,15 @@ test("all targets warm up until the last one is steady, or until a limit", async
   ]);
 });
 
+test("a constant rate is not steady while the CPU per operation falls", async () => {
+  const compiling: RunInterval = async (left, earlier) => {
+    const result = await constant(left, earlier);
+    const cpuUs = 600 / Math.min(earlier.length + 1, 5);
+    return { ...result, server: { ...(result.server ?? assert.fail()), cpuUs } };
+  };
+  assert.deepEqual(await outcomes([compiling]), ["steady 9"]);
+});
+
 test("a fixed rate is not steady while its latency falls", async () => {
   assert.deepEqual(await outcomes([constant], { isFixedRate: true }), ["time limit 12"]);
 });
