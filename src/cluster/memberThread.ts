@@ -3,7 +3,7 @@
 import { type ResourceLimits, Worker } from "node:worker_threads";
 import { isError } from "../base/builtins.ts";
 import type { MemoryBudget } from "../base/memoryBudget.ts";
-import { ampleMemoryBytes } from "../base/memoryLimits.ts";
+import { ampleMemoryBytes, supportedMemoryBytes } from "../base/memoryLimits.ts";
 import { ThreadGate } from "../base/threadGate.ts";
 import { realTime } from "../client/platform.ts";
 import type { FromMember, MemberThreadData, ToMember } from "../server/host/control.ts";
@@ -122,7 +122,12 @@ export class MemberThread {
 /** V8 sizes the young generation as if the thread had the container or the machine to itself. */
 function threadLimits({ bytes }: MemoryBudget): ResourceLimits {
   if (bytes >= ampleMemoryBytes) return {};
-  return { maxYoungGenerationSizeMb: Math.max(12, Math.floor(bytes / 2 ** 26)) };
+  return {
+    maxYoungGenerationSizeMb: Math.min(
+      48,
+      Math.max(12, Math.floor((24 * bytes) / supportedMemoryBytes)),
+    ),
+  };
 }
 
 /**

@@ -6,6 +6,11 @@ import { type ThreadMemory, thisThread } from "./idleMemory.ts";
 
 /** A thread allocates at most a few MiB in this time. */
 const checkEveryMs = 4;
+/**
+ * Garbage may also take the space of shares that are unused, until the thread uses this many times the
+ * limit. V8's own collections, which mark in the background, then mostly come first.
+ */
+const unforcedFactor = 6;
 
 export class GarbageLimit {
   readonly #bytesMax: number;
@@ -41,6 +46,7 @@ export class GarbageLimit {
     const usedBytes = this.#memory.usedBytes();
     this.#lowestUsedBytes = Math.min(this.#lowestUsedBytes, usedBytes);
     if (usedBytes - this.#lowestUsedBytes < this.#bytesMax) return;
+    if (usedBytes < unforcedFactor * this.#bytesMax) return;
     this.#isCollecting = true;
     this.#memory.collectOnce(() => {
       this.#isCollecting = false;

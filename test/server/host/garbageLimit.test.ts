@@ -18,7 +18,7 @@ test("garbage is collected at its limit, and memory that stays in use is not col
     limit.check();
     return thread.collections;
   };
-  assert.deepEqual([50, 69, 70].map(collectionsAt), [0, 0, 1]);
+  assert.deepEqual([50, 119, 120].map(collectionsAt), [0, 0, 1], "there is unused space");
   thread.reachable = 200;
   assert.deepEqual([200, 200, 219, 220].map(collectionsAt), [2, 2, 2, 3]);
 });
