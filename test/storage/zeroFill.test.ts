@@ -10,13 +10,13 @@ import { fillAhead, pieceBytesMax, pieceBytesMin } from "../../src/storage/wal/z
 const fileBytes = 2 * pieceBytesMax + 512;
 
 /** @returns the lengths of the writes. */
-async function fillBeside(t: TestContext, logBytesPerTurn: number): Promise<unknown[]> {
+async function fillBeside(t: TestContext, appendBytes: number): Promise<unknown[]> {
   const file = join(tempDir(), "spare");
   const fd = fs.openSync(file, "w");
   t.after(() => fs.closeSync(fd));
   const [write, sync] = [t.mock.method(fs, "write"), t.mock.method(fs, "fdatasync")];
-  const writtenBytes = (): number => logBytesPerTurn * write.mock.callCount();
-  await promisify(fillAhead)(fd, fileBytes, { writtenBytes, isClosed: () => false });
+  const lastWriteBytes = (): number => appendBytes;
+  await promisify(fillAhead)(fd, fileBytes, { lastWriteBytes, isClosed: () => false });
   assert.ok(fs.readFileSync(file).equals(Buffer.alloc(fileBytes)));
   assert.equal(sync.mock.callCount(), 3);
   return write.mock.calls.map((call) => call.arguments.at(3));
@@ -27,6 +27,6 @@ test("beside small appends, a spare file is written in small pieces", async (t) 
 });
 
 test("beside large appends, a spare file needs few turns", async (t) => {
-  const expected = [pieceBytesMin, pieceBytesMax - pieceBytesMin, pieceBytesMax, 512];
+  const expected = [pieceBytesMax, pieceBytesMax, 512];
   assert.deepEqual(await fillBeside(t, 1 << 20), expected);
 });

@@ -211,7 +211,10 @@ export class FsLogDisk implements LogDisk {
         this.#prepared(error, undefined, done);
         return;
       }
-      const log = { writtenBytes: () => this.#queue.writtenBytes, isClosed: () => this.#closed };
+      const log = {
+        lastWriteBytes: () => this.#queue.lastWriteBytes,
+        isClosed: () => this.#closed,
+      };
       fillAhead(fd, bytes, log, (failed) => this.#prepared(failed, { fd, bytes }, done));
     });
   }

@@ -17,8 +17,8 @@ export interface Step {
 }
 
 export class DiskQueue {
-  /** By all segments, including the writes that needed no queue. */
-  writtenBytes = 0;
+  /** Of any segment, even if that write needed no queue. */
+  lastWriteBytes = 0;
   /** Whether writes and other blocking operations are queued as well as syncs. */
   isBackground = false;
   /** The first one is in progress. */

@@ -76,7 +76,7 @@ export class FsSegmentFile implements SegmentFile {
   }
 
   write(from: Uint8Array, count: number, offset: number): void {
-    this.#queue.writtenBytes += count;
+    this.#queue.lastWriteBytes = count;
     if (!this.#mayBlock) this.#enqueue([Buffer.from(from.subarray(0, count))], offset);
     else {
       this.#check?.();
@@ -85,7 +85,7 @@ export class FsSegmentFile implements SegmentFile {
   }
 
   writeParts(parts: readonly Uint8Array[], offset: number): void {
-    this.#queue.writtenBytes += totalBytes(parts);
+    this.#queue.lastWriteBytes = totalBytes(parts);
     if (!this.#mayBlock) this.#enqueue([...parts], offset);
     else {
       this.#check?.();

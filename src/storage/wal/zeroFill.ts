@@ -1,7 +1,7 @@
 // Fills a new segment with zeros, so that the syncs of its appends need not write metadata.
 //
 // Linux can cache a write as one unit (a folio) of up to 2 MiB, and ext4 then visits all of its blocks
-// for each append and each sync. The zeros are therefore written in small pieces while there is time.
+// for each append and each sync. The zeros are therefore written in small pieces while the appends are small.
 import fs from "node:fs";
 import { promisify } from "node:util";
 import { writeAll, writeAsync } from "./fsSegmentFile.ts";
@@ -9,7 +9,7 @@ import { writeAll, writeAsync } from "./fsSegmentFile.ts";
 export const pieceBytesMin = 128 << 10;
 /** A spare file is synced after this many bytes, so that other syncs do not wait for all of it. */
 export const pieceBytesMax = 4 << 20;
-/** Each piece takes a turn. Pieces grow if a spare file is not filled this many times as fast as the log. */
+/** Each piece takes a turn. To stay ahead of the log, it is this many times as long as the longest append. */
 const leadFactor = 16;
 const zeros = Buffer.alloc(pieceBytesMax);
 
@@ -25,7 +25,7 @@ export async function fillAsync(fd: number, bytes: number): Promise<void> {
 }
 
 interface LogProgress {
-  writtenBytes(): number;
+  lastWriteBytes(): number;
   /** Ends the fill early. */
   isClosed(): boolean;
 }
@@ -37,8 +37,7 @@ export function fillAhead(
   log: LogProgress,
   done: (error: Error | undefined) => void,
 ): void {
-  const logStart = log.writtenBytes();
-  let [written, synced] = [0, 0];
+  let [written, synced, pieceBytes] = [0, 0, pieceBytesMin];
   const step = (error: Error | null): void => {
     const syncAt = Math.min(bytes, synced + pieceBytesMax);
     if (error || log.isClosed() || synced === bytes) done(error ?? undefined);
@@ -46,9 +45,8 @@ export function fillAhead(
       synced = written;
       fs.fdatasync(fd, step);
     } else {
-      const lacking = leadFactor * (log.writtenBytes() - logStart) - written;
-      const wanted = pieceBytesMin * Math.max(1, Math.ceil(lacking / pieceBytesMin));
-      fs.write(fd, zeros, 0, Math.min(wanted, syncAt - written), written, (failure, count) => {
+      while (pieceBytes < leadFactor * log.lastWriteBytes()) pieceBytes *= 2;
+      fs.write(fd, zeros, 0, Math.min(pieceBytes, syncAt - written), written, (failure, count) => {
         written += count;
         step(failure);
       });
