@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type EtcdError, errPermissionDenied, StatusCode } from "../../../src/base/errors.ts";
+import { fullMemoryLimits } from "../../../src/base/memoryLimits.ts";
 import { encodeUsage, usageRequest } from "../../../src/client/usage.ts";
 import type { MemberService } from "../../../src/member/service.ts";
 import type { StreamCall } from "../../../src/server/api/call.ts";
@@ -24,7 +25,13 @@ function setUp() {
     if (rejection !== undefined) throw rejection;
     return task.step(harness.store);
   };
-  const member = { auth, access, state: { step }, readOn() {} } as unknown as MemberService;
+  const member = {
+    auth,
+    access,
+    limits: fullMemoryLimits,
+    state: { step },
+    readOn() {},
+  } as unknown as MemberService;
   const errors: EtcdError[] = [];
   const call = { fail: (error: EtcdError) => errors.push(error) } as unknown as StreamCall;
   return { stream: new UsageStream(member, call), auth, errors };
