@@ -134,3 +134,15 @@ export function copyBytes(bytes: Uint8Array): Uint8Array {
 export function copyOf({ bytes, from, to }: ByteSpan): Uint8Array {
   return copyBytes(bytes.subarray(from, to));
 }
+
+export function fillsItsBuffer(bytes: Uint8Array): boolean {
+  return bytes.byteLength === bytes.buffer.byteLength;
+}
+
+/**
+ * Frees the memory without a garbage collection; `bytes` is then empty. Does nothing if the buffer
+ * also holds other bytes, or on Node 20.
+ */
+export function freeBuffer(bytes: Uint8Array): void {
+  if (fillsItsBuffer(bytes)) (bytes.buffer as { transfer?(length: number): unknown }).transfer?.(0);
+}

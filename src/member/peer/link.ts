@@ -4,8 +4,8 @@ import type { MemberId } from "../../base/brand.ts";
 
 export interface PeerLink {
   /**
-   * Sends one frame. Its bytes then belong to the link, which may transfer an ArrayBuffer that holds
-   * nothing else.
+   * Sends one frame. Its bytes then belong to the link, which may transfer or free an ArrayBuffer that
+   * holds nothing else.
    *
    * @param isLong whether the frame may be long. Such frames keep their order among themselves, but
    * not with other frames, which never wait for them.

@@ -1,6 +1,6 @@
 // Sends bytes to another thread in the cheaper of two ways.
 import type { MessagePort } from "node:worker_threads";
-import { copyBytes } from "../../base/bytes.ts";
+import { copyBytes, fillsItsBuffer } from "../../base/bytes.ts";
 
 /**
  * Above this size, transferring is cheaper than copying. CPU of both threads in µs per message,
@@ -21,8 +21,4 @@ export function postBytes(port: MessagePort, bytes: Uint8Array): void {
 // Copy a view, since cloning it would copy its whole buffer.
 function ownBytes(bytes: Uint8Array): Uint8Array {
   return fillsItsBuffer(bytes) ? bytes : copyBytes(bytes);
-}
-
-function fillsItsBuffer(bytes: Uint8Array): boolean {
-  return bytes.byteLength === bytes.buffer.byteLength;
 }

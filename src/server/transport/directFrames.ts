@@ -4,13 +4,15 @@
 import type { Duplex } from "node:stream";
 import type { WebSocket } from "ws";
 import type { MemberId } from "../../base/brand.ts";
-import { emptyBytes } from "../../base/bytes.ts";
+import { emptyBytes, freeBuffer } from "../../base/bytes.ts";
 import { uint32BeAt } from "../../base/integers.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import { queuedBytes, readDirectly, writeDirectly } from "../../protocol/net/directIo.ts";
 
 /** With its header, a copied frame fits into Node's buffer pool. */
 export const copiedBytesMax = 4_000;
+/** Such frames are freed once they are written. They would be almost half of a leader's garbage. */
+export const freedBytesMin = 32_768;
 
 /** First bytes of unfragmented frames. */
 const finalBinary = 0x82;
@@ -57,10 +59,15 @@ interface Parser {
 const isOpen = (socket: WebSocket): boolean =>
   (socket as { readonly _readyState?: number })._readyState === open;
 
-export function sendFrame(connection: FrameConnection, frame: Uint8Array): void {
+/** @param mayFree must be false if the caller still uses the frame. */
+export function sendFrame(connection: FrameConnection, frame: Uint8Array, mayFree: boolean): void {
   connection.hasSent = true;
   if (frame.length <= copiedBytesMax && isOpen(connection.socket))
     write(connection, finalBinary, frame);
+  else if (mayFree && frame.length >= freedBytesMin)
+    connection.socket.send(frame, sendOptions, (error) => {
+      if (!error) freeBuffer(frame);
+    });
   else connection.socket.send(frame, sendOptions);
 }
 

@@ -226,15 +226,18 @@ export class SocketLink implements PeerLink {
     if (peer === undefined && this.#options.local) return this.#options.local.send(to, frame);
     const connection = (isLong ? peer?.bulk.connection : undefined) ?? peer?.main.connection;
     const { backlogBytesMax, longBacklogBytesMax } = this.#limits;
-    const isSent = sendWithin(isLong ? longBacklogBytesMax : backlogBytesMax, connection, frame);
-    if (!isSent) this.#droppedFrames++;
+    const isSent = canSend(connection, isLong ? longBacklogBytesMax : backlogBytesMax);
+    if (isSent) sendFrame(connection, frame, isLong);
+    else this.#droppedFrames++;
     return isSent;
   }
 
   sendBulk(to: MemberId, frame: Uint8Array): boolean {
     const slot = this.#peers.get(to)?.bulk;
     if (slot === undefined) return this.#options.local?.sendBulk(to, frame) ?? false;
-    return sendWithin(this.#limits.bulkBacklogBytesMax, slot.connection, frame);
+    if (!canSend(slot.connection, this.#limits.bulkBacklogBytesMax)) return false;
+    sendFrame(slot.connection, frame, false);
+    return true;
   }
 
   bulkConnection(peer: MemberId): number {
@@ -261,14 +264,11 @@ export class SocketLink implements PeerLink {
 }
 
 /** @returns false if there is no connection, or its backlog exceeds the limit. */
-function sendWithin(
-  backlogBytesMax: number,
+function canSend(
   connection: FrameConnection | undefined,
-  frame: Uint8Array,
-): boolean {
-  if (connection === undefined || queuedBytes(connection.stream) > backlogBytesMax) return false;
-  sendFrame(connection, frame);
-  return true;
+  backlogBytesMax: number,
+): connection is FrameConnection {
+  return connection !== undefined && queuedBytes(connection.stream) <= backlogBytesMax;
 }
 
 /** Rejects an upgrade request with a reason. */

@@ -6,6 +6,7 @@ import { MemberId } from "../../../src/base/brand.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import type { LinkCounters, PeerLink } from "../../../src/member/peer/link.ts";
+import { freedBytesMin } from "../../../src/server/transport/directFrames.ts";
 import { listenForPeers } from "../../../src/server/transport/peerListener.ts";
 import { PortLink } from "../../../src/server/transport/port.ts";
 import { SocketLink } from "../../../src/server/transport/socket.ts";
@@ -325,3 +326,24 @@ function handles(): number {
   return process.getActiveResourcesInfo().filter((name) => ours.test(name) && name !== "Immediate")
     .length;
 }
+
+test("a link over sockets frees a long frame after sending it, but no memory that the caller keeps", async (t) => {
+  const pair = await socketPair();
+  t.after(pair.close);
+  await pair.connect();
+  const received = collect(pair.two);
+  const bulk = frameOf(1, freedBytesMin);
+  await turnsUntil(() => pair.one.sendBulk(second, bulk), "the bulk connection opens");
+  await turnsUntil(() => received.length === 1, "the bulk frame arrives");
+  const shared = frameOf(2, 2 * freedBytesMin);
+  // More than the kernel accepts at once.
+  const ownBytes = 8 << 20;
+  const own = frameOf(3, ownBytes);
+  pair.one.send(second, shared.subarray(0, freedBytesMin), true);
+  pair.one.send(second, own, true);
+  await turnsUntil(() => received.length === 3, "all frames arrive");
+  assert.equal(Buffer.compare(received[2] ?? Buffer.of(), frameOf(3, ownBytes)), 0);
+  const remainingBytes = "transfer" in ArrayBuffer.prototype ? 0 : ownBytes;
+  await turnsUntil(() => own.length === remainingBytes, "the frame is freed");
+  assert.deepEqual([bulk.length, shared.length], [freedBytesMin, 2 * freedBytesMin]);
+});
