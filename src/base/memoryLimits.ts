@@ -7,7 +7,7 @@ const mib = 1024 * kib;
 const none = Number.POSITIVE_INFINITY;
 
 /** From this budget on, every limit has its full value. A machine of 4 GiB reports somewhat less. */
-export const ampleMemoryBytes = 3584 * mib;
+const ampleMemoryBytes = 3584 * mib;
 /** The least budget in which all limits fit beside the runtime. */
 export const supportedMemoryBytes = 256 * mib;
 /** For Node, the compiled code, the young generation, and the free memory that a load leaves in malloc. */

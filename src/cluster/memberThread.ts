@@ -3,7 +3,7 @@
 import { type ResourceLimits, Worker } from "node:worker_threads";
 import { isError } from "../base/builtins.ts";
 import type { MemoryBudget } from "../base/memoryBudget.ts";
-import { ampleMemoryBytes, supportedMemoryBytes } from "../base/memoryLimits.ts";
+import { supportedMemoryBytes } from "../base/memoryLimits.ts";
 import { ThreadGate } from "../base/threadGate.ts";
 import { realTime } from "../client/platform.ts";
 import type { FromMember, MemberThreadData, ToMember } from "../server/host/control.ts";
@@ -119,9 +119,11 @@ export class MemberThread {
   }
 }
 
-/** V8 sizes the young generation as if the thread had the container or the machine to itself. */
+/**
+ * V8 sizes the young generation as if the thread had the container or the machine to itself. More than
+ * 48 MiB saves no CPU, and makes full collections more frequent with large values.
+ */
 function threadLimits({ bytes }: MemoryBudget): ResourceLimits {
-  if (bytes >= ampleMemoryBytes) return {};
   return {
     maxYoungGenerationSizeMb: Math.min(
       48,
