@@ -8,24 +8,23 @@ import { type ThreadMemory, thisThread } from "./idleMemory.ts";
 const checkEveryMs = 4;
 /**
  * Garbage may also take the space of shares that are unused, until the thread uses this many times the
- * limit. V8's own collections, which mark in the background, then mostly come first.
+ * limit. Until then, only recent objects are collected, which is much cheaper.
  */
-const unforcedFactor = 6;
+const fullCollectionFactor = 6;
+
+type Memory = Pick<ThreadMemory, "usedBytes" | "collectOnce" | "collectYoung">;
 
 export class GarbageLimit {
   readonly #bytesMax: number;
-  readonly #memory: Pick<ThreadMemory, "usedBytes" | "collectOnce">;
+  readonly #memory: Memory;
   readonly #clock: Clock;
   #checkedMs = Number.NEGATIVE_INFINITY;
-  /** Since the last collection. V8 frees buffers in the background, so the figure falls after it. */
+  /** Since the last full collection. V8 frees buffers in the background, so the figure falls after it. */
   #lowestUsedBytes = Number.POSITIVE_INFINITY;
+  #lowestSinceYoungBytes = Number.POSITIVE_INFINITY;
   #isCollecting = false;
 
-  constructor(
-    bytesMax: number,
-    memory: Pick<ThreadMemory, "usedBytes" | "collectOnce">,
-    clock: Clock,
-  ) {
+  constructor(bytesMax: number, memory: Memory, clock: Clock) {
     this.#bytesMax = bytesMax;
     this.#memory = memory;
     this.#clock = clock;
@@ -45,8 +44,14 @@ export class GarbageLimit {
     this.#checkedMs = nowMs;
     const usedBytes = this.#memory.usedBytes();
     this.#lowestUsedBytes = Math.min(this.#lowestUsedBytes, usedBytes);
+    this.#lowestSinceYoungBytes = Math.min(this.#lowestSinceYoungBytes, usedBytes);
     if (usedBytes - this.#lowestUsedBytes < this.#bytesMax) return;
-    if (usedBytes < unforcedFactor * this.#bytesMax) return;
+    if (usedBytes < fullCollectionFactor * this.#bytesMax) {
+      if (usedBytes - this.#lowestSinceYoungBytes < this.#bytesMax) return;
+      this.#lowestSinceYoungBytes = usedBytes;
+      this.#memory.collectYoung();
+      return;
+    }
     this.#isCollecting = true;
     this.#memory.collectOnce(() => {
       this.#isCollecting = false;

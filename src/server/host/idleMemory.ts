@@ -25,21 +25,21 @@ export interface ThreadMemory {
   /** Also compacts the heap. */
   collect(onDone: () => void): void;
   collectOnce(onDone: () => void): void;
+  /** Collects only recent objects, which takes about a millisecond. Does nothing without `gc`. */
+  collectYoung(): void;
 }
 
+type Memory = Pick<ThreadMemory, "busyShare" | "usedBytes" | "collect">;
+
 export class IdleMemory {
-  readonly #memory: Omit<ThreadMemory, "collectOnce">;
+  readonly #memory: Memory;
   readonly #log: Log;
   readonly #trimStore: () => boolean;
   #idleChecks = 0;
   #lowestUsedBytes: number;
 
   /** @param trimStore see Engine.trim. */
-  constructor(
-    log: Log,
-    memory: Omit<ThreadMemory, "collectOnce">,
-    trimStore = (): boolean => false,
-  ) {
+  constructor(log: Log, memory: Memory, trimStore = (): boolean => false) {
     this.#trimStore = trimStore;
     this.#log = log;
     this.#memory = memory;
@@ -88,6 +88,7 @@ export function thisThread(): ThreadMemory {
       collectOnce(onDone);
     },
     collectOnce,
+    collectYoung: () => globalThis.gc?.({ type: "minor" }),
   };
 }
 

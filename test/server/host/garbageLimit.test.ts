@@ -2,23 +2,35 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { GarbageLimit } from "../../../src/server/host/garbageLimit.ts";
 
-test("garbage is collected at its limit, and memory that stays in use is not collected again", () => {
-  const thread = { nowMs: 0, used: 50, reachable: 50, collections: 0 };
+/** @returns the collection that a limit of 20 bytes causes at each amount of used memory. */
+function collectionsAt(amounts: readonly number[], reachable: number): string[] {
+  const thread = { nowMs: 0, used: 0, collection: "" };
   const memory = {
     usedBytes: () => thread.used,
+    collectYoung: () => {
+      thread.collection = "young";
+    },
     collectOnce: (onDone: () => void) => {
-      thread.used = thread.reachable;
-      thread.collections++;
+      Object.assign(thread, { used: reachable, collection: "full" });
       onDone();
     },
   };
   const limit = new GarbageLimit(20, memory, { nowMs: () => thread.nowMs });
-  const collectionsAt = (used: number): number => {
-    Object.assign(thread, { used, nowMs: thread.nowMs + 10 });
+  return amounts.map((used) => {
+    Object.assign(thread, { used, nowMs: thread.nowMs + 10, collection: "" });
     limit.check();
-    return thread.collections;
-  };
-  assert.deepEqual([50, 119, 120].map(collectionsAt), [0, 0, 1], "there is unused space");
-  thread.reachable = 200;
-  assert.deepEqual([200, 200, 219, 220].map(collectionsAt), [2, 2, 2, 3]);
+    return thread.collection;
+  });
+}
+
+test("only recent objects are collected while there is unused space", () => {
+  assert.deepEqual(collectionsAt([50, 69, 70, 71, 55, 75], 50), ["", "", "young", "", "", "young"]);
+});
+
+test("collections of recent objects do not postpone a full collection", () => {
+  assert.deepEqual(collectionsAt([50, 119, 120], 50), ["", "young", "full"]);
+});
+
+test("memory that stays in use is not collected again", () => {
+  assert.deepEqual(collectionsAt([50, 200, 200, 219, 220], 200), ["", "full", "", "", "full"]);
 });
