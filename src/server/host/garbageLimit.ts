@@ -8,9 +8,10 @@ import { type ThreadMemory, thisThread } from "./idleMemory.ts";
 const checkEveryMs = 4;
 /**
  * Garbage may also take the space of shares that are unused, until the thread uses this many times the
- * limit. Until then, only recent objects are collected, which is much cheaper.
+ * limit. Until then, only recent objects are collected, which is much cheaper. With a lower factor, V8 is
+ * often in the middle of its own collection, and then performs both.
  */
-const fullCollectionFactor = 6;
+const fullCollectionFactor = 7;
 
 type Memory = Pick<ThreadMemory, "usedBytes" | "collectOnce" | "collectYoung">;
 

@@ -28,7 +28,7 @@ test("only recent objects are collected while there is unused space", () => {
 });
 
 test("collections of recent objects do not postpone a full collection", () => {
-  assert.deepEqual(collectionsAt([50, 119, 120], 50), ["", "young", "full"]);
+  assert.deepEqual(collectionsAt([50, 139, 140], 50), ["", "young", "full"]);
 });
 
 test("memory that stays in use is not collected again", () => {
