@@ -6,6 +6,7 @@ import { setFlagsFromString } from "node:v8";
 import { escapeLine } from "./controlCharacters.ts";
 import { disableFastApiCalls } from "./fastApiCalls.ts";
 import { lineWriter } from "./lineWriter.ts";
+import { supportedMemoryBytes } from "./memoryLimits.ts";
 import type { Clock, Log, LogFields, Random } from "./ports.ts";
 
 const { uptime, versions } = process;
@@ -112,11 +113,13 @@ const printable = (value: unknown): unknown =>
  * Gives threads that start from now on more heap before their first full garbage collections. Only
  * for processes that are nothing but a server; programs that embed a cluster keep their own
  * settings. Four times these sizes cost up to 30 MiB more a member, and saved no CPU.
+ *
+ * @param memoryBytes the limit of the process. With little memory, only a load enlarges the young generation.
  */
-export function tuneThreads(): void {
+export function tuneThreads(memoryBytes = Number.POSITIVE_INFINITY): void {
   disableFastApiCalls();
   setFlagsFromString("--initial-old-space-size=64");
-  setFlagsFromString("--min-semi-space-size=4");
+  setFlagsFromString(`--min-semi-space-size=${memoryBytes < 2 * supportedMemoryBytes ? 1 : 4}`);
   // For IdleMemory. Set once, before any thread starts, because flags apply to the whole process.
   setFlagsFromString("--expose-gc");
   if (process.versions.v8.startsWith("11."))

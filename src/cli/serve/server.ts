@@ -22,6 +22,7 @@ import { GracefulShutdown } from "../../cluster/shutdownSignals.ts";
 import { SoloMember, type SoloOptions } from "../../cluster/solo.ts";
 import { discoverMembers } from "../../cluster/srvDiscovery.ts";
 import { importEtcdutlOutput } from "../../restore/etcdutlOutput.ts";
+import { memoryBudgetOf } from "../../server/host/memoryLimit.ts";
 import { RotatedFile } from "../../server/logging/logFile.ts";
 import { LogWriter } from "../../server/logging/logWriter.ts";
 import { requestLogReopen } from "../../server/logging/reopen.ts";
@@ -408,7 +409,7 @@ export async function runServer(line: readonly string[]): Promise<void> {
   const args = withHelpAsFlag(line);
   // Continue if the reader of the output has exited.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
-  tuneThreads();
+  tuneThreads(memoryBudgetOf(1).bytes);
   const isDev = args[0] === "dev";
   try {
     if (requestsVersion(args)) printVersions();
