@@ -1,6 +1,7 @@
 // A member that lags behind a compacted log receives a snapshot and resumes from it.
 import assert from "node:assert/strict";
 import test from "node:test";
+import { setImmediate } from "node:timers/promises";
 import type { MemberId } from "../../src/base/brand.ts";
 import { errTimeoutLeaderFail } from "../../src/base/errors.ts";
 import { Prng } from "../../src/base/prng.ts";
@@ -9,6 +10,7 @@ import {
   decodeSnapshotFrame,
   type SnapshotFrame,
 } from "../../src/member/snapshots/snapshotFrames.ts";
+import { thisThread } from "../../src/server/host/idleMemory.ts";
 import { writeSnapshots } from "../../src/server/metrics/memberFamilies.ts";
 import { MetricsText } from "../../src/server/metrics/text.ts";
 import { type Frame, LocalCluster } from "../support/localCluster.ts";
@@ -77,6 +79,24 @@ test("the log discards entries that are in the store, except for a margin", () =
     assert.ok(log.firstIndex() > 20, `member ${id} begins at ${log.firstIndex()}`);
     const held = log.lastIndex() - log.firstIndex() + 1;
     assert.ok(held >= compaction.catchUpEntries && held <= 12, `member ${id} holds ${held}`);
+  }
+});
+
+test("every store that a snapshot replaces can be garbage collected", async () => {
+  const cluster = started(2);
+  const [away] = followersOf(cluster);
+  const member = cluster.member(away);
+  watchAll(member, 1);
+  for (const snapshot of [1, 2]) {
+    const replaced = new WeakRef(member.internals.applier.store);
+    cluster.cut.add(away);
+    putEach(cluster, rounds);
+    cluster.cut.clear();
+    assertCaughtUp(cluster);
+    // A WeakRef keeps its target until the current task ends.
+    await setImmediate();
+    await new Promise<void>((resolve) => thisThread().collectOnce(resolve));
+    assert.ok(replaced.deref() === undefined, `still reachable after snapshot ${snapshot}`);
   }
 });
 

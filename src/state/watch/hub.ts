@@ -64,7 +64,8 @@ export interface WatchHubOptions {
 export class WatchHub implements WatchStreamHost {
   /** Called before events are sent in the middle of applying: the owner calls `reauthorize` if permissions have changed. */
   beforeSending: () => void = () => {};
-  readonly #options: WatchHubOptions;
+  /** Without the first store, whose index must be freed when a snapshot replaces it. */
+  readonly #options: Omit<WatchHubOptions, "store">;
   readonly #capacity: WatchCapacity;
   readonly #tree = new RangeTree<WatchedRange>();
   readonly #streams = new Set<WatchStream>();
@@ -91,13 +92,13 @@ export class WatchHub implements WatchStreamHost {
   #ticks = 0;
   #nextProgressTick = Number.POSITIVE_INFINITY;
 
-  constructor(options: WatchHubOptions) {
+  constructor({ store, ...options }: WatchHubOptions) {
     const { revisionBytesMax = Number.POSITIVE_INFINITY } = options;
     this.#options = options;
     this.#capacity = new WatchCapacity({ ...defaultWatchLimits, ...options.limits }, (watcher) =>
       this.#cancel(watcher, errTooManyWatchers),
     );
-    this.#store = options.store;
+    this.#store = store;
     this.#deferrals = new Deferrals(options.stalledTicksMax ?? stalledTicksDefault);
     this.#coding = {
       encode: options.encode,
