@@ -22,7 +22,14 @@ const thisSystem: MemorySystem = {
       return "";
     }
   },
-  machineBytes: totalmem,
+  machineBytes: () => {
+    try {
+      return totalmem();
+    } catch {
+      // Deno needs a permission for it.
+      return 0;
+    }
+  },
   heapBytes: () => getHeapStatistics().heap_size_limit,
 };
 
