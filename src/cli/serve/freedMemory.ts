@@ -21,6 +21,7 @@ export interface ProcessSample {
 }
 
 export class TrimSchedule {
+  readonly nextCheckMs = checkEveryMs;
   readonly #initialBytes: number;
   /** Since the process became idle. */
   #lowestBytes: number;
@@ -47,12 +48,14 @@ export class TrimSchedule {
 
 /** With a lower limit, the free pages of a flood could get the process killed. */
 const smallLimitBytes = 1 << 30;
-const pressureCheckEveryMs = 200;
+/** A flood can add 25 MiB within the longer interval. */
+const pressureCheckEveryMs = { normal: 200, nearLimit: 40 };
 const pressureShare = 3 / 4;
 const regrownBytesMin = 8 << 20;
 
 /** Trims near the memory limit of the process, whatever its load. */
 export class MemoryPressure {
+  nextCheckMs = pressureCheckEveryMs.normal;
   readonly #bytesMax: number;
   /** Since the last trim. A process that really needs its memory is not trimmed again. */
   #lowestBytes = 0;
@@ -62,7 +65,9 @@ export class MemoryPressure {
   }
 
   isDue(bytes: number): boolean {
-    const isDue = bytes > this.#bytesMax && bytes - this.#lowestBytes >= regrownBytesMin;
+    const isNearLimit = bytes > this.#bytesMax;
+    this.nextCheckMs = isNearLimit ? pressureCheckEveryMs.nearLimit : pressureCheckEveryMs.normal;
+    const isDue = isNearLimit && bytes - this.#lowestBytes >= regrownBytesMin;
     this.#lowestBytes = isDue ? bytes : Math.min(this.#lowestBytes, bytes);
     return isDue;
   }
@@ -74,7 +79,7 @@ export function manageFreedMemory(): void {
   if (process.platform !== "linux" || process.versions.bun || process.versions.deno) return;
   const schedule = new TrimSchedule(anonymousBytes());
   let cpuBefore = process.cpuUsage();
-  trimWhen(checkEveryMs, () => {
+  trimWhen(schedule, () => {
     const { user, system } = process.cpuUsage(cpuBefore);
     cpuBefore = process.cpuUsage();
     const cores = (user + system) / 1_000 / checkEveryMs;
@@ -83,20 +88,21 @@ export function manageFreedMemory(): void {
   const limitBytes = memoryBudgetOf(1).bytes;
   if (limitBytes >= smallLimitBytes) return;
   const pressure = new MemoryPressure(limitBytes);
-  trimWhen(pressureCheckEveryMs, () => pressure.isDue(anonymousBytes()));
+  trimWhen(pressure, () => pressure.isDue(anonymousBytes()));
 }
 
-function trimWhen(everyMs: number, isDue: () => boolean): void {
+function trimWhen(timing: { readonly nextCheckMs: number }, isDue: () => boolean): void {
   let trim: (() => Promise<void>) | undefined;
-  const timer = setTimeout(async () => {
+  const check = async (): Promise<void> => {
     try {
       if (isDue()) {
         trim ??= loadAllocatorTrim();
         await trim();
       }
-      timer.refresh();
+      setTimeout(check, timing.nextCheckMs).unref();
     } catch {
       // Without glibc or the optional package, the checks end.
     }
-  }, everyMs).unref();
+  };
+  setTimeout(check, timing.nextCheckMs).unref();
 }

@@ -12,6 +12,8 @@ const checkEveryMs = 4;
  * often in the middle of its own collection, and then performs both.
  */
 const fullCollectionFactor = 7;
+/** From this multiple of the limit, the budget is used up, and only half as much garbage is allowed. */
+const exhaustedFactor = 8;
 
 type Memory = Pick<ThreadMemory, "usedBytes" | "collectOnce" | "collectYoung">;
 
@@ -20,7 +22,7 @@ export class GarbageLimit {
   readonly #memory: Memory;
   readonly #clock: Clock;
   #checkedMs = Number.NEGATIVE_INFINITY;
-  /** Since the last full collection. V8 frees buffers in the background, so the figure falls after it. */
+  /** Since the last full collection. */
   #lowestUsedBytes = Number.POSITIVE_INFINITY;
   #lowestSinceYoungBytes = Number.POSITIVE_INFINITY;
   #isCollecting = false;
@@ -46,7 +48,8 @@ export class GarbageLimit {
     const usedBytes = this.#memory.usedBytes();
     this.#lowestUsedBytes = Math.min(this.#lowestUsedBytes, usedBytes);
     this.#lowestSinceYoungBytes = Math.min(this.#lowestSinceYoungBytes, usedBytes);
-    if (usedBytes - this.#lowestUsedBytes < this.#bytesMax) return;
+    const isExhausted = usedBytes >= exhaustedFactor * this.#bytesMax;
+    if (usedBytes - this.#lowestUsedBytes < this.#bytesMax / (isExhausted ? 2 : 1)) return;
     if (usedBytes < fullCollectionFactor * this.#bytesMax) {
       if (usedBytes - this.#lowestSinceYoungBytes < this.#bytesMax) return;
       this.#lowestSinceYoungBytes = usedBytes;
@@ -56,6 +59,8 @@ export class GarbageLimit {
     this.#isCollecting = true;
     this.#memory.collectOnce(() => {
       this.#isCollecting = false;
+      // V8 frees buffers in the background and counts them until then. Any collection waits for that.
+      this.#memory.collectYoung();
       this.#lowestUsedBytes = this.#memory.usedBytes();
     });
   };

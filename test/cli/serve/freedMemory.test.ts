@@ -53,6 +53,15 @@ test("near its limit, a process trims whenever it has grown again", () => {
   assert.deepEqual(trims, [200, 210, 195]);
 });
 
+test("a process checks its memory more often only while it is near its limit", () => {
+  const pressure = new MemoryPressure(256 << 20);
+  const intervals = [100, 200, 201, 170].map((mib) => {
+    pressure.isDue(mib << 20);
+    return pressure.nextCheckMs;
+  });
+  assert.deepEqual(intervals, [200, 40, 40, 200]);
+});
+
 const hasGlibc = JSON.stringify(process.report.getReport()).includes("glibcVersionRuntime");
 
 test("a trim returns the free memory between buffers, and leaves those intact", {

@@ -8,10 +8,12 @@ function collectionsAt(amounts: readonly number[], reachable: number): string[] 
   const memory = {
     usedBytes: () => thread.used,
     collectYoung: () => {
-      thread.collection = "young";
+      // The buffers that a full collection has found are counted until the next collection.
+      if (thread.collection === "full") thread.used = reachable;
+      else thread.collection = "young";
     },
     collectOnce: (onDone: () => void) => {
-      Object.assign(thread, { used: reachable, collection: "full" });
+      thread.collection = "full";
       onDone();
     },
   };
@@ -32,5 +34,13 @@ test("collections of recent objects do not postpone a full collection", () => {
 });
 
 test("memory that stays in use is not collected again", () => {
-  assert.deepEqual(collectionsAt([50, 200, 200, 219, 220], 200), ["", "full", "", "", "full"]);
+  assert.deepEqual(collectionsAt([50, 140, 140, 159, 160], 140), ["", "full", "", "", "full"]);
+});
+
+test("what is allocated right after a full collection counts as garbage", () => {
+  assert.deepEqual(collectionsAt([50, 145, 135, 145], 125), ["", "full", "", "full"]);
+});
+
+test("less garbage is allowed when the budget is used up", () => {
+  assert.deepEqual(collectionsAt([50, 200, 209, 210], 200), ["", "full", "", "full"]);
 });
