@@ -114,7 +114,7 @@ const printable = (value: unknown): unknown =>
  * for processes that are nothing but a server; programs that embed a cluster keep their own
  * settings. Four times these sizes cost up to 30 MiB more a member, and saved no CPU.
  *
- * @param memoryBytes the limit of the process. With little memory, only a load enlarges the young generation.
+ * @param memoryBytes the limit of the process. Below 512 MiB, the young generation starts small.
  */
 export function tuneThreads(memoryBytes = Number.POSITIVE_INFINITY): void {
   disableFastApiCalls();

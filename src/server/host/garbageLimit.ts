@@ -8,8 +8,8 @@ import { type ThreadMemory, thisThread } from "./idleMemory.ts";
 const checkEveryMs = 4;
 /**
  * Garbage may also take the space of shares that are unused, until the thread uses this many times the
- * limit. Until then, only recent objects are collected, which is much cheaper. With a lower factor, V8 is
- * often in the middle of its own collection, and then performs both.
+ * limit. Until then, only recent objects are collected, which is much cheaper. With a lower factor, the
+ * forced collection often interrupts one that V8 has begun, and V8 then performs both.
  */
 const fullCollectionFactor = 7;
 /** From this multiple of the limit, the budget is used up, and only half as much garbage is allowed. */
@@ -59,7 +59,7 @@ export class GarbageLimit {
     this.#isCollecting = true;
     this.#memory.collectOnce(() => {
       this.#isCollecting = false;
-      // V8 frees buffers in the background and counts them until then. Any collection waits for that.
+      // V8 counts buffers until a background task has freed them. This collection waits for that task.
       this.#memory.collectYoung();
       this.#lowestUsedBytes = this.#memory.usedBytes();
     });
