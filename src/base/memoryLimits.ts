@@ -53,6 +53,8 @@ const table = {
   storeBacklogBytes: { divisor: 8, full: 128 * mib },
   /** Written rows that stay in memory for reads. */
   recentRowBytes: { divisor: 48, full: 12 * mib },
+  /** Small rows that were read from the store; also, separately, large ones. */
+  rowCacheBytes: { divisor: 32, full: 16 * mib },
   /** Unreachable objects and buffers from which a collection is forced. */
   garbageBytes: { divisor: 8, full: none },
   /** Reads that wait for a quorum round; also, separately, lease requests. */

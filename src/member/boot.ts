@@ -52,6 +52,7 @@ export function bootMember(
     builder,
     limits,
     recentBytesMax: recentBytesMax ?? limits.recentRowBytes,
+    cacheBytesMax: limits.rowCacheBytes,
     readBounds: {
       ...(readBounds ?? defaultReadBounds),
       keptBytesMax: limits.keptResponseBytes,

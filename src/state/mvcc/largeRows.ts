@@ -1,12 +1,15 @@
 // The large rows that were last read from the engine. Each read of one costs a copy and a checksum,
 // and a few dozen such copies cause a full garbage collection.
 
-export const largeRowsBytesMax = 16 << 20;
-
 export class LargeRows {
   /** By revision; the least recently used row is first. */
   readonly #rows = new Map<string, Uint8Array>();
+  readonly #bytesMax: number;
   #bytes = 0;
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
 
   get(main: number, sub: number): Uint8Array | undefined {
     if (this.#bytes === 0) return undefined;
@@ -21,11 +24,11 @@ export class LargeRows {
 
   /** Adds a row that `get` did not find. */
   add(main: number, sub: number, row: Uint8Array): void {
-    if (row.length > largeRowsBytesMax) return;
+    if (row.length > this.#bytesMax) return;
     this.#rows.set(`${main}.${sub}`, row);
     this.#bytes += row.length;
     for (const [revision, { length }] of this.#rows) {
-      if (this.#bytes <= largeRowsBytesMax) return;
+      if (this.#bytes <= this.#bytesMax) return;
       this.#rows.delete(revision);
       this.#bytes -= length;
     }

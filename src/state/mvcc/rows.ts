@@ -11,7 +11,7 @@ import { revisionKeyBytes, writeKeyOf } from "./revision.ts";
 import { rowOfStored } from "./row.ts";
 import { type ListRow, RowCursor } from "./rowCursor.ts";
 
-/** One slot per hash of a revision: at most cachedRows × cachedRowBytesMax bytes, 16 MiB. */
+/** One slot per hash of a revision. */
 const cachedRows = 4096;
 const cachedRowBytesMax = 4096;
 const largeRowBytesMin = 65_536;
@@ -30,12 +30,14 @@ interface RowCache {
   readonly rows: (Uint8Array | undefined)[];
   readonly mainRevisions: Float64Array;
   readonly subRevisions: Float64Array;
+  bytes: number;
 }
 
 const newCache = (): RowCache => ({
   rows: new Array<Uint8Array | undefined>(cachedRows).fill(undefined),
   mainRevisions: new Float64Array(cachedRows),
   subRevisions: new Float64Array(cachedRows),
+  bytes: 0,
 });
 
 export class Rows {
@@ -48,7 +50,8 @@ export class Rows {
   #wanted: number[] = [];
   #wantedRuns: ReadAhead[] = [];
   readonly #key = Buffer.alloc(revisionKeyBytes);
-  readonly #largeRows = new LargeRows();
+  readonly #cacheBytesMax: number;
+  readonly #largeRows: LargeRows;
   /** Created by the first read of an older row, since many stores have none. */
   #cache: RowCache | undefined;
   /** Memory for the rows of `readInBulk`, used up to `#slabEnd`. */
@@ -56,7 +59,10 @@ export class Rows {
   #slabMemory = this.#slab.buffer;
   #slabEnd = 0;
 
-  constructor(engine: Engine, recent: RecentRows) {
+  /** @param cacheBytesMax limits the cache of small rows and, separately, that of large rows. */
+  constructor(engine: Engine, recent: RecentRows, cacheBytesMax: number) {
+    this.#cacheBytesMax = cacheBytesMax;
+    this.#largeRows = new LargeRows(cacheBytesMax);
     this.#engine = engine;
     this.#cold = engine.cold;
     this.recent = recent;
@@ -189,7 +195,11 @@ export class Rows {
     const row = rowOfStored(this.#get(main, sub));
     if (row.length <= cachedRowBytesMax && this.#cache !== undefined) {
       const slot = slotOf(main, sub);
-      this.#cache.rows[slot] = row;
+      // A full cache empties the slot, which makes space for later rows.
+      this.#cache.bytes -= this.#cache.rows[slot]?.length ?? 0;
+      const fits = this.#cache.bytes + row.length <= this.#cacheBytesMax;
+      if (fits) this.#cache.bytes += row.length;
+      this.#cache.rows[slot] = fits ? row : undefined;
       this.#cache.mainRevisions[slot] = main;
       this.#cache.subRevisions[slot] = sub;
     } else if (row.length >= largeRowBytesMin) this.#largeRows.add(main, sub, row);

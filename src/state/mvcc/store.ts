@@ -7,6 +7,7 @@ import { Revision } from "../../base/brand.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 import { checkLevel } from "../../base/features.ts";
+import { fullMemoryLimits } from "../../base/memoryLimits.ts";
 import type { OnProgress } from "../../base/ports.ts";
 import { type Engine, type EngineBatch, Table } from "../../storage/engine.ts";
 import { Compaction } from "./compaction.ts";
@@ -34,12 +35,12 @@ import {
 import { type ChangeSink, defaultLongDeletes, type LongDeleteBounds, StoreState } from "./state.ts";
 import { WriteTxn } from "./writeTxn.ts";
 
-/** Size limit of written rows that stay in memory for reads, including overhead. */
-const recentBytesMax = 12 << 20;
-
 export interface StoreOptions {
   readonly leases?: LeaseIndex;
+  /** Size limit of written rows that stay in memory for reads, including overhead. */
   readonly recentBytesMax?: number | undefined;
+  /** Size limit of each cache of rows that were read from the engine. */
+  readonly cacheBytesMax?: number | undefined;
   readonly longDeletes?: LongDeleteBounds | undefined;
   /** False saves the work for `stateHash`, which only tests and the simulator use. Default: true. */
   readonly hasDigest?: boolean;
@@ -130,8 +131,9 @@ export class Store {
     const fits = builder.revision === saved.revision && builder.rows === engine.rowCount(Table.key);
     assert(fits, "the index was built from the rows of this engine");
     const index = builder.finish(leases);
-    const recent = new RecentRows(saved.revision + 1, options.recentBytesMax ?? recentBytesMax);
-    const rows = new Rows(engine, recent);
+    const { recentRowBytes, rowCacheBytes } = fullMemoryLimits;
+    const recent = new RecentRows(saved.revision + 1, options.recentBytesMax ?? recentRowBytes);
+    const rows = new Rows(engine, recent, options.cacheBytesMax ?? rowCacheBytes);
     const writer = new RowWriter();
     const { longDeletes = defaultLongDeletes, hasDigest = true } = options;
     const state = new StoreState({

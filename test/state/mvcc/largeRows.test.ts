@@ -1,11 +1,13 @@
 // The cache of large rows and its bound.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { LargeRows, largeRowsBytesMax } from "../../../src/state/mvcc/largeRows.ts";
+import { LargeRows } from "../../../src/state/mvcc/largeRows.ts";
+
+const bytesMax = 1_000;
 
 test("the least recently used row is evicted when the cache exceeds its limit", () => {
-  const rows = new LargeRows();
-  const half = new Uint8Array(largeRowsBytesMax / 2);
+  const rows = new LargeRows(bytesMax);
+  const half = new Uint8Array(bytesMax / 2);
   rows.add(1, 11, half);
   rows.add(11, 1, half);
   assert.equal(rows.get(1, 11), half);
@@ -15,8 +17,8 @@ test("the least recently used row is evicted when the cache exceeds its limit", 
 });
 
 test("a row larger than the cache limit evicts nothing", () => {
-  const rows = new LargeRows();
+  const rows = new LargeRows(bytesMax);
   rows.add(1, 0, new Uint8Array(5));
-  rows.add(2, 0, new Uint8Array(largeRowsBytesMax + 1));
+  rows.add(2, 0, new Uint8Array(bytesMax + 1));
   assert.deepEqual([rows.get(1, 0)?.length, rows.get(2, 0)], [5, undefined]);
 });

@@ -239,6 +239,17 @@ test("rows of one revision that share a read cache slot are distinguished", () =
   for (const i of [0, 4096, 0]) assert.equal(value(harness.store, `k${i}`), `${i}`);
 });
 
+test("the read caches keep no more rows than their limit allows", (t) => {
+  for (const valueBytes of [2_000, 100_000]) {
+    const harness = new StoreHarness({ recentBytesMax: 0, cacheBytesMax: 2.5 * valueBytes });
+    for (const key of "abcd") harness.put(key, key.repeat(valueBytes));
+    harness.flush();
+    const get = t.mock.method(harness.disk.engine, "get");
+    for (const key of "abcddcba") assert.equal(value(harness.store, key), key.repeat(valueBytes));
+    assert.equal(get.mock.callCount(), 6, `two rows of ${valueBytes} bytes are cached`);
+  }
+});
+
 test("rows that are compacted before they were written never reach the engine", () => {
   const harness = new StoreHarness();
   for (let i = 0; i < 10; i++) harness.put("a", `${i}`);
