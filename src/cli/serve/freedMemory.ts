@@ -1,6 +1,6 @@
 // Decides when a server process returns freed memory to the system. glibc keeps all that lies between
 // blocks in use, which is hundreds of megabytes after a flood of large requests.
-import { keepFreedMemory, loadAllocatorTrim } from "../../base/allocator.ts";
+import { type AllocatorTrim, keepFreedMemory, loadAllocatorTrim } from "../../base/allocator.ts";
 import { anonymousBytes } from "../../base/system.ts";
 import { memoryBudgetOf } from "../../server/host/memoryLimit.ts";
 
@@ -55,7 +55,8 @@ const regrownBytesMin = 8 << 20;
 
 /** Trims near the memory limit of the process, whatever its load. */
 export class MemoryPressure {
-  nextCheckMs = pressureCheckEveryMs.normal;
+  /** At the last check. */
+  isNearLimit = false;
   readonly #bytesMax: number;
   /** Since the last trim. A process that really needs its memory is not trimmed again. */
   #lowestBytes = 0;
@@ -64,10 +65,13 @@ export class MemoryPressure {
     this.#bytesMax = pressureShare * limitBytes;
   }
 
+  get nextCheckMs(): number {
+    return this.isNearLimit ? pressureCheckEveryMs.nearLimit : pressureCheckEveryMs.normal;
+  }
+
   isDue(bytes: number): boolean {
-    const isNearLimit = bytes > this.#bytesMax;
-    this.nextCheckMs = isNearLimit ? pressureCheckEveryMs.nearLimit : pressureCheckEveryMs.normal;
-    const isDue = isNearLimit && bytes - this.#lowestBytes >= regrownBytesMin;
+    this.isNearLimit = bytes > this.#bytesMax;
+    const isDue = this.isNearLimit && bytes - this.#lowestBytes >= regrownBytesMin;
     this.#lowestBytes = isDue ? bytes : Math.min(this.#lowestBytes, bytes);
     return isDue;
   }
@@ -77,28 +81,32 @@ export class MemoryPressure {
 export function manageFreedMemory(): void {
   keepFreedMemory();
   if (process.platform !== "linux" || process.versions.bun || process.versions.deno) return;
+  const limitBytes = memoryBudgetOf(1).bytes;
+  const pressure = limitBytes < smallLimitBytes ? new MemoryPressure(limitBytes) : undefined;
+  let allocatorTrim: AllocatorTrim | undefined;
+  const trim = (): Promise<void> => {
+    allocatorTrim ??= loadAllocatorTrim();
+    return allocatorTrim(pressure?.isNearLimit);
+  };
   const schedule = new TrimSchedule(anonymousBytes());
   let cpuBefore = process.cpuUsage();
-  trimWhen(schedule, () => {
+  trimWhen(trim, schedule, () => {
     const { user, system } = process.cpuUsage(cpuBefore);
     cpuBefore = process.cpuUsage();
     const cores = (user + system) / 1_000 / checkEveryMs;
     return schedule.isDue({ anonymousBytes: anonymousBytes(), cores });
   });
-  const limitBytes = memoryBudgetOf(1).bytes;
-  if (limitBytes >= smallLimitBytes) return;
-  const pressure = new MemoryPressure(limitBytes);
-  trimWhen(pressure, () => pressure.isDue(anonymousBytes()));
+  if (pressure !== undefined) trimWhen(trim, pressure, () => pressure.isDue(anonymousBytes()));
 }
 
-function trimWhen(timing: { readonly nextCheckMs: number }, isDue: () => boolean): void {
-  let trim: (() => Promise<void>) | undefined;
+function trimWhen(
+  trim: () => Promise<void>,
+  timing: { readonly nextCheckMs: number },
+  isDue: () => boolean,
+): void {
   const check = async (): Promise<void> => {
     try {
-      if (isDue()) {
-        trim ??= loadAllocatorTrim();
-        await trim();
-      }
+      if (isDue()) await trim();
       setTimeout(check, timing.nextCheckMs).unref();
     } catch {
       // Without glibc or the optional package, the checks end.

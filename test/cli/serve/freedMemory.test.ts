@@ -82,3 +82,18 @@ test("a trim returns the free memory between buffers, and leaves those intact", 
   for (let i = 1; i < buffers.length; i += 2)
     assert.ok(buffers[i]?.equals(Buffer.alloc(1 << 20, i + 1)));
 });
+
+test("after a trim near the limit, freed buffers return to the system without another trim", {
+  skip: !hasGlibc && "needs glibc",
+}, async () => {
+  const { port1, port2 } = new MessageChannel();
+  port2.close();
+  await new Promise((resolve) => port1.once("close", resolve).ref());
+  await loadAllocatorTrim()(true);
+  // The first ones may fill the gaps of earlier tests.
+  const buffers = Array.from({ length: 128 }, () => Buffer.alloc(2 << 20, 1));
+  const freed = buffers.filter((_, i) => i % 2 === 0).map(({ buffer }) => buffer);
+  const before = anonymousBytes();
+  port1.postMessage(freed, freed);
+  assert.ok(anonymousBytes() < before - (32 << 20), `${anonymousBytes()} of ${before} bytes`);
+});
