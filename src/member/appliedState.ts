@@ -14,6 +14,9 @@ type Options = ApplierOptions & {
   readonly unsortedKeysMax?: number | undefined;
 };
 
+/** The log entry, the row, the store's batch and its changed pages. */
+const copiesPerWrite = 4;
+
 export class AppliedState {
   /** Do not keep it beyond the current turn. Only `replace` assigns it. */
   current: Applier;
@@ -36,6 +39,12 @@ export class AppliedState {
   /** Whether clients that write much must wait, so that the limit does not reject everybody. */
   get isBacklogHigh(): boolean {
     return this.current.unflushedBytes > this.#options.limits.storeBacklogBytes / 2;
+  }
+
+  /** Whether writes of this size fit. Until the backlog is high, those of any size do. */
+  hasBacklogSpace(bytes: number): boolean {
+    const freeBytes = this.#options.limits.storeBacklogBytes - this.current.unflushedBytes;
+    return !this.isBacklogHigh || copiesPerWrite * bytes <= freeBytes;
   }
 
   /** Listeners are called in the order in which they were added. */

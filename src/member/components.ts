@@ -152,5 +152,9 @@ function createRounds(context: MemberContext, pending: Pending): Rounds {
     wakeIn: turns.raftOnly.requestTurnIn,
     deferMs,
     isCongested: () => state.current.isAhead && state.current.unflushedBytes > congestedBytes,
+    // After a longer delay, followers would send their batches again.
+    mustHoldForwards: (bytes, waitedTicks) =>
+      waitedTicks < settings.timing.electionTicks &&
+      !state.hasBacklogSpace(bytes + raft.uncommittedBytes),
   });
 }

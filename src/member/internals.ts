@@ -51,6 +51,10 @@ export class MemberInternals {
     return this.#components.rounds.series;
   }
 
+  get isHoldingForwards(): boolean {
+    return this.#components.rounds.isHoldingForwards;
+  }
+
   /** Why a write through this member would not commit; undefined if there is no sign of that. */
   get writeObstacle(): string | undefined {
     return this.#components.admission.writeObstacle;

@@ -95,9 +95,9 @@ export class Ticks {
 
   /** Writes do not call `ports.requestTurn`, so they are found by their state. */
   get #hasUnfinishedWrite(): boolean {
-    const { ports, raft, pending, pump, store } = this.#components;
+    const { ports, raft, pending, rounds, pump, store } = this.#components;
     if (pending.count > 0 || pump.unsavedCount > 0 || store.writer.isWriting) return true;
-    return ports.raftLog.lastIndex() > raft.appliedIndex;
+    return rounds.isWaiting || ports.raftLog.lastIndex() > raft.appliedIndex;
   }
 
   /** A leader checks its own progress in every tick. */

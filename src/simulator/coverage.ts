@@ -45,6 +45,7 @@ export const coverageMarks: readonly string[] = [
   "loneClient.slowDisk",
   "memory.alarm",
   "memory.backlogFull",
+  "memory.forwardsHeld",
   "permission.granted",
   "permission.denied",
   "permission.watchCancelled",

@@ -195,6 +195,42 @@ test("while the store is behind, large writes wait or expire, and small ones are
   assert.deepEqual(results, ["delayed"]);
 });
 
+test("while the leader's store is behind, large writes through a follower are delayed", (t) => {
+  const cluster = new LocalCluster(3, 1);
+  cluster.tick(30);
+  const leader = cluster.leader();
+  const follower = [...cluster.members.values()].find((member) => member !== leader);
+  let backlogBytes = fullMemoryLimits.storeBacklogBytes - large.length;
+  let applied = 0;
+  const put = (value: Uint8Array): void => {
+    const options = { lease: noLease, prevKv: false, ignoreValue: false, ignoreLease: false };
+    const body = encodePutRequest(new Writer(), { key: Buffer.from("k"), value, ...options });
+    // The follower accepts the write without a backlog of its own.
+    const leaderBytes = backlogBytes;
+    backlogBytes = 0;
+    follower?.service.propose(CommandKind.put, body, {
+      onOutcome: () => void applied++,
+      onRejected: assert.fail,
+    });
+    backlogBytes = leaderBytes;
+    cluster.settle();
+  };
+  t.mock.getter(Applier.prototype, "unflushedBytes", () => backlogBytes);
+  put(small);
+  assert.equal(applied, 1, "a small write does not wait");
+  put(large);
+  cluster.tick(9);
+  assert.equal(applied, 1);
+  cluster.tick(1);
+  assert.equal(applied, 2, "the delay ends after an election timeout");
+  put(large);
+  assert.equal(applied, 2);
+  backlogBytes = 0;
+  leader.turn();
+  cluster.settle();
+  assert.equal(applied, 3, "the delay ends when the store has caught up");
+});
+
 function readOf(
   address: string,
   served: string[],

@@ -30,6 +30,8 @@ export interface RoundsParts {
   readonly clock: Clock;
   /** Whether writes must slow down, so that they need not be rejected later. */
   readonly isCongested?: () => boolean;
+  /** Whether the followers' batches must wait for the store, whose progress causes a turn. */
+  readonly mustHoldForwards?: (bytes: number, waitedTicks: number) => boolean;
   /** See `deferMsMax`. */
   readonly deferMs: number;
   /**
@@ -47,6 +49,8 @@ export class Rounds {
   /** Batches from followers that wait for the next round. */
   #forwards: Forward[] = [];
   #forwardBytes = 0;
+  /** Ticks since the first of them arrived. */
+  #forwardTicks = 0;
   /** Ticks since the last round started. */
   #ticks = 0;
   #beganMs = Number.NEGATIVE_INFINITY;
@@ -66,37 +70,36 @@ export class Rounds {
   /** @returns whether commands are waiting. */
   tick(): boolean {
     this.#ticks++;
-    return this.#isWaiting;
+    if (this.#forwards.length > 0) this.#forwardTicks++;
+    return this.isWaiting;
   }
 
   /** Whether `begin` would propose something. */
   get isDue(): boolean {
-    return this.#isWaiting && this.#mayBegin(this.#sinceMs);
+    return this.isWaiting && this.#mayBegin(this.#sinceMs);
   }
 
   #mayBegin(sinceMs: number): boolean {
     if (sinceMs < this.#pauseMs || this.#isHolding(sinceMs)) return false;
-    return this.#forwards.length > 0 || this.#parts.pending.canPropose(sinceMs);
+    return this.#hasDueForwards || this.#parts.pending.canPropose(sinceMs);
   }
 
   begin(): void {
     const { raft, pending, clock, isCongested } = this.#parts;
     const { series } = this;
     pending.admitQueued();
-    const isWaiting = this.#isWaiting;
+    const isWaiting = this.isWaiting;
     if (!isWaiting && !series.isDeferring) return;
     const nowMs = clock.nowMs();
     const sinceMs = nowMs - this.#beganMs;
     if (series.isDeferring) series.expire(nowMs);
     if (!isWaiting || !this.#mayBegin(sinceMs)) return;
-    const forwards = this.#forwards;
     this.#pauseMs = isCongested?.()
       ? Math.min(pauseMsMax, this.#waitingBytes / congestedBytesPerMs)
       : 0;
     this.#ticks = 0;
     this.#beganMs = nowMs;
-    this.#forwards = [];
-    this.#forwardBytes = 0;
+    const forwards = this.#hasDueForwards ? this.#takeForwards() : [];
     const isBroadcast = series.onRound(nowMs, sinceMs);
     for (const message of forwards) raft.step(message);
     pending.proposeTurn(sinceMs);
@@ -110,14 +113,32 @@ export class Rounds {
   wakeWhenDue(): void {
     const { raft, pending, clock, wakeIn } = this.#parts;
     if (this.series.isDeferring) wakeIn?.(this.series.dueMs - clock.nowMs());
-    if (!this.#isWaiting || wakeIn === undefined) return;
+    if (!this.isWaiting || wakeIn === undefined) return;
     const underWay = raft.isCommitting ? raft.uncommittedBytes : pending.inFlightBytes;
     const ms =
       Math.max(this.#pauseMs, overlapsAfterMs(this.#waitingBytes, underWay)) - this.#sinceMs;
     if (ms > 0 && ms < wakeMsMax) wakeIn(ms);
   }
 
-  get #isWaiting(): boolean {
+  /** Whether the followers' batches wait for the store. */
+  get isHoldingForwards(): boolean {
+    return this.#forwards.length > 0 && !this.#hasDueForwards;
+  }
+
+  get #hasDueForwards(): boolean {
+    if (this.#forwards.length === 0) return false;
+    return !this.#parts.mustHoldForwards?.(this.#forwardBytes, this.#forwardTicks);
+  }
+
+  #takeForwards(): readonly Forward[] {
+    const forwards = this.#forwards;
+    this.#forwards = [];
+    this.#forwardBytes = this.#forwardTicks = 0;
+    return forwards;
+  }
+
+  /** Whether commands wait for a round. */
+  get isWaiting(): boolean {
     return this.#forwards.length > 0 || this.#parts.pending.hasOpen;
   }
 
