@@ -79,6 +79,7 @@ export class MemoryAlarm {
   check(): void {
     const { bytesMax, clock, log, isRaised, onRecovered } = this.#parts;
     const [used, limit, wasFull] = [this.usedBytes, bytesMax(), this.isFull];
+    this.#parts.state().store.rows.largeRows.setSpareBytes((limit - used) / 2);
     this.isFull = used >= (wasFull ? recoveryShare : 1) * limit;
     if (wasFull !== this.isFull) this.#warnedMs = Number.NEGATIVE_INFINITY;
     if (wasFull && !this.isFull)

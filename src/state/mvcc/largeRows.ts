@@ -1,14 +1,22 @@
 // The large rows that were last read from the engine. Each read of one costs a copy and a checksum,
 // and a few dozen such copies cause a full garbage collection.
+import { fullMemoryLimits } from "../../base/memoryLimits.ts";
 
 export class LargeRows {
   /** By revision; the least recently used row is first. */
   readonly #rows = new Map<string, Uint8Array>();
-  readonly #bytesMax: number;
+  readonly #ownBytes: number;
+  #bytesMax: number;
   #bytes = 0;
 
   constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
+    this.#bytesMax = this.#ownBytes = bytesMax;
+  }
+
+  /** Lets the cache also use memory that another share of the budget does not need at present. */
+  setSpareBytes(bytes: number): void {
+    this.#bytesMax = Math.min(fullMemoryLimits.rowCacheBytes, this.#ownBytes + Math.max(0, bytes));
+    this.#evict();
   }
 
   get(main: number, sub: number): Uint8Array | undefined {
@@ -27,6 +35,10 @@ export class LargeRows {
     if (row.length > this.#bytesMax) return;
     this.#rows.set(`${main}.${sub}`, row);
     this.#bytes += row.length;
+    this.#evict();
+  }
+
+  #evict(): void {
     for (const [revision, { length }] of this.#rows) {
       if (this.#bytes <= this.#bytesMax) return;
       this.#rows.delete(revision);

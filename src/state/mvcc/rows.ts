@@ -42,6 +42,7 @@ const newCache = (): RowCache => ({
 
 export class Rows {
   readonly recent: RecentRows;
+  readonly largeRows: LargeRows;
   /** The read that runs in one step. It is told when it waits for the disk. */
   attempt: ResponseBytes | undefined;
   readonly #engine: Engine;
@@ -51,7 +52,6 @@ export class Rows {
   #wantedRuns: ReadAhead[] = [];
   readonly #key = Buffer.alloc(revisionKeyBytes);
   readonly #cacheBytesMax: number;
-  readonly #largeRows: LargeRows;
   /** Created by the first read of an older row, since many stores have none. */
   #cache: RowCache | undefined;
   /** Memory for the rows of `readInBulk`, used up to `#slabEnd`. */
@@ -62,7 +62,7 @@ export class Rows {
   /** @param cacheBytesMax limits the cache of small rows and, separately, that of large rows. */
   constructor(engine: Engine, recent: RecentRows, cacheBytesMax: number) {
     this.#cacheBytesMax = cacheBytesMax;
-    this.#largeRows = new LargeRows(cacheBytesMax);
+    this.largeRows = new LargeRows(cacheBytesMax);
     this.#engine = engine;
     this.#cold = engine.cold;
     this.recent = recent;
@@ -186,7 +186,7 @@ export class Rows {
     const { rows, mainRevisions: mains, subRevisions: subs } = this.#cache;
     const slot = slotOf(main, sub);
     const isHit = mains[slot] === main && subs[slot] === sub;
-    return (isHit ? rows[slot] : undefined) ?? this.#largeRows.get(main, sub);
+    return (isHit ? rows[slot] : undefined) ?? this.largeRows.get(main, sub);
   }
 
   #readWritten(main: number, sub: number): Uint8Array {
@@ -202,7 +202,7 @@ export class Rows {
       this.#cache.rows[slot] = fits ? row : undefined;
       this.#cache.mainRevisions[slot] = main;
       this.#cache.subRevisions[slot] = sub;
-    } else if (row.length >= largeRowBytesMin) this.#largeRows.add(main, sub, row);
+    } else if (row.length >= largeRowBytesMin) this.largeRows.add(main, sub, row);
     return row;
   }
 }

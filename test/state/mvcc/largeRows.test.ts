@@ -22,3 +22,13 @@ test("a row larger than the cache limit evicts nothing", () => {
   rows.add(2, 0, new Uint8Array(bytesMax + 1));
   assert.deepEqual([rows.get(1, 0)?.length, rows.get(2, 0)], [5, undefined]);
 });
+
+test("the cache uses spare memory, and evicts rows when that is needed again", () => {
+  const rows = new LargeRows(bytesMax);
+  const cached = (): number[] => [1, 2, 3].filter((main) => rows.get(main, 0) !== undefined);
+  rows.setSpareBytes(bytesMax);
+  for (const main of [1, 2, 3]) rows.add(main, 0, new Uint8Array(bytesMax));
+  assert.deepEqual(cached(), [2, 3]);
+  rows.setSpareBytes(-1);
+  assert.deepEqual(cached(), [3]);
+});
