@@ -16,6 +16,8 @@ type Options = ApplierOptions & {
 
 /** The log entry, the row, the store's batch and its changed pages. */
 const copiesPerWrite = 4;
+/** This share of the limit always counts as free, so that small writes do not wait. */
+const smallWritesShare = 1 / 1024;
 
 export class AppliedState {
   /** Do not keep it beyond the current turn. Only `replace` assigns it. */
@@ -43,7 +45,8 @@ export class AppliedState {
 
   /** Whether writes of this size fit. Until the backlog is high, those of any size do. */
   hasBacklogSpace(bytes: number): boolean {
-    const freeBytes = this.#options.limits.storeBacklogBytes - this.current.unflushedBytes;
+    const limit = this.#options.limits.storeBacklogBytes;
+    const freeBytes = Math.max(limit - this.current.unflushedBytes, smallWritesShare * limit);
     return !this.isBacklogHigh || copiesPerWrite * bytes <= freeBytes;
   }
 

@@ -49,7 +49,7 @@ function dispatchMessages(components: Components, from: MemberId, bytes: Uint8Ar
   for (const message of frame.messages) {
     hasOnlyReplies &&= message.kind === "appendReply" || message.kind === "heartbeatReply";
     if (message.kind === "forward") {
-      if (admission.acceptsEntries(message)) rounds.add(message);
+      if (admission.acceptsEntries(message)) rounds.forwards.add(message);
     }
     // Ignore snapshot messages from peers. Only SnapshotTransfers, which holds the chunks, may
     // pass one to raft; otherwise the log would start after a state that the store does not have.

@@ -52,7 +52,7 @@ export class MemberInternals {
   }
 
   get isHoldingForwards(): boolean {
-    return this.#components.rounds.isHoldingForwards;
+    return this.#components.rounds.forwards.isHolding;
   }
 
   /** Why a write through this member would not commit; undefined if there is no sign of that. */

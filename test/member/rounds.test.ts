@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId, Term } from "../../src/base/brand.ts";
+import { Forwards } from "../../src/member/turn/forwards.ts";
 import { overlapMsMin } from "../../src/member/turn/overlap.ts";
 import { batchesOverlappingMax, Pending } from "../../src/member/turn/pending.ts";
 import {
@@ -100,7 +101,7 @@ test("delayed proposals, including forwarded ones, are all released after a few 
   turn();
   raft.uncommittedBytes = 1_000;
   const forward = (bytes: number) =>
-    rounds.add({
+    rounds.forwards.add({
       kind: "forward",
       from: MemberId(2n),
       to: self,
@@ -156,4 +157,21 @@ test("while the store is congested, each round is followed by a pause proportion
     pass(1);
     assert.ok(rounds.isDue);
   }
+});
+
+test("held batches delay the later ones of their own follower, but not those of another", () => {
+  const forwards = new Forwards((bytes, ticks) => bytes > 100 && ticks === 0);
+  const add = (from: bigint, bytes: number): void => {
+    const datas = [new Uint8Array(bytes)];
+    forwards.add({ kind: "forward", from: MemberId(from), to: self, term: Term(0), datas });
+  };
+  const take = () => forwards.takeDue().map(({ datas }) => datas[0]?.length);
+  add(2n, 500);
+  add(2n, 1);
+  assert.deepEqual([forwards.hasDue, take()], [false, []]);
+  add(3n, 2);
+  add(3n, 3);
+  assert.deepEqual([forwards.hasDue, take(), forwards.bytes], [true, [2, 3], 501]);
+  forwards.tick();
+  assert.deepEqual([take(), forwards.isEmpty], [[500, 1], true]);
 });

@@ -3,8 +3,8 @@
 // saves nothing while all wait for a distant peer, so the delay ends after a short time if enough
 // data is waiting (src/docs/internals/consensus.md).
 import type { Clock } from "../../base/ports.ts";
-import type { Message } from "../../raft/message.ts";
 import type { RaftNode } from "../../raft/node.ts";
+import { Forwards, type MustHold } from "./forwards.ts";
 import { overlapsAfterMs } from "./overlap.ts";
 import type { Pending } from "./pending.ts";
 import { WriteSeries } from "./writeSeries.ts";
@@ -30,8 +30,7 @@ export interface RoundsParts {
   readonly clock: Clock;
   /** Whether writes must slow down, so that they need not be rejected later. */
   readonly isCongested?: () => boolean;
-  /** Whether the followers' batches must wait for the store, whose progress causes a turn. */
-  readonly mustHoldForwards?: (bytes: number, waitedTicks: number) => boolean;
+  readonly mustHoldForwards?: MustHold;
   /** See `deferMsMax`. */
   readonly deferMs: number;
   /**
@@ -41,16 +40,10 @@ export interface RoundsParts {
   readonly wakeIn: ((ms: number) => void) | undefined;
 }
 
-type Forward = Extract<Message, { readonly kind: "forward" }>;
-
 export class Rounds {
   readonly series: WriteSeries;
+  readonly forwards: Forwards;
   readonly #parts: RoundsParts;
-  /** Batches from followers that wait for the next round. */
-  #forwards: Forward[] = [];
-  #forwardBytes = 0;
-  /** Ticks since the first of them arrived. */
-  #forwardTicks = 0;
   /** Ticks since the last round started. */
   #ticks = 0;
   #beganMs = Number.NEGATIVE_INFINITY;
@@ -60,17 +53,13 @@ export class Rounds {
   constructor(parts: RoundsParts) {
     this.#parts = parts;
     this.series = new WriteSeries(parts.raft, parts.wakeIn === undefined ? 0 : parts.deferMs);
-  }
-
-  add(forward: Forward): void {
-    this.#forwards.push(forward);
-    for (const data of forward.datas) this.#forwardBytes += data.length;
+    this.forwards = new Forwards(parts.mustHoldForwards);
   }
 
   /** @returns whether commands are waiting. */
   tick(): boolean {
     this.#ticks++;
-    if (this.#forwards.length > 0) this.#forwardTicks++;
+    this.forwards.tick();
     return this.isWaiting;
   }
 
@@ -81,7 +70,7 @@ export class Rounds {
 
   #mayBegin(sinceMs: number): boolean {
     if (sinceMs < this.#pauseMs || this.#isHolding(sinceMs)) return false;
-    return this.#hasDueForwards || this.#parts.pending.canPropose(sinceMs);
+    return this.forwards.hasDue || this.#parts.pending.canPropose(sinceMs);
   }
 
   begin(): void {
@@ -94,12 +83,12 @@ export class Rounds {
     const sinceMs = nowMs - this.#beganMs;
     if (series.isDeferring) series.expire(nowMs);
     if (!isWaiting || !this.#mayBegin(sinceMs)) return;
-    this.#pauseMs = isCongested?.()
-      ? Math.min(pauseMsMax, this.#waitingBytes / congestedBytesPerMs)
-      : 0;
+    const waitingBytes = this.#waitingBytes;
+    const forwards = this.forwards.takeDue();
+    const roundBytes = waitingBytes - this.forwards.bytes;
+    this.#pauseMs = isCongested?.() ? Math.min(pauseMsMax, roundBytes / congestedBytesPerMs) : 0;
     this.#ticks = 0;
     this.#beganMs = nowMs;
-    const forwards = this.#hasDueForwards ? this.#takeForwards() : [];
     const isBroadcast = series.onRound(nowMs, sinceMs);
     for (const message of forwards) raft.step(message);
     pending.proposeTurn(sinceMs);
@@ -120,30 +109,13 @@ export class Rounds {
     if (ms > 0 && ms < wakeMsMax) wakeIn(ms);
   }
 
-  /** Whether the followers' batches wait for the store. */
-  get isHoldingForwards(): boolean {
-    return this.#forwards.length > 0 && !this.#hasDueForwards;
-  }
-
-  get #hasDueForwards(): boolean {
-    if (this.#forwards.length === 0) return false;
-    return !this.#parts.mustHoldForwards?.(this.#forwardBytes, this.#forwardTicks);
-  }
-
-  #takeForwards(): readonly Forward[] {
-    const forwards = this.#forwards;
-    this.#forwards = [];
-    this.#forwardBytes = this.#forwardTicks = 0;
-    return forwards;
-  }
-
   /** Whether commands wait for a round. */
   get isWaiting(): boolean {
-    return this.#forwards.length > 0 || this.#parts.pending.hasOpen;
+    return !this.forwards.isEmpty || this.#parts.pending.hasOpen;
   }
 
   get #waitingBytes(): number {
-    return this.#parts.pending.openBytes + this.#forwardBytes;
+    return this.#parts.pending.openBytes + this.forwards.bytes;
   }
 
   get #sinceMs(): number {
