@@ -1,5 +1,5 @@
 // The batches from followers that wait for the leader's next round. Followers do not know how far the
-// leader's store is behind, so the leader holds their batches back until it has space for them.
+// leader's store is behind, so the leader delays their batches for a limited time while it lacks space.
 import type { MemberId } from "../../base/brand.ts";
 import { totalBytes } from "../../base/bytes.ts";
 import type { Message } from "../../raft/message.ts";
