@@ -23,6 +23,9 @@ import type { Pump } from "./turn/pump.ts";
 import { QuorumLoss } from "./turn/quorumLoss.ts";
 import type { Reads } from "./turn/reads.ts";
 
+/** Least time between two warnings that entries are dropped. */
+const warningIntervalMs = 60_000;
+
 interface AdmissionParts {
   readonly pending: Pending;
   readonly reads: Reads;
@@ -38,6 +41,9 @@ export class Admission {
   readonly #context: MemberContext;
   readonly #parts: AdmissionParts;
   #isStopped = false;
+  /** Tick since which the leader's entries are dropped; undefined while they are accepted. */
+  #droppingSinceTick: number | undefined;
+  #nextWarningTick = 0;
 
   constructor(context: MemberContext, parts: AdmissionParts) {
     const { settings, ports, raft, state } = context;
@@ -107,19 +113,38 @@ export class Admission {
 
   /** Whether entries from a peer are accepted. Its sender repeats those that are dropped. */
   acceptsEntries(message: Extract<Message, { readonly kind: "append" | "forward" }>): boolean {
+    if (this.#entryObstacle === undefined) return true;
     // With a stalled disk, they would only accumulate in memory.
-    if (this.stalls.rejectsRequests) return false;
+    const isStalled = this.stalls.rejectsRequests;
+    if (message.kind === "forward") return !isStalled && this.diskSpace.accepts(message.datas);
+    const datas = message.entries.map(({ data }) => data);
     // So would the entries of a follower that catches up faster than its store is written.
-    if (
-      this.#context.state.isBacklogFull &&
-      message.kind === "append" &&
-      message.entries.length > 0
-    )
-      return false;
-    if (!this.diskSpace.isFull) return true;
-    return this.diskSpace.accepts(
-      message.kind === "forward" ? message.datas : message.entries.map(({ data }) => data),
-    );
+    const isAhead = this.#context.state.isBacklogFull && datas.length > 0;
+    if (!isStalled && !isAhead && this.diskSpace.accepts(datas)) return true;
+    this.#droppingSinceTick ??= this.#context.turns.tickCount;
+    return false;
+  }
+
+  /** Logs that entries have been dropped for long, or asks the leader for them once they fit. */
+  onHeartbeat(): void {
+    if (this.#droppingSinceTick === undefined) return;
+    const { raft, turns, settings, ports } = this.#context;
+    const reason = this.#entryObstacle;
+    const ticks = turns.tickCount - this.#droppingSinceTick;
+    if (reason === undefined) {
+      this.#droppingSinceTick = undefined;
+      raft.requestEntries();
+    } else if (
+      ticks >= 2 * settings.timing.electionTicks &&
+      turns.tickCount >= this.#nextWarningTick
+    ) {
+      this.#nextWarningTick =
+        turns.tickCount + Math.ceil(warningIntervalMs / settings.timing.tickMs);
+      ports.log.warn("not accepting entries from the leader: this member is falling behind", {
+        reason,
+        took: `${ticks * settings.timing.tickMs}ms`,
+      });
+    }
   }
 
   /** @returns whether a write is unfinished or there is no leader. */
@@ -138,6 +163,13 @@ export class Admission {
     this.#isStopped = true;
     this.#parts.pending.rejectAll(errStopped);
     this.#parts.reads.rejectAll(errStopped);
+  }
+
+  /** Why entries from a peer may have to be dropped. */
+  get #entryObstacle(): string | undefined {
+    if (this.diskSpace.isFull) return "disk full";
+    if (this.stalls.rejectsRequests) return "disk stalled";
+    return this.#context.state.isBacklogFull ? "store backlog full" : undefined;
   }
 
   /** Whether no leader can be elected, or this member cannot follow one. */

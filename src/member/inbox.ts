@@ -55,6 +55,7 @@ function dispatchMessages(components: Components, from: MemberId, bytes: Uint8Ar
     // pass one to raft; otherwise the log would start after a state that the store does not have.
     else if (message.kind === "snapshot") counters.onBadFrame(from);
     else if (message.kind !== "append" || admission.acceptsEntries(message)) raft.step(message);
+    if (message.kind === "heartbeat") admission.onHeartbeat();
   }
   // Most replies leave no work: the quorum was already complete, or is still incomplete.
   if (!hasOnlyReplies || raft.hasReady()) turns.raftOnly.requestTurn();

@@ -256,7 +256,8 @@ function sendSnapshot(core: Core, peer: Progress): void {
   const membership = core.configurations.at(index);
   const term = log.term(index);
   // A snapshot for a silent peer would only block its bulk connection.
-  if (!peer.active || term === undefined || membership === undefined) return;
+  if (!peer.active || peer.backoff.isPaused) return;
+  if (term === undefined || membership === undefined) return;
   const meta = { index, term, membership };
   core.send({ kind: "snapshot", from: core.id, to: peer.id, term: core.term, meta });
   peer.snapshotSent(index);
@@ -293,6 +294,12 @@ function onRejected(
   peer: Progress,
   { index, hintIndex, hintTerm }: AppendReplyMessage,
 ): void {
+  // See `requestEntries`.
+  if (index === 0) {
+    peer.resume();
+    leadership.appendsDue = true;
+    return;
+  }
   const at = { index: LogIndex(Math.min(hintIndex, index)), term: hintTerm };
   const hint = hintTerm > 0 ? core.log.lastAtOrBelow(at).index : at.index;
   const { match } = peer;

@@ -8,6 +8,7 @@ import type { ChangedConfiguration } from "./configurations.ts";
 import { Core, type LeaderState, RaftOutbox } from "./core.ts";
 import { noteClients, releaseDeferred } from "./deferral.ts";
 import { campaign, countOwnVote, mayCampaign, onPeerExited, tickElection } from "./election.ts";
+import { requestEntries } from "./follower.ts";
 import {
   dropPeers,
   flushLeader,
@@ -282,9 +283,21 @@ export class RaftNode {
     this.#core.leadership?.peers.get(peer)?.unreachable();
   }
 
-  /** The snapshot for `peer` was sent completely, or its transfer failed. */
-  reportSnapshot(peer: MemberId, ok: boolean): void {
-    this.#core.leadership?.peers.get(peer)?.snapshotEnded({ ok });
+  /**
+   * The snapshot for `peer` was sent completely, or its transfer failed.
+   * @param sentBytes undefined if the transfer did not begin.
+   */
+  reportSnapshot(peer: MemberId, ok: boolean, sentBytes?: number): void {
+    const progress = this.#core.leadership?.peers.get(peer);
+    progress?.snapshotEnded({ ok });
+    if (ok) progress?.backoff.reset();
+    else if (sentBytes !== undefined) progress?.backoff.onAttempt(sentBytes);
+  }
+
+  /** Informs the leader that this follower takes entries again, after a time in which it did not. */
+  requestEntries(): void {
+    const core = this.#core;
+    if (core.role === "follower" && core.leader !== noMember) requestEntries(core, core.leader);
   }
 
   /**

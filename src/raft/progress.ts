@@ -1,5 +1,6 @@
 // The leader's view of one peer: what the peer holds and how much may be sent to it.
 import { LogIndex, type MemberId } from "../base/brand.ts";
+import { Backoff } from "./backoff.ts";
 
 /*
  *             accepted                     log too short
@@ -9,7 +10,7 @@ import { LogIndex, type MemberId } from "../base/brand.ts";
  *    +--- rejected, unreachable +                          |
  *    +------------------- installed, failed or timed out --+
  *
- * probe:     one append at a time, until the logs are known to agree
+ * probe:     one append at a time, until the logs are known to agree and the peer takes entries
  * replicate: appends stream, `next` runs ahead of the replies
  * snapshot:  nothing is sent until the peer has the snapshot
  */
@@ -28,6 +29,8 @@ export interface WindowBounds {
 export class Progress {
   readonly id: MemberId;
   readonly #window: Window;
+  /** Counts probes with entries, and failed snapshots. */
+  readonly backoff = new Backoff();
   state: ProgressState = "probe";
   /** Last index known to be durable at the peer and equal to ours. */
   match = LogIndex(0);
@@ -61,7 +64,7 @@ export class Progress {
   }
 
   get mayAppend(): boolean {
-    if (this.state === "probe") return !this.#probeSent;
+    if (this.state === "probe") return !this.#probeSent && !this.backoff.isPaused;
     return this.state === "replicate" && !this.#window.full;
   }
 
@@ -71,6 +74,7 @@ export class Progress {
     if (this.state === "probe") {
       this.#probeSent = true;
       this.#probeBytes = Math.max(this.#probeBytes, bytes);
+      if (count > 0) this.backoff.onAttempt(bytes);
     }
     if (this.state !== "replicate" || count === 0) return;
     this.next = LogIndex(this.next + count);
@@ -87,11 +91,15 @@ export class Progress {
    */
   accepted(index: LogIndex, firstIndex: LogIndex): boolean {
     const isNew = index > this.match;
-    if (isNew) this.match = index;
+    if (isNew) {
+      this.match = index;
+      this.backoff.reset();
+    }
     if (index >= this.next) this.next = LogIndex(index + 1);
     if (this.state === "replicate") this.#window.freeTo(index);
-    else if (this.state === "probe") this.#becomeReplicate();
-    else if (this.match + 1 >= firstIndex) this.#becomeReplicate();
+    // A peer that confirms only what it had before would drop a whole window of entries too.
+    else if (this.state === "probe" && this.backoff.hasAttempts) this.#probeSent = false;
+    else if (this.state === "probe" || this.match + 1 >= firstIndex) this.#becomeReplicate();
     return isNew;
   }
 
@@ -108,12 +116,15 @@ export class Progress {
     if (hasLost) this.match = LogIndex(0);
     const isKnown = this.state === "replicate" && !hasLost;
     const next = isKnown ? this.match + 1 : Math.min(index, hint + 1);
+    // The search for the index at which the logs agree has advanced.
+    if (this.state === "probe" && Math.max(next, this.match + 1) < this.next) this.backoff.reset();
     this.#becomeProbe(LogIndex(Math.max(next, this.match + 1)));
     return true;
   }
 
   /** A timed heartbeat was sent: its reply may trigger a retry of lost appends. */
   allowRetry(): void {
+    this.backoff.onHeartbeat();
     this.#mayRetry = this.state !== "replicate" || this.next > this.match + 1;
   }
 
@@ -138,7 +149,15 @@ export class Progress {
 
   /** Sending failed and streamed appends may be lost: resume after the last confirmed index. */
   unreachable(): void {
+    // The peer may be restarting, and take entries afterwards.
+    this.backoff.reset();
     if (this.state === "replicate") this.#becomeProbe(LogIndex(this.match + 1));
+  }
+
+  /** The peer reports that it takes entries again. */
+  resume(): void {
+    if (this.backoff.isPaused) this.#probeSent = false;
+    this.backoff.reset();
   }
 
   snapshotSent(index: LogIndex): void {

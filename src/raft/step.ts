@@ -4,7 +4,7 @@ import { termMax } from "./config.ts";
 import type { Core, LeaderState } from "./core.ts";
 import { noteClients } from "./deferral.ts";
 import { holdsLease, onTimeoutNow, onVote, onVoteReply, rejectStaleVote } from "./election.ts";
-import { onAppend, onHeartbeat, onSnapshot, rejectStaleLeader } from "./follower.ts";
+import { onAppend, onHeartbeat, onSnapshot, requestEntries } from "./follower.ts";
 import { onAppendReply, onHeartbeatReply, proposeAsLeader } from "./leader.ts";
 import { everyMember, membersMax } from "./membership.ts";
 import type {
@@ -114,7 +114,7 @@ function onStaleTerm(core: Core, message: Message): void {
     case "append":
     case "heartbeat":
     case "snapshot":
-      rejectStaleLeader(core, message.from);
+      requestEntries(core, message.from);
       return;
     default:
       return;

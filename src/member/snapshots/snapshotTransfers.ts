@@ -242,7 +242,7 @@ export class SnapshotTransfers {
     const { peer, transfer, end, meta } = sender;
     if (end === undefined || !this.#senders.has(peer)) return false;
     const seconds = this.#close(sender);
-    this.#context.raft.reportSnapshot(peer, end.kind === "done");
+    this.#context.raft.reportSnapshot(peer, end.kind === "done", sender.sentBytes);
     const counters = this.#context.counters.snapshots;
     SnapshotCounters.add(end.kind === "done" ? counters.sent : counters.sendFailures, peer);
     if (end.kind === "done") {

@@ -83,7 +83,7 @@ const elections: readonly Mutant[] = [
     name: "stale leaders are not sent the current term",
     trap: preVote,
     file: "src/raft/step.ts",
-    find: `      rejectStaleLeader(core, message.from);\n      return;`,
+    find: `      requestEntries(core, message.from);\n      return;`,
     replace: `      return;`,
     focus: { ...preVoteRollout, members: 3 },
   },

@@ -1,0 +1,41 @@
+// Spaces out a leader's attempts to send entries or a snapshot to a peer that takes none, for example
+// because its disk is full. Time is counted in timed heartbeats, which continue during a pause.
+
+/** Lost messages are ordinary, so this many attempts cause no pause. */
+const freeAttempts = 2;
+/** Pauses double until the repeated data average this many bytes per heartbeat. */
+const bytesPerHeartbeat = 32 << 10;
+/** Bounds of the longest pause, for the smallest and the largest attempts. */
+const longestPauseMin = 5;
+const longestPauseMax = 300;
+
+export class Backoff {
+  #attempts = 0;
+  #heartbeatsLeft = 0;
+
+  /** Whether the peer has made no progress since the last attempt. */
+  get hasAttempts(): boolean {
+    return this.#attempts > 0;
+  }
+
+  get isPaused(): boolean {
+    return this.#heartbeatsLeft > 0;
+  }
+
+  /** Counts an attempt of this size. It is taken to have failed until `reset` is called. */
+  onAttempt(bytes: number): void {
+    if (++this.#attempts <= freeAttempts) return;
+    const longest = Math.max(Math.ceil(bytes / bytesPerHeartbeat), longestPauseMin);
+    this.#heartbeatsLeft = Math.min(2 ** (this.#attempts - freeAttempts), longest, longestPauseMax);
+  }
+
+  onHeartbeat(): void {
+    if (this.#heartbeatsLeft > 0) this.#heartbeatsLeft--;
+  }
+
+  /** The peer has made progress, or there is reason to expect that it will. */
+  reset(): void {
+    this.#attempts = 0;
+    this.#heartbeatsLeft = 0;
+  }
+}

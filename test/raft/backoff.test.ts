@@ -1,0 +1,111 @@
+// How much a leader sends to a follower that takes no entries, and how soon it resumes.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { LogIndex, MemberId } from "../../src/base/brand.ts";
+import type { Message } from "../../src/raft/message.ts";
+import { ManualCluster } from "./manualCluster.ts";
+
+const [leader, healthy, follower] = [MemberId(1n), MemberId(2n), MemberId(3n)];
+const megabyte = 1 << 20;
+
+type Filter = (message: Message) => boolean;
+const nothing: Filter = () => false;
+const entries: Filter = (message) => message.kind === "append" && message.entries.length > 0;
+const appends: Filter = ({ kind }) => kind === "append";
+
+/** The leader has eight entries of this size, which it has just sent for the first time. */
+function newCluster(entryBytes: number): ManualCluster {
+  const cluster = new ManualCluster({ electionTicksMin: 10, maxAppendBytes: megabyte });
+  const voters = [leader, healthy, follower];
+  for (const voter of voters) cluster.add(voter, { voters });
+  cluster.elect(leader);
+  cluster.propose(leader, ...Array.from({ length: 8 }, () => "x".repeat(entryBytes)));
+  return cluster;
+}
+
+/** @returns the messages that the follower has dropped. */
+function run(cluster: ManualCluster, ticks: number, drops: Filter): readonly Message[] {
+  const dropped: Message[] = [];
+  for (let tick = 0; tick < ticks; tick++) {
+    cluster.tick(cluster.ids, 1);
+    do dropped.push(...cluster.take((message) => message.to === follower && drops(message)));
+    while (cluster.deliver() > 0);
+  }
+  return dropped;
+}
+
+const entryBytesOf = (messages: readonly Message[]): number =>
+  messages
+    .flatMap((message) => (message.kind === "append" ? message.entries : []))
+    .reduce((sum, { data }) => sum + data.length, 0);
+
+const hasCaughtUp = (cluster: ManualCluster): boolean =>
+  cluster.terms(follower).length === cluster.terms(leader).length;
+
+for (const [what, drops] of [
+  ["entries", entries],
+  ["all appends", appends],
+] as const) {
+  for (const [entryBytes, resumeTicksMax] of [
+    [100, 5],
+    [megabyte, 32],
+  ] as const) {
+    test(`a follower that drops ${what} gets few repeats of ${entryBytes}-byte entries, and catches up later`, () => {
+      const cluster = newCluster(entryBytes);
+      run(cluster, 50, drops);
+      const repeated = run(cluster, 320, drops);
+      assert.ok(repeated.filter(entries).length <= 320 / 5);
+      assert.ok(entryBytesOf(repeated) <= 10 * megabyte);
+      run(cluster, resumeTicksMax, nothing);
+      assert.ok(hasCaughtUp(cluster));
+    });
+  }
+}
+
+test("a pause ends when the follower requests entries, or has reconnected", () => {
+  for (const recover of [
+    (cluster: ManualCluster) => cluster.act(follower, ({ node }) => node.requestEntries()),
+    (cluster: ManualCluster) => cluster.act(leader, ({ node }) => node.reportUnreachable(follower)),
+  ]) {
+    const cluster = newCluster(megabyte);
+    run(cluster, 50, entries);
+    while (run(cluster, 1, entries).length === 0);
+    run(cluster, 2, nothing);
+    assert.ok(!hasCaughtUp(cluster));
+    recover(cluster);
+    run(cluster, 1, nothing);
+    assert.ok(hasCaughtUp(cluster));
+  }
+});
+
+test("entries that were lost twice are repeated without a pause", () => {
+  const cluster = newCluster(100);
+  assert.equal(run(cluster, 1, entries).length, 2);
+  run(cluster, 1, nothing);
+  assert.ok(hasCaughtUp(cluster));
+});
+
+test("the pause after a failed snapshot grows with the bytes that were sent in vain", () => {
+  for (const [sentBytes, expected] of [
+    [100, 120],
+    [100 * megabyte, 2],
+  ] as const) {
+    const cluster = newCluster(100);
+    run(cluster, 2, entries);
+    const { log, node } = cluster.member(leader);
+    log.compact(LogIndex(log.lastIndex()), node.membership);
+    const countSnapshots = (ticks: number): number => {
+      let count = 0;
+      for (let tick = 0; tick < ticks; tick++) {
+        if (run(cluster, 1, ({ kind }) => kind === "snapshot").length === 0) continue;
+        count++;
+        node.reportSnapshot(follower, false, sentBytes);
+      }
+      return count;
+    };
+    countSnapshots(600);
+    assert.equal(countSnapshots(600), expected);
+    run(cluster, 300, nothing);
+    assert.equal(cluster.member(follower).log.lastIndex(), log.lastIndex());
+  }
+});
