@@ -9,7 +9,7 @@ import { realTime } from "../client/platform.ts";
 import type { FromMember, MemberThreadData, ToMember } from "../server/host/control.ts";
 import { memoryBudgetOf } from "../server/host/memoryLimit.ts";
 import { releaseFiles, reserveFiles } from "../server/host/openFiles.ts";
-import { drainMsMax, handOverMsMax } from "../server/host/shutdownLimits.ts";
+import { drainMsMax, endWaitersMsMax, handOverMsMax } from "../server/host/shutdownLimits.ts";
 import { threadFile } from "./threadFile.ts";
 
 /** A thread that has not ended after this time is terminated. */
@@ -30,6 +30,7 @@ export class MemberThread {
   readonly #exited: Promise<void>;
   readonly #drainMs: number;
   #onDrained: (() => void) | undefined;
+  #onWaitersEnded: (() => void) | undefined;
   #error: Error | undefined;
 
   constructor(data: Omit<MemberThreadData, "gate" | "files">, hooks: MemberThreadHooks) {
@@ -58,6 +59,7 @@ export class MemberThread {
     }
     this.#worker.on("message", (message: FromMember) => {
       if (message.kind === "drained") this.#onDrained?.();
+      else if (message.kind === "waitersEnded") this.#onWaitersEnded?.();
       else hooks.onMessage(message);
     });
     this.#worker.on("error", (error: unknown) => {
@@ -90,6 +92,16 @@ export class MemberThread {
       this.#onDrained = resolve;
       void this.#exited.then(resolve);
       realTime.start(resolve, this.#drainMs).unref();
+    });
+  }
+
+  /** Resolves when the member has removed the keys of the calls that wait for a lock, or cannot. */
+  endWaiters(): Promise<void> {
+    this.post({ kind: "endWaiters" });
+    return new Promise((resolve) => {
+      this.#onWaitersEnded = resolve;
+      void this.#exited.then(resolve);
+      realTime.start(resolve, endWaitersMsMax).unref();
     });
   }
 

@@ -219,6 +219,10 @@ export class Supervisor {
     if (this.#state === "serving") await this.#thread?.drain();
   }
 
+  async endWaiters(): Promise<void> {
+    if (this.#state === "serving") await this.#thread?.endWaiters();
+  }
+
   /** Crashes the thread, which stays down until `spawn`. */
   async kill(): Promise<void> {
     this.#shouldRun = false;

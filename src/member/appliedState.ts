@@ -6,6 +6,7 @@ import { Applier, type ApplierOptions } from "../state/apply/applier.ts";
 import { ArrivingState } from "../state/apply/arrivingState.ts";
 import type { HashSeed } from "../state/mvcc/keyHash.ts";
 import type { StoreBackend } from "../storage/storeBackend.ts";
+import type { TxnObserver } from "./service.ts";
 
 type Options = ApplierOptions & {
   /** Writes are rejected while more applied bytes than this are not written to the store. */
@@ -22,6 +23,7 @@ const smallWritesShare = 1 / 1024;
 export class AppliedState {
   /** Do not keep it beyond the current turn. Only `replace` assigns it. */
   current: Applier;
+  readonly txnObservers = new Set<TxnObserver>();
   readonly #backend: StoreBackend;
   readonly #options: Options;
   readonly #listeners: ((current: Applier) => void)[] = [];
@@ -29,8 +31,8 @@ export class AppliedState {
   /** Opens the state in the backend's store. */
   constructor(backend: StoreBackend, { builder, ...options }: Options) {
     this.#backend = backend;
-    this.#options = options;
-    this.current = Applier.open(backend.engine, { ...options, builder });
+    this.#options = { ...options, txnObservers: this.txnObservers };
+    this.current = Applier.open(backend.engine, { ...this.#options, builder });
   }
 
   /** Whether the changes that wait for the store have reached their limit. */
@@ -62,8 +64,10 @@ export class AppliedState {
 
   /** Switches to a snapshot, once its store has replaced the backend's. */
   replace(arrived: ArrivingState): void {
+    const { revision } = this.current;
     this.current.store.replaced();
     this.current = Applier.open(this.#backend.engine, { ...this.#options, ...arrived.parts });
     for (const listener of this.#listeners) listener(this.current);
+    for (const observer of this.txnObservers) observer.onReplaced(revision);
   }
 }

@@ -24,6 +24,7 @@ import type {
   ReadCompletion,
   ReadTimes,
   StateReader,
+  TxnObserver,
 } from "./service.ts";
 import type { DownloadRequests } from "./snapshots/downloadRequests.ts";
 import { guarded, rejecting } from "./stateReaders.ts";
@@ -40,6 +41,7 @@ export class RequestService implements MemberService {
   readonly access: Access;
   readonly config: ConfigView;
   readonly watches: Watches;
+  readonly txnObservers: Set<TxnObserver>;
   readonly #components: Components;
   readonly #guardedState: StateReader;
   /** Adds the caller to its commands; undefined for an unidentified caller. */
@@ -53,6 +55,7 @@ export class RequestService implements MemberService {
     this.limits = components.limits;
     this.times = times;
     this.leases = leases;
+    this.txnObservers = state.txnObservers;
     this.config = configViewOf(components);
     this.downloads = store.downloads;
     this.access = new Access(

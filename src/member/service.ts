@@ -124,6 +124,14 @@ export interface StateReader {
   step<T>(read: IncrementalRead<T>): T;
 }
 
+/** Sees the transactions of all members, and not only their changes. */
+export interface TxnObserver {
+  /** Called directly after a transaction that has changed keys. It may read the state, but not propose. */
+  onTxn(request: TxnRequest, revision: number): void;
+  /** Called when a snapshot has replaced the state, with the last revision before it. */
+  onReplaced(lastRevision: number): void;
+}
+
 /** Details about a slow request for the log. */
 export interface RequestDetails {
   readonly prefix: string;
@@ -177,6 +185,7 @@ export interface MemberService {
   as(caller: Caller): MemberService;
   readonly config: ConfigView;
   readonly watches: Watches;
+  readonly txnObservers: Set<TxnObserver>;
   readonly leases: LeaseRequests;
   readonly downloads: DownloadRequests;
   /**

@@ -18,7 +18,7 @@ after(() => cluster.close());
 type Fault = "delay" | "loseRequest" | "loseResponse";
 
 /** A client whose next KV requests have the given faults. `deliver` sends the delayed ones. */
-function faultyClient() {
+function faultyClient(beforeRequest?: () => Promise<unknown>) {
   const inner = cluster.connect();
   const faults: Fault[] = [];
   const delayed: (() => void)[] = [];
@@ -28,6 +28,7 @@ function faultyClient() {
     const copy = Uint8Array.from(message);
     if (fault === "loseRequest") throw errTimeoutConnectionLost;
     if (fault === "delay") await new Promise<void>((resolve) => delayed.push(resolve));
+    if (beforeRequest !== undefined) await beforeRequest();
     pending++;
     const response = await inner.unary(path, copy, options).finally(() => pending--);
     if (fault === "loseResponse") throw errTimeoutConnectionLost;
@@ -133,6 +134,69 @@ for (const [kind, acquire] of Object.entries(kinds)) {
       assert.ok((await other.txn().if(holder.held).commit()).succeeded);
     });
   }
+}
+
+for (const [kind, acquire] of Object.entries(kinds)) {
+  for (const leaseKind of ["its own lease", "a given lease"]) {
+    for (const write of ["with", "without"]) {
+      const name = `${kind} with ${leaseKind} deletes a key that was overwritten ${write} the lease`;
+      test(`an aborted ${name}`, async () => {
+        await using holder = await other.lock(name, { ttl });
+        const stop = new AbortController();
+        const given =
+          leaseKind === "a given lease" ? { lease: await other.lease({ ttl }) } : { ttl };
+        const aborted = assert.rejects(acquire(other, name, { ...given, signal: stop.signal }));
+        await untilCount(name, 2);
+        const { pairs } = await other.getAll({ prefix: `${name}/` });
+        const { key, lease } =
+          pairs.find((pair) => pair.lease !== holder.lease.id) ?? assert.fail();
+        await other.put(key, "host", write === "with" ? { lease } : {});
+        stop.abort();
+        await aborted;
+        await untilCount(name, 1);
+      });
+    }
+  }
+
+  test(`a repeated ${kind} succeeds although its key is written before each of its requests`, async () => {
+    const name = `busy ${kind}`;
+    const lease = await other.lease({ ttl });
+    const holder = await other.lock(name, { lease });
+    using link = faultyClient(() => other.put(holder.key, "progress", { lease: lease.id }));
+    const repeated = await acquire(link.client, name, {
+      lease: await link.client.keepLease(lease.id),
+    });
+    assert.equal(repeated.revision, holder.revision);
+  });
+}
+
+for (const value of ["the same value", "another value"]) {
+  test(`a campaign with ${value} succeeds after another process has aborted its call`, async () => {
+    using link = faultyClient();
+    const holder = await other.lock(value, { ttl });
+    const lease = await other.lease({ ttl });
+    const stop = new AbortController();
+    const aborted = assert.rejects(
+      other.election(value).campaign("the same value", { lease, signal: stop.signal }),
+    );
+    await untilCount(value, 2);
+    const adopted = await link.client.keepLease(lease.id);
+    const repeated = link.client.election(value).campaign(value, { lease: adopted });
+    const key = `${value}/${lease.id.toString(16)}`;
+    await retryTransient(async () => assert.equal((await other.get(key))?.version, 2), "a write");
+    stop.abort();
+    await aborted;
+    assert.equal(await countOf(value), value === "the same value" ? 2 : 1);
+    await holder.unlock();
+    assert.ok(
+      (
+        await other
+          .txn()
+          .if((await repeated).held)
+          .commit()
+      ).succeeded,
+    );
+  });
 }
 
 test("an aborted call deletes its key although the response was lost", async () => {

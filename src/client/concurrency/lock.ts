@@ -133,7 +133,7 @@ type Acquire<T> = (key: QueueKey, wait: Omit<QueueWait, "entry">) => Promise<T>;
 /**
  * Calls `acquire`, which enters the queue and waits in it. If the lease expires during the wait, the
  * client enters again at the end of the queue with a new lease. A lease from the caller cannot be
- * replaced.
+ * replaced, but the client enters again with it if it shared its key with an earlier call.
  */
 export async function withQueueEntry<T>(
   client: KeyStore,
@@ -142,14 +142,15 @@ export async function withQueueEntry<T>(
   acquire: Acquire<T>,
 ): Promise<T> {
   let blocker: Uint8Array | undefined;
-  const onBlocked = (key: Uint8Array): void => {
-    blocker = key;
-  };
   try {
     return await withTimeout(options, (wait) =>
-      enterUntilAcquired(client, name, { ...options, ...wait }, (key, { signal }) =>
-        acquire(key, { signal, onBlocked }),
-      ),
+      enterUntilAcquired(client, name, { ...options, ...wait }, (key, { signal }) => {
+        const onBlocked = (ahead: Uint8Array): void => {
+          blocker = ahead;
+          key.hasWaited = true;
+        };
+        return acquire(key, { signal, onBlocked });
+      }),
     );
   } catch (error) {
     if (blocker === undefined || !isTimeout(error)) throw error;
@@ -183,7 +184,7 @@ async function enterUntilAcquired<T>(
     } catch (error) {
       const reason = reasonOf(error, lease);
       await leaveQuietly(key);
-      if (!key.owns || signal?.aborted || !isLeaseGone(reason)) throw reason;
+      if (!(key.owns || key.isShared) || signal?.aborted || !isLeaseGone(reason)) throw reason;
     } finally {
       ended.dispose();
     }
@@ -195,7 +196,7 @@ async function leave(key: QueueKey): Promise<void> {
   const { lease, owns } = key;
   if (!owns && !lease.lost.aborted) return await key.abandon();
   key.close();
-  if (!lease.lost.aborted) await lease.revoke();
+  if (!lease.lost.aborted) await key.revoke();
 }
 
 /**

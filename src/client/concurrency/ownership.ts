@@ -8,7 +8,8 @@ import type { KeyValue } from "../results.ts";
 import { compare } from "../txn.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease, LeaseDependent } from "./lease.ts";
-import type { QueueEntry, QueueKey } from "./queueKey.ts";
+import type { QueueEntry } from "./queue.ts";
+import type { QueueKey } from "./queueKey.ts";
 
 export class Ownership implements LeaseDependent {
   readonly key: Uint8Array;

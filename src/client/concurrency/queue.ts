@@ -10,7 +10,17 @@ import type { RangeResult } from "../results.ts";
 import { CompactedError } from "../watchEvent.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
-import type { QueueEntry } from "./queueKey.ts";
+
+/** A client's place in the queue. */
+export interface QueueEntry {
+  readonly key: Uint8Array;
+  /**
+   * Revision that created the key. It increases from holder to holder, so it can be used for
+   * fencing.
+   */
+  readonly revision: number;
+  readonly modRevision: number;
+}
 
 export interface QueueWait {
   readonly entry: QueueEntry;
@@ -47,13 +57,17 @@ export async function awaitFirst(
   return pair.modRevision === entry.modRevision ? own.header.revision : pair.modRevision - 1;
 }
 
-/** Whether this key is the first in the queue. */
+/** Whether this key exists and is the first in the queue. */
 export async function isFirst(client: KeyStore, name: Bytes, at: QueueWait): Promise<boolean> {
-  return (await predecessorOf(client, name, at)).pairs.length === 0;
+  const { entry, signal } = at;
+  const options = { sortBy: "create", order: "ascend", limit: 1, keysOnly: true, signal } as const;
+  const prefix = queuePrefix(toBytes(name));
+  const { pairs } = await retryTransient(() => client.getAll({ prefix }, options), signal);
+  return pairs[0]?.createRevision === entry.revision;
 }
 
 /** Reads the key directly before this one. */
-function predecessorOf(
+export function predecessorOf(
   client: KeyStore,
   name: Bytes,
   { entry, signal }: QueueWait,

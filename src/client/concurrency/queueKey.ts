@@ -4,29 +4,22 @@
 // the key of another. These rules prevent that, however late a request arrives:
 //
 // 1. A call that finds the key writes it again, which changes its modification revision.
-// 2. Every deletion has a condition on that revision. A later call therefore invalidates it.
+// 2. A deletion has a condition on that revision, so that a later call invalidates it. If the key was
+//    overwritten, the condition is instead that another key is ahead, so that nobody holds the lock.
 // 3. A call that fails deletes only a key that this process created and no longer uses.
-import { toLatin1 } from "../../base/bytes.ts";
-import { queueKey } from "../../base/queueKeys.ts";
-import type { RequestOp } from "../../protocol/proto/kv.ts";
+//
+// The members recognize these transactions by their form; see server/api/claim.ts.
+import { equalBytes, toLatin1 } from "../../base/bytes.ts";
+import { callTagMin, exactAttemptsMax, queueKey } from "../../base/queueKeys.ts";
+import type { Compare } from "../../protocol/proto/kv.ts";
 import { CallError } from "../callError.ts";
 import { retryTransient, within } from "../connection/retry.ts";
-import type { Bytes } from "../requests.ts";
+import { type Bytes, toBytes } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
 import { compare, op } from "../txn.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
-
-/** A client's place in the queue. */
-export interface QueueEntry {
-  readonly key: Uint8Array;
-  /**
-   * Revision that created the key. It increases from holder to holder, so it can be used for
-   * fencing.
-   */
-  readonly revision: number;
-  readonly modRevision: number;
-}
+import { predecessorOf, type QueueEntry } from "./queue.ts";
 
 /** The lease of a key in the queue. */
 interface QueueLease {
@@ -47,6 +40,8 @@ interface KeyUsage {
   ownRevision: number;
   /** Whether a request that creates the key had an unknown outcome. */
   mayHaveCreated: boolean;
+  /** The value of the last call. */
+  value: Bytes;
 }
 
 interface WriteResult {
@@ -63,7 +58,11 @@ export class QueueKey implements QueueLease {
   readonly key: Uint8Array;
   readonly lease: Lease;
   readonly owns: boolean;
+  /** Whether the key existed before this call. The cleanup of the earlier call may then delete it. */
+  isShared = false;
+  hasWaited = false;
   readonly #client: KeyStore;
+  readonly #name: Uint8Array;
   readonly #id: string;
   readonly #usages: Map<string, KeyUsage>;
   #lastWrite: Promise<unknown> | undefined;
@@ -74,6 +73,7 @@ export class QueueKey implements QueueLease {
     this.lease = lease;
     this.owns = owns;
     this.#client = client;
+    this.#name = name;
     this.#id = toLatin1(client.fullKey(this.key));
     this.#usages = usages.get(lease) ?? new Map();
     usages.set(lease, this.#usages);
@@ -84,10 +84,11 @@ export class QueueKey implements QueueLease {
   /** Enters the queue. If the lease already has a key there, that keeps its place. */
   async enter(value: Bytes, signal: AbortSignal): Promise<QueueEntry> {
     let current: QueueEntry | undefined;
-    for (;;) {
+    this.#usage.value = value;
+    for (let attempts = 0; ; attempts++) {
       const write = (): Promise<WriteResult> => {
         // An abort does not cancel the request, because `abandon` needs its outcome.
-        const written = this.#write(value, current);
+        const written = this.#write(value, current, attempts <= exactAttemptsMax);
         this.#lastWrite = written.catch(() => {});
         return within(written, { signal });
       };
@@ -96,6 +97,7 @@ export class QueueKey implements QueueLease {
       if (entry === undefined) continue;
       // Nobody else knows a lease that was granted for this call.
       if (this.owns) return entry;
+      this.isShared ||= !isWritten;
       // The process that granted an adopted lease may delete a key of version 1; see `#isOwn`.
       if (isWritten && !(this.lease.isAdopted && entry.modRevision === entry.revision))
         return entry;
@@ -110,21 +112,35 @@ export class QueueKey implements QueueLease {
     this.#forgetIfUnused();
   }
 
-  /** Ends this use after the call has failed, and deletes the key as far as rule 3 allows. */
+  /**
+   * Ends this use after the call has failed, and deletes the key as far as rule 3 allows. It tries until
+   * the lease is lost.
+   */
   abandon(): Promise<void> {
+    const signal = this.lease.lost;
     return this.#deleting(async (usage) => {
       await this.#lastWrite;
       const { calls } = usage;
       if (usage.users > 0) return;
       let { ownRevision } = usage;
       if (usage.mayHaveCreated) {
-        const pair = await retryTransient(() => this.#client.get(this.key), undefined);
+        const pair = await retryTransient(() => this.#client.get(this.key), signal);
         // A later call takes over this task.
-        if (usage.calls !== calls || pair === undefined || !this.#isOwn(pair, usage)) return;
-        ownRevision = pair.modRevision;
+        if (usage.calls !== calls || pair === undefined) return;
+        if (this.#isOwn(pair, usage)) ownRevision = pair.modRevision;
       }
-      if (ownRevision > 0) await this.#delete(ownRevision);
+      if (ownRevision === 0) return;
+      const pair = await this.#deleteIf([this.#isUnchanged(ownRevision), this.#tag], signal);
+      if (pair !== undefined && pair.createRevision <= ownRevision)
+        await this.#deleteOverwritten(pair.createRevision, () => usage.calls === calls);
     });
+  }
+
+  /** Revokes the lease that was granted for this call after it has failed. */
+  async revoke(): Promise<void> {
+    await this.lease.revoke();
+    // The key may have been overwritten without the lease.
+    if (this.hasWaited) await this.#client.delete(this.key);
   }
 
   /**
@@ -137,7 +153,7 @@ export class QueueKey implements QueueLease {
       const { calls } = usage;
       for (let expected = modRevision; ; ) {
         usage.ownRevision = Math.max(usage.ownRevision, expected);
-        const pair = await this.#delete(expected);
+        const pair = await this.#deleteIf([this.#isUnchanged(expected)], undefined);
         if (pair?.createRevision !== revision || usage.calls !== calls || !isAwaited()) return;
         expected = pair.modRevision;
       }
@@ -151,6 +167,7 @@ export class QueueKey implements QueueLease {
       calls: 0,
       ownRevision: 0,
       mayHaveCreated: false,
+      value: "",
     };
     this.#usages.set(this.#id, usage);
     return usage;
@@ -182,44 +199,87 @@ export class QueueKey implements QueueLease {
     return usage.mayHaveCreated && version === 1 && !this.lease.isAdopted;
   }
 
-  /** Writes the key if it is as expected. */
-  async #write(value: Bytes, expected: QueueEntry | undefined): Promise<WriteResult> {
+  /** Each repetition follows the deletion of a key ahead, so their number is limited. */
+  async #deleteOverwritten(revision: number, isLastCall: () => boolean): Promise<void> {
+    const { key, lease } = this;
+    const signal = lease.lost;
+    let pair = await retryTransient(() => this.#client.get(key), signal);
+    // Another process that repeats the call writes the same value, and keeps the place.
+    if (pair?.lease === lease.id && equalBytes(pair.value, toBytes(this.#usage.value))) return;
+    while (pair?.createRevision === revision) {
+      const entry = { key, revision, modRevision: pair.modRevision };
+      const [ahead] = (await predecessorOf(this.#client, this.#name, { entry, signal })).pairs;
+      if (ahead === undefined || !isLastCall()) return;
+      const isAhead = compare(ahead.key).createRevision("=", ahead.createRevision);
+      pair = await this.#deleteIf([this.#isCreated(revision), isAhead, this.#tag], signal);
+    }
+  }
+
+  /**
+   * Writes the key if it is as expected.
+   * @param isExact otherwise it is enough that the key has not been deleted.
+   */
+  async #write(
+    value: Bytes,
+    expected: QueueEntry | undefined,
+    isExact: boolean,
+  ): Promise<WriteResult> {
     const usage = this.#usage;
-    const expectedRevision = expected?.modRevision ?? 0;
-    const put = op.put(this.key, value, { lease: this.lease.id });
-    const { header, succeeded, pair } = await this.#ifUnchanged(expectedRevision, put).catch(
-      (error: unknown) => {
+    const { key } = this;
+    const conditions =
+      isExact || expected === undefined
+        ? [this.#isUnchanged(expected?.modRevision ?? 0)]
+        : [this.#isCreated(expected.revision), this.#tag];
+    const get = op.get(key, { keysOnly: true });
+    const { header, succeeded, results } = await this.#client
+      .txn()
+      .if(...conditions)
+      .then(get, op.put(key, value, { lease: this.lease.id }))
+      .else(get)
+      .commit({ retryForMs: 0 })
+      .catch((error: unknown) => {
         const maybeApplied = error instanceof CallError && error.maybeApplied;
         usage.mayHaveCreated ||= maybeApplied && expected === undefined;
         throw error;
-      },
-    );
-    const { key } = this;
+      });
+    const [pair] = results[0].pairs;
     if (!succeeded) {
       if (pair !== undefined && this.#isOwn(pair, usage)) usage.ownRevision = pair.modRevision;
       const entry = pair && { key, revision: pair.createRevision, modRevision: pair.modRevision };
       return { isWritten: false, entry };
     }
     const modRevision = header.revision;
-    if (expected === undefined || expectedRevision === usage.ownRevision)
+    if (pair === undefined || pair.modRevision === usage.ownRevision)
       usage.ownRevision = modRevision;
     const revision = expected?.revision ?? modRevision;
     return { isWritten: true, entry: { key, revision, modRevision } };
   }
 
-  /** @returns the current key if it has another revision. */
-  async #delete(modRevision: number): Promise<KeyValue | undefined> {
-    const attempt = () => this.#ifUnchanged(modRevision, op.delete(this.key));
-    return (await retryTransient(attempt, undefined)).pair;
+  /** @returns the current key if the conditions do not hold. */
+  async #deleteIf(
+    conditions: Compare[],
+    signal: AbortSignal | undefined,
+  ): Promise<KeyValue | undefined> {
+    const attempt = () =>
+      this.#client
+        .txn()
+        .if(...conditions)
+        .then(op.delete(this.key))
+        .else(op.get(this.key, { keysOnly: true }))
+        .commit({ retryForMs: 0 });
+    const result = await retryTransient(attempt, signal);
+    return result.succeeded ? undefined : result.results[0].pairs[0];
   }
 
-  async #ifUnchanged(modRevision: number, operation: RequestOp) {
-    const result = await this.#client
-      .txn()
-      .if(compare(this.key).modRevision("=", modRevision))
-      .then(operation)
-      .else(op.get(this.key, { keysOnly: true }))
-      .commit({ retryForMs: 0 });
-    return { ...result, pair: result.succeeded ? undefined : result.results[0].pairs[0] };
+  #isUnchanged(modRevision: number): Compare {
+    return compare(this.key).modRevision("=", modRevision);
+  }
+
+  #isCreated(revision: number): Compare {
+    return compare(this.key).createRevision("=", revision);
+  }
+
+  get #tag(): Compare {
+    return compare(this.key).modRevision("!=", callTagMin);
   }
 }

@@ -1,5 +1,6 @@
 // Binds each method of `protocol/methods.ts` to its handler.
 
+import type { Log } from "../../base/ports.ts";
 import { defaultRequestLimits, type RequestLimits } from "../../base/requestLimits.ts";
 import type { MemberService } from "../../member/service.ts";
 import type { MethodPath, StreamPath, UnaryPath } from "../../protocol/methods.ts";
@@ -14,6 +15,7 @@ import { type AuthParts, AuthService } from "./auth.ts";
 import type { CallMetadata, MethodTable, StreamMethod, UnaryMethod } from "./call.ts";
 import { Callers, userOf } from "./callers.ts";
 import { CallObservers } from "./callObservers.ts";
+import { Claims } from "./claims.ts";
 import { ClusterService } from "./cluster.ts";
 import { ConfigService } from "./config.ts";
 import { CopyQueue } from "./copyQueue.ts";
@@ -46,6 +48,7 @@ export interface AuthOptions {
    * use leases and read the status, which health checks of existing deployments rely on.
    */
   readonly requiresKnownUser?: boolean;
+  readonly log?: Log;
   readonly userLimits?: UserLimits | undefined;
   readonly passwords?: Passwords;
   readonly tokensOf?: (member: MemberService) => Tokens;
@@ -53,6 +56,7 @@ export interface AuthOptions {
 
 export interface BoundMethods extends MethodTable {
   readonly observers: CallObservers;
+  readonly claims: Claims;
   /** Makes another table whose methods act for their callers, with the same tokens and access log. */
   bindMore(methodsOf: (member: MemberService) => MethodTable): MethodTable;
 }
@@ -64,6 +68,7 @@ export function bindMethods(
     passwords = noPasswords,
     tokensOf = simpleTokensOf,
     accessLog,
+    log,
     userLimits,
     requiresKnownUser = false,
   }: AuthOptions = {},
@@ -85,9 +90,20 @@ export function bindMethods(
     return accessLog ? withAccessLog(methods, accessLog, nameOf) : methods;
   };
   const removals = new Removals();
+  const claims = new Claims(member, { log });
   const copies = new CopyQueue(member, limits.requestBytesMax);
-  const shared = { writer, limits, authParts: auth, observers, userLimits, removals, copies };
-  return { ...removals.wrap(bindMore((seen) => methodsFor(seen, shared))), bindMore, observers };
+  const shared = {
+    writer,
+    limits,
+    authParts: auth,
+    observers,
+    userLimits,
+    removals,
+    claims,
+    copies,
+  };
+  const methods = removals.wrap(bindMore((seen) => methodsFor(seen, shared)));
+  return { ...methods, bindMore, observers, claims };
 }
 
 const simpleTokensOf = (member: MemberService): Tokens => new SimpleTokens(member);
@@ -106,11 +122,12 @@ interface SharedParts {
   readonly observers: CallObservers;
   readonly userLimits: UserLimits | undefined;
   readonly removals: Removals;
+  readonly claims: Claims;
   readonly copies: CopyQueue;
 }
 
 function methodsFor(member: MemberService, shared: SharedParts): MethodTable {
-  const { writer, limits, authParts, observers, userLimits, removals, copies } = shared;
+  const { writer, limits, authParts, observers, userLimits, removals, claims, copies } = shared;
   const headers = new Headers(member);
   const kv = new KvService(member, headers, writer, limits, copies);
   const cluster = new ClusterService(member, headers, writer);
@@ -121,7 +138,8 @@ function methodsFor(member: MemberService, shared: SharedParts): MethodTable {
   const config = new ConfigService(member, writer, userLimits?.file);
   const watch = new WatchService(member, headers, writer, observers, userLimits);
   const lease = new LeaseService(member, headers, writer, observers);
-  const queue = new WaitQueue(member, new QueueCommands(member, writer, limits), { removals });
+  const commands = new QueueCommands(member, writer, limits);
+  const queue = new WaitQueue(member, commands, { removals, claims });
   const lock = new LockService(queue, headers, writer);
   const election = new ElectionService(queue, headers, writer);
   const unary: Record<Exclude<UnaryPath, BoundElsewhere>, UnaryMethod> = {

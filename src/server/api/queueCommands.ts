@@ -28,7 +28,6 @@ import { encodeLeaseGrantRequest, encodeLeaseIdRequest } from "../../protocol/pr
 import type { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import type { Outcome } from "../../state/apply/outcome.ts";
-import { internalCaller } from "../../state/auth/access.ts";
 import { checkDeleteRange, checkSize } from "./validate.ts";
 
 /** TTL of the lease that is granted if a call has none, as in etcd. It is never renewed. */
@@ -48,6 +47,17 @@ export interface KeyGeneration {
   readonly createRevision: number;
 }
 
+interface TaggedKey {
+  readonly key: Uint8Array;
+  readonly tag: number;
+}
+
+export interface ClaimFields {
+  readonly value: Uint8Array | undefined;
+  readonly lease: LeaseId;
+  readonly condition: Compare;
+}
+
 export class QueueCommands {
   readonly #member: MemberService;
   readonly #writer: Writer;
@@ -63,15 +73,6 @@ export class QueueCommands {
     this.#requestBytesMax = requestBytesMax;
   }
 
-  /**
-   * The same commands without permission checks, to remove what a failed call has written. Its
-   * caller may have lost access while waiting, and an abandoned key would block the queue.
-   */
-  forCleanup(): QueueCommands {
-    const limits = { ...defaultRequestLimits, requestBytesMax: this.#requestBytesMax };
-    return new QueueCommands(this.#member.as(internalCaller), this.#writer, limits);
-  }
-
   grant(completion: CommandCompletion<"leaseGrant">): void {
     const request = { id: this.#member.leases.pickId(), ttlSec: sessionTtlSec };
     const body = encodeLeaseGrantRequest(this.#writer, request);
@@ -83,19 +84,19 @@ export class QueueCommands {
     this.#propose(CommandKind.leaseRevoke, body, expectOutcome("leaseRevoke", completion));
   }
 
-  /** Puts the key if it does not exist. */
-  enqueue(put: PutFields, completion: CommandCompletion<"txn">): void {
-    this.#txn(isCreated({ key: put.key, createRevision: 0 }), putOf(put), completion);
+  /** Puts the key as a claim; see claim.ts. Without a value, the key keeps its own. */
+  claim(
+    tagged: TaggedKey,
+    { value, lease, condition }: ClaimFields,
+    completion: CommandCompletion<"txn">,
+  ): void {
+    const put = putOf({ key: tagged.key, value: value ?? emptyBytes, lease }, value === undefined);
+    this.#txn([condition, tagOf(tagged)], put, completion);
   }
 
-  /** Puts the key again, unless it has changed since `modRevision`. */
-  rewrite(put: PutFields, modRevision: number, completion: CommandCompletion<"txn">): void {
-    this.#txn(isUnchanged(put.key, modRevision), putOf(put), completion);
-  }
-
-  /** Deletes the key, unless it has changed since `modRevision`. */
-  withdraw(key: Uint8Array, modRevision: number, completion: CommandCompletion<"txn">): void {
-    this.#txn(isUnchanged(key, modRevision), deletionOf(key), completion);
+  /** Deletes the key of a failed call. */
+  withdraw(tagged: TaggedKey, conditions: Compare[], completion: CommandCompletion<"txn">): void {
+    this.#txn([...conditions, tagOf(tagged)], deletionOf(tagged.key), completion);
   }
 
   setValue(
@@ -103,11 +104,11 @@ export class QueueCommands {
     messages: Omit<PutFields, "key">,
     completion: CommandCompletion<"txn">,
   ): void {
-    this.#txn(isCreated(generation), putOf({ ...messages, key: generation.key }), completion);
+    this.#txn([isCreated(generation)], putOf({ ...messages, key: generation.key }), completion);
   }
 
   dequeue(generation: KeyGeneration, completion: CommandCompletion<"txn">): void {
-    this.#txn(isCreated(generation), deletionOf(generation.key), completion);
+    this.#txn([isCreated(generation)], deletionOf(generation.key), completion);
   }
 
   /** Deletes the key, whichever revision created it. */
@@ -122,8 +123,8 @@ export class QueueCommands {
     this.#propose(CommandKind.deleteRange, body, expectOutcome("deleteRange", completion));
   }
 
-  #txn(condition: Compare, op: RequestOp, completion: CommandCompletion<"txn">): void {
-    const request = { compare: [condition], success: [op], failure: [] };
+  #txn(compare: Compare[], op: RequestOp, completion: CommandCompletion<"txn">): void {
+    const request = { compare, success: [op], failure: [] };
     this.#propose(
       CommandKind.txn,
       encodeTxnRequest(this.#writer, request),
@@ -174,9 +175,9 @@ export function toClientError(error: EtcdError, { mayRunAgain = true } = {}): Et
   return errUnknownFrom(error, mayRunAgain ? { cause: error } : {});
 }
 
-const putOf = ({ key, value, lease }: PutFields): RequestOp => ({
+const putOf = ({ key, value, lease }: PutFields, ignoreValue = false): RequestOp => ({
   kind: "put",
-  request: { key, value, lease, prevKv: false, ignoreValue: false, ignoreLease: false },
+  request: { key, value, lease, prevKv: false, ignoreValue, ignoreLease: false },
 });
 
 const deletionOf = (key: Uint8Array): RequestOp => ({
@@ -184,7 +185,7 @@ const deletionOf = (key: Uint8Array): RequestOp => ({
   request: { key, rangeEnd: emptyBytes, prevKv: false },
 });
 
-const isUnchanged = (key: Uint8Array, modRevision: number): Compare => ({
+export const isUnchanged = (key: Uint8Array, modRevision: number): Compare => ({
   result: CompareResult.equal,
   target: CompareTarget.mod,
   key,
@@ -192,7 +193,12 @@ const isUnchanged = (key: Uint8Array, modRevision: number): Compare => ({
   operand: { kind: "mod", value: modRevision },
 });
 
-const isCreated = ({ key, createRevision }: KeyGeneration): Compare => ({
+const tagOf = ({ key, tag }: TaggedKey): Compare => ({
+  ...isUnchanged(key, tag),
+  result: CompareResult.notEqual,
+});
+
+export const isCreated = ({ key, createRevision }: KeyGeneration): Compare => ({
   result: CompareResult.equal,
   target: CompareTarget.create,
   key,

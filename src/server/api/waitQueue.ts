@@ -4,29 +4,23 @@
 // a view of it (queueView.ts), and waiter.ts has the steps of a call.
 
 import { equalBytes, toLatin1 } from "../../base/bytes.ts";
-import { type EtcdError, errNoLeader, errTooManyRequests } from "../../base/errors.ts";
+import { errStopped, errTooManyRequests } from "../../base/errors.ts";
 import { queueEnd, queuePrefix } from "../../base/queueKeys.ts";
 import type { ClientCall } from "../../member/requester.ts";
 import type { MemberService } from "../../member/service.ts";
 import type { WatchCalls } from "../../member/watches.ts";
-import { SortOrder, SortTarget } from "../../protocol/proto/kv.ts";
 import { rowCreateRevision, rowKey, rowModRevision } from "../../protocol/proto/row.ts";
 import type { WatchId } from "../../protocol/proto/watch.ts";
 import { eventRow } from "../../protocol/proto/watchCodec.ts";
 import type { EventMessage } from "../../state/watch/message.ts";
 import type { WatchSink } from "../../state/watch/stream.ts";
 import type { UnaryCall } from "./call.ts";
-import { plainRange, type QueueCommands } from "./queueCommands.ts";
+import { Claims } from "./claims.ts";
+import type { QueueCommands } from "./queueCommands.ts";
+import { QueueReader } from "./queueReader.ts";
 import { type QueuePosition, QueueView } from "./queueView.ts";
 import { Removals } from "./removals.ts";
-import {
-  isTransient,
-  KeyCalls,
-  type QueuePlace,
-  type QueueSpec,
-  Waiter,
-  type WaiterCompletion,
-} from "./waiter.ts";
+import { type QueuePlace, type QueueSpec, Waiter, type WaiterCompletion } from "./waiter.ts";
 
 /** Most waiting calls on one member; further ones are rejected. */
 const waitingCallsMax = 100_000;
@@ -42,6 +36,8 @@ const changes = {
 export interface QueueOptions {
   /** Tracks the requests that the calls must not overtake. */
   readonly removals?: Removals;
+  /** Shared by the queues of all users. */
+  readonly claims?: Claims;
   readonly waitingMax?: number;
   /** Runs a function after the member has finished its current work. */
   readonly defer?: (run: () => void) => void;
@@ -50,20 +46,15 @@ export interface QueueOptions {
 export class WaitQueue implements WatchSink {
   readonly member: MemberService;
   readonly commands: QueueCommands;
+  readonly reader: QueueReader;
   readonly removals: Removals;
+  readonly claims: Claims;
   readonly #waitingMax: number;
   readonly #defer: (run: () => void) => void;
   readonly #waiters = new Set<Waiter>();
-  /** Calls with the same name and lease share a key. */
-  readonly #callsByKey = new Map<string, KeyCalls>();
-  /** Calls that have ended but whose keys are not deleted yet. */
-  #pendingDeletes = 0;
   /** Views of the queues in which calls are waiting on this member, by name. */
   readonly #views = new Map<string, WatchedView>();
   readonly #viewsByWatchId = new Map<WatchId, WatchedView>();
-  /** The lowest create revision of some queues, by name, as of `#frontsRevision`. */
-  readonly #fronts = new Map<string, number>();
-  #frontsRevision = 0;
   #stream: WatchCalls | undefined;
   #readyWaiters: Waiter[] = [];
 
@@ -72,13 +63,15 @@ export class WaitQueue implements WatchSink {
     this.member = member;
     this.commands = commands;
     this.removals = options.removals ?? new Removals();
+    this.claims = options.claims ?? new Claims(member);
+    this.reader = new QueueReader(member);
     this.#waitingMax = waitingMax;
     this.#defer = defer;
   }
 
   /** Calls that are waiting, entering or leaving. */
   get waitingCalls(): number {
-    return this.#waiters.size + this.#pendingDeletes;
+    return this.#waiters.size;
   }
 
   /** @param spec is kept, so it must own its bytes. */
@@ -87,12 +80,13 @@ export class WaitQueue implements WatchSink {
     spec: QueueSpec,
     completion: WaiterCompletion,
   ): void {
-    if (this.waitingCalls >= this.#waitingMax) {
-      completion.onRejected(errTooManyRequests);
+    if (this.claims.isStopping || this.waitingCalls >= this.#waitingMax) {
+      completion.onRejected(this.claims.isStopping ? errStopped : errTooManyRequests);
       return;
     }
     const waiter = new Waiter(this, call, spec, completion);
     this.#waiters.add(waiter);
+    this.claims.calls.add(waiter);
     call.onCancel(() => waiter.cancel());
     waiter.start();
   }
@@ -108,7 +102,7 @@ export class WaitQueue implements WatchSink {
     const name = toLatin1(waiter.name);
     let found = this.#views.get(name);
     if (found === undefined) {
-      const { rows, revision } = this.#rowsOf(waiter.name);
+      const { rows, revision } = this.reader.rowsOf(waiter.name);
       const at = rows.findIndex((row) => isPlace(row, place));
       // The usual case: the caller does not have to wait, so it needs no view.
       if (at <= 0) return at === 0 ? "first" : "deleted";
@@ -117,23 +111,6 @@ export class WaitQueue implements WatchSink {
     }
     found.view.join(place.key, waiter);
     return found.view.positionOf(place);
-  }
-
-  /**
-   * Whether a key is ahead of this one in the member's current state, which a view may not show yet.
-   * The calls of one batch share one read of the queue.
-   */
-  hasPredecessor(name: Uint8Array, createRevision: number): boolean {
-    const { revision } = this.member.state;
-    if (revision !== this.#frontsRevision) this.#fronts.clear();
-    this.#frontsRevision = revision;
-    let front = this.#fronts.get(toLatin1(name));
-    if (front === undefined) {
-      const [first] = this.#rowsOf(name, { limit: 1 }).rows;
-      front = first === undefined ? Number.POSITIVE_INFINITY : rowCreateRevision(first);
-      this.#fronts.set(toLatin1(name), front);
-    }
-    return front < createRevision;
   }
 
   /** Called when a call has ended. The last one of a queue also removes its view. */
@@ -148,43 +125,10 @@ export class WaitQueue implements WatchSink {
     this.#stream?.cancel(found.id);
   }
 
-  /** Called before the call proposes to create its key. */
-  register(waiter: Waiter, key: string): KeyCalls {
-    const calls = this.#callsByKey.get(key) ?? new KeyCalls();
-    this.#callsByKey.set(key, calls);
-    calls.waiters.add(waiter);
-    return calls;
-  }
-
-  /** A call in progress that uses this key. */
-  waiterWith(key: string): Waiter | undefined {
-    const [waiter] = this.#callsByKey.get(key)?.waiters ?? [];
-    return waiter;
-  }
-
-  forget(waiter: Waiter, key: string): void {
+  /** Called when a call has ended, and its cleanup too. */
+  forget(waiter: Waiter): void {
     this.#waiters.delete(waiter);
-    const waiters = this.#callsByKey.get(key)?.waiters;
-    if (waiters?.delete(waiter) && waiters.size === 0) this.#callsByKey.delete(key);
-  }
-
-  /**
-   * Repeats a command until it is written or permanently refused. An abandoned key must not block
-   * the queue, and its lease may last long. Each attempt takes at most as long as a request may.
-   */
-  retry(attempt: (completion: Attempt) => void): void {
-    this.#pendingDeletes++;
-    const onDone = (): void => void this.#pendingDeletes--;
-    const again = (): void => attempt({ onDone, onRejected });
-    const onRejected = (error: EtcdError): void => {
-      if (isTransient(error)) again();
-      else if (error !== errTooManyRequests && error !== errNoLeader) onDone();
-      // The member is overloaded or has no connection. Try again after a quorum round.
-      else
-        this.member.readIndex({ waitsForLeader: true, onReady: again, onRejected: onReadRejected });
-    };
-    const onReadRejected = (error: EtcdError): void => (isTransient(error) ? again() : onDone());
-    again();
+    this.claims.calls.delete(waiter);
   }
 
   onEvents(id: WatchId, { events, last }: EventMessage): boolean {
@@ -228,19 +172,6 @@ export class WaitQueue implements WatchSink {
     for (const waiter of [...this.#waiters]) waiter.stop();
   }
 
-  /** The keys of a queue in the order of their create revisions. */
-  #rowsOf(name: Uint8Array, { limit = 0 } = {}): QueueRows {
-    return this.member.state.range({
-      ...plainRange,
-      key: queuePrefix(name),
-      rangeEnd: queueEnd(name),
-      sortTarget: SortTarget.create,
-      sortOrder: SortOrder.ascend,
-      keysOnly: true,
-      limit,
-    });
-  }
-
   #open(name: Uint8Array, { rows, revision }: QueueRows): WatchedView | undefined {
     this.#stream ??= this.member.watches.open(this);
     const range = { key: queuePrefix(name), rangeEnd: queueEnd(name) };
@@ -259,11 +190,6 @@ export class WaitQueue implements WatchSink {
     this.#readyWaiters = [];
     for (const waiter of waiters) waiter.check();
   }
-}
-
-interface Attempt {
-  onDone(): void;
-  onRejected(error: EtcdError): void;
 }
 
 interface QueueRows {

@@ -8,28 +8,22 @@
 // deleted key cannot return with its old revision. Only a quorum round can confirm that our lease has
 // not ended in the meantime.
 //
-// Calls with the same name and lease share a key, on any member. A call that fails deletes the key, but
-// must never delete one that another call has acquired. `Claim` has the rules for that.
+// Calls with the same name and lease share a key. claim.ts decides which may acquire or delete it.
 
 import { type LeaseId, noLease } from "../../base/brand.ts";
-import { emptyBytes, equalBytes, toLatin1 } from "../../base/bytes.ts";
-import {
-  EtcdError,
-  errLeaderChanged,
-  errStopped,
-  errTimeout,
-  errTimeoutConnectionLost,
-  errTimeoutLeaderFail,
-  errTooManyRequests,
-} from "../../base/errors.ts";
-import { queueKey } from "../../base/queueKeys.ts";
+import { emptyBytes, equalBytes } from "../../base/bytes.ts";
+import { EtcdError, errStopped, errTooManyRequests, isOutcomeUnknown } from "../../base/errors.ts";
+import { exactAttemptsMax, queueKey } from "../../base/queueKeys.ts";
 import type { ClientCall } from "../../member/requester.ts";
-import { rowCreateRevision, rowModRevision, rowValue } from "../../protocol/proto/row.ts";
+import { rowCreateRevision, rowLease, rowModRevision, rowValue } from "../../protocol/proto/row.ts";
 import type { TxnOutcome } from "../../state/apply/outcome.ts";
+import type { Claim } from "./claim.ts";
+import { isTransient } from "./claims.ts";
 import {
-  type CommandCompletion,
+  type ClaimFields,
+  isCreated,
+  isUnchanged,
   type KeyGeneration,
-  plainRange,
   toClientError,
 } from "./queueCommands.ts";
 import type { EarlierRemovals } from "./removals.ts";
@@ -63,37 +57,6 @@ export interface WaiterCompletion {
   onRejected(error: EtcdError): void;
 }
 
-/**
- * A call's last write of its key. It is valid while it is the key's mod revision, so each write
- * invalidates the claims of all other calls, on every member.
- *
- * 1. A call acquires the lock only with a valid claim. If it has none, it writes the key again.
- * 2. A call that fails deletes the key in a transaction that compares its claim.
- * 3. It does so only if no call can have acquired the lock before the claim was written.
- *
- * A claim with which a call has acquired the lock is never used for a deletion, so it also satisfies
- * rule 1 for the other calls that know of it.
- */
-interface Claim {
-  readonly modRevision: number;
-  /** Rule 3: the write created the key, replaced such a claim of ours, or had another key ahead of it. */
-  readonly allowsDeletion: boolean;
-}
-
-const noClaim: Claim = { modRevision: 0, allowsDeletion: false };
-
-/**
- * The calls in progress that share a key on this member. Without the revisions, each of them would write
- * the key, and all but one would have to try again.
- */
-export class KeyCalls {
-  readonly waiters = new Set<Waiter>();
-  /** The last claim that one of them has written. */
-  writtenRevision = 0;
-  /** The last claim with which one of them has acquired the lock. */
-  acquiredRevision = 0;
-}
-
 export class Waiter {
   readonly #queue: WaitQueue;
   readonly #call: ClientCall;
@@ -102,13 +65,14 @@ export class Waiter {
   /** Requests that the connection sent before this call, until none of them can remove its key. */
   #earlier: EarlierRemovals | undefined;
   #lease: LeaseId;
-  /** Empty until the lease is known. */
-  #key: Uint8Array = emptyBytes;
-  #keyCalls: KeyCalls | undefined;
+  /** Undefined until the lease is known. */
+  #claim: Claim | undefined;
   #place: QueuePlace | undefined;
-  #claim = noClaim;
   /** Whether a command is in progress. Its outcome decides what a failed call must delete. */
   #isWriting = false;
+  #hasWritten = false;
+  /** Claims that failed in a row because the key had changed. */
+  #conflicts = 0;
   #hasWaited = false;
   #isConfirming = false;
   #isOver = false;
@@ -129,172 +93,174 @@ export class Waiter {
   start(): void {
     if (this.#lease !== noLease) this.#enter();
     else {
+      this.#isWriting = true;
       this.#queue.commands.grant({
-        onDone: ({ id }) => this.#onGranted(id),
-        onRejected: (error) => this.#reject(error),
+        onDone: ({ id }) => {
+          this.#lease = id;
+          this.#endWrite(() => this.#enter());
+        },
+        onRejected: (error) => this.#endWrite(() => this.#reject(error)),
       });
     }
   }
 
-  /** Called when the caller has cancelled. Deletes its key or revokes its lease. */
+  /** Called when the caller has cancelled. */
   cancel(): void {
-    if (this.#finish() && !this.#isWriting) this.#leave();
+    if (this.#finish() && !this.#isWriting) this.#cleanUp();
   }
 
-  /** Called when the member stops and can no longer write. */
+  /** Called when the member stops. */
   stop(): void {
-    if (this.#finish()) this.#completion.onRejected(errStopped);
+    this.#reject(errStopped);
   }
 
   check(): void {
-    const place = this.#place;
-    if (!this.#isOver && place !== undefined) this.#guarded(() => this.#checkPlace(place));
-  }
-
-  #onGranted(id: LeaseId): void {
-    this.#lease = id;
-    if (this.#isOver) this.#leave();
-    else this.#enter();
+    const [claim, place] = [this.#claim, this.#place];
+    if (!this.#isOver && !this.#isWriting && claim !== undefined && place !== undefined)
+      this.#guarded(() => this.#checkPlace(claim, place));
   }
 
   #enter(): void {
-    this.#key = queueKey(this.name, this.#lease);
-    this.#keyCalls = this.#queue.register(this, toLatin1(this.#key));
-    this.#enqueue();
+    this.#claim = this.#queue.claims.join(this.name, queueKey(this.name, this.#lease));
+    this.#enqueue(this.#claim);
   }
 
   /** Leaves an existing key unchanged, since this command may be applied long after the call has ended. */
-  #enqueue(): void {
-    const put = { key: this.#key, value: this.#spec.value ?? emptyBytes, lease: this.#lease };
-    const completion = this.#beginWrite(
-      () => true,
-      (outcome) => this.#onEnqueued(outcome),
-    );
-    this.#queue.commands.enqueue(put, completion);
+  #enqueue(claim: Claim): void {
+    const condition = isCreated({ key: claim.key, createRevision: 0 });
+    const value = this.#spec.value ?? emptyBytes;
+    this.#write(claim, { value, condition }, (outcome) => this.#onEnqueued(claim, outcome));
   }
 
-  #onEnqueued({ succeeded, revision }: TxnOutcome): void {
+  #onEnqueued(claim: Claim, { succeeded, revision }: TxnOutcome): void {
     const earlier = this.#earlier;
     if (earlier !== undefined && !earlier.haveSucceeded) {
       // The command may have overtaken one that removes its key.
       earlier.whenEnded(() => {
         this.#earlier = undefined;
-        this.#enqueue();
+        this.#enqueue(claim);
       });
-    } else if (succeeded) this.#takePlace(revision, revision);
-    else this.#claimExistingKey(revision);
+    } else if (succeeded) this.#takePlace(claim, revision, revision);
+    else this.#claimExistingKey(claim, revision);
   }
 
-  #claimExistingKey(enteredRevision: number): void {
-    const row = this.#readKey();
+  #claimExistingKey(claim: Claim, enteredRevision: number): void {
+    const row = this.#queue.reader.rowOf(claim.key);
     if (row === undefined) {
-      this.#enqueue();
+      this.#enqueue(claim);
       return;
     }
-    const { value = rowValue(row) } = this.#spec;
-    // Such a claim is passed on if its call fails, so it keeps the place for this call too.
-    const isWrittenHere = rowModRevision(row) === this.#keyCalls?.writtenRevision;
-    if ((this.#hasClaimTo(row) || isWrittenHere) && equalBytes(value, rowValue(row)))
-      this.#takePlace(rowCreateRevision(row), enteredRevision);
-    else this.#rewrite(row, value, () => this.#claimExistingKey(enteredRevision));
+    const { value } = this.#spec;
+    const createRevision = rowCreateRevision(row);
+    const takePlace = (): void => this.#takePlace(claim, createRevision, enteredRevision);
+    if (claim.mayAcquire(row) && (value === undefined || equalBytes(value, rowValue(row))))
+      takePlace();
+    else {
+      this.#rewrite(claim, row, value, ({ succeeded }) =>
+        succeeded ? takePlace() : this.#claimExistingKey(claim, enteredRevision),
+      );
+    }
   }
 
-  #takePlace(createRevision: number, enteredRevision: number): void {
-    this.#place = { key: this.#key, createRevision, lease: this.#lease, enteredRevision };
+  #takePlace({ key }: Claim, createRevision: number, enteredRevision: number): void {
+    this.#place = { key, createRevision, lease: this.#lease, enteredRevision };
     this.#queue.scheduleCheck(this);
   }
 
-  #checkPlace(place: QueuePlace): void {
+  #checkPlace(claim: Claim, place: QueuePlace): void {
     const position = this.#queue.positionOf(this, place);
     if (position === undefined) this.#reject(errTooManyRequests);
-    else if (position === "deleted") this.#reject(this.#spec.errExpired);
+    else if (position === "deleted") this.#onDeleted(claim, place);
     else if (position !== "first") this.#hasWaited = true;
-    else if (this.#hasWaited) this.#confirm(place);
-    else this.#acquire(place);
+    else if (this.#hasWaited) this.#confirm(claim, place);
+    else this.#acquire(claim, place);
   }
 
-  #confirm(place: QueuePlace): void {
+  /** The cleanup of another call with this key must not make this one fail. */
+  #onDeleted(claim: Claim, place: QueuePlace): void {
+    if (claim.withdrawnRevision < place.createRevision) {
+      this.#reject(this.#spec.errExpired);
+      return;
+    }
+    this.#queue.leave(this, place);
+    this.#place = undefined;
+    this.#hasWaited = this.#isConfirming = false;
+    this.#enqueue(claim);
+  }
+
+  #confirm(claim: Claim, place: QueuePlace): void {
     if (this.#isConfirming) return;
     this.#isConfirming = true;
+    const isCurrent = (): boolean => !this.#isOver && this.#place === place;
     this.#queue.member.readIndex({
       waitsForLeader: true,
       onReady: () => {
-        if (!this.#isOver) this.#guarded(() => this.#acquire(place));
+        if (isCurrent()) this.#guarded(() => this.#acquire(claim, place));
       },
       onRejected: (error) => {
-        if (this.#isOver) return;
+        if (!isCurrent()) return;
         this.#isConfirming = false;
         // Continue to wait after a change of leader, as long as the caller does.
-        if (isTransient(error)) this.#confirm(place);
+        if (isTransient(error)) this.#confirm(claim, place);
         else this.#reject(error);
       },
     });
   }
 
-  /** Called when no key is ahead of ours. */
-  #acquire(place: QueuePlace): void {
-    if (this.#isWriting) return;
-    const row = this.#readKey();
+  /**
+   * Called when no key is ahead of ours.
+   * @param isRewritten whether this call has just attached the key to its lease again.
+   */
+  #acquire(claim: Claim, place: QueuePlace, isRewritten = false): void {
+    const row = this.#queue.reader.rowOf(claim.key);
     if (row === undefined || rowCreateRevision(row) !== place.createRevision)
-      this.#reject(this.#spec.errExpired);
-    else if (!this.#mayAcquire(row)) this.#rewrite(row, rowValue(row), () => this.#acquire(place));
+      this.#onDeleted(claim, place);
+    else if (!claim.mayAcquire(row) || (rowLease(row) !== this.#lease && !isRewritten))
+      this.#rewrite(claim, row, undefined, ({ succeeded }) =>
+        this.#acquire(claim, place, succeeded),
+      );
     else if (this.#finish()) {
-      if (this.#keyCalls) this.#keyCalls.acquiredRevision = rowModRevision(row);
+      claim.onAcquired();
+      this.#leave();
       this.#completion.onFirst(place, this.#queue.member.state.revision);
     }
   }
 
-  #mayAcquire(row: Uint8Array): boolean {
-    return this.#hasClaimTo(row) || rowModRevision(row) === this.#keyCalls?.acquiredRevision;
+  #rewrite(claim: Claim, row: Uint8Array, value: Uint8Array | undefined, then: AfterWrite): void {
+    const condition =
+      this.#conflicts < exactAttemptsMax
+        ? isUnchanged(claim.key, rowModRevision(row))
+        : isCreated({ key: claim.key, createRevision: rowCreateRevision(row) });
+    this.#write(claim, { value, condition }, (outcome) => {
+      this.#conflicts = outcome.succeeded ? 0 : this.#conflicts + 1;
+      then(outcome);
+    });
   }
 
-  #hasClaimTo(row: Uint8Array): boolean {
-    return rowModRevision(row) === this.#claim.modRevision;
-  }
-
-  /** Writes the key again, unless another command changes it first. */
-  #rewrite(row: Uint8Array, value: Uint8Array, then: (outcome: TxnOutcome) => void): void {
-    const createRevision = rowCreateRevision(row);
-    const wasDeletable = this.#hasClaimTo(row) && this.#claim.allowsDeletion;
-    const completion = this.#beginWrite(
-      () => wasDeletable || this.#queue.hasPredecessor(this.name, createRevision),
-      then,
-    );
-    const put = { key: this.#key, value, lease: this.#lease };
-    this.#queue.commands.rewrite(put, rowModRevision(row), completion);
-  }
-
-  /**
-   * @param allowsDeletion is called if the key was written.
-   * @param then is called unless the call has ended.
-   */
-  #beginWrite(
-    allowsDeletion: () => boolean,
-    then: (outcome: TxnOutcome) => void,
-  ): CommandCompletion<"txn"> {
+  /** @param then is called unless the call has ended. */
+  #write(claim: Claim, fields: Omit<ClaimFields, "lease">, then: AfterWrite): void {
     this.#isWriting = true;
-    const end = (step: () => void): void => {
-      this.#isWriting = false;
-      const hasEnded = this.#isOver;
-      this.#guarded(step);
-      if (hasEnded) this.#leave();
-    };
-    return {
-      call: this.#call,
-      onDone: (outcome) =>
-        end(() => {
-          if (outcome.succeeded) {
-            this.#claim = { modRevision: outcome.revision, allowsDeletion: allowsDeletion() };
-            if (this.#keyCalls) this.#keyCalls.writtenRevision = outcome.revision;
-          }
-          if (!this.#isOver) then(outcome);
-        }),
-      onRejected: (error) => end(() => this.#reject(error)),
-    };
+    this.#queue.commands.claim(
+      claim,
+      { ...fields, lease: this.#lease },
+      {
+        call: this.#call,
+        onDone: (outcome) => {
+          this.#hasWritten ||= outcome.succeeded;
+          this.#endWrite(() => then(outcome));
+        },
+        onRejected: (error) => {
+          claim.isUncertain ||= isOutcomeUnknown(error);
+          this.#endWrite(() => this.#reject(error));
+        },
+      },
+    );
   }
 
-  #readKey(): Uint8Array | undefined {
-    return this.#queue.member.state.range({ ...plainRange, key: this.#key }).rows[0];
+  #endWrite(step: () => void): void {
+    this.#isWriting = false;
+    if (this.#isOver) this.#cleanUp();
+    else this.#guarded(step);
   }
 
   /** Runs a step that reads the state. The caller may have lost its permission to do so. */
@@ -309,10 +275,9 @@ export class Waiter {
 
   #reject(error: EtcdError): void {
     if (!this.#finish()) return;
+    if (!this.#isWriting) this.#cleanUp();
     // A second run would not know of this effect, and its error could promise that there was none.
-    const mayRunAgain = this.#claim === noClaim;
-    if (!this.#isWriting) this.#leave();
-    this.#completion.onRejected(toClientError(error, { mayRunAgain }));
+    this.#completion.onRejected(toClientError(error, { mayRunAgain: !this.#hasWritten }));
   }
 
   #finish(): boolean {
@@ -320,33 +285,21 @@ export class Waiter {
     this.#isOver = true;
     this.#earlier?.stopWaiting();
     if (this.#place !== undefined) this.#queue.leave(this, this.#place);
-    this.#queue.forget(this, toLatin1(this.#key));
     return true;
   }
 
-  /** Deletes what this call has written, so that the next one in the queue can continue. */
+  /** Removes what this call has written, so that the next one in the queue can continue. */
+  #cleanUp(): void {
+    // The key may have been overwritten without the lease, so a revocation is not enough.
+    if (this.#lease === this.#spec.lease) this.#leave();
+    else this.#queue.claims.revoke(this.#lease, () => this.#leave());
+  }
+
   #leave(): void {
-    const queue = this.#queue;
-    const [key, lease, claim] = [this.#key, this.#lease, this.#claim];
-    if (this.#spec.lease === noLease) {
-      if (lease !== noLease) queue.retry((done) => queue.commands.forCleanup().revoke(lease, done));
-      return;
-    }
-    // Another call with this key takes over the claim, and so keeps the place in the queue.
-    const other = queue.waiterWith(toLatin1(key));
-    if (other !== undefined) {
-      if (claim.modRevision > other.#claim.modRevision) other.#claim = claim;
-    } else if (claim.allowsDeletion)
-      queue.retry((done) => queue.commands.forCleanup().withdraw(key, claim.modRevision, done));
+    const forget = (): void => this.#queue.forget(this);
+    if (this.#claim === undefined) forget();
+    else this.#queue.claims.leave(this.#claim, forget);
   }
 }
 
-const transientErrors: ReadonlySet<EtcdError> = new Set([
-  errLeaderChanged,
-  errTimeout,
-  errTimeoutConnectionLost,
-  errTimeoutLeaderFail,
-]);
-
-/** Only errors that come after a delay, so that repeating the request cannot loop. */
-export const isTransient = (error: EtcdError): boolean => transientErrors.has(error);
+type AfterWrite = (outcome: TxnOutcome) => void;

@@ -168,6 +168,8 @@ export type ToMember =
   | { readonly kind: "stop"; readonly handOver: boolean }
   /** Accept no more requests, finish the open ones, and then send "drained". */
   | { readonly kind: "drain" }
+  /** Reject the calls that wait for a lock, remove their keys, and then send "waitersEnded". */
+  | { readonly kind: "endWaiters" }
   /** Crash: exit without writing anything more. */
   | { readonly kind: "crash" };
 
@@ -192,6 +194,7 @@ export type FromMember =
     }
   | { readonly kind: "proxyBound"; readonly name: string; readonly binding: ProxyBinding }
   | { readonly kind: "drained" }
+  | { readonly kind: "waitersEnded" }
   | { readonly kind: "fileCreated"; readonly name: string; readonly buffer: SharedArrayBuffer }
   | { readonly kind: "fileRemoved"; readonly name: string }
   /** See `MemberPorts.onFeatureLevel`. */

@@ -11,6 +11,7 @@ import { blockOn } from "./pauseGate.ts";
 import { isPermanent } from "./permanent.ts";
 import { HostResources } from "./resources.ts";
 import { graceMs, Shutdown } from "./shutdown.ts";
+import { endWaitersMsMax } from "./shutdownLimits.ts";
 import { type Lifecycle, type RunningMember, type StartMessage, startMember } from "./startup.ts";
 
 /** What a host needs of its thread. */
@@ -108,6 +109,11 @@ export class MemberHost implements Lifecycle {
         break;
       case "drain":
         void Promise.resolve(this.#shutdown?.drain()).then(() => post({ kind: "drained" }));
+        break;
+      case "endWaiters":
+        void Promise.resolve(this.#shutdown?.endWaiters(endWaitersMsMax)).then(() =>
+          post({ kind: "waitersEnded" }),
+        );
         break;
       case "stop":
         void this.#stop(message);

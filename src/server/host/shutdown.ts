@@ -1,5 +1,5 @@
-// Stops a running member in order: it transfers the leadership, finishes the open requests, and waits
-// until clients have read their responses.
+// Stops a running member in order: it transfers the leadership, finishes the open requests, ends the
+// calls that wait for a lock, and waits until clients have read their responses.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { HostResources } from "./resources.ts";
@@ -49,9 +49,27 @@ export class Shutdown {
     embedded.drain();
     const isBusy = (): boolean => pages.stats.hasOpenRequests || embedded.hasOpenRequests;
     const arrivedMs = performance.now() + inTransitMs;
-    await this.#waitWhile(this.#deadlineMs, () => performance.now() < arrivedMs || isBusy());
+    await this.#waitWhile(this.#deadlineMs, () => performance.now() < arrivedMs);
+    await this.endWaiters(this.#deadlineMs - performance.now());
+    await this.#waitWhile(this.#deadlineMs, isBusy);
     if (this.#hasClients && isBusy())
       log.warn("shutdown timeout expired; cancelling open requests");
+  }
+
+  /** Rejects the calls that wait for a lock or an election, and removes their keys while it can write. */
+  async endWaiters(limitMs: number): Promise<void> {
+    const { claims, member } = this.#running;
+    if (claims.isStopping) return;
+    let deadlineMs = performance.now() + limitMs;
+    const stopListening = member.service.onLeaderLost(() => {
+      deadlineMs = 0;
+    });
+    claims.stop();
+    while (claims.calls.size > 0 && performance.now() < deadlineMs) await sleep(pollMs);
+    stopListening();
+    if (claims.calls.size === 0) return;
+    const message = "the keys of lock and campaign calls may remain until their leases expire";
+    this.#host.log.warn(message, { calls: claims.calls.size });
   }
 
   #handOver(): Promise<void> {

@@ -58,6 +58,7 @@ export interface RunningMember {
   readonly raftLog: RaftLog;
   /** Undefined if the dashboard is disabled. */
   readonly dashboard: DashboardRoutes | undefined;
+  readonly claims: BoundMethods["claims"];
   /** What the client port serves. */
   readonly frontend: HttpFrontendOptions;
 }
@@ -313,13 +314,14 @@ function serve(
   start: Start,
   member: Member,
   accessLog: AccessFile | undefined,
-): Pick<RunningMember, "dashboard" | "frontend"> {
+): Pick<RunningMember, "claims" | "dashboard" | "frontend"> {
   const { host, lifecycle } = start;
   const { settings, listeners } = host.data;
   const auth = authOptionsOf(settings.auth, lifecycle.crash, host.memoryLimits);
   const bound = bindMethods(member.service, settings.requests, {
     ...auth,
     accessLog,
+    log: host.log,
     userLimits: openUserLimits(start, member),
     requiresKnownUser: host.trust !== undefined,
   });
@@ -358,7 +360,7 @@ function serve(
   };
   host.listener.serve(dashboard.withInspectMethods(methods), openHttpFrontend(frontend));
   host.embedded.serve(methods);
-  return { dashboard, frontend };
+  return { claims: bound.claims, dashboard, frontend };
 }
 
 function openDashboard(

@@ -104,6 +104,8 @@ export interface ApplierOptions extends StoreOptions {
   /** Measures commands, except plain puts, which cannot be slow individually. */
   readonly times?: ApplyTimes;
   readonly readBounds?: ReadBounds | undefined;
+  /** They are called after each txn that has changed keys. */
+  readonly txnObservers?: Iterable<{ onTxn(request: TxnRequest, revision: number): void }>;
 }
 
 export class Applier {
@@ -125,6 +127,7 @@ export class Applier {
   readonly #permission: PermissionGate;
   readonly #downgrade: Downgrade;
   readonly #origins: Origins;
+  readonly #txnObservers: NonNullable<ApplierOptions["txnObservers"]>;
   readonly #ownGates: Gates;
   /** Usually empty; then commands are not checked. */
   #gates: readonly Gate[] = [];
@@ -159,6 +162,7 @@ export class Applier {
     this.#counters = options.counters ?? new ApplyCounters();
     this.#times = options.times;
     this.#readBounds = options.readBounds ?? defaultReadBounds;
+    this.#txnObservers = options.txnObservers ?? [];
     this.#ownGates = options.gates ?? {};
     this.#renewGates();
     this.#applied = this.store.savedApplied.index;
@@ -474,9 +478,12 @@ export class Applier {
   #txn(request: TxnRequest | Malformed, wanted: boolean): Outcome | undefined {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const error = this.#rejection({ kind: "txn", request });
-    return error === undefined
-      ? txn(this.store, request, wanted, this.#readBounds)
-      : rejected(error);
+    if (error !== undefined) return rejected(error);
+    const before = this.store.revision;
+    const outcome = txn(this.store, request, wanted, this.#readBounds);
+    const { revision } = this.store;
+    if (revision > before) for (const each of this.#txnObservers) each.onTxn(request, revision);
+    return outcome;
   }
 
   #grant(request: LeaseGrantRequest | Malformed): Outcome {

@@ -1,6 +1,6 @@
 // A scripted member, and calls that record their responses.
 
-import { LogIndex, MemberId, Revision, Term } from "../../../src/base/brand.ts";
+import { LeaseId, LogIndex, MemberId, Revision, Term } from "../../../src/base/brand.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
 import { fullMemoryLimits } from "../../../src/base/memoryLimits.ts";
 import type { ConfigView } from "../../../src/member/configView.ts";
@@ -115,7 +115,7 @@ export class FakeMember implements MemberService {
   /** A test of leases gives it some. */
   leases: LeaseRequests = {
     ttlSecMin: 2,
-    pickId: () => noLeases(),
+    pickId: () => LeaseId(77n),
     renew: () => noLeases(),
     timeToLive: () => noLeases(),
     exists: () => true,
@@ -143,6 +143,8 @@ export class FakeMember implements MemberService {
   lookUpTime(): TimeLookup {
     return { kind: "future" };
   }
+
+  readonly txnObservers: MemberService["txnObservers"] = new Set();
 
   as(): MemberService {
     return this;

@@ -2,8 +2,7 @@
 import assert from "node:assert/strict";
 import type { MemberId } from "../../../src/base/brand.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
-import type { MethodTable } from "../../../src/server/api/call.ts";
-import { bindMethods } from "../../../src/server/api/methods.ts";
+import { type BoundMethods, bindMethods } from "../../../src/server/api/methods.ts";
 import { LocalCluster, type LocalOptions } from "../../support/localCluster.ts";
 
 export interface CallState {
@@ -29,12 +28,12 @@ export function message(...values: readonly (string | number)[]): Buffer {
 
 export class LocalServer {
   readonly cluster: LocalCluster;
-  readonly #methods: ReadonlyMap<MemberId, MethodTable>;
+  readonly methods: ReadonlyMap<MemberId, BoundMethods>;
 
   constructor(options: LocalOptions = {}, members = 1) {
     this.cluster = new LocalCluster(members, 1, options);
     this.cluster.tick(30);
-    this.#methods = new Map(
+    this.methods = new Map(
       this.cluster.ids.map((id) => [id, bindMethods(this.cluster.member(id).service)]),
     );
   }
@@ -53,7 +52,7 @@ export class LocalServer {
       state.response = Buffer.concat(parts);
       state.result = result;
     };
-    const method = this.#methods.get(at)?.unary.get(path) ?? assert.fail(path);
+    const method = this.methods.get(at)?.unary.get(path) ?? assert.fail(path);
     method(
       {
         address,

@@ -3,15 +3,18 @@ import type { Mutant, Patch } from "./mutant.ts";
 
 const trap = "own";
 const file = "src/server/api/waiter.ts";
+const claim = "src/server/api/claim.ts";
+const claims = "src/server/api/claims.ts";
 
 /** On members with this role, a call that may have overtaken a release accepts the key that it finds. */
 const ignoresReleases = (role: string): Patch => ({
   file,
   find: "if (earlier !== undefined && !earlier.haveSucceeded) {",
-  replace: `const row = this.#readKey();
+  replace: `const row = this.#queue.reader.rowOf(claim.key);
     if (row && earlier?.haveSucceeded === false && this.#queue.member.status().role === "${role}") {
-      this.#claim = { modRevision: rowModRevision(row), allowsDeletion: false };
-      this.#takePlace(rowCreateRevision(row), revision);
+      claim.onClaimed(claim.tag, rowModRevision(row));
+      claim.onAcquired();
+      this.#takePlace(claim, rowCreateRevision(row), revision);
     } else if (earlier !== undefined && !earlier.haveSucceeded) {`,
 });
 
@@ -26,16 +29,16 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: "a cancelled lock call deletes the key of its repetition on the same member",
     trap,
-    file,
-    find: "    } else if (claim.allowsDeletion)\n",
-    replace: "    }\n    if (claim.allowsDeletion)\n",
+    file: claim,
+    find: "    this.#allowsAcquisition = false;\n    const row",
+    replace: "    const row",
   },
   {
     name: "a cancelled lock call deletes the key of its repetition on another member",
     trap,
-    file: "src/server/api/queueCommands.ts",
-    find: "this.#txn(isUnchanged(key, modRevision), deletionOf(key), completion);",
-    replace: "this.dequeue({ key, createRevision: modRevision }, completion);",
+    file: claims,
+    find: "[isUnchanged(key, row ? rowModRevision(row) : 0)];",
+    replace: "[isCreated({ key, createRevision: row ? rowCreateRevision(row) : 0 })];",
   },
   {
     name: "a lock call overtakes its connection's release in the write queue",
@@ -66,15 +69,15 @@ export const lockMutants: readonly Mutant[] = [
   {
     name: "a lock is granted although a later call can still delete its key",
     trap,
-    file,
-    find: "    else if (!this.#mayAcquire(row)) this.#rewrite(row, rowValue(row), () => this.#acquire(place));\n",
+    file: claim,
+    find: "this.#allowsAcquisition &&= !isWaiting();",
     replace: "",
   },
   {
     name: "a cancelled lock call deletes a key that another call already holds",
     trap,
-    file,
-    find: "() => wasDeletable || this.#queue.hasPredecessor(this.name, createRevision),",
-    replace: "() => true,",
+    file: claim,
+    find: "createRevision === revision || wasDeletable || isWaiting();",
+    replace: "true;",
   },
 ];
