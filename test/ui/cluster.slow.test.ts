@@ -72,7 +72,10 @@ describe("the dashboard shows a live cluster", { skip }, () => {
       await tab.waitForText(`Partition: ${name} → m`, "Events");
       await tab.button("Partition").click();
       await tab.page.getByRole("img", { name: /^Partition: m\d ↔ m\d$/ }).waitFor();
-      await tab.button("Isolate").click();
+      await tab.page
+        .getByRole("group", { name: `Member ${name}` })
+        .getByText("Isolate")
+        .click();
       await tab.page.getByRole("img", { name: /↔.*↔/ }).waitFor();
       await tab.button("Pause").click();
       await tab.waitForText(`${name} is paused`, "Events");

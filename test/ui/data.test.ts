@@ -198,6 +198,11 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
     const watch = client.watch({ prefix: "observed/" });
     await tab.waitForText("observed/", "Load by prefix");
     await tab.card("Table of clients").waitFor();
+    const size = page.viewportSize() ?? assert.fail();
+    await page.setViewportSize({ width: 375, height: 740 });
+    const clipped = `[...document.querySelectorAll(".scroller")].filter((box) => box.scrollWidth > box.clientWidth)`;
+    assert.deepEqual(await page.evaluate(`${clipped}.map((box) => box.ariaLabel)`), []);
+    await page.setViewportSize(size);
     watch.close();
     await tab.card("Storage by prefix").getByRole("link", { name: prefix, exact: true }).click();
     await row("key").waitFor();

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ActivitySample } from "../../src/server/inspect/protocol.ts";
 import type { RaftView, Scene, SceneMember } from "../../src/server/inspect/scene.ts";
-import { eventsOf, leaderOf, statusOf } from "../../src/ui/drawing/story.ts";
+import { diskFaultOf, eventsOf, leaderOf, statusOf } from "../../src/ui/drawing/story.ts";
 import { memberState } from "../../src/ui/live/memberState.ts";
 
 const raft: RaftView = { role: "follower", term: 4, last: 1, commit: 1, applied: 1, tail: [4] };
@@ -64,4 +64,13 @@ test("a hung disk and its recovery are listed as events", () => {
       ["m1 can write again", 3],
     ],
   );
+});
+
+test("writes that do not commit, as in a partition, are not a fault of the disk", () => {
+  assert.deepEqual([undefined, "commit stalled", "disk stalled", "disk full"].map(diskFaultOf), [
+    undefined,
+    undefined,
+    "not responding",
+    "full",
+  ]);
 });

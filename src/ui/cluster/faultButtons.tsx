@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import type { DashboardAction } from "../../protocol/faultActions.ts";
 import type { Id, Scene, SceneMember } from "../../server/inspect/scene.ts";
 import { Confirm, Select } from "../kit/inputs.tsx";
-import { Problem } from "../kit/parts.tsx";
+import { type Parent, Problem } from "../kit/parts.tsx";
 import { useAction } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 
@@ -45,17 +45,16 @@ export function FaultButtons({
       aria-busy={action.isBusy}
       disabled={isPast}
     >
-      <div class="row">
-        <b>{name}</b>
+      <Group label={`Member ${name}`}>
         {health === "down"
           ? button("Restart", { kind: "restart", member })
           : button("Kill", { kind: "kill", member })}
         {button("Pause", { kind: "pause", member }, health === "up")}
         {button("Isolate", { kind: "isolate", member }, peer !== undefined)}
         <Confirm key={member} label="Remove" onConfirm={() => give({ kind: "remove", member })} />
-      </div>
+      </Group>
       {peer !== undefined && (
-        <div class="row">
+        <Group label="Network">
           <Select
             label="Peer"
             value={peer}
@@ -66,10 +65,10 @@ export function FaultButtons({
           {button("Partition one way", { kind: "cutOneWay", member, peer })}
           {button("Partition", { kind: "cut", member, peer })}
           {button("Flap", { kind: "flap", member, peer, periodMs: 4_000 })}
-        </div>
+        </Group>
       )}
       {peer !== undefined && (
-        <div class="row">
+        <Group label="Link speed">
           <Select
             label="Link conditions"
             value={preset}
@@ -78,17 +77,17 @@ export function FaultButtons({
             onInput={choosePreset}
           />
           {button("Slow link", { kind: "slowLink", member, peer, ...preset })}
-        </div>
+        </Group>
       )}
-      <div class="row">
+      <Group label="Disk">
         {button("Slow disk", { kind: "slowDisk", member, latencyMs: 100 })}
         {button("Hang disk", { kind: "hangDisk", member })}
         {button("Fill disk", { kind: "fillDisk", member })}
-      </div>
-      <div class="row">
+      </Group>
+      <Group label="Cluster">
         {button("Heal all", { kind: "mend" })}
         {button("Add member", { kind: "add" })}
-      </div>
+      </Group>
       {!isPast &&
         session.faultDescriptions.map((text) => (
           <small key={text} class="muted">
@@ -96,6 +95,15 @@ export function FaultButtons({
           </small>
         ))}
       <Problem text={action.problem} />
+    </fieldset>
+  );
+}
+
+function Group({ label, children }: Parent & { readonly label: string }) {
+  return (
+    <fieldset>
+      <legend>{label}</legend>
+      <div class="row">{children}</div>
     </fieldset>
   );
 }

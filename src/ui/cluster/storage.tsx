@@ -1,7 +1,7 @@
 // The state of each member's disk, and the size of its store against the quota.
 import { nearlyFullShare } from "../../protocol/usage/advice.ts";
 import type { Scene, StorageView } from "../../server/inspect/scene.ts";
-import { obstacleTexts } from "../drawing/story.ts";
+import { diskFaultOf } from "../drawing/story.ts";
 import { Card, Scroller, Table } from "../kit/parts.tsx";
 import { sizeText } from "../text/numbers.ts";
 
@@ -40,12 +40,11 @@ export function Storage({
 }
 
 function Cells({ obstacle, usedBytes, quotaBytes }: StorageView) {
+  const fault = diskFaultOf(obstacle);
   return (
     <>
       <td>
-        <span class={`status ${obstacle ? "bad" : "good"}`}>
-          {obstacle ? (obstacleTexts[obstacle]?.short ?? obstacle) : "ok"}
-        </span>
+        <span class={`status ${fault ? "bad" : "good"}`}>{fault ?? "ok"}</span>
       </td>
       <td>{sizeText(usedBytes)}</td>
       {quotaBytes === undefined ? (

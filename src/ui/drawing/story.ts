@@ -26,12 +26,15 @@ interface EventSummary extends Pick<ClusterEvent, "text" | "tone" | "isTimeUpper
   readonly term?: number;
 }
 
-export const obstacleTexts: Readonly<Record<string, { short: string; long: string } | undefined>> =
-  {
-    "disk full": { short: "full", long: "has a full disk" },
-    "disk stalled": { short: "not responding", long: "has a disk that does not complete writes" },
-    "commit stalled": { short: "writes do not commit", long: "has writes that do not commit" },
-  };
+/** `disk` is the state of the disk, if that is the cause. A partition also stalls commits. */
+const obstacleTexts: Readonly<Record<string, { disk?: string; long: string } | undefined>> = {
+  "disk full": { disk: "full", long: "has a full disk" },
+  "disk stalled": { disk: "not responding", long: "has a disk that does not complete writes" },
+  "commit stalled": { long: "has writes that do not commit" },
+};
+
+export const diskFaultOf = (obstacle: string | undefined): string | undefined =>
+  obstacle && (obstacleTexts[obstacle] ?? { disk: obstacle }).disk;
 
 /** "has a full disk"; undefined if nothing prevents writes. */
 export const obstacleOf = ({ storage }: SceneMember): string | undefined =>

@@ -1,5 +1,6 @@
 // A table with a name and several figures in each row.
-import type { ComponentChildren } from "preact";
+import { type ComponentChildren, createContext } from "preact";
+import { useContext } from "preact/hooks";
 import { Empty, type Parent, Scroller, Table } from "../kit/parts.tsx";
 
 interface FiguresProps {
@@ -10,13 +11,18 @@ interface FiguresProps {
   readonly emptyText: string;
 }
 
+/** On a narrow screen, each figure is labelled with the name of its column. */
+const Columns = createContext<readonly string[]>([]);
+
 export function Figures({ label, columns, children, emptyText }: FiguresProps) {
   if (children === undefined) return null;
   if (children.length === 0) return <Empty>{emptyText}</Empty>;
   return (
     <div class="figures">
       <Scroller label={label}>
-        <Table columns={columns}>{children}</Table>
+        <Columns.Provider value={columns}>
+          <Table columns={columns}>{children}</Table>
+        </Columns.Provider>
       </Scroller>
     </div>
   );
@@ -24,11 +30,14 @@ export function Figures({ label, columns, children, emptyText }: FiguresProps) {
 
 /** @param children the name. */
 export function FigureRow({ children, figures }: Parent & { readonly figures: readonly string[] }) {
+  const columns = useContext(Columns);
   return (
     <tr>
       <th scope="row">{children}</th>
       {figures.map((text, at) => (
-        <td key={at}>{text}</td>
+        <td key={at} data-column={columns[at + 1]}>
+          {text}
+        </td>
       ))}
     </tr>
   );
