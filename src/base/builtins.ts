@@ -2,7 +2,7 @@
 // Uint8Array, in which `instanceof` is false for the values that Node itself creates.
 // biome-ignore-all lint/plugin: `instanceof` is the fast path here
 
-const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
+export const tagOf = (value: unknown): string => Object.prototype.toString.call(value).slice(8, -1);
 
 export const isError = (value: unknown): value is Error =>
   value instanceof Error || ["Error", "DOMException"].includes(tagOf(value));

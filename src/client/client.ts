@@ -15,7 +15,7 @@ import type { ClientParts } from "./keyClient.ts";
 import { allKeys } from "./keyScope.ts";
 import { Maintenance } from "./maintenance.ts";
 import { describe } from "./numbers.ts";
-import { callOptions } from "./options.ts";
+import { callOptions, rejectCondition } from "./options.ts";
 import { type Bytes, type KeyRange, toBytes } from "./requests.ts";
 import {
   type RevertOptions,
@@ -72,7 +72,9 @@ export class Client extends CoordinationClient implements Disposable {
    * @example
    * await client.namespace("team-a/").put("color", "blue"); // writes team-a/color
    */
-  namespace(prefix: Bytes): Client {
+  namespace(prefix: Bytes): Client;
+  namespace(prefix: Bytes, options?: unknown): Client {
+    warnUnknownOptions("client.namespace", options, {});
     return new Client(this.#channel, {
       ...this.#parts,
       scope: this.#parts.scope.within(toBytes(prefix, "prefix")),
@@ -93,6 +95,7 @@ export class Client extends CoordinationClient implements Disposable {
     range: KeyRange,
     options: RevertOptions | RevertToTimeOptions,
   ): Promise<RevertResult> {
+    rejectCondition("client.revert", options);
     checkWriteOptions("client.revert", options, revertOptions);
     return withTimeout(options, async (wait) => {
       const resolved = await new TimeResolver(this.#channel).resolveWithRetries({
@@ -144,7 +147,13 @@ export class Client extends CoordinationClient implements Disposable {
    * @example
    * const stop = client.on("connection", ({ member, kind }) => console.log(member, kind));
    */
-  on(event: "connection", listener: (event: ConnectionEvent) => void): () => void {
+  on(event: "connection", listener: (event: ConnectionEvent) => void): () => void;
+  on(
+    event: "connection",
+    listener: (event: ConnectionEvent) => void,
+    options?: unknown,
+  ): () => void {
+    warnUnknownOptions("client.on", options, {});
     if (event !== "connection")
       throw new RangeError(`event must be "connection"; received ${describe(event)}`);
     return this.#channel.onConnection?.(listener) ?? (() => {});

@@ -1,7 +1,8 @@
 // Codecs convert values of a program's own types to bytes and back.
 
-import { isDate } from "../base/builtins.ts";
+import { isDate, tagOf } from "../base/builtins.ts";
 import { utf8Text } from "../base/bytes.ts";
+import { attempt, checkEncoded, onDecoded } from "./conversions.ts";
 import { describe } from "./numbers.ts";
 import type { Bytes } from "./requests.ts";
 
@@ -35,12 +36,13 @@ interface SchemaInput<Input> {
  * Creates a JSON codec, optionally validated by a Standard Schema (Zod, Valibot, ArkType).
  * `encode` takes the schema's input and `decode` returns its output, so a transform takes effect
  * once: if the schema converts seconds to milliseconds, you write 5 and read 5000. Convert such a
- * value back before you write it again.
+ * value back before you write it again: a write of 5000 to the key from which 5000 was read causes a
+ * TypeError, unless you pass the encoded value as bytes.
  *
  * The codec stores the schema's output, with defaults filled in and unknown fields stripped, if
  * reading it yields the same value. Otherwise it stores the input. `encode` throws a TypeError for a
- * value that `decode` could not read back, such as a `Date` for `z.date()`. Validation errors name
- * the path within the value, and `pair.as(codec)` adds the key.
+ * value that `decode` could not read back, such as a `Map`, `NaN`, or a `Date` for `z.date()`.
+ * Validation errors name the path within the value, and `pair.as(codec)` adds the key.
  * @example
  * const config = json(z.object({ port: z.number() }));
  * await client.put("config", config.encode({ port: 80 }));
@@ -49,26 +51,54 @@ export function json<T, Input>(schema: StandardSchema<T> & SchemaInput<Input>): 
 export function json<T>(schema?: StandardSchema<T>): Codec<T>;
 export function json<T>(schema?: StandardSchema<T>): Codec<T, unknown> {
   if (schema === undefined)
-    return { encode: stringify, decode: (bytes) => JSON.parse(utf8Text(bytes)) };
+    return { encode: stringifyExactly, decode: (bytes) => JSON.parse(utf8Text(bytes)) };
   if (typeof schema?.["~standard"]?.validate !== "function") {
     throw new TypeError(`schema must implement Standard Schema; received ${describe(schema)}`);
   }
+  const decodeText = (text: string): T => validate(schema, JSON.parse(text));
   return {
     encode: (value) => {
+      checkEncoded(value, decodeText);
       // Serialize first, because a schema may modify its input in place.
       const input = attempt(() => stringify(value));
-      const normalized = stableJson(schema, validate(schema, value));
+      const output = validate(schema, value);
+      const normalized = stableJson(schema, output);
       if (normalized !== undefined) return normalized;
       const text = input ?? stringify(value);
-      validate(
-        schema,
-        JSON.parse(text),
-        "value would not match the schema when read back from JSON",
-      );
+      const problem = "value would not match the schema when read back from JSON";
+      if (!isSameData(output, validate(schema, JSON.parse(text), problem))) checkLoss(value, text);
       return text;
     },
-    decode: (bytes) => validate(schema, JSON.parse(utf8Text(bytes))),
+    decode: (bytes) => {
+      const text = utf8Text(bytes);
+      const stored: unknown = JSON.parse(text);
+      const value = validate(schema, stored);
+      // A schema that returns its input may have modified it.
+      onDecoded(bytes, value === stored ? JSON.parse(text) : stored, value, decodeText);
+      return value;
+    },
   };
+}
+
+function stringifyExactly(value: unknown): string {
+  const text = stringify(value);
+  checkLoss(value, text);
+  return text;
+}
+
+/** JSON stores these as `{}`. A promise is the result of a forgotten `await`. */
+const lostTypes = ["Map", "Set", "Promise", "RegExp", "ArrayBuffer"];
+
+/** @throws {TypeError} if `text` has lost the contents of a field. */
+function checkLoss(value: unknown, text: string): void {
+  if (!text.includes("null") && !text.includes("{}")) return;
+  JSON.stringify(value, (name, field: unknown) => {
+    const type = typeof field === "object" ? tagOf(field) : "";
+    const isLost = typeof field === "number" ? !Number.isFinite(field) : lostTypes.includes(type);
+    if (!isLost) return field;
+    const place = name === "" ? "" : ` in the field ${describe(name)}`;
+    throw new TypeError(`value must be serializable as JSON; received ${type || field}${place}`);
+  });
 }
 
 function stringify(value: unknown): string {
@@ -105,14 +135,6 @@ function stableJson<T>(schema: StandardSchema<T>, output: T): string | undefined
     const text = stringify(output);
     return isSameData(output, validate(schema, JSON.parse(text))) ? text : undefined;
   });
-}
-
-function attempt<T>(run: () => T): T | undefined {
-  try {
-    return run();
-  } catch {
-    return undefined;
-  }
 }
 
 /** Compares primitives, dates, arrays and plain objects. Other objects count as different. */

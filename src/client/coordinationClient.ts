@@ -159,7 +159,9 @@ export abstract class CoordinationClient extends KeyClient implements KeyStore {
    * @example
    * const leadership = await client.election("scheduler").campaign("host-1");
    */
-  election(name: Bytes): Election {
+  election(name: Bytes): Election;
+  election(name: Bytes, options?: unknown): Election {
+    warnUnknownOptions("client.election", options, {});
     return new Election(this, name, this.#helperStore());
   }
 

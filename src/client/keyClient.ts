@@ -3,6 +3,7 @@ import type { Codec } from "./codec.ts";
 import type { LeaseKeeper } from "./concurrency/leaseKeeper.ts";
 import type { CallOptions, Channel } from "./connection/channel.ts";
 import { withItemTimeout, withTimeout } from "./connection/retry.ts";
+import { checkWritten } from "./conversions.ts";
 import { type FollowBatch, type FollowOptions, followOptions, followRange } from "./follow.ts";
 import { requireFunction } from "./helpers/backgroundTask.ts";
 import type { CleanupTimeout } from "./helpers/cleanupTimeout.ts";
@@ -12,11 +13,13 @@ import { KvCalls } from "./kvCalls.ts";
 import { requiredInteger } from "./numbers.ts";
 import {
   callOptions,
+  checkDeleteOptions,
   compactOptions,
   deleteOptions,
   getOptions,
   historyOptions,
   putOptions,
+  rejectCondition,
   updateOptions,
   watchOptions,
 } from "./options.ts";
@@ -36,6 +39,7 @@ import { TimeResolver } from "./timeResolver.ts";
 import type { PointInTime, TimedRevision, TimeOptions } from "./times.ts";
 import type { KeyTurns } from "./transaction/keyTurns.ts";
 import {
+  type KeepsLiterals,
   type Modifier,
   type ModifyOptions,
   modification,
@@ -124,6 +128,7 @@ export abstract class KeyClient {
     value: Bytes,
     options: WriteOptions & CallOptions = {},
   ): Promise<PutResult> {
+    rejectCondition("client.put", options);
     checkWriteOptions("client.put", options, putOptions);
     if (options.ttl !== undefined) {
       return writeWithTtl(this.#channel, options, (leased) => this.put(key, value, leased));
@@ -137,7 +142,8 @@ export abstract class KeyClient {
    * const { deleted } = await client.delete({ prefix: "tmp/" });
    */
   async delete(range: KeyRange, options: DeleteOptions & CallOptions = {}): Promise<DeleteResult> {
-    checkWriteOptions("client.delete", options, deleteOptions);
+    rejectCondition("client.delete", options);
+    checkDeleteOptions("client.delete", range, options, deleteOptions);
     return await this.#kv.delete(range, options);
   }
 
@@ -152,10 +158,12 @@ export abstract class KeyClient {
     value: Bytes,
     options: WriteOptions & CallOptions = {},
   ): Promise<PutResult | undefined> {
+    rejectCondition("client.create", options);
     checkWriteOptions("client.create", options, putOptions);
     if (options.ttl !== undefined) {
       return writeWithTtl(this.#channel, options, (leased) => this.create(key, value, leased));
     }
+    checkWritten(key, value);
     return this.#kv.putIf(
       compare(key).createRevision("=", 0),
       putRequest({ key, value }, options),
@@ -175,6 +183,7 @@ export abstract class KeyClient {
     value: Bytes,
     options: { readonly revision: number } & WriteOptions & CallOptions,
   ): Promise<PutResult | undefined> {
+    rejectCondition("client.update", options);
     checkWriteOptions("client.update", options, updateOptions);
     if (options?.ttl !== undefined) {
       return writeWithTtl(this.#channel, options, (leased) =>
@@ -185,6 +194,7 @@ export abstract class KeyClient {
       "=",
       requiredInteger("options.revision", options?.revision),
     );
+    checkWritten(key, value);
     return this.#kv.putIf(unchanged, putRequest({ key, value }, options), options);
   }
 
@@ -258,13 +268,17 @@ export abstract class KeyClient {
    * @example
    * await client.txn().if(compare("a").value("=", "1")).then(op.put("a", "2")).commit();
    */
-  txn(): Txn {
+  txn(): Txn;
+  txn(options?: unknown): Txn {
+    rejectCondition("client.txn", options);
+    checkWriteOptions("client.txn", options, {});
     return this.#kv.txn();
   }
 
   /**
    * Calls `run`, and commits its writes atomically if nothing that it read has changed. Otherwise it
    * calls `run` again, so `run` should have no other effects. If `run` throws, nothing is written.
+   * `run` must await all of its work, or the call rejects with a TypeError.
    * @returns the result of `run`.
    * @throws {CallError} with `maybeApplied` if the outcome of the commit is unknown.
    * @example
@@ -288,6 +302,16 @@ export abstract class KeyClient {
    * @returns the result of `change`. If that is undefined, nothing was written.
    * @example
    * const visits = await client.modify("visits", (n = 0) => n + 1, { codec: json<number>() });
+   */
+  modify<T, Input = T, Result extends Input = Input>(
+    key: Bytes,
+    change: Modifier<T, Result> & KeepsLiterals<T, Input>,
+    options: ModifyOptions & { readonly codec: Codec<T, Input> },
+  ): Promise<Result | undefined>;
+  /**
+   * The same for a codec whose type is a type parameter.
+   * @example
+   * const set = <T>(codec: Codec<T>, value: T) => client.modify("key", () => value, { codec });
    */
   modify<T, Input = T, Result extends Input = Input>(
     key: Bytes,

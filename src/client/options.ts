@@ -3,8 +3,19 @@
 import { defaultBatchChannelLimits } from "./connection/batchChannel.ts";
 import type { CallOptions, ClientOptions } from "./connection/channel.ts";
 import type { SocketOptions } from "./connection/socketChannel.ts";
-import type { DeleteOptions, PutOptions, RangeOptions } from "./requests.ts";
-import type { OptionsOf, OptionTable } from "./unknownOptions.ts";
+import {
+  type DeleteOptions,
+  type KeyRange,
+  type PutOptions,
+  type RangeOptions,
+  rangeOf,
+} from "./requests.ts";
+import {
+  checkWriteOptions,
+  type OptionsOf,
+  type OptionTable,
+  rejectOptions,
+} from "./unknownOptions.ts";
 import type { WatchOptions } from "./watch.ts";
 
 export const readOptions = { revision: true, serializable: true, keysOnly: true } as const;
@@ -66,6 +77,26 @@ export const clientOptions: OptionsOf<ClientOptions & Pick<SocketOptions, "limit
   limits,
 };
 export const socketOptions: OptionsOf<SocketOptions> = { ...clientOptions, headers: true };
+
+/** A write that ignored the option `if` of a transaction would not be protected by it. */
+export function rejectCondition(method: string, options: unknown): void {
+  if (Object(options).if)
+    rejectOptions(method, options, ["if"], "use txn().if() or client.transaction");
+}
+
+const selections = ["limit", ...Object.keys(filterOptions)];
+
+/** A deletion that ignored the limit or the filters of a read would delete more than that read shows. */
+export function checkDeleteOptions(
+  method: string,
+  range: KeyRange,
+  options: unknown,
+  table: OptionTable,
+): void {
+  if (typeof range !== "string" && rangeOf(range).rangeEnd.length > 0)
+    rejectOptions(method, options, selections, "this method deletes the whole range");
+  checkWriteOptions(method, options, table);
+}
 
 /** Keeps only the call options, so that a method that forwards them causes no second warning. */
 export const onlyCallOptions = (options: CallOptions): CallOptions =>

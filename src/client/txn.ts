@@ -15,8 +15,16 @@ import {
   type RequestOp,
 } from "../protocol/proto/kv.ts";
 import type { CallOptions } from "./connection/channel.ts";
+import { checkWritten } from "./conversions.ts";
 import { describe, oneOf, requiredInteger } from "./numbers.ts";
-import { callOptions, deleteOpOptions, getOpOptions, putOpOptions } from "./options.ts";
+import {
+  callOptions,
+  checkDeleteOptions,
+  deleteOpOptions,
+  getOpOptions,
+  putOpOptions,
+  rejectCondition,
+} from "./options.ts";
 import {
   type Bytes,
   type DeleteOptions,
@@ -32,7 +40,7 @@ import {
 } from "./requests.ts";
 import type { TxnResult } from "./results.ts";
 import type { Op, ResultOf, With } from "./txnTypes.ts";
-import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
+import { checkWriteOptions, rejectOptions, warnUnknownOptions } from "./unknownOptions.ts";
 
 const results = {
   "=": CompareResult.equal,
@@ -95,11 +103,14 @@ export const op = {
     return { kind: "range", request: rangeRequest(range, options) };
   },
   put: (key: Bytes, value: Bytes, options: PutOptions = {}): Op<"put"> => {
+    if (!options.lease)
+      rejectOptions("op.put", options, ["ttl"], "pass a lease, or use client.transaction");
     checkWriteOptions("op.put", options, putOpOptions);
+    checkWritten(key, value);
     return { kind: "put", request: putRequest({ key, value }, options) };
   },
   delete: (range: KeyRange, options: DeleteOptions = {}): Op<"delete"> => {
-    checkWriteOptions("op.delete", options, deleteOpOptions);
+    checkDeleteOptions("op.delete", range, options, deleteOpOptions);
     return { kind: "deleteRange", request: deleteRequest(range, options) };
   },
   txn: (inner: Txn): Op<"txn"> => {
@@ -164,6 +175,7 @@ export class Txn {
    * console.log(results[0].pairs, results[1].deleted);
    */
   commit(options: CallOptions = {}): Promise<ResultOf<this>> {
+    if (this.#compare.length === 0) rejectCondition("txn.commit", options);
     checkWriteOptions("txn.commit", options, callOptions);
     return this.#commit(this.request, options) as Promise<ResultOf<this>>;
   }

@@ -94,6 +94,27 @@ export function checkWriteOptions(method: string, options: unknown, table: Optio
   if (hasUnknown) warnUnknownOptions(method, options, table);
 }
 
+/** Values that ask for what a method does anyway. */
+const neutralValues: readonly unknown[] = ["key", "ascend", "none"];
+
+/**
+ * Rejects options of other methods if ignoring them would read or write something else than intended.
+ * @throws {TypeError} if one of `names` is set.
+ */
+export function rejectOptions(
+  method: string,
+  options: unknown,
+  names: readonly string[],
+  advice: string,
+): void {
+  if (typeof options !== "object" || options === null) return;
+  for (const name of names) {
+    const value: unknown = Reflect.get(options, name);
+    if (value && !neutralValues.includes(typeof value === "string" ? normalized(value) : value))
+      throw new TypeError(`${method}: unknown option ${describe(name)}; ${advice}`);
+  }
+}
+
 const isNearMiss = (given: string, valid: string): boolean =>
   editDistance(given, valid, 3) < 3 ||
   given.includes(valid) ||
@@ -101,6 +122,7 @@ const isNearMiss = (given: string, valid: string): boolean =>
 
 function hint(name: string, table: OptionTable, path: string): string {
   const names = Object.keys(table);
+  if (names.length === 0) return "this method has no options";
   const nested = Object.entries(table).flatMap(([parent, entry]) =>
     Object.keys(entry)
       .filter((child) => normalized(child).startsWith(normalized(name)))

@@ -6,6 +6,7 @@ import { noLease } from "../../src/base/brand.ts";
 import { json } from "../../src/client/codec.ts";
 import { type Bytes, toBytes } from "../../src/client/requests.ts";
 import { KeyValue } from "../../src/client/results.ts";
+import { op } from "../../src/client/txn.ts";
 
 const stored = (value: Bytes): KeyValue =>
   new KeyValue({
@@ -44,6 +45,35 @@ test("a value that could not be read back is rejected", () => {
     /^TypeError: .*read back from JSON: at: /,
   );
   assert.throws(() => json(z.number().refine(async () => true)).encode(1), /asynchronous/);
+});
+
+test("a field whose contents JSON would lose is rejected", () => {
+  for (const codec of [json(), json(z.unknown())]) {
+    for (const field of [Number.NaN, 1 / 0, new Map([[1, 2]]), new Set([1]), Promise.resolve(1)])
+      assert.throws(
+        () => codec.encode({ field }),
+        /^TypeError: .*received \w+ in the field "field"/,
+      );
+    const kept = { a: null, b: {}, c: undefined, d: new Date(0) };
+    assert.equal(codec.encode(kept), JSON.stringify(kept));
+  }
+  const limit = json(z.any().transform((value) => value ?? 1 / 0));
+  assert.equal(limit.encode(1 / 0), "null");
+});
+
+test("a decoded object with a converted field is rejected wherever it has been moved", () => {
+  const codec = json(z.array(z.object({ price: z.number().transform((price) => price * 100) })));
+  const items = stored('[{"price":1},{"price":2}]').as(codec);
+  assert.throws(() => codec.encode(items.slice(1)), /value\.0\.price was read as 200, .* 20000;/);
+  assert.equal(codec.encode([{ price: 200 }]), '[{"price":200}]');
+});
+
+test("a converted field is found beside a field that has changed its type", () => {
+  const tags = z.string().transform((text) => text.split(","));
+  const codec = json(z.object({ tags, hold: z.number().transform((seconds) => seconds * 1000) }));
+  const show = stored('{"tags":"a,b","hold":5}').as(codec);
+  const value = codec.encode({ ...show, tags: "a" });
+  assert.throws(() => op.put("config", value), /"config": value\.hold was read as 5000/);
 });
 
 test("decoding errors name the key and the path", () => {

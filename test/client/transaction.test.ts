@@ -112,6 +112,211 @@ withEachServer(({ server, client: root }) => {
     assert.throws(() => ended?.put("a", "2"), /the transaction has ended/);
   });
 
+  test("work that outlives the function never commits a part of a transaction", async () => {
+    const client = await spaceWith("a", "b");
+    const add = async (tx: Transaction, key: string, between?: () => Promise<unknown>) => {
+      const text = (await tx.get(key))?.text();
+      await between?.();
+      tx.put(key, `${text}+`);
+    };
+    // The test awaits this work, which must not reject: nothing would handle that in a program.
+    const late: Promise<unknown>[] = [];
+    const runs: ((tx: Transaction) => unknown)[] = [
+      (tx) => add(tx, "a").then(() => late.push(add(tx, "b"))),
+      (tx) => late.push(add(tx, "a"), add(tx, "b")),
+      (tx) => add(tx, "a").then(() => late.push(add(tx, "b", () => client.get("other")))),
+      (tx) => late.push(tx.getAll({ all: true }).then(() => tx.delete("a"))),
+      (tx) => late.push(tx.get("a").then(() => add(tx, "b"))),
+      // No read is in progress, because the transaction has the value.
+      (tx) => {
+        tx.put("a", "1", { ttl: 60 });
+        const reads = Array.from({ length: 20 }, () => () => tx.get("a"));
+        const all = reads.reduce<Promise<unknown>>((last, read) => last.then(read), tx.get("a"));
+        late.push(all.then(() => tx.put("b", "1")));
+      },
+    ];
+    for (const run of runs) {
+      await assert.rejects(
+        client.transaction(run),
+        /^TypeError: .*must await.*nothing was written/,
+      );
+      await Promise.all(late);
+      assert.equal(await contentsOf(client), "a=0 b=0", `${run}`);
+    }
+  });
+
+  test("a write during the commit is reported, and a write after it throws", async (t) => {
+    const client = await spaceWith();
+    let last: Transaction | undefined;
+    const run = (tx: Transaction): void => {
+      last = tx;
+      tx.put("a", "1");
+    };
+    await client.transaction(run);
+    assert.throws(() => last?.put("b", "1"), /the transaction has ended/);
+    const start = client.txn.bind(client);
+    t.mock.method(client, "txn", () => {
+      last?.put("b", "1");
+      return start();
+    });
+    await assert.rejects(client.transaction(run), {
+      message: /must await.*only its earlier writes were committed/,
+      maybeApplied: true,
+    });
+    assert.equal(await contentsOf(client), "a=1");
+  });
+
+  test("a transaction without writes may leave reads unfinished", async () => {
+    const client = await spaceWith("a", "b");
+    const first = await client.transaction((tx) => Promise.race([tx.get("a"), tx.get("b")]));
+    const { read } = await client.transaction((tx) => ({ read: tx.get("b") }));
+    assert.deepEqual([first?.keyText(), (await read)?.keyText()], ["a", "b"]);
+  });
+
+  test("onCommit receives the revision for which a view can wait", async () => {
+    const client = await spaceWith("a");
+    await using view = await client.view("");
+    const revisions: number[] = [];
+    const options = { onCommit: (revision: number) => revisions.push(revision) };
+    let runs = 0;
+    const change = async () => (++runs === 1 ? `${await client.put("a", "")}` : "1");
+    await client.modify("a", change, options);
+    await client.transaction((tx) => tx.put("b", "2", { ttl: 60 }), options);
+    await client.transaction((tx) => tx.get("a"), options);
+    await assert.rejects(client.transaction(() => assert.fail(), options));
+    const [a, b] = (await client.getAll({ all: true })).pairs.map((pair) => pair.modRevision);
+    assert.deepEqual(revisions, [a, b, b]);
+    await view.waitFor(b ?? 0);
+    assert.deepEqual([...view.values()], ["1", "2"]);
+  });
+
+  test("the error after conflicts has the number of runs and a key that changed", async () => {
+    const changes: [string, (client: Client, run: number) => Promise<unknown>][] = [
+      ["k2", (client) => client.put("k2", "")],
+      ["k2", (client, run) => client.delete(`k${run}`)],
+      ["k2/new", (client, run) => client.put(`k${run}/new`, "")],
+    ];
+    for (const [key, change] of changes) {
+      const client = await spaceWith("k0", "k1", "k2");
+      const stop = new AbortController();
+      let runs = 0;
+      const run = async (tx: Transaction): Promise<void> => {
+        await tx.getAll({ prefix: "k" });
+        if (++runs === 3) return stop.abort();
+        await change(client, runs);
+        tx.put("result", "");
+      };
+      await assert.rejects(client.transaction(run, { signal: stop.signal }), {
+        message: new RegExp(`after 3 runs of the transaction, 2 with a conflict: key "${key}" had`),
+        reason: "aborted",
+        maybeApplied: false,
+      });
+    }
+  });
+
+  test("no write stores a converted field that was not converted back", async () => {
+    const client = await spaceWith();
+    const schema = z.object({ hold: z.number().transform((s) => s * 1000), sold: z.number() });
+    const codec = json(schema);
+    type Show = z.output<typeof schema>;
+    type Sell = (show: Show | undefined) => Show;
+    const read = async (from: Client | Transaction) => (await from.get("show"))?.as(codec);
+    const next = async (sell: Sell, from: Client | Transaction = client) =>
+      codec.encode(sell(await read(from)));
+    const custom = {
+      encode: (show: Show) => JSON.stringify(show),
+      decode: (bytes: Uint8Array) => schema.parse(JSON.parse(new TextDecoder().decode(bytes))),
+    };
+    const writes: ((sell: Sell, revision: number) => Promise<unknown>)[] = [
+      (sell) => client.modify("show", sell, { codec }),
+      (sell) => client.modify("show", sell, { codec: custom }),
+      (sell) => client.transaction(async (tx) => tx.put("show", await next(sell, tx))),
+      async (sell) => client.put("show", await next(sell)),
+      async (sell) => client.put("show", JSON.stringify(sell(await read(client))), { ttl: 60 }),
+      async (sell, revision) => client.update("show", await next(sell), { revision }),
+      async (sell) =>
+        client
+          .txn()
+          .then(op.put("show", await next(sell)))
+          .commit(),
+      async (sell) => {
+        await using view = await client.view("", { codec });
+        await client.put("show", codec.encode(sell(view.get("show"))));
+      },
+    ];
+    const copied: Sell = (show = assert.fail()) => ({ ...show, sold: 1 });
+    const changed: Sell = (show = assert.fail()) => Object.assign(show, { sold: 1 });
+    const convertedBack: Sell = (show = assert.fail()) => ({ hold: show.hold / 1000, sold: 1 });
+    for (const write of writes) {
+      const { revision } = (await client.put("show", codec.encode({ hold: 5, sold: 0 }))).header;
+      for (const sell of [copied, changed])
+        await assert.rejects(
+          write(sell, revision),
+          /^TypeError: .*hold was read as 5000, /,
+          `${write}`,
+        );
+      assert.equal(await contentsOf(client), 'show={"hold":5,"sold":0}');
+      await write(convertedBack, revision);
+      assert.equal(await contentsOf(client), 'show={"hold":5,"sold":1}');
+    }
+    // The same number is a valid input for another key, and as bytes for this one.
+    const long = codec.encode({ hold: (await read(client))?.hold ?? 0, sold: 0 });
+    await client.put("other", long);
+    await client.put("show", Buffer.from(String(long)));
+  });
+
+  test("modify accepts codecs that normalize, derive or convert in both directions", async () => {
+    const client = await spaceWith();
+    const order = z
+      .object({ name: z.string().trim(), at: z.coerce.date(), n: z.number().default(1) })
+      .transform((fields) => ({ ...fields, total: fields.n * 10 }));
+    await client.put("order", '{"name":" a ","at":0,"total":3,"unknown":1}');
+    for (let i = 0; i < 2; i++)
+      await client.modify("order", (old) => old && { ...old, n: old.n + 1 }, {
+        codec: json(order),
+      });
+    const expected = { name: "a", at: new Date(0), n: 3, total: 30 };
+    assert.deepEqual((await client.get("order"))?.as(json(order)), expected);
+
+    type Timer = { ms: number; version: number };
+    const plain = json<Timer>();
+    const codec = {
+      encode: ({ ms, version }: Timer) => plain.encode({ ms: ms / 1000, version: version + 1 }),
+      decode: (bytes: Uint8Array) => ({
+        ...plain.decode(bytes),
+        ms: plain.decode(bytes).ms * 1000,
+      }),
+    };
+    for (let i = 0; i < 3; i++)
+      await client.modify("timer", (timer = { ms: 5000, version: 0 }) => timer, { codec });
+    assert.equal((await client.get("timer"))?.text(), '{"ms":5,"version":3}');
+  });
+
+  test("modify does not write a binary value back as text", async () => {
+    const client = await spaceWith();
+    await client.put("a", Uint8Array.of(0xff));
+    await assert.rejects(
+      client.modify("a", (text) => `${text}.`),
+      /^TypeError: .*is not UTF-8/,
+    );
+    await client.modify("a", () => "\u00ff");
+    assert.equal(await client.modify("a", (text) => `${text}\ufffd`), "\u00ff\ufffd");
+  });
+
+  test("the function of modify may return literal types", async () => {
+    const client = await spaceWith();
+    type Seat = { state: "free"; isPaid: boolean } | { state: "sold"; isPaid: boolean; row: 1 | 2 };
+    const options = { codec: json<Seat>() };
+    await client.modify("a", (seat) => seat ?? { state: "free", isPaid: false }, options);
+    await client.modify("a", async (seat) => seat && { ...seat, state: "sold", row: 1 }, options);
+    // @ts-expect-error There is no such state.
+    await client.modify("missing", (seat) => seat && { ...seat, state: "gone" }, options);
+    const paid = await client.modify("a", (seat) => seat && { ...seat, isPaid: true }, options);
+    // This compiles only if the field has the type `boolean`.
+    assert.ok(paid?.isPaid !== false);
+    assert.equal(await contentsOf(client), 'a={"state":"sold","isPaid":true,"row":1}');
+  });
+
   test("a compaction repeats the function, even if it catches the error", async () => {
     const client = await spaceWith("a", "b");
     let runs = 0;

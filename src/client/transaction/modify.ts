@@ -1,9 +1,11 @@
 // The transaction of `client.modify`: it replaces the value of one key.
 import { noLease } from "../../base/brand.ts";
-import { utf8Text } from "../../base/bytes.ts";
+import { toLatin1, utf8Bytes, utf8Text } from "../../base/bytes.ts";
 import type { Codec } from "../codec.ts";
+import { checkerOfModified } from "../conversions.ts";
 import { requireFunction } from "../helpers/backgroundTask.ts";
-import type { Bytes } from "../requests.ts";
+import { type Bytes, quoteKey, toBytes } from "../requests.ts";
+import type { KeyValue } from "../results.ts";
 import { checkTtl } from "../ttl.ts";
 import type { OptionsOf } from "../unknownOptions.ts";
 import type { Turn } from "./keyTurns.ts";
@@ -19,6 +21,20 @@ export interface ModifyOptions extends TransactionOptions {
 export type Modifier<T, Input = T> = (
   value: T | undefined,
 ) => Input | undefined | Promise<Input | undefined>;
+
+/**
+ * Shows the compiler the literal types of `Input` while it infers the result of a modifier. It would
+ * otherwise widen "sold" to a string. The conditional type defers this until `Input` is known.
+ */
+export type KeepsLiterals<T, Input> = [Input] extends [infer Known]
+  ? Modifier<T, LiteralsOf<Known>>
+  : never;
+
+/** A field that accepts any boolean must still be inferred as `boolean`, and not as `true`. */
+type LiteralsOf<Value> = boolean extends Value ? unknown : LiteralsOfEach<Value>;
+type LiteralsOfEach<Value> = Value extends object
+  ? { [Name in keyof Value]: LiteralsOf<Value[Name]> }
+  : Value;
 
 export const modifyOptions: OptionsOf<ModifyOptions & { codec: unknown }> = {
   codec: true,
@@ -41,14 +57,30 @@ export function modification(
   return async (transaction) => {
     await turn.started;
     const pair = await transaction.get(key);
-    const changed = change(pair?.as(codec) as never);
+    const current = pair?.as(codec);
+    const check =
+      pair && (codec === text ? checkerOfText(pair) : checkerOfModified(pair, current, codec));
+    const changed = change(current as never);
     // An asynchronous function may be slow, or wait for another call with this key.
     if (typeof Object(changed).then === "function") turn.end();
     const value = await changed;
     if (value === undefined) return undefined;
     const lease = pair?.lease ?? noLease;
     const expiry = lease === noLease && ttl !== undefined ? { ttl } : { lease };
-    transaction.put(key, codec.encode(value as never), expiry);
+    const encoded = codec.encode(value as never);
+    check?.(value, toBytes(encoded, "value"));
+    transaction.put(key, encoded, expiry);
     return value;
   };
 }
+
+/** Reading a binary value as text replaces some bytes with U+FFFD, which must not be written back. */
+const checkerOfText =
+  (pair: KeyValue) =>
+  (changed: unknown): void => {
+    if (typeof changed !== "string" || !changed.includes("\ufffd")) return;
+    if (toLatin1(utf8Bytes(pair.text())) === toLatin1(pair.value)) return;
+    throw new TypeError(
+      `the value of key ${quoteKey(pair.key)} is not UTF-8, so modify needs a codec`,
+    );
+  };

@@ -1,5 +1,6 @@
 // Runs the function of a transaction and commits its writes, again and again until there is no
 // conflict. Only a commit that certainly had no effect is followed by another.
+import { fromLatin1 } from "../../base/bytes.ts";
 import { EtcdError, errTooManyOps, StatusCode } from "../../base/errors.ts";
 import type { Compare, RequestOp } from "../../protocol/proto/kv.ts";
 import { CallError, callAborted } from "../callError.ts";
@@ -13,7 +14,9 @@ import {
   within,
   withTimeout,
 } from "../connection/retry.ts";
+import { requireFunction } from "../helpers/backgroundTask.ts";
 import { waitOptions } from "../options.ts";
+import { quoteKey } from "../requests.ts";
 import type { TxnResult } from "../results.ts";
 import { writeWithTtl } from "../ttl.ts";
 import { checkCondition, op, type Txn } from "../txn.ts";
@@ -28,9 +31,19 @@ export interface TransactionOptions extends WaitOptions {
    * rejects with the code FAILED_PRECONDITION.
    */
   readonly if?: Compare | readonly Compare[];
+  /**
+   * Called once, before the call resolves, with the revision of the commit, as `view.waitFor` takes
+   * it. A transaction without writes reports the revision of its reads, or 0 if it has none. If the
+   * function throws, that is an unhandled rejection.
+   */
+  readonly onCommit?: (revision: number) => void;
 }
 
-export const transactionOptions: OptionsOf<TransactionOptions> = { if: true, ...waitOptions };
+export const transactionOptions: OptionsOf<TransactionOptions> = {
+  if: true,
+  onCommit: true,
+  ...waitOptions,
+};
 
 export interface TransactionParts {
   readonly store: Pick<KeyStore, "getAll" | "txn">;
@@ -46,15 +59,31 @@ export async function runTransaction<T>(
 ): Promise<T> {
   // An undefined condition, as in `lock?.held`, must not permit an unprotected commit.
   const required = ("if" in options ? [options.if as Compare].flat() : []).map(checkCondition);
-  const limits = { ...options, timeoutMs: options.timeoutMs ?? timeoutMsDefault };
+  const { onCommit, timeoutMs } = options;
+  if (onCommit) requireFunction("onCommit", onCommit);
+  const runs = new Runs();
+  const limits = { ...options, timeoutMs: timeoutMs ?? timeoutMsDefault };
   return await withTimeout(limits, async (wait) => {
     const signal = wait.signal as AbortSignal;
     for (const backoff = new Backoff(); !signal.aborted; await pause(backoff.failed(), signal)) {
       const transaction = new Transaction(parts.store, signal);
-      const outcome = await runOnce(transaction, run);
-      if (outcome && (await new Commit(parts, transaction, required).send())) return outcome.result;
+      try {
+        const outcome = await runOnce(transaction, run);
+        runs.onRun(transaction);
+        const revision = outcome && (await new Commit(parts, transaction, required).send());
+        if (transaction.isIncomplete) throw notAwaited(typeof revision === "number");
+        if (revision === "conflict") runs.onConflict(transaction);
+        if (outcome === undefined || typeof revision !== "number") continue;
+        // An exception of the listener must not look like a failed commit.
+        if (onCommit) void Promise.resolve(revision).then(onCommit);
+        return outcome.result;
+      } finally {
+        transaction.end();
+      }
     }
     throw callAborted(signal);
+  }).catch((error: unknown) => {
+    throw runs.explain(error);
   });
 }
 
@@ -69,12 +98,50 @@ async function runOnce<T>(
   const { signal } = transaction;
   try {
     const result = await within(Promise.resolve(run(transaction)), { signal });
-    return transaction.staleError === undefined ? { result } : undefined;
+    if (transaction.staleError !== undefined) return undefined;
+    await within(transaction.settle(), { signal });
+    return transaction.isIncomplete ? undefined : { result };
   } catch (error) {
     if (transaction.staleError === undefined && !signal.aborted) throw error;
     return undefined;
-  } finally {
-    transaction.end();
+  }
+}
+
+/** @param isCommitted whether the late call came after the commit had been sent. */
+function notAwaited(isCommitted: boolean): Error {
+  const problem = "the function of a transaction must await all of its work";
+  const message = `${problem}; it was still using the transaction after it had returned`;
+  return isCommitted
+    ? failure(StatusCode.aborted, `${message}, and only its earlier writes were committed`, true)
+    : new TypeError(`${message}, so nothing was written`);
+}
+
+/** Explains a timeout that follows conflicts. The next run's reads show which key caused one. */
+class Runs {
+  #count = 0;
+  #conflicts = 0;
+  #conflicting: Transaction | undefined;
+  #changedKey: string | undefined;
+
+  onRun(transaction: Transaction): void {
+    this.#count++;
+    if (this.#conflicting === undefined) return;
+    this.#changedKey = transaction.keyChangedSince(this.#conflicting) ?? this.#changedKey;
+  }
+
+  onConflict(transaction: Transaction): void {
+    this.#conflicts++;
+    this.#conflicting = transaction;
+  }
+
+  explain(error: unknown): unknown {
+    const isEnded = error instanceof CallError && ["deadline", "aborted"].includes(error.reason);
+    if (!isEnded || this.#conflicts === 0) return error;
+    const key = this.#changedKey;
+    const changed = key === undefined ? "a key that it read" : `key ${quoteKey(fromLatin1(key))}`;
+    const runs = `${this.#count} ${this.#count === 1 ? "run" : "runs"} of the transaction`;
+    const message = `${error.message} after ${runs}, ${this.#conflicts} with a conflict: ${changed} had changed`;
+    return new CallError(error.code, message, error);
   }
 }
 
@@ -91,16 +158,19 @@ class Commit {
     this.#required = required;
   }
 
-  /** @returns false if nothing was written and the function must run again. */
-  async send(): Promise<boolean> {
-    const { writes } = this.#transaction;
+  /** @returns the revision, or the reason why nothing was written. */
+  async send(): Promise<number | "conflict" | "unavailable"> {
+    const { writes, revision } = this.#transaction;
+    const isReadOnly = writes.isEmpty;
     // Without writes, the transaction takes effect at the revision of its reads.
-    if (writes.isEmpty && this.#required.length === 0) return true;
+    if (isReadOnly && this.#required.length === 0) return revision;
     try {
-      return (await this.#withLeases(writes.ttls)) !== undefined;
+      const result = await this.#withLeases(writes.ttls);
+      if (result === undefined) return "conflict";
+      return isReadOnly ? revision : result.header.revision;
     } catch (error) {
       if (!(error instanceof CallError)) throw error;
-      if (isTransient(error) && (writes.isEmpty || !error.maybeApplied)) return false;
+      if (isTransient(error) && (isReadOnly || !error.maybeApplied)) return "unavailable";
       throw error;
     }
   }
@@ -116,7 +186,9 @@ class Commit {
   }
 
   async #commit(): Promise<TxnResult | undefined> {
-    const { writes, signal } = this.#transaction;
+    const { writes, signal, isIncomplete } = this.#transaction;
+    // A late call may have come while the leases were granted.
+    if (isIncomplete) throw notAwaited(false);
     const conditions = writes.isEmpty ? [] : this.#transaction.conditions();
     const operations = writes.operations(this.#leases);
     const txn = this.#txnOf(conditions, operations);

@@ -4,13 +4,16 @@ import { copyBytes, toLatin1 } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
+import { checkWritten } from "../conversions.ts";
 import { boundOf, integerOf } from "../numbers.ts";
+import { checkDeleteOptions, filterOptions } from "../options.ts";
 import { pageSizeDefault, pagesOf } from "../pages.ts";
+import { afterTurn } from "../platform.ts";
 import { type Bytes, type KeyRange, leaseIdOf, toBytes } from "../requests.ts";
 import { KeyValue } from "../results.ts";
 import { checkTtl } from "../ttl.ts";
 import { compare } from "../txn.ts";
-import { checkWriteOptions, warnUnknownOptions } from "../unknownOptions.ts";
+import { checkWriteOptions, rejectOptions, warnUnknownOptions } from "../unknownOptions.ts";
 import {
   after,
   contains,
@@ -20,6 +23,10 @@ import {
   rangeOfInterval,
   WriteSet,
 } from "./writeSet.ts";
+
+const pastOptions = ["revision", "at"];
+const pastAdvice = "a transaction reads the current revision";
+const selectionOptions = ["sortBy", "order", ...Object.keys(filterOptions)];
 
 /** One run of a transaction's function. It cannot be used after the function has ended. */
 export class Transaction {
@@ -40,7 +47,10 @@ export class Transaction {
   /** 0 until the first read has chosen it. */
   #revision = 0;
   #firstRead: Promise<unknown> | undefined;
-  #isEnded = false;
+  readonly #pendingReads = new Set<Promise<unknown>>();
+  #state: "running" | "returned" | "ended" = "running";
+  /** Whether a call was in progress when the function returned, or was made afterwards. */
+  #hasLateCalls = false;
 
   /** @internal */
   constructor(store: Pick<KeyStore, "getAll">, signal: AbortSignal) {
@@ -52,20 +62,32 @@ export class Transaction {
    * Reads one key. The revisions and the version of a key that this transaction has put are 0.
    * @returns undefined if it does not exist.
    */
-  async get(key: Bytes): Promise<KeyValue | undefined> {
+  get(key: Bytes): Promise<KeyValue | undefined>;
+  async get(key: Bytes, options?: unknown): Promise<KeyValue | undefined> {
+    rejectOptions("transaction.get", options, pastOptions, pastAdvice);
+    warnUnknownOptions("transaction.get", options, {});
     return (await this.getAll(toBytes(key)))[0];
   }
 
   /** Reads a range in key order. With a `limit`, keys after the last result cause no conflict. */
   async getAll(range: KeyRange, options: { readonly limit?: number } = {}): Promise<KeyValue[]> {
     this.#checkOpen();
+    rejectOptions("transaction.getAll", options, pastOptions, pastAdvice);
+    rejectOptions(
+      "transaction.getAll",
+      options,
+      selectionOptions,
+      "it reads all keys in key order",
+    );
     warnUnknownOptions("transaction.getAll", options, { limit: true });
     const limit = boundOf("limit", integerOf("limit", options.limit), 0) || Infinity;
     const interval = intervalOf(range);
     const own = this.writes.within(interval);
     if (isSingleKey(interval) && own.hides(interval.from)) return [...own.pairs];
 
-    const stored = await this.#readStored(interval, limit, own.hides);
+    const reading = this.#readStored(interval, limit, own.hides);
+    this.#pendingReads.add(reading);
+    const stored = await reading.finally(() => this.#pendingReads.delete(reading));
     const pairs = [...stored, ...own.pairs]
       .map((pair) => ({ key: toLatin1(pair.key), pair }))
       .sort((a, b) => (a.key < b.key ? -1 : 1))
@@ -84,8 +106,15 @@ export class Transaction {
     options: { readonly lease?: bigint; readonly ttl?: number } = {},
   ): void {
     this.#checkOpen();
+    rejectOptions(
+      "transaction.put",
+      options,
+      ["ignoreValue", "ignoreLease"],
+      "read the key, and pass its value or lease",
+    );
     checkWriteOptions("transaction.put", options, { lease: true, ttl: true });
     if (options.ttl !== undefined) checkTtl(options);
+    checkWritten(key, value);
     const pair = new KeyValue({
       key: copyBytes(toBytes(key)),
       value: copyBytes(toBytes(value, "value")),
@@ -98,14 +127,63 @@ export class Transaction {
   }
 
   /** Deletes a key or a range at the commit. */
-  delete(range: KeyRange): void {
+  delete(range: KeyRange): void;
+  delete(range: KeyRange, options?: unknown): void {
     this.#checkOpen();
+    checkDeleteOptions("transaction.delete", range, options, {});
     this.writes.delete(intervalOf(range));
   }
 
-  /** @internal */
+  /**
+   * Called when the function has returned. Waits for the work that it has left running, as far as
+   * that can be observed, to learn whether that work writes.
+   * @internal
+   */
+  async settle(): Promise<void> {
+    this.#state = "returned";
+    this.#hasLateCalls = this.#pendingReads.size > 0;
+    while (!this.isIncomplete) {
+      await Promise.allSettled(this.#pendingReads);
+      await new Promise<void>(afterTurn);
+      if (this.#pendingReads.size === 0) return;
+    }
+  }
+
+  /**
+   * Whether the writes may be only some of those intended. Without writes, a late read is harmless,
+   * such as the loser of a `Promise.race`.
+   * @internal
+   */
+  get isIncomplete(): boolean {
+    return this.#hasLateCalls && !this.writes.isEmpty;
+  }
+
+  /**
+   * Later calls throw, unless the transaction is incomplete. Its caller then receives the error, and
+   * another one in work that nobody awaits would end the process.
+   * @internal
+   */
   end(): void {
-    this.#isEnded = true;
+    if (!this.isIncomplete) this.#state = "ended";
+  }
+
+  /**
+   * The revision of the reads; 0 if there were none.
+   * @internal
+   */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /**
+   * Finds a key that an earlier run has read in a different state.
+   * @internal
+   */
+  keyChangedSince(earlier: Transaction): string | undefined {
+    return [...earlier.#readKeys.keys(), ...this.#readKeys.keys()].find((key) => {
+      const [before, now] = [earlier.#modRevisionOf(key), this.#modRevisionOf(key)];
+      return before !== undefined && now !== undefined && before !== now;
+    });
   }
 
   /**
@@ -126,8 +204,15 @@ export class Transaction {
   }
 
   #checkOpen(): void {
-    if (this.#isEnded)
+    if (this.#state === "ended")
       throw new TypeError("the transaction has ended; its function must await all of its work");
+    if (this.#state === "returned") this.#hasLateCalls = true;
+  }
+
+  /** @returns 0 if the key did not exist, and undefined if it was not read. */
+  #modRevisionOf(key: string): number | undefined {
+    const isInRange = (): boolean => [...this.#readRanges.values()].some((r) => contains(r, key));
+    return this.#readKeys.get(key) ?? (isInRange() ? 0 : undefined);
   }
 
   #recordRead(interval: Interval, stored: readonly KeyValue[]): void {

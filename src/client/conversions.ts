@@ -1,0 +1,163 @@
+// Detects a value that was converted when it was read, and is written back without being converted
+// back. If a schema turns seconds into milliseconds, a stored 5 is read as 5000, and storing that
+// changes the field to 5,000,000. A new input of 5000 is valid, though, so a write is rejected only
+// if it repeats a field of the value that was read.
+import { toLatin1, utf8Bytes, utf8Text } from "../base/bytes.ts";
+import { describe } from "./numbers.ts";
+import { type Bytes, quoteKey, toBytes } from "./requests.ts";
+
+/** Decodes JSON. */
+type Decode = (text: string) => unknown;
+
+/** A number or string that is read back as a different one. */
+interface Conversion {
+  /** The object that contains the field; undefined if the field is the whole value. */
+  readonly owner: object | undefined;
+  readonly path: string;
+  /** The name of the field and both values, for comparisons. */
+  readonly change: string;
+  readonly given: unknown;
+  readonly readBack: unknown;
+}
+
+interface ConvertedRead {
+  readonly decode: Decode;
+  /** The conversions that writing the value back would cause. */
+  readonly ids: ReadonlySet<string>;
+}
+
+/** The number of keys whose last read is remembered, and the number of fields of each. */
+const keysMax = 4_096;
+const fieldsMax = 32;
+
+// These contain only converted values, and so are empty in most programs.
+const readsByKey = new Map<string, ConvertedRead>();
+const readsByBytes = new WeakMap<Uint8Array, ConvertedRead>();
+const changesByOwner = new WeakMap<object, Set<string>>();
+let hasConverted = false;
+
+const idOf = ({ path, change }: Conversion): string => `${path} ${change}`;
+
+/** Remembers the fields of a decoded value that must not be written back as they are. */
+export function onDecoded(
+  bytes: Uint8Array,
+  stored: unknown,
+  value: unknown,
+  decode: Decode,
+): void {
+  if (!attempt(() => differences(value, stored).length)) return;
+  // The value is not a valid input if the schema has changed the type of another field.
+  const conversions =
+    conversionsOf(value, decode) ??
+    attempt(() => differences(value, decode(JSON.stringify(overlay(stored, value)))));
+  if (!conversions?.length) return;
+  hasConverted = true;
+  readsByBytes.set(bytes, { decode, ids: new Set(conversions.slice(0, fieldsMax).map(idOf)) });
+  for (const { owner, change } of conversions)
+    if (owner) changesByOwner.set(owner, (changesByOwner.get(owner) ?? new Set()).add(change));
+}
+
+/** Assigns the value that was decoded from `bytes` to its key, since programs write copies of it. */
+export function onRead(key: Uint8Array, bytes: Uint8Array): void {
+  const read = hasConverted && readsByBytes.get(bytes);
+  if (!read) return;
+  const id = toLatin1(key);
+  readsByKey.delete(id);
+  readsByKey.set(id, read);
+  const [oldest = ""] = readsByKey.keys();
+  if (readsByKey.size > keysMax) readsByKey.delete(oldest);
+}
+
+/** @throws {TypeError} if the value contains a decoded object with a converted field. */
+export function checkEncoded(value: unknown, decode: Decode): void {
+  if (!hasConverted) return;
+  const repeated = conversionsOf(value, decode)?.find(
+    ({ owner, change }) => owner && changesByOwner.get(owner)?.has(change),
+  );
+  if (repeated) throw convertedTwice("cannot encode the value", repeated);
+}
+
+/** @throws {TypeError} if the value is text that repeats a converted field of the key's last read. */
+export function checkWritten(key: Bytes, value: Bytes): void {
+  if (readsByKey.size === 0 || typeof value !== "string") return;
+  const bytes = toBytes(key);
+  const read = readsByKey.get(toLatin1(bytes));
+  if (read === undefined) return;
+  const conversions = attempt(() => differences(JSON.parse(value), read.decode(value)));
+  rejectRepeated(bytes, read, conversions);
+  readsByKey.delete(toLatin1(bytes));
+}
+
+/**
+ * The same check for any codec that stores JSON, which may also convert values when it encodes them.
+ * @returns a function that checks the new value and its encoding.
+ */
+export function checkerOfModified(
+  { key, value: bytes }: { readonly key: Uint8Array; readonly value: Uint8Array },
+  value: unknown,
+  codec: { decode(bytes: Uint8Array): unknown },
+): (changed: unknown, encoded: Uint8Array) => void {
+  const stored: unknown = attempt(() => JSON.parse(utf8Text(bytes)));
+  onDecoded(bytes, stored, value, (text) => codec.decode(utf8Bytes(text)));
+  const read = readsByBytes.get(bytes);
+  return (changed, encoded) => {
+    if (read === undefined) return;
+    const conversions = attempt(() => differences(changed, codec.decode(encoded)));
+    rejectRepeated(key, read, conversions);
+  };
+}
+
+function rejectRepeated(key: Uint8Array, read: ConvertedRead, found: Conversion[] = []): void {
+  const repeated = found.find((conversion) => read.ids.has(idOf(conversion)));
+  if (repeated) throw convertedTwice(`cannot write key ${quoteKey(key)}`, repeated);
+}
+
+const convertedTwice = (problem: string, { path, given, readBack }: Conversion): TypeError =>
+  new TypeError(
+    `${problem}: ${path} was read as ${describe(given)}, and would be read back as ${describe(readBack)}; ` +
+      "convert it back to the codec's input before writing it",
+  );
+
+/** How the value would change if it were stored as it is. */
+const conversionsOf = (value: unknown, decode: Decode): Conversion[] | undefined =>
+  attempt(() => differences(value, decode(JSON.stringify(value))));
+
+/** The stored value, with those fields of the decoded one that have kept their type. */
+function overlay(stored: unknown, value: unknown): unknown {
+  if (!isObject(stored) || !isObject(value)) return typeof stored === typeof value ? value : stored;
+  const fields = Object.keys(stored).map((name) => [name, overlay(stored[name], value[name])]);
+  return Object.assign(Array.isArray(stored) ? [] : {}, Object.fromEntries(fields));
+}
+
+/** The numbers and strings of `value` that differ in `other`. Fields that are missing do not count. */
+function differences(value: unknown, other: unknown): Conversion[] {
+  const found: Conversion[] = [];
+  const names = ["value"];
+  function visit(given: unknown, readBack: unknown, owner: object | undefined): void {
+    if (given === readBack || readBack === undefined) return;
+    if (typeof given === "number" || typeof given === "string") {
+      const change = `${names.at(-1)} ${describe(given)} ${describe(readBack)}`;
+      found.push({ owner, path: names.join("."), change, given, readBack });
+    } else if (isObject(given) && isObject(readBack)) {
+      for (const name of Object.keys(given)) {
+        names.push(name);
+        visit(given[name], readBack[name], given);
+        names.pop();
+      }
+    }
+  }
+  visit(value, other, undefined);
+  return found;
+}
+
+const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === "object" && value !== null && !ArrayBuffer.isView(value);
+
+/** @returns undefined if `run` throws. */
+export function attempt<T>(run: () => T): T | undefined {
+  try {
+    return run();
+  } catch {
+    return undefined;
+  }
+}
