@@ -4,8 +4,10 @@ import { isAscii } from "node:buffer";
 import { execFile } from "node:child_process";
 import {
   copyFileSync,
+  cpSync,
   readdirSync,
   readFileSync,
+  rmSync,
   statSync,
   truncateSync,
   writeFileSync,
@@ -15,6 +17,7 @@ import { before, test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { generateIdentity } from "age-encryption";
+import { build } from "esbuild";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { Cluster } from "../../../src/quorlet.ts";
 import { keys, ScriptedS3 } from "../../backup/destination/scriptedS3.ts";
@@ -259,16 +262,45 @@ test("the README program also works as TypeScript and as CommonJS", async () => 
   assert.deepEqual(await program("readme.cjs", required), ["hello"]);
 });
 
+function examplesIn(page: string): string[] {
+  const text = readFileSync(join(projectRoot, page), "utf8");
+  return [...text.matchAll(/```js\n(.*?)```/gs)].map(([, example = ""]) => example);
+}
+
+const [guide, reference] = ["src/docs/guide/local-development.md", "src/docs/reference/client.md"];
+
+test("the examples in the manual compile as strict TypeScript", async () => {
+  const flags = ["--module", "nodenext", "--lib", "esnext", "--types", "node", "--skipLibCheck"];
+  const sources = (page: string) =>
+    Object.fromEntries(examplesIn(page).map((text, i) => [`example${i}.mts`, text]));
+  await compile([...flags, "--noUncheckedIndexedAccess"], sources(reference));
+  // The guide declares functions, whose parameters have no types in JavaScript.
+  await compile([...flags, "--noImplicitAny", "false"], sources(guide));
+});
+
+test("quorlet/client works without any dependency, and as a small bundle", async () => {
+  await using cluster = await Cluster.start({ members: 1 });
+  const cwd = tempDir();
+  const home = join(cwd, "node_modules/quorlet");
+  cpSync(join(project, "node_modules/quorlet"), home, { recursive: true });
+  const use = `
+    const client = connect("${cluster.endpoints}");
+    client.modify("k", () => "v").then(console.log).finally(() => client.close());`;
+  writeFileSync(join(cwd, "app.mjs"), `import { connect } from "quorlet/client";${use}`);
+  writeFileSync(join(cwd, "app.cjs"), `const { connect } = require("quorlet/client");${use}`);
+  const check = async (...args: string[]): Promise<void> =>
+    assert.equal((await run(process.execPath, args, { cwd, timeout: timeoutMs })).stdout, "v\n");
+  await check("app.mjs");
+  await check("--no-experimental-require-module", "app.cjs");
+  const [entry, outfile] = [join(cwd, "app.mjs"), join(cwd, "bundle.mjs")];
+  await build({ entryPoints: [entry], outfile, bundle: true, platform: "node", format: "esm" });
+  rmSync(home, { recursive: true });
+  await check(outfile);
+  assert.ok(statSync(outfile).size < 650_000);
+});
+
 test("the examples in the README and the manual run unchanged", async () => {
-  const pages = [
-    "README.md",
-    "src/docs/guide/local-development.md",
-    "src/docs/reference/client.md",
-  ];
-  const examples = pages.flatMap((page) => {
-    const text = readFileSync(join(projectRoot, page), "utf8");
-    return [...text.matchAll(/```js\n(.*?)```/gs)].map(([, example = ""]) => example);
-  });
+  const examples = ["README.md", guide, reference].flatMap(examplesIn);
   // Their cluster has the ports of `npm start`, which others may have here.
   await using cluster = await Cluster.start();
   const ports = ["127.0.0.1:2379", "127.0.0.1:22379", "127.0.0.1:32379"];
