@@ -53,6 +53,11 @@ export class ChangeBuffer {
     return bytes >= segmentBytesMax || (bytes > 0 && this.#leases.size >= segmentLeasesMax);
   }
 
+  /** Of the revision after `revision`. */
+  get incompleteBytes(): number {
+    return this.#length - this.#completeBytes;
+  }
+
   get #completeBytes(): number {
     return this.#revisionEnds.at(-1) ?? 0;
   }

@@ -6,7 +6,7 @@
 // Compacted revisions are not repeated. The last recorded revision must be repeated, or must still
 // have no events if it was bumped.
 import { EtcdError, errMalformed, StatusCode } from "../base/errors.ts";
-import { callAborted } from "../client/callError.ts";
+import { callAborted, isTooLarge } from "../client/callError.ts";
 import { Backoff, errStreamEnded } from "../client/connection/retry.ts";
 import { messagesOf } from "../client/messages.ts";
 import { Malformed } from "../protocol/proto/reader.ts";
@@ -34,6 +34,15 @@ const stallTimeoutMs = 60_000;
 const replayTimeoutMs = 500;
 /** How long to wait for the last recorded revision if the cluster is compacted up to it. */
 const compactedReplayTimeoutMs = 10_000;
+/** A stream that is up to date for this long has worked, even if nothing was written. */
+const stableStreamMs = 2_000;
+/** A segment has whole revisions and is built in memory. A snapshot replaces a longer revision. */
+const revisionBytesMax = 1 << 30;
+
+const errStalled = new EtcdError(
+  StatusCode.unavailable,
+  `the watch is behind, and has received nothing for ${stallTimeoutMs / 1_000} s`,
+);
 
 /** The recorded history cannot be continued. The message is the reason. */
 export class HistoryGap extends Error {
@@ -139,7 +148,10 @@ export class Follower {
    * up. etcd needs quadratic time to split a message with many small events, which can take minutes.
    */
   #wantsFragments = false;
-  #compactRevision = 1;
+  /** Earlier revisions are compacted, or too large to be repeated. */
+  #startRevisionMin = 1;
+  /** The first revision that the current stream has not completed. */
+  #nextRevision = 0;
   #lastMessageMs = 0;
   /** If no event has arrived at this time, the cluster lacks the last recorded revision. */
   #replayDueMs = Infinity;
@@ -164,24 +176,58 @@ export class Follower {
       const abort = (): void => stream.abort();
       signal.addEventListener("abort", abort);
       this.#stream = stream;
-      let isOversized = false;
+      const [startMs, startRevision] = [this.#runtime.uptimeMs(), this.#buffer.revision];
+      let failure: EtcdError | undefined;
       try {
         this.#streamHistoryId = (await this.#readHead(signal)).historyId;
         await this.#watch(stream.signal);
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
-        isOversized = error.code === StatusCode.resourceExhausted;
-        if (this.#isVerified) backoff.succeeded();
-        else if (!stream.signal.aborted) this.#options.onError(error);
+        if (!stream.signal.aborted) failure = error;
       } finally {
         signal.removeEventListener("abort", abort);
-        if (isOversized || stream.signal.aborted) this.#wantsFragments = true;
-        else if (this.#isVerified && this.#heads.length === 0) this.#wantsFragments = false;
-        this.#isVerified = false;
         this.#buffer.discardIncompleteRevision();
       }
+      const isCurrent = this.#isVerified && this.#heads.length === 0;
+      const isStable = isCurrent && this.#runtime.uptimeMs() - startMs >= stableStreamMs;
+      const hasWorked = isStable || this.#buffer.revision > startRevision;
+      if (hasWorked) backoff.succeeded();
+      if (hasWorked && isCurrent) this.#wantsFragments = false;
+      if (stream.signal.reason === errStalled) failure = errStalled;
+      const isAvoided = failure !== undefined && this.#avoid(failure);
+      this.#isVerified = false;
+      if (failure && !isAvoided && !hasWorked) this.#options.onError(failure);
       await this.#runtime.pause(backoff.failed(), signal);
     }
+  }
+
+  /**
+   * Changes the next request, if the size of a message has caused the failure.
+   * @returns false if the same request will be repeated.
+   * @throws {HistoryGap} if a revision that the backup needs cannot be received.
+   */
+  #avoid(error: EtcdError): boolean {
+    const isLarge = isTooLarge(error);
+    const mayBeLarge = error === errStalled || error.code === StatusCode.resourceExhausted;
+    if (!this.#wantsFragments && (isLarge || mayBeLarge)) {
+      this.#wantsFragments = true;
+      return true;
+    }
+    if (!isLarge) return false;
+    const revision = this.#nextRevision;
+    // The last recorded revision must be compared, unless only a snapshot has recorded it.
+    if (revision > this.#buffer.revision || this.#buffer.digests().at(-1)?.[0] === revision)
+      throw this.#gap(`revision ${revision} cannot be received (${error.message})`);
+    this.#startRevisionMin = revision + 1;
+    return true;
+  }
+
+  #gap(reason: string): HistoryGap {
+    const isSameId = Boolean(this.historyId) && this.historyId === this.#streamHistoryId;
+    const mayBeReset = !this.#isVerified && !isSameId;
+    return new HistoryGap(mayBeReset ? `${reason}, or the cluster was restored` : reason, {
+      mayBeReset,
+    });
   }
 
   /** Advances the confirmed time, also while nothing is written. @throws {HistoryGap} */
@@ -195,7 +241,7 @@ export class Follower {
         throw differentHistory(this.#buffer.revision);
       const wasBehind = this.#heads.length > 0 && !this.#buffer.isFull;
       if (wasBehind && this.#runtime.uptimeMs() - this.#lastMessageMs > stallTimeoutMs) {
-        this.#stream?.abort();
+        this.#stream?.abort(errStalled);
       }
       await this.#readHead(signal).catch((error: unknown) => {
         if (!(error instanceof EtcdError)) throw error;
@@ -255,7 +301,8 @@ export class Follower {
     const mustRepeatLast = recorded.at(-1)?.[0] === lastRecorded;
     // A bumped revision has no events. If it gains some, the cluster was restored once more.
     const mustLackLast = !mustRepeatLast && this.#options.period().snapshots.length > 0;
-    const startRevision = Math.max(this.#compactRevision, lastRecorded - digestCount + 1);
+    const startRevision = Math.max(this.#startRevisionMin, lastRecorded - digestCount + 1);
+    this.#nextRevision = startRevision;
     /** The revision whose events are arriving; 0 between revisions. */
     let current = 0;
     let repeated: RevisionDigest | undefined;
@@ -278,6 +325,7 @@ export class Follower {
         }
         if (current === lastRecorded) this.#markVerified();
       }
+      if (current > 0) this.#nextRevision = current + 1;
       current = 0;
       repeated = undefined;
     };
@@ -318,6 +366,8 @@ export class Follower {
           }
           if (current > lastRecorded) buffer.add(event, change);
           else repeated = extendDigest(repeated, change);
+          if (buffer.incompleteBytes > revisionBytesMax)
+            throw this.#gap(`revision ${current} has more than ${revisionBytesMax} bytes`);
         }
         if (!response.fragment && response.hasEvents) endRevision(nowMs);
         if (buffer.isFull && !(await this.#waitForSpace(signal))) return;
@@ -340,13 +390,9 @@ export class Follower {
   #onCompacted(compactRevision: number): void {
     const { revision } = this.#buffer;
     // The last recorded revision must still exist, to be compared.
-    if (compactRevision > revision) {
-      const mayBeReset = !this.historyId || this.historyId !== this.#streamHistoryId;
-      const doubt = mayBeReset ? ", or the cluster was restored" : "";
-      const reason = `the history after revision ${revision} was compacted${doubt}`;
-      throw new HistoryGap(reason, { mayBeReset });
-    }
-    this.#compactRevision = compactRevision;
+    if (compactRevision > revision)
+      throw this.#gap(`the history after revision ${revision} was compacted`);
+    this.#startRevisionMin = compactRevision;
   }
 
   #open(startRevision: number, signal: AbortSignal): AsyncIterable<Uint8Array> {

@@ -91,7 +91,12 @@ export class Recording {
     this.#options = options;
     this.#runtime = options.source.runtime;
     this.#writer = writer;
-    this.#buffer = new ChangeBuffer(source, writer.period.end);
+    const leaseTtl: Source["leaseTtl"] = (id) =>
+      source.leaseTtl(id).catch((error: unknown) => {
+        if (!this.#stop.signal.aborted) onError(error);
+        throw error;
+      });
+    this.#buffer = new ChangeBuffer({ leaseTtl }, writer.period.end);
     this.#follower = new Follower({
       source,
       buffer: this.#buffer,

@@ -82,6 +82,14 @@ export const isCompacted = (error: unknown): boolean =>
   error instanceof CallError && error.reason === "compacted";
 
 /**
+ * Whether a message exceeds a size limit of the server or a proxy, so that the same request fails
+ * again. The second text is that of a 0.7.0 member with little memory.
+ */
+export const isTooLarge = (error: unknown): boolean =>
+  error instanceof EtcdError &&
+  /larger than max|the events of one revision exceed/.test(error.message);
+
+/**
  * Creates the same error again, so that its stack contains the caller's line.
  *
  * @param operation description of the call.

@@ -5,11 +5,12 @@ import fs from "node:fs/promises";
 import { test } from "node:test";
 import { type Destination, DestinationError } from "../../src/backup/destination/destination.ts";
 import { withMethods } from "../../src/backup/destination/plain.ts";
-import { errNoLeader, errResponseTooLarge } from "../../src/base/errors.ts";
+import { changeOf } from "../../src/backup/events.ts";
+import { type EtcdError, errNoLeader, errResponseTooLarge } from "../../src/base/errors.ts";
 import type { Channel, StreamReader } from "../../src/client/connection/channel.ts";
 import { Reader } from "../../src/protocol/proto/reader.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
-import { Cluster, op } from "../../src/quorlet.ts";
+import { type Client, Cluster, op } from "../../src/quorlet.ts";
 import { retryTransient } from "../support/turns.ts";
 import { servedKeys, TestBackup } from "./support.ts";
 import { type RunnerChanges, startRunner, withChannelMethods } from "./testRunner.ts";
@@ -32,10 +33,13 @@ async function startWithCluster(changes: RunnerChanges) {
     snapshotIntervalMs: 200,
     ...changes.settings,
   };
-  const { runner, stop } = await startRunner(backup, cluster.endpoints, { ...changes, settings });
+  const { runner, stop, logged } = await startRunner(backup, cluster.endpoints, {
+    ...changes,
+    settings,
+  });
   const dispose = (): Promise<void> => stop().finally(() => cluster.close());
   await backup.caughtUp();
-  return { client: cluster.client(), backup, runner, [Symbol.asyncDispose]: dispose };
+  return { client: cluster.client(), backup, runner, logged, [Symbol.asyncDispose]: dispose };
 }
 
 function eventsOf(response: Uint8Array): Uint8Array[] {
@@ -98,6 +102,45 @@ test("after a watch message is too large, the watch continues with fragments", a
   assert.equal((await backup.caughtUp()).number, 1);
   assert.equal(rejections, 1);
   assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
+});
+
+/** Ends each watch at a message with several deletions, as long as `error` returns one. */
+const failingAtDeletion = (error: () => EtcdError | undefined) =>
+  withWatchReader((reader) => ({
+    ...reader,
+    onMessage: (message) => {
+      const isLong = eventsOf(message).filter((event) => changeOf(event).isDelete).length > 1;
+      const failure = isLong ? error() : undefined;
+      if (failure === undefined) reader.onMessage(message);
+      else reader.onEnd(failure);
+    },
+  }));
+
+async function deleteTwoKeys(client: Client): Promise<void> {
+  await client.txn().then(op.put("k/1", ""), op.put("k/2", ""), op.put("kept", "")).commit();
+  await client.delete({ prefix: "k/" });
+}
+
+test("a revision that is too large even for fragments is a gap, after which the backup continues", async () => {
+  const channel = failingAtDeletion(() => errResponseTooLarge(2, 1));
+  await using running = await startWithCluster({ channel });
+  const { client, backup, runner } = running;
+  await deleteTwoKeys(client);
+  assert.match((await backup.caughtUp()).gapReason, /^revision \d+ cannot be received/);
+  await client.put("later", "");
+  assert.equal((await backup.caughtUp()).number, runner.status.gaps + 1);
+  assert.deepEqual(await backup.restoredKeys(), await servedKeys(client));
+});
+
+test("a watch that fails again and again at one revision is counted and logged", async () => {
+  let error: EtcdError | undefined = errNoLeader;
+  await using running = await startWithCluster({ channel: failingAtDeletion(() => error) });
+  const { client, backup, runner, logged } = running;
+  await deleteTwoKeys(client);
+  await logged(/a request to the cluster failed/);
+  assert.ok(runner.status.failures > 0);
+  error = undefined;
+  assert.equal((await backup.caughtUp()).number, 1);
 });
 
 test("a watch message that is larger than a segment is stored in several segments", async () => {
