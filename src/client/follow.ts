@@ -1,7 +1,7 @@
 // Reads a range and then its changes, without gaps or repetitions, even after a restart of the
 // program.
 
-import { isCompacted } from "./callError.ts";
+import { isCompacted, isTooLarge } from "./callError.ts";
 import type { KeyStore } from "./concurrency/keyStore.ts";
 import type { IterationOptions } from "./connection/retry.ts";
 import { waitOptions } from "./options.ts";
@@ -24,7 +24,7 @@ export const followOptions: OptionsOf<FollowOptions> = { from: true, ...waitOpti
 export interface FollowBatch extends WatchBatch {
   /**
    * Whether `events` contains the entire range, which replaces any local copy. This is true for the
-   * first batch, and again if later changes were compacted before they could be read.
+   * first batch, and again if later changes were compacted or too large to be received.
    */
   readonly isSnapshot: boolean;
   /** @deprecated Use `isSnapshot`. */
@@ -52,7 +52,7 @@ export async function* followRange(
       }
       return;
     } catch (error) {
-      if (!(error instanceof CompactedError)) throw error;
+      if (!(error instanceof CompactedError || isTooLarge(error))) throw error;
       next = undefined;
     } finally {
       watch.close();

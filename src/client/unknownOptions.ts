@@ -140,11 +140,15 @@ interface Globals {
 }
 
 /** Emits a process warning, or writes to the console in a browser. */
-export function warnOnce(problem: string, advice: () => string): void {
+export function warnOnce(
+  problem: string,
+  advice: () => string,
+  code = "QUORLET_UNKNOWN_OPTION",
+): void {
   if (reported.has(problem) || reported.size >= warningsMax) return;
   reported.add(problem);
   const message = `${problem}; ${advice()}`;
   const host: Globals = globalThis;
   if (host.process?.emitWarning === undefined) host.console.warn(`quorlet: ${message}`);
-  else host.process.emitWarning(message, { code: "QUORLET_UNKNOWN_OPTION" });
+  else host.process.emitWarning(message, { code });
 }

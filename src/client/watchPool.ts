@@ -13,7 +13,7 @@ import { Malformed } from "../protocol/proto/reader.ts";
 import type { WatchResponse } from "../protocol/proto/watch.ts";
 import { decodeWatchResponse, encodeWatchRequest } from "../protocol/proto/watchCodec.ts";
 import { Writer } from "../protocol/proto/writer.ts";
-import { clientClosed } from "./callError.ts";
+import { clientClosed, isTooLarge } from "./callError.ts";
 import { isLoggedOut } from "./connection/authChannel.ts";
 import type { Channel, ClientStream } from "./connection/channel.ts";
 import { Backoff, errStreamEnded, isTransient, retryTransient } from "./connection/retry.ts";
@@ -44,6 +44,10 @@ export class WatchPool implements WatchHost {
   #stream: ClientStream | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #lastId = 0;
+  /** Set once a message was too large. Not earlier, because etcd is very slow to split a long one. */
+  #wantsFragments = false;
+  /** The events of the fragments so far. Those of different watches are not interleaved. */
+  #fragments: WatchResponse["events"][] = [];
   #closed = false;
 
   constructor(channel: Channel) {
@@ -106,7 +110,7 @@ export class WatchPool implements WatchHost {
       this.#live.set(id, watch);
       this.#ids.set(watch, id);
       this.#unconfirmed.push(id);
-      const create = watch.request(id);
+      const create = { ...watch.request(id), fragment: this.#wantsFragments };
       this.#stream.send(encodeWatchRequest(this.#writer, { kind: "create", create }));
     }
     this.#waiting.clear();
@@ -114,6 +118,7 @@ export class WatchPool implements WatchHost {
 
   #open(): ClientStream {
     let stream: ClientStream | undefined;
+    this.#fragments = [];
     const isCurrent = (): boolean => stream !== undefined && stream === this.#stream;
     stream = this.#channel.stream(
       path,
@@ -143,7 +148,8 @@ export class WatchPool implements WatchHost {
       return;
     }
     this.#backoff.succeeded();
-    if (response.created) this.#onCreated(response);
+    if (response.fragment) this.#fragments.push(response.events);
+    else if (response.created) this.#onCreated(response);
     else if (response.watchId === streamWatchId) this.#onProgress(response.header.revision);
     else this.#onResponse(response);
   }
@@ -159,6 +165,7 @@ export class WatchPool implements WatchHost {
 
   #onResponse(response: WatchResponse): void {
     const id = Number(response.watchId);
+    const earlier = response.events.length > 0 ? this.#fragments.splice(0) : [];
     const watch = this.#live.get(id);
     if (watch === undefined) return;
     const { canceled, compactRevision, cancelReason, events, header } = response;
@@ -167,7 +174,8 @@ export class WatchPool implements WatchHost {
       this.#cancel(id);
       this.#fail(watch, id, new CompactedError(compactRevision));
     } else if (canceled) this.#fail(watch, id, cancelErrorOf(cancelReason));
-    else if (events.length > 0) watch.onEvents(events);
+    else if (events.length > 0)
+      watch.onEvents(earlier.length > 0 ? [...earlier, events].flat() : events);
     else watch.onProgress(header.revision);
   }
 
@@ -189,7 +197,9 @@ export class WatchPool implements WatchHost {
 
   #onEnd(error: EtcdError): void {
     this.#stream = undefined;
-    if (this.#channel.closed || !isTransient(error)) {
+    const needsFragments = isTooLarge(error) && !this.#wantsFragments;
+    this.#wantsFragments ||= needsFragments;
+    if (this.#channel.closed || !(isTransient(error) || needsFragments)) {
       this.#failAll(this.#channel.closed ? clientClosed() : error);
       return;
     }
@@ -198,7 +208,7 @@ export class WatchPool implements WatchHost {
     this.#ids.clear();
     this.#unconfirmed = [];
     for (const watch of interrupted) {
-      if (watch.resumes) this.#waiting.add(watch);
+      if (watch.resumes || needsFragments) this.#waiting.add(watch);
       else watch.onFailed(error);
     }
     if (this.#waiting.size === 0) return;

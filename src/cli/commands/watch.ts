@@ -2,6 +2,7 @@
 
 import { emptyBytes } from "../../base/bytes.ts";
 import { EtcdError, errCompacted, errNoLeader } from "../../base/errors.ts";
+import { isTooLarge } from "../../client/callError.ts";
 import { isLoggedOut } from "../../client/connection/authChannel.ts";
 import type { Channel, ClientStream } from "../../client/connection/channel.ts";
 import { errStreamEnded, isTransient, pause } from "../../client/connection/retry.ts";
@@ -122,6 +123,8 @@ class Watch {
   #stream: ClientStream | undefined;
   #isProgressWanted = false;
   #noLeaderCount = 0;
+  /** Set once a message was too large. */
+  #wantsFragments = false;
   #nextRevision: number;
 
   constructor(cluster: ClusterConnection, wanted: WatchSpec, output: WatchOutput) {
@@ -141,6 +144,10 @@ class Watch {
       } catch (error) {
         if (!(error instanceof EtcdError)) throw error;
         if (channel.closed) return;
+        if (isTooLarge(error) && !this.#wantsFragments) {
+          this.#wantsFragments = true;
+          continue;
+        }
         // As in etcdctl, the watch ends without a leader, but every endpoint is tried first.
         if (error.message === errNoLeader.message) this.#noLeaderCount++;
         if (!isTransient(error) || this.#noLeaderCount >= this.#cluster.endpoints.length) {
@@ -160,7 +167,12 @@ class Watch {
 
   async #listen(channel: Channel): Promise<void> {
     this.#stream = undefined;
-    const create = { ...this.#wanted.create, startRevision: this.#nextRevision };
+    const create = {
+      ...this.#wanted.create,
+      startRevision: this.#nextRevision,
+      fragment: this.#wantsFragments,
+    };
+    const fragments: Uint8Array[] = [];
     let stream: ClientStream | undefined;
     const responses = messagesOf(channel, {
       path: "/etcdserverpb.Watch/Watch",
@@ -177,6 +189,11 @@ class Watch {
         channel.logInAgain();
         break;
       }
+      // A revision is printed only when it is complete, so that no event is printed twice.
+      if (response.fragment) {
+        fragments.push(bytes);
+        continue;
+      }
       if (created && !canceled) {
         this.#noLeaderCount = 0;
         // Record the revision, so that changes during a lost connection are printed as well.
@@ -187,6 +204,9 @@ class Watch {
         continue;
       }
       if (canceled) this.#output.io.writeError(`watch was canceled (${reasonOf(response)})`);
+      else
+        for (const each of fragments.splice(0))
+          await this.#print(parsed(decodeWatchResponse(each)), each);
       await this.#print(response, bytes);
       if (canceled) return;
       this.#nextRevision = (events.at(-1)?.kv?.modRevision ?? header.revision) + 1;

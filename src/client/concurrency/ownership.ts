@@ -2,14 +2,28 @@
 import { EtcdError, errLeaseNotFound, StatusCode } from "../../base/errors.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import { isClosed } from "../callError.ts";
-import { Backoff, pause, type WaitOptions, within } from "../connection/retry.ts";
+import { Backoff, isTransient, pause, type WaitOptions, within } from "../connection/retry.ts";
+import { realTime } from "../platform.ts";
 import { quoteKey } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
 import { compare } from "../txn.ts";
+import { warnOnce } from "../unknownOptions.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease, LeaseDependent } from "./lease.ts";
 import type { QueueEntry } from "./queue.ts";
 import type { QueueKey } from "./queueKey.ts";
+
+/** After so many failures in a row, which take about five seconds, the program is warned. */
+const silentFailuresMax = 12;
+/** A watch that fails after this time has worked until then. */
+const stableWatchMs = 2_000;
+
+const warnUnwatched = (error: unknown): void =>
+  warnOnce(
+    `the key of a lock or leadership cannot be watched (${(error as Error).message})`,
+    () => "its deletion will not be noticed while this error lasts",
+    "QUORLET_KEY_NOT_WATCHED",
+  );
 
 export class Ownership implements LeaseDependent {
   readonly key: Uint8Array;
@@ -116,7 +130,9 @@ export class Ownership implements LeaseDependent {
   async #watch(verifiedAt: number): Promise<void> {
     const { signal } = this.#watching;
     const backoff = new Backoff();
+    let failureCount = 0;
     for (let revision: number | undefined = verifiedAt; !signal.aborted; revision = undefined) {
+      const startMs = realTime.nowMs();
       try {
         const from = (revision ?? (await this.#read(signal))) + 1;
         for await (const { kind, pair } of this.#client.watch(this.key, { from, signal })) {
@@ -124,6 +140,10 @@ export class Ownership implements LeaseDependent {
         }
       } catch (error) {
         if (signal.aborted) return;
+        // An outage is reported by the loss of the lease.
+        const isRepeated = !isTransient(error) && realTime.nowMs() - startMs < stableWatchMs;
+        failureCount = isRepeated ? failureCount + 1 : 0;
+        if (failureCount === silentFailuresMax) warnUnwatched(error);
         // After a compaction or a rejected watch, events may be missing: read the key again.
         if (isClosed(error)) this.onLost(error);
         else await pause(backoff.failed(), signal);

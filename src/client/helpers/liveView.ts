@@ -1,6 +1,7 @@
 // A read-only map of the keys below a prefix, which follows their changes.
 import { copyBytes, utf8Text } from "../../base/bytes.ts";
-import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { EtcdError, reasonTooManyWatchers, StatusCode } from "../../base/errors.ts";
+import { isCompacted, isTooLarge } from "../callError.ts";
 import type { Codec } from "../codec.ts";
 import { Backoff, isTransient, pause, type WaitOptions } from "../connection/retry.ts";
 import { snapshotOf } from "../follow.ts";
@@ -54,6 +55,8 @@ type Listeners<T> = { readonly [E in keyof ViewEvents<T>]: Set<(event: ViewEvent
 
 /** How long `waitFor` expects an event before it asks whether there is one. */
 const eventWaitMs = 100;
+/** After so many watches in a row have failed to deliver a change, the view reloads instead. */
+const failedWatchesMax = 3;
 
 /** Iterates in the byte order of its keys. */
 export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
@@ -65,6 +68,8 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   #revision = 0;
   /** The ID of the data that `#revision` belongs to. */
   #historyId: string | undefined;
+  /** Since the view last received a change. */
+  #failedWatchCount = 0;
   #isConnected = false;
   /** The running call of `#skipAhead`, which all waiters share. */
   #skipping: Promise<void> | undefined;
@@ -227,7 +232,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
     // A cluster that was restored or has lost its data may repeat revisions, so read it again.
     // etcd has no history ID, so it may have been restored during any interruption.
     const isSameHistory = historyId !== undefined && historyId === this.#historyId;
-    if (!(isSameHistory && (await this.#hasOwnRevision(signal)))) {
+    if (!(isSameHistory && (await this.#canResume(signal)))) {
       this.#historyId = undefined;
       if (!(await this.#load(historyId, signal))) return;
       this.#historyId = historyId;
@@ -243,9 +248,23 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
         if (batch.revision > this.#revision) this.#apply(batch, false);
       }
     } catch (error) {
-      if (!(error instanceof CompactedError)) throw error;
-      this.#historyId = undefined;
+      if (error instanceof CompactedError || isTooLarge(error)) {
+        this.#historyId = undefined;
+        return;
+      }
+      // Reloading would only add to the load of a member that has too many watchers.
+      if (!`${error}`.endsWith(reasonTooManyWatchers)) this.#failedWatchCount++;
+      throw error;
     }
+  }
+
+  async #canResume(signal: AbortSignal): Promise<boolean> {
+    if (!(await this.#hasOwnRevision(signal))) return false;
+    if (this.#failedWatchCount < failedWatchesMax) return true;
+    // A proxy or a slow link may end the stream within the same long message each time.
+    const isUnchanged = (await this.#unchangedUntil({ signal })) !== undefined;
+    if (isUnchanged) this.#failedWatchCount = 0;
+    return isUnchanged;
   }
 
   /** Whether the view's revision is neither compacted nor in the future. */
@@ -263,6 +282,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   /** @returns false if the cluster was restored in the meantime. */
   async #load(historyId: string | undefined, signal: AbortSignal): Promise<boolean> {
     let wasInterrupted = false;
+    let overtakenCount = 0;
     // A page is retried, so that an outage does not discard the earlier pages.
     const getAll: HelperStore["getAll"] = (range, options) =>
       this.#store.getAll(range, options).catch((error: unknown) => {
@@ -270,6 +290,8 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
           wasInterrupted = true;
           this.#task.report(error);
         }
+        // The load starts again, and never ends if compactions keep overtaking it.
+        if (isCompacted(error) && ++overtakenCount > 1) this.#task.report(error);
         throw error;
       });
     const snapshot = await snapshotOf({ getAll }, { prefix: this.#prefix }, { signal });
@@ -281,6 +303,7 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   #apply({ events, revision }: WatchBatch, isSnapshot: boolean): void {
     const changes = this.#contents.apply(events, isSnapshot);
     this.#revision = revision;
+    this.#failedWatchCount = 0;
     if (changes.length > 0) this.#emit("change", changes);
     this.#task.notify();
   }
@@ -302,12 +325,17 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
    */
   async #skipAhead(): Promise<void> {
     const from = this.#revision;
-    const newer = { minModRevision: from + 1, keysOnly: true, limit: 1 };
-    const { header, pairs, count } = await this.#store.getAll({ prefix: this.#prefix }, newer);
-    const isUnchanged = pairs.length === 0 && count === this.#contents.storedCount;
-    if (!isUnchanged || !this.#isConnected || this.#revision !== from) return;
-    this.#revision = Math.max(from, header.revision);
+    const revision = await this.#unchangedUntil({});
+    if (revision === undefined || !this.#isConnected || this.#revision !== from) return;
+    this.#revision = Math.max(from, revision);
     this.#task.notify();
+  }
+
+  /** @returns the cluster's revision, if it still has the keys that the view shows. */
+  async #unchangedUntil(options: WaitOptions): Promise<number | undefined> {
+    const newer = { minModRevision: this.#revision + 1, keysOnly: true, limit: 1, ...options };
+    const { header, pairs, count } = await this.#store.getAll({ prefix: this.#prefix }, newer);
+    return pairs.length === 0 && count === this.#contents.storedCount ? header.revision : undefined;
   }
 
   #setConnected(isConnected: boolean): void {
