@@ -354,11 +354,10 @@ const responseTooLarge = "grpc: trying to send message larger than max";
 export const errResponseTooLarge = (size: number, sizeMax: number): EtcdError =>
   statusError(resourceExhausted, `${responseTooLarge} (${size} vs. ${sizeMax})`);
 /** Not in etcd. */
-export const errEventsTooLarge = (bytesMax: number): EtcdError =>
-  statusError(
-    resourceExhausted,
-    `etcdserver: the events of one revision exceed the ${bytesMax} bytes that the member's memory budget allows`,
-  );
+export const errWatchInterrupted = statusError(
+  unavailable,
+  "etcdserver: the rest of a long watch response is no longer available",
+);
 /** Not in etcd. */
 export const errSortTooLarge = (bytesMax: number): EtcdError =>
   statusError(

@@ -37,7 +37,7 @@ export class WatchDelivery {
       progressTicks: Math.max(1, Math.round(settings.watchProgressMs / tickMs)),
       stalledTicksMax: watchStallMsMax / tickMs,
       fragmentBytesMax: messageBytesMax(settings.requests),
-      revisionBytesMax: limits.bufferedResponseBytes,
+      keptBytesMax: limits.bufferedResponseBytes,
       limits: { bytesMax: limits.watcherBytes },
       ...settings.thresholds.watch,
     });

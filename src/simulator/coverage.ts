@@ -72,6 +72,7 @@ export const coverageMarks: readonly string[] = [
   "usage.verified",
   "watch.deferredProgress",
   "watch.fragment",
+  "watch.part",
   "watch.postponed",
   "watch.turnAwaited",
   "write.responseLost",

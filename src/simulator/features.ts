@@ -172,6 +172,7 @@ export function thresholdsOf(features: Features): Thresholds {
     ...(chunkKeys > 0 && { keysPerIndexChunk: chunkKeys, unsortedKeysMax: chunkKeys }),
     ...(congestedBytes > 0 && { congestedBytes }),
     watch: {
+      ...(features.memoryBytes > 0 && { keptBytesMax: features.memoryBytes >> 12 }),
       ...(watchRows > 0 && { roundRowsMax: watchRows }),
       ...(watchBytes > 0 && { bytesAtOnceMax: watchBytes }),
       ...(features.fragmentBytes > 0 && { fragmentBytesMax: features.fragmentBytes }),

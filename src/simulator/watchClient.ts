@@ -1,7 +1,7 @@
 // A client that watches: one stream at one member, some watchers on it. It reads now and then,
 // leaves at random or when the member dies, and resumes its watchers at another member.
-import { unreachable } from "../base/assert.ts";
 import type { MemberId } from "../base/brand.ts";
+import { errWatchInterrupted } from "../base/errors.ts";
 import type { MemberService } from "../member/service.ts";
 import type { WatchCalls } from "../member/watches.ts";
 import { Malformed } from "../protocol/proto/reader.ts";
@@ -141,7 +141,7 @@ export class WatchClient {
       if (received.kind === "compacted") lag.onCompacted(received.id);
       const takesMore = inbox.length < inboxMax || this.#world.config.features.fastWatchers > 0;
       if (!takesMore) lag.setStalled(true);
-      if (!takesMore && received.kind === "events" && !received.message.fragment)
+      if (!takesMore && received.kind === "events" && isLast(received.message))
         turns.onFilled(received.id, stream.watchers);
       if (!takesMore && connection) connection.stalled = true;
       return takesMore;
@@ -151,7 +151,17 @@ export class WatchClient {
       onEvents: (id, message) => take({ kind: "events", id, message }),
       onProgress: (id, revision) => take({ kind: "progress", id, revision }),
       onCompacted: (id, floor) => take({ kind: "compacted", id, floor }),
-      onDenied: (id) => unreachable(`watcher ${id} needs no permission`),
+      onDenied: (id, error) => {
+        check(
+          error === errWatchInterrupted,
+          name,
+          () => `m${member.id} cancels watcher ${id}: ${error.message}`,
+        );
+        this.#world.sites.count("watch.interrupted");
+        lag.setStalled(true);
+        member.later(0, () => stream.close());
+        take({ kind: "stopped" });
+      },
       onStopped: () => void take({ kind: "stopped" }),
     };
     const stream = service.watches.open(sink);
@@ -327,7 +337,11 @@ export class WatchClient {
     switch (received.kind) {
       case "events":
         if (received.message.fragment) sites.count("watch.fragment");
-        view.onEvents(decodeEvents(received.message), received.message);
+        if (received.message.laterBytes > 0) sites.count("watch.part");
+        view.onEvents(decodeEvents(received.message), {
+          revision: received.message.revision,
+          fragment: !isLast(received.message),
+        });
         break;
       case "progress":
         sites.count("watch.progress");
@@ -345,6 +359,9 @@ export class WatchClient {
     }
   }
 }
+
+/** Whether it completes a response with all of its parts and fragments. */
+const isLast = ({ fragment, laterBytes }: EventMessage): boolean => !fragment && laterBytes === 0;
 
 function decodeEvents({ parts }: EventMessage): readonly WatchEventMessage[] {
   const response = decodeWatchResponse(Buffer.concat(parts));

@@ -1,6 +1,6 @@
 // The interface of a call for the methods of api/. Sockets implement it through http2/, embedded
 // callers by themselves.
-import { joinBytes, totalBytes } from "../../base/bytes.ts";
+import { totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
 
 export interface CallMetadata {
@@ -102,8 +102,12 @@ export interface StreamCall extends CallMetadata {
    * @returns false if more bytes are unsent than the stream allows. Then stop until `onDrain`.
    */
   write(message: Uint8Array): boolean;
-  /** The same without a copy, if the listener can: the parts of the message must never change. */
-  writeInParts?(parts: readonly Uint8Array[]): boolean;
+  /**
+   * The same without a copy, if the listener can: the parts, each of whole fields, must never change.
+   * @param laterBytes the rest of the message, which the next calls of this method must write. No other
+   * message may come between. If the call ends before, the client may not receive its status.
+   */
+  writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean;
   /**
    * Call it before a message that can be postponed. If memory is short, it may have to wait for
    * clients to read their responses. Then `sender.onCapacity` is called, unless the call has ended.
@@ -115,10 +119,6 @@ export interface StreamCall extends CallMetadata {
   end(): void;
   fail(error: EtcdError): void;
 }
-
-/** Queues one long message on any stream. @returns as `write`. */
-export const writeParts = (call: StreamCall, parts: readonly Uint8Array[]): boolean =>
-  call.writeInParts?.(parts) ?? call.write(joinBytes(parts));
 
 /** Receives the events of a stream; returned by its method. */
 export interface StreamHandler {

@@ -272,8 +272,8 @@ class ObservedStream extends StreamWrapper {
     this.#request.end(error);
   }
 
-  override writeInParts(parts: readonly Uint8Array[]): boolean {
+  override writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
     this.#request.responseBytes += totalBytes(parts);
-    return super.writeInParts(parts);
+    return super.writeInParts(parts, laterBytes);
   }
 }

@@ -1,14 +1,13 @@
 // Base classes of calls that pass everything on to another call, and observe or change a part of it.
 
 import { type EtcdError, errCanceled } from "../../base/errors.ts";
-import type { LaterParts } from "./call.ts";
-import {
-  type CallMetadata,
-  type StreamCall,
-  type StreamHandler,
-  type StreamMethod,
-  type UnaryCall,
-  writeParts,
+import type {
+  CallMetadata,
+  LaterParts,
+  StreamCall,
+  StreamHandler,
+  StreamMethod,
+  UnaryCall,
 } from "./call.ts";
 
 export class CallWrapper<Call extends UnaryCall | StreamCall> implements CallMetadata {
@@ -129,8 +128,8 @@ export abstract class StreamWrapper extends CallWrapper<StreamCall> implements S
   }
 
   /** Does not call `onResponse`. */
-  writeInParts(parts: readonly Uint8Array[]): boolean {
-    return writeParts(this.call, parts);
+  writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
+    return this.call.writeInParts(parts, laterBytes);
   }
 
   end(): void {

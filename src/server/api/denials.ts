@@ -25,7 +25,6 @@ import {
   tokenOf,
   type UnaryCall,
   type UnaryMethod,
-  writeParts,
 } from "./call.ts";
 import { CallWrapper, ForwardingCall } from "./callWrappers.ts";
 
@@ -125,9 +124,9 @@ export class ConfirmingStream extends CallWrapper<StreamCall> implements StreamC
     return this.call.write(message);
   }
 
-  writeInParts(parts: readonly Uint8Array[]): boolean {
+  writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
     this.#onResponse();
-    return writeParts(this.call, parts);
+    return this.call.writeInParts(parts, laterBytes);
   }
 
   end(): void {

@@ -8,7 +8,6 @@ import {
   type StreamCall,
   type StreamHandler,
   type StreamMethod,
-  writeParts,
 } from "./call.ts";
 
 export function leaderBoundStream(member: MemberService, method: StreamMethod): StreamMethod {
@@ -61,8 +60,8 @@ class LeaderBoundStream implements StreamCall, StreamHandler {
     return !this.#isEnded && this.#call.write(message);
   }
 
-  writeInParts(parts: readonly Uint8Array[]): boolean {
-    return !this.#isEnded && writeParts(this.#call, parts);
+  writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
+    return !this.#isEnded && this.#call.writeInParts(parts, laterBytes);
   }
 
   end(): void {

@@ -131,7 +131,7 @@ export class WaitQueue implements WatchSink {
     this.claims.calls.delete(waiter);
   }
 
-  onEvents(id: WatchId, { events, last }: EventMessage): boolean {
+  onEvents(id: WatchId, { events, last, laterBytes }: EventMessage): boolean {
     const found = this.#viewsByWatchId.get(id);
     if (found === undefined) return true;
     for (const event of events) {
@@ -141,7 +141,7 @@ export class WaitQueue implements WatchSink {
         found.view.add(rowKey(row), rowCreateRevision(row));
       }
     }
-    found.view.advanceTo(last);
+    if (laterBytes === 0) found.view.advanceTo(last);
     return true;
   }
 

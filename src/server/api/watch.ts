@@ -8,7 +8,9 @@ import {
   errCompacted,
   errLearnerRejects,
   errMalformed,
+  errResponseBacklog,
   errStopped,
+  errWatchInterrupted,
   reasonDuplicateId,
   reasonEmptyRange,
   reasonTooManyWatchers,
@@ -42,8 +44,6 @@ import {
   type StreamCall,
   type StreamHandler,
   type StreamMethod,
-  singlePartBytesMax,
-  writeParts,
 } from "./call.ts";
 import { type CallObservers, type ClientId, clientOf } from "./callObservers.ts";
 import { needsConfirmation } from "./denials.ts";
@@ -52,6 +52,9 @@ import type { UserLimits } from "./userLimits.ts";
 
 /** Watch id for messages about the whole stream. */
 const allWatchesId = -1;
+
+/** Limit of the responses that wait behind a long revision: those to about 80,000 requests. */
+const queuedBytesMax = 4 << 20;
 
 const cancelReasons: Readonly<Record<CreateRejection, string>> = {
   emptyRange: reasonEmptyRange,
@@ -109,6 +112,9 @@ class WatchCall implements StreamHandler, WatchSink {
   /** The requests from a denied one on, while a quorum round confirms the denial; see denials.ts. */
   #held: { readonly messages: Uint8Array[]; bytes: number } | undefined;
   readonly #userLimits: UserLimits | undefined;
+  /** Set between the parts and fragments of one revision: the responses that must follow it. */
+  #queued: { readonly messages: Uint8Array[]; bytes: number } | undefined;
+  #isMidMessage = false;
   #isEnded = false;
 
   constructor(
@@ -197,26 +203,47 @@ class WatchCall implements StreamHandler, WatchSink {
   }
 
   onEvents(watchId: WatchId, message: EventMessage): boolean {
+    if (this.#isEnded) return false;
     this.#observers.load?.onWatchEvents(
       this.client,
       this.#stream.watchers.get(watchId)?.span.interval,
       message.bytes,
     );
     try {
-      const isPacked = message.bytes > singlePartBytesMax && message.parts !== message.events;
-      if (isPacked) return writeParts(this.#call, this.#responses.eventParts(watchId, message));
-      return this.#call.write(this.#responses.events(watchId, message));
+      const hasSpace = this.#writeEvents(watchId, message);
+      if (message.laterBytes === 0 && !message.fragment) return this.#writeQueued(hasSpace);
+      this.#queued ??= { messages: [], bytes: 0 };
+      return hasSpace;
     } catch (error) {
-      // The response exceeds the send limit. End the call later, since the hub is still running.
+      // The response exceeds the send limit.
       if (!(error instanceof EtcdError)) throw error;
-      queueMicrotask(() => this.#end(error));
+      this.#endLater(error);
       return false;
     }
   }
 
+  /** @throws {EtcdError} if the response exceeds the send limit. */
+  #writeEvents(watchId: WatchId, message: EventMessage): boolean {
+    const { parts, laterBytes } = message;
+    const isFirstPart = !this.#isMidMessage;
+    this.#isMidMessage = laterBytes > 0;
+    if (!isFirstPart) return this.#call.writeInParts(parts, laterBytes);
+    if (laterBytes === 0) return this.#call.write(this.#responses.events(watchId, message));
+    return this.#call.writeInParts(this.#responses.firstParts(watchId, message), laterBytes);
+  }
+
+  #writeQueued(hadSpace: boolean): boolean {
+    const queued = this.#queued;
+    if (queued === undefined) return hadSpace;
+    this.#queued = undefined;
+    let hasSpace = hadSpace;
+    for (const message of queued.messages) hasSpace = this.#writeTimed("control", message);
+    return hasSpace;
+  }
+
   onCompacted(watchId: WatchId, compactRevision: number): boolean {
     const head = { ...plainHead, watchId, canceled: true, compactRevision };
-    return this.#call.write(this.#responses.withoutRevision(head));
+    return !this.#isEnded && this.#call.write(this.#responses.withoutRevision(head));
   }
 
   onProgress(watchId: WatchId | undefined, revision: number): boolean {
@@ -225,7 +252,9 @@ class WatchCall implements StreamHandler, WatchSink {
   }
 
   onDenied(watchId: WatchId, error: EtcdError): void {
-    this.#sendControl({ ...plainHead, watchId, canceled: true, cancelReason: statusText(error) });
+    const cancelReason = statusText(error);
+    if (error === errWatchInterrupted) this.#endLater(error);
+    else this.#sendControl({ ...plainHead, watchId, canceled: true, cancelReason });
   }
 
   onStopped(): void {
@@ -294,14 +323,29 @@ class WatchCall implements StreamHandler, WatchSink {
   }
 
   #sendControl(head: WatchHead): void {
-    if (!this.#writeTimed("control", this.#responses.now(head))) this.#stream.stall();
+    const message = this.#responses.now(head);
+    const queued = this.#queued;
+    if (queued === undefined) {
+      if (!this.#writeTimed("control", message)) this.#stream.stall();
+      return;
+    }
+    queued.messages.push(Buffer.from(message));
+    queued.bytes += message.length;
+    if (queued.bytes > queuedBytesMax) this.#endLater(errResponseBacklog);
   }
 
   #writeTimed(kind: "control" | "progress", message: Uint8Array): boolean {
+    if (this.#isEnded) return false;
     const sinceMs = this.#times.nowMs();
     const hasSpace = this.#call.write(message);
     this.#times.requests.watchSec[kind].observe((this.#times.nowMs() - sinceMs) / 1_000);
     return hasSpace;
+  }
+
+  /** For errors that occur while the hub is running. Nothing more is sent. */
+  #endLater(error: EtcdError): void {
+    if (!this.#isEnded) queueMicrotask(() => this.#end(error));
+    this.#isEnded = true;
   }
 
   #end(error: EtcdError): void {
@@ -362,10 +406,12 @@ class WatchResponses {
     return this.#eventWriter.view();
   }
 
-  /** The same for a long message. These parts stay valid. */
-  eventParts(watchId: WatchId, { revision, fragment, parts }: EventMessage): readonly Uint8Array[] {
-    const head = this.at(revision, { ...plainHead, watchId, fragment });
-    return withinSendLimit([copyBytes(head), ...parts]);
+  /** The same for the start of a long message. These parts stay valid. */
+  firstParts(watchId: WatchId, message: EventMessage): readonly Uint8Array[] {
+    const { revision, fragment, parts, laterBytes } = message;
+    const first = [copyBytes(this.at(revision, { ...plainHead, watchId, fragment })), ...parts];
+    withinSendLimit([...first, { length: laterBytes }]);
+    return first;
   }
 
   #writeEvents(message: EventMessage): void {

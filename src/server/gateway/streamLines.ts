@@ -1,10 +1,13 @@
 // The messages of a stream that are not converted to JSON yet: a long one, and those behind it. A
 // turn converts a few parts, as fast as the client reads.
 import { totalBytes } from "../../base/bytes.ts";
+import { Fifo } from "../../base/fifo.ts";
 import type { JsonParts } from "./jsonWriter.ts";
 
 /** A step ends with the part that reaches this size. */
 const stepBytesMin = 8_192;
+
+const endOfMessage = Symbol("end of message");
 
 export interface LinesHost {
   newJson(): JsonParts;
@@ -18,10 +21,11 @@ export interface LinesHost {
 
 export class StreamLines {
   readonly #host: LinesHost;
-  /** The parts of each message, in reverse order. */
-  #messages: Uint8Array[][] = [];
+  #parts = new Fifo<Uint8Array | typeof endOfMessage>();
   #json: JsonParts | undefined;
   #bytes = 0;
+  /** Whether it waits for `resume`. */
+  #isPaused = false;
   #scheduled: NodeJS.Immediate | undefined;
 
   constructor(host: LinesHost) {
@@ -37,46 +41,48 @@ export class StreamLines {
     return this.#json !== undefined;
   }
 
-  /** @param parts must never change. */
-  add(parts: readonly Uint8Array[]): void {
+  /**
+   * @param parts must never change.
+   * @param isComplete false if the next call continues the message.
+   */
+  add(parts: readonly Uint8Array[], isComplete: boolean): void {
     this.#bytes += totalBytes(parts);
-    if (this.#messages.push(parts.toReversed()) === 1) this.resume();
+    for (const part of parts) this.#parts.push(part);
+    if (isComplete) this.#parts.push(endOfMessage);
+    if (!this.#isPaused) this.resume();
   }
 
   resume(): void {
+    this.#isPaused = false;
     this.#scheduled ??= setImmediate(() => this.#step());
   }
 
   stop(): void {
     clearImmediate(this.#scheduled);
-    this.#messages = [];
+    this.#parts = new Fifo();
     this.#bytes = 0;
   }
 
   #step(): void {
     this.#scheduled = undefined;
     const untilBytes = this.#bytes - stepBytesMin;
-    for (let parts = this.#messages[0]; parts !== undefined; parts = this.#messages[0]) {
+    for (let part = this.#parts.shift(); part !== undefined; part = this.#parts.shift()) {
+      this.#isPaused = !this.#host.write(this.#textOf(part));
+      if (this.#isPaused) return;
       if (this.#bytes <= untilBytes) {
         this.resume();
         return;
       }
-      if (!this.#host.write(this.#nextText(parts))) return;
     }
-    this.stop();
     this.#host.onEmpty();
   }
 
-  #nextText(parts: Uint8Array[]): string {
+  #textOf(part: Uint8Array | typeof endOfMessage): string {
     const { before, after } = this.#host.frame;
     const start = this.isMidMessage ? "" : before;
     const json = this.#json ?? this.#host.newJson();
-    const part = parts.pop();
-    this.#json = part && json;
-    if (part === undefined) {
-      this.#messages.shift();
-      return start + json.end() + after;
-    }
+    this.#json = part === endOfMessage ? undefined : json;
+    if (part === endOfMessage) return start + json.end() + after;
     this.#bytes -= part.length;
     return start + json.next(part);
   }

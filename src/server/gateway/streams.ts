@@ -9,7 +9,12 @@ import {
   errResponseTooLarge,
   StatusCode,
 } from "../../base/errors.ts";
-import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
+import {
+  type StreamCall,
+  type StreamHandler,
+  type StreamMethod,
+  singlePartBytesMax,
+} from "../api/call.ts";
 import type { Deadline, Expiring } from "../grpc/deadlines.ts";
 import {
   errBodyBacklog,
@@ -95,7 +100,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
 
   write(message: Uint8Array): boolean {
     if (this.#isEnded) return false;
-    if (this.#lines !== undefined) return this.writeInParts([copyBytes(message)]);
+    if (this.#lines !== undefined) return this.writeInParts([copyBytes(message)], 0);
     const { messages, utf8, environment } = this.#parts;
     const bytesMax = environment.limits.bufferedResponseBytesMax;
     const text = writeBufferedJson(message, messages.response, { utf8, bytesMax });
@@ -103,12 +108,12 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       this.#abort(text);
       return false;
     }
-    this.#countSent(message.length);
+    this.#countSent(message.length, true);
     const { before, after } = this.#frame;
     return this.#writeText(before + text + after);
   }
 
-  writeInParts(parts: readonly Uint8Array[]): boolean {
+  writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
     if (this.#isEnded) return false;
     const { messages, utf8, environment } = this.#parts;
     const { responseBytesMax } = environment.limits;
@@ -118,24 +123,24 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
       write: (text) => this.#writeText(text),
       onEmpty: () => this.#onDrain(),
     });
-    this.#lines.add(parts);
+    this.#lines.add(parts, laterBytes === 0);
     const { bytes } = this.#lines;
     if (bytes > responseBytesMax) this.#abort(errResponseTooLarge(bytes, responseBytesMax));
-    else this.#countSent(totalBytes(parts));
-    return false;
+    else this.#countSent(totalBytes(parts), laterBytes === 0);
+    return laterBytes > 0 && bytes < singlePartBytesMax;
   }
 
   get #frame(): typeof lineFrame {
     return this.#usesServerSentEvents ? eventFrame : lineFrame;
   }
 
-  #countSent(bytes: number): void {
-    this.#parts.stats.sent++;
+  #countSent(bytes: number, isComplete: boolean): void {
+    if (isComplete) this.#parts.stats.sent++;
     this.#parts.environment.stats.sentBytes += bytes;
   }
 
   #onDrain(): void {
-    this.#lines = undefined;
+    if (!this.#lines?.isMidMessage) this.#lines = undefined;
     if (this.#endsAfterLines) this.end();
     else this.#guard(() => this.#handler?.onDrain());
   }

@@ -1,6 +1,6 @@
 // A streaming call: messages in both directions, with a limited backlog towards the client.
 
-import { totalBytes } from "../../base/bytes.ts";
+import { emptyBytes, totalBytes } from "../../base/bytes.ts";
 import {
   type EtcdError,
   errDeadlineExceeded,
@@ -23,6 +23,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   #handler: StreamHandler | undefined;
   #deadline: Deadline | undefined;
   #backlogged = false;
+  #isMidMessage = false;
   // The response side is closed, by the method or on its behalf.
   #ended = false;
   #cancelled = false;
@@ -81,11 +82,14 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
     return this.#written(this.#stream.write(prefix, message), message.length);
   }
 
-  writeInParts(parts: readonly Uint8Array[]): boolean {
+  writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
     if (this.#ended) return false;
     const length = totalBytes(parts);
-    const prefix = messagePrefix(this.#call.context, length);
-    return this.#written(this.#stream.writeInParts(prefix, parts), length);
+    const { context } = this.#call;
+    const prefix = this.#isMidMessage ? emptyBytes : messagePrefix(context, length + laterBytes);
+    const isQueued = this.#stream.writeInParts(prefix, parts);
+    if (isQueued) this.#isMidMessage = laterBytes > 0;
+    return this.#written(isQueued, length);
   }
 
   #written(isQueued: boolean, length: number): boolean {
@@ -94,7 +98,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
       return false;
     }
     const { context, stats } = this.#call;
-    stats.sent++;
+    if (!this.#isMidMessage) stats.sent++;
     context.stats.sentBytes += length;
     const limitBytes = this.#call.context.limits.streamBacklogBytesMax;
     if (this.#stream.backlogBytes <= limitBytes) return true;
@@ -196,7 +200,9 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   #endWith(error: EtcdError): void {
     this.#call.stats.open--;
     this.#call.stats.finish(error.code);
-    this.#stream.endWith(this.#call.context.status.of(error), 200);
+    // A status cannot follow half a message. Clients report this code as UNAVAILABLE, and may retry.
+    if (this.#isMidMessage) this.#stream.reset(ErrorCode.refusedStream);
+    else this.#stream.endWith(this.#call.context.status.of(error), 200);
   }
 
   #guard(run: () => void): void {

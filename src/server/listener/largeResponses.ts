@@ -23,6 +23,8 @@ export interface ResponsePart {
 export interface LaterHooks {
   /** `next` has another part. */
   onPart(): void;
+  /** `next` has returned the last part that was added for this call. */
+  onSent(id: number): void;
   onFailed(id: number, error: EtcdError): void;
 }
 
@@ -92,7 +94,8 @@ export class LargeResponses {
     // Move the call to the end of the queue.
     this.#waiting.delete(id);
     if (responses.length > 0) this.#waiting.set(id, responses);
-    else this.#requestLater(id);
+    else if (this.#later.has(id)) this.#requestLater(id);
+    else queueMicrotask(() => this.#hooks.onSent(id));
     return { id, bytes, kind: isLast ? response.kind : "part" };
   }
 

@@ -107,6 +107,7 @@ export class Session implements CallVisitor, CallOwner {
   #isDraining = false;
   readonly #largeResponses = new LargeResponses({
     onPart: () => this.#sendPartLater(),
+    onSent: (id) => this.#streams.get(id)?.onPartsSent(),
     onFailed: (id, error) => this.onFailed(id, error),
   });
   /** Reads that wait for buffer space, by call. */
@@ -285,9 +286,9 @@ export class Session implements CallVisitor, CallOwner {
     this.#postIfLarge();
   }
 
-  onStreamMessageInParts(id: number, parts: readonly Uint8Array[]): boolean {
+  onStreamMessageInParts(id: number, parts: readonly Uint8Array[], isComplete: boolean): boolean {
     if (this.#isFull(totalBytes(parts))) return false;
-    this.#sendInParts(id, "message", parts);
+    this.#sendInParts(id, isComplete ? "message" : "part", parts);
     return true;
   }
 

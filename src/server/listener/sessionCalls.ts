@@ -5,12 +5,13 @@ import type { EtcdError } from "../../base/errors.ts";
 import { errResponseBacklog } from "../../base/errors.ts";
 import { messageCostBytes, type OpenHead, StreamFlag } from "../../protocol/batch/callBatch.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
-import type {
-  LaterParts,
-  StreamCall,
-  StreamHandler,
-  StreamMethod,
-  UnaryCall,
+import {
+  type LaterParts,
+  type StreamCall,
+  type StreamHandler,
+  type StreamMethod,
+  singlePartBytesMax,
+  type UnaryCall,
 } from "../api/call.ts";
 import type { SessionMemory } from "./sessionMemory.ts";
 
@@ -30,7 +31,7 @@ export interface CallOwner {
   onFailed(id: number, error: EtcdError): void;
   onStreamMessage(id: number, message: Uint8Array): void;
   /** @returns false if too much is waiting for the client. */
-  onStreamMessageInParts(id: number, parts: readonly Uint8Array[]): boolean;
+  onStreamMessageInParts(id: number, parts: readonly Uint8Array[], isComplete: boolean): boolean;
   onStreamEnded(id: number): void;
   /**
    * Runs a method's code. An exception ends the stream if it is a rejection, and is an internal error
@@ -139,6 +140,11 @@ export class SessionStream implements StreamCall {
   #creditBytes: number;
   /** Of messages in parts since there was credit. The limit of responses bounds them, not the overdraft. */
   #partialMessageBytes = 0;
+  /** Of an incomplete message: all its parts so far, and those that the session has not sent. */
+  #incompleteBytes = 0;
+  #unsentBytes = 0;
+  /** Its parts, for a client that takes only whole messages. */
+  #collectedParts: Uint8Array[] = [];
   #stalled = false;
   #ended = false;
 
@@ -200,17 +206,37 @@ export class SessionStream implements StreamCall {
     return this.#hasCredit();
   }
 
-  writeInParts(parts: readonly Uint8Array[]): boolean {
+  /** A client grants credit only for whole messages, so the socket paces the parts of one. */
+  writeInParts(parts: readonly Uint8Array[], laterBytes: number): boolean {
     if (this.#ended) return false;
-    if (!this.#acceptsPartialMessages) return this.write(joinBytes(parts));
-    if (!this.#owner.onStreamMessageInParts(this.id, parts)) {
+    const length = this.#incompleteBytes + totalBytes(parts);
+    this.#incompleteBytes = laterBytes > 0 ? length : 0;
+    if (!this.#acceptsPartialMessages) return this.#collect(parts, length, laterBytes);
+    if (!this.#owner.onStreamMessageInParts(this.id, parts, laterBytes === 0)) {
       this.abort(errResponseBacklog);
       return false;
     }
-    const length = totalBytes(parts);
+    this.#unsentBytes = laterBytes > 0 ? this.#unsentBytes + totalBytes(parts) : 0;
+    if (laterBytes > 0) return this.#unsentBytes < singlePartBytesMax;
     this.#creditBytes -= messageCostBytes({ length });
     if (this.#creditBytes <= 0) this.#partialMessageBytes += length;
     return this.#hasCredit();
+  }
+
+  /** The session has sent all parts that it was given. */
+  onPartsSent(): void {
+    const wasFull = this.#unsentBytes >= singlePartBytesMax;
+    this.#unsentBytes = 0;
+    if (wasFull) this.#run((handler) => handler.onDrain());
+  }
+
+  #collect(parts: readonly Uint8Array[], length: number, laterBytes: number): boolean {
+    if (length + laterBytes > this.#creditBytes + this.#overdraftBytesMax) {
+      this.abort(errResponseBacklog);
+      return false;
+    }
+    this.#collectedParts.push(...parts);
+    return laterBytes > 0 || this.write(joinBytes(this.#collectedParts.splice(0)));
   }
 
   #hasCredit(): boolean {

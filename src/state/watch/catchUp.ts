@@ -9,7 +9,8 @@
 // By default, the index is used for up to 1,024 keys with up to 1,024 changes, or with up to 8,192
 // changes if there is at most one per `seekRows` revisions. Its chunks have 256 events or 1 MiB of
 // one range. All other watchers use the history until they have caught up. Its chunks have 1,000
-// revisions, 8,192 rows or 1 MiB, and serve all ranges.
+// revisions, 8,192 rows or 1 MiB, and serve all ranges. A long revision is also read once for all
+// ranges, and each watcher then receives its message in its own turn.
 
 import { FairQueue } from "../../base/fairQueue.ts";
 import type { RangeTree } from "../../base/rangeTree.ts";
@@ -17,9 +18,10 @@ import type { ReadAhead } from "../mvcc/readAhead.ts";
 import type { ListRow } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { EventCoding } from "./event.ts";
-import { Want } from "./flags.ts";
-import { type Chunk, type ChunkOptions, HistoryChunk } from "./historyChunk.ts";
+import { type Chunk, HistoryChunk } from "./historyChunk.ts";
 import { costOfBytes, IndexReader, seekRows } from "./indexedCatchUp.ts";
+import type { LongMessage } from "./longMessage.ts";
+import { LongRevision, type LongRevisionOptions } from "./longRevision.ts";
 import type { EventMessage } from "./message.ts";
 import type { WatchStream } from "./stream.ts";
 import type { WatchedRange, Watcher } from "./watcher.ts";
@@ -27,7 +29,7 @@ import type { WatchedRange, Watcher } from "./watcher.ts";
 /** A round reads this many rows of history, and does as much work with the index. */
 export const roundRowsMax = 8192;
 const chunkBytesMax = 1 << 20;
-const stepRowsMax = 256;
+export const stepRowsMax = 256;
 /** The work after which a stream's turn with the index ends, in rows of history. */
 const turnRowsMax = seekRows * stepRowsMax;
 /** Most bytes of one chunk that a round sends; the remaining watchers wait for a later round. */
@@ -35,7 +37,7 @@ const sentBytesMax = 16 << 20;
 
 export interface CatchUpHost {
   readonly roundRowsMax: number;
-  readonly revisionBytesMax: number | undefined;
+  readonly keptBytesMax: number;
   readonly tree: RangeTree<WatchedRange>;
   readonly coding: EventCoding;
   /**
@@ -43,22 +45,24 @@ export interface CatchUpHost {
    * @returns bytes sent.
    */
   send(watcher: Watcher, messages: readonly EventMessage[]): number;
+  /** Starts to send the message. @returns the work done, in rows of history. */
+  sendLong(watcher: Watcher, message: LongMessage): number;
+  /** The first revision whose rows still exist. */
+  oldestRevision(): number;
   /** @returns false if the watcher was not cancelled, because its history is held. */
   onCompacted(watcher: Watcher, floor: number): boolean;
   onCaughtUp(watcher: Watcher): void;
-  /** Its next revision does not fit in memory, so it must be cancelled. */
-  onTooLarge(watcher: Watcher): void;
 }
 
-/** A chunk of history that is being read or sent, in the turn of `watcher`. */
+/** A part of the history that is being read, in the turn of `watcher`. */
 interface Scan {
-  readonly chunk: HistoryChunk;
+  readonly chunk: HistoryChunk | LongRevision;
   readonly watcher: Watcher;
 }
 
 export class CatchUp {
   readonly #host: CatchUpHost;
-  readonly #options: ChunkOptions;
+  readonly #options: LongRevisionOptions;
   readonly #index: IndexReader;
   /**
    * A stream waits in one of two queues, according to what its first watcher reads. The index thus
@@ -73,6 +77,8 @@ export class CatchUp {
   #scan: Scan | undefined;
   /** Watchers that fell behind after the scan began. It has not collected their events. */
   readonly #lateWatchers = new Set<Watcher>();
+  /** Watchers whose next revision is long and has been read. */
+  readonly #longMessages = new Map<Watcher, LongMessage>();
   /** Watchers whose next rows from the index were asked for, and the revision at that time. */
   readonly #fetchedUpTo = new Map<Watcher, number>();
   /** Streams whose turn continues in the next round, after a fetch. */
@@ -85,8 +91,11 @@ export class CatchUp {
       coding: host.coding,
       rowsMax: host.roundRowsMax,
       bytesMax: chunkBytesMax,
-      revisionBytesMax: host.revisionBytesMax,
       stepRowsMax: Math.min(host.roundRowsMax, stepRowsMax),
+      tree: host.tree,
+      memory: { keptBytes: 0 },
+      keptBytesMax: host.keptBytesMax,
+      oldestRevision: host.oldestRevision,
     };
     this.#index = new IndexReader(this.#options);
   }
@@ -107,6 +116,7 @@ export class CatchUp {
     this.#historyReaders.delete(watcher);
     this.#lateWatchers.delete(watcher);
     this.#fetchedUpTo.delete(watcher);
+    this.#forgetLongMessage(watcher);
     if (watcher.span.behind.length === 0) this.#index.forget(watcher.span);
   }
 
@@ -122,6 +132,7 @@ export class CatchUp {
   onStoreReplaced(): void {
     this.#index.clear();
     this.#fetchedUpTo.clear();
+    for (const watcher of this.#longMessages.keys()) this.#forgetLongMessage(watcher);
     this.#ahead = undefined;
     if (this.#scan !== undefined) this.#endScan(this.#scan);
   }
@@ -153,6 +164,10 @@ export class CatchUp {
       const watcher = watcherInTurn(stream);
       if (watcher === undefined || this.#historyReaders.has(watcher)) break;
       cost += seekRows;
+      if (this.#longMessages.has(watcher)) {
+        cost += this.#sendLong(store, watcher);
+        continue;
+      }
       if (this.#finish(store, watcher)) continue;
       const cursor = store.rows.cursor((list) => {
         cost += this.#listRows(store, watcher, list);
@@ -216,7 +231,7 @@ export class CatchUp {
       // The stream may have stalled, or its watcher may have been served, since it was queued.
       const watcher = watcherInTurn(stream);
       if (watcher && this.#historyReaders.has(watcher) && !this.#finish(store, watcher)) {
-        const chunk = new HistoryChunk(store, this.#host.tree, watcher, this.#options);
+        const chunk = new HistoryChunk(store, this.#host.tree, watcher.next, this.#options);
         return { chunk, watcher };
       }
       this.#endTurn(stream);
@@ -226,36 +241,72 @@ export class CatchUp {
 
   #continueScan(store: Store, scan: Scan): void {
     const { chunk, watcher } = scan;
-    // A compaction may have overtaken the chunk while its rows were fetched.
-    const isOvertaken = chunk.isUnread && chunk.from < store.compactedRevision;
-    const isDropped =
-      isOvertaken && (!this.#historyReaders.has(watcher) || this.#finish(store, watcher));
-    // If all its readers have left, nobody needs the rest of a long revision.
-    if (this.#historyReaders.size > 0 && !isDropped) {
-      this.#ahead ??= store.rows.readAhead();
-      if (!chunk.step(this.#ahead)) return;
-      const watchers = [watcher, ...this.#historyReaders];
-      for (const { behind } of chunk.backlogs.keys())
-        for (const each of behind) watchers.push(each);
-      const early = watchers.filter(
-        (each) => !this.#lateWatchers.has(each) && each.span === (chunk.onlyRange ?? each.span),
-      );
-      if (chunk.isTooLarge) this.#cancelHeaviest(chunk, early);
-      const sentBytes = chunk.isTooLarge ? 0 : this.#distribute(chunk, early, store.revision);
-      // Keep a long revision for the remaining watchers, since reading it again takes many rounds.
-      if (chunk.isOversizedRevision && sentBytes >= sentBytesMax) return;
+    // If all its readers have left, nobody needs the rest.
+    if (this.#historyReaders.size === 0) this.#endScan(scan);
+    else if (chunk instanceof HistoryChunk) this.#readChunk(store, chunk, watcher);
+    else if (chunk.step()) {
+      for (const each of this.#readersOf(chunk.ranges, watcher))
+        if (each.next === chunk.revision) this.#assign(each, chunk, store.revision);
+      this.#endScan(scan);
     }
-    this.#endScan(scan);
   }
 
-  /** The events may fit without previous key-values, so watchers that want none try again. */
-  #cancelHeaviest({ from }: Chunk, watchers: readonly Watcher[]): void {
-    const readers = [...new Set(watchers)].filter(
-      (watcher) => watcher.next <= from && watcher.stream.lagging.has(watcher),
-    );
-    const withPrevKv = readers.filter(({ wants }) => (wants & Want.prevKv) !== 0);
-    for (const watcher of withPrevKv.length > 0 ? withPrevKv : readers)
-      this.#host.onTooLarge(watcher);
+  #readChunk(store: Store, chunk: HistoryChunk, watcher: Watcher): void {
+    // A compaction may have overtaken the chunk while its rows were fetched.
+    const isOvertaken = chunk.from < store.compactedRevision;
+    if (!isOvertaken || (this.#historyReaders.has(watcher) && !this.#finish(store, watcher))) {
+      this.#ahead ??= store.rows.readAhead();
+      if (!chunk.step(this.#ahead)) return;
+      if (chunk.startsWithLongRevision) {
+        this.#scan = { chunk: new LongRevision(store, chunk.from, this.#options), watcher };
+        chunk.release();
+        return;
+      }
+      this.#distribute(chunk, this.#readersOf(chunk.backlogs.keys(), watcher), store.revision);
+    }
+    this.#endScan({ chunk, watcher });
+  }
+
+  /** The watchers for which the scan has collected all events, starting with `first`. */
+  #readersOf(ranges: Iterable<WatchedRange>, first: Watcher): readonly Watcher[] {
+    const watchers = [first, ...this.#historyReaders];
+    for (const { behind } of ranges) for (const each of behind) watchers.push(each);
+    return watchers.filter((each) => !this.#lateWatchers.has(each));
+  }
+
+  /** The watcher receives its message when it has its next turn with the index. */
+  #assign(watcher: Watcher, long: LongRevision, revision: number): void {
+    if (!watcher.stream.lagging.has(watcher)) return;
+    const message = long.messageFor(watcher);
+    message?.retain();
+    this.#forgetLongMessage(watcher);
+    if (message === undefined) {
+      watcher.next = long.revision + 1;
+      this.#endTurnOf(watcher, revision);
+      return;
+    }
+    this.#longMessages.set(watcher, message);
+    this.#historyReaders.delete(watcher);
+  }
+
+  /** @returns the work done, in rows of history. */
+  #sendLong(store: Store, watcher: Watcher): number {
+    const message = this.#longMessages.get(watcher);
+    const isAvailable =
+      message?.source.revision === watcher.next &&
+      (message.parts !== undefined || message.source.oldestRevision >= this.#host.oldestRevision());
+    const cost = isAvailable ? this.#host.sendLong(watcher, message) : 0;
+    this.#forgetLongMessage(watcher);
+    if (isAvailable && watcher.stream.lagging.has(watcher)) {
+      watcher.next++;
+      this.#endTurnOf(watcher, store.revision);
+    }
+    return cost;
+  }
+
+  #forgetLongMessage(watcher: Watcher): void {
+    this.#longMessages.get(watcher)?.release();
+    this.#longMessages.delete(watcher);
   }
 
   #endScan({ chunk, watcher }: Scan): void {
@@ -281,14 +332,18 @@ export class CatchUp {
 
   #send({ backlogs, last }: Chunk, watcher: Watcher, revision: number): number {
     const { stream, span } = watcher;
-    this.#fetchedUpTo.delete(watcher);
     const messages = backlogs.get(span)?.messages(watcher, this.#host.coding, revision) ?? [];
     const sentBytes = this.#host.send(watcher, messages);
     if (sentBytes === messages.reduce((sum, { bytes }) => sum + bytes, 0)) watcher.next = last + 1;
     if (stream.stalled && watcher !== stream.lagging.first) stream.lagging.isFirstOverdue = true;
-    if (watcher.next > revision) this.#host.onCaughtUp(watcher);
-    else stream.lagging.moveToEnd(watcher);
+    this.#endTurnOf(watcher, revision);
     return sentBytes;
+  }
+
+  #endTurnOf(watcher: Watcher, revision: number): void {
+    this.#fetchedUpTo.delete(watcher);
+    if (watcher.next > revision) this.#host.onCaughtUp(watcher);
+    else watcher.stream.lagging.moveToEnd(watcher);
   }
 }
 

@@ -9,7 +9,7 @@ import type { WatchStream } from "./stream.ts";
 import type { Watcher } from "./watcher.ts";
 
 /** Most queued progress requests of a stream. Further ones share these responses. */
-const progressRequestsMax = 1_024;
+export const progressRequestsMax = 1_024;
 
 /** A client that reads nothing for this multiple of the limit delays no later compaction. */
 const unreadFactor = 6;

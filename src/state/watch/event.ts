@@ -1,5 +1,6 @@
 // A change of one key, encoded at most twice: with and without the previous pair.
 import { rowCreateRevision } from "../../protocol/proto/row.ts";
+import { isTombstone, rowOfStored } from "../mvcc/row.ts";
 
 /** Encodes an event as in a response, including the tag of its field. */
 export type EncodeEvent = (
@@ -17,6 +18,15 @@ export interface EventCoding {
   /** Longer responses are fragmented for watchers that allow it. */
   readonly fragmentBytesMax: number;
 }
+
+/** The event of a row of the history. It copies the row. */
+export const eventOfStored = (revision: number, key: string, stored: Uint8Array): KeyEvent =>
+  new KeyEvent({
+    revision,
+    kind: isTombstone(stored) ? "delete" : "put",
+    key,
+    row: Buffer.from(rowOfStored(stored)),
+  });
 
 export class KeyEvent {
   readonly revision: number;

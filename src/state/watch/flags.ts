@@ -16,6 +16,10 @@ export const Want = { prevKv: 1, noPut: 2, noDelete: 4, fragment: 8, progress: 1
 /** Options that affect the bytes of events: watchers that agree in these share messages. */
 export const sharedWants: number = Want.prevKv | Want.noPut | Want.noDelete | Want.fragment;
 
+/** Whether the filters let an event of this kind pass. */
+export const wantsKind = (wants: number, kind: "put" | "delete"): boolean =>
+  (wants & (kind === "put" ? Want.noPut : Want.noDelete)) === 0;
+
 export function bitsOf(wants: WatchFlags): number {
   return (
     (wants.prevKv ? Want.prevKv : 0) |

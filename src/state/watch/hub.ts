@@ -8,7 +8,7 @@
 
 import { Revision } from "../../base/brand.ts";
 import { toLatin1 } from "../../base/bytes.ts";
-import { type EtcdError, errEventsTooLarge, errTooManyWatchers } from "../../base/errors.ts";
+import { type EtcdError, errTooManyWatchers, errWatchInterrupted } from "../../base/errors.ts";
 import type { ClientKey } from "../../base/fairQueue.ts";
 import type { Random } from "../../base/ports.ts";
 import { type Interval, RangeTree } from "../../base/rangeTree.ts";
@@ -17,11 +17,13 @@ import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { Change, LongChange } from "../mvcc/state.ts";
 import type { Store } from "../mvcc/store.ts";
 import { defaultWatchLimits, WatchCapacity, type WatchLimits } from "./capacity.ts";
-import { CatchUp, roundRowsMax } from "./catchUp.ts";
-import { Deferrals } from "./deferrals.ts";
+import { CatchUp, roundRowsMax, stepRowsMax } from "./catchUp.ts";
+import { Deferrals, progressRequestsMax } from "./deferrals.ts";
 import { type EncodeEvent, type EventCoding, KeyEvent } from "./event.ts";
 import { bitsOf, Want } from "./flags.ts";
 import { bytesAtOnceMax } from "./historyChunk.ts";
+import { LongDeliveries } from "./longDeliveries.ts";
+import type { LongMessage } from "./longMessage.ts";
 import { Backlog, type EventMessage } from "./message.ts";
 import {
   type CreateResult,
@@ -34,6 +36,8 @@ import {
 import { Pace, WatchedRange, Watcher } from "./watcher.ts";
 
 const stalledTicksDefault = 50;
+/** Keeping more of long revisions would save little time, compared with sending it. */
+const keptBytesMax = 128 << 20;
 /** So many bytes in one delivery can fill the stream of a client that keeps up. */
 const burstBytesMin = 64 << 10;
 
@@ -46,8 +50,8 @@ export interface WatchHubOptions {
   /** Interval of progress messages to an idle watcher; each stream adds up to a tenth. */
   readonly progressTicks: number;
   readonly limits?: Partial<WatchLimits>;
-  /** The memory for the events of one revision. Default: no limit. */
-  readonly revisionBytesMax?: number;
+  /** The memory for the events of long revisions. Those that exceed it are read again for each watcher. */
+  readonly keptBytesMax?: number;
   /** Most rows of history read in one turn. Default: the hub's own limit. */
   readonly roundRowsMax?: number;
   /** Size of a large delivery, in previous key-values read or bytes sent. Default: the hub's limits. */
@@ -74,6 +78,7 @@ export class WatchHub implements WatchStreamHost {
   readonly #watcherCounts = new Map<ClientKey, number>();
   readonly #catchUp: CatchUp;
   readonly #deferrals: Deferrals;
+  readonly #deliveries: LongDeliveries;
   readonly #coding: EventCoding;
   #store: Store;
   #stopListening: (() => void) | undefined;
@@ -93,13 +98,20 @@ export class WatchHub implements WatchStreamHost {
   #nextProgressTick = Number.POSITIVE_INFINITY;
 
   constructor({ store, ...options }: WatchHubOptions) {
-    const { revisionBytesMax = Number.POSITIVE_INFINITY } = options;
+    const { stalledTicksMax = stalledTicksDefault } = options;
     this.#options = options;
     this.#capacity = new WatchCapacity({ ...defaultWatchLimits, ...options.limits }, (watcher) =>
       this.#cancel(watcher, errTooManyWatchers),
     );
     this.#store = store;
-    this.#deferrals = new Deferrals(options.stalledTicksMax ?? stalledTicksDefault);
+    this.#deferrals = new Deferrals(stalledTicksMax);
+    this.#deliveries = new LongDeliveries({
+      stepRowsMax: Math.min(options.roundRowsMax ?? stepRowsMax, stepRowsMax),
+      stalledTicksMax,
+      send: (watcher, part) => this.#sendOne(watcher, part),
+      onFinished: (stream, acceptsMore) => this.#onLongSent(stream, acceptsMore),
+      onInterrupted: (watcher) => this.#onInterrupted(watcher),
+    });
     this.#coding = {
       encode: options.encode,
       readRow: (key, revision) => this.#readRow(key, revision),
@@ -110,8 +122,9 @@ export class WatchHub implements WatchStreamHost {
       roundRowsMax: options.roundRowsMax ?? roundRowsMax,
       send: (watcher, messages) => this.#send(watcher, messages),
       onCompacted: (watcher, floor) => this.#onCompacted(watcher, floor),
-      revisionBytesMax,
-      onTooLarge: (watcher) => this.#cancel(watcher, errEventsTooLarge(revisionBytesMax)),
+      sendLong: (watcher, message) => this.#sendLong(watcher, message),
+      keptBytesMax: Math.min(options.keptBytesMax ?? keptBytesMax, keptBytesMax),
+      oldestRevision: () => this.#oldestRevision,
       onCaughtUp: (watcher) => this.#goLive(watcher),
       coding: this.#coding,
     });
@@ -145,7 +158,7 @@ export class WatchHub implements WatchStreamHost {
 
   /** Whether `turn` has history to read or to release. */
   get isCatchingUp(): boolean {
-    return this.#catchUp.hasWork;
+    return this.#catchUp.hasWork || this.#deliveries.hasWork;
   }
 
   /** Watchers that are reading history or waiting for their stream. */
@@ -169,6 +182,7 @@ export class WatchHub implements WatchStreamHost {
   turn(): boolean {
     this.deliver();
     if (!this.isCatchingUp) return false;
+    this.#deliveries.round();
     this.#catchUp.round(this.#store);
     this.#deferrals.update(this.#store);
     return this.isCatchingUp;
@@ -182,8 +196,9 @@ export class WatchHub implements WatchStreamHost {
     this.#ticks++;
     this.deliver();
     const hasDeferrals = this.#deferrals.tick(this.#store);
+    const holdsHistory = this.#deliveries.tick(this.#store);
     if (this.#ticks >= this.#nextProgressTick) this.#sendDueProgress();
-    return hasDeferrals || this.#progressStreams.size > 0;
+    return hasDeferrals || holdsHistory || this.#progressStreams.size > 0;
   }
 
   #sendDueProgress(): void {
@@ -203,6 +218,7 @@ export class WatchHub implements WatchStreamHost {
     this.#changedRanges = [];
     this.#stopListening?.();
     this.#stopListening = undefined;
+    if (store !== this.#store) this.#deliveries.onStoreReplaced();
     this.#store = store;
     this.#deferrals.clear(store);
     this.#catchUp.onStoreReplaced();
@@ -291,6 +307,10 @@ export class WatchHub implements WatchStreamHost {
   /** @see WatchStream.requestProgress */
   requestProgress(stream: WatchStream): void {
     this.deliver();
+    if (this.#deliveries.has(stream)) {
+      stream.progressRequests = Math.min(stream.progressRequests + 1, progressRequestsMax);
+      return;
+    }
     const { revision } = this.#store;
     this.#deferrals.queueProgress(stream);
     if (stream.lagging.size > 0 || stream.watchers.size === 0) return;
@@ -307,17 +327,20 @@ export class WatchHub implements WatchStreamHost {
 
   /** @see WatchStream.drained */
   drained(stream: WatchStream): void {
-    stream.stalled = false;
     stream.waitingEvents = 0;
     this.#deferrals.onDrained(stream);
-    if (stream.lagging.size === 0) return;
-    this.#catchUp.schedule(stream);
+    if (!this.#deliveries.onDrained(stream)) {
+      stream.stalled = false;
+      if (stream.lagging.size === 0) return;
+      this.#catchUp.schedule(stream);
+    }
     this.#options.wake();
   }
 
   /** @see WatchStream.close */
   close(stream: WatchStream): void {
     for (const watcher of stream.watchers.values()) this.remove(watcher);
+    this.#deliveries.delete(stream);
     this.#capacity.close(stream);
     this.#streams.delete(stream);
   }
@@ -346,6 +369,11 @@ export class WatchHub implements WatchStreamHost {
   }
 
   #onChanges(revision: number, changes: readonly Change[]): void {
+    // A short transaction can copy many large values.
+    if (changes.length > 1 && rowBytesOf(changes) > bytesAtOnceMax) {
+      this.#onLongChange(revision, { changes, deleted: [] });
+      return;
+    }
     this.#lastChangeRevision = revision;
     for (const { kind, key, row } of changes) {
       let event: KeyEvent | undefined;
@@ -428,14 +456,41 @@ export class WatchHub implements WatchStreamHost {
         this.#fallBehind(watcher, message.first);
         return bytes;
       }
-      this.eventCount += message.count;
-      if (!stream.sink.onEvents(watcher.id, message)) stream.stalled = true;
-      if (stream.stalled) stream.waitingEvents += message.count;
-      watcher.hasSentEvent = true;
+      this.#sendOne(watcher, message);
       within = message.fragment;
       bytes += message.bytes;
     }
     return bytes;
+  }
+
+  /** @returns false if the stream accepts no more for now. */
+  #sendOne(watcher: Watcher, message: EventMessage): boolean {
+    const { stream } = watcher;
+    this.eventCount += message.count;
+    watcher.hasSentEvent = true;
+    if (stream.sink.onEvents(watcher.id, message)) return true;
+    stream.stalled = true;
+    stream.waitingEvents += message.count;
+    return false;
+  }
+
+  /** Events that have to wait behind the message count as deferred. */
+  #sendLong(watcher: Watcher, message: LongMessage): number {
+    const cost = this.#deliveries.begin(this.#store, watcher, message);
+    if (this.#deliveries.has(watcher.stream)) this.#beginDeferral(watcher.stream);
+    return cost;
+  }
+
+  #onLongSent(stream: WatchStream, acceptsMore: boolean): void {
+    if (acceptsMore && stream.stalled) this.drained(stream);
+    for (; stream.progressRequests > 0; stream.progressRequests--) this.requestProgress(stream);
+  }
+
+  #onInterrupted(watcher: Watcher): void {
+    const { stream, id } = watcher;
+    if (stream.watchers.get(id) === watcher) this.remove(watcher);
+    stream.sink.onDenied(id, errWatchInterrupted);
+    this.drained(stream);
   }
 
   /** The client is not at fault if memory is short, so a live watcher's events count as deferred. */
@@ -513,9 +568,12 @@ export class WatchHub implements WatchStreamHost {
     }
   }
 
+  get #oldestRevision(): number {
+    return Math.min(this.#store.compactedRevision, this.#deferrals.heldRevision);
+  }
+
   #readRow(key: string, revision: number): Uint8Array | undefined {
-    const oldest = Math.min(this.#store.compactedRevision, this.#deferrals.heldRevision);
-    if (revision <= 0 || revision < oldest) return undefined;
+    if (revision <= 0 || revision < this.#oldestRevision) return undefined;
     const row = this.#store.read.rowAt(key, Revision(revision));
     this.#prevKvBytes += row?.length ?? 0;
     return row;
@@ -523,6 +581,12 @@ export class WatchHub implements WatchStreamHost {
 }
 
 const allowAll: WatchGuard = () => undefined;
+
+function rowBytesOf(changes: readonly Change[]): number {
+  let bytes = 0;
+  for (const { row } of changes) bytes += row.length;
+  return bytes;
+}
 
 function intervalOf({ key, rangeEnd }: WatchSpec): Interval {
   const { from, to } = keyRange(key, rangeEnd);

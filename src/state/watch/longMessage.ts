@@ -1,79 +1,107 @@
-// The message of a revision with very many changes. It is encoded while they are read, some hundred
-// events to a part: no event stays an object, and sending copies nothing at once.
-import { joinBytes, totalBytes } from "../../base/bytes.ts";
+// The events of a long revision for the watchers of one range with the same options. It always knows
+// the length of its fragments, and keeps the encoded events only while the memory allows it.
+import { joinBytes } from "../../base/bytes.ts";
+import type { Interval } from "../../base/rangeTree.ts";
+import type { EventCoding } from "./event.ts";
+import { Want } from "./flags.ts";
+import { startsFragment } from "./message.ts";
 
-/** Consecutive events. */
-interface Part {
+/** A part ends with the event that reaches either limit. Each stream may hold one or two parts. */
+export const partBytesMin = 128 << 10;
+const partEventsMax = 1_024;
+
+/** Consecutive events of one fragment, each including the tag of its field. */
+export interface Part {
   readonly bytes: Uint8Array;
   readonly lengths: Uint32Array;
 }
 
-/** The encoded events of one message, each including the tag of its field. */
-export interface MessageBody {
-  readonly events: Iterable<Uint8Array>;
-  /** The same bytes in pieces of whole events; they never change. */
-  readonly parts: readonly Uint8Array[];
-  readonly count: number;
-  readonly bytes: number;
+export const partOf = (events: readonly Uint8Array[]): Part => ({
+  bytes: joinBytes(events),
+  lengths: new Uint32Array(events.map(({ length }) => length)),
+});
+
+export function* eventsOf({ bytes, lengths }: Part): Generator<Uint8Array> {
+  let at = 0;
+  for (const length of lengths) {
+    yield bytes.subarray(at, at + length);
+    at += length;
+  }
+}
+
+/** What all messages of one revision share. */
+export interface LongSource {
+  readonly revision: number;
+  /** Reading the events again gives the same bytes, as long as `oldestRevision` is readable. */
+  readonly coding: EventCoding;
+  readonly oldestRevision: number;
+  /** The encoded events that all long messages of the member keep. */
+  readonly memory: { keptBytes: number };
 }
 
 export class LongMessage {
-  readonly #fragmentBytesMax: number;
-  readonly #fragments: MessageBody[] = [];
-  /** Parts and size of the fragment that is being filled. */
-  #parts: Part[] = [];
-  #bytes = 0;
+  readonly source: LongSource;
+  readonly interval: Interval;
+  readonly wants: number;
+  /** The length of each fragment; one length if the watchers do not allow fragments. */
+  readonly fragmentLengths: number[] = [];
+  /** Positions of its first and last event within the revision. */
+  firstSub = 0;
+  lastSub = 0;
+  /** Undefined if the events must be read again. */
+  parts: Part[] | undefined = [];
+  keptBytes = 0;
+  #unpacked: Uint8Array[] = [];
+  #unpackedBytes = 0;
+  #userCount = 1;
 
-  /** @param fragmentBytesMax fragments stay below it, unless one event is longer; may be infinite. */
-  constructor(fragmentBytesMax: number) {
-    this.#fragmentBytesMax = fragmentBytesMax;
+  /** Its creator must call `release`. */
+  constructor(source: LongSource, interval: Interval, wants: number) {
+    this.source = source;
+    this.interval = interval;
+    this.wants = wants;
   }
 
-  add(events: readonly Uint8Array[]): void {
-    let from = 0;
-    for (const [at, { length }] of events.entries()) {
-      if (this.#bytes > 0 && this.#bytes + length >= this.#fragmentBytesMax) {
-        this.#pack(events.slice(from, at));
-        this.#endFragment();
-        from = at;
-      }
-      this.#bytes += length;
-    }
-    this.#pack(events.slice(from));
+  add(event: Uint8Array, sub: number): void {
+    const lengths = this.fragmentLengths;
+    if (lengths.length === 0) this.firstSub = sub;
+    this.lastSub = sub;
+    const bytes = lengths.pop() ?? 0;
+    const allowsFragments = (this.wants & Want.fragment) !== 0;
+    if (allowsFragments && startsFragment(event, bytes, this.source.coding)) {
+      this.pack();
+      lengths.push(bytes, event.length);
+    } else lengths.push(bytes + event.length);
+    if (this.parts === undefined) return;
+    this.#unpacked.push(event);
+    this.#unpackedBytes += event.length;
+    this.#count(event.length);
+    if (this.#unpackedBytes >= partBytesMin || this.#unpacked.length >= partEventsMax) this.pack();
   }
 
-  /** @returns its fragments; none if it has no event. */
-  end(): readonly MessageBody[] {
-    if (this.#bytes > 0) this.#endFragment();
-    return this.#fragments;
+  /** Ends the current part. Call it after the last event. */
+  pack(): void {
+    if (this.#unpacked.length > 0) this.parts?.push(partOf(this.#unpacked.splice(0)));
+    this.#unpackedBytes = 0;
   }
 
-  #pack(events: readonly Uint8Array[]): void {
-    if (events.length === 0) return;
-    const lengths = new Uint32Array(events.map(({ length }) => length));
-    this.#parts.push({ bytes: joinBytes(events), lengths });
+  /** Frees the encoded events. No delivery may have begun. */
+  dropEvents(): void {
+    this.parts = undefined;
+    this.#unpacked = [];
+    this.#count(-this.keptBytes);
   }
 
-  #endFragment(): void {
-    const packed = this.#parts;
-    const parts = packed.map(({ bytes }) => bytes);
-    this.#fragments.push({
-      events: { [Symbol.iterator]: () => eventsOf(packed) },
-      parts,
-      count: packed.reduce((sum, { lengths }) => sum + lengths.length, 0),
-      bytes: totalBytes(parts),
-    });
-    this.#parts = [];
-    this.#bytes = 0;
+  retain(): void {
+    this.#userCount++;
   }
-}
 
-function* eventsOf(parts: readonly Part[]): Generator<Uint8Array> {
-  for (const { bytes, lengths } of parts) {
-    let at = 0;
-    for (const length of lengths) {
-      yield bytes.subarray(at, at + length);
-      at += length;
-    }
+  release(): void {
+    if (--this.#userCount === 0) this.dropEvents();
+  }
+
+  #count(bytes: number): void {
+    this.keptBytes += bytes;
+    this.source.memory.keptBytes += bytes;
   }
 }

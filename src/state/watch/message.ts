@@ -1,10 +1,9 @@
 // Messages with events, shared by watchers with the same keys and options. A revision is never
 // split over two messages, unless the watcher allows fragments.
 
-import { unreachable } from "../../base/assert.ts";
+import { totalBytes } from "../../base/bytes.ts";
 import type { EventCoding, KeyEvent } from "./event.ts";
-import { sharedWants, Want } from "./flags.ts";
-import { LongMessage, type MessageBody } from "./longMessage.ts";
+import { sharedWants, Want, wantsKind } from "./flags.ts";
 
 /** Most revisions in one message (etcd's limit for watchers that catch up). */
 export const messageRevisionsMax = 1000;
@@ -15,7 +14,15 @@ const eventMessageBytesMax = 1 << 20;
  * One response for one or more watchers. Receivers can compare messages by identity to encode each
  * only once.
  */
-export interface EventMessage extends MessageBody {
+export interface EventMessage {
+  /** The encoded events, each including the tag of its field. */
+  readonly events: Iterable<Uint8Array>;
+  /** The same bytes in pieces of whole events; they never change. */
+  readonly parts: readonly Uint8Array[];
+  readonly count: number;
+  readonly bytes: number;
+  /** If this is only a part of a long response: the bytes of its remaining parts, which follow. */
+  readonly laterBytes: number;
   /** Revision for the response's header. */
   readonly revision: number;
   /** Revisions of its first and last event. */
@@ -36,27 +43,9 @@ export interface MessageOptions {
 export class Backlog {
   readonly events: KeyEvent[];
   readonly #shared = new Map<number, readonly EventMessage[]>();
-  /** What `pack` has encoded, by the wants of its watchers. */
-  #packed: { readonly revision: number; readonly byWants: Map<number, LongMessage> } | undefined;
 
   constructor(events: KeyEvent[]) {
     this.events = events;
-  }
-
-  /**
-   * Encodes the events so far and forgets them. All events must belong to one revision.
-   *
-   * @param watchers in the first call, all watchers that may request the messages.
-   */
-  pack(watchers: readonly MessageOptions[], coding: EventCoding): void {
-    const events = this.events.splice(0);
-    const [first] = events;
-    if (first === undefined) return;
-    this.#packed ??= { revision: first.revision, byWants: longMessagesFor(watchers, coding) };
-    for (const [wants, message] of this.#packed.byWants) {
-      const prevKv = (wants & Want.prevKv) !== 0;
-      message.add(wanted(events, { wants, next: 0 }).map((each) => each.encoded(prevKv, coding)));
-    }
   }
 
   /**
@@ -83,13 +72,6 @@ export class Backlog {
     coding: EventCoding,
     revision: number | undefined,
   ): readonly EventMessage[] {
-    if (this.#packed !== undefined) {
-      const { revision: only, byWants } = this.#packed;
-      if (wishes.next > only) return [];
-      this.pack([], coding);
-      const long = byWants.get(wishes.wants & sharedWants) ?? unreachable("it was packed for all");
-      return messagesOf(long, { revision: revision ?? only, first: only, last: only });
-    }
     const [oldest] = this.events;
     // The watcher needs all events, or a part that other watchers at the same position need as
     // well.
@@ -106,11 +88,7 @@ export class Backlog {
 }
 
 function wanted(events: readonly KeyEvent[], { wants, next }: MessageOptions): readonly KeyEvent[] {
-  const noPut = (wants & Want.noPut) !== 0;
-  const noDelete = (wants & Want.noDelete) !== 0;
-  return events.filter(
-    ({ revision, kind }) => revision >= next && !(kind === "put" ? noPut : noDelete),
-  );
+  return events.filter(({ revision, kind }) => revision >= next && wantsKind(wants, kind));
 }
 
 function cut(
@@ -148,45 +126,37 @@ function cut(
       parts: encoded,
       count: encoded.length,
       bytes,
+      laterBytes: 0,
       fragment: false,
     };
     if ((wants & Want.fragment) !== 0 && bytes >= coding.fragmentBytesMax)
-      for (const fragment of fragments(unfragmented, coding.fragmentBytesMax))
-        messages.push(fragment);
+      for (const fragment of fragments(unfragmented, coding)) messages.push(fragment);
     else messages.push(unfragmented);
   }
   return messages;
 }
 
-/** Splits a message into pieces below the limit; a longer event gets a piece of its own. */
-function fragments(unfragmented: EventMessage, bytesMax: number): EventMessage[] {
-  const long = new LongMessage(bytesMax);
-  long.add(unfragmented.parts);
-  return messagesOf(long, unfragmented);
-}
+/** Fragments stay below the limit; a longer event gets one of its own. @param bytes of the last fragment. */
+export const startsFragment = (event: Uint8Array, bytes: number, coding: EventCoding): boolean =>
+  bytes > 0 && bytes + event.length >= coding.fragmentBytesMax;
 
-function messagesOf(
-  long: LongMessage,
-  { revision, first, last }: Pick<EventMessage, "revision" | "first" | "last">,
-): EventMessage[] {
-  const bodies = long.end();
-  return bodies.map((body, i) => ({
-    revision,
-    first,
-    last,
-    ...body,
-    fragment: i + 1 < bodies.length,
-  }));
-}
-
-function longMessagesFor(
-  watchers: readonly MessageOptions[],
-  coding: EventCoding,
-): Map<number, LongMessage> {
-  const byWants = new Map<number, LongMessage>();
-  for (const wants of new Set(watchers.map(({ wants }) => wants & sharedWants))) {
-    const isCut = (wants & Want.fragment) !== 0;
-    byWants.set(wants, new LongMessage(isCut ? coding.fragmentBytesMax : Number.POSITIVE_INFINITY));
+function fragments(unfragmented: EventMessage, coding: EventCoding): EventMessage[] {
+  const groups: Uint8Array[][] = [];
+  let bytes = 0;
+  for (const event of unfragmented.parts) {
+    if (groups.length === 0 || startsFragment(event, bytes, coding)) {
+      groups.push([]);
+      bytes = 0;
+    }
+    groups.at(-1)?.push(event);
+    bytes += event.length;
   }
-  return byWants;
+  return groups.map((events, i) => ({
+    ...unfragmented,
+    events,
+    parts: events,
+    count: events.length,
+    bytes: totalBytes(events),
+    fragment: i + 1 < groups.length,
+  }));
 }

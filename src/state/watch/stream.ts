@@ -19,6 +19,7 @@ export interface WatchSink {
   readonly queueClient?: Client;
   /** Whether memory is too short for a message now. `WatchStream.drained` resumes. */
   mustPostpone?(bytes: number): boolean;
+  /** Only `onDenied` and `onStopped` can come between the parts and fragments of one revision. */
   onEvents(id: WatcherId, message: EventMessage): boolean;
   /** The watcher was cancelled, because it needs revisions below `compactRevision`. */
   onCompacted(id: WatcherId, compactRevision: number): boolean;
@@ -27,7 +28,10 @@ export interface WatchSink {
    * have.
    */
   onProgress(id: WatcherId | undefined, revision: number): boolean;
-  /** The watcher was cancelled, because the caller may no longer see its keys, or because of a limit. */
+  /**
+   * The watcher was cancelled, because the caller may no longer see its keys, or because of a limit.
+   * A revision that has begun is still completed, unless the error is `errWatchInterrupted`.
+   */
   onDenied(id: WatcherId, error: EtcdError): void;
   /** The member stops; nothing more follows. */
   onStopped(): void;
@@ -78,6 +82,8 @@ export class WatchStream {
   waitingEvents = 0;
   /** The client accepts nothing at the moment. */
   stalled = false;
+  /** Requests that wait for the end of a long message. */
+  progressRequests = 0;
   /** Bytes of the latest delivery to live watchers, and the revision at which it took place. */
   lastDeliveryBytes = 0;
   lastDeliveryRevision = 0;

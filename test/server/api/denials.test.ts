@@ -39,6 +39,8 @@ class Caller implements UnaryCall, StreamCall {
   respond = (): void => void this.results.push("ok");
   respondInParts = this.respond;
 
+  writeInParts = (): boolean => assert.fail("no message is long");
+
   write(message: Uint8Array): boolean {
     const watch = this.#isWatch ? decodeWatchResponse(message) : undefined;
     assert.ok(!(watch instanceof Malformed));

@@ -60,6 +60,8 @@ class FakeStream implements StreamCall {
   metadata(): string | undefined {
     return undefined;
   }
+  writeInParts = (): boolean => assert.fail("no message is long");
+
   write(message: Uint8Array): boolean {
     const { ID = "0", TTL = "0", header } = decodeMessage("LeaseKeepAliveResponse", message);
     const { revision } = header as { revision: string };

@@ -31,6 +31,8 @@ class FakeCall implements StreamCall {
 
   metadata(): undefined {}
 
+  writeInParts = (): boolean => assert.fail("no message is long");
+
   write(message: Uint8Array): boolean {
     const response = decodeMessage("RangeStreamResponse", Buffer.from(message));
     this.parts.push((response as { range_response: Part }).range_response);

@@ -156,6 +156,7 @@ function effectsOf(path: string, message: Uint8Array, isOverwritten = false): st
     backlogBytes: 0,
     end: record,
     write: (bytes: Uint8Array) => record(bytes) > 0,
+    writeInParts: () => assert.fail("no message is long"),
   });
   unary.get(path)?.(call, message);
   stream.get(path)?.(call).onMessage(message);

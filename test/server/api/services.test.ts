@@ -331,6 +331,8 @@ class FakeStream implements StreamCall {
     return undefined;
   }
 
+  writeInParts = (): boolean => assert.fail("no message is long");
+
   write(message: Uint8Array): boolean {
     this.written.push(Buffer.from(message).toString("hex"));
     return true;

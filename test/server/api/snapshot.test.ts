@@ -21,6 +21,8 @@ class FakeCall implements StreamCall {
 
   metadata(): undefined {}
 
+  writeInParts = (): boolean => assert.fail("no message is long");
+
   write(message: Uint8Array): boolean {
     this.messages.push(decodeMessage("SnapshotResponse", Buffer.from(message)));
     return !this.isFull;

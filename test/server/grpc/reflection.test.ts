@@ -59,6 +59,7 @@ function ask(version: string, ...ttlRequests: readonly object[]): readonly Asked
     cancelled: false,
     backlogBytes: 0,
     metadata: () => undefined,
+    writeInParts: () => assert.fail("no message is long"),
     write(message) {
       responses.push(Response.toObject(Response.decode(message)) as Asked);
       return true;

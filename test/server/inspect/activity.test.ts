@@ -15,6 +15,7 @@ class Reader implements StreamCall {
   samples = 0;
   metadata = (): undefined => undefined;
   write = (): boolean => ++this.samples > 0;
+  writeInParts = (): boolean => assert.fail("no message is long");
   end = (): void => assert.fail("the stream has no end");
   fail = (error: Error): void => assert.fail(error);
 }

@@ -6,7 +6,7 @@ import { WebSocket } from "ws";
 import { errStopped } from "../../../src/base/errors.ts";
 import { BatchWriter, readResponses, StreamFlag } from "../../../src/protocol/batch/callBatch.ts";
 import { findMessage } from "../../../src/protocol/proto/descriptors.ts";
-import { type StreamCall, type StreamMethod, writeParts } from "../../../src/server/api/call.ts";
+import type { StreamCall, StreamMethod } from "../../../src/server/api/call.ts";
 import { defaultGatewayLimits } from "../../../src/server/gateway/exchange.ts";
 import { writeJson } from "../../../src/server/gateway/jsonWriter.ts";
 import { BatchServer } from "../../../src/server/listener/batchServer.ts";
@@ -32,7 +32,7 @@ function methodsOf(start: (call: StreamCall) => void, onDrain = (_call: StreamCa
 }
 
 function sendAndEnd(call: StreamCall): void {
-  writeParts(call, parts);
+  call.writeInParts(parts, 0);
   call.write(head);
   call.end();
 }
@@ -51,7 +51,7 @@ const post = async (url: string, accept = "*/*"): Promise<string> =>
 test("a large message gives the same JSON as lines, as server-sent events and over a WebSocket", async (t) => {
   const url = await urlOf(
     t,
-    methodsOf((call) => writeParts(call, parts), sendAndEnd),
+    methodsOf((call) => call.writeInParts(parts, 0), sendAndEnd),
   );
   const type = findMessage("etcdserverpb.WatchResponse");
   const whole = Buffer.concat(parts);
@@ -71,7 +71,7 @@ test("a large message gives the same JSON as lines, as server-sent events and ov
 
 test("JSON: a failure within a message aborts the response, and an oversized message is rejected", async (t) => {
   const failing = methodsOf((call) => {
-    writeParts(call, parts);
+    call.writeInParts(parts, 0);
     setImmediate(() => call.fail(errStopped));
   });
   await assert.rejects(post(await urlOf(t, failing)));
@@ -81,7 +81,7 @@ test("JSON: a failure within a message aborts the response, and an oversized mes
     await post(
       await urlOf(
         t,
-        methodsOf((call) => writeParts(call, tooMany)),
+        methodsOf((call) => call.writeInParts(tooMany, 0)),
       ),
     ),
     /larger than max/,

@@ -82,6 +82,8 @@ class Client {
     return JSON.parse(this.#text);
   }
 
+  writeInParts = (): boolean => assert.fail("no message is long");
+
   write(message: Uint8Array): boolean {
     this.#text = Buffer.from(message).toString();
     return true;

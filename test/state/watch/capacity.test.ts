@@ -3,7 +3,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { reasonTooManyWatchers } from "../../../src/base/errors.ts";
-import { defaultLongDeletes } from "../../../src/state/mvcc/state.ts";
 import { spec, TestSink, WatchHarness } from "./support.ts";
 
 function openClient({ hub }: WatchHarness) {
@@ -35,37 +34,4 @@ test("watchers of one range share its memory, until the last of them is cancelle
   assert.ok(harness.hub.bytes < alone + 1_000);
   stream.cancel(0);
   assert.equal(harness.hub.bytes, alone);
-});
-
-test("a revision that exceeds the memory cancels only the watchers whose own events exceed it", () => {
-  const longDeletes = { ...defaultLongDeletes, keysMin: 4 };
-  const harness = new WatchHarness({ revisionBytesMax: 20_000, roundRowsMax: 2, longDeletes });
-  for (const group of "abc")
-    for (let i = 0; i < 10; i++) harness.put(`${group}${i}`, "v".repeat(1_000));
-  const watch = (key: string, rangeEnd: string, prevKv: boolean) => {
-    const { sink, stream } = openClient(harness);
-    const wanted = spec(key);
-    stream.create({
-      ...wanted,
-      rangeEnd: Buffer.from(rangeEnd),
-      wants: { ...wanted.wants, prevKv },
-    });
-    return sink;
-  };
-  const sinks = [
-    watch("a", "d", true),
-    watch("a", "d", false),
-    ...["ab", "bc", "cd"].map(([from = "", to = ""]) => watch(from, to, true)),
-  ];
-  harness.deleteFrom("a");
-  harness.settle();
-  assert.deepEqual(
-    sinks.map((sink) => sink.events(0).length),
-    [0, 30, 10, 10, 10],
-  );
-  assert.deepEqual(
-    sinks.map(({ denied }) => denied.length),
-    [1, 0, 0, 0, 0],
-  );
-  assert.match(sinks[0]?.denied[0]?.reason ?? "", /exceed the 20000 bytes/);
 });

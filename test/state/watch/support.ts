@@ -1,5 +1,6 @@
 // A store with a hub over it, streams whose client may stop reading, and what each watcher was sent.
 
+import assert from "node:assert/strict";
 import { LogIndex, noLease, Term } from "../../../src/base/brand.ts";
 import { fromLatin1 } from "../../../src/base/bytes.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
@@ -58,6 +59,9 @@ export class TestSink implements WatchSink {
   stopped = false;
   open = true;
   partsMax = 0;
+  /** What is missing of the current message. */
+  laterBytes = 0;
+  readonly #incomplete: SentEvent[] = [];
   onProgressReceived: (id: WatcherId | undefined, revision: number) => void = () => {};
 
   record(id: WatcherId): Record {
@@ -75,11 +79,15 @@ export class TestSink implements WatchSink {
 
   onEvents(id: WatcherId, message: EventMessage): boolean {
     const record = this.record(id);
-    record.messages.push({
-      revision: message.revision,
-      events: Array.from(message.events, eventOf),
-    });
+    assert.equal(
+      message.bytes + message.laterBytes,
+      this.laterBytes || message.bytes + message.laterBytes,
+    );
+    this.laterBytes = message.laterBytes;
+    for (const event of message.events) this.#incomplete.push(eventOf(event));
     this.partsMax = Math.max(this.partsMax, message.parts.length);
+    if (message.laterBytes > 0) return this.open;
+    record.messages.push({ revision: message.revision, events: this.#incomplete.splice(0) });
     record.fragments.push(message.fragment);
     return this.open;
   }
@@ -90,6 +98,7 @@ export class TestSink implements WatchSink {
   }
 
   onProgress(id: WatcherId | undefined, revision: number): boolean {
+    assert.equal(this.laterBytes, 0, "progress must not interrupt a message");
     this.onProgressReceived(id, revision);
     if (id === undefined) this.progress.push(revision);
     else this.record(id).progress.push(revision);
@@ -121,7 +130,7 @@ export class WatchHarness {
       progressTicks?: number;
       fragmentBytesMax?: number;
       roundRowsMax?: number;
-      revisionBytesMax?: number;
+      keptBytesMax?: number;
       longDeletes?: LongDeleteBounds;
     } = {},
   ) {
@@ -137,7 +146,7 @@ export class WatchHarness {
       wake: () => void this.wakes++,
       progressTicks: options.progressTicks ?? 10,
       limits: options.limits ?? {},
-      ...(options.revisionBytesMax && { revisionBytesMax: options.revisionBytesMax }),
+      ...(options.keptBytesMax && { keptBytesMax: options.keptBytesMax }),
       ...(roundRowsMax && { roundRowsMax }),
       ...(options.fragmentBytesMax && { fragmentBytesMax: options.fragmentBytesMax }),
     });
