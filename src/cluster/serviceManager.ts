@@ -28,8 +28,6 @@ export type RunProgram = (
 export interface ServiceManagerParts {
   /** Receives problems that a person has to fix. */
   readonly onWarning: (line: string) => void;
-  /** By default, systemd accepts messages on behalf of this process only from root. */
-  readonly isRoot?: boolean;
   readonly run?: RunProgram;
   readonly eachSecond?: EachSecond;
 }
@@ -57,7 +55,6 @@ export function findServiceManager(
 
 export class ServiceManager {
   readonly #onWarning: (line: string) => void;
-  readonly #isRoot: boolean;
   readonly #run: RunProgram;
   readonly #endStart: () => void;
   /** Unsent values by name; newer ones replace older ones. */
@@ -68,10 +65,8 @@ export class ServiceManager {
 
   /** Extends systemd's time limit for the start until `ready`. */
   constructor(parts: ServiceManagerParts) {
-    const { onWarning, isRoot = process.getuid?.() === 0, run = runProgram } = parts;
-    const { eachSecond = systemSeconds } = parts;
+    const { onWarning, run = runProgram, eachSecond = systemSeconds } = parts;
     this.#onWarning = onWarning;
-    this.#isRoot = isRoot;
     this.#run = run;
     this.#endStart = eachSecond(() => {
       this.#secondsSinceLastMessage++;
@@ -130,9 +125,8 @@ export class ServiceManager {
     for (const [program, ...args] of senders) {
       const failure = await this.#run(program, [...args, ...lines]);
       if (failure === "missing") continue;
-      if (failure !== undefined) return `cannot notify systemd of readiness: ${failure.message}`;
-      const isAccepted = program !== "systemd-notify" || this.#isRoot;
-      return isAccepted ? undefined : "if systemd keeps waiting, add NotifyAccess=all to the unit";
+      // The sender cannot see whether NotifyAccess admits the message. If not, systemd logs that.
+      return failure && `cannot notify systemd of readiness: ${failure.message}`;
     }
     return "cannot notify systemd of readiness: neither systemd-notify nor perl is installed; use Type=exec";
   }

@@ -26,8 +26,7 @@ class Machine {
   second: () => void = () => undefined;
   readonly manager: ServiceManager;
 
-  constructor(installed: readonly string[], options: { isRoot?: boolean; failure?: Error } = {}) {
-    const { isRoot = true, failure } = options;
+  constructor(installed: readonly string[], { failure }: { failure?: Error } = {}) {
     const run: RunProgram = async (program, args) => {
       if (!installed.includes(program)) return "missing";
       const facts = args.filter((arg) => /^[A-Z_]+=/.test(arg));
@@ -36,7 +35,6 @@ class Machine {
     };
     this.manager = new ServiceManager({
       run,
-      isRoot,
       onWarning: (line) => this.warnings.push(line),
       eachSecond: (tick) => {
         this.second = tick;
@@ -72,7 +70,7 @@ test("a progressing startup extends the systemd timeout until ready, and shutdow
 });
 
 test("a fallback program is used if systemd-notify is missing, and one warning is logged if none works", async () => {
-  const container = new Machine(["perl"], { isRoot: false });
+  const container = new Machine(["perl"]);
   container.manager.ready("serves");
   await container.manager.stopping();
   assert.match(container.messages[0] ?? "", /^perl: READY=1/);
@@ -89,13 +87,12 @@ test("a fallback program is used if systemd-notify is missing, and one warning i
   assert.deepEqual(rejected.warnings, ["cannot notify systemd of readiness: Connection refused"]);
 });
 
-test("a non-root process reports which unit setting it needs", async () => {
-  const machine = new Machine(["systemd-notify"], { isRoot: false });
+test("a notification that was sent causes no warning, whichever user runs the process", async (t) => {
+  if (process.getuid) t.mock.method(process as { getuid(): number }, "getuid", () => 65_534);
+  const machine = new Machine(["systemd-notify"]);
   machine.manager.ready("serves");
   await machine.manager.stopping();
-  assert.deepEqual(machine.warnings, [
-    "if systemd keeps waiting, add NotifyAccess=all to the unit",
-  ]);
+  assert.deepEqual(machine.warnings, []);
   assert.equal(findServiceManager({}, { onWarning: assert.fail }), undefined, "nobody listens");
 });
 
