@@ -67,6 +67,27 @@ groups:
           summary: "99th percentile store commit latency is {{ $value | humanizeDuration }} on {{ $labels.instance }}"
           description: "The disk cannot sustain the write throughput, so writes will be delayed."
 
+      - alert: QuorletDiskFull
+        expr: quorlet_disk_full == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is full"
+          description: "The member rejects writes, and commits cannot count on it. Free space on its file system."
+
+      # Less than 10% and less than 5 GiB are free. The log and the store usually share a file system.
+      - alert: QuorletDiskNearlyFull
+        expr: >-
+          min without (directory) (quorlet_disk_available_bytes < 0.1 * quorlet_disk_size_bytes
+          and quorlet_disk_available_bytes < 5 * 2 ^ 30)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has only {{ $value | humanize1024 }}B free"
+          description: "A member with a full disk rejects writes. Free space on its file system, or enlarge it."
+
       # One failover can fail many proposals at once; the ten-minute delay filters out such bursts.
       - alert: QuorletFailedProposals
         expr: rate(etcd_server_proposals_failed_total[5m]) > 0.1

@@ -24,6 +24,8 @@ export interface MemberNumbers {
   readonly slowedClients: readonly SlowedClient[];
   /** Quorum rounds for reads that had to be repeated. */
   readonly slowReads: number;
+  /** On the leader: whether each peer acknowledges entries. */
+  readonly acceptingPeers: ReadonlyMap<MemberId, boolean>;
   readonly sendingTo: readonly MemberId[];
   readonly receivingFrom: MemberId | undefined;
   readonly isDefragmenting: boolean;
@@ -83,6 +85,7 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
     failedReads: reads.failedCount,
     slowedClients: components.slowedClients.list(),
     slowReads: reads.slowCount,
+    acceptingPeers: components.raft.acceptingPeers(),
     sendingTo: store.snapshots.sendingTo,
     receivingFrom: store.snapshots.receivingFrom,
     isDefragmenting: store.defragment.isRunning,

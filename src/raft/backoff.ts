@@ -9,6 +9,9 @@ const bytesPerHeartbeat = 32 << 10;
 const longestPauseMin = 5;
 const longestPauseMax = 300;
 
+/** Even a snapshot that is rejected at once pins a store and creates another, so it counts as this much more. */
+export const snapshotCostBytes = 1 << 20;
+
 export class Backoff {
   #attempts = 0;
   #heartbeatsLeft = 0;

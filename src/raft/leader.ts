@@ -143,6 +143,9 @@ export function tickLeader(core: Core, leadership: LeaderState): void {
     // Give up a transfer that takes longer than an election timeout (thesis 3.10).
     leadership.transferee = noMember;
   }
+  for (const peer of leadership.peers.values())
+    peer.stuckTicks =
+      peer.match < core.log.last && isRecent(core, peer.lastContactTick) ? peer.stuckTicks + 1 : 0;
   if (core.heartbeatElapsed >= core.config.heartbeatTicks) {
     core.heartbeatElapsed = 0;
     leadership.heartbeatDue = true;
@@ -150,6 +153,16 @@ export function tickLeader(core: Core, leadership: LeaderState): void {
     releaseDeferred(core, leadership);
   }
 }
+
+/** Within two election timeouts, after which a member also counts its own disk as stalled. */
+const isRecent = (core: Core, tick: number): boolean =>
+  core.now - tick < 2 * core.config.electionTicksMin;
+
+/** Whether a commit could count on this peer. In an idle cluster, only its own report can deny that. */
+export const acceptsEntries = (core: Core, peer: Progress): boolean =>
+  isRecent(core, peer.lastContactTick) &&
+  isRecent(core, core.now - peer.stuckTicks) &&
+  !isRecent(core, peer.lastDiskFaultTick);
 
 /**
  * Gives up leadership. The successor, by default the voter with the longest log, campaigns without

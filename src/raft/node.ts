@@ -3,6 +3,7 @@ import { assert } from "../base/assert.ts";
 import { LogIndex, type MemberId, noMember, Term } from "../base/brand.ts";
 import { emptyBytes } from "../base/bytes.ts";
 import type { Random } from "../base/ports.ts";
+import { snapshotCostBytes } from "./backoff.ts";
 import { checkConfig, committedBytesMaxDefault, type RaftConfig } from "./config.ts";
 import type { ChangedConfiguration } from "./configurations.ts";
 import { Core, type LeaderState, RaftOutbox } from "./core.ts";
@@ -10,6 +11,7 @@ import { noteClients, releaseDeferred } from "./deferral.ts";
 import { campaign, countOwnVote, mayCampaign, onPeerExited, tickElection } from "./election.ts";
 import { requestEntries } from "./follower.ts";
 import {
+  acceptsEntries,
   dropPeers,
   flushLeader,
   onOwnPersisted,
@@ -278,6 +280,18 @@ export class RaftNode {
     return this.#core.isArbiter(id);
   }
 
+  /** The disk of `peer` is full or stalled. It repeats this in every election timeout. */
+  reportDiskFault(peer: MemberId): void {
+    const progress = this.#core.leadership?.peers.get(peer);
+    if (progress !== undefined) progress.lastDiskFaultTick = this.#core.now;
+  }
+
+  /** Whether each peer acknowledges entries. Empty unless this member leads. */
+  acceptingPeers(): ReadonlyMap<MemberId, boolean> {
+    const peers = [...(this.#core.leadership?.peers.values() ?? [])];
+    return new Map(peers.map((peer) => [peer.id, acceptsEntries(this.#core, peer)]));
+  }
+
   /** The link reports that messages to `peer` were lost. */
   reportUnreachable(peer: MemberId): void {
     this.#core.leadership?.peers.get(peer)?.unreachable();
@@ -291,7 +305,7 @@ export class RaftNode {
     const progress = this.#core.leadership?.peers.get(peer);
     progress?.snapshotEnded({ ok });
     if (ok) progress?.backoff.reset();
-    else if (sentBytes !== undefined) progress?.backoff.onAttempt(sentBytes);
+    else if (sentBytes !== undefined) progress?.backoff.onAttempt(sentBytes + snapshotCostBytes);
   }
 
   /** Informs the leader that this follower takes entries again, after a time in which it did not. */

@@ -49,6 +49,10 @@ export class Progress {
   lastContactTick = Number.NEGATIVE_INFINITY;
   /** Tick at which the peer last showed that it serves clients. */
   lastClientTick = Number.NEGATIVE_INFINITY;
+  /** Tick at which the peer last reported that its disk is full or stalled. */
+  lastDiskFaultTick = Number.NEGATIVE_INFINITY;
+  /** Ticks for which the peer has responded and lacked entries, but acknowledged none. */
+  stuckTicks = 0;
   /** The leader's `matchCount` when `match` was last raised. */
   lastAckOrder = 0;
 
@@ -93,6 +97,7 @@ export class Progress {
     const isNew = index > this.match;
     if (isNew) {
       this.match = index;
+      this.stuckTicks = 0;
       this.backoff.reset();
     }
     if (index >= this.next) this.next = LogIndex(index + 1);

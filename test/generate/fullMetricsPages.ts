@@ -36,6 +36,7 @@ function memberPage(): string {
     numbers: () => withEveryEvent(cluster.member(id).internals.numbers(), id),
     grpc,
     disk: new DiskCounters(),
+    diskUsage: () => [{ directory: "log", sizeBytes: 1, availableBytes: 1 }],
     link: linkTo(id),
     health: { successes: 0, failures: 0, checks },
     alarms: () => [{ memberId: id, kind: 1 }],
@@ -65,6 +66,7 @@ function withEveryEvent(numbers: MemberNumbers, peer: MemberId): MemberNumbers {
     ...numbers,
     slowedClients: [{ client: "local", reason: "writes" }],
     operations: [{ kind: "snapshot_send", peer, startMs: nowMs - 60_000, done: 1, total: 2 }],
+    acceptingPeers: new Map([[peer, true]]),
     recoveryMethod: "restore",
     prefixQuotas: () => [
       {

@@ -78,6 +78,22 @@ test("a pause ends when the follower requests entries, or has reconnected", () =
   }
 });
 
+test("a follower counts as accepting entries unless it is stuck, is silent or reports its disk", () => {
+  const cluster = newCluster(100);
+  const { node } = cluster.member(leader);
+  const acceptsAfter = (ticks: number, drops: Filter): boolean | undefined => {
+    run(cluster, ticks, drops);
+    assert.equal(node.acceptingPeers().get(healthy), true);
+    return node.acceptingPeers().get(follower);
+  };
+  assert.deepEqual([acceptsAfter(19, entries), acceptsAfter(1, entries)], [true, false]);
+  assert.equal(acceptsAfter(5, nothing), true);
+  node.reportDiskFault(follower);
+  assert.deepEqual([acceptsAfter(19, nothing), acceptsAfter(1, nothing)], [false, true]);
+  cluster.isolate([follower]);
+  assert.equal(acceptsAfter(20, nothing), false);
+});
+
 test("entries that were lost twice are repeated without a pause", () => {
   const cluster = newCluster(100);
   assert.equal(run(cluster, 1, entries).length, 2);
@@ -87,7 +103,7 @@ test("entries that were lost twice are repeated without a pause", () => {
 
 test("the pause after a failed snapshot grows with the bytes that were sent in vain", () => {
   for (const [sentBytes, expected] of [
-    [100, 120],
+    [0, 20],
     [100 * megabyte, 2],
   ] as const) {
     const cluster = newCluster(100);
@@ -104,7 +120,7 @@ test("the pause after a failed snapshot grows with the bytes that were sent in v
       return count;
     };
     countSnapshots(600);
-    assert.equal(countSnapshots(600), expected);
+    assert.equal(countSnapshots(640), expected);
     run(cluster, 300, nothing);
     assert.equal(cluster.member(follower).log.lastIndex(), log.lastIndex());
   }

@@ -105,6 +105,8 @@ export class LeaderMonitor {
     this.#probes.tick(0);
     if (raft.leader === noMember) return true;
     this.#reportPlacement();
+    if (this.#parts.isDiskFull() || this.#parts.isDiskHung())
+      this.#probes.send(raft.leader, { type: "echo", sequence: 0 });
     if (this.#parts.pending.isOverdue(settings.timing.electionTicks, Infinity))
       this.#probes.send(raft.leader, { type: "stalled" });
     const { readReplica, arbiter } = settings.placement;
@@ -118,6 +120,8 @@ export class LeaderMonitor {
     if (frame.type === "stalled") this.#rules?.onStallReported();
     else if (frame.type === "replica") this.#parts.onReplica(from);
     else if (frame.type === "watchers") this.#context.raft.reportClients(from);
+    else if (frame.type === "echo" && frame.sequence === 0)
+      this.#context.raft.reportDiskFault(from);
     else if (frame.arbiter) this.#context.raft.reportArbiter(from);
     else if (frame.type === "offer")
       this.#priorityRule?.onOffer(from, frame.sequence, frame.delayMs ?? 0);

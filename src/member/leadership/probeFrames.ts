@@ -28,7 +28,10 @@ export interface ProbeFrame {
    * "indexFull" goes to all voters (store/memoryAlarm.ts). Releases before 0.7.0 drop it.
    */
   readonly type: (typeof types)[number];
-  /** Probe and echo: the number of the probe. Offer: the sender's priority. */
+  /**
+   * Probe and echo: the number of the probe, from 1. An echo with 0 reports a full or stalled disk to the
+   * leader; releases before 0.8.0 ignore it. Offer: the sender's priority.
+   */
   readonly sequence?: number;
   /** Probe: the leader requests large probes. Echo: the sender's large probes reach a quorum. */
   readonly large?: boolean;

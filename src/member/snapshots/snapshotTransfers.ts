@@ -254,11 +254,15 @@ export class SnapshotTransfers {
       });
       return true;
     }
-    this.#context.ports.log.warn("failed to send a snapshot", {
-      peer,
-      index: meta.index,
-      why: end.reason,
-    });
+    this.#context.rateLimitedLog.warn(
+      `snapshot to ${peer} ${end.reason}`,
+      "failed to send a snapshot",
+      {
+        peer,
+        index: meta.index,
+        why: end.reason,
+      },
+    );
     this.#context.ports.link.send(peer, encodeSnapshotFrame({ kind: "abort", transfer }));
     return true;
   }
@@ -293,7 +297,8 @@ export class SnapshotTransfers {
     this.#receiver = undefined;
     const incoming = beginIncoming(backend);
     if (isError(incoming)) {
-      log.warn("cannot build a store from a snapshot", { why: incoming.message });
+      const message = "cannot build a store from a snapshot";
+      this.#context.rateLimitedLog.warn(message, message, { why: incoming.message });
       this.#reject(from, { transfer: offer.transfer, reason: Rejection.failed });
       return;
     }

@@ -1,6 +1,5 @@
 // A member's pages over HTTP, and the counters behind them: disk, peers, calls, health.
 
-import type { MemberId } from "../../base/brand.ts";
 import { etcdVersion } from "../../base/etcdVersion.ts";
 import { systemClock } from "../../base/system.ts";
 import type { Member } from "../../member/member.ts";
@@ -10,9 +9,10 @@ import type { Page } from "../gateway/server.ts";
 import { GrpcStats } from "../grpc/stats.ts";
 import { CountedLink } from "../metrics/countedLink.ts";
 import { DiskCounters } from "../metrics/diskCounters.ts";
+import { DiskUsage } from "../metrics/diskUsage.ts";
 import { MetricsPage, type MetricsSources } from "../metrics/page.ts";
 import { metricsContentType } from "../metrics/text.ts";
-import type { MeshEndpoint } from "./control.ts";
+import type { MemberFolders, MeshEndpoint } from "./control.ts";
 import { HealthCounters, healthPages } from "./health.ts";
 
 export class MemberPages {
@@ -48,27 +48,32 @@ export class MemberPages {
 
   close(): void {
     this.#metrics?.close();
+    this.#metrics = undefined;
   }
 
   /** All pages, by path. */
   open(
     member: Member,
-    id: MemberId,
+    folders: MemberFolders | undefined,
     more: Pick<
       MetricsSources,
-      "settings" | "clientMemory" | "peerInstances" | "isDrill" | "isInMemory" | "expiringClients"
+      "settings" | "clientMemory" | "peerInstances" | "isDrill" | "expiringClients"
     >,
   ): ReadonlyMap<string, Page> {
+    const { id } = member;
     const link = this.#link;
     const writeObstacle = (): string | undefined => member.internals.writeObstacle;
     const pages = new Map(
       healthPages({ member: member.service, counters: this.#health, writeObstacle }),
     );
     if (link === undefined) return pages;
+    const usage = folders && new DiskUsage(folders);
     const metrics = new MetricsPage({
       numbers: () => member.internals.numbers(),
       grpc: this.stats,
       disk: this.disk,
+      diskUsage: () => usage?.latest ?? [],
+      isInMemory: folders === undefined,
       link,
       peers: () => member.service.members().flatMap((other) => (other.id === id ? [] : [other.id])),
       health: this.#health,
@@ -79,9 +84,10 @@ export class MemberPages {
       peerCertFile: this.#peerCertFile,
     });
     this.#metrics = metrics;
-    return pages.set(
-      "/metrics",
-      textPage(metricsContentType, () => metrics.render()),
-    );
+    const page = textPage(metricsContentType, () => metrics.render());
+    if (usage === undefined) return pages.set("/metrics", page);
+    return pages.set("/metrics", (request, reply) => {
+      void usage.measure().then(() => (this.#metrics ? page(request, reply) : reply.abort()));
+    });
   }
 }

@@ -337,13 +337,12 @@ function serve(
   const unary = new Map([...bound.unary, ...(credentials?.unary ?? [])]);
   const methods = withReflection({ unary, stream });
   const dashboard = openDashboard(start, member, bound);
-  const pages = host.pages.open(member, member.id, {
+  const pages = host.pages.open(member, start.message.folders, {
     settings,
     clientMemory: host.clientMemory,
     peerInstances: () => host.peers.instances.recent,
     expiringClients: () =>
       trust ? expiringClients(trust.state, member.service.auth, Date.now()) : [],
-    isInMemory: start.message.folders === undefined,
     isDrill: host.data.mesh?.enrollment?.drillClusterId === host.data.clusterId.toString(16),
   });
   const site = (listeners?.ui ?? "off") === "off" ? undefined : dashboard;

@@ -48,6 +48,16 @@ export function writeSettings(
     text.sample(name, Object.entries({ flag, value: `${value}` }), 1);
 }
 
+export function writeAcceptingPeers(text: MetricsText, { acceptingPeers }: MemberNumbers): void {
+  if (acceptingPeers.size === 0) return;
+  const name = "quorlet_peer_accepts_entries";
+  const help =
+    "On the leader: 0 if a peer has a full or stalled disk, or has not responded or acknowledged missing entries for two election timeouts.";
+  text.family(name, "gauge", help);
+  for (const [id, accepts] of acceptingPeers)
+    text.sample(name, [["peer", id.toString(16)]], Number(accepts));
+}
+
 export function writeRecovery(text: MetricsText, { recoveryMethod }: MemberNumbers): void {
   if (recoveryMethod === undefined) return;
   const name = "quorlet_recovery_info";

@@ -11,7 +11,9 @@ import type { PeerInstance } from "../transport/instances.ts";
 import { writeConstants } from "./constantFamilies.ts";
 import type { CountedLink } from "./countedLink.ts";
 import type { DiskCounters } from "./diskCounters.ts";
+import { type DirectoryUsage, writeDiskUsage } from "./diskUsage.ts";
 import {
+  writeAcceptingPeers,
   writeExpiringClients,
   writeInstances,
   writeOperations,
@@ -53,6 +55,7 @@ export interface MetricsSources {
   readonly numbers: () => MemberNumbers;
   readonly grpc: GrpcStats;
   readonly disk: DiskCounters;
+  readonly diskUsage?: () => readonly DirectoryUsage[];
   readonly link: CountedLink;
   readonly health: HealthNumbers;
   readonly alarms: () => readonly { readonly memberId: bigint; readonly kind: number }[];
@@ -88,6 +91,7 @@ export class MetricsPage {
     const numbers = this.#sources.numbers();
     writeServer(text, numbers, this.#sources);
     writeDisk(text, numbers, this.#sources.disk);
+    writeDiskUsage(text, this.#sources.diskUsage?.() ?? [], numbers.status.isDiskFull === true);
     writeStore(text, numbers);
     writeApply(text, numbers);
     writeRequests(text, numbers);
@@ -114,6 +118,7 @@ export class MetricsPage {
     writeHost(text, this.#sources.peerCertFile);
     writePeers(text, this.#sources);
     writeRoutes(text, this.#sources.link, this.#sources.peers());
+    writeAcceptingPeers(text, numbers);
     writeAlarms(text, this.#sources.alarms());
     const receiveFailures = numbers.counters.badFrames;
     writeByPeer(text, {
@@ -131,6 +136,7 @@ export class MetricsPage {
     writeProcess(text, readProcess());
     this.#runtime.write(text);
     this.#scrapes++;
+    // `doctor` recognizes a complete page by this metric, so it stays at the end.
     text.family(
       "promhttp_metric_handler_requests_total",
       "counter",

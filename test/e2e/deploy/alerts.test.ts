@@ -75,6 +75,7 @@ function namesReadBy({ expr, annotations }: Rule): {
 
 test("members and backups report each metric and label that the alert rules name", async () => {
   await using cluster = await Cluster.start({
+    dataDir: tempDir(),
     prefixQuotas: { "team/": { bytes: "1MB", keys: 1 } },
   });
   const client = new GatewayClient(cluster.endpoints[0] ?? "");

@@ -1,0 +1,63 @@
+// Metrics for the space on the file systems of a member's log and store.
+import { statfs } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { MetricsText } from "./text.ts";
+
+/** A disk that hangs must not prevent the scrape, which then reports the previous values. */
+const measureMsMax = 250;
+
+export interface DirectoryUsage {
+  readonly directory: "log" | "store";
+  readonly sizeBytes: number;
+  readonly availableBytes: number;
+}
+
+export class DiskUsage {
+  /** Omits a directory whose file system reports no size. */
+  latest: readonly DirectoryUsage[] = [];
+  readonly #paths: Readonly<Record<DirectoryUsage["directory"], string>>;
+  /** At most one measurement runs, so that a hung disk cannot occupy the whole thread pool. */
+  #measuring: Promise<void> | undefined;
+
+  constructor(paths: { readonly log: string; readonly store: string }) {
+    this.#paths = paths;
+  }
+
+  /** Updates `latest`. It never rejects. */
+  measure(): Promise<void> {
+    this.#measuring ??= Promise.race([
+      this.#read(),
+      sleep(measureMsMax, undefined, { ref: false }),
+    ]);
+    return this.#measuring;
+  }
+
+  async #read(): Promise<void> {
+    const usages: DirectoryUsage[] = [];
+    for (const directory of ["log", "store"] as const) {
+      const stats = await statfs(this.#paths[directory]).catch(() => undefined);
+      if (!stats?.blocks) continue;
+      const { blocks, bavail, bsize } = stats;
+      usages.push({ directory, sizeBytes: blocks * bsize, availableBytes: bavail * bsize });
+    }
+    this.latest = usages;
+    this.#measuring = undefined;
+  }
+}
+
+export function writeDiskUsage(
+  text: MetricsText,
+  usages: readonly DirectoryUsage[],
+  isFull: boolean,
+): void {
+  const help = "1 while the member rejects writes because its disk is full.";
+  text.gauge("quorlet_disk_full", help, Number(isFull));
+  if (usages.length === 0) return;
+  for (const [name, field, what] of [
+    ["quorlet_disk_size_bytes", "sizeBytes", "Size of"],
+    ["quorlet_disk_available_bytes", "availableBytes", "Free space on"],
+  ] as const) {
+    text.family(name, "gauge", `${what} the file system of the log or the store.`);
+    for (const usage of usages) text.sample(name, [["directory", usage.directory]], usage[field]);
+  }
+}

@@ -1,0 +1,41 @@
+// A follower whose disk is full: what it reports and logs, and how soon it catches up afterwards.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { silentLog } from "../../src/base/ports.ts";
+import { LocalCluster } from "../support/localCluster.ts";
+import { put } from "./support.ts";
+
+test("a follower with a full disk reports it, logs dropped entries once a minute, and ends the leader's pause", () => {
+  const warnings: string[] = [];
+  const log = { ...silentLog, warn: (message: string) => void warnings.push(message) };
+  const cluster = new LocalCluster(3, 1, { log });
+  cluster.tick(30);
+  const leader = cluster.leader();
+  const id = cluster.ids.find((one) => one !== leader.id) ?? assert.fail();
+  const setFull = (isFull: boolean): unknown =>
+    Object.assign(cluster.logOf(id), { isOutOfSpace: isFull, hasSpace: () => !isFull });
+  const accepts = (): boolean | undefined => leader.internals.numbers().acceptingPeers.get(id);
+  assert.equal(accepts(), true);
+  setFull(true);
+  cluster.tick(11);
+  assert.equal(accepts(), false, "although it lacks no entry");
+
+  put(leader, "a", "x".repeat(1_000_000));
+  cluster.tick(300);
+  let sentBytes = 0;
+  cluster.isLost = ({ to, bytes }) => {
+    if (to === id) sentBytes += bytes.length;
+    return false;
+  };
+  cluster.tick(400);
+  assert.ok(sentBytes < 15_000_000, `${sentBytes} bytes in 40 s`);
+  assert.equal(warnings.filter((line) => line.startsWith("not accepting entries")).length, 2);
+
+  // The longest pause begins with an attempt.
+  for (sentBytes = 0; sentBytes < 1_000_000; ) cluster.tick(1);
+  setFull(false);
+  cluster.tick(1);
+  assert.equal(cluster.appliedOf(id), cluster.appliedOf(leader.id));
+  cluster.tick(20);
+  assert.equal(accepts(), true);
+});
