@@ -14,7 +14,7 @@ import type { Malformed } from "../protocol/proto/reader.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import { callMethod } from "./callMethod.ts";
 import type { ClusterConnection } from "./clusterConnection.ts";
-import { Failure } from "./failure.ts";
+import { ExitCode, Failure } from "./failure.ts";
 
 export type ConfigList = Exclude<ReturnType<typeof configListResponse.decode>, Malformed>;
 export type QuotaList = Exclude<ReturnType<typeof quotaResponse.decode>, Malformed>;
@@ -31,6 +31,8 @@ export async function callConfig(
     if (!(cause instanceof EtcdError) || cause.code !== StatusCode.unimplemented) throw cause;
     throw new Failure(
       "settings and quotas require Quorlet 0.7.0 or later on all members, but this server is etcd or an earlier release",
+      ExitCode.error,
+      { cause },
     );
   }
 }
@@ -55,7 +57,7 @@ export const listQuotas = async (
   parsed(quotaResponse.decode(await list(cluster, quotaPaths.list, serializable)));
 
 /** Reads from one endpoint. @returns undefined if it is unreachable or rejects the request. */
-export async function readAt<T>(
+async function readAt<T>(
   cluster: ClusterConnection,
   url: string,
   read: (member: ClusterConnection) => Promise<T>,

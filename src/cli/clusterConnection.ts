@@ -17,11 +17,12 @@ import { repeatablePaths } from "../protocol/methods.ts";
 import { type Endpoint, parseEndpoint } from "./endpoints.ts";
 import { ExitCode, Failure } from "./failure.ts";
 import { durationText } from "./goText.ts";
-import type { Page } from "./page.ts";
+import type { Page, PageLimits } from "./page.ts";
 
 /** Delay before each further endpoint is dialled, so that most commands need one connection. */
 const staggerMs = 100;
 const tlsReloadIntervalMs = 1_000;
+const pageIdleMs = 2_000;
 
 export interface ClusterSettings {
   readonly endpoints: readonly string[];
@@ -95,9 +96,14 @@ export class ClusterConnection {
     return this.#channel;
   }
 
-  /** The same settings for a single endpoint. */
-  at(endpoint: string): ClusterConnection {
-    return new ClusterConnection({ ...this.#settings, endpoints: [endpoint] }, this.#explicit);
+  /**
+   * The same settings for a single endpoint.
+   * @param commandMs replaces the command timeout, as if the user had set it.
+   */
+  at(endpoint: string, commandMs?: number): ClusterConnection {
+    const settings = { ...this.#settings, endpoints: [endpoint] };
+    if (commandMs === undefined) return new ClusterConnection(settings, this.#explicit);
+    return new ClusterConnection({ ...settings, commandTimeoutMs: commandMs }, { commandMs });
   }
 
   /**
@@ -178,9 +184,16 @@ export class ClusterConnection {
 
   /** Fetches an HTTP page from the first endpoint; undefined if that fails. */
   async page(path: string): Promise<Page | undefined> {
+    const timeoutMs = Math.max(this.#settings.commandTimeoutMs, pageIdleMs);
+    const page = await this.pageOrFailure(path, { timeoutMs, idleMs: pageIdleMs });
+    return page instanceof Failure ? undefined : page;
+  }
+
+  async pageOrFailure(path: string, limits: PageLimits): Promise<Page | Failure> {
     const [endpoint] = this.#parsed.values();
+    if (endpoint === undefined) return new Failure(this.connectionErrors);
     const { readPage } = await import("./page.ts");
-    return endpoint && (await readPage(endpoint, path, this.#settings.tls));
+    return await readPage(endpoint, path, { ...limits, tls: this.#settings.tls });
   }
 
   close(): void {

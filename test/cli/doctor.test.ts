@@ -105,6 +105,20 @@ test("doctor counts a voter with a full disk as failed, and alarm list works the
   assert.deepEqual([alarms.code, alarms.stderr], [0, ""]);
 });
 
+for (const fault of ["fillDisk", "hangDisk"] as const) {
+  test(`doctor counts an arbiter as failed after ${fault}, although only the leader reaches it`, async () => {
+    await using cluster = await Cluster.start({ members: 3, arbiter: true });
+    await cluster.client().put("a", "0");
+    cluster.faults[fault]("m3");
+    await reportsDiskFault(cluster, /survive 0 more.*m3 is connected to the leader, but does not/s);
+    cluster.faults.heal();
+    const args = ["doctor", "--command-timeout=60s", `--endpoints=${cluster.endpoints}`];
+    await retryTransient(async () => {
+      assert.match((await ownCtl({ tool: "quorlet", args })).stdout, /survive 1 more/);
+    }, "the arbiter's recovery");
+  });
+}
+
 /** Healthy members, of which the first has this status. */
 function membersWith(first: Partial<Status>, count = 3): MemberState[] {
   const ids = Array.from({ length: count }, (_, at) => `${at + 1}`);
@@ -149,6 +163,13 @@ test("each fault is reported as one problem", () => {
     [{ syncMs: 300, syncTotalMs: 900, fastSyncs: 0 }, /300 ms for a disk sync/],
     [{ syncMs: 150, syncTotalMs: 15_000, fastSyncs: 80 }, /150 ms for a disk sync/],
     [{ writeObstacle: "commit stalled" }, /writes that do not commit/],
+    [
+      { disks: [{ directory: "log", sizeBytes: 1e9, availableBytes: 9e7 }] },
+      /nearly full.*its log/,
+    ],
+    [{ disks: [{ directory: "log", sizeBytes: 1e9, availableBytes: 2e8 }] }, /^$/],
+    [{ disks: [{ directory: "log", sizeBytes: 1e12, availableBytes: 1e10 }] }, /^$/],
+    [{ acceptingPeers: { 3: false } }, /^m3 is connected to the leader, but does not accept/],
     [{ appliedIndex: 1 }, /8999 entries behind/],
     [{ quotaPercent: 91 }, /91% of its quota/],
     [{ version: "0.9.0" }, /different versions/],

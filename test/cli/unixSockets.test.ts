@@ -44,8 +44,11 @@ test("requests, locks and HTTP pages work over Unix sockets", { skip }, async (t
     assert.equal((await ctl(endpoint, ...flags, "lock", "l", "echo", "held")).stdout, "held\n");
     const place = parseEndpoint(endpoint, flags.length > 0);
     assert.ok(place);
-    const page = await readPage(place, "/version", { ca: readFileSync(folder.ca.cert) });
-    assert.match(page?.text ?? "", /etcdserver/);
+    const page = await readPage(place, "/version", {
+      tls: { ca: readFileSync(folder.ca.cert) },
+      timeoutMs: 60_000,
+    });
+    assert.match("text" in page ? page.text : page.message, /etcdserver/);
   }
   const get = ["get", "a", "--command-timeout=1s"];
   await retryTransient(async () => {

@@ -3,6 +3,7 @@
 import { type Call, command } from "../command.ts";
 import type { Problem } from "../doctor/comparison.ts";
 import { diagnose } from "../doctor/diagnosis.ts";
+import { Inquiry } from "../doctor/inquiry.ts";
 import { memoryNotes } from "../doctor/memory.ts";
 import { arbiterNotes, drillNotes, settingNotes, slowedClientNotes } from "../doctor/notes.ts";
 import { policyProblems } from "../doctor/policies.ts";
@@ -34,18 +35,21 @@ export const doctor = command(flags, async (call) => {
     await call.print(stopped.report);
     return failOn(stopped.problems);
   }
-  const cluster = await call.cluster();
-  const clusters = await survey(cluster);
+  const inquiry = new Inquiry(await call.cluster(), call.globals()["command-timeout"]);
+  const { skipped } = inquiry;
+  const clusters = await survey(inquiry);
   if (clusters.length > 1) {
-    const { report, problems } = diagnoseSeveral(clusters);
+    const { report, problems } = diagnoseSeveral(clusters, skipped);
     await call.print(report);
     return failOn(problems);
   }
   const members = clusters.flatMap((one) => one.members);
-  const space = await surveySpace(cluster, members);
+  const [space, policies] = await Promise.all([
+    surveySpace(inquiry, members),
+    policyProblems(inquiry, members, call.commandText),
+  ]);
   const isOfInit = isFromInit(call);
   const found = diagnose(members, call.commandText, { space, isOfInit });
-  const policies = await policyProblems(cluster, members, call.commandText);
   const diagnosis = { ...found, problems: [...found.problems, ...policies] };
   const notes = [
     ...drillNotes(members),
@@ -55,8 +59,8 @@ export const doctor = command(flags, async (call) => {
     ...memoryNotes(members),
   ];
   await call.print({
-    simple: () => reportLines(diagnosis, notes),
-    json: () => ({ ...diagnosis, notes }),
+    simple: () => reportLines(diagnosis, notes, skipped),
+    json: () => ({ ...diagnosis, notes, skipped }),
   });
   failOn(diagnosis.problems);
 });

@@ -4,6 +4,7 @@ import { nearlyFullShare, type SpaceAdvice } from "../../protocol/usage/advice.t
 import type { CommandText } from "../printedCommand.ts";
 import { clientCertificateProblems } from "./clientCertificates.ts";
 import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
+import { diskProblems } from "./disks.ts";
 import { memoryProblems } from "./memory.ts";
 import type { MemberState, Status } from "./survey.ts";
 
@@ -41,7 +42,9 @@ export function diagnose(
 ): Diagnosis {
   const commandText: CommandText = (...words) => `"${unquoted(...words)}"`;
   const voters = members.filter(({ isLearner }) => !isLearner);
-  const working = voters.filter((voter) => isWorking(voter, members));
+  const working = voters.filter(
+    (voter) => isWorking(voter, members) && acceptsEntries(voter, members) !== false,
+  );
   const failuresTolerated = toleranceOf(working, Math.floor(voters.length / 2) + 1);
   // One compaction applies to all members, and repeating it fails, so it is suggested only once.
   let isSuggested = false;
@@ -52,12 +55,16 @@ export function diagnose(
   };
   const problems = members.flatMap((member) => [
     ...memberProblems(member, members, { commandText, freeSpace }),
+    ...diskProblems(member),
+    ...replicationProblems(member, members),
     ...linkProblems(member, members),
   ]);
   if (failuresTolerated < 0) {
     problems.unshift({
       problem: `There is no quorum: ${working.length} of ${voters.length} voters are available.`,
-      remedy: voters.some(({ status }) => status && cannotVote(status))
+      remedy: voters.some(
+        (voter) => (voter.status && cannotVote(voter.status)) || isStuck(voter, members),
+      )
         ? "Resolve the problems of the voters below."
         : "Restart or reconnect the other voters. If a majority is permanently lost, restore a snapshot.",
     });
@@ -127,6 +134,28 @@ function isWorking({ id, status }: MemberState, members: Members): boolean {
   return members.some(
     ({ status: peer }) => peer?.leader !== "0" && (peer?.links[id]?.state ?? "down") !== "down",
   );
+}
+
+/** What the leader has observed; undefined if it was not reached, or does not report that. */
+export const acceptsEntries = ({ id }: MemberState, members: Members): boolean | undefined =>
+  members.map(({ status }) => status?.acceptingPeers?.[id]).find((one) => one !== undefined);
+
+/** The leader has a link to the member, but gets no acknowledgements. */
+const isStuck = ({ id }: MemberState, members: Members): boolean =>
+  members.some(
+    ({ status }) => status?.acceptingPeers?.[id] === false && status.links[id]?.state !== "down",
+  );
+
+/** Omitted if the member itself reports the cause, or is receiving a snapshot. */
+function* replicationProblems(member: MemberState, members: Members): Generator<Problem> {
+  if (!isStuck(member, members) || !isWorking(member, members)) return;
+  if (members.some(({ status }) => status?.operations?.some(({ peer }) => peer === member.id)))
+    return;
+  yield {
+    problem: `${member.name} is connected to the leader, but does not accept its entries.`,
+    remedy:
+      "Check its log, whether its disk is full or hung, and whether its link carries large packets.",
+  };
 }
 
 /**

@@ -3,7 +3,7 @@
 import { escapeControls } from "../../base/controlCharacters.ts";
 import type { CommandText } from "../printedCommand.ts";
 import { slowedText } from "../slowedClients.ts";
-import { isDrill } from "./diagnosis.ts";
+import { acceptsEntries, isDrill } from "./diagnosis.ts";
 import type { MemberState } from "./survey.ts";
 
 const disabledSettings = [
@@ -25,10 +25,10 @@ export const drillNotes = (members: readonly MemberState[]): readonly string[] =
 export const arbiterNotes = (members: readonly MemberState[]): readonly string[] =>
   members
     .filter(({ isArbiter, status }) => isArbiter && status === undefined)
-    .map(
-      ({ name }) =>
-        `Only the links of the arbiter ${escapeControls(name)} were checked. To check the rest, add its address to --endpoints, or run doctor on its host.`,
-    );
+    .map((arbiter) => {
+      const checked = acceptsEntries(arbiter, members) === undefined ? "" : " and the replication";
+      return `Only the links${checked} of the arbiter ${escapeControls(arbiter.name)} were checked. To check the rest, add its address to --endpoints, or run doctor on its host.`;
+    });
 
 export const slowedClientNotes = (members: readonly MemberState[]): readonly string[] =>
   members.flatMap(({ name, status }) =>

@@ -1,6 +1,7 @@
 // Checks the cluster's settings and quotas: flags that override them, prefixes that are nearly full,
 // and a retention that the store cannot hold. Without the role root, only readable quotas are checked.
 import { escapeControls } from "../../base/controlCharacters.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { settingTable } from "../../protocol/config/settings.ts";
 import { retention } from "../../protocol/config/values.ts";
 import { quotaShare, quotaWarningShare } from "../../protocol/proto/configCodec.ts";
@@ -11,33 +12,48 @@ import {
   overridesOf,
   overridesText,
   type QuotaList,
-  readAt,
 } from "../clusterConfig.ts";
 import type { ClusterConnection } from "../clusterConnection.ts";
+import { Failure } from "../failure.ts";
 import { durationText } from "../goText.ts";
 import type { CommandText } from "../printedCommand.ts";
 import { nameText } from "../usage/usageText.ts";
 import type { Problem } from "./comparison.ts";
+import type { Inquiry } from "./inquiry.ts";
 import type { MemberState } from "./survey.ts";
 
 /** Works without a quorum. */
 export async function policyProblems(
-  cluster: ClusterConnection,
+  inquiry: Inquiry,
   members: readonly MemberState[],
   commandText: CommandText,
 ): Promise<readonly Problem[]> {
-  const reachable = members.flatMap(({ id, name, status }) =>
-    status?.url ? [{ name, url: status.url, isLeader: status.leader === id }] : [],
-  );
+  const isLeader = ({ id, status }: MemberState): number => Number(status?.leader === id);
   // The leader has the latest state, and it is the member that compacts.
-  const [first] = reachable.sort((a, b) => Number(b.isLeader) - Number(a.isLeader));
-  const quotas = first && (await readAt(cluster, first.url, (one) => listQuotas(one, true)));
-  const configs = await Promise.all(
-    reachable.map(async ({ name, url }) => ({
-      name,
-      config: await readAt(cluster, url, (one) => listConfig(one, true)),
+  const reachable = members.filter((one) => one.status).sort((a, b) => isLeader(b) - isLeader(a));
+  const read = async <T>(
+    member: MemberState | undefined,
+    checks: string,
+    list: (member: ClusterConnection, serializable: boolean) => Promise<T>,
+  ): Promise<T | undefined> => {
+    if (member?.status?.url === undefined) return undefined;
+    const result = await inquiry.at(member.status.url, (one) => list(one, true), { isLast: true });
+    if (!(result instanceof Failure)) return result;
+    // etcd and releases before 0.7.0, which report no memory budget either, have nothing to check.
+    const { cause } = result;
+    const isUnknown = cause instanceof EtcdError && cause.code === StatusCode.unimplemented;
+    const reason = (isUnknown ? cause : result).message;
+    if (!isUnknown || member.status.memory)
+      inquiry.skipped.push({ checks, member: member.name, reason });
+    return undefined;
+  };
+  const [quotas, ...configs] = await Promise.all([
+    read(reachable[0], "the quotas of prefixes", listQuotas),
+    ...reachable.map(async (member) => ({
+      name: member.name,
+      config: await read(member, "the cluster's settings and the retention", listConfig),
     })),
-  );
+  ]);
   return [
     ...(quotas ? quotaProblems(quotas, commandText) : []),
     ...overrideProblems(configs),
@@ -68,7 +84,8 @@ function* quotaProblems(
 /** A flag is no problem while the cluster has no such setting. */
 function* overrideProblems(members: readonly MemberConfig[]): Generator<Problem> {
   const reported = new Set<string>();
-  for (const { name, text, isDefault } of members[0]?.config?.settings ?? []) {
+  for (const { name, text, isDefault } of members.find((one) => one.config)?.config?.settings ??
+    []) {
     const overrides = overridesOf(name, members);
     const flag = overrides[0]?.flag;
     if (isDefault || flag === undefined || reported.has(flag)) continue;

@@ -5,6 +5,7 @@ import { operationText } from "../operations.ts";
 import { alignedLines } from "../output/columns.ts";
 import type { Problem } from "./comparison.ts";
 import { type Diagnosis, lagOf, skewMsOf } from "./diagnosis.ts";
+import type { Skipped } from "./inquiry.ts";
 import type { Link, MemberState } from "./survey.ts";
 
 const nameWidthMax = 16;
@@ -14,6 +15,7 @@ const matrixColumnsMax = 3;
 export function reportLines(
   { members, failuresTolerated, problems }: Diagnosis,
   notes: readonly string[] = [],
+  skipped: readonly Skipped[] = [],
 ): readonly string[] {
   const lines = memberTable(members);
   for (let at = 0; members.length > 1 && at < members.length; at += matrixColumnsMax) {
@@ -33,8 +35,27 @@ export function reportLines(
     const noun = failuresTolerated === 1 ? "failure" : "failures";
     lines.push("", `The cluster can survive ${failuresTolerated} more voter ${noun}.`);
   }
-  if (problems.length === 0) lines.push("No problems found.");
-  return [...lines, ...problemLines(problems, notes)];
+  if (skipped.length > 0)
+    lines.push("This result is incomplete, because some checks could not be made.");
+  else if (problems.length === 0) lines.push("No problems found.");
+  return [...lines, ...skippedLines(skipped), ...problemLines(problems, notes)];
+}
+
+/** Members that lack the same checks for the same reason are listed together. */
+export function skippedLines(skipped: readonly Skipped[]): readonly string[] {
+  return skipped.flatMap((one) => {
+    const same = skipped.filter(
+      ({ checks, reason }) => checks === one.checks && reason === one.reason,
+    );
+    if (same[0] !== one) return [];
+    const names = same.flatMap(({ member }) => member ?? []).join(", ");
+    const sentence = (text: string): string => wrap(escapeControls(`${text}.`), 9);
+    return [
+      "",
+      `Skipped: ${sentence(names ? `on ${names}: ${one.checks}` : one.checks)}`,
+      `Reason:  ${sentence(one.reason)}`,
+    ];
+  });
 }
 
 export function memberTable(members: readonly MemberState[]): string[] {
@@ -90,7 +111,7 @@ function memberRow(member: MemberState, members: readonly MemberState[]): readon
   return [
     nameOf(member),
     isLearner ? "learner" : voterRole,
-    escapeControls(status.version),
+    escapeControls(status.version ?? "-"),
     duration(status.syncMs),
     `${lagOf(status, members)}`,
     duration(skewMsOf(status, members)),

@@ -6,10 +6,14 @@ import { wrap } from "../flags/helpLayout.ts";
 import type { Report } from "../output/report.ts";
 import type { Problem } from "./comparison.ts";
 import { diagnose, isDrill } from "./diagnosis.ts";
-import { memberTable, problemLines } from "./report.ts";
+import type { Skipped } from "./inquiry.ts";
+import { memberTable, problemLines, skippedLines } from "./report.ts";
 import type { SurveyedCluster } from "./survey.ts";
 
-export function diagnoseSeveral(clusters: readonly SurveyedCluster[]): {
+export function diagnoseSeveral(
+  clusters: readonly SurveyedCluster[],
+  skipped: readonly Skipped[],
+): {
   readonly report: Report;
   readonly problems: readonly Problem[];
 } {
@@ -26,8 +30,12 @@ export function diagnoseSeveral(clusters: readonly SurveyedCluster[]): {
   });
   const { members = [], failuresTolerated = -1 } = all[0] ?? {};
   const report = {
-    simple: () => [...all.flatMap(clusterLines).slice(1), ...problemLines(problems, [])],
-    json: () => ({ members, failuresTolerated, clusters: all, problems, notes: [] }),
+    simple: () => [
+      ...all.flatMap(clusterLines).slice(1),
+      ...skippedLines(skipped),
+      ...problemLines(problems, []),
+    ],
+    json: () => ({ members, failuresTolerated, clusters: all, problems, notes: [], skipped }),
   };
   return { report, problems };
 }

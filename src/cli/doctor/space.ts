@@ -1,5 +1,4 @@
 // Asks the member with the fullest store what fills it.
-import { EtcdError } from "../../base/errors.ts";
 import { encodeUsage, reportIn } from "../../client/usage.ts";
 import {
   adviceRequest,
@@ -8,11 +7,11 @@ import {
   spaceAdvice,
 } from "../../protocol/usage/advice.ts";
 import { usagePath } from "../../protocol/usage/report.ts";
-import type { ClusterConnection } from "../clusterConnection.ts";
 import { Failure } from "../failure.ts";
 import { sizeText } from "../goText.ts";
 import { shortened } from "../output/columns.ts";
 import { nameText } from "../usage/usageText.ts";
+import type { Inquiry } from "./inquiry.ts";
 import type { MemberState } from "./survey.ts";
 
 const nameWidthMax = 64;
@@ -22,23 +21,24 @@ const nameWidthMax = 64;
  * them here would download all values from a cluster that already has a problem.
  */
 export async function surveySpace(
-  cluster: ClusterConnection,
+  inquiry: Inquiry,
   members: readonly MemberState[],
 ): Promise<SpaceAdvice | undefined> {
-  const [fullest] = members
-    .flatMap(({ status }) => status ?? [])
-    .sort((a, b) => (b.quotaPercent ?? 0) - (a.quotaPercent ?? 0));
-  const { url, store, quotaPercent = 0 } = fullest ?? {};
-  if (url === undefined || store === undefined || quotaPercent <= 100 * nearlyFullShare) return;
-  const member = cluster.at(url);
-  try {
-    const report = await reportIn(member.download(usagePath, encodeUsage(adviceRequest)));
-    const name = (latin1: string): string => shortened(nameText(latin1), nameWidthMax);
-    return report && spaceAdvice(report, store, { size: sizeText, name });
-  } catch (error) {
-    if (error instanceof EtcdError || error instanceof Failure) return undefined;
-    throw error;
-  } finally {
-    member.close();
+  const [fullest] = members.toSorted(
+    (a, b) => (b.status?.quotaPercent ?? 0) - (a.status?.quotaPercent ?? 0),
+  );
+  const { url, store, quotaPercent = 0 } = fullest?.status ?? {};
+  if (!fullest || !url || !store || quotaPercent <= 100 * nearlyFullShare) return;
+  const report = await inquiry.at(
+    url,
+    (member) => reportIn(member.download(usagePath, encodeUsage(adviceRequest))),
+    { isLast: true },
+  );
+  if (report instanceof Failure) {
+    const checks = "what fills the store";
+    inquiry.skipped.push({ checks, member: fullest.name, reason: report.message });
+    return;
   }
+  const name = (latin1: string): string => shortened(nameText(latin1), nameWidthMax);
+  return report && spaceAdvice(report, store, { size: sizeText, name });
 }

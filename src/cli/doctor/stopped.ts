@@ -54,7 +54,7 @@ export async function diagnoseStopped(
   const notes = directory.members.some(({ lastEntry }) => lastEntry) ? [comparisonNote] : [];
   const report = {
     simple: () => [...stateLines(directory), ...problemLines(problems, notes)],
-    json: () => ({ isRunning: false, ...directory, problems, notes }),
+    json: () => ({ isRunning: false, ...directory, problems, notes, skipped: [] }),
   };
   return { report, problems };
 }

@@ -1,6 +1,5 @@
 // Collects the state of each member from the Status call, /metrics and /readyz, of Quorlet or etcd.
 
-import { EtcdError } from "../../base/errors.ts";
 import { decodeStatusResponse } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
 import type { StoreSize } from "../../protocol/usage/advice.ts";
@@ -15,7 +14,10 @@ import type { Page } from "../page.ts";
 import { type SlowedClient, slowedClientsOf } from "../slowedClients.ts";
 import { releaseOf } from "../top/samples.ts";
 import { clientExpiriesOf } from "./clientCertificates.ts";
+import { type DiskState, disksOf } from "./disks.ts";
+import type { Inquiry, Skipped } from "./inquiry.ts";
 import { type MemoryState, memoryOf } from "./memory.ts";
+import { type Pages, readPages } from "./pages.ts";
 
 const linkStates = ["direct", "relayed", "down"] as const;
 const writeObstacles = ["disk stalled", "disk full", "commit stalled"] as const;
@@ -30,7 +32,7 @@ export type Link = {
 export type Status = {
   /** The ID of its leader; "0" if it has none. */
   readonly leader: string;
-  readonly version: string;
+  readonly version: string | undefined;
   readonly historyId?: string | undefined;
   /** How the history began, if not with an empty cluster: "restore" or "force-new-cluster". */
   readonly recoveryMethod?: string | undefined;
@@ -60,6 +62,9 @@ export type Status = {
   readonly writeObstacle?: (typeof writeObstacles)[number] | undefined;
   /** By the peer's ID. */
   readonly links: Readonly<Record<string, Link | undefined>>;
+  /** By the peer's ID: whether it acknowledges entries. Only a leader knows. */
+  readonly acceptingPeers?: Readonly<Record<string, boolean | undefined>>;
+  readonly disks?: readonly DiskState[];
   /** Mean duration of a log sync since the member started. */
   readonly syncMs?: number | undefined;
   /** The duration of all those syncs, and how many of them took at most 64 ms. */
@@ -100,13 +105,11 @@ export type SurveyedCluster = {
 };
 
 /** What one URL has responded. */
-interface Sample {
+interface Sample extends Pages {
   readonly url: string;
   readonly clusterId: string;
   readonly historyId: string | undefined;
   readonly message: Message;
-  readonly metrics: Page | undefined;
-  readonly readiness: Page | undefined;
 }
 
 /** By URL: its sample, or why there is none. */
@@ -117,7 +120,8 @@ type Samples = Map<string, Sample | string>;
  * @returns more than one cluster if the endpoints, or the URLs that the members advertise, lead to several.
  * @throws {EtcdError | Failure} if no endpoint lists the members.
  */
-export async function survey(cluster: ClusterConnection): Promise<readonly SurveyedCluster[]> {
+export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster[]> {
+  const { cluster, skipped } = inquiry;
   const samples: Samples = new Map();
   const sampleAll = async (list: Message): Promise<void> => {
     const advertised = list.parts("members").flatMap((one) => one.texts("clientURLs"));
@@ -125,8 +129,9 @@ export async function survey(cluster: ClusterConnection): Promise<readonly Surve
     const urls = [...new Set([...cluster.endpoints, ...advertised])].filter(
       (url) => !samples.has(url),
     );
-    const entries = urls.map(async (url) => [url, await at(cluster, url, sampleOf)] as const);
-    for (const [url, sample] of await Promise.all(entries)) samples.set(url, sample);
+    const entries = urls.map(async (url) => [url, await inquiry.at(url, sampleOf)] as const);
+    for (const [url, sample] of await Promise.all(entries))
+      samples.set(url, sample instanceof Failure ? sample.message : sample);
   };
   const first = await memberList(cluster);
   await sampleAll(first);
@@ -136,13 +141,21 @@ export async function survey(cluster: ClusterConnection): Promise<readonly Surve
   const clusters: SurveyedCluster[] = [];
   for (const [{ clusterId, historyId, url }] of groups) {
     const isListed = groups.length === 1 && headerOf(first).clusterId.toString(16) === clusterId;
-    const list = isListed ? first : await at(cluster, url, memberList);
-    if (typeof list !== "string") await sampleAll(list);
-    else if (groups.length === 1) throw new Failure(list);
+    const list = isListed ? first : await inquiry.at(url, memberList);
+    if (!(list instanceof Failure)) await sampleAll(list);
+    else if (groups.length === 1) throw new Failure(list.message);
+    else skipped.push({ checks: `the members of the cluster at ${url}`, reason: list.message });
     const own = groupByCluster(samples).find((group) => group.some((one) => one.url === url)) ?? [];
-    const members = typeof list === "string" ? [] : statesOf(list, own, samples);
+    const members = list instanceof Failure ? [] : statesOf(list, own, { samples, skipped });
     const urls = new Map(own.map((one) => [headerOf(one.message).memberId, one.url]));
     clusters.push({ clusterId, historyId, urls: [...urls.values()], members });
+  }
+  // An unreachable member explains an endpoint that fails. Otherwise it may lead to another cluster.
+  if (clusters.every(({ members }) => members.every((one) => one.status || one.isArbiter))) {
+    for (const url of cluster.endpoints) {
+      const reason = samples.get(url);
+      if (typeof reason === "string") skipped.push({ checks: `the endpoint ${url}`, reason });
+    }
   }
   return clusters;
 }
@@ -150,32 +163,15 @@ export async function survey(cluster: ClusterConnection): Promise<readonly Surve
 const memberList = async (cluster: ClusterConnection): Promise<Message> =>
   (await callMethod(cluster, "/etcdserverpb.Cluster/MemberList")).message;
 
-/** @returns the result of `read` for one URL, or the message of its error. */
-async function at<T>(
-  cluster: ClusterConnection,
-  url: string,
-  read: (member: ClusterConnection) => Promise<T>,
-): Promise<T | string> {
-  const member = cluster.at(url);
-  try {
-    return await read(member);
-  } catch (error) {
-    if (error instanceof EtcdError || error instanceof Failure) return error.message;
-    throw error;
-  } finally {
-    member.close();
-  }
-}
-
-async function sampleOf(member: ClusterConnection): Promise<Sample> {
+async function sampleOf(member: ClusterConnection, timeLeftMs: () => number): Promise<Sample> {
   const { message, encoded } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
+  const { clusterId, memberId } = headerOf(message);
   return {
     url: member.endpoints.join(),
-    clusterId: headerOf(message).clusterId.toString(16),
+    clusterId: clusterId.toString(16),
     historyId: historyIdIn(encoded.bytes),
     message,
-    metrics: await member.page("/metrics"),
-    readiness: await member.page("/readyz/linearizable_read"),
+    ...(await readPages(member, memberId.toString(16), timeLeftMs())),
   };
 }
 
@@ -191,18 +187,28 @@ function groupByCluster(samples: Samples): readonly (readonly [Sample, ...Sample
   return groups;
 }
 
-function statesOf(list: Message, own: readonly Sample[], all: Samples): readonly MemberState[] {
+function statesOf(
+  list: Message,
+  own: readonly Sample[],
+  { samples, skipped }: { readonly samples: Samples; readonly skipped: Skipped[] },
+): readonly MemberState[] {
   const members = list.parts("members");
   const ids = members.map((member) => member.id("ID").toString(16));
   const statuses = new Map<string, Status>();
   /** By member, and by instance. */
   const instanceUrls = new Map<string, Map<string, string>>();
-  for (const { url, historyId, message, metrics, readiness } of own) {
+  const skippedById = new Map<string, readonly Skipped[]>();
+  // Of several URLs of a member, the last one with the most pages counts.
+  const rank = ({ metrics, readiness }: Sample): number => (metrics ? 2 : 0) + (readiness ? 1 : 0);
+  for (const sample of own.toSorted((a, b) => rank(a) - rank(b))) {
+    const { url, historyId, message, metrics, readiness } = sample;
     const id = headerOf(message).memberId.toString(16);
-    const writeObstacle = writeObstacles.find((reason) => readiness?.text.includes(reason));
-    // Behind a load balancer, the page may be that of another member.
-    const isOwnPage = metrics?.text.includes(`etcd_server_id{server_id="${id}"}`);
-    const compared = metrics && isOwnPage ? comparedValuesOf(metrics) : {};
+    // Without a leader, the readiness check fails for that reason instead.
+    const writeObstacle = /^quorlet_disk_full 1$/m.test(metrics?.text ?? "")
+      ? "disk full"
+      : writeObstacles.find((reason) => readiness?.text.includes(reason));
+    const compared = metrics ? comparedValuesOf(metrics) : {};
+    skippedById.set(id, sample.skipped);
     const status = statusOf(message, metrics, { id, ids });
     statuses.set(id, { ...status, ...compared, historyId, writeObstacle, url });
     if (compared.instance)
@@ -210,7 +216,7 @@ function statesOf(list: Message, own: readonly Sample[], all: Samples): readonly
   }
   const errorAt = (url: string | undefined): string => {
     if (!url) return "it has never started, or is an arbiter that no member reaches";
-    const sample = all.get(url);
+    const sample = samples.get(url);
     return typeof sample === "string" ? sample : `${url} leads to another member`;
   };
   const reachesLeader = (id: string): boolean =>
@@ -234,7 +240,10 @@ function statesOf(list: Message, own: readonly Sample[], all: Samples): readonly
       ...(copyUrls.length > 1 && { copyUrls }),
     };
   });
-  return states.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+  states.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
+  for (const { id, name } of states)
+    skipped.push(...(skippedById.get(id) ?? []).map((one) => ({ ...one, member: name })));
+  return states;
 }
 
 function statusOf(
@@ -250,7 +259,7 @@ function statusOf(
   const peers = page ? ids.filter((peer) => peer !== id) : [];
   return {
     leader: message.id("leader").toString(16),
-    version: releaseOf(page?.text ?? "") ?? message.text("version"),
+    version: page && (releaseOf(page.text) ?? message.text("version")),
     commitIndex: message.number("raftIndex"),
     appliedIndex: message.number("raftAppliedIndex"),
     errors: message.texts("errors"),
@@ -260,6 +269,13 @@ function statusOf(
     slowedClients: slowedClientsOf(page?.text ?? ""),
     compactableRevision: revision > compacted ? revision : undefined,
     links: Object.fromEntries(peers.map((peer) => [peer, linkOf(values, id, peer)])),
+    acceptingPeers: Object.fromEntries(
+      peers.flatMap((peer) => {
+        const value = values.get(`quorlet_peer_accepts_entries{peer="${peer}"}`);
+        return value === undefined ? [] : [[peer, value === 1]];
+      }),
+    ),
+    disks: disksOf(values),
     syncMs: meanMs(values, syncHistogram),
     syncTotalMs: msOf(values, `${syncHistogram}_sum`),
     fastSyncs: values.get(`${syncHistogram}_bucket{le="0.064"}`),

@@ -1,0 +1,37 @@
+// Reports a disk that is nearly full.
+import { sizeText } from "../goText.ts";
+import type { MetricValues } from "../metricValues.ts";
+import type { Problem } from "./comparison.ts";
+import type { MemberState } from "./survey.ts";
+
+/** A disk is nearly full below both limits, as in the alert QuorletDiskNearlyFull. */
+const availableShareMin = 0.1;
+const availableBytesMin = 5 * 2 ** 30;
+
+export type DiskState = {
+  readonly directory: string;
+  readonly sizeBytes: number;
+  readonly availableBytes: number;
+};
+
+/** @returns none for etcd, for a member in memory, and for releases before 0.8.0. */
+export const disksOf = (values: MetricValues): readonly DiskState[] =>
+  ["store", "log"].flatMap((directory) => {
+    const sizeBytes = values.get(`quorlet_disk_size_bytes{directory="${directory}"}`);
+    const availableBytes = values.get(`quorlet_disk_available_bytes{directory="${directory}"}`);
+    return sizeBytes && availableBytes !== undefined
+      ? { directory, sizeBytes, availableBytes }
+      : [];
+  });
+
+/** A full disk is a problem of its own. Both directories usually share a disk, so one is reported. */
+export function* diskProblems({ name, status }: MemberState): Generator<Problem> {
+  const disk = status?.disks?.find(
+    (one) => one.availableBytes < Math.min(availableShareMin * one.sizeBytes, availableBytesMin),
+  );
+  if (disk === undefined || status?.writeObstacle === "disk full") return;
+  yield {
+    problem: `${name} has a nearly full disk: ${sizeText(disk.availableBytes)} of ${sizeText(disk.sizeBytes)} are free.`,
+    remedy: `Free space on the file system of its ${disk.directory === "log" ? "log" : "data directory"}, or enlarge it.`,
+  };
+}
