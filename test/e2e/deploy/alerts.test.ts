@@ -111,8 +111,44 @@ test("members and backups report each metric and label that the alert rules name
   ]);
 });
 
+const skip =
+  spawnSync("promtool", ["--version"]).status !== 0 && "no promtool (Debian: prometheus)";
+
+function checkWithPromtool(tests: readonly object[]): void {
+  const file = join(tempDir(), "alerts.json");
+  const rule_files = [join(projectRoot, ".deploy/alerts.yml")];
+  writeFileSync(file, JSON.stringify({ rule_files, tests }));
+  const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", file], {
+    encoding: "utf8",
+  });
+  assert.equal(status, 0, stdout + stderr);
+}
+
+test("disk alerts fire once for a full or nearly full disk, but not for a large one with 10 GB free", {
+  skip,
+}, () => {
+  const scenario = (firing: string[], sizeBytes: number, freeBytes: number): object => {
+    const values = ["log", "store"].flatMap((directory) => [
+      [`quorlet_disk_size_bytes{directory="${directory}"}`, sizeBytes],
+      [`quorlet_disk_available_bytes{directory="${directory}"}`, freeBytes],
+    ]);
+    values.push(["quorlet_disk_full", Number(freeBytes === 0)]);
+    const input_series = values.map(([series, value]) => ({ series, values: `${value}+0x10` }));
+    const exp_samples = firing.map((name) => ({ labels: `{alertname="${name}"}`, value: 1 }));
+    const expr = 'count by (alertname) (ALERTS{alertstate="firing"})';
+    const promql_expr_test = [{ expr, eval_time: "10m", exp_samples }];
+    return { interval: "1m", input_series, promql_expr_test };
+  };
+  checkWithPromtool([
+    scenario([], 1e9, 2e8),
+    scenario([], 1e12, 1e10),
+    scenario(["QuorletDiskNearlyFull"], 1e9, 9e7),
+    scenario(["QuorletDiskFull", "QuorletDiskNearlyFull"], 1e9, 0),
+  ]);
+});
+
 test("backup alerts fire for a stale, stopped or interrupted backup, but not for an idle cluster", {
-  skip: spawnSync("promtool", ["--version"]).status !== 0 && "no promtool (Debian: prometheus)",
+  skip,
 }, () => {
   /** @param changesAt gives the status in each minute, or undefined if the process does not run. */
   function scenario(firing: string[], changesAt: (nowMs: number) => object | undefined): object {
@@ -146,11 +182,5 @@ test("backup alerts fire for a stale, stopped or interrupted backup, but not for
     // A gap is usually found at startup, before the first scrape.
     scenario(["QuorletBackupGap"], (nowMs) => (isLate(nowMs) ? { gaps: 1 } : undefined)),
   ];
-  const file = join(tempDir(), "alerts.json");
-  const rule_files = [join(projectRoot, ".deploy/alerts.yml")];
-  writeFileSync(file, JSON.stringify({ rule_files, tests }));
-  const { status, stdout, stderr } = spawnSync("promtool", ["test", "rules", file], {
-    encoding: "utf8",
-  });
-  assert.equal(status, 0, stdout + stderr);
+  checkWithPromtool(tests);
 });
