@@ -1,7 +1,11 @@
 // Copies of the first key of each chunk, in ascending order. They lie close together, so a search
 // among them misses the processor's cache far less often than one in the table of all keys.
+import { unreachable } from "../../base/assert.ts";
 import type { ByteSpan } from "../../base/bytes.ts";
 import { KeyBytes } from "./keyBytes.ts";
+
+/** Positions change, so keys that move are found by their address. */
+const anyOwner = 1;
 
 export class FirstKeys {
   readonly #bytes = new KeyBytes();
@@ -12,12 +16,12 @@ export class FirstKeys {
   sharedWithUpper = 0;
 
   insert(at: number, key: ByteSpan): void {
-    this.#places.splice(2 * at, 0, this.#bytes.add(key), key.to - key.from);
+    this.#places.splice(2 * at, 0, this.#bytes.add(key, anyOwner), key.to - key.from);
   }
 
   replace(at: number, key: ByteSpan): void {
     this.#free(at);
-    this.#places[2 * at] = this.#bytes.add(key);
+    this.#places[2 * at] = this.#bytes.add(key, anyOwner);
     this.#places[2 * at + 1] = key.to - key.from;
   }
 
@@ -54,6 +58,16 @@ export class FirstKeys {
   }
 
   #free(at: number): void {
-    this.#bytes.free(this.#places[2 * at] ?? 0, this.#places[2 * at + 1] ?? 0);
+    const [bytes, places] = [this.#bytes, this.#places];
+    const freed = places[2 * at] ?? 0;
+    if (!bytes.free(freed, places[2 * at + 1] ?? 0)) return;
+    const indexByAddress = new Map<number, number>();
+    for (let i = 0; i < places.length; i += 2) indexByAddress.set(places[i] ?? 0, i);
+    bytes.empty(freed, (_, address) => {
+      const i = indexByAddress.get(address) ?? unreachable("each key has a place");
+      const length = places[i + 1] ?? 0;
+      places[i] = bytes.add(bytes.span(address, length), anyOwner);
+      return length;
+    });
   }
 }

@@ -68,7 +68,7 @@ export class Index {
     return this.#table.size;
   }
 
-  /** The memory in use. What removed keys have left is reused, and is not counted. */
+  /** The memory in use. What removed keys have left is reused or released, and is not counted. */
   get bytes(): number {
     return slotBytes * this.#table.size + this.#table.keyBytes + this.#runs.usedBytes;
   }
@@ -93,7 +93,7 @@ export class Index {
     const isNew = table.main(slot) === 0;
     if (!isNew) {
       this.#settle(slot);
-      this.#histories.remember(slot, "put");
+      this.#histories.beforePut(slot, sub);
       if (table.version(slot) === 0) this.#sorted.noteDead(slot, -1);
     }
     table.recordPut(slot, main, sub, this.lastPut);
@@ -301,7 +301,7 @@ export class Index {
   /** Records a put from its row; earlier puts of the same generation may have been compacted. */
   restorePut(slot: number, { main, sub, created, version }: Put): void {
     const table = this.#table;
-    if (table.main(slot) > 0) this.#histories.remember(slot, "put");
+    if (table.main(slot) > 0) this.#histories.beforePut(slot, sub);
     table.setChange(slot, main, sub);
     table.setGeneration(slot, created, version);
   }
@@ -345,8 +345,8 @@ export class Index {
 
   #endGeneration(slot: number, main: number, sub: number): void {
     // At boot, a tombstone may be the first change of its key.
-    if (this.#table.main(slot) > 0) this.#histories.remember(slot, "tombstone");
+    if (this.#table.main(slot) > 0) this.#histories.beforeTombstone(slot);
     this.#table.setChange(slot, main, sub);
-    this.#table.setGeneration(slot, 0, 0);
+    this.#table.endGeneration(slot);
   }
 }

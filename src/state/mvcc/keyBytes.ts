@@ -3,10 +3,12 @@
 //
 //   address: | number of the slab | place in units of 4 bytes u16 |
 //
-// The space of a removed key is reused for the next key with the same number of units.
+// A unit before each key names its owner, or has the negative number of units of a freed key. Freed
+// space is never reused, because later keys may have other lengths. Instead, the remaining keys of a
+// slab with much free space move to another, and the slab is released.
 
 import { assert } from "../../base/assert.ts";
-import type { ByteSpan } from "../../base/bytes.ts";
+import { type ByteSpan, totalBytes } from "../../base/bytes.ts";
 
 const unitsPerSlab = 65_536;
 const slabsMax = 65_536;
@@ -14,45 +16,71 @@ const slabBytesMin = 4_096;
 const slabBytesMax = 4 * unitsPerSlab;
 /** A longer key gets its own slab, whose number is reused after the key is removed. */
 const sharedBytesMax = slabBytesMax / 4;
+/** A slab is emptied when this share of it is free. */
+const freeShareMax = 1 / 4;
 const noBytes = new Uint8Array(0);
+const noUnits = new Int32Array(0);
 
 export class KeyBytes {
   /** Length of the common prefix found by the last `compare`. */
   commonPrefixLength = 0;
   readonly #slabs: Uint8Array[] = [];
+  /** For each shared slab: the same memory as units, and the number of those that were freed. */
+  readonly #units: Int32Array[] = [];
+  readonly #freedUnitCounts: number[] = [];
   /** Number of the slab with free space, where that starts, and the size of the next slab. */
   #currentSlabIndex = -1;
   #freeOffset = 0;
   #nextSlabBytes = slabBytesMin;
-  /** Freed addresses by number of units, and numbers of freed slabs. */
-  readonly #freeAddressesBySize = new Map<number, number[]>();
   readonly #freedSlabs: number[] = [];
+
+  /** The size of all slabs. */
+  get allocatedBytes(): number {
+    return totalBytes(this.#slabs);
+  }
 
   /**
    * Copies bytes [from, to).
+   * @param owner a positive number for `empty`.
    * @returns their address, 32 bits, signed.
    */
-  add({ bytes, from, to }: ByteSpan): number {
+  add({ bytes, from, to }: ByteSpan, owner: number): number {
     const length = to - from;
-    const address = length > sharedBytesMax ? this.#addSlab(length) : this.#place(length);
+    const address = length > sharedBytesMax ? this.#addSlab(length) : this.#place(length, owner);
     const slab = this.#slabs[address >>> 16] ?? noBytes;
     const at = 4 * (address & 0xffff);
     for (let i = 0; i < length; i++) slab[at + i] = bytes[from + i] ?? 0;
     return address;
   }
 
-  free(address: number, length: number): void {
+  /** @returns true if the caller must call `empty` for this address. */
+  free(address: number, length: number): boolean {
+    const number = address >>> 16;
     if (length > sharedBytesMax) {
-      this.#slabs[address >>> 16] = noBytes;
-      this.#freedSlabs.push(address >>> 16);
-      return;
+      this.#release(number);
+      return false;
     }
-    const freed = this.#freeAddressesBySize.get(unitsOf(length));
-    if (freed === undefined) this.#freeAddressesBySize.set(unitsOf(length), [address]);
-    else freed.push(address);
+    const units = this.#units[number] ?? noUnits;
+    const freedCount = (this.#freedUnitCounts[number] ?? 0) + unitsOf(length);
+    units[(address & 0xffff) - 1] = -unitsOf(length);
+    this.#freedUnitCounts[number] = freedCount;
+    return freedCount > freeShareMax * units.length;
   }
 
-  /** Position of the bytes, valid until `free`. */
+  /**
+   * Releases the slab of an address.
+   * @param move called for each remaining key. It must add the key again, and return its length.
+   */
+  empty(address: number, move: (owner: number, address: number) => number): void {
+    const number = address >>> 16;
+    const units = this.#units[number] ?? noUnits;
+    if (number === this.#currentSlabIndex) this.#currentSlabIndex = -1;
+    for (let at = 0, owner = units[0] ?? 0; owner !== 0; owner = units[at] ?? 0)
+      at += owner < 0 ? -owner : unitsOf(move(owner, (number << 16) | (at + 1)));
+    this.#release(number);
+  }
+
+  /** Position of the bytes. They never change, even if the key moves or is freed. */
   span(address: number, length: number): ByteSpan {
     const from = 4 * (address & 0xffff);
     return { bytes: this.#slabs[address >>> 16] ?? noBytes, from, to: from + length };
@@ -80,34 +108,43 @@ export class KeyBytes {
     return i < end ? (slab[start + i] ?? 0) - (bytes[from + i] ?? 0) : extraBytes;
   }
 
-  #place(length: number): number {
-    const units = unitsOf(length);
-    const freed =
-      this.#freeAddressesBySize.size === 0
-        ? undefined
-        : this.#freeAddressesBySize.get(units)?.pop();
-    if (freed !== undefined) return freed;
-    const open = this.#slabs[this.#currentSlabIndex];
-    if (open === undefined || 4 * (this.#freeOffset + units) > open.length)
-      this.#openNext(4 * units);
-    const address = (this.#currentSlabIndex << 16) | this.#freeOffset;
-    this.#freeOffset += units;
+  #place(length: number, owner: number): number {
+    const count = unitsOf(length);
+    let units =
+      this.#currentSlabIndex < 0 ? noUnits : (this.#units[this.#currentSlabIndex] ?? noUnits);
+    // An empty key also needs an address within the slab.
+    if (this.#freeOffset + count >= units.length) units = this.#openNext(4 * (count + 1));
+    units[this.#freeOffset] = owner;
+    const address = (this.#currentSlabIndex << 16) | (this.#freeOffset + 1);
+    this.#freeOffset += count;
     return address;
   }
 
-  #openNext(bytesMin: number): void {
+  #openNext(bytesMin: number): Int32Array {
     while (this.#nextSlabBytes < bytesMin) this.#nextSlabBytes *= 2;
     this.#currentSlabIndex = this.#addSlab(this.#nextSlabBytes) >>> 16;
     this.#freeOffset = 0;
     this.#nextSlabBytes = Math.min(2 * this.#nextSlabBytes, slabBytesMax);
+    const units = new Int32Array((this.#slabs[this.#currentSlabIndex] ?? noBytes).buffer);
+    this.#units[this.#currentSlabIndex] = units;
+    return units;
+  }
+
+  #release(number: number): void {
+    this.#slabs[number] = noBytes;
+    this.#units[number] = noUnits;
+    this.#freedSlabs.push(number);
   }
 
   #addSlab(bytes: number): number {
     const number = this.#freedSlabs.pop() ?? this.#slabs.length;
     assert(number < slabsMax, "the keys fit into memory");
     this.#slabs[number] = new Uint8Array(bytes);
+    this.#units[number] = noUnits;
+    this.#freedUnitCounts[number] = 0;
     return number << 16;
   }
 }
 
-const unitsOf = (length: number): number => (length + 3) >>> 2;
+/** Includes the unit of the owner. */
+const unitsOf = (length: number): number => 1 + ((length + 3) >>> 2);

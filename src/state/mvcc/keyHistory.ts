@@ -7,8 +7,12 @@
 // The last change is in the key's record; most keys have no other. The earlier ones are a run of
 // plain numbers, so millions of deleted keys give the garbage collector nothing to do:
 //
-//   run:    | count | width | change | change | ...
-//   change: | main | sub | created | version |      the first `width` of these; version 0: tombstone
+//   run:        | count | shape | change | change | ...  free  ... | generation | generation |
+//   change:     | main | sub |                                 without `sub` while all are 0
+//   generation: | position of its tombstone | created | last version |      the oldest is last
+//
+// The record describes the last generation, also after its tombstone. Deleting keys is the remedy for
+// a full index, so a long run always has space for the change that a deletion moves into it.
 import { Revision } from "../../base/brand.ts";
 import type { KeyTable } from "./keyTable.ts";
 import { type NumberRuns, placeOf, runBitsMin } from "./numberRuns.ts";
@@ -29,17 +33,15 @@ export type Drop = (pairs: Float64Array) => void;
 /** `version` is 0 for a deletion. @returns false to stop. */
 export type VisitChange = (main: number, sub: number, version: number) => boolean;
 
-/** A run is as narrow as its changes allow. */
-const Width = {
-  /** Puts of the current generation, each with sub revision 0. */
-  mains: 1,
-  /** Puts of the current generation. */
-  subs: 2,
-  generations: 4,
-} as const;
-const Head = { count: 0, width: 1 } as const;
+/** The numbers of each change. */
+const Width = { mains: 1, subs: 2 } as const;
+/** `shape` is twice the number of generations, plus 1 if the changes have subs. */
+const Head = { count: 0, shape: 1 } as const;
 const headPlaces = 2;
-const Field = { main: 0, sub: 1, created: 2, version: 3 } as const;
+const Generation = { tombstone: 0, created: 1, lastVersion: 2 } as const;
+const generationPlaces = 3;
+/** From this many changes on, a run is long. */
+const longCountMin = 8;
 const noRun = 0;
 /** Below this length, a loop is faster than creating a view and calling the runtime. */
 const loopPlacesMax = 64;
@@ -51,6 +53,7 @@ export class KeyHistories {
   #slot = 0;
   #count = 0;
   #width: number = Width.mains;
+  #generationCount = 0;
   #page: Float64Array = new Float64Array(0);
   #from = 0;
 
@@ -59,20 +62,16 @@ export class KeyHistories {
     this.#table = table;
   }
 
-  /** Keeps the last change of a key. Call it before the next one overwrites the record. */
-  remember(slot: number, next: "put" | "tombstone"): void {
-    const table = this.#table;
+  /** Keeps the last change of a key. Call it before a put overwrites the record. */
+  beforePut(slot: number, sub: number): void {
     this.#open(slot);
-    const count = this.#count;
-    const isOneGeneration = next === "put" && table.version(slot) > 0;
-    const narrow = table.sub(slot) === 0 ? Width.mains : Width.subs;
-    const width = Math.max(this.#width, isOneGeneration ? narrow : Width.generations);
-    if (count === 0 || width > this.#width || bitsOf(count + 1, width) > bitsOf(count, width)) {
-      this.#move({ from: 0, to: count + 1, width });
-      return;
-    }
-    this.#copy(count, this.#page, this.#from + count * width, width);
-    this.#page[this.#from - headPlaces + Head.count] = count + 1;
+    const isLong = this.#count + 1 >= longCountMin;
+    this.#remember(isLong ? 1 : 0, isLong && sub > 0);
+  }
+
+  beforeTombstone(slot: number): void {
+    this.#open(slot);
+    this.#remember(0, false);
   }
 
   /** The version visible at a revision; undefined if there was none. */
@@ -113,7 +112,9 @@ export class KeyHistories {
     if (kept <= 0) return false;
     const pairs = new Float64Array(Width.subs * kept);
     for (let i = 0; i < kept; i++) this.#copy(i, pairs, Width.subs * i, Width.subs);
-    if (kept < count) this.#move({ from: kept, to: count, width: this.#widthFrom(kept) });
+    const left = count - kept;
+    if (left > 0)
+      this.#move(kept, this.#width, (left + (left >= longCountMin ? 1 : 0)) * this.#width);
     else this.#replaceRun(noRun);
     drop(pairs);
     return kept > count;
@@ -135,41 +136,79 @@ export class KeyHistories {
     return kept;
   }
 
-  /** A run becomes narrower when its past generations are compacted. */
-  #widthFrom(position: number): number {
-    const isOneGeneration = this.#table.version(this.#slot) > this.#count - position;
-    return isOneGeneration ? Math.min(this.#width, Width.subs) : this.#width;
+  /**
+   * Moves the record's change to the run.
+   * @param spareCount further changes for which the run must have space, and whether they need subs.
+   */
+  #remember(spareCount: number, needsSubs: boolean): void {
+    const [table, slot, count] = [this.#table, this.#slot, this.#count];
+    const width = needsSubs || table.sub(slot) > 0 ? Width.subs : this.#width;
+    const isTombstone = table.version(slot) === 0;
+    const places = (count + 1 + spareCount) * width + (isTombstone ? generationPlaces : 0);
+    const usedPlaces = headPlaces + places + generationPlaces * this.#generationCount;
+    if (
+      count === 0 ||
+      width > this.#width ||
+      usedPlaces > this.#runs.placesOf(table.history(slot))
+    ) {
+      this.#move(0, width, places);
+      this.#open(slot);
+    }
+    const page = this.#page;
+    const head = this.#from - headPlaces;
+    this.#copy(count, page, this.#from + count * width, width);
+    page[head + Head.count] = count + 1;
+    if (!isTombstone) return;
+    const at = this.#generationAt(this.#generationCount);
+    page[at + Generation.tombstone] = count;
+    page[at + Generation.created] = table.created(slot);
+    page[at + Generation.lastVersion] = table.lastVersion(slot);
+    page[head + Head.shape] = shapeOf(this.#generationCount + 1, width);
   }
 
   #open(slot: number): void {
     const address = this.#table.history(slot);
     this.#slot = slot;
     if (address === noRun) {
-      this.#count = 0;
+      this.#count = this.#generationCount = 0;
       this.#width = Width.mains;
       return;
     }
     const place = placeOf(address);
     this.#page = this.#runs.page(address);
     this.#count = (this.#page[place + Head.count] ?? 0) | 0;
-    this.#width = (this.#page[place + Head.width] ?? 0) | 0;
+    const shape = (this.#page[place + Head.shape] ?? 0) | 0;
+    this.#width = 1 + (shape & 1);
+    this.#generationCount = shape >>> 1;
     this.#from = place + headPlaces;
   }
 
-  /** Replaces the run by one with the changes [from, to). The key must be opened again after it. */
-  #move({ from, to, width }: { from: number; to: number; width: number }): void {
-    const address = this.#runs.take(bitsOf(to - from, width));
+  /**
+   * Replaces the run by one with the changes from a position on. The key must be opened again after it.
+   * @param places what the run needs besides its head and its present generations.
+   */
+  #move(from: number, width: number, places: number): void {
+    const firstGeneration = this.#generationOf(from);
+    const generationCount = this.#generationCount - firstGeneration;
+    const bits = bitsOf(headPlaces + places + generationPlaces * generationCount);
+    const address = this.#runs.take(bits);
     const page = this.#runs.page(address);
     const place = placeOf(address);
-    page[place + Head.count] = to - from;
-    page[place + Head.width] = width;
+    const count = this.#count - from;
+    page[place + Head.count] = count;
+    page[place + Head.shape] = shapeOf(generationCount, width);
     const start = place + headPlaces;
-    let next = from;
-    if (width === this.#width && (to - from) * width > loopPlacesMax) {
-      next = this.#count;
-      page.set(this.#page.subarray(this.#from + from * width, this.#from + next * width), start);
+    if (width === this.#width && count * width > loopPlacesMax) {
+      const first = this.#from + from * width;
+      page.set(this.#page.subarray(first, first + count * width), start);
+    } else for (let i = 0; i < count; i++) this.#copy(from + i, page, start + i * width, width);
+    for (let i = 0; i < generationCount; i++) {
+      const at = place + (1 << bits) - generationPlaces * (i + 1);
+      const field = (offset: number): number => this.#generationField(firstGeneration + i, offset);
+      page[at + Generation.tombstone] = field(Generation.tombstone) - from;
+      page[at + Generation.created] = field(Generation.created);
+      page[at + Generation.lastVersion] = field(Generation.lastVersion);
     }
-    for (; next < to; next++) this.#copy(next, page, start + (next - from) * width, width);
     this.#replaceRun(address);
   }
 
@@ -179,12 +218,8 @@ export class KeyHistories {
   }
 
   #copy(position: number, target: Float64Array, at: number, width: number): void {
-    target[at + Field.main] = this.#main(position);
-    if (width === Width.mains) return;
-    target[at + Field.sub] = this.#sub(position);
-    if (width === Width.subs) return;
-    target[at + Field.created] = this.#created(position);
-    target[at + Field.version] = this.#version(position);
+    target[at] = this.#main(position);
+    if (width === Width.subs) target[at + 1] = this.#sub(position);
   }
 
   /** Position of the last change whose main revision is at most `revision`; -1 if there is none. */
@@ -212,33 +247,57 @@ export class KeyHistories {
 
   #main(position: number): number {
     if (position === this.#count) return this.#table.main(this.#slot);
-    return this.#field(position, Field.main);
+    return this.#page[this.#from + position * this.#width] ?? 0;
   }
 
   #sub(position: number): number {
     if (position === this.#count) return this.#table.sub(this.#slot);
-    return this.#width === Width.mains ? 0 : this.#field(position, Field.sub);
+    return this.#width === Width.mains ? 0 : (this.#page[this.#from + 2 * position + 1] ?? 0);
   }
 
   #created(position: number): number {
-    if (this.#hasGeneration(position)) return this.#field(position, Field.created);
-    return this.#table.created(this.#slot);
+    const generation = this.#generationOf(position);
+    if (generation === this.#generationCount) return this.#table.created(this.#slot);
+    return this.#generationField(generation, Generation.created);
   }
 
   #version(position: number): number {
-    if (this.#hasGeneration(position)) return this.#field(position, Field.version);
-    return this.#table.version(this.#slot) - (this.#count - position);
+    const generation = this.#generationOf(position);
+    const isLast = generation === this.#generationCount;
+    const version = isLast ? this.#table.version(this.#slot) : 0;
+    if (version > 0) return version - (this.#count - position);
+    const tombstone = isLast
+      ? this.#count
+      : this.#generationField(generation, Generation.tombstone);
+    const lastVersion = isLast
+      ? this.#table.lastVersion(this.#slot)
+      : this.#generationField(generation, Generation.lastVersion);
+    return position === tombstone ? 0 : lastVersion - (tombstone - 1 - position);
   }
 
-  #hasGeneration(position: number): boolean {
-    return this.#width === Width.generations && position < this.#count;
+  /** The number of generations whose tombstone is before this position. */
+  #generationOf(position: number): number {
+    let low = 0;
+    let high = this.#generationCount;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#generationField(middle, Generation.tombstone) < position) low = middle + 1;
+      else high = middle;
+    }
+    return low;
   }
 
-  #field(position: number, field: number): number {
-    return this.#page[this.#from + position * this.#width + field] ?? 0;
+  #generationField(generation: number, field: number): number {
+    return this.#page[this.#generationAt(generation) + field] ?? 0;
+  }
+
+  #generationAt(generation: number): number {
+    const end = this.#from - headPlaces + this.#runs.placesOf(this.#table.history(this.#slot));
+    return end - generationPlaces * (generation + 1);
   }
 }
 
-/** Size of the run for this many changes. */
-const bitsOf = (count: number, width: number): number =>
-  Math.max(runBitsMin, 32 - Math.clz32(headPlaces + count * width - 1));
+const shapeOf = (generationCount: number, width: number): number => 2 * generationCount + width - 1;
+
+/** Size of the run for this many numbers. */
+const bitsOf = (places: number): number => Math.max(runBitsMin, 32 - Math.clz32(places - 1));

@@ -3,7 +3,7 @@
 //
 //   record, 48 bytes: | main f64 | created f64 | version f64 | sub | hash | next | address | length | history |
 //
-// The last six fields have 32 bits each. `next` is the next record of the same bucket, or the next
+// A deleted key has a negative version. The last six fields have 32 bits each. `next` is the next record of the same bucket, or the next
 // free record. Buckets are split a few at a time (linear hashing; Litwin, 1980), so no put ever waits
 // while a table is copied:
 //
@@ -178,7 +178,7 @@ export class KeyTable {
     const page = this.#int32Pages[slot >>> pageBits] ?? noWords;
     const at = words * (slot & pageMask);
     page[at + Word.hash] = hash;
-    page[at + Word.address] = this.#bytes.add(key);
+    page[at + Word.address] = this.#bytes.add(key, slot);
     page[at + Word.length] = key.to - key.from;
     this.#size++;
     this.keyBytes += key.to - key.from;
@@ -199,11 +199,19 @@ export class KeyTable {
       this.#setWord(before, Word.next, next);
     }
     this.keyBytes -= this.#word(slot, Word.length);
-    this.#bytes.free(this.#word(slot, Word.address), this.#word(slot, Word.length));
+    const address = this.#word(slot, Word.address);
+    if (this.#bytes.free(address, this.#word(slot, Word.length)))
+      this.#bytes.empty(address, (owner) => this.#moveKey(owner));
     this.#setWord(slot, Word.next, this.#firstFreeSlot);
     this.#setWord(slot, Word.length, freeLength);
     this.#firstFreeSlot = slot;
     this.#size--;
+  }
+
+  /** @returns the length of the key. */
+  #moveKey(slot: number): number {
+    this.#setWord(slot, Word.address, this.#bytes.add(this.span(slot), slot));
+    return this.#word(slot, Word.length);
   }
 
   main(slot: number): number {
@@ -214,12 +222,23 @@ export class KeyTable {
     return this.#word(slot, Word.sub) >>> 0;
   }
 
+  /** Of the last generation, even if the key is deleted. */
   created(slot: number): number {
     return this.#double(slot, Double.created);
   }
 
+  /** 0 for a deleted key. */
   version(slot: number): number {
-    return this.#double(slot, Double.version);
+    return Math.max(0, this.#double(slot, Double.version));
+  }
+
+  /** The version of the last put, even if the key is deleted. */
+  lastVersion(slot: number): number {
+    return Math.abs(this.#double(slot, Double.version));
+  }
+
+  endGeneration(slot: number): void {
+    this.setVersion(slot, -this.lastVersion(slot));
   }
 
   /** A value that the caller stores with a slot; initially 0. */
@@ -250,7 +269,7 @@ export class KeyTable {
     const page = this.#float64Pages[slot >>> pageBits] ?? noDoubles;
     const at = doubles * (slot & pageMask);
     head.main = main;
-    head.version = (page[at + Double.version] ?? 0) + 1;
+    head.version = Math.max(0, page[at + Double.version] ?? 0) + 1;
     head.created = head.version === 1 ? main : (page[at + Double.created] ?? 0);
     page[at + Double.main] = main;
     page[at + Double.version] = head.version;
@@ -264,7 +283,7 @@ export class KeyTable {
     return latin1Of(bytes, from, to);
   }
 
-  /** Position of the key's bytes, valid until the key is removed. */
+  /** Position of the key's bytes, which never change. */
   span(slot: number): ByteSpan {
     return this.#bytes.span(this.#word(slot, Word.address), this.#word(slot, Word.length));
   }

@@ -73,6 +73,11 @@ export class NumberRuns {
     return this.#pages[address >>> unitBits] ?? none;
   }
 
+  /** The number of places in a run. */
+  placesOf(address: number): number {
+    return 1 << (this.#pageUsage[address >>> unitBits]?.bits ?? 0);
+  }
+
   #openOf(bits: number): PageUse[] {
     this.#pagesWithFreeRuns[bits] ??= [];
     return this.#pagesWithFreeRuns[bits];

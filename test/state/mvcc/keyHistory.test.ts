@@ -16,6 +16,10 @@ class KeyIndex {
     return this.#index.isAlive(this.#slot);
   }
 
+  get bytes(): number {
+    return this.#index.bytes;
+  }
+
   put(main: number, sub: number): void {
     this.#slot = this.#index.put(this.#key, main, sub);
   }
@@ -171,6 +175,19 @@ test("a random history compacted at any revision matches a list of all states", 
       }
     }),
   );
+});
+
+test("deleting a key needs no memory if its history is long, and little otherwise", () => {
+  for (const lastSub of [0, 1]) {
+    for (let count = 1; count < 300; count++) {
+      const index = new KeyIndex();
+      for (let main = 1; main <= count; main++) index.put(main, main === count ? lastSub : 0);
+      const before = index.bytes;
+      index.tombstone(count + 1, 5);
+      const addedMax = count === 1 ? 32 : count <= 8 ? 192 : 0;
+      assert.ok(index.bytes - before <= addedMax, `${count} puts: ${before}, then ${index.bytes}`);
+    }
+  }
 });
 
 test("a long history keeps its versions through sub revisions, deletion and compaction", () => {
