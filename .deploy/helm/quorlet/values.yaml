@@ -30,6 +30,9 @@ extraEnv: []
 
 # A quarter of a core serves a few hundred requests per second. There is no CPU limit, because a new
 # member compiles its code on other threads, and a limit makes its first requests several times slower.
+#
+# A request does not limit a member's memory budget. Without limits.memory here, or --memory-budget-bytes
+# in extraArgs, the member plans with all memory of its node, and the kubelet may evict it.
 resources:
   requests:
     cpu: 250m
