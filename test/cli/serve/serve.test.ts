@@ -459,6 +459,7 @@ test("flags set the client listener options and the slow request threshold", () 
   const rows: readonly (readonly [arg: string, want: object])[] = [
     ["--enable-grpc-gateway=false", { json: false }],
     ["--max-client-connections=50000", { connectionsMax: 50_000 }],
+    ["--max-client-connections=10000", { connectionsMax: 10_000 }],
     ["--max-concurrent-streams=100", { streamsMax: 100 }],
     ["--grpc-keepalive-interval=10s", { keepAlive: { afterMs: 10_000, responseMsMax: 20_000 } }],
     ["--grpc-keepalive-interval=0", { keepAlive: never }],
