@@ -8,6 +8,7 @@ import type { Applier } from "../state/apply/applier.ts";
 import type { LogWrite, RaftLog } from "../storage/wal/log.ts";
 import { changesAt } from "./changes.ts";
 import { Committed, type MembershipParts } from "./checkers/committed.ts";
+import { checkCopies } from "./checkers/copies.ts";
 import { DurabilityChecker } from "./checkers/durability.ts";
 import { EqualState } from "./checkers/equalState.ts";
 import { History } from "./checkers/history.ts";
@@ -66,7 +67,9 @@ export class CheckerSet {
     this.#onMark = onMark;
     this.times = new TimeChecker(onMark);
     this.leases = new LeaseChecker(() => queue.nowUs, driftMax);
-    this.history = new History((revision, changes) => {
+    this.history = new History((revision, all) => {
+      const changes = checkCopies(revision, all);
+      if (changes.length === 0) return;
       if (this.leases.owns(changes)) this.leases.onRevision(revision, changes);
       else if (this.permissions.owns(changes)) this.permissions.onRevision(changes);
       else if (this.locks.owns(changes)) this.locks.onRevision(revision, changes);

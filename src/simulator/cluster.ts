@@ -10,6 +10,7 @@ import { Table } from "../storage/engine.ts";
 import { CheckerSet } from "./checkerSet.ts";
 import { ConfigClient } from "./configClient.ts";
 import { SimDisk } from "./disk.ts";
+import { DisturbingClients } from "./disturbingClients.ts";
 import type { Doubles } from "./doubles.ts";
 import { DurableRecord } from "./durableRecord.ts";
 import { EventQueue } from "./eventQueue.ts";
@@ -55,7 +56,10 @@ export class SimCluster {
   readonly maintenance: MaintenanceClient;
   readonly configClient: ConfigClient;
   readonly config: SeedConfig;
-  readonly #world: World;
+  readonly disturbing: DisturbingClients;
+  /** The names of those that the run has met. */
+  readonly knownFailures = new Set<string>();
+  readonly world: World;
   readonly network: Network;
   /** Includes former members and spares. */
   readonly #all: ReadonlyMap<MemberId, SimMember>;
@@ -70,7 +74,7 @@ export class SimCluster {
     const trace = new Trace(queue, traceSink);
     const world = { queue, random, trace, sites, config, doubles };
     this.config = config;
-    this.#world = world;
+    this.world = world;
     const spares = config.operator.gapUs === 0 ? 0 : config.operator.spares;
     const ids = Array.from({ length: config.members + spares }, (_, i) => MemberId(BigInt(i + 1)));
     const voters = ids.slice(0, config.members);
@@ -130,6 +134,7 @@ export class SimCluster {
     };
     this.maintenance = new MaintenanceClient(world, checkers, members);
     this.configClient = new ConfigClient(world, checkers.history, members);
+    this.disturbing = new DisturbingClients(world);
     this.faults = new Faults(world, this.members, this.network);
     this.operator = new Operator(world, {
       members,
@@ -146,6 +151,7 @@ export class SimCluster {
     this.maintenance.begin();
     this.configClient.begin();
     this.workload.begin();
+    this.disturbing.begin(this.members);
     for (const client of this.watchClients) client.begin();
     for (const client of this.leaseClients) client.begin();
     for (const client of this.lockClients) client.begin();
@@ -160,6 +166,7 @@ export class SimCluster {
     this.operator.end();
     this.maintenance.end();
     this.configClient.end();
+    this.disturbing.end();
     this.faults.end();
     this.#healed = true;
     for (const member of this.#all.values()) member.disk.heal();
@@ -226,7 +233,7 @@ export class SimCluster {
 
   /** The initial members, or the current ones for a joining member. */
   #infosFor(beginning: Membership): readonly MemberInfo[] {
-    if (this.#world.config.operator.gapUs === 0) return [];
+    if (this.world.config.operator.gapUs === 0) return [];
     const membership = beginning.voters.length > 0 ? beginning : this.checkers.membership;
     return everyMember(membership).map((id) => ({
       id,
@@ -239,7 +246,7 @@ export class SimCluster {
 
   /** The operator starts added members, and later stops removed ones. */
   #onMembership(membership: Membership): void {
-    const { queue, random, trace } = this.#world;
+    const { queue, random, trace } = this.world;
     const ids = everyMember(membership);
     if (trace.on) {
       const { voters, outgoing, learners } = membership;
@@ -262,7 +269,7 @@ export class SimCluster {
   /** Skips current and former members, which are already started or must stay down. */
   #startListed(id: MemberId): void {
     if (this.#known.has(id)) return;
-    const { queue, random } = this.#world;
+    const { queue, random } = this.world;
     queue.after(random.integer(operatorDelayUsMax), () => this.#memberOf(id).start());
   }
 

@@ -9,15 +9,17 @@ const warmOneIn = 16;
 /** Runs are short, so that a small store has several. */
 const runRowsMax = 64;
 
-type Parts = Pick<DiskParts, "random" | "sites" | "later" | "coldReadUs">;
+type Parts = Pick<DiskParts, "random" | "sites" | "later">;
 
 export class SimColdReads implements ColdReads {
   isCold = false;
   waitCount = 0;
   readonly #parts: Parts;
   readonly #engine: Engine;
+  readonly #fetchUsMax: () => number;
 
-  constructor(parts: Parts, engine: Engine) {
+  constructor(parts: Parts, engine: Engine, fetchUsMax: () => number) {
+    this.#fetchUsMax = fetchUsMax;
     this.#parts = parts;
     this.#engine = engine;
   }
@@ -46,8 +48,8 @@ export class SimColdReads implements ColdReads {
   }
 
   #finishLater(done: () => void): void {
-    const { random, later, coldReadUs = 1 } = this.#parts;
+    const { random, later } = this.#parts;
     if (random.oneIn(warmOneIn)) this.isCold = false;
-    later(1 + random.integer(coldReadUs), done);
+    later(1 + random.integer(this.#fetchUsMax()), done);
   }
 }

@@ -65,6 +65,10 @@ export const coverageMarks: readonly string[] = [
   "replication.steady",
   "restore.raised",
   "rollback.detected",
+  "service.largeDeletion",
+  "service.largeExpiry",
+  "service.pausedReader",
+  "service.verified",
   "time.conflict",
   "time.raised",
   "time.recovered",
@@ -75,6 +79,7 @@ export const coverageMarks: readonly string[] = [
   "watch.part",
   "watch.postponed",
   "watch.turnAwaited",
+  "write.ignoreValue",
   "write.responseLost",
   "write.throttled",
 ];

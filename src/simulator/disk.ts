@@ -48,6 +48,7 @@ const healed = { syncUsMax: 500, storeUsMax: 5_000, stall: 0, fail: 0, damage: 0
 const stallFactor = 100;
 /** The slowest disk, at its worst. */
 const delayUsMax = 15_000_000;
+const storePollUs = 100_000;
 
 type TableRows = readonly (EngineRow & { readonly table: Table })[];
 
@@ -65,10 +66,16 @@ export class SimDisk {
   /** Everything takes this many times longer. */
   slowness = 1;
   #extraSyncUs = 0;
+  #extraStoreUs = 0;
+  #coldReadUs: number;
+  /** The completions of a log that hangs until it is healed. */
+  #hungSyncs: (() => void)[] | undefined;
+  #isFull = false;
 
   constructor(parts: DiskParts, membership: Membership) {
     this.#parts = parts;
     this.#config = parts.config;
+    this.#coldReadUs = parts.coldReadUs ?? 0;
     this.#store = this.#newStore(membership);
     this.#backend = this.#newBackend();
     parts.durable.reload(this.#store.log);
@@ -102,7 +109,10 @@ export class SimDisk {
   open(): { readonly log: RaftLog; readonly backend: StoreBackend } {
     this.#isStoreLost = false;
     return {
-      log: new InstrumentedLog(this.#store, this.#parts, () => this.#config.fail),
+      log: new InstrumentedLog(this.#store, this.#parts, {
+        failOneIn: () => this.#config.fail,
+        isFull: () => this.#isFull,
+      }),
       backend: backendWith(
         this.#backend,
         (engine) => this.#instrumentEngine(engine),
@@ -116,6 +126,7 @@ export class SimDisk {
     const { durable, onDurable } = this.#parts;
     this.#lastSyncEndsAtUs = 0;
     this.#storeIdleAtUs = 0;
+    this.#hungSyncs &&= [];
     const survived = this.#store.crash();
     this.#backend = this.#backend.afterCrash(this.#store.log.base());
     durable.reload(this.#store.log);
@@ -161,6 +172,11 @@ export class SimDisk {
     this.#store.fill();
   }
 
+  /** Not even the log's last segment has space for an entry. */
+  exhaust(): void {
+    this.#isFull = true;
+  }
+
   #damage(): string | undefined {
     const { random, sites, durable, mayDamage } = this.#parts;
     if (!random.oneIn(this.#config.damage) || !mayDamage()) return undefined;
@@ -185,7 +201,10 @@ export class SimDisk {
       defer: (run) => {
         const us = this.#delayUs(this.#config.storeUsMax);
         this.#storeIdleAtUs = Math.max(this.#storeIdleAtUs, queue.nowUs + us);
-        later(us, run);
+        const sinceUs = queue.nowUs;
+        const complete = (): void =>
+          queue.nowUs < sinceUs + this.#extraStoreUs ? later(storePollUs, complete) : run();
+        later(us, complete);
       },
     });
   }
@@ -195,6 +214,19 @@ export class SimDisk {
     this.#extraSyncUs = us;
   }
 
+  /** Each write of the store takes at least `us`, including those in progress. */
+  delayStore(us: number): void {
+    this.#extraStoreUs = us;
+  }
+
+  get isStoreSlow(): boolean {
+    return this.#extraStoreUs > 0;
+  }
+
+  hangUntilHealed(): void {
+    this.#hungSyncs ??= [];
+  }
+
   /** No further sync of the log completes during the next `us`. */
   hang(us: number): void {
     this.#lastSyncEndsAtUs = Math.max(this.#lastSyncEndsAtUs, this.#parts.queue.nowUs + us);
@@ -202,9 +234,19 @@ export class SimDisk {
 
   heal(): void {
     this.#config = { ...this.#config, ...healed };
+    this.#coldReadUs = Math.min(this.#coldReadUs, healed.syncUsMax);
     this.#store.makeSpace();
     this.slowness = 1;
-    this.#extraSyncUs = 0;
+    this.#extraSyncUs = this.#extraStoreUs = 0;
+    this.#isFull = false;
+    const hung = this.#hungSyncs ?? [];
+    this.#hungSyncs = undefined;
+    for (const complete of hung) this.#whenSynced(complete);
+  }
+
+  #whenSynced(complete: () => void): void {
+    if (this.#hungSyncs === undefined) this.#parts.later(this.#syncDelayUs(), complete);
+    else this.#hungSyncs.push(complete);
   }
 
   #newStore(membership: Membership): LogStore {
@@ -213,7 +255,7 @@ export class SimDisk {
       id,
       membership,
       random,
-      whenSynced: (complete: () => void) => later(this.#syncDelayUs(), complete),
+      whenSynced: (complete: () => void) => this.#whenSynced(complete),
       defer: (run: () => void) => later(0, run),
     };
     return config.log === "memory" ? new MemoryStore(parts) : new SegmentStore(parts, config.log);
@@ -241,7 +283,10 @@ export class SimDisk {
 
   #instrumentEngine(engine: Engine): Engine {
     const pass = (site: CrashSite) => this.#parts.sites.pass(this.#parts.id, site);
-    const cold = this.#parts.coldReadUs ? new SimColdReads(this.#parts, engine) : undefined;
+    const cold =
+      this.#coldReadUs > 0
+        ? new SimColdReads(this.#parts, engine, () => this.#coldReadUs)
+        : undefined;
     return {
       cold,
       get: (table, key) => {
@@ -288,27 +333,32 @@ function engineWith(puts: readonly (EngineRow & { readonly table: Table })[]): M
   return engine;
 }
 
+interface LogFaults {
+  readonly failOneIn: () => number;
+  readonly isFull: () => boolean;
+}
+
 /** Reports saves, records when they are durable, and injects failures. */
 class InstrumentedLog implements RaftLog {
   readonly #store: LogStore;
   readonly #inner: RaftLog;
   readonly #parts: DiskParts;
-  readonly #failOneIn: () => number;
+  readonly #faults: LogFaults;
   /** Saves that are not known to be durable, oldest first. */
   #unsynced: LogWrite[] = [];
   #failed = false;
 
-  constructor(store: LogStore, parts: DiskParts, failOneIn: () => number) {
+  constructor(store: LogStore, parts: DiskParts, faults: LogFaults) {
     this.#store = store;
     this.#inner = store.log;
     this.#parts = parts;
-    this.#failOneIn = failOneIn;
+    this.#faults = faults;
   }
 
   save(write: LogWrite, mustSync: boolean, done: (error?: Error) => void): boolean {
     const { id, sites, random, onSave, later } = this.#parts;
     sites.pass(id, "log.save");
-    if (random.oneIn(this.#failOneIn())) this.#failed = true;
+    if (random.oneIn(this.#faults.failOneIn())) this.#failed = true;
     if (write.repair !== undefined) {
       const { wasRolledBack } = this.#parts.durable;
       check(wasRolledBack, "durability", () => `m${id} detects a rollback of an intact disk`);
@@ -331,11 +381,11 @@ class InstrumentedLog implements RaftLog {
   }
 
   get isOutOfSpace(): boolean {
-    return this.#inner.isOutOfSpace;
+    return this.#faults.isFull() || this.#inner.isOutOfSpace;
   }
 
   hasSpace(bytes: number): boolean {
-    return this.#inner.hasSpace(bytes);
+    return !this.#faults.isFull() && this.#inner.hasSpace(bytes);
   }
 
   checkSpace(): void {

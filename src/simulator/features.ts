@@ -3,7 +3,7 @@
 
 import type { MemberId } from "../base/brand.ts";
 import { unlimitedMemory } from "../base/memoryBudget.ts";
-import { fullMemoryLimits } from "../base/memoryLimits.ts";
+import { fullMemoryLimits, type MemoryLimits, memoryLimitsOf } from "../base/memoryLimits.ts";
 import type { Prng } from "../base/prng.ts";
 import type { Overrides } from "../base/withDefaults.ts";
 import type { MemberSettings, QuotaSettings, Thresholds } from "../member/settings.ts";
@@ -69,6 +69,14 @@ const choices = {
   memoryBytes: [0, 0, 256 << 10, 1 << 20],
   /** The limit of the index of member 1. That of each further member is a little higher. */
   indexBytes: [0, 700, 2_000],
+  /** Mean time between puts of one key, half of them with `ignore_value`. */
+  copyUs: [0, 1_000_000],
+  /** During the checks of service.ts, a client floods the members. */
+  flood: [0, 1],
+  /** There, one watch client is slow and one has stalled. With 2, a reader has paused too. */
+  stalledClients: [1, 1, 2],
+  /** There, many keys are deleted. 1: by a range; 2: by the expiry of their lease. */
+  largeDeletion: [1, 2],
 } as const;
 
 export type Features = Readonly<Record<keyof typeof choices, number>>;
@@ -111,15 +119,27 @@ export function quotaOf(
 
 export const backlogShare = 1 / 128;
 
-/** Like the quota, the limits of the index and the backlog are raised when the faults end. */
+const limitsOf = (bytes: number): MemoryLimits => memoryLimitsOf({ bytes, heapBytes: bytes });
+
+/** The memory for the events of one revision. A seed without a budget counts as having the smallest. */
+export const revisionBytesOf = ({ memoryBytes }: Features): number =>
+  limitsOf(memoryBytes || 256 << 10).bufferedResponseBytes;
+
+/**
+ * Like the quota, the limits of the index and the backlog are raised when the faults end. The backlog of
+ * a slow store then has its usual share. Other stores would reach that only because the writer collects
+ * more for one batch than these budgets have.
+ */
 export function memoryOf(
   { memoryBytes, indexBytes }: Features,
   id: number,
   hasFaults: () => boolean,
+  isStoreSlow: () => boolean,
 ): Pick<MemberSettings, "memory" | "thresholds"> {
   const unlimited = Number.POSITIVE_INFINITY;
   const { storeBacklogBytes, watcherBytes, bufferedResponseBytes, sortBytes, waitingRequests } =
     fullMemoryLimits;
+  const slowBacklogBytes = limitsOf(memoryBytes || unlimited).storeBacklogBytes;
   return {
     memory: { ...unlimitedMemory, bytes: memoryBytes || unlimited },
     thresholds: {
@@ -128,7 +148,8 @@ export function memoryOf(
           return indexBytes > 0 && hasFaults() ? indexBytes + 50 * (id - 1) : unlimited;
         },
         get storeBacklogBytes() {
-          return memoryBytes > 0 && hasFaults() ? backlogShare * memoryBytes : storeBacklogBytes;
+          if (memoryBytes > 0 && hasFaults()) return backlogShare * memoryBytes;
+          return isStoreSlow() ? slowBacklogBytes : storeBacklogBytes;
         },
         keptResponseBytes: memoryBytes > 0 ? 60 : unlimited,
         // The checkers do not expect the rejections of these limits.

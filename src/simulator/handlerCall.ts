@@ -1,7 +1,7 @@
 // Sends a request through the server's handlers, so that the checkers see the error that a client gets.
 import { type EtcdError, errNoLeader, errTooManyRequests } from "../base/errors.ts";
 import type { MemberService, ReadCompletion } from "../member/service.ts";
-import type { UnaryCall, UnaryMethod } from "../server/api/call.ts";
+import type { LaterParts, UnaryCall, UnaryMethod } from "../server/api/call.ts";
 import { withMethodRules } from "../server/api/methodRules.ts";
 import type { Removals } from "../server/api/removals.ts";
 
@@ -12,6 +12,8 @@ export interface HandlerRequest {
   readonly address: string;
   /** Receives undefined for a response. */
   readonly onEnd: (error: EtcdError | undefined) => void;
+  /** Receives the end of a response that the member reads only on request. */
+  readonly onRest?: (rest: LaterParts) => void;
   readonly removals?: Removals;
 }
 
@@ -32,7 +34,10 @@ export function callHandler(service: MemberService, request: HandlerRequest): ()
       onCancel = listener;
     },
     respond: () => onEnd(undefined),
-    respondInParts: () => onEnd(undefined),
+    respondInParts: (_, rest) => {
+      if (rest !== undefined) request.onRest?.(rest);
+      onEnd(undefined);
+    },
     fail: onEnd,
   };
   const methods = withMethodRules(service, {

@@ -24,7 +24,7 @@ export const lastingFaults: Readonly<Record<LastingFault, (context: PairContext)
   leaderLinksSlow: ({ faults, leader }) => faults.delay(leader, slowLinkUs),
   leaderLinksFlap: ({ faults, leader }) => faults.flap(leader),
   leaderDiskSlow: ({ leader }) => leader.disk.delaySyncs(slowSyncUs),
-  leaderDiskHangs: ({ leader }) => leader.disk.hang(pairRecoveryUs),
+  leaderDiskHangs: ({ leader }) => leader.disk.hangUntilHealed(),
   twoLinksDown: ({ faults, leader, linked }) => faults.partition(leader, linked),
   twoLinksLoseLargeFrames: ({ faults, leader, linked }) => loseLargeFrames(faults, leader, linked),
   twoLinksSlow: ({ faults, leader, linked }) => faults.delay(leader, slowLinkUs, linked),
@@ -32,7 +32,8 @@ export const lastingFaults: Readonly<Record<LastingFault, (context: PairContext)
   followerLosesLargeFrames: ({ faults, follower }) => loseLargeFrames(faults, follower),
   followerLinksSlow: ({ faults, follower }) => faults.delay(follower, slowLinkUs),
   followerDiskSlow: ({ follower }) => follower.disk.delaySyncs(slowSyncUs),
-  followerDiskHangs: ({ follower }) => follower.disk.hang(pairRecoveryUs),
+  followerDiskHangs: ({ follower }) => follower.disk.hangUntilHealed(),
+  followerDiskFull: ({ follower }) => follower.disk.exhaust(),
 };
 
 function loseLargeFrames(faults: PartialFaults, at: SimMember, peers?: readonly SimMember[]): void {

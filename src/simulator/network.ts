@@ -48,6 +48,8 @@ const healed: NetworkConfig = {
 };
 
 export class Network {
+  /** Of all frames, including lost ones. A relayed frame counts once. */
+  sentBytes = 0;
   readonly #parts: NetworkParts;
   readonly #links = new Map<MemberId, Map<MemberId, Link>>();
   #config: NetworkConfig;
@@ -141,6 +143,7 @@ export class Network {
   #send(from: MemberId, to: MemberId, bytes: Uint8Array): void {
     const { sites, random, trace, onSend } = this.#parts;
     const relayed = decodeRelayFrame(bytes);
+    if (relayed?.type !== "deliver") this.sentBytes += bytes.length;
     if (relayed?.type === "forward") onSend(from, relayed.member, relayed.frame);
     else if (relayed?.type === "deliver") sites.count("network.relayed");
     else onSend(from, to, bytes);

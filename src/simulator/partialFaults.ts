@@ -5,6 +5,7 @@ import type { World } from "./world.ts";
 
 const packetBytesMax = 1_400;
 const flapUs = 500_000;
+const stepUsMax = 2_500_000;
 /** From the exit of a process until a peer has evidence of it. */
 const evidenceUsMax = 100_000;
 
@@ -82,6 +83,34 @@ export class PartialFaults {
       member.pause(us);
       return us + this.#world.config.turnUsMax + 1;
     });
+  }
+
+  /**
+   * Within 10 s: the member's store hangs, then the disks of the learners, and then its log becomes slow
+   * until its process is killed and restarted.
+   */
+  degrade(member: SimMember, all: readonly SimMember[]): void {
+    const { queue, random } = this.#world;
+    const learners = all.filter((each) => each.member?.service.status().isLearner);
+    const steps = [
+      (): void => member.disk.delayStore(Number.POSITIVE_INFINITY),
+      (): void => {
+        member.disk.delayStore(0);
+        for (const { disk } of learners) disk.hang(random.integer(4 * stepUsMax));
+      },
+      (): void => member.disk.delaySyncs(random.integer(stepUsMax)),
+      (): void => {
+        member.crash("scenario");
+        member.disk.delaySyncs(0);
+        this.reportExit(member);
+      },
+      (): void => member.start(),
+    ];
+    let atUs = 0;
+    for (const step of steps) {
+      queue.after(atUs, step);
+      atUs += random.integer(stepUsMax);
+    }
   }
 
   /** @param act returns the time until its next call. */

@@ -13,8 +13,9 @@ export interface ScenarioContext {
 
 export interface Scenario {
   readonly inject: (context: ScenarioContext) => void;
-  /** The exact number of new terms. */
+  /** The number of new terms, and by how many it may be exceeded. */
   readonly elections: 0 | 1;
+  readonly moreElections?: number;
   /** From then on, writes have normal latency. Missing: there is no healthy majority. */
   readonly recoveryMs?: number;
   /** The member that need not serve its clients. */
@@ -24,7 +25,8 @@ export interface Scenario {
 }
 
 export const slowSyncUs = 300_000;
-const hangUs = 4_000_000;
+/** Just below the time after which a member treats its store as stalled. */
+const slowStoreUs = 5_500_000;
 export const slowLinkUs = 100_000;
 
 /** An inline sync takes no virtual time. */
@@ -78,7 +80,7 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     ...replaced,
     recoveryMs: 2_000,
     requires: hasTimedDisk,
-    inject: ({ leader }) => leader.disk.hang(hangUs),
+    inject: ({ leader }) => leader.disk.hangUntilHealed(),
   },
   leaderDiskStallsOnce: {
     elections: 0,
@@ -91,12 +93,38 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     recoveryMs: 4_000,
     inject: ({ faults, leader }) => faults.flap(leader, 2_000_000),
   },
+  leaderDiskFull: { ...replaced, recoveryMs: 2_000, inject: ({ leader }) => leader.disk.exhaust() },
+  leaderStoreSlow: {
+    elections: 0,
+    recoveryMs: 0,
+    unavailable: "leader",
+    inject: ({ leader }) => leader.disk.delayStore(slowStoreUs),
+  },
+  leaderDegradesAndRestarts: {
+    // The leader may resign for its store and for its log, and regain its priority after each and the restart.
+    elections: 1,
+    moreElections: 5,
+    recoveryMs: 14_000,
+    inject: ({ faults, leader, all }) => faults.degrade(leader, all),
+  },
   followerDiskHangs: {
     elections: 0,
     recoveryMs: 0,
     unavailable: "follower",
     requires: hasTimedDisk,
-    inject: ({ follower }) => follower.disk.hang(hangUs),
+    inject: ({ follower }) => follower.disk.hangUntilHealed(),
+  },
+  followerDiskFull: {
+    elections: 0,
+    recoveryMs: 0,
+    unavailable: "follower",
+    inject: ({ follower }) => follower.disk.exhaust(),
+  },
+  followerStoreHangs: {
+    elections: 0,
+    recoveryMs: 0,
+    unavailable: "follower",
+    inject: ({ follower }) => follower.disk.delayStore(Number.POSITIVE_INFINITY),
   },
   followerPartitionedFromLeader: {
     elections: 0,

@@ -141,7 +141,12 @@ export const scenarioNames = [
   "leaderDiskHangs",
   "leaderDiskStallsOnce",
   "leaderLinksFlapTwice",
+  "leaderDiskFull",
+  "leaderStoreSlow",
+  "leaderDegradesAndRestarts",
   "followerDiskHangs",
+  "followerDiskFull",
+  "followerStoreHangs",
   "followerPartitionedFromLeader",
   "followerCannotSendToLeader",
   "falseExitAtOneFollower",
@@ -170,6 +175,7 @@ export const lastingFaultNames = [
   "followerLinksSlow",
   "followerDiskSlow",
   "followerDiskHangs",
+  "followerDiskFull",
 ] as const;
 export type LastingFault = (typeof lastingFaultNames)[number];
 

@@ -255,6 +255,7 @@ export class SimMember implements EventOwner {
       features,
       Number(this.id),
       () => queue.nowUs < config.faultsUs,
+      () => this.disk.isStoreSlow,
     );
     return memberSettings({
       memory,

@@ -54,6 +54,8 @@ export interface WatchClientParts {
   readonly members: readonly SimMember[];
   readonly keys: readonly string[];
   readonly readUsMax: number;
+  /** Replaces the keys of the workload. */
+  readonly range?: Pick<Watched, "from" | "to">;
 }
 
 export class WatchClient {
@@ -78,6 +80,10 @@ export class WatchClient {
     return this.#connection !== undefined && this.#views.every((view) => view.isComplete);
   }
 
+  hasReached(revision: number): boolean {
+    return this.#connection !== undefined && this.#views.every((view) => view.hasReached(revision));
+  }
+
   describe(): string {
     const behind = this.#views.filter((view) => !view.isComplete).map(({ next }) => next);
     return `watch client ${this.#parts.id} waits from ${behind.join(", ")}`;
@@ -92,6 +98,14 @@ export class WatchClient {
   settle(): void {
     this.#readUsMax = 1_000;
     this.#running = false;
+  }
+
+  close(): void {
+    const connection = this.#connection;
+    this.#running = false;
+    this.#connection = undefined;
+    connection?.lag.setStalled(true);
+    connection?.member.later(0, () => connection.stream.close());
   }
 
   /** Sometimes requests progress while the member has deferred the deletion's events. */
@@ -229,15 +243,16 @@ export class WatchClient {
 
   #drawWatched(): Watched {
     const { random } = this.#world;
-    const { keys } = this.#parts;
+    const { keys, range } = this.#parts;
     const isAll = random.oneIn(2);
     const filter = random.integer(6);
     return {
-      from: isAll ? keysFrom : (keys[random.integer(keys.length)] ?? keysFrom),
+      from: isAll ? keysFrom : (keys[random.integer(keys.length || 1)] ?? keysFrom),
       to: isAll ? keysTo : undefined,
       prevKv: random.oneIn(2),
       noPut: filter === 0,
       noDelete: filter === 1,
+      ...range,
     };
   }
 

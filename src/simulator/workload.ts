@@ -81,9 +81,14 @@ export class Workload {
     for (const [call] of [...this.#open]) if (call.at.id === id) this.#settle(call, "unknown");
   }
 
-  /** Sends one put to a member. */
-  probe(member: SimMember, onEnd: (state: OperationState) => void, { isLarge = false } = {}): void {
-    const action = isLarge ? this.#actions.largePut() : this.#actions.put();
+  /** Sends one put or linearizable list to a member. */
+  probe(
+    member: SimMember,
+    onEnd: (state: OperationState) => void,
+    { isLarge = false, isRead = false } = {},
+  ): void {
+    const put = (): Action => (isLarge ? this.#actions.largePut() : this.#actions.put());
+    const action: Action = isRead ? { kind: "list", serializable: false } : put();
     this.#issue({ client: prober, action, member, onEnd });
   }
 

@@ -63,7 +63,7 @@ test("a seed replays identically, also in another process and without tracing", 
   });
   assert.equal(status, 0, stdout.slice(-2000));
   assert.equal(stdout.slice(0, first.lines.join("\n").length), first.lines.join("\n"));
-  assert.match(stdout, /\nno violations\n$/);
+  assert.match(stdout, /\nno (other )?violations\n$/);
 });
 
 test("a seed's result counts its faults, operations and entries", () => {

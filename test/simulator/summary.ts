@@ -22,7 +22,10 @@ interface Mark {
 export class Summary {
   readonly #faults = new Map<string, number>();
   readonly #violations: string[] = [];
+  /** The seeds that met each known failure. */
+  readonly #knownFailures = new Map<string, number[]>();
   #seeds = 0;
+  #passed = 0;
   #steps = 0;
   #simulatedUs = 0;
   #operations = 0;
@@ -59,7 +62,10 @@ export class Summary {
     for (const name of result.faults.keys()) {
       this.#faults.set(name, (this.#faults.get(name) ?? 0) + 1);
     }
-    const { seed, violation } = result;
+    const { seed, violation, knownFailures } = result;
+    for (const name of knownFailures)
+      this.#knownFailures.set(name, [...(this.#knownFailures.get(name) ?? []), seed]);
+    if (violation === undefined && knownFailures.length === 0) this.#passed++;
     if (violation) this.#violations.push(`${violation.checker}: seed ${seed}`);
   }
 
@@ -81,8 +87,13 @@ export class Summary {
       `${this.#operations} operations, ${this.#completed} completed`,
       `seeds by fault and coverage mark: ${faults.map(([name, count]) => `${name} ${count}`).join(", ")}`,
       ...(this.missed.length === 0 ? [] : [`never reached: ${this.missed.join(", ")}`]),
+      `${this.#passed} of ${this.#seeds} seeds passed`,
+      ...Array.from(
+        this.#knownFailures,
+        ([name, seeds]) => `known failure in ${seeds.length} seeds, such as ${seeds[0]}: ${name}`,
+      ),
       this.#violations.length === 0
-        ? "no violations"
+        ? `no ${this.#knownFailures.size === 0 ? "" : "other "}violations`
         : `violations: ${this.#violations.join(", ")}`,
     ];
   }

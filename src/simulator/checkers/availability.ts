@@ -1,5 +1,6 @@
 // Injects one fault or two into the healed cluster. Liveness: a healthy majority commits within the
-// scenario's bound. Churn: there are no more elections than the fault requires.
+// scenario's bound, and then passes the checks of service.ts while the fault continues. Churn: there are
+// no more elections than the fault requires.
 import type { Prng } from "../../base/prng.ts";
 import type { SimCluster } from "../cluster.ts";
 import { isArbiterIn } from "../features.ts";
@@ -9,6 +10,7 @@ import { type Scenario, scenarios } from "../scenarios.ts";
 import type { SimMember } from "../simMember.ts";
 import { check } from "../violation.ts";
 import { checkConverges, highestTerm } from "./progress.ts";
+import { checkService } from "./service.ts";
 
 /** Not a multiple of the tick, so that writes meet all of its phases. */
 const writeGapUs = 130_000;
@@ -34,16 +36,17 @@ interface Roles {
 }
 
 export function checkAvailability(cluster: SimCluster, random: Prng): void {
-  const { config, faults, checkers } = cluster;
-  // With a backlog of a few writes, the latency is that of the slowest stores.
-  if (config.features.memoryBytes > 0) return;
+  const { config, faults, checkers, members } = cluster;
   const voterCount = checkers.membership.voters.length;
   const scenario = scenarios[config.scenario];
   const hasPair = voterCount === 5 && config.faultPair.length > 0;
-  if (!hasPair && (voterCount < 3 || scenario.requires?.(config) === false)) return;
-  const roles = settle(cluster, random);
-  if (hasPair) checkPair(cluster, roles);
-  else checkScenario(cluster, scenario, roles);
+  if (hasPair) checkPair(cluster, settle(cluster, random));
+  else if (voterCount >= 3 && scenario.requires?.(config) !== false)
+    checkScenario(cluster, scenario, settle(cluster, random));
+  else {
+    for (const { clock } of members) clock.setRate(1);
+    checkService(cluster, "no fault", members);
+  }
   faults.end();
   checkConverges(cluster);
 }
@@ -91,12 +94,13 @@ function checkPair(cluster: SimCluster, { leader, follower, others }: Roles): vo
   const held = highestTerm(members) - termBefore;
   const electionsMax = arbiterOf(cluster) ? 2 * pairElectionsMax : pairElectionsMax;
   check(held <= electionsMax, "churn", () => `${name}: ${held} elections`);
+  checkService(cluster, name, [healthy]);
 }
 
 function checkScenario(cluster: SimCluster, scenario: Scenario, roles: Roles): void {
   const { members, config, faults, queue } = cluster;
   const { leader } = roles;
-  const { recoveryMs, unavailable, largeWrites, elections } = scenario;
+  const { recoveryMs, unavailable, largeWrites, elections, moreElections = 0 } = scenario;
   const serving = members.filter((each) => each !== (unavailable && roles[unavailable]));
   const termBefore = highestTerm(members);
 
@@ -114,8 +118,14 @@ function checkScenario(cluster: SimCluster, scenario: Scenario, roles: Roles): v
 
   const held = highestTerm(members) - termBefore;
   const describe = (): string => `${config.scenario}: ${held} elections, expected ${elections}`;
-  check(held <= elections + Number(mayArbiterLead), "churn", describe);
+  check(held <= elections + moreElections + Number(mayArbiterLead), "churn", describe);
   check(held >= elections, "liveness", describe);
+  if (recoveryMs !== undefined) checkService(cluster, config.scenario, serving);
+  else {
+    faults.end();
+    checkConverges(cluster);
+    checkService(cluster, `after ${config.scenario}`, members);
+  }
 }
 
 function checkPreferredLeads(cluster: SimCluster): void {
@@ -147,6 +157,7 @@ function checkArbiterFollows(cluster: SimCluster): void {
 /** A write may be rejected before `recoveredUs`, but must not remain open after it. */
 function write(cluster: SimCluster, member: SimMember, recoveredUs: number): void {
   const { queue, workload, config } = cluster;
+  if (!member.isUp && queue.nowUs < recoveredUs) return;
   let isSettled = false;
   workload.probe(member, (state) => {
     isSettled = state === "done" || queue.nowUs < recoveredUs;

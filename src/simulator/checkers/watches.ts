@@ -64,7 +64,11 @@ export class WatchView {
 
   /** All expected events were received. */
   get isComplete(): boolean {
-    return this.#expected(this.#checker.history.latest).length === 0;
+    return this.hasReached(this.#checker.history.latest);
+  }
+
+  hasReached(revision: number): boolean {
+    return this.#expected(revision).length === 0;
   }
 
   /** Discards the fragments of an incomplete response. */

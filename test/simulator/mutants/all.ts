@@ -12,6 +12,7 @@ import { permissionMutants } from "./permissions.ts";
 import { quotaMutants } from "./quotas.ts";
 import { raftMutants } from "./raft.ts";
 import { recoveryMutants } from "./recovery.ts";
+import { serviceMutants } from "./service.ts";
 import { storeMutants } from "./store.ts";
 import { timeMutants } from "./times.ts";
 import { watchMutants } from "./watch.ts";
@@ -19,6 +20,7 @@ import { watchMutants } from "./watch.ts";
 export const allMutants: readonly Mutant[] = [
   ...raftMutants,
   ...failoverMutants,
+  ...serviceMutants,
   ...membershipMutants,
   ...memberMutants,
   ...lockMutants,

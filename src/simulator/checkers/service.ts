@@ -1,0 +1,306 @@
+// Liveness: while a fault of the minority continues, and so do slow, stalled and flooding clients, the work
+// of other clients finishes within its bound at every healthy member. The idle cluster then sends little.
+import { LeaseId, noLease } from "../../base/brand.ts";
+import { defaultTiming, requestTicksMax } from "../../member/events.ts";
+import {
+  encodeCompactionRequest,
+  encodeDeleteRangeRequest,
+  encodeTxnRequest,
+} from "../../protocol/proto/encodeRequests.ts";
+import type { PutRequest } from "../../protocol/proto/kv.ts";
+import { encodeLeaseGrantRequest, encodeLeaseIdRequest } from "../../protocol/proto/leaseCodec.ts";
+import { Writer } from "../../protocol/proto/writer.ts";
+import { CommandKind } from "../../state/apply/command.ts";
+import type { SimCluster } from "../cluster.ts";
+import { revisionBytesOf } from "../features.ts";
+import { type Cause, type KnownFailure, knownFailures, type Work } from "../knownFailures.ts";
+import { LockConnection } from "../lockConnection.ts";
+import { putRequest } from "../requests.ts";
+import type { SimMember } from "../simMember.ts";
+import { check } from "../violation.ts";
+import { WatchClient } from "../watchClient.ts";
+import { bulkKeysFrom, bulkKeysTo, copiedKey, copiedValue } from "./copies.ts";
+import { highestTerm } from "./progress.ts";
+
+const name = "liveness";
+const holderTtlSec = 2;
+const waiterTtlSec = 600;
+
+/** A leader drops proposals while too much is uncommitted, and they are repeated after this time. */
+const resendUs = 2_000_000;
+const requestTimeoutUs = 1_000 * defaultTiming.tickMs * requestTicksMax(defaultTiming);
+
+/** Each counts from the start of the work, or from a later election. */
+const boundsUs: Readonly<Record<Work, number>> = {
+  // It includes the client's retries after rejections.
+  request: resendUs + 1_000_000,
+  watcher: 2_000_000,
+  // The TTL and 1.5 election timeouts (src/docs/internals/leases.md).
+  expiry: 1_000_000 * holderTtlSec + 1_500_000 + resendUs,
+  // The lock connection rejects some reads, and then delays the removal of the key by up to a second.
+  handover: resendUs + 2_000_000,
+  // A slow watcher may delay it for 5 s, and again with a long message that begins meanwhile. The store
+  // then writes up to two batches.
+  compaction: 12_000_000,
+};
+/** Without this limit, elections could extend the bounds for ever. */
+const electionsMax = 4;
+/** Per second. In each tick, a member may send a heartbeat and a probe of 2 KiB to each other one. */
+const idleLinkBytesMax = 25_000;
+/** Per second, for each member that is behind. The leader repeats 32 KiB per tick (raft/backoff.ts). */
+const idleRepeatedBytesMax = 400_000;
+/** Members that are behind may still catch up at first. */
+const idleSecondsMax = 5;
+
+const pollUs = 10_000;
+const retryUs = 50_000;
+const slowReadUs = 600_000;
+const stalledReadUs = 2 ** 31;
+/** No larger than the large values of the workload. */
+const txnBytesMax = 4_000;
+const holderLease = LeaseId(5n << 60n);
+const waiterLease = LeaseId(holderLease + 1n);
+const deletedPrefix = `${bulkKeysFrom}d`;
+
+/** @param healthy the members that must serve their clients. */
+export function checkService(
+  cluster: SimCluster,
+  fault: string,
+  healthy: readonly SimMember[],
+): void {
+  const serving = healthy.filter(({ member }) => member?.service.rejectsClients === false);
+  new ServiceCheck(cluster, fault, serving).run();
+}
+
+class ServiceCheck {
+  readonly #cluster: SimCluster;
+  readonly #fault: string;
+  readonly #serving: readonly SimMember[];
+  readonly #termBefore: number;
+  /** Those that were present at some time. */
+  readonly #causes = new Map<KnownFailure, Cause>();
+  #term: number;
+  /** No bound counts from an earlier time. */
+  #restartedUs = 0;
+
+  constructor(cluster: SimCluster, fault: string, serving: readonly SimMember[]) {
+    this.#fault = fault;
+    this.#cluster = cluster;
+    this.#serving = serving;
+    this.#term = this.#termBefore = highestTerm(cluster.members);
+  }
+
+  run(): void {
+    const { disturbing, config, checkers, sites } = this.#cluster;
+    const { flood, stalledClients } = config.features;
+    const watchers = this.#serving.map((member) => [member, this.#watch(member, 1_000)] as const);
+    const readsUs = stalledClients > 0 ? [slowReadUs, stalledReadUs] : [];
+    const lagging = readsUs.map((us) => this.#watch(this.#anyMember(), us));
+    this.#put([putRequest(copiedKey, copiedValue, false)]);
+    if (stalledClients === 2) disturbing.pauseReader(this.#anyMember());
+    if (flood > 0) disturbing.flood(this.#serving);
+    this.#checkDeadHolder(() => {
+      this.#writeLargeDeletion();
+      for (const member of this.#serving) this.#checkWriteAndRead(member);
+    });
+    const revision = checkers.history.latest;
+    const sinceUs = this.#cluster.queue.nowUs;
+    for (const [member, client] of watchers)
+      this.#await("watcher", member, () => client.hasReached(revision), sinceUs);
+    this.#checkCompaction(revision);
+    disturbing.end();
+    for (const client of [...watchers.map(([, each]) => each), ...lagging]) client.close();
+    this.#checkIdle();
+    sites.count("service.verified");
+  }
+
+  /** The holder of a lock never renews its lease, while another client waits. */
+  #checkDeadHolder(meanwhile: () => void): void {
+    const { queue } = this.#cluster;
+    const grant = (id: LeaseId, ttlSec: number): SimMember =>
+      this.#propose(CommandKind.leaseGrant, encodeLeaseGrantRequest(new Writer(), { id, ttlSec }));
+    grant(waiterLease, waiterTtlSec);
+    const granter = grant(holderLease, holderTtlSec);
+    const grantedUs = queue.nowUs;
+    const isExpired = (): boolean => granter.member?.service.leases.exists(holderLease) === false;
+    const [holder, waiter] = [this.#anyMember(), this.#anyMember()];
+    const holds = this.#lock(holder, holderLease, isExpired);
+    this.#await("handover", holder, () => holds() || isExpired());
+    const hasTakenOver = this.#lock(waiter, waiterLease, () => false);
+    meanwhile();
+    this.#await("expiry", granter, isExpired, grantedUs);
+    this.#await("handover", waiter, hasTakenOver);
+    this.#propose(CommandKind.leaseRevoke, encodeLeaseIdRequest(new Writer(), { id: waiterLease }));
+  }
+
+  /** Even without previous values, its events exceed the memory for one revision. */
+  #writeLargeDeletion(): void {
+    const { features } = this.#cluster.config;
+    if (features.largeDeletion === 0) return;
+    const isByLease = features.largeDeletion === 2;
+    // A revision takes several steps from 256 rows on, unless the seed has lowered that.
+    const count = features.watchRows > 0 ? 20 : 270;
+    const keyBytes = Math.ceil((1.1 * revisionBytesOf(features)) / count);
+    const puts = Array.from({ length: count }, (_, i) => ({
+      ...putRequest(`${deletedPrefix}${i}`.padEnd(keyBytes, "."), `v${i}`, false),
+      lease: isByLease ? holderLease : noLease,
+    }));
+    while (puts.length > 0) this.#put(puts.splice(0, Math.floor(txnBytesMax / keyBytes)));
+    this.#cluster.sites.count(`service.${isByLease ? "largeExpiry" : "largeDeletion"}`);
+    if (isByLease) return;
+    const [key, rangeEnd] = [Buffer.from(deletedPrefix), Buffer.from(bulkKeysTo)];
+    const body = encodeDeleteRangeRequest(new Writer(), { key, rangeEnd, prevKv: false });
+    this.#propose(CommandKind.deleteRange, body);
+  }
+
+  #checkWriteAndRead(member: SimMember): void {
+    const { workload, disturbing, config } = this.#cluster;
+    if (config.features.flood > 0) disturbing.burst(member);
+    for (const isRead of [false, true]) {
+      const isDone = this.#repeat((onEnd) =>
+        workload.probe(member, (state) => onEnd(state === "done"), { isRead }),
+      );
+      this.#await("request", member, isDone);
+    }
+  }
+
+  #checkCompaction(revision: number): void {
+    const { checkers, queue } = this.#cluster;
+    checkers.watches.onCompact(revision);
+    const body = encodeCompactionRequest(new Writer(), { revision, physical: true });
+    this.#propose(CommandKind.compact, body);
+    const sinceUs = queue.nowUs;
+    for (const member of this.#serving) {
+      const isSwept = (): boolean => (member.applier?.store.sweptRevision ?? 0) >= revision;
+      this.#await("compaction", member, isSwept, sinceUs);
+    }
+  }
+
+  #checkIdle(): void {
+    const { network, members, checkers } = this.#cluster;
+    const links = members.length * (members.length - 1);
+    for (let second = 1; ; second++) {
+      const before = network.sentBytes;
+      this.#cluster.run(1_000_000);
+      const behind = members.filter(({ applier }) => applier?.revision !== checkers.history.latest);
+      const bytesMax = links * idleLinkBytesMax + behind.length * idleRepeatedBytesMax;
+      const bytes = network.sentBytes - before;
+      if (bytes <= bytesMax) return;
+      check(
+        second < idleSecondsMax,
+        name,
+        () => `${this.#fault}: the idle cluster sends ${bytes} bytes per second`,
+      );
+    }
+  }
+
+  #watch(member: SimMember, readUsMax: number): WatchClient {
+    const { world, checkers } = this.#cluster;
+    const range = { from: bulkKeysFrom, to: bulkKeysTo };
+    const parts = { id: 1, checker: checkers.watches, members: [member], keys: [], range };
+    const client = new WatchClient(world, { ...parts, readUsMax });
+    client.begin();
+    return client;
+  }
+
+  /** @returns whether the lock has been granted. */
+  #lock(member: SimMember, lease: LeaseId, isOver: () => boolean): () => boolean {
+    const { world, checkers } = this.#cluster;
+    const parts = { address: `client ${lease}`, member, checker: checkers.locks };
+    const latest = (): number => checkers.history.latest;
+    let connection: LockConnection | undefined;
+    return this.#repeat((onEnd) =>
+      member.withService((service) => {
+        connection ??= new LockConnection(world, { ...parts, service, latest });
+        if (!isOver()) connection.lock(lease, undefined, onEnd);
+      }),
+    );
+  }
+
+  #put(requests: readonly PutRequest[]): void {
+    const success = requests.map((request) => ({ kind: "put", request }) as const);
+    const body = encodeTxnRequest(new Writer(), { compare: [], success, failure: [] });
+    this.#propose(CommandKind.txn, body);
+  }
+
+  /** Any outcome counts: an earlier attempt may have been applied, or the lease may have expired. */
+  #propose(kind: CommandKind, body: Uint8Array): SimMember {
+    const member = this.#anyMember();
+    const call = { cancelled: false, address: "ordinary client" };
+    const isDone = this.#repeat((onEnd) =>
+      member.withService((service) =>
+        service.propose(kind, body, {
+          call,
+          onOutcome: () => onEnd(true),
+          onRejected: () => onEnd(false),
+        }),
+      ),
+    );
+    this.#await("request", member, isDone);
+    return member;
+  }
+
+  /** Sends a request until it succeeds. @returns whether it has. */
+  #repeat(send: (onEnd: (isDone: boolean) => void) => void): () => boolean {
+    let hasSucceeded = false;
+    const onEnd = (isDone: boolean): void => {
+      hasSucceeded = isDone;
+      if (!isDone) this.#cluster.queue.after(retryUs, () => send(onEnd));
+    };
+    send(onEnd);
+    return () => hasSucceeded;
+  }
+
+  #await(
+    work: Work,
+    member: SimMember,
+    isDone: () => boolean,
+    sinceUs = this.#cluster.queue.nowUs,
+  ): void {
+    const { queue } = this.#cluster;
+    while (!isDone()) {
+      for (const known of knownFailures) {
+        const cause = known.findCause(this.#cluster);
+        if (cause !== undefined) this.#causes.set(known, cause);
+      }
+      this.#noticeElection();
+      if (queue.nowUs >= Math.max(sinceUs, this.#restartedUs) + boundsUs[work])
+        this.#onOverdue(work, member);
+      this.#cluster.run(pollUs);
+    }
+  }
+
+  /** @throws {Violation} unless a known failure explains the delay, which each does only once. */
+  #onOverdue(work: Work, member: SimMember): void {
+    const { knownFailures: met, queue } = this.#cluster;
+    const match = [...this.#causes].find(
+      ([known, { at = member }]) =>
+        known.delays.includes(work) && at === member && !met.has(known.name),
+    );
+    check(
+      match !== undefined,
+      name,
+      () => `${this.#fault}: the ${work} at m${member.id} is overdue`,
+    );
+    const [known, cause] = match;
+    met.add(known.name);
+    cause.remove();
+    // The requests that it has delayed may fill a write window until they time out.
+    this.#restartedUs = queue.nowUs + requestTimeoutUs;
+  }
+
+  #noticeElection(): void {
+    const term = highestTerm(this.#cluster.members);
+    if (term === this.#term) return;
+    this.#term = term;
+    this.#restartedUs = Math.max(this.#restartedUs, this.#cluster.queue.nowUs);
+    const held = term - this.#termBefore;
+    check(held <= electionsMax, "churn", () => `${this.#fault}: ${held} further elections`);
+  }
+
+  #anyMember(): SimMember {
+    const member = this.#serving[this.#cluster.world.random.integer(this.#serving.length)];
+    if (member === undefined) throw new RangeError("a healthy majority has members");
+    return member;
+  }
+}

@@ -1,0 +1,117 @@
+// Clients that must not delay others: one floods a member with large puts, half of them with
+// `ignore_value`, and one stops reading the response to a range. They use the server's handlers.
+import type { EtcdError } from "../base/errors.ts";
+import type { MemberService } from "../member/service.ts";
+import { encodePutRequest, encodeRangeRequest } from "../protocol/proto/encodeRequests.ts";
+import { Writer } from "../protocol/proto/writer.ts";
+import type { LaterParts } from "../server/api/call.ts";
+import { Headers } from "../server/api/header.ts";
+import { KvService } from "../server/api/kv.ts";
+import { copiedKey, copiedValue } from "./checkers/copies.ts";
+import { callHandler } from "./handlerCall.ts";
+import { putRequest, rangeOf } from "./requests.ts";
+import type { SimMember } from "./simMember.ts";
+import type { World } from "./world.ts";
+
+const burstPuts = 12;
+const burstGapUs = 400_000;
+
+const put = encodePutRequest(new Writer(), putRequest(copiedKey, copiedValue, false));
+const copy = encodePutRequest(new Writer(), {
+  ...putRequest(copiedKey, "", false),
+  ignoreValue: true,
+});
+const range = encodeRangeRequest(
+  new Writer(),
+  rangeOf(Buffer.from(copiedKey), Buffer.from(`${copiedKey}~`), 0),
+);
+
+export class DisturbingClients {
+  readonly #world: World;
+  /** One for each incarnation, since it has the queue of puts with `ignore_value`. */
+  readonly #services = new WeakMap<MemberService, KvService>();
+  /** Incremented to end the repeating puts. */
+  #generation = 0;
+  #paused: { readonly member: SimMember; readonly rest: LaterParts } | undefined;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** Sends single puts during the random faults. */
+  begin(members: readonly SimMember[]): void {
+    const { copyUs } = this.#world.config.features;
+    if (copyUs > 0) this.#repeat(copyUs, members, 1);
+  }
+
+  flood(members: readonly SimMember[]): void {
+    this.#repeat(burstGapUs, members, burstPuts);
+  }
+
+  end(): void {
+    this.#generation++;
+    this.closeReader();
+  }
+
+  burst(member: SimMember, puts = burstPuts): void {
+    const { random, sites } = this.#world;
+    this.#withKv(member, (service, { put: handler }) => {
+      for (let i = 0; i < puts; i++) {
+        const message = random.oneIn(2) ? put : copy;
+        const onEnd = (error: EtcdError | undefined): void => {
+          if (error === undefined && message === copy) sites.count("write.ignoreValue");
+        };
+        const path = "/etcdserverpb.KV/Put";
+        callHandler(service, { path, handler, message, address: "flooding client", onEnd });
+      }
+    });
+  }
+
+  pauseReader(member: SimMember): void {
+    this.#withKv(member, (service, { range: handler }) =>
+      callHandler(service, {
+        path: "/etcdserverpb.KV/Range",
+        handler,
+        message: range,
+        address: "paused reader",
+        onEnd: () => this.#world.sites.count("service.pausedReader"),
+        onRest: (rest) => {
+          this.#paused = { member, rest };
+        },
+      }),
+    );
+  }
+
+  /** The member that has yet to read the rows of the paused response. */
+  get pausedAt(): SimMember | undefined {
+    return this.#paused?.member;
+  }
+
+  closeReader(): void {
+    const paused = this.#paused;
+    this.#paused = undefined;
+    paused?.member.later(0, () => paused.rest.close());
+  }
+
+  #repeat(meanUs: number, members: readonly SimMember[], puts: number): void {
+    const { queue, random } = this.#world;
+    const generation = this.#generation;
+    queue.after(1 + random.integer(2 * meanUs), () => {
+      if (generation !== this.#generation) return;
+      const member = members[random.integer(members.length)];
+      if (member !== undefined) this.burst(member, puts);
+      this.#repeat(meanUs, members, puts);
+    });
+  }
+
+  #withKv(member: SimMember, act: (service: MemberService, kv: KvService) => void): void {
+    member.later(0, () =>
+      member.withService((service) => {
+        const kv =
+          this.#services.get(service) ?? new KvService(service, new Headers(service), new Writer());
+        this.#services.set(service, kv);
+        act(service, kv);
+      }),
+    );
+  }
+}
