@@ -22,6 +22,9 @@ const lagUs = 1_000_000;
 const loopUptimeUsMax = 400_000;
 const loopCrashesMax = 6;
 const imageAgeUsMax = 3_000_000;
+/** A member that stops waits up to two seconds for the keys of its lock calls to be removed. */
+const drainPollUs = 50_000;
+const drainPollsMax = 40;
 
 export class Faults {
   readonly partial: PartialFaults;
@@ -196,7 +199,15 @@ export class Faults {
     });
   }
 
-  #stop(member: SimMember): void {
+  #stop(member: SimMember, pollsLeft = drainPollsMax): void {
+    let isDrained = true;
+    member.run(() => {
+      for (const drain of member.drains) isDrained = drain(pollsLeft === 0) && isDrained;
+    });
+    if (!isDrained && pollsLeft > 0) {
+      member.later(drainPollUs, () => this.#running && this.#stop(member, pollsLeft - 1));
+      return;
+    }
     member.handle({ kind: "stop" });
     this.#crash(member);
   }

@@ -1,6 +1,6 @@
 // A client that repeatedly acquires one lock. It cancels calls, repeats them with the same lease through
 // any member, and asks for the lock again before its release has been answered. It keeps its lease
-// alive, or lets it expire while it waits.
+// alive, or lets it expire while it waits. Some of its keys are written while their calls are in progress.
 
 import type { LeaseId, MemberId } from "../base/brand.ts";
 import { encodeLeaseIdRequest } from "../protocol/proto/leaseCodec.ts";
@@ -25,6 +25,8 @@ const abandonOneIn = 8;
 const newLeaseOneIn = 10;
 /** Once in so many calls, another call with the same lease runs beside it and is cancelled. */
 const duplicateOneIn = 4;
+/** Once in so many timeouts, the client does not repeat its call at once. */
+const pauseOneIn = 3;
 /** Between those of other clients and those that the servers pick. */
 const firstLease = 3n << 60n;
 
@@ -42,6 +44,7 @@ interface Session {
   readonly isCampaign: boolean;
   /** Otherwise, most of its calls time out soon. */
   readonly isPatient: boolean;
+  readonly isWritten: boolean;
 }
 
 export class LockClient {
@@ -93,7 +96,12 @@ export class LockClient {
     const { id: lease, ttlSec, body } = this.#holder.nextLease();
     const first = this.#firstOnly();
     const begin = (): void => {
-      const session = { lease, isCampaign: random.oneIn(3), isPatient: !random.oneIn(3) };
+      const [isCampaign, isPatient, isWritten] = [
+        random.oneIn(3),
+        !random.oneIn(3),
+        random.oneIn(3),
+      ];
+      const session = { lease, isCampaign, isPatient, isWritten };
       this.#session = session;
       if (!random.oneIn(expireOneIn)) this.#keepAlive(session, ttlSec);
       this.#lock(session, this.#holder.anyMember());
@@ -118,7 +126,11 @@ export class LockClient {
       first(() => {
         if (random.oneIn(2)) cancel();
         else this.#holder.later(this.#anyScale(holdUsMax), cancel);
-        this.#continue(session, random.oneIn(2) ? member : this.#holder.anyMember());
+        const next = random.oneIn(2) ? member : this.#holder.anyMember();
+        // Only a pause shows whether the cleanup leaves the key.
+        if (random.oneIn(pauseOneIn))
+          this.#holder.later(holdUsMax, () => this.#continue(session, next));
+        else this.#continue(session, next);
       }),
     );
     if (!random.oneIn(duplicateOneIn)) return;
@@ -129,12 +141,15 @@ export class LockClient {
   }
 
   #sendLock(
-    { lease, isCampaign }: Session,
+    { lease, isCampaign, isWritten }: Session,
     member: SimMember,
     onEnd: (isGranted: boolean) => void,
   ): () => void {
     const value = isCampaign ? Buffer.from(`v${this.#world.random.integer(2)}`) : undefined;
-    return this.#send(member, (connection) => connection.lock(lease, value, onEnd));
+    return this.#send(member, (connection) => {
+      if (isWritten) connection.writeContinuously(lease);
+      return connection.lock(lease, value, onEnd);
+    });
   }
 
   #hold(session: Session, member: SimMember): void {

@@ -1,7 +1,7 @@
 // The connection of a lock client to one incarnation of a member. It runs the server's handlers for
 // locks, and reports every request and its result to the checker.
 
-import type { LeaseId } from "../base/brand.ts";
+import { type LeaseId, noLease } from "../base/brand.ts";
 import { emptyBytes, toLatin1 } from "../base/bytes.ts";
 import {
   type EtcdError,
@@ -11,19 +11,22 @@ import {
   errTooManyRequests,
 } from "../base/errors.ts";
 import { queueEnd, queueKey, queuePrefix } from "../base/queueKeys.ts";
+import type { ClientCall } from "../member/requester.ts";
 import type { MemberService } from "../member/service.ts";
 import { encodeTxnRequest } from "../protocol/proto/encodeRequests.ts";
 import { type Compare, CompareResult, CompareTarget } from "../protocol/proto/kv.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import type { UnaryMethod } from "../server/api/call.ts";
+import { Claims } from "../server/api/claims.ts";
 import { Headers } from "../server/api/header.ts";
 import { KvService } from "../server/api/kv.ts";
-import { QueueCommands } from "../server/api/queueCommands.ts";
+import { isCreated, QueueCommands } from "../server/api/queueCommands.ts";
 import type { QueuePosition } from "../server/api/queueView.ts";
 import { Removals } from "../server/api/removals.ts";
 import type { QueuePlace, Waiter } from "../server/api/waiter.ts";
 import { WaitQueue } from "../server/api/waitQueue.ts";
-import { type LockChecker, lockName } from "./checkers/locks.ts";
+import { CommandKind } from "../state/apply/command.ts";
+import { type LockCall, type LockChecker, lockName } from "./checkers/locks.ts";
 import { override } from "./doubles.ts";
 import { callHandler, rejectRead } from "./handlerCall.ts";
 import type { SimMember } from "./simMember.ts";
@@ -32,6 +35,8 @@ import type { World } from "./world.ts";
 const rejectReadOneIn = 16;
 const cleanupUsMax = 1_000_000;
 const compareUsMax = 300_000;
+/** More than the commands that a call may need. */
+const writesPerCallMax = 20;
 const name = Buffer.from(lockName);
 
 /** Always true. A member checks it before it proposes the transaction, so later requests overtake that. */
@@ -52,9 +57,17 @@ export interface LockConnectionParts {
   readonly latest: () => number;
 }
 
-/** Records the places that were not the first at some time. */
+/** Records the places that were not the first at some time, and the end of each call's cleanup. */
 class ObservedQueue extends WaitQueue {
   readonly waitedPlaces = new WeakSet<QueuePlace>();
+  /** The calls whose cleanup has not ended. */
+  readonly openCalls = new Map<ClientCall, LockCall>();
+  onCleanedUp: (call: ClientCall) => void = () => {};
+
+  override forget(waiter: Waiter): void {
+    super.forget(waiter);
+    this.onCleanedUp(waiter.call);
+  }
 
   override positionOf(waiter: Waiter, place: QueuePlace): QueuePosition | undefined {
     const position = super.positionOf(waiter, place);
@@ -74,6 +87,8 @@ export class LockConnection {
   readonly #queue: ObservedQueue;
   /** While the queue runs a check or the callback of a read: what a call that has waited must know. */
   #floor = 0;
+  /** The key that is written directly before each of its commands, and how many more times. */
+  #written = { lease: noLease, remaining: 0 };
 
   constructor(world: World, parts: LockConnectionParts) {
     this.#world = world;
@@ -85,12 +100,40 @@ export class LockConnection {
         if (world.random.oneIn(rejectReadOneIn)) rejectRead(read, world.random.integer(2));
         else parts.service.readIndex(override(read, { onReady }));
       },
+      propose: (kind, body, completion) => {
+        const call = completion.call && this.#queue.openCalls.get(completion.call);
+        if (call !== undefined) parts.checker.onCommand(call);
+        this.#writeBefore(body);
+        parts.service.propose(kind, body, completion);
+      },
       as: (caller) => this.#withLateCommands(parts.service.as(caller)),
     });
     const defer = (run: () => void): void =>
       parts.member.later(0, () => this.#withFloor(parts.latest(), run));
     const commands = new QueueCommands(service, this.#writer);
-    this.#queue = new ObservedQueue(service, commands, { defer, removals: new Removals() });
+    const claims = new Claims(service, {
+      setTimer: (run, ms) => parts.member.later(1000 * ms, run),
+    });
+    this.#queue = new ObservedQueue(service, commands, { defer, claims, removals: new Removals() });
+    this.#queue.onCleanedUp = (call) => this.#onCleanedUp(call);
+    service.txnObservers.add({
+      onTxn: () => service.status().isRepairing && this.#abandonCalls(),
+      onReplaced: () => this.#abandonCalls(),
+    });
+    parts.member.drains.add((isTimeUp) => {
+      if (!claims.isStopping && claims.calls.size > 0) world.sites.count("lock.stopped");
+      claims.stop();
+      if (isTimeUp) this.#abandonCalls();
+      if (claims.calls.size > 0) return false;
+      // The member exits now, so it does nothing more for any call.
+      for (const call of this.#queue.openCalls.keys()) this.#onCleanedUp(call);
+      return true;
+    });
+  }
+
+  /** Lets the key be written ahead of the next commands for it, as continuous proclamations would. */
+  writeContinuously(lease: LeaseId): void {
+    this.#written = { lease, remaining: writesPerCallMax };
   }
 
   /** @param value makes it a Campaign. */
@@ -115,14 +158,17 @@ export class LockConnection {
       onEnd(true);
     };
     const spec = { name, lease, value, errExpired: errMutexExpired };
-    const handler: UnaryMethod = (call) =>
-      this.#queue.enter(call, spec, {
-        onFirst,
-        onRejected: (error) => call.fail(error),
-      });
+    let hasEntered = false;
+    const handler: UnaryMethod = (call) => {
+      hasEntered = !this.#queue.claims.isStopping;
+      if (hasEntered) this.#queue.openCalls.set(call, request);
+      this.#queue.enter(call, spec, { onFirst, onRejected: (error) => call.fail(error) });
+    };
     return this.#call("/v3lockpb.Lock/Lock", handler, emptyBytes, (error) => {
       sites.count(error === errMutexExpired ? "lock.expired" : "lock.rejected");
       if (error !== undefined && isSafeToRepeat(error)) checker.onRejected(request);
+      if (error === errMutexExpired) checker.onExpired(request);
+      if (!hasEntered) checker.onCleanedUp(request);
       onEnd(false);
     });
   }
@@ -153,6 +199,36 @@ export class LockConnection {
     this.#unlock(name, () => {});
   }
 
+  /** The checker learns of the last command, and of a grant, at the end of the turn. */
+  #onCleanedUp(call: ClientCall): void {
+    // A member cannot write once it learns of its removal.
+    if (this.#parts.member.member?.internals.directory.isSelfRemoved) this.#abandonCalls();
+    const request = this.#queue.openCalls.get(call);
+    this.#queue.openCalls.delete(call);
+    if (request) this.#world.queue.after(1, () => this.#parts.checker.onCleanedUp(request));
+  }
+
+  #abandonCalls(): void {
+    for (const call of this.#queue.openCalls.values()) this.#parts.checker.onAbandoned(call);
+  }
+
+  #writeBefore(command: Uint8Array): void {
+    const { lease, remaining } = this.#written;
+    const key = queueKey(name, lease);
+    if (remaining === 0 || !toLatin1(command).includes(toLatin1(key))) return;
+    this.#written.remaining--;
+    this.#parts.checker.onWrite(toLatin1(key));
+    this.#world.sites.count("lock.written");
+    const exists = { ...isCreated({ key, createRevision: 0 }), result: CompareResult.greater };
+    const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
+    const success = [{ kind: "put", request: { key, value: name, lease, ...flags } } as const];
+    const txn = encodeTxnRequest(new Writer(), { compare: [exists], success, failure: [] });
+    this.#parts.service.propose(CommandKind.txn, txn, {
+      onOutcome: () => {},
+      onRejected: () => {},
+    });
+  }
+
   #withFloor(floor: number, run: () => void): void {
     this.#floor = floor;
     run();
@@ -166,7 +242,10 @@ export class LockConnection {
       propose: (kind, body, completion) => {
         const kept = Buffer.from(body);
         const delayUs = random.oneIn(2) ? 0 : random.integer(cleanupUsMax);
-        this.#parts.member.later(delayUs, () => service.propose(kind, kept, completion));
+        this.#parts.member.later(delayUs, () => {
+          this.#writeBefore(kept);
+          service.propose(kind, kept, completion);
+        });
       },
     });
   }

@@ -73,6 +73,8 @@ export class SimMember implements EventOwner {
   readonly clock: SimClock;
   /** Of the current incarnation. */
   coverage: Coverage;
+  /** Called repeatedly before a graceful stop of this incarnation, until all return true. */
+  readonly drains = new Set<(isTimeUp: boolean) => boolean>();
   readonly #world: World;
   readonly #parts: SimMemberParts;
   #incarnation: Incarnation | undefined;
@@ -302,6 +304,7 @@ export class SimMember implements EventOwner {
     this.#incarnation = undefined;
     this.#epoch++;
     this.#pausedUntilUs = 0;
+    this.drains.clear();
     sites.disarm(this.id);
     const survived = this.#crashDisk();
     if (trace.on) trace.line(`m${this.id} crashes (${reason}), ${survived}`);

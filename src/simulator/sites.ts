@@ -69,6 +69,8 @@ const otherSites = [
   "lock.rejected",
   "lock.pipelined",
   "lock.repeated",
+  "lock.written",
+  "lock.stopped",
   "lease.grant",
   "lease.attach",
   "lease.renew",

@@ -58,8 +58,8 @@ export interface WaiterCompletion {
 }
 
 export class Waiter {
+  readonly call: ClientCall;
   readonly #queue: WaitQueue;
-  readonly #call: ClientCall;
   readonly #spec: QueueSpec;
   readonly #completion: WaiterCompletion;
   /** Requests that the connection sent before this call, until none of them can remove its key. */
@@ -79,7 +79,7 @@ export class Waiter {
 
   constructor(queue: WaitQueue, call: ClientCall, spec: QueueSpec, completion: WaiterCompletion) {
     this.#queue = queue;
-    this.#call = call;
+    this.call = call;
     this.#spec = spec;
     this.#completion = completion;
     this.#earlier = queue.removals.unfinished(call);
@@ -244,7 +244,7 @@ export class Waiter {
       claim,
       { ...fields, lease: this.#lease },
       {
-        call: this.#call,
+        call: this.call,
         onDone: (outcome) => {
           this.#hasWritten ||= outcome.succeeded;
           this.#endWrite(() => then(outcome));

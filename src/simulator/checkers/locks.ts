@@ -1,6 +1,9 @@
 // Checks that a lock goes to the first live waiter, and never to one whose key was already deleted at
 // the last quorum read. Once it is granted, its key is removed only by the end of its lease or by an
 // explicit request, and never by one that the same connection sent before the call.
+//
+// Calls that fail leave no key, unless another call may hold the lock with it. A call needs a bounded
+// number of commands, and does not fail because of another call's cleanup.
 import type { LeaseId } from "../../base/brand.ts";
 import { check } from "../violation.ts";
 import type { AppliedChange } from "./history.ts";
@@ -11,12 +14,21 @@ const name = "locks";
 export const lockName = "q";
 const lockKeysFrom = `${lockName}/`;
 
+/** Commands of a call for each generation of its key: two to enter, and two claims of three attempts. */
+const commandsMax = 8;
+
 /** A Lock call, or a request that removes its key. */
 export interface LockRequest {
   readonly key: string;
   readonly connection: string;
   /** Its position among all such requests, in the order in which they were sent. */
   readonly number: number;
+}
+
+export interface LockCall extends LockRequest {
+  /** The latest revision when it was sent. */
+  readonly revision: number;
+  commands: number;
 }
 
 /** All requests for one key. */
@@ -26,6 +38,14 @@ interface KeyRequests {
   calls: number;
   /** Requests to remove the key that may still take effect. */
   readonly releases: Set<LockRequest>;
+  /** Calls whose cleanup has not ended. Those of a crashed member never end. */
+  openCalls: number;
+  /** The connections that have sent calls since `openCalls` was 0. */
+  readonly connections: Set<string>;
+  /** Whether other requests than calls put the key. */
+  isWritten: boolean;
+  /** Whether a member could not follow the claims, or stopped before its cleanup had ended. */
+  isAbandoned: boolean;
 }
 
 /** One generation of a key. */
@@ -38,6 +58,8 @@ interface Waiter {
   /** The requests that may have deleted it. */
   causes: readonly LockRequest[];
   hasLeaseAfterDeletion: boolean;
+  /** Whether it was the first when calls through several members failed, so that none could delete it. */
+  mayBeHeld: boolean;
 }
 
 export interface LockGrant {
@@ -60,6 +82,7 @@ export class LockChecker {
   /** Deleted keys whose lease has not been examined yet. */
   #deleted: Waiter[] = [];
   #requestCount = 0;
+  #revision = 0;
 
   /** Waiter keys that still exist. */
   get liveKeys(): readonly string[] {
@@ -71,10 +94,55 @@ export class LockChecker {
     return changes.every(({ key }) => key.startsWith(lockKeysFrom));
   }
 
-  onCall(key: string, lease: LeaseId, connection: string): LockRequest {
-    if (!this.#keys.has(key)) this.#keys.set(key, { lease, calls: 0, releases: new Set() });
-    this.#requestsOf(key).calls++;
-    return { key, connection, number: ++this.#requestCount };
+  onCall(key: string, lease: LeaseId, connection: string): LockCall {
+    const requests = this.#keys.get(key) ?? newRequests(lease);
+    this.#keys.set(key, requests);
+    requests.calls++;
+    requests.openCalls++;
+    requests.connections.add(connection);
+    return { key, connection, number: ++this.#requestCount, revision: this.#revision, commands: 0 };
+  }
+
+  onCommand(call: LockCall): void {
+    const limit = commandsMax * (1 + this.#deletedSince(call).length);
+    check(
+      ++call.commands <= limit,
+      name,
+      () => `a call for ${call.key} needs over ${limit} commands`,
+    );
+  }
+
+  /** The call has failed because its key was deleted. */
+  onExpired(call: LockCall): void {
+    const hasCause = ({ causes, hasLeaseAfterDeletion }: Waiter): boolean =>
+      causes.length > 0 || !hasLeaseAfterDeletion;
+    check(
+      this.#requestsOf(call.key).isAbandoned || this.#deletedSince(call).some(hasCause),
+      name,
+      () =>
+        `a call for ${call.key} fails although neither a client nor its lease has removed the key`,
+    );
+  }
+
+  onWrite(key: string): void {
+    this.#requestsOf(key).isWritten = true;
+  }
+
+  onAbandoned({ key }: LockCall): void {
+    this.#requestsOf(key).isAbandoned = true;
+  }
+
+  /** The call has ended, and its member has nothing left to do for it. */
+  onCleanedUp({ key }: LockCall): void {
+    const requests = this.#requestsOf(key);
+    if (--requests.openCalls > 0) return;
+    const isShared = requests.connections.size > 1;
+    requests.connections.clear();
+    const queue = this.#waiters.filter(({ deleted }) => deleted === Infinity);
+    const waiter = queue.find((each) => each.key === key);
+    if (waiter === undefined || waiter.grants.length > 0 || requests.isAbandoned) return;
+    waiter.mayBeHeld ||= isShared && waiter === queue[0];
+    check(waiter.mayBeHeld, name, () => `${key} remains although all its calls have failed`);
   }
 
   onRelease(key: string, connection: string): LockRequest {
@@ -89,14 +157,19 @@ export class LockChecker {
   }
 
   onRevision(revision: number, changes: readonly AppliedChange[]): void {
+    this.#revision = revision;
     for (const { key, state } of changes) {
-      const { calls, releases } = this.#requestsOf(key);
+      const { calls, releases, isWritten } = this.#requestsOf(key);
       const live = this.#waiters.findLast(
         (waiter) => waiter.key === key && waiter.deleted === Infinity,
       );
       if (state !== undefined) {
         check(calls > 0, name, () => `${key} was rejected but is queued at ${revision}`);
-        check(!live || calls > 1, name, () => `${key} is queued twice, again at ${revision}`);
+        check(
+          !live || calls > 1 || isWritten,
+          name,
+          () => `${key} is queued twice, again at ${revision}`,
+        );
         if (live === undefined) this.#waiters.push(newWaiter(key, revision));
       } else if (live !== undefined) {
         live.deleted = revision;
@@ -148,12 +221,28 @@ export class LockChecker {
     checkDeletion(waiter);
   }
 
+  #deletedSince({ key, revision }: LockCall): readonly Waiter[] {
+    return this.#waiters.filter(
+      (each) => each.key === key && each.deleted > revision && each.deleted < Infinity,
+    );
+  }
+
   #requestsOf(key: string): KeyRequests {
     const requests = this.#keys.get(key);
     check(requests !== undefined, name, () => `${key} changes, which no client requested`);
     return requests;
   }
 }
+
+const newRequests = (lease: LeaseId): KeyRequests => ({
+  lease,
+  calls: 0,
+  releases: new Set(),
+  openCalls: 0,
+  connections: new Set(),
+  isWritten: false,
+  isAbandoned: false,
+});
 
 const newWaiter = (key: string, created: number): Waiter => ({
   key,
@@ -162,6 +251,7 @@ const newWaiter = (key: string, created: number): Waiter => ({
   grants: [],
   causes: [],
   hasLeaseAfterDeletion: false,
+  mayBeHeld: false,
 });
 
 function checkDeletion({ key, deleted, grants, causes, hasLeaseAfterDeletion }: Waiter): void {

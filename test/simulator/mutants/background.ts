@@ -29,7 +29,7 @@ export const backgroundMutants: readonly Mutant[] = [
     name: "a lock call does not report that its key was queued",
     trap,
     file: "src/server/api/waiter.ts",
-    find: `      call: this.#call,\n`,
+    find: `      call: this.call,\n`,
     replace: ``,
   },
   {

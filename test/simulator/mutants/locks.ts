@@ -1,4 +1,5 @@
-// Defects that remove the key of a lock's holder. They have no focus, so ordinary seeds must find them.
+// Defects that remove the key of a lock's holder, leave that of a failed call, or starve a call. They
+// have no focus, so ordinary seeds must find them.
 import type { Mutant, Patch } from "./mutant.ts";
 
 const trap = "own";
@@ -79,5 +80,26 @@ export const lockMutants: readonly Mutant[] = [
     file: claim,
     find: "createRevision === revision || wasDeletable || isWaiting();",
     replace: "true;",
+  },
+  {
+    name: "a waiter leaves its key behind if the key was written",
+    trap,
+    file: claims,
+    find: `op.kind === "put" && revisions.length > 0`,
+    replace: `op.kind === "put"`,
+  },
+  {
+    name: "a waiter starves while its key is written",
+    trap,
+    file,
+    find: "this.#conflicts < exactAttemptsMax",
+    replace: "true",
+  },
+  {
+    name: "a waiter leaves its key behind when its member stops",
+    trap,
+    file: claims,
+    find: "for (const call of [...this.calls]) call.stop();",
+    replace: "this.calls.clear();",
   },
 ];
