@@ -97,12 +97,17 @@ export class WatchClient {
   /** From now on it reads at once and stays where it is. */
   settle(): void {
     this.#readUsMax = 1_000;
+    this.stay();
+  }
+
+  /** From now on it keeps its member and its watchers. */
+  stay(): void {
     this.#running = false;
   }
 
   close(): void {
     const connection = this.#connection;
-    this.#running = false;
+    this.stay();
     this.#connection = undefined;
     connection?.lag.setStalled(true);
     connection?.member.later(0, () => connection.stream.close());

@@ -79,6 +79,7 @@ class ServiceCheck {
   readonly #termBefore: number;
   /** Those that were present at some time. */
   readonly #causes = new Map<KnownFailure, Cause>();
+  readonly #watchClients: WatchClient[] = [];
   #term: number;
   /** No bound counts from an earlier time. */
   #restartedUs = 0;
@@ -94,13 +95,16 @@ class ServiceCheck {
     const { disturbing, config, checkers, sites } = this.#cluster;
     const { flood, stalledClients } = config.features;
     const watchers = this.#serving.map((member) => [member, this.#watch(member, 1_000)] as const);
-    const readsUs = stalledClients > 0 ? [slowReadUs, stalledReadUs] : [];
-    const lagging = readsUs.map((us) => this.#watch(this.#anyMember(), us));
+    if (stalledClients > 0) this.#watch(this.#anyMember(), slowReadUs);
     this.#put([putRequest(copiedKey, copiedValue, false)]);
     if (stalledClients === 2) disturbing.pauseReader(this.#anyMember());
     if (flood > 0) disturbing.flood(this.#serving);
     this.#checkDeadHolder(() => {
-      this.#writeLargeDeletion();
+      this.#putManyKeys();
+      // It starts only now, so that it can stall in the middle of the deletion's events.
+      if (stalledClients > 0) this.#watch(this.#anyMember(), stalledReadUs).stay();
+      this.#cluster.run(retryUs);
+      if (config.features.largeDeletion === 1) this.#deleteManyKeys();
       for (const member of this.#serving) this.#checkWriteAndRead(member);
     });
     const revision = checkers.history.latest;
@@ -109,7 +113,7 @@ class ServiceCheck {
       this.#await("watcher", member, () => client.hasReached(revision), sinceUs);
     this.#checkCompaction(revision);
     disturbing.end();
-    for (const client of [...watchers.map(([, each]) => each), ...lagging]) client.close();
+    for (const client of this.#watchClients) client.close();
     this.#checkIdle();
     sites.count("service.verified");
   }
@@ -133,13 +137,13 @@ class ServiceCheck {
     this.#propose(CommandKind.leaseRevoke, encodeLeaseIdRequest(new Writer(), { id: waiterLease }));
   }
 
-  /** Even without previous values, its events exceed the memory for one revision. */
-  #writeLargeDeletion(): void {
+  /** Even without previous values, the events of their deletion exceed the memory for one revision. */
+  #putManyKeys(): void {
     const { features } = this.#cluster.config;
     if (features.largeDeletion === 0) return;
     const isByLease = features.largeDeletion === 2;
-    // A revision takes several steps from 256 rows on, unless the seed has lowered that.
-    const count = features.watchRows > 0 ? 20 : 270;
+    // The budget applies to revisions of more than 256 rows, unless the seed has lowered that number.
+    const count = features.memoryBytes > 0 && features.watchRows === 0 ? 270 : 20;
     const keyBytes = Math.ceil((1.1 * revisionBytesOf(features)) / count);
     const puts = Array.from({ length: count }, (_, i) => ({
       ...putRequest(`${deletedPrefix}${i}`.padEnd(keyBytes, "."), `v${i}`, false),
@@ -147,7 +151,9 @@ class ServiceCheck {
     }));
     while (puts.length > 0) this.#put(puts.splice(0, Math.floor(txnBytesMax / keyBytes)));
     this.#cluster.sites.count(`service.${isByLease ? "largeExpiry" : "largeDeletion"}`);
-    if (isByLease) return;
+  }
+
+  #deleteManyKeys(): void {
     const [key, rangeEnd] = [Buffer.from(deletedPrefix), Buffer.from(bulkKeysTo)];
     const body = encodeDeleteRangeRequest(new Writer(), { key, rangeEnd, prevKv: false });
     this.#propose(CommandKind.deleteRange, body);
@@ -199,6 +205,7 @@ class ServiceCheck {
     const range = { from: bulkKeysFrom, to: bulkKeysTo };
     const parts = { id: 1, checker: checkers.watches, members: [member], keys: [], range };
     const client = new WatchClient(world, { ...parts, readUsMax });
+    this.#watchClients.push(client);
     client.begin();
     return client;
   }
