@@ -1,16 +1,22 @@
 // The directory of a client's credentials.
 //
-// `credentials NAME` writes ordinary files. Two files cannot be replaced in one step, so a renewal turns
-// them into links through `.current`, as Kubernetes does for a Secret, and then replaces only that link.
-// At every moment, the certificate and the key therefore match.
+// Two files cannot be replaced in one step, so a renewal turns them into links through `.current`, as
+// Kubernetes does for a Secret, and then replaces only that link. At every moment, the certificate and
+// the key therefore match. Afterwards they become ordinary files again, because tools such as kubectl
+// skip links.
 import { randomBytes } from "node:crypto";
-import { existsSync } from "node:fs";
+import { existsSync, lstatSync, statSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
+import { unreachable } from "../base/assert.ts";
 import { errorCode, errorMessage } from "../base/builtins.ts";
+import { namingFile } from "../base/fileError.ts";
 import { StartError } from "../base/startError.ts";
+import { type Json, listOf } from "../server/enrollment/protocol.ts";
 import { readTextFile, writeFileDurably } from "../storage/jsonFile.ts";
-import { makeDirectoryDurably, syncDirectoryAsync } from "../storage/syncDirectory.ts";
+import { makeDirectoryDurably, syncDirectoryAsync, syncHandle } from "../storage/syncDirectory.ts";
+import { AclError, copyAccess, mayHaveAcl, removeAcl, unlessForbidden } from "./fileAccess.ts";
+import { isHttpsUrl } from "./joinToken.ts";
 
 export interface Credentials {
   readonly ca: string;
@@ -21,9 +27,14 @@ export interface Credentials {
 const names = { ca: "ca.crt", key: "client.key", cert: "client.crt" } as const;
 const parts = ["ca", "key", "cert"] as const;
 const currentName = ".current";
+const reloadedName = ".reloaded";
 const versionPrefix = ".version-";
 /** A younger version may be one that another process is writing. */
 const abandonedMs = 60_000;
+
+/** The client URLs in a member's response, as the directory lists them. */
+export const endpointsIn = ({ endpoints }: Json): string =>
+  listOf(endpoints).map(String).filter(isHttpsUrl).join();
 
 export class CredentialFiles {
   readonly path: string;
@@ -41,7 +52,7 @@ export class CredentialFiles {
     return { ca: text("ca"), key: text("key"), cert: text("cert") };
   }
 
-  /** The members' client URLs at the last issue or renewal, separated by commas; "" if unknown. */
+  /** The members' client URLs as last reported, separated by commas; "" if unknown. */
   get endpoints(): string {
     const file = path.join(this.path, "endpoints");
     return existsSync(file) ? readTextFile(file).trim() : "";
@@ -49,17 +60,41 @@ export class CredentialFiles {
 
   async saveEndpoints(endpoints: string): Promise<void> {
     if (endpoints === "" || endpoints === this.endpoints) return;
-    await writeLike(path.join(this.path, "endpoints"), `${endpoints}\n`, this.file("ca"));
+    await this.#writeNote("endpoints", endpoints);
+  }
+
+  /** The serial number of the certificate for which the daemon's command last succeeded. */
+  get reloaded(): string | undefined {
+    const file = path.join(this.path, reloadedName);
+    return existsSync(file) ? readTextFile(file).trim() : undefined;
+  }
+
+  saveReloaded(serial: string): Promise<void> {
+    return this.#writeNote(reloadedName, serial);
+  }
+
+  get wasRenewed(): boolean {
+    return existsSync(path.join(this.path, currentName));
+  }
+
+  /** These files are not secret, so they can do without an ACL that cannot be copied. */
+  #writeNote(name: string, line: string): Promise<void> {
+    const file = path.join(this.path, name);
+    const reference = existsSync(file) ? file : this.file("ca");
+    return writeFileDurably(file, `${line}\n`, (handle) =>
+      copyAccess(reference, handle).catch(() => handle.chmod(0o644)),
+    );
   }
 
   async write(credentials: Credentials): Promise<void> {
     await makeDirectoryDurably(this.path);
-    if (await this.#isLinked()) return this.replace(credentials);
+    const isComplete = parts.every((part) => existsSync(this.file(part)));
+    if (this.wasRenewed && isComplete) return this.replace(credentials);
     for (const part of parts) await writeFileDurably(this.file(part), credentials[part]);
   }
 
-  /** @throws {StartError} if the directory cannot take new files, as on a read-only or full volume. */
-  async checkWritable(): Promise<void> {
+  /** @throws {StartError} if `replace` would fail, as on a read-only or full volume. */
+  async checkReplaceable(): Promise<void> {
     const probe = path.join(this.path, newVersion());
     try {
       await fs.writeFile(probe, "\n", { flag: "wx" });
@@ -68,25 +103,56 @@ export class CredentialFiles {
     } finally {
       await fs.unlink(probe).catch(() => {});
     }
+    const version = await this.#writeVersion({ ca: "", key: "", cert: "" });
+    if (version === undefined) await this.#overwrite(undefined);
+    else await fs.rm(version, { recursive: true });
   }
 
-  /** The files keep their owner and mode. */
+  /** Exactly those who could read a file can read it afterwards; otherwise nothing changes. */
   async replace(credentials: Credentials): Promise<void> {
+    const version = await this.#writeVersion(credentials);
+    if (version === undefined) return this.#overwrite(credentials);
     if (!(await this.#isLinked()) && !(await this.#convertToLinks())) {
-      for (const part of parts)
-        await writeLike(this.file(part), credentials[part], this.file(part));
+      await this.#moveOutOf(version);
       return;
     }
     // A reader may have resolved the link, but not opened the file yet.
-    const previous = await fs.readlink(path.join(this.path, currentName));
-    const current = await this.#publish(credentials);
+    const previous = await this.#currentVersion();
+    await this.#link(currentName, path.basename(version));
+    const current = await this.#convertToFiles();
     for (const name of await fs.readdir(this.path)) {
       if (!name.startsWith(versionPrefix) || name === previous || name === current) continue;
-      const version = path.join(this.path, name);
-      const { mtimeMs = Date.now() } = (await fs.lstat(version).catch(() => undefined)) ?? {};
+      const other = path.join(this.path, name);
+      const { mtimeMs = Date.now() } = (await fs.lstat(other).catch(() => undefined)) ?? {};
       if (Math.abs(Date.now() - mtimeMs) > abandonedMs)
-        await fs.rm(version, { recursive: true, force: true });
+        await fs.rm(other, { recursive: true, force: true });
     }
+  }
+
+  /** Keeps an ACL that cannot be copied, but not in one step. Without credentials, it only checks. */
+  async #overwrite(credentials: Credentials | undefined): Promise<void> {
+    const handles = new Map<keyof Credentials, fs.FileHandle>();
+    try {
+      for (const part of parts) {
+        const file = await fs.realpath(this.file(part));
+        if (!file.startsWith((await fs.realpath(this.path)) + path.sep))
+          throw new StartError(`${this.file(part)} must not be a link to another directory`);
+        const flags = fs.constants.O_WRONLY | fs.constants.O_NOFOLLOW;
+        handles.set(part, await namingFile("write", file, () => fs.open(file, flags)));
+      }
+      if (credentials === undefined) return;
+      for (const [part, handle] of handles) {
+        await handle.writeFile(credentials[part]);
+        await handle.truncate(Buffer.byteLength(credentials[part]));
+      }
+      for (const handle of handles.values()) await syncHandle(handle);
+    } finally {
+      for (const handle of handles.values()) await handle.close();
+    }
+  }
+
+  #currentVersion(): Promise<string> {
+    return fs.readlink(path.join(this.path, currentName));
   }
 
   async #isLinked(): Promise<boolean> {
@@ -96,17 +162,8 @@ export class CredentialFiles {
     return parts.every((part, at) => targets[at] === path.join(currentName, names[part]));
   }
 
-  /** Changes no contents. @returns false if links are not available, as for most users of Windows. */
+  /** Changes no contents. @returns false if the file system has no symbolic links. */
   async #convertToLinks(): Promise<boolean> {
-    if (process.platform === "win32") return false;
-    const current = path.join(this.path, currentName);
-    const credentials = this.read();
-    // A copy that followed the links has made it a directory.
-    if ((await fs.lstat(current).catch(() => undefined))?.isDirectory()) {
-      for (const part of parts)
-        await writeLike(this.file(part), credentials[part], this.file(part));
-      await fs.rm(current, { recursive: true });
-    }
     const probe = path.join(this.path, newVersion());
     try {
       await fs.symlink(currentName, probe);
@@ -115,23 +172,70 @@ export class CredentialFiles {
       throw error;
     }
     await fs.unlink(probe);
-    await this.#publish(credentials);
+    const current = path.join(this.path, currentName);
+    const copyOfFiles = async (): Promise<string> =>
+      (await this.#writeVersion(this.read())) ?? unreachable("a version has just been written");
+    // A copy that followed the links has made it a directory.
+    if (lstatSync(current, { throwIfNoEntry: false })?.isDirectory()) {
+      await this.#moveOutOf(await copyOfFiles());
+      await fs.rm(current, { recursive: true });
+    }
+    const inodeOf = (file: string): bigint | undefined =>
+      statSync(file, { bigint: true, throwIfNoEntry: false })?.ino;
+    const isCurrent = (part: keyof Credentials): boolean =>
+      inodeOf(this.file(part)) === inodeOf(path.join(current, names[part]));
+    if (!parts.every(isCurrent)) await this.#link(currentName, path.basename(await copyOfFiles()));
     for (const part of parts) await this.#link(names[part], path.join(currentName, names[part]));
     return true;
   }
 
-  /** @returns the name of the version that is now current. */
-  async #publish(credentials: Credentials): Promise<string> {
-    const name = newVersion();
-    const version = path.join(this.path, name);
-    await makeDirectoryDurably(version);
-    // The outer directory and the files themselves decide who may read them.
-    await fs.chmod(version, 0o755);
-    await copyOwner(version, this.path);
-    for (const part of parts)
-      await writeLike(path.join(version, names[part]), credentials[part], this.file(part));
-    await this.#link(currentName, name);
-    return name;
+  /** Changes no contents. Without hard links, the symbolic ones stay. @returns the current version. */
+  async #convertToFiles(): Promise<string> {
+    const version = await this.#currentVersion();
+    for (const part of parts) {
+      const temporary = path.join(this.path, newVersion());
+      await fs.link(path.join(this.path, version, names[part]), temporary).then(
+        () => fs.rename(temporary, this.file(part)),
+        () => this.#link(names[part], path.join(currentName, names[part])),
+      );
+      // A rename does nothing if both names are links to the same file.
+      await fs.rm(temporary, { force: true });
+    }
+    await syncDirectoryAsync(this.path);
+    // Another process has renewed the files meanwhile, so they may be from both versions.
+    return version === (await this.#currentVersion()) ? version : this.#convertToFiles();
+  }
+
+  async #moveOutOf(version: string): Promise<void> {
+    for (const part of parts) await fs.rename(path.join(version, names[part]), this.file(part));
+    await syncDirectoryAsync(this.path);
+    await fs.rmdir(version);
+  }
+
+  /** @returns a new directory with these files; undefined if their ACLs cannot be copied. */
+  async #writeVersion(credentials: Credentials): Promise<string | undefined> {
+    if (process.platform === "win32") return undefined;
+    const version = path.join(this.path, newVersion());
+    // Nobody may open a file before it has its final access rights.
+    await fs.mkdir(version, 0o700);
+    try {
+      if (parts.some((part) => mayHaveAcl(statSync(this.file(part))))) await removeAcl(version);
+      for (const part of parts) {
+        await writeFileDurably(path.join(version, names[part]), credentials[part], (handle) =>
+          copyAccess(this.file(part), handle),
+        );
+      }
+      // The outer directory and the files themselves decide who may read them.
+      await fs.chmod(version, 0o755).catch(unlessForbidden);
+      const { uid, gid } = await fs.stat(this.path);
+      await fs.lchown(version, uid, gid).catch(unlessForbidden);
+      await syncDirectoryAsync(this.path);
+      return version;
+    } catch (error) {
+      await fs.rm(version, { recursive: true, force: true });
+      if (error instanceof AclError) return undefined;
+      throw error;
+    }
   }
 
   async #link(name: string, target: string): Promise<void> {
@@ -143,22 +247,3 @@ export class CredentialFiles {
 }
 
 const newVersion = (): string => `${versionPrefix}${randomBytes(6).toString("hex")}`;
-
-/** Writes a file with the owner and mode of `reference`. */
-async function writeLike(file: string, text: string, reference: string): Promise<void> {
-  const { mode, uid, gid } = await fs.stat(reference);
-  await writeFileDurably(file, text, async (handle) => {
-    await handle.chown(uid, gid).catch(unlessForbidden);
-    await handle.chmod(mode & 0o777).catch(unlessForbidden);
-  });
-}
-
-async function copyOwner(directory: string, reference: string): Promise<void> {
-  const { uid, gid } = await fs.stat(reference);
-  await fs.lchown(directory, uid, gid).catch(unlessForbidden);
-}
-
-/** Only root may give a file away, and some file systems have no owners. */
-function unlessForbidden(error: unknown): void {
-  if (!["EPERM", "EINVAL", "ENOTSUP"].includes(`${errorCode(error)}`)) throw error;
-}

@@ -34,6 +34,7 @@ import { joinHint } from "../server/transport/setupHints.ts";
 import { idsIn } from "./clusterIds.ts";
 import type { JoinToken } from "./joinToken.ts";
 import type { LocalMember } from "./localMember.ts";
+import { RepeatedWarning } from "./repeatedWarning.ts";
 import type { Reporter } from "./reporter.ts";
 import { isFinal, send, type Target } from "./request.ts";
 
@@ -59,6 +60,7 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
   const deadlineMs = performance.now() + options.timeoutMs;
   /** Skipped for now, since the member that responds first may be partitioned from the others. */
   const tried = new Set<string>();
+  const warning = new RepeatedWarning((message) => options.reporter.warn(message));
   let reason = "";
   do {
     const candidates = urls.filter((url) => !tried.has(url));
@@ -73,7 +75,6 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
         tried.clear();
         continue;
       }
-      const previous = reason;
       reason = reasonOf(error);
       if (isFinal(error) && error.status === Status.idUsed) {
         // The record describes an earlier join, so the name to replace may now mean another member.
@@ -82,7 +83,7 @@ export async function enroll(local: LocalMember, options: JoinOptions): Promise<
         throw new StartError(`cannot join: ${reason}`);
       } else {
         if (isAggregateError(error)) reason += lostMembersHint;
-        if (reason !== previous) options.reporter.warn(`cannot join yet, retrying: ${reason}`);
+        warning.failed(`cannot join yet, retrying: ${reason}`);
       }
       await sleep(retryMs);
     }

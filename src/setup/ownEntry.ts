@@ -6,6 +6,7 @@ import { parseMembers } from "../cluster/joining.ts";
 import { reasonOf } from "../server/enrollment/protocol.ts";
 import { inspectDataDir } from "../storage/directory/dataDir.ts";
 import type { LocalMember } from "./localMember.ts";
+import { RepeatedWarning } from "./repeatedWarning.ts";
 import type { Reporter } from "./reporter.ts";
 import { send } from "./request.ts";
 
@@ -46,13 +47,11 @@ export async function publishPeerUrls(local: LocalMember, reporter: Reporter): P
   const { own } = await entriesOf(local).catch(() => ({ own: undefined }));
   const isPlain = (url: string): boolean => /^(http|ws|unix):/.test(url);
   if (!isMoving && !own?.peerUrls.some(isPlain)) return;
-  for (let previous = ""; ; await sleep(5 * pollMs)) {
+  const warning = new RepeatedWarning((message) => reporter.warn(message));
+  for (; ; await sleep(5 * pollMs)) {
     const reason = await local.request("move", { peerUrls }).then(() => undefined, reasonOf);
     if (reason === undefined) break;
-    if (reason !== previous) {
-      reporter.warn(`cannot change the peer URL to ${peerUrls.join()} yet, retrying: ${reason}`);
-    }
-    previous = reason;
+    warning.failed(`cannot change the peer URL to ${peerUrls.join()} yet, retrying: ${reason}`);
   }
   await local.update({ isMoving: undefined });
   reporter.info(`The member's peer URL is now ${peerUrls.join()}.`);
@@ -65,9 +64,12 @@ export async function publishPeerUrls(local: LocalMember, reporter: Reporter): P
  *
  * @returns whether this new member must leave.
  */
-export async function hasDuplicateName(local: LocalMember): Promise<boolean> {
+export async function hasDuplicateName(
+  local: LocalMember,
+  onError: (error: unknown) => undefined,
+): Promise<boolean> {
   for (let deadlineMs: number | undefined; ; await sleep(pollMs)) {
-    const entries = await entriesOf(local).catch(() => undefined);
+    const entries = await entriesOf(local).catch(onError);
     const own = entries?.own;
     if (!own?.name) continue;
     const other = entries?.others.find(({ name }) => name === own.name);

@@ -1,6 +1,15 @@
 // Replacing the files of a client's credentials.
 import assert from "node:assert/strict";
-import { chmodSync, readdirSync, statSync, utimesSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import {
+  chmodSync,
+  chownSync,
+  lstatSync,
+  readdirSync,
+  statSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import fs from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -34,7 +43,7 @@ test(
         () => false,
       );
       left = Infinity;
-      assert.deepEqual(files.read(), version(isComplete ? 2 : 1));
+      assert.deepEqual(files.read(), version(isComplete || files.read().ca === "ca 2" ? 2 : 1));
       await files.replace(version(3));
       assert.deepEqual(files.read(), version(3));
     }
@@ -66,3 +75,93 @@ test("a copy that followed the links can be renewed", needsLinks, async () => {
   await copy.replace(version(3));
   assert.deepEqual(copy.read(), version(3));
 });
+
+test("renewed files are ordinary files, also after concurrent renewals", needsLinks, async () => {
+  const files = await written();
+  await files.replace(version(2));
+  await Promise.all([3, 4].map((n) => files.replace(version(n))));
+  assert.deepEqual(files.read(), version(files.read().ca === "ca 3" ? 3 : 4));
+  for (const part of ["ca", "key", "cert"] as const)
+    assert.ok(lstatSync(files.file(part)).isFile());
+});
+
+const setfacl = (...args: readonly string[]): boolean => spawnSync("setfacl", args).status === 0;
+const needsRoot = { skip: process.getuid?.() !== 0 && "needs root" };
+const needsAcls = {
+  skip: needsRoot.skip || (!setfacl("-m", "u:1:r", tempDir()) && "needs setfacl"),
+};
+const [app, other, group] = [1234, 1235, 4321];
+
+async function shared(): Promise<CredentialFiles> {
+  const files = await written();
+  chmodSync(files.path, 0o755);
+  for (const part of ["ca", "key", "cert"] as const) chownSync(files.file(part), 0, group);
+  return files;
+}
+
+/** Whether the user `app`, and another user in the files' group, can read the file. */
+const readersOf = (file: string): readonly boolean[] =>
+  [
+    { uid: app, gid: app },
+    { uid: other, gid: group },
+  ].map((user) => spawnSync("cat", [file], user).status === 0);
+
+test("a renewal keeps an ACL, also where cp cannot copy it", needsAcls, async (t) => {
+  const files = await shared();
+  setfacl("-m", `u:${app}:r`, files.file("key"));
+  const { PATH } = process.env;
+  t.after(() => Object.assign(process.env, { PATH }));
+  for (const n of [2, 3, 4]) {
+    if (n === 4) {
+      process.env.PATH = `${tempDir()}:${PATH}`;
+      const cp = join(process.env.PATH.split(":")[0] ?? "", "cp");
+      writeFileSync(cp, "#!/bin/sh\nexit 1\n", { mode: 0o755 });
+    }
+    await files.replace(version(n));
+    assert.deepEqual([files.read(), readersOf(files.file("key"))], [version(n), [true, false]]);
+  }
+});
+
+test("the directory's default ACL neither adds a reader nor keeps one out", needsAcls, async () => {
+  const files = await shared();
+  chmodSync(files.file("key"), 0o640);
+  setfacl("-d", "-m", `u:${app}:r,u:${other}:r`, files.path);
+  await files.replace(version(2));
+  for (const file of [files.file("key"), join(files.path, ".current/client.key")])
+    assert.deepEqual(readersOf(file), [false, true]);
+});
+
+test(
+  "another user's renewal keeps the group, or fails if a reader would change",
+  needsRoot,
+  async () => {
+    const replaceAs = async (gid: number, files: CredentialFiles): Promise<void> => {
+      const groups = process.getgroups?.() ?? [];
+      process.setgroups?.([gid]);
+      process.seteuid?.(other);
+      await files.replace(version(2)).finally(() => {
+        process.seteuid?.(0);
+        process.setgroups?.(groups);
+      });
+    };
+    for (const [owner, gid, isKept] of [
+      [0, group, true],
+      [app, group, false],
+      [other, other, false],
+    ] as const) {
+      const files = await shared();
+      chmodSync(files.path, 0o777);
+      for (const part of ["ca", "key", "cert"] as const) {
+        chownSync(files.file(part), owner, group);
+        chmodSync(files.file(part), 0o640);
+      }
+      if (isKept) await replaceAs(gid, files);
+      else await assert.rejects(replaceAs(gid, files), /must keep its owner and group/);
+      assert.deepEqual(
+        [files.read(), statSync(files.file("key")).gid],
+        [version(isKept ? 2 : 1), group],
+      );
+      if (!isKept) assert.equal(readdirSync(files.path).length, 3);
+    }
+  },
+);

@@ -11,6 +11,7 @@ import { Resizer } from "../../setup/autojoin/resizer.ts";
 import { tokenSource } from "../../setup/autojoin/tokenSource.ts";
 import { checkNotMoved, discardRemoved } from "../../setup/autojoin/volume.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
+import { RepeatedWarning } from "../../setup/repeatedWarning.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import type { ServerCommand } from "../serve/command.ts";
 import { printInfo, printWarning } from "../serve/print.ts";
@@ -71,6 +72,9 @@ async function prepare(container: Container, line: SetupLine): Promise<ServerCom
     const args = flags.map(([flag, text]) => `--${flag}=${text}`);
     return parseSetupLine(name, [...args, ...more], process.env);
   };
+  // Waiting cannot repair a volume that is damaged or has a newer format.
+  await stateOf(local);
+  await local.phase();
   const step = await retry(() => nextStep(container));
   if (step.kind === "restart") {
     if (recovery) printInfo("This member has data, so --from-backup is not used.");
@@ -97,18 +101,17 @@ async function prepare(container: Container, line: SetupLine): Promise<ServerCom
   return command;
 }
 
-/** Prints each new reason to wait. */
+/** Each reason to wait is a state of the platform or of another container, which can change. */
 async function retry<T>(attempt: () => Promise<T>): Promise<T> {
   const restoreSignals = exitOnSignal();
-  for (let previous = ""; ; await sleep(retryMs)) {
+  const warning = new RepeatedWarning(printWarning);
+  for (; ; await sleep(retryMs)) {
     try {
       const result = await attempt();
       restoreSignals();
       return result;
     } catch (error) {
-      const reason = reasonOf(error);
-      if (reason !== previous) printWarning(`waiting: ${reason}`);
-      previous = reason;
+      warning.failed(`waiting: ${reasonOf(error)}`);
     }
   }
 }

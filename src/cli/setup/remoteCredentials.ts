@@ -8,10 +8,9 @@ import {
   credentialsPath,
   provenBytes,
 } from "../../protocol/credentials.ts";
-import { type Json, listOf, parseFields } from "../../server/enrollment/protocol.ts";
+import { type Json, parseFields } from "../../server/enrollment/protocol.ts";
 import { newPrivateKey, privateKeyText } from "../../server/tls/issue.ts";
-import type { Credentials } from "../../setup/credentialFiles.ts";
-import { isHttpsUrl } from "../../setup/joinToken.ts";
+import { type Credentials, endpointsIn } from "../../setup/credentialFiles.ts";
 import { ClusterConnection, type ClusterSettings } from "../clusterConnection.ts";
 import { settingsOf } from "../clusterSettings.ts";
 import { Failure } from "../failure.ts";
@@ -89,7 +88,7 @@ export class RemoteCredentials {
     if (!new X509Certificate(cert).checkPrivateKey(key)) {
       throw new Failure("the member sent a certificate for another key");
     }
-    const endpoints = listOf(response.endpoints).map(String).filter(isHttpsUrl).join();
+    const endpoints = endpointsIn(response);
     return { credentials: { ca, cert, key: privateKeyText(key) }, endpoints, response };
   }
 

@@ -6,23 +6,31 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { errorCode } from "../../base/builtins.ts";
 import { StatusCode } from "../../base/errors.ts";
 import { StartError } from "../../base/startError.ts";
-import { expiresMsOf, termsOf } from "../../server/enrollment/clientCertificate.ts";
+import { expiresMsOf, serialOf, termsOf } from "../../server/enrollment/clientCertificate.ts";
 import { reasonOf, textField } from "../../server/enrollment/protocol.ts";
 import { readCertificates } from "../../server/tls/certificateFiles.ts";
 import { commonNameIn } from "../../server/tls/remoteCertificate.ts";
-import { CredentialFiles } from "../../setup/credentialFiles.ts";
+import { CredentialFiles, endpointsIn } from "../../setup/credentialFiles.ts";
+import { RepeatedWarning } from "../../setup/repeatedWarning.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { printInfo, printWarning } from "../serve/print.ts";
 import { openRemote } from "./remoteAccess.ts";
 import type { RemoteCredentials } from "./remoteCredentials.ts";
 import type { SetupLine } from "./setupLine.ts";
 
-/** Interval at which the daemon asks whether the CAs have changed, and retries after a failure. */
+/** Interval at which the daemon asks whether the CAs or members have changed, and retries after a failure. */
 const pollMs = 10_000;
 const retryMsMin = 200;
 /** A command that hangs must not prevent the next renewal. */
 const commandMsMin = 10_000;
 const commandMsMax = 300_000;
+/** How long a single renewal waits while the member serves other clients' renewals. */
+const busyMsMax = 600_000;
+/** Repeating the request cannot help. */
+const finalCodes: readonly unknown[] = [StatusCode.permissionDenied, StatusCode.invalidArgument];
+
+/** Daemons that started or failed together must not keep asking together. */
+const spread = (ms: number): number => ms * (0.5 + Math.random() / 2);
 
 const timeText = (ms: number): string => new Date(ms).toISOString().replace(".000", "");
 
@@ -31,6 +39,8 @@ class Holder {
   readonly certificate: X509Certificate;
   readonly #files: CredentialFiles;
   readonly #endpoints: string | undefined;
+  readonly #listed: string;
+  readonly #warning = new RepeatedWarning(printWarning);
   #remote: RemoteCredentials | undefined;
 
   /** @param endpoints replace those that the directory lists. */
@@ -43,6 +53,11 @@ class Holder {
     this.certificate = certificate;
     this.#files = files;
     this.#endpoints = endpoints;
+    this.#listed = files.endpoints;
+  }
+
+  equals(other: Holder): boolean {
+    return this.certificate.raw.equals(other.certificate.raw) && this.#listed === other.#listed;
   }
 
   get hasExpired(): boolean {
@@ -52,6 +67,7 @@ class Holder {
   /** @returns the time until a renewal is due, by the member's clock; 0 if the CAs have changed. */
   async remainingMs(): Promise<number> {
     const response = await (await this.#connect()).call("Authorities");
+    await this.#saveEndpoints(endpointsIn(response));
     const own = readCertificates(this.#files.file("ca"));
     const isCurrent =
       own.join("") === textField(response, "ca") &&
@@ -62,7 +78,7 @@ class Holder {
 
   async renew(): Promise<void> {
     // A certificate that is signed but not stored would suppress the warning for the one in use.
-    await this.#files.checkWritable();
+    await this.#files.checkReplaceable();
     const { credentials, endpoints } = await (await this.#connect()).obtain("Renew");
     const renewed = new X509Certificate(credentials.cert);
     const [fromMs, expiresMs] = [Date.parse(renewed.validFrom), expiresMsOf(renewed)];
@@ -72,14 +88,22 @@ class Holder {
       );
     }
     await this.#files.replace(credentials);
-    // The directory of an earlier release lists none.
-    if (!this.#endpoints || !this.#files.endpoints) await this.#files.saveEndpoints(endpoints);
+    await this.#saveEndpoints(endpoints);
     const name = commonNameIn(this.certificate);
     printInfo(`Renewed the certificate of ${name} until ${timeText(expiresMs)}.`);
   }
 
   close(): void {
     this.#remote?.close();
+  }
+
+  /** A failure must not prevent a renewal, or the command after it. */
+  async #saveEndpoints(endpoints: string): Promise<void> {
+    // The directory of an earlier release lists none.
+    if (this.#endpoints && this.#listed) return;
+    await this.#files
+      .saveEndpoints(endpoints)
+      .catch((error) => this.#warning.failed(reasonOf(error)));
   }
 
   async #connect(): Promise<RemoteCredentials> {
@@ -117,8 +141,21 @@ export async function renewCredentials({
   const command = given.get("exec") ?? "";
   if (given.has("daemon") && settings.bool("daemon")) return keepRenewed(open, files, command);
   const holder = open();
-  await holder.renew().finally(() => holder.close());
+  await renewWhenServed(holder).finally(() => holder.close());
   await runCommand(command, commandMsMax);
+}
+
+async function renewWhenServed(holder: Holder): Promise<void> {
+  const warning = new RepeatedWarning(printWarning);
+  for (const endMs = performance.now() + busyMsMax; ; await sleep(spread(pollMs))) {
+    try {
+      return await holder.renew();
+    } catch (error) {
+      const isBusy = errorCode(error) === StatusCode.resourceExhausted;
+      if (!isBusy || performance.now() > endMs) throw error;
+      warning.failed(`${reasonOf(error)}; retrying`);
+    }
+  }
 }
 
 /** Rejects only if no retry can succeed. */
@@ -131,39 +168,75 @@ async function keepRenewed(
   for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(0));
   let holder = open();
   // The first renewal may be months away.
-  await files.checkWritable();
-  let isCommandDue = false;
-  let warning = "";
-  printInfo(`Keeping the certificate in ${files.path} renewed.`);
-  for (;;) {
-    const { lifetimeMs, isRenewable } = termsOf(holder.certificate);
-    if (!isRenewable) throw new StartError(`${files.file("cert")} is not renewable`);
-    let waitMs = Math.max(retryMsMin, lifetimeMs / 30);
-    try {
-      const remainingMs = await holder.remainingMs();
-      if (remainingMs > 0) waitMs = remainingMs;
-      else {
-        await holder.renew();
-        isCommandDue = true;
-      }
-      if (isCommandDue) await runCommand(command, Math.max(commandMsMin, lifetimeMs / 3));
-      isCommandDue = false;
-      warning = "";
-    } catch (error) {
-      const isDenied = errorCode(error) === StatusCode.permissionDenied;
-      if (isDenied || (holder.hasExpired && open().hasExpired)) {
-        holder.close();
-        throw error;
-      }
-      if (reasonOf(error) !== warning) printWarning(`${reasonOf(error)}; retrying`);
-      warning = reasonOf(error);
-    }
-    await sleep(Math.min(waitMs, pollMs));
-    // Someone else may have replaced the files too.
+  await files.checkReplaceable();
+  const reloader = new Reloader(command, files, holder.certificate);
+  const warning = new RepeatedWarning(printWarning);
+  const reopen = (): void => {
     const next = open();
-    if (next.certificate.raw.equals(holder.certificate.raw)) continue;
+    if (next.equals(holder)) return;
     holder.close();
     holder = next;
+  };
+  printInfo(`Keeping the certificate in ${files.path} renewed.`);
+  try {
+    for (;;) {
+      const { lifetimeMs, isRenewable } = termsOf(holder.certificate);
+      if (!isRenewable) throw new StartError(`${files.file("cert")} is not renewable`);
+      let waitMs = spread(Math.min(pollMs, Math.max(retryMsMin, lifetimeMs / 30)));
+      // A command that is still due needs no member.
+      const isReloaded = await reloader.run(holder.certificate);
+      try {
+        const remainingMs = await holder.remainingMs();
+        if (remainingMs > 0) waitMs = Math.min(remainingMs, isReloaded ? spread(pollMs) : waitMs);
+        else {
+          await holder.renew();
+          reopen();
+          await reloader.run(holder.certificate);
+        }
+        warning.succeeded();
+      } catch (error) {
+        if (finalCodes.includes(errorCode(error)) || (holder.hasExpired && open().hasExpired))
+          throw error;
+        warning.failed(`${reasonOf(error)}; retrying`);
+      }
+      await sleep(waitMs);
+      // Someone else may have replaced the files too.
+      reopen();
+    }
+  } finally {
+    holder.close();
+  }
+}
+
+/** Runs the daemon's command until it has succeeded for the current certificate, whoever renewed it. */
+class Reloader {
+  readonly #command: string;
+  readonly #files: CredentialFiles;
+  readonly #warning = new RepeatedWarning(printWarning);
+  #reloaded: string | undefined;
+
+  constructor(command: string, files: CredentialFiles, first: X509Certificate) {
+    this.#command = command;
+    this.#files = files;
+    // Without a record, the application can have an older certificate only after a renewal.
+    this.#reloaded = files.reloaded ?? (files.wasRenewed ? undefined : serialOf(first));
+  }
+
+  /** @returns false if the command has failed and is still due. */
+  async run(certificate: X509Certificate): Promise<boolean> {
+    if (this.#command === "") return true;
+    const serial = serialOf(certificate);
+    try {
+      const timeoutMs = Math.max(commandMsMin, termsOf(certificate).lifetimeMs / 3);
+      if (this.#reloaded !== serial) await runCommand(this.#command, timeoutMs);
+      this.#reloaded = serial;
+      if (this.#files.reloaded !== serial) await this.#files.saveReloaded(serial);
+      this.#warning.succeeded();
+      return true;
+    } catch (error) {
+      this.#warning.failed(`${reasonOf(error)}; retrying`);
+      return false;
+    }
   }
 }
 

@@ -7,12 +7,14 @@ import type { PlannedMember } from "../../cluster/joining.ts";
 import { markSecured } from "../../cluster/securedDirectory.ts";
 import type { SoloOptions } from "../../cluster/solo.ts";
 import type { MemberSubject } from "../../server/enrollment/pkiDirectory.ts";
+import { reasonOf } from "../../server/enrollment/protocol.ts";
 import { addressText } from "../../server/host/address.ts";
 import { serverSettings } from "../../server/host/settings.ts";
 import { keysLost, unfinished } from "../../setup/actions.ts";
 import { localNames } from "../../setup/hostName.ts";
 import { LocalMember } from "../../setup/localMember.ts";
 import { hasDuplicateName, publishPeerUrls } from "../../setup/ownEntry.ts";
+import { RepeatedWarning } from "../../setup/repeatedWarning.ts";
 import { type MemberConfig, type MemberUrls, plannedIn } from "../../setup/setupRecord.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { printError, printWarning } from "../serve/print.ts";
@@ -24,12 +26,17 @@ import { reporter } from "./reporter.ts";
 import { applyStoredSettings } from "./storedSettings.ts";
 
 const promotionPollMs = 250;
+/** Requests to a member that is starting or stopping may fail for this long without a warning. */
+const quietMs = 10_000;
 
 export class SecuredMember {
   /** Set until the member's first start has created its data. */
   readonly planned: PlannedMember | undefined;
   readonly #local: LocalMember;
   readonly #config: MemberConfig;
+  readonly #warning = new RepeatedWarning(printWarning, quietMs);
+  readonly #onPollError = (error: unknown): undefined =>
+    void this.#warning.failed(`a request to this member failed, retrying: ${reasonOf(error)}`);
   #becomesVoter = false;
 
   private constructor(local: LocalMember, config: MemberConfig, planned?: PlannedMember) {
@@ -101,12 +108,13 @@ export class SecuredMember {
   async untilReady(): Promise<void> {
     const local = this.#local;
     if ((await local.record()).hasServed !== true) await local.update({ hasServed: true });
-    if (this.planned?.self.joined && (await hasDuplicateName(local))) await this.#withdraw();
+    if (this.planned?.self.joined && (await hasDuplicateName(local, this.#onPollError)))
+      await this.#withdraw();
     await publishPeerUrls(local, reporter);
     // After a failure, the next start records it.
     await local.recordHistory().catch(() => {});
     while (this.#becomesVoter) {
-      const response = await local.request("members").catch(() => undefined);
+      const response = await local.request("members").catch(this.#onPollError);
       if (response?.isVoter === true) return;
       await sleep(promotionPollMs);
     }
@@ -119,7 +127,7 @@ export class SecuredMember {
     );
     process.exitCode = 1;
     for (;;) {
-      await this.#local.request("leave").catch(() => undefined);
+      await this.#local.request("leave").catch(this.#onPollError);
       await sleep(promotionPollMs);
     }
   }

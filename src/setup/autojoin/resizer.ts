@@ -5,6 +5,7 @@ import { type Json, reasonOf } from "../../server/enrollment/protocol.ts";
 import { inspectDataDir } from "../../storage/directory/dataDir.ts";
 import { differ, idsIn } from "../clusterIds.ts";
 import type { LocalMember } from "../localMember.ts";
+import { RepeatedWarning } from "../repeatedWarning.ts";
 import type { Reporter } from "../reporter.ts";
 import { OtherClusterError, recordCluster, recordedCluster } from "./clusterRecord.ts";
 import type { Group } from "./group.ts";
@@ -26,7 +27,7 @@ export class Resizer {
   #historyId: string | undefined;
   #isRecoveryRecorded = false;
   #isOtherCluster = false;
-  #lastWarning = "";
+  readonly #warning = new RepeatedWarning((message) => this.#reporter.warn(message));
 
   constructor({ local, group, recovery, reporter }: Container) {
     this.#recoveryId = recovery?.id;
@@ -40,9 +41,7 @@ export class Resizer {
     for (let delayMs = firstCheckMs; ; delayMs = Math.min(2 * delayMs, checkIntervalMs)) {
       await sleep(delayMs, undefined, { ref: false });
       await this.check().then(
-        () => {
-          this.#lastWarning = "";
-        },
+        () => this.#warning.succeeded(),
         (error) => this.#warn(error),
       );
     }
@@ -137,9 +136,7 @@ export class Resizer {
 
   #warn(error: unknown): void {
     const effect = this.#isOtherCluster ? "stopping" : "cannot adjust the membership yet";
-    const warning = `${effect}: ${reasonOf(error)}`;
-    if (warning !== this.#lastWarning) this.#reporter.warn(warning);
-    this.#lastWarning = warning;
+    this.#warning.failed(`${effect}: ${reasonOf(error)}`);
   }
 }
 
