@@ -53,11 +53,11 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     ],
   ],
   "credentials list": [
-    "Each certificate is valid, revoked, expired or old-ca. One that a stopped member issued is listed from its first use on. A cluster lists 10,000 certificates and keeps 10,000 revocations; a CA rotation clears both.",
+    "Each certificate is valid, revoked, expired or old-ca. One that a stopped member issued is listed from its first use on. A cluster lists 10,000 certificates with their renewals, at most 30,000 in all, and keeps 10,000 revocations; a CA rotation clears both.",
   ],
   "credentials renew": [
-    "Without --endpoints or ETCDCTL_ENDPOINTS, it uses the members that DIR lists. The files become symbolic links, so that the key and the certificate change together; on Windows, they are replaced one after the other.",
-    "The daemon retries until the certificate has expired or is denied, and then exits with 1. It repeats a command of --exec that fails.",
+    "Without --endpoints or ETCDCTL_ENDPOINTS, it uses the members that DIR lists, and updates that list. The files keep their readers, or the renewal fails. The key and the certificate change together, except on Windows and where a file that its group may read needs GNU cp to copy its ACL, and that is missing.",
+    "The daemon retries until the certificate has expired or is denied, and then exits with 1. It repeats the command of --exec until it has succeeded for the current certificate, also after a restart or another process's renewal.",
   ],
   "credentials revoke": [
     "To revoke a certificate that is not listed yet, print its serial number with: openssl x509 -noout -serial -in client.crt",

@@ -25,13 +25,13 @@ export function commandTextOf(
 }
 
 /** Quotes only the value of a flag. */
-function shellArgument(arg: string): string {
+export function shellArgument(arg: string): string {
   const [, flag = "", value = arg] = /^(--[a-z-]+=)(.*)$/s.exec(arg) ?? [];
   return flag + shellWord(value);
 }
 
 /** A password is left out, so the command prompts for it. A token must come from its variable. */
-function connectionFlags({ given }: ParsedLine): readonly string[] {
+export function connectionFlags({ given }: ParsedLine): readonly string[] {
   const repeated = /^(endpoints|data-dir|cacert|cert|key|user|insecure-.*|discovery-.*)$/;
   return [...given]
     .filter(([name]) => repeated.test(name))

@@ -1,10 +1,10 @@
 // The methods with which the clients of a cluster from `init` obtain and manage certificates. Their
 // messages are JSON.
 //
-//   Authorities  {}                                              { ca, fingerprints, nowMs }
+//   Authorities  {}                                              { ca, fingerprints, endpoints, nowMs }
 //   Renew        { publicKey, proof }                            { cert, ca, endpoints }
 //   Issue        { publicKey, proof, name, ttlMs, isRenewable }  the same, and { isUnknownUser }
-//   List         {}                                              as the operation credentials-list
+//   List         { name? }                                       as the operation credentials-list
 //   Revoke       { target }                                      as the operation credentials-revoke
 
 export type CredentialsMethod = "Authorities" | "Renew" | "Issue" | "List" | "Revoke";

@@ -36,16 +36,18 @@ export async function writeJsonFile(
   await writeFileDurably(file, `${JSON.stringify(json, undefined, 2)}\n`);
 }
 
+/** The parts of an iterable are produced one at a time, as they are written. */
+type Text = string | Iterable<string>;
 type Prepare = (handle: fs.FileHandle) => Promise<void>;
 
 /**
  * Writes a temporary file that only its owner can read, and renames it; durable on return.
  * @param prepare may change its owner and mode.
  */
-export const writeFileDurably = (file: string, text: string, prepare?: Prepare): Promise<void> =>
+export const writeFileDurably = (file: string, text: Text, prepare?: Prepare): Promise<void> =>
   namingFile("write", file, () => replaceFile(file, text, prepare));
 
-async function replaceFile(file: string, text: string, prepare?: Prepare): Promise<void> {
+async function replaceFile(file: string, text: Text, prepare?: Prepare): Promise<void> {
   const temporary = `${file}.tmp`;
   const create = (): Promise<fs.FileHandle> => fs.open(temporary, "wx", 0o600);
   const handle = await create().catch(async (error: NodeJS.ErrnoException) => {
@@ -56,7 +58,7 @@ async function replaceFile(file: string, text: string, prepare?: Prepare): Promi
   });
   try {
     await prepare?.(handle);
-    await handle.writeFile(text);
+    await fs.writeFile(handle, text);
     await syncHandle(handle);
   } finally {
     await handle.close();

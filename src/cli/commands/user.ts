@@ -1,6 +1,7 @@
 // The commands user add, delete, get, list, passwd, grant-role and revoke-role.
 
 import { callMethod, changeAuth } from "../callMethod.ts";
+import { certificateWarning } from "../certificateWarning.ts";
 import { command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments, onlyArgument } from "../failure.ts";
@@ -35,6 +36,8 @@ export const add = command(addFlags, async ({ flags, words, io, ...call }) => {
   }
   const options = { no_password: noPassword };
   await changeAuth(call, "UserAdd", { name, password, options }, `User ${name} created`);
+  const warning = await certificateWarning({ ...call, io }, name, "now identify this user");
+  if (warning !== undefined) io.writeError(warning);
 });
 
 export const passwd = command(passwordFlags, async ({ flags, words, io, ...call }) => {
@@ -62,7 +65,10 @@ async function readPassword(name: string, isInteractive: boolean, io: CommandIo)
 
 export const remove = command({}, async ({ words, ...call }) => {
   const name = onlyArgument(words, "user delete command requires user name as its argument");
+  // Afterwards, the caller's own user may no longer exist.
+  const warning = await certificateWarning(call, name, "would identify a new user of that name");
   await changeAuth(call, "UserDelete", { name }, `User ${name} deleted`);
+  if (warning !== undefined) call.io.writeError(warning);
 });
 
 const getFlags = {

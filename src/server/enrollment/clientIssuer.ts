@@ -1,10 +1,13 @@
 // Signs certificates for clients that ask over the client port. docs/reference/security.md has the rules.
 //
-// A member responds only when a majority has the new record.
-import { createPublicKey, type KeyObject, verify, X509Certificate } from "node:crypto";
+// A member responds only when a majority has the new record. Requests take turns and leave most of the
+// thread's time to other clients, so a fleet that renews at once delays only itself.
+import { createPrivateKey, createPublicKey, type KeyObject, verify, X509Certificate } from "node:crypto";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../../base/ports.ts";
 import type { MemberService } from "../../member/service.ts";
 import { provenBytes } from "../../protocol/credentials.ts";
+import type { CertificatePair } from "../tls/certificateFiles.ts";
 import { certify, yearMs } from "../tls/issue.ts";
 import { commonNameIn } from "../tls/remoteCertificate.ts";
 import {
@@ -25,9 +28,12 @@ import { certificateRecordsMax, type TrustStore } from "./trustStore.ts";
 
 /** Each remote issue adds up to two, so this ends a chain in which each certificate issued the next. */
 export const originsMax = 32;
+/** After each step of a request, the next one waits this many times as long as that took. */
+const pauseFactor = 2;
+const pauseMsMax = 50;
 
 interface IssuerParts {
-  readonly member: Pick<MemberService, "auth" | "members">;
+  readonly member: Pick<MemberService, "auth" | "members" | "status">;
   readonly pki: PkiDirectory;
   readonly store: TrustStore;
   /** Exchanges the trust state with a majority, after a linearizable read. */
@@ -39,6 +45,7 @@ export interface RemoteCaller {
   /** TLS has verified it. */
   readonly certificate: X509Certificate;
   readonly address: string;
+  readonly isConnected: () => boolean;
 }
 
 interface Order extends ClientTerms {
@@ -46,31 +53,51 @@ interface Order extends ClientTerms {
   readonly family?: string;
 }
 
+/** What is derived from the CA files. */
+interface Authorities {
+  readonly rotation: Rotation | undefined;
+  readonly issuer: CertificatePair;
+  readonly key: KeyObject;
+  readonly ca: string;
+  readonly fingerprints: readonly string[];
+}
+
 const invalid = (message: string): Error => new EnrollmentError(Status.invalid, message);
 
 export class ClientIssuer {
   readonly #parts: IssuerParts;
-  #authorities: { readonly rotation: Rotation | undefined; readonly json: Json } | undefined;
+  #authorities: Authorities | undefined;
+  #turn: Promise<unknown> = Promise.resolve();
 
   constructor(parts: IssuerParts) {
     this.#parts = parts;
   }
 
-  /** Every daemon asks regularly, so the files are read only when the rotation has changed. */
   authorities(): Json {
+    const { ca, fingerprints } = this.#current();
+    // A member without a leader may have missed changes of the membership.
+    const endpoints = this.#parts.member.status().leader ? this.#endpoints() : [];
+    return { ca, fingerprints, endpoints, nowMs: Date.now() };
+  }
+
+  /** The files are read only when the rotation has changed. */
+  #current(): Authorities {
     const { pki, store } = this.#parts;
-    const { rotation } = store.state;
+    const { rotation } = store;
     if (this.#authorities === undefined || this.#authorities.rotation !== rotation) {
-      const json = { ca: pki.clientBundle(rotation), fingerprints: pki.fingerprints(rotation) };
-      this.#authorities = { rotation, json };
+      const issuer = pki.issuer("client-ca", rotation);
+      const [ca, fingerprints] = [pki.clientBundle(rotation), pki.fingerprints(rotation)];
+      this.#authorities = { rotation, issuer, key: createPrivateKey(issuer.key), ca, fingerprints };
     }
-    return { ...this.#authorities.json, nowMs: Date.now() };
+    return this.#authorities;
   }
 
   async renew(caller: RemoteCaller, request: Json): Promise<Json> {
-    const { certificate } = caller;
-    const [name, family] = [commonNameIn(certificate) ?? "", familyOf(serialOf(certificate))];
-    return this.#sign(caller, request, { ...termsOf(certificate), name, family });
+    return this.#issue(caller, request, () => {
+      const { certificate } = caller;
+      const [name, family] = [commonNameIn(certificate) ?? "", familyOf(serialOf(certificate))];
+      return { ...termsOf(certificate), name, family };
+    });
   }
 
   /** The caller must have the role root. */
@@ -93,13 +120,14 @@ export class ClientIssuer {
         "the client certificate ends too long a chain of remote issues: use --data-dir",
       );
     }
-    // A revocation of the issuer's name finds only listed certificates.
-    if (store.isFull) {
-      const message = `the cluster lists ${certificateRecordsMax} certificates, which is the limit: use --data-dir`;
-      throw new EnrollmentError(Status.conflict, message);
-    }
-    const order = { name, lifetimeMs: ttlMs, isRenewable: isRenewable === true, origins };
-    const response = await this.#sign(caller, request, order);
+    const response = await this.#issue(caller, request, () => {
+      // A revocation of the issuer's name finds only listed certificates.
+      if (store.isFull) {
+        const message = `the cluster lists ${certificateRecordsMax} certificates, which is the limit: use --data-dir`;
+        throw new EnrollmentError(Status.conflict, message);
+      }
+      return { name, lifetimeMs: ttlMs, isRenewable: isRenewable === true, origins };
+    });
     return { ...response, isUnknownUser: !member.auth.users.has(name) };
   }
 
@@ -119,18 +147,50 @@ export class ClientIssuer {
     });
   }
 
-  async #sign(caller: RemoteCaller, request: Json, order: Order): Promise<Json> {
-    const { pki, store, synchronize, member } = this.#parts;
+  /** @param orderOf runs immediately before the certificate is signed and listed. */
+  async #issue(caller: RemoteCaller, request: Json, orderOf: () => Order): Promise<Json> {
+    const { store, synchronize } = this.#parts;
+    const certificate = await this.#inTurn(() => this.#sign(caller, request, orderOf()));
+    await store.merge();
+    await synchronize();
+    return this.#inTurn(() => {
+      // Either a concurrent revocation has arrived by now, or it will find the new record.
+      this.#check(caller.certificate);
+      this.log(certificate, caller);
+      return { cert: `${certificate}`, ca: this.#current().ca, endpoints: this.#endpoints() };
+    });
+  }
+
+  #inTurn<T>(step: () => T): Promise<T> {
+    let startMs = 0;
+    const result = this.#turn.then(async () => {
+      await nextTurn();
+      startMs = performance.now();
+      return step();
+    });
+    const pause = (): Promise<void> =>
+      sleep(Math.min(pauseMsMax, pauseFactor * (performance.now() - startMs)));
+    this.#turn = result.then(pause, pause);
+    return result;
+  }
+
+  #endpoints(): readonly string[] {
+    return this.#parts.member.members().flatMap((one) => (one.isLearner ? [] : one.clientUrls));
+  }
+
+  #sign(caller: RemoteCaller, request: Json, order: Order): X509Certificate {
+    const { store } = this.#parts;
+    if (!caller.isConnected()) throw new Error("the client has closed its connection");
     this.#check(caller.certificate);
     const publicKey = provenKey(caller.certificate, request);
-    const issuer = pki.issuer("client-ca", store.state.rotation);
-    const cert = certify(publicKey, issuer.key, {
+    const { issuer, key } = this.#current();
+    const cert = certify(publicKey, key, {
       commonName: order.name,
       hosts: hostsFor(order),
       purposes: ["clientAuth"],
       issuer,
       serialPrefix: order.family,
-      nowMs: issueTimeMs(store.state, order.name),
+      nowMs: issueTimeMs(store.index.restrictions, order.name),
       validMs: order.lifetimeMs,
     });
     const certificate = new X509Certificate(cert);
@@ -139,13 +199,7 @@ export class ClientIssuer {
       throw new EnrollmentError(Status.conflict, message);
     }
     store.record(certificate, true);
-    await store.merge();
-    await synchronize();
-    // Either a concurrent revocation has arrived by now, or it will find the new record.
-    this.#check(caller.certificate);
-    this.log(certificate, caller);
-    const endpoints = member.members().flatMap((one) => (one.isLearner ? [] : one.clientUrls));
-    return { cert, ca: pki.clientBundle(store.state.rotation), endpoints };
+    return certificate;
   }
 
   #check(certificate: X509Certificate): void {

@@ -1,12 +1,14 @@
 // Authorizes and serves the methods of protocol/credentials.ts.
+import type { X509Certificate } from "node:crypto";
 import { TLSSocket } from "node:tls";
+import { unreachable } from "../../base/assert.ts";
 import { utf8Text } from "../../base/bytes.ts";
-import { EtcdError, errTooManyRequests, StatusCode } from "../../base/errors.ts";
+import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { type CredentialsMethod, credentialsPath } from "../../protocol/credentials.ts";
 import type { MethodTable, UnaryCall, UnaryMethod } from "../api/call.ts";
-import { remoteCertificate } from "../tls/remoteCertificate.ts";
-import { familyOf, serialOf } from "./clientCertificate.ts";
+import { remoteCertificate, remoteFields } from "../tls/remoteCertificate.ts";
+import { familyOf } from "./clientCertificate.ts";
 import type { ClientIssuer, RemoteCaller } from "./clientIssuer.ts";
 import {
   EnrollmentError,
@@ -17,12 +19,10 @@ import {
   Status,
   textField,
 } from "./protocol.ts";
+import { RequestQueue } from "./requestQueue.ts";
 import type { TrustController } from "./trustController.ts";
 
 const requestBytesMax = 8_192;
-/** Each request writes the trust state on a majority, so few may run at once. */
-const requestsMax = 64;
-const familyRequestsMax = 4;
 
 const codes: Readonly<Record<number, StatusCode>> = {
   [Status.invalid]: StatusCode.invalidArgument,
@@ -41,8 +41,9 @@ type Handler = (caller: RemoteCaller, request: Json) => Promise<Json>;
 
 export class CredentialMethods {
   readonly #parts: MethodParts;
-  /** The certificate family of each request in progress. */
-  readonly #running: string[] = [];
+  /** Separate, so that renewals cannot keep out a revocation. */
+  readonly #renewals = new RequestQueue();
+  readonly #others = new RequestQueue();
 
   constructor(parts: MethodParts) {
     this.#parts = parts;
@@ -52,22 +53,19 @@ export class CredentialMethods {
   readonly tableFor = (member: MemberService): MethodTable => {
     const { issuer, controller } = this.#parts;
     const asRoot = (handler: Handler): UnaryMethod =>
-      this.#method((caller, request) => {
-        // Without authentication, every client has root's rights, and could obtain any name.
-        if (!member.auth.isEnabled) {
-          const message =
-            "authentication must be enabled to manage certificates remotely: enable it, or use --data-dir on a member's host";
-          throw new EnrollmentError(Status.conflict, message);
-        }
-        const denial = member.access.root();
-        if (denial !== undefined) throw denial;
+      this.#method(this.#others, (caller, request) => {
+        checkRoot(member, true);
         return handler(caller, request);
       });
     const methods: Record<CredentialsMethod, UnaryMethod> = {
       Authorities: (call) => this.#respond(call, async () => issuer.authorities()),
-      Renew: this.#method((caller, request) => issuer.renew(caller, request)),
+      Renew: this.#method(this.#renewals, (caller, request) => issuer.renew(caller, request)),
       Issue: asRoot((caller, request) => issuer.issue(caller, request)),
-      List: asRoot(() => controller.list()),
+      List: this.#method(this.#others, (_, { name }) => {
+        // `user add` and `user delete` ask for one name, also before authentication is enabled.
+        checkRoot(member, typeof name !== "string");
+        return typeof name === "string" ? controller.listOf(name) : controller.list();
+      }),
       Revoke: asRoot((_, request) => controller.revoke(textField(request, "target"))),
     };
     const unary = Object.entries(methods).map(
@@ -77,10 +75,10 @@ export class CredentialMethods {
   };
 
   /** The handler runs when this member knows the current users and roles. */
-  #method(handler: Handler): UnaryMethod {
+  #method(queue: RequestQueue, handler: Handler): UnaryMethod {
     return (call, message) => {
       const request = message.length > requestBytesMax ? {} : parseFields(utf8Text(message));
-      void this.#respond(call, () => this.#run(call, (caller) => handler(caller, request)));
+      void this.#respond(call, () => this.#run(call, queue, (caller) => handler(caller, request)));
     };
   }
 
@@ -96,24 +94,42 @@ export class CredentialMethods {
     );
   }
 
-  async #run(call: UnaryCall, run: (caller: RemoteCaller) => Promise<Json>): Promise<Json> {
+  async #run(
+    call: UnaryCall,
+    queue: RequestQueue,
+    run: (caller: RemoteCaller) => Promise<Json>,
+  ): Promise<Json> {
     const { socket } = fieldsOf(call.connection);
-    const certificate = socket instanceof TLSSocket ? remoteCertificate(socket) : undefined;
-    if (certificate === undefined) {
+    const serial = socket instanceof TLSSocket && remoteFields(socket)?.serialNumber;
+    if (!serial) {
       throw new EnrollmentError(
         Status.denied,
         "this method requires gRPC with a client certificate",
       );
     }
-    const [family, running] = [familyOf(serialOf(certificate)), this.#running];
-    const own = running.filter((one) => one === family);
-    if (running.length >= requestsMax || own.length >= familyRequestsMax) throw errTooManyRequests;
-    running.push(family);
-    try {
+    return queue.run(familyOf(serial), async () => {
       await this.#parts.catchUp();
-      return await run({ certificate, address: call.address ?? "" });
-    } finally {
-      running.splice(running.indexOf(family), 1);
-    }
+      let certificate: X509Certificate | undefined;
+      return run({
+        // Many requests can arrive here in one turn, so each is parsed only when it is used.
+        get certificate(): X509Certificate {
+          certificate ??= remoteCertificate(socket) ?? unreachable("the certificate is cached");
+          return certificate;
+        },
+        address: call.address ?? "",
+        isConnected: () => !socket.destroyed,
+      });
+    });
   }
+}
+
+function checkRoot(member: MemberService, needsAuthentication: boolean): void {
+  // Without authentication, every client has root's rights, and could obtain any name.
+  if (needsAuthentication && !member.auth.isEnabled) {
+    const message =
+      "authentication must be enabled to manage certificates remotely: enable it, or use --data-dir on a member's host";
+    throw new EnrollmentError(Status.conflict, message);
+  }
+  const denial = member.access.root();
+  if (denial !== undefined) throw denial;
 }

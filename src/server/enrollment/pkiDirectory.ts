@@ -5,11 +5,12 @@ import { existsSync, readFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import path from "node:path";
 import { StartError } from "../../base/startError.ts";
-import { readTextFile, writeFileDurably, writeJsonFile } from "../../storage/jsonFile.ts";
+import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
 import { makeDirectoryDurably } from "../../storage/syncDirectory.ts";
 import type { CertificatePair } from "../tls/certificateFiles.ts";
 import { type CertificateRequest, issueCertificate, yearMs } from "../tls/issue.ts";
 import { reasonOf } from "./protocol.ts";
+import { journalName, readTrust, writeTrust } from "./trustFiles.ts";
 import {
   type AuthorityName,
   acceptedAuthorities,
@@ -18,7 +19,6 @@ import {
   issueTimeMs,
   Phase,
   type Rotation,
-  readTrust,
   type TrustState,
 } from "./trustState.ts";
 
@@ -55,7 +55,8 @@ export class PkiDirectory {
     name:
       | `${PairName}.pem`
       | `${AuthorityName}.crt`
-      | `${"member" | "recovery" | "tokens" | "trust"}.json`,
+      | `${"member" | "recovery" | "tokens" | "trust"}.json`
+      | typeof journalName,
   ): string {
     return path.join(this.path, name);
   }
@@ -96,7 +97,7 @@ export class PkiDirectory {
   }
 
   saveTrust(state: TrustState): Promise<void> {
-    return writeJsonFile(this.file("trust.json"), { format: 1, ...state });
+    return writeTrust(this.file("trust.json"), state);
   }
 
   /** Whether this cluster has, or once had, a CA with this fingerprint. */
@@ -163,7 +164,7 @@ export class PkiDirectory {
   async copyAuthorities(name: string): Promise<string> {
     const directory = path.join(this.path, name);
     await makeDirectoryDurably(directory);
-    for (const file of ["peer-ca.pem", "client-ca.pem", "trust.json"] as const) {
+    for (const file of ["peer-ca.pem", "client-ca.pem", "trust.json", journalName] as const) {
       if (!existsSync(this.file(file))) continue;
       await writeFileDurably(path.join(directory, file), readTextFile(this.file(file)));
     }
@@ -172,7 +173,7 @@ export class PkiDirectory {
 
   async deleteSecrets(): Promise<void> {
     const keys = pairNames.map((one) => `${one}.pem` as const);
-    for (const name of [...keys, "tokens.json", "trust.json"] as const) {
+    for (const name of [...keys, "tokens.json", "trust.json", journalName] as const) {
       await rm(this.file(name), { force: true });
       await rm(`${this.file(name)}.tmp`, { force: true });
     }

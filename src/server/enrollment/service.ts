@@ -218,9 +218,7 @@ export class EnrollmentService {
 
   /** A token from before the latest CA rotation counts as revoked. */
   #withRotation(record: TokenRecord): TokenRecord {
-    return record.rotation === this.#trust.state.rotation?.id
-      ? record
-      : { ...record, revoked: true };
+    return record.rotation === this.#trust.rotation?.id ? record : { ...record, revoked: true };
   }
 
   #checkToken(secret: string): string {
@@ -323,7 +321,7 @@ export class EnrollmentService {
       const message = `the cluster has ${tokensMax} join tokens, which is the limit: reuse one`;
       throw new EnrollmentError(Status.conflict, message);
     }
-    const rotation = this.#trust.state.rotation?.id;
+    const rotation = this.#trust.rotation?.id;
     await this.#tokens.merge(records.map((record) => ({ ...record, rotation })));
     await this.#synchronize();
     this.#log.info("created join token", { "token-id": tokenId(`${hash}`) });

@@ -1,11 +1,15 @@
 // Exchanges token records and the trust state over the peer links, which also reach members behind NAT.
 //
-//   | 1 | kind | JSON: { id, isResponse, tokens, digest, trust } |
+//   | 1 | kind | JSON: { id, isResponse, tokens, digest, trust, changes: { head, cursor, from, to } }
 //
+// `head` is the sender's position in its own changes of the trust state, and `cursor` the position
+// until which it has stored the receiver's. A frame that follows one with a cursor carries the next
+// page of changes. The first request carries none, so a member that is down costs nothing. The
+// requester continues until both sides have caught up. Pages are sent only to listed members.
+//
+// Releases before 0.8.0 send no `changes`. They get the whole state in `trust` with each request,
+// except that periodic ones carry only its digest, and the state follows if the digests differ.
 // Releases before 0.4.0 ignore `digest` and `trust`, and send neither.
-//
-// Periodic frames carry only the digest of the trust state, and the state follows if the digests
-// differ. It is sent only to listed members. A frame without a digest identifies a release before 0.4.0.
 //
 // Creating or revoking a token succeeds once a majority of voters has the record on disk. A member
 // merges the complete lists of a majority before it accepts a token, is promoted or leaves. It also
@@ -16,9 +20,10 @@ import type { MemberId } from "../../base/brand.ts";
 import { FrameKind } from "../../member/peer/frame.ts";
 import type { PeerLink } from "../../member/peer/link.ts";
 import type { MemberService } from "../../member/service.ts";
-import { EnrollmentError, parseFields, Status } from "./protocol.ts";
+import { EnrollmentError, fieldsOf, type Json, parseFields, Status } from "./protocol.ts";
 import { parseRecords, type TokenStore } from "./tokenStore.ts";
-import { isTrustState } from "./trustState.ts";
+import { hasReached, type Page, type Position, startOf } from "./trustIndex.ts";
+import { hasFields, isTrustState, type TrustState } from "./trustState.ts";
 import type { TrustStore } from "./trustStore.ts";
 
 /** Links can drop frames, so a request is repeated. */
@@ -26,6 +31,11 @@ const sendsMax = 6;
 const resendMs = 500;
 /** Frames that wait for the disk; further ones are dropped. */
 const pendingFramesMax = 256;
+/** A transfer of several pages is started again after this time without a response. */
+const pageMsMax = 2_000;
+/** Ends the ID of a request with the whole state. An earlier release confirms only such a request. */
+const wholeSuffix = "+";
+const clockStepMsMin = 1_000;
 
 export const isTokenFrame = (bytes: Uint8Array): boolean =>
   bytes[1] === FrameKind.tokens && bytes[0] === 1;
@@ -38,7 +48,26 @@ type Membership = Pick<MemberService, "id" | "members">;
 export const votersOf = (member: Membership): readonly MemberId[] =>
   member.members().flatMap(({ id, isLearner }) => (isLearner ? [] : [id]));
 
-type SharedTrust = Pick<TrustStore, "state" | "digest" | "merge">;
+type SharedTrust = Pick<TrustStore, "index" | "merge">;
+
+interface Head {
+  readonly id: string;
+  readonly isResponse: boolean;
+}
+
+interface Round {
+  /** This member's position when the round began. */
+  readonly start: Position;
+  readonly onResponse: (from: MemberId) => void;
+}
+
+type Changes = Partial<Record<"head" | "cursor" | "from" | "to", Position>>;
+
+const isPosition = (value: unknown): boolean =>
+  hasFields(value, { instance: "string", restrictions: "number", records: "number" });
+
+const changesIn = (value: unknown): Changes =>
+  Object.fromEntries(Object.entries(fieldsOf(value)).filter(([, one]) => isPosition(one)));
 
 export class TokenExchange {
   readonly #member: Membership;
@@ -46,7 +75,13 @@ export class TokenExchange {
   readonly #store: TokenStore;
   readonly #trust: SharedTrust;
   readonly #outdated = new Set<MemberId>();
-  readonly #rounds = new Map<string, (from: MemberId) => void>();
+  /** The members whose last frame came from a release before 0.8.0. */
+  readonly #wholeStatePeers = new Set<MemberId>();
+  readonly #cursors = new Map<MemberId, Position>();
+  /** The request with which each member is catching up. Others would repeat its pages. */
+  readonly #transfers = new Map<MemberId, { readonly id: string; readonly untilMs: number }>();
+  readonly #rounds = new Map<string, Round>();
+  #lastFrameMs = 0;
   #pendingFrames = 0;
 
   constructor(
@@ -66,9 +101,9 @@ export class TokenExchange {
     return this.#outdated.has(id);
   }
 
-  /** Requests the records of one member. It sends its trust state only if that differs. */
+  /** Requests the records and the changes of one member. */
   poll(to: MemberId): void {
-    if (to !== this.#member.id) this.#send(to, { id: "", isResponse: false }, false);
+    if (to !== this.#member.id) this.#request(to, "");
   }
 
   /** Afterwards, a majority has stored this member's records, and this member has theirs. */
@@ -92,15 +127,20 @@ export class TokenExchange {
         this.#rounds.delete(id);
         resolve(result);
       };
+      const missing = (): readonly MemberId[] =>
+        this.#member.members().flatMap((one) => (responded.has(one.id) ? [] : [one.id]));
       const send = (): void => {
-        for (const { id: to } of this.#member.members()) {
-          if (!responded.has(to)) this.#send(to, { id, isResponse: false }, true);
-        }
+        for (const to of missing()) this.#request(to, id);
       };
-      const timer = setInterval(() => (++sends < sendsMax ? send() : finish(false)), resendMs);
-      this.#rounds.set(id, (from) => {
+      const timer = setInterval(() => {
+        if (!missing().some((to) => this.#transferTo(to) !== undefined)) sends++;
+        if (sends < sendsMax) send();
+        else finish(false);
+      }, resendMs);
+      const onResponse = (from: MemberId): void => {
         if (isEnough(responded.add(from))) finish(true);
-      });
+      };
+      this.#rounds.set(id, { start: this.#trust.index.position, onResponse });
       send();
       if (isEnough(responded)) finish(true);
     });
@@ -108,7 +148,7 @@ export class TokenExchange {
 
   /** Rejects if the records cannot be stored. */
   async onFrame(from: MemberId, bytes: Uint8Array): Promise<void> {
-    const { id, isResponse, tokens, digest, trust } = parseFields(
+    const { id, isResponse, tokens, digest, trust, changes } = parseFields(
       new TextDecoder().decode(bytes.subarray(2)),
     );
     const records = parseRecords(tokens);
@@ -118,29 +158,98 @@ export class TokenExchange {
     if (trust !== undefined && !this.#isListed(from)) return;
     if (digest === undefined) this.#outdated.add(from);
     else this.#outdated.delete(from);
+    const positions = changesIn(changes);
+    const isWhole = positions.head === undefined;
+    if (isWhole) this.#wholeStatePeers.add(from);
+    else this.#wholeStatePeers.delete(from);
+    // While its clock was ahead, this member may have discarded records as expired.
+    if (Date.now() < this.#lastFrameMs - clockStepMsMin) this.#cursors.clear();
+    this.#lastFrameMs = Date.now();
+    const isEqual = isWhole ? digest === this.#trust.index.whole.digest : isEmpty(trust);
+    // The digests become equal only if both sides remove the expired records.
+    const merged = trust && this.#trust.merge(isEqual ? undefined : trust, isWhole);
+    // A round also confirms that the key files reflect the state, even without a change.
+    const stored = merged ?? (id !== "" && this.#trust.merge());
     this.#pendingFrames++;
-    const change = digest === this.#trust.digest ? undefined : trust;
-    await Promise.all([this.#store.merge(records), trust && this.#trust.merge(change)]).finally(
-      () => this.#pendingFrames--,
-    );
-    if (isResponse === true) this.#rounds.get(id)?.(from);
-    else
-      this.#send(
-        from,
-        { id, isResponse: true },
-        digest !== undefined && digest !== this.#trust.digest,
-      );
+    await Promise.all([this.#store.merge(records), stored]).finally(() => this.#pendingFrames--);
+    const head = { id, isResponse: isResponse === true };
+    if (isWhole) this.#onWholeState(from, head, digest);
+    else this.#onChanges(from, head, positions);
+  }
+
+  #onWholeState(from: MemberId, { id, isResponse }: Head, digest: unknown): void {
+    if (!isResponse) {
+      const differs = digest !== undefined && digest !== this.#trust.index.whole.digest;
+      this.#sendWhole(from, { id, isResponse: true }, differs);
+    } else if (id.endsWith(wholeSuffix)) this.#rounds.get(id.slice(0, -1))?.onResponse(from);
+    else if (this.#rounds.has(id)) this.#request(from, id);
+  }
+
+  #onChanges(peer: MemberId, { id, isResponse }: Head, { head, cursor, from, to }: Changes): void {
+    if (head === undefined) return;
+    const known = this.#cursors.get(peer);
+    let own = known?.instance === head.instance ? known : startOf(head);
+    if (from && to && hasReached(own, from) && !hasReached(own, to)) own = to;
+    this.#cursors.set(peer, own);
+    const { position } = this.#trust.index;
+    const theirs = cursor ?? startOf(position);
+    if (!isResponse) return void this.#sendChanges(peer, { id, isResponse: true }, theirs);
+    // The peer does not list this member.
+    if (to === undefined) return;
+    const round = this.#rounds.get(id);
+    const isBehind = !hasReached(own, head);
+    const transfer = this.#transferTo(peer);
+    if (transfer === id) this.#transfers.delete(peer);
+    // One response must show both, so that the peer's changes are from after it stored ours.
+    if (!isBehind && (round === undefined || hasReached(cursor, round.start))) {
+      round?.onResponse(peer);
+    } else if ((transfer ?? id) === id) {
+      const isLast = this.#sendChanges(peer, { id, isResponse: false }, theirs);
+      const untilMs = performance.now() + pageMsMax;
+      if (isBehind || !isLast) this.#transfers.set(peer, { id, untilMs });
+    }
+  }
+
+  /** @returns the ID of the request with which pages are being exchanged. */
+  #transferTo(peer: MemberId): string | undefined {
+    const { id, untilMs = 0 } = this.#transfers.get(peer) ?? {};
+    return performance.now() < untilMs ? id : undefined;
   }
 
   #isListed(id: MemberId): boolean {
     return this.#member.members().some((member) => member.id === id);
   }
 
-  #send(to: MemberId, head: { id: string; isResponse: boolean }, withTrust: boolean): void {
-    const { digest, state } = this.#trust;
+  /** @param id of a round, or "". */
+  #request(to: MemberId, id: string): void {
+    if (this.#wholeStatePeers.has(to))
+      this.#sendWhole(to, { id: id && id + wholeSuffix, isResponse: false }, id !== "");
+    else if (this.#transferTo(to) === undefined) this.#sendChanges(to, { id, isResponse: false });
+  }
+
+  /** @returns whether no further page follows. */
+  #sendChanges(peer: MemberId, head: Head, after?: Position): boolean {
+    const { index } = this.#trust;
     // The state contains CA keys, and the links also accept peers that are not listed.
+    const { trust, from, to } = after && this.#isListed(peer) ? index.pageAfter(after) : noPage;
+    this.#send(peer, { ...head, digest: "", trust }, { from, to });
+    return to === undefined || hasReached(to, index.position);
+  }
+
+  #sendWhole(to: MemberId, head: Head, withTrust: boolean): void {
+    const { digest, state } = this.#trust.index.whole;
     const trust = withTrust && this.#isListed(to) ? state : undefined;
-    const json = JSON.stringify({ ...head, tokens: this.#store.list(), digest, trust });
+    this.#send(to, { ...head, digest, trust });
+  }
+
+  #send(to: MemberId, fields: Json, page?: Json): void {
+    const changes = { head: this.#trust.index.position, cursor: this.#cursors.get(to), ...page };
+    const json = JSON.stringify({ ...fields, tokens: this.#store.list(), changes });
     this.#link.send(to, new TextEncoder().encode(String.fromCharCode(1, FrameKind.tokens) + json));
   }
 }
+
+const noPage: Partial<Page> = {};
+
+const isEmpty = (trust: TrustState | undefined): boolean =>
+  !trust || (!trust.rotation && trust.certificates.length + trust.names.length === 0);

@@ -55,16 +55,16 @@ export class TrustController {
 
   constructor(parts: ControllerParts) {
     this.#parts = parts;
-    const { rotation } = parts.store.state;
+    const { rotation } = parts.store;
     this.#overlapAtStart = rotation?.phase === Phase.overlap ? rotation.id : undefined;
   }
 
   /** Needs no quorum, because issuing a certificate does not. */
   async record(certificate: X509Certificate): Promise<void> {
-    const { store, exchange } = this.#parts;
+    const { store } = this.#parts;
     store.record(certificate);
     await store.merge();
-    void exchange.until(() => true);
+    void this.#exchangeWithAll();
   }
 
   async list(): Promise<Json> {
@@ -72,7 +72,14 @@ export class TrustController {
     await exchange.withMajority();
     await store.merge();
     const { certificates, names } = store.state;
-    return { certificates, names, generation: generationOf(store.state) };
+    return { certificates, names, generation: generationOf(store) };
+  }
+
+  /** The certificates of one name that this member knows. */
+  async listOf(user: string): Promise<Json> {
+    const { store } = this.#parts;
+    await store.merge();
+    return { certificates: store.state.certificates.filter(({ name }) => name === user) };
   }
 
   /** @param target a user's name or a certificate's serial number. */
@@ -86,7 +93,7 @@ export class TrustController {
       const message = `the cluster has ${certificateRecordsMax} revocations, which is the limit: run quorlet ca rotate --data-dir DIR`;
       throw new EnrollmentError(Status.conflict, message);
     }
-    const generation = generationOf(store.state);
+    const generation = generationOf(store);
     const serial = target.replace(/^serial=|:/g, "").toLowerCase();
     const named = certificates.filter(({ name }) => name === target);
     const numbered = certificates.find((one) => one.serial === serial);
@@ -124,13 +131,13 @@ export class TrustController {
   /** Starts a rotation, unless one is unfinished. */
   async rotate(overlapMs: number): Promise<void> {
     const { store, pki, removedMembers } = this.#parts;
-    const last = store.state.rotation;
+    const last = store.rotation;
     if (last !== undefined && last.phase !== Phase.complete) return;
     // The files must hold the CAs of the last rotation.
     await store.merge();
     // A member that has confirmed one rotation must never start a competing one.
-    if (store.state.rotation !== last) return;
-    const generation = generationOf(store.state) + 1;
+    if (store.rotation !== last) return;
+    const generation = generationOf(store) + 1;
     const [oldPeerCa, oldClientCa] = [pki.read("peer-ca"), pki.read("client-ca")];
     const request = authorityRequest("client-ca", generation);
     const clientCa = issueCertificate(request);
@@ -161,7 +168,7 @@ export class TrustController {
   /** Ends the overlap for clients now. */
   async finish(): Promise<void> {
     const { store } = this.#parts;
-    const { rotation } = store.state;
+    const { rotation } = store;
     if (rotation?.phase !== Phase.overlap) return;
     await store.merge({
       rotation: { ...rotation, phase: Phase.complete, overlapEndsMs: Date.now() },
@@ -178,12 +185,12 @@ export class TrustController {
 
   async status(): Promise<RotationStatus> {
     const { store, removedMembers } = this.#parts;
-    const { rotation } = store.state;
+    const { rotation } = store;
     const responded = await this.#exchangeWithAll();
     // The result must describe a phase that the other members have received.
-    if (store.state.rotation !== rotation) return this.status();
+    if (store.rotation !== rotation) return this.status();
     return {
-      generation: generationOf(store.state),
+      generation: generationOf(store),
       phase: rotation?.phase ?? Phase.complete,
       overlapMs: rotation?.overlapMs ?? 0,
       overlapEndsMs: rotation?.overlapEndsMs,
@@ -194,7 +201,7 @@ export class TrustController {
 
   async #advance(): Promise<void> {
     const { store, catchUp } = this.#parts;
-    for (let { rotation } = store.state; isRotating(rotation); { rotation } = store.state) {
+    for (let { rotation } = store; isRotating(rotation); { rotation } = store) {
       await store.merge();
       const responded = await this.#exchangeWithAll();
       // A member that joins after this read receives the current phase with its keys.
@@ -202,7 +209,7 @@ export class TrustController {
       const { unreachable, outdated } = this.#unconfirmed(responded);
       if (unreachable.length + outdated.length > 0) return;
       // A response carried a later phase or a competing rotation.
-      if (store.state.rotation !== rotation) continue;
+      if (store.rotation !== rotation) continue;
       const phase = rotation.phase + 1;
       const overlap = phase === Phase.overlap && { overlapEndsMs: Date.now() + rotation.overlapMs };
       await store.merge({ rotation: { ...rotation, phase, ...overlap } });
@@ -212,7 +219,7 @@ export class TrustController {
 
   /** The end locks clients out and cannot be undone, so a step of the clock must not cause it. */
   #hasOverlapEnded(): boolean {
-    const { rotation } = this.#parts.store.state;
+    const { rotation } = this.#parts.store;
     if (rotation?.phase !== Phase.overlap) return false;
     const remainingMs = (rotation.overlapEndsMs ?? Infinity) - Date.now();
     if (this.#overlap?.id !== rotation.id) {

@@ -4,12 +4,9 @@
 // A revocation wins over its absence, and rotations are ordered by generation, phase and a random
 // ID.
 
-import { existsSync } from "node:fs";
-import { StartError } from "../../base/startError.ts";
-import { readTextFile } from "../../storage/jsonFile.ts";
 import type { CertificatePair } from "../tls/certificateFiles.ts";
 import { type ClientTerms, familyOf } from "./clientCertificate.ts";
-import { fieldsOf, listOf, parseFields } from "./protocol.ts";
+import { fieldsOf } from "./protocol.ts";
 
 export const authorityNames = ["peer-ca", "client-ca"] as const;
 export type AuthorityName = (typeof authorityNames)[number];
@@ -100,7 +97,8 @@ export const descendsFrom = (
   { serial, terms }: { readonly serial: string; readonly terms?: ClientTerms | undefined },
 ): boolean => [familyOf(serial), ...(terms?.origins ?? [])].some((one) => families.has(one));
 
-export const generationOf = ({ rotation }: TrustState): number => rotation?.generation ?? 1;
+export const generationOf = ({ rotation }: Pick<TrustState, "rotation">): number =>
+  rotation?.generation ?? 1;
 
 /** Whether members have yet to switch to new CAs. */
 export const isRotating = (rotation: Rotation | undefined): rotation is Rotation =>
@@ -118,11 +116,7 @@ export function mergeTrust(a: TrustState, b: Partial<TrustState>, nowMs: number)
   const certificates = mergeBy(
     [...a.certificates, ...(b.certificates ?? [])],
     ({ serial }) => serial,
-    (x, y) => ({
-      ...((x.expiresMs - y.expiresMs || x.generation - y.generation) >= 0 ? x : y),
-      revoked: x.revoked || y.revoked,
-      ...laterTerms(x.terms, y.terms),
-    }),
+    mergeRecords,
   );
   const names = mergeBy(
     [...a.names, ...(b.names ?? [])],
@@ -146,6 +140,13 @@ export function mergeTrust(a: TrustState, b: Partial<TrustState>, nowMs: number)
   };
 }
 
+/** Merges two records of the same certificate. */
+export const mergeRecords = (x: CertificateRecord, y: CertificateRecord): CertificateRecord => ({
+  ...((x.expiresMs - y.expiresMs || x.generation - y.generation) >= 0 ? x : y),
+  revoked: x.revoked || y.revoked,
+  ...laterTerms(x.terms, y.terms),
+});
+
 function laterTerms(...all: (RecordedTerms | undefined)[]): Pick<CertificateRecord, "terms"> {
   const rank = ({ isRemote, fingerprint }: RecordedTerms): string => `${+isRemote}${fingerprint}`;
   const [terms] = all.flatMap((one) => one ?? []).sort((x, y) => (rank(x) < rank(y) ? 1 : -1));
@@ -167,7 +168,10 @@ function withoutSuperseded(
   return records.filter((one) => one.revoked || !superseded.has(one));
 }
 
-function laterRotation(a: Rotation | undefined, b: Rotation | undefined): Rotation | undefined {
+export function laterRotation(
+  a: Rotation | undefined,
+  b: Rotation | undefined,
+): Rotation | undefined {
   if (a === undefined || b === undefined) return a ?? b;
   const order =
     a.generation - b.generation ||
@@ -191,7 +195,7 @@ function mergeBy<T>(
   return [...byKey].sort(([x], [y]) => (x < y ? -1 : 1)).map(([, item]) => item);
 }
 
-const hasFields = (value: unknown, types: Readonly<Record<string, string>>): boolean => {
+export const hasFields = (value: unknown, types: Readonly<Record<string, string>>): boolean => {
   const fields = fieldsOf(value);
   return Object.entries(types).every(([name, type]) => typeof fields[name] === type);
 };
@@ -220,26 +224,18 @@ function hasValidTerms(record: unknown): boolean {
   return terms === undefined || (hasFields(terms, types) && Array.isArray(fieldsOf(terms).origins));
 }
 
+const commonTypes = { name: "string", generation: "number" };
+const recordTypes = { ...commonTypes, serial: "string", expiresMs: "number", revoked: "boolean" };
+
+export const isCertificateRecord = (value: unknown): value is CertificateRecord =>
+  hasFields(value, recordTypes) && hasValidTerms(value);
+
 export function isTrustState(value: unknown): value is TrustState {
   const { rotation, certificates, names } = fieldsOf(value);
-  const common = { name: "string", generation: "number" };
   return (
     (rotation === undefined || isRotation(rotation)) &&
-    isListOf(certificates, {
-      ...common,
-      serial: "string",
-      expiresMs: "number",
-      revoked: "boolean",
-    }) &&
-    listOf(certificates).every(hasValidTerms) &&
-    isListOf(names, { ...common, untilMs: "number" })
+    Array.isArray(certificates) &&
+    certificates.every(isCertificateRecord) &&
+    isListOf(names, { ...commonTypes, untilMs: "number" })
   );
-}
-
-/** @throws {StartError} for a damaged file, because ignoring it would undo revocations. */
-export function readTrust(file: string): TrustState {
-  if (!existsSync(file)) return emptyTrust;
-  const { format, ...state } = parseFields(readTextFile(file));
-  if (format === 1 && isTrustState(state)) return state;
-  throw new StartError(`${file} is damaged or has a newer format: copy it from another member`);
 }

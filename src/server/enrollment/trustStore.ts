@@ -6,7 +6,8 @@
 //
 // A member stores a rotation's phase, derives the other key files from it, and only then confirms
 // it. It derives them again at each start, which repairs a crash between the writes.
-import { createHash, X509Certificate } from "node:crypto";
+import { X509Certificate } from "node:crypto";
+import { existsSync } from "node:fs";
 import type { Log } from "../../base/ports.ts";
 import { OpenConnections } from "../tls/openConnections.ts";
 import { commonNameIn } from "../tls/remoteCertificate.ts";
@@ -19,20 +20,23 @@ import {
 } from "./clientCertificate.ts";
 import { fingerprintOf, type MemberSubject, type PkiDirectory } from "./pkiDirectory.ts";
 import { listOf } from "./protocol.ts";
+import { appendRenewals, journalName } from "./trustFiles.ts";
+import { TrustIndex } from "./trustIndex.ts";
 import {
   type AuthorityName,
   acceptedAuthorities,
   type CertificateRecord,
-  descendsFrom,
   generationOf,
-  mergeTrust,
   type Rotation,
-  revokedFamilies,
   type TrustState,
 } from "./trustState.ts";
 
-/** The limit of listed certificates, and separately that of revocations. */
+/** The limit of listed families, and separately that of revocations. */
 export const certificateRecordsMax = 10_000;
+/** Including renewals. A client that renews in time has two records. */
+export const renewalRecordsMax = 3 * certificateRecordsMax;
+/** Far below the time for which `trust.json` keeps the expired record of a family. */
+const journalMsMax = 3_600_000;
 
 export class TrustStore {
   readonly clients = new OpenConnections((certificate) => this.clientError(certificate));
@@ -40,15 +44,13 @@ export class TrustStore {
   readonly #pki: PkiDirectory;
   readonly #subject: MemberSubject;
   readonly #log: Log;
-  #state: TrustState;
-  #digest = "";
-  #bySerial = new Map<string, CertificateRecord>();
-  #revokedUntilMs = new Map<string, number>();
-  #revokedFamilies: ReadonlySet<string> = new Set();
+  readonly #index: TrustIndex;
   #issuers: Partial<Record<AuthorityName, readonly X509Certificate[]>> = {};
   /** Certificates that clients have presented and the state does not list yet. */
   readonly #seen = new Map<string, CertificateRecord>();
-  #savedDigest: string;
+  /** The records to append to the journal, unless `trust.json` must be written. */
+  #unsaved: CertificateRecord[] | "all";
+  #journal: { readonly sinceMs: number; records: number } | undefined;
   /** The rotation that the certificate files reflect. */
   #installed: Rotation | undefined;
   #issuedMs: number;
@@ -58,25 +60,34 @@ export class TrustStore {
     this.#pki = pki;
     this.#subject = subject;
     this.#log = log;
-    this.#state = pki.readTrust();
-    this.#index();
-    this.#savedDigest = this.#digest;
+    this.#index = new TrustIndex(pki.readTrust());
+    this.#parseIssuers();
+    this.#unsaved = existsSync(pki.file(journalName)) ? "all" : [];
     // After a crash, the files can be older than the state, so the first save writes them again.
     this.#issuedMs = issuedMsOf(new X509Certificate(pki.read("peer").cert));
   }
 
+  /** Only the store may change it. */
+  get index(): Omit<TrustIndex, "merge"> {
+    return this.#index;
+  }
+
+  get rotation(): Rotation | undefined {
+    return this.#index.rotation;
+  }
+
+  /** Copies the whole list, so a renewal must not use it. */
   get state(): TrustState {
-    return this.#state;
+    return this.#index.state;
   }
 
-  /** Equal on members whose states are equal. */
-  get digest(): string {
-    return this.#digest;
-  }
-
-  /** Whether no further certificate can be listed. */
+  /** Whether no further family can be listed. */
   get isFull(): boolean {
-    return this.#bySerial.size + this.#seen.size >= certificateRecordsMax;
+    return this.#index.familyCount + this.#seen.size >= certificateRecordsMax || this.#hasNoSpace;
+  }
+
+  get #hasNoSpace(): boolean {
+    return this.#index.recordCount + this.#seen.size >= renewalRecordsMax;
   }
 
   /**
@@ -85,14 +96,14 @@ export class TrustStore {
    */
   record(certificate: X509Certificate, isRemote = false): void {
     const serial = serialOf(certificate);
-    const known = this.#bySerial.get(serial);
+    const known = this.#index.find(serial);
     if (known?.terms !== undefined || this.#seen.has(serial)) return;
-    if (known === undefined && this.isFull) return;
+    if (!known && (this.#index.hasFamilyOf(serial) ? this.#hasNoSpace : this.isFull)) return;
     this.#seen.set(serial, {
       serial,
       name: commonNameIn(certificate) ?? "",
       expiresMs: expiresMsOf(certificate),
-      generation: generationOf(this.#state) - (this.#hasOldIssuer(certificate) ? 1 : 0),
+      generation: generationOf(this) - (this.#hasOldIssuer(certificate) ? 1 : 0),
       revoked: false,
       terms: { ...termsOf(certificate), fingerprint: fingerprintOf(`${certificate}`), isRemote },
     });
@@ -103,13 +114,13 @@ export class TrustStore {
     const error = this.clientError(certificate);
     if (error !== undefined) return error;
     if (!termsOf(certificate).isRenewable) return "the client certificate is not renewable";
-    const { rotation } = this.#state;
+    const { rotation } = this;
     if (rotation === undefined || !this.#hasOldIssuer(certificate)) return undefined;
     if (rotation.overlapMs === 0)
       return "the client certificate's CA is being replaced without an overlap";
     // Whoever has the old CA key can copy a serial number, but not a fingerprint.
     const fingerprint = fingerprintOf(`${certificate}`);
-    const terms = this.#bySerial.get(serialOf(certificate))?.terms;
+    const terms = this.#index.find(serialOf(certificate))?.terms;
     const isRemote = terms?.isRemote === true && terms.fingerprint === fingerprint;
     if (isRemote || listOf(rotation.listedClients).includes(fingerprint)) return undefined;
     return "the client certificate was not listed when the rotation of its CA started";
@@ -130,26 +141,58 @@ export class TrustStore {
   /**
    * Revocations apply immediately. Resolves when the state is on disk and the certificate files
    * reflect it. Without a change, it retries failed writes and renews certificates that are due.
+   * @param prunesAll as in `TrustIndex.merge`.
    */
-  merge(change?: Partial<TrustState>): Promise<void> {
-    if (change !== undefined || this.#seen.size > 0) {
-      const before = this.#state;
+  merge(change?: Partial<TrustState>, prunesAll = false): Promise<void> {
+    // A full list takes no changes, so its expired records must be removed without one.
+    if (change !== undefined || this.#seen.size > 0 || this.isFull) {
       const certificates = [...(change?.certificates ?? []), ...this.#seen.values()];
       this.#seen.clear();
-      this.#state = mergeTrust(before, { ...change, certificates }, Date.now());
-      this.#index();
-      if (restrictionsOf(before) !== restrictionsOf(this.#state)) void this.#closeUntrusted();
+      const merged = this.#index.merge({ ...change, certificates }, Date.now(), prunesAll);
+      if (merged.hasNewRestrictions || merged.hasNewFamily) this.#unsaved = "all";
+      else if (this.#unsaved !== "all") this.#unsaved = this.#unsaved.concat(merged.records);
+      if (merged.hasNewRestrictions) {
+        this.#parseIssuers();
+        void this.#closeUntrusted();
+      }
     }
-    const save = (): Promise<void> => this.#save();
+    return this.#enqueue(() => this.#save());
+  }
+
+  /** Moves the journal into `trust.json`, where an earlier release finds its records too. */
+  compact(): Promise<void> {
+    return this.#enqueue(() => this.#saveRecords(0));
+  }
+
+  #enqueue(save: () => Promise<void>): Promise<void> {
     this.#saved = this.#saved.then(save, save);
     return this.#saved;
   }
 
+  /** The journal is limited to the length of the list, so each renewal pays for one record. */
+  async #saveRecords(journalMs: number): Promise<void> {
+    const [unsaved, nowMs] = [this.#unsaved, performance.now()];
+    const journal = this.#journal ?? { sinceMs: nowMs, records: 0 };
+    if (unsaved !== "all") journal.records += unsaved.length;
+    const isDue = nowMs - journal.sinceMs >= journalMs || journal.records > this.#index.recordCount;
+    this.#unsaved = [];
+    try {
+      if (unsaved === "all" || (isDue && journal.records > 0)) {
+        this.#journal = undefined;
+        await this.#pki.saveTrust(this.state);
+      } else if (unsaved.length > 0) {
+        this.#journal = journal;
+        await appendRenewals(this.#pki.file("trust.json"), unsaved);
+      }
+    } catch (error) {
+      this.#unsaved = "all";
+      throw error;
+    }
+  }
+
   async #save(): Promise<void> {
-    const [state, digest, nowMs] = [this.#state, this.#digest, Date.now()];
-    if (digest !== this.#savedDigest) await this.#pki.saveTrust(state);
-    this.#savedDigest = digest;
-    const { rotation } = state;
+    const [{ rotation }, nowMs] = [this, Date.now()];
+    await this.#saveRecords(journalMsMax);
     const isFresh = nowMs >= this.#issuedMs && nowMs < this.#issuedMs + this.#subject.validMs / 2;
     if (isFresh && rotation === this.#installed) return;
     await this.#pki.renew(this.#subject);
@@ -161,13 +204,8 @@ export class TrustStore {
     this.#issuedMs = nowMs;
   }
 
-  #index(): void {
-    const { rotation, certificates, names } = this.#state;
-    const json = JSON.stringify([rotation, certificates, names]);
-    this.#digest = createHash("sha256").update(json).digest("base64url");
-    this.#bySerial = new Map(certificates.map((record) => [record.serial, record]));
-    this.#revokedUntilMs = new Map(names.map(({ name, untilMs }) => [name, untilMs]));
-    this.#revokedFamilies = revokedFamilies(certificates);
+  #parseIssuers(): void {
+    const { rotation } = this;
     if (rotation === undefined) return;
     const parse = (name: AuthorityName): readonly X509Certificate[] =>
       acceptedAuthorities(rotation, name).map((pem) => new X509Certificate(pem));
@@ -191,10 +229,10 @@ export class TrustStore {
     if (issuerError !== undefined) return issuerError;
     const issuedMs = issuedMsOf(certificate);
     const untilMs =
-      this.#revokedUntilMs.size > 0
-        ? this.#revokedUntilMs.get(commonNameIn(certificate) ?? "")
+      this.#index.restrictions.names.length > 0
+        ? this.#index.revocationOf(commonNameIn(certificate) ?? "")?.untilMs
         : undefined;
-    const isRevoked = descendsFrom(this.#revokedFamilies, { serial, terms: termsOf(certificate) });
+    const isRevoked = this.#index.hasRevokedOrigin({ serial, terms: termsOf(certificate) });
     if (isRevoked || issuedMs <= (untilMs ?? -Infinity)) {
       return `client certificate ${serial} is revoked`;
     }
@@ -208,7 +246,3 @@ export class TrustStore {
     return isAccepted ? undefined : "failed to verify certificate: its CA has been replaced";
   }
 }
-
-/** The parts of a state that can end a connection. */
-const restrictionsOf = ({ rotation, certificates, names }: TrustState): string =>
-  JSON.stringify([rotation?.id, rotation?.phase, certificates.filter((one) => one.revoked), names]);

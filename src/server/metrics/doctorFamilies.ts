@@ -71,7 +71,7 @@ export function writeExpiringClients(text: MetricsText, clients: readonly Expiri
   text.family(
     name,
     "gauge",
-    "Unix time at which a user's newest certificate expires, if that is soon.",
+    "Unix time at which a user's certificate expires or its CA is retired, if that is soon.",
   );
   for (const client of clients)
     text.sample(name, [["user", client.name]], client.expiresMs / 1_000);

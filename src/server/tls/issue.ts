@@ -58,7 +58,7 @@ export function issueCertificate(request: CertificateRequest): CertificatePair {
 /** @param signingKey the private key of `request.issuer`, or else that of `publicKey`. */
 export function certify(
   publicKey: KeyObject,
-  signingKey: string,
+  signingKey: string | KeyObject,
   request: CertificateRequest,
 ): string {
   const { AsnConvert, ...x509 } = loadX509();
@@ -70,9 +70,7 @@ export function certify(
   const spki = publicKey.export({ type: "spki", format: "der" });
   const subjectPublicKeyInfo = AsnConvert.parse(spki, x509.SubjectPublicKeyInfo);
   const subject = nameOf(request.commonName);
-  const parent =
-    issuer &&
-    AsnConvert.parse(new X509Certificate(issuer.cert).raw, x509.Certificate).tbsCertificate;
+  const parent = issuer && parsedIssuer(issuer);
   const tbsCertificate = new x509.TBSCertificate({
     version: x509.Version.v3,
     serialNumber: Uint8Array.from(serial).buffer,
@@ -91,6 +89,18 @@ export function certify(
   const signatureValue = Uint8Array.from(sign("sha256", signed, signingKey)).buffer;
   const certificate = new x509.Certificate({ tbsCertificate, signatureAlgorithm, signatureValue });
   return new X509Certificate(Buffer.from(AsnConvert.serialize(certificate))).toString();
+}
+
+const parsedIssuers = new WeakMap<CertificatePair, TBSCertificate>();
+
+/** Parsing takes as long as the rest of `certify`. */
+function parsedIssuer(issuer: CertificatePair): TBSCertificate {
+  const { AsnConvert, Certificate } = loadX509();
+  const parsed =
+    parsedIssuers.get(issuer) ??
+    AsnConvert.parse(new X509Certificate(issuer.cert).raw, Certificate).tbsCertificate;
+  parsedIssuers.set(issuer, parsed);
+  return parsed;
 }
 
 /**

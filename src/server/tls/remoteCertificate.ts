@@ -3,14 +3,14 @@
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, PeerCertificate, TLSSocket } from "node:tls";
 
-type Fields = Pick<PeerCertificate, "raw" | "subject">;
+type Fields = Pick<PeerCertificate, "raw" | "subject" | "serialNumber">;
 const fieldsBySocket = new WeakMap<TLSSocket, Fields>();
 
 /** The remote certificate of a completed handshake. Cached, since Node.js decodes it on each call. */
 export function remoteFields(socket: TLSSocket): Fields | undefined {
   if (!fieldsBySocket.has(socket)) {
-    const { raw, subject } = socket.getPeerCertificate() ?? {};
-    if (raw !== undefined) fieldsBySocket.set(socket, { raw, subject });
+    const { raw, subject, serialNumber } = socket.getPeerCertificate() ?? {};
+    if (raw !== undefined) fieldsBySocket.set(socket, { raw, subject, serialNumber });
   }
   return fieldsBySocket.get(socket);
 }

@@ -16,7 +16,8 @@ import { isTrustState } from "../../../src/server/enrollment/trustState.ts";
 import { issueCertificate, yearMs } from "../../../src/server/tls/issue.ts";
 import { CredentialFiles } from "../../../src/setup/credentialFiles.ts";
 import { LocalMember } from "../../../src/setup/localMember.ts";
-import { fails, ready, SetupHost, succeeds } from "../../support/setupHost.ts";
+import { serverEntry } from "../../support/paths.ts";
+import { fails, ready, SetupHost, succeeds, timeoutMs } from "../../support/setupHost.ts";
 import { retryTransient } from "../../support/turns.ts";
 import { ownCtl } from "../testEnvironment.ts";
 
@@ -94,10 +95,12 @@ async function unlisted(
   return files;
 }
 
-async function quorlet(line: string): Promise<void> {
+/** @returns the warnings. */
+async function quorlet(line: string): Promise<string> {
   const args = [...line.split(" "), atMember, "--command-timeout=60s"];
   const { code, stderr } = await ownCtl({ tool: "quorlet", args });
   assert.equal(code, 0, stderr);
+  return stderr;
 }
 
 async function isRevoked(files: CredentialFiles): Promise<boolean | undefined> {
@@ -121,6 +124,47 @@ test("a renewal has a new key and the same name and lifetime, and is logged", as
     assert.match(member.output, new RegExp(`${serialOf(renewed)}.*renewed client certificate`));
   }, "the log");
   await assert.rejects(renew(files, "--exec=exit 3"), /--exec ended with 3/);
+});
+
+test("the daemon runs a command that is due after a restart, and updates the endpoints", async () => {
+  const files = await issue("app", atMember);
+  const daemon = (command: string) =>
+    host.spawn([
+      process.execPath,
+      serverEntry,
+      "credentials",
+      "renew",
+      files.path,
+      "--daemon",
+      `--exec=${command}`,
+    ]);
+  await renew(files);
+  const failing = daemon("exit 3");
+  await failing.line({ pattern: /--exec ended with 3; retrying/, timeoutMs });
+  await failing.stop();
+  await files.saveEndpoints(`${endpoints},${endpoints}`);
+  const corrected = daemon("echo reloaded");
+  await corrected.line({ pattern: /^reloaded/, timeoutMs });
+  await retryTransient(async () => assert.equal(files.endpoints, endpoints), "the endpoints");
+  await corrected.stop();
+  // This one has nothing to do before it asks the member.
+  await files.saveEndpoints(`${endpoints},${endpoints}`);
+  const restarted = daemon("echo reloaded");
+  await retryTransient(async () => assert.equal(files.endpoints, endpoints), "the endpoints");
+  await restarted.stop();
+  assert.doesNotMatch(restarted.output, /reloaded/);
+});
+
+test("user add and user delete print the command that revokes the name's certificates", async () => {
+  assert.equal(await quorlet("user add alex --no-password"), "");
+  await issue("alex", atMember);
+  for (const line of ["user delete alex", "user add alex --no-password"])
+    assert.match(
+      await quorlet(line),
+      /still valid.*\n.*quorlet credentials revoke alex --data-dir=/,
+    );
+  await credentials("revoke", "alex", atMember);
+  assert.equal(await quorlet("user delete alex"), "");
 });
 
 test("a certificate that was meant to end is not renewed", async () => {

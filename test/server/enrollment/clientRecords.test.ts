@@ -1,12 +1,17 @@
 // The records of renewed certificates, and the warning before a certificate expires.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Prng } from "../../../src/base/prng.ts";
 import { expiringClients } from "../../../src/server/enrollment/expiringClients.ts";
+import { TrustIndex } from "../../../src/server/enrollment/trustIndex.ts";
 import {
   type CertificateRecord,
   emptyTrust,
   familyRecordsMax,
   mergeTrust,
+  Phase,
+  type Rotation,
+  type TrustState,
 } from "../../../src/server/enrollment/trustState.ts";
 
 const dayMs = 86_400_000;
@@ -86,4 +91,59 @@ test("a user is reported only if its newest certificate has a long lifetime and 
   ] as const)
     assert.equal(isReported(certificates), expected, JSON.stringify(certificates));
   assert.equal(isReported([record(1, 2)], true), false, "its user was deleted");
+});
+
+test("a user is reported with the end of an overlap that would lock one of its holders out", () => {
+  const rotation = { generation: 2, phase: Phase.overlap, overlapEndsMs: 2 * dayMs } as Rotation;
+  const auth = { isEnabled: false, users: new Map() };
+  const fromNewCa = (family: number): CertificateRecord => ({
+    ...record(family, 365),
+    generation: 2,
+  });
+  for (const [certificates, days] of [
+    [[record(1, 300)], 2],
+    [[record(1, 5, 7)], 2],
+    [[record(1, 1)], 1],
+    [[record(1, 1, 7)], undefined],
+    [[{ ...record(1, 300), revoked: true }], undefined],
+    [[record(1, 300), fromNewCa(1)], undefined],
+    [[record(1, 300), fromNewCa(1), record(2, 300)], 2],
+    [[record(1, 300), fromNewCa(2)], undefined],
+  ] as const) {
+    const [client] = expiringClients({ rotation, certificates, names: [] }, auth, 0);
+    assert.equal(client?.expiresMs, days && days * dayMs, JSON.stringify(certificates));
+  }
+});
+
+test("the index, and a copy made from its pages, equal the merge of the whole state", (t) => {
+  const seed = Number(process.env.QUORLET_SEED ?? 1);
+  t.diagnostic(`QUORLET_SEED=${seed}`);
+  const random = new Prng(seed);
+  const [index, copy] = [new TrustIndex(emptyTrust), new TrustIndex(emptyTrust)];
+  let expected: TrustState = emptyTrust;
+  let { to: cursor } = index.pageAfter(undefined);
+  for (let step = 0; step < 500; step++) {
+    const family = random.integer(60);
+    const one = record(
+      family,
+      1 + random.integer(9),
+      365,
+      family < 50 ? [] : [familyId(family - 50)],
+    );
+    const change = {
+      certificates: [{ ...one, revoked: random.integer(50) === 0 }],
+      names:
+        random.integer(50) === 0
+          ? [{ name: "app", untilMs: random.integer(9), generation: 1 }]
+          : [],
+    };
+    expected = mergeTrust(expected, change, 0);
+    index.merge(change, 0);
+    assert.deepEqual(index.whole.state, expected);
+    if (random.integer(5) > 0) continue;
+    const page = index.pageAfter(cursor);
+    copy.merge(page.trust, 0);
+    cursor = page.to;
+    assert.equal(copy.whole.digest, index.whole.digest);
+  }
 });

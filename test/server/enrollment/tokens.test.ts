@@ -13,6 +13,7 @@ import {
 } from "../../../src/server/enrollment/attemptLimiter.ts";
 import { TokenExchange } from "../../../src/server/enrollment/tokenExchange.ts";
 import { hashOf, TokenStore } from "../../../src/server/enrollment/tokenStore.ts";
+import { TrustIndex } from "../../../src/server/enrollment/trustIndex.ts";
 import { emptyTrust } from "../../../src/server/enrollment/trustState.ts";
 
 const record = { hash: hashOf("secret"), expiresMs: Date.now() + 3_600_000, revoked: false };
@@ -47,7 +48,7 @@ test("a member that missed a revocation learns it from any majority", async (t) 
     clientUrls: [],
     isLearner: false,
   }));
-  const trust = { state: emptyTrust, digest: "", merge: async () => {} };
+  const trust = { index: new TrustIndex(emptyTrust), merge: async () => {} };
   let isolated = 3n;
   const nodes = members.map(({ id }): { store: TokenStore; exchange: TokenExchange } => {
     const store = new TokenStore(newFile());

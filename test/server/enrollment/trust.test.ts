@@ -1,7 +1,7 @@
 // Revocation and CA rotation among members whose frames are delivered in memory.
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
 import { MemberId } from "../../../src/base/brand.ts";
@@ -10,14 +10,19 @@ import { PkiDirectory } from "../../../src/server/enrollment/pkiDirectory.ts";
 import { TokenExchange } from "../../../src/server/enrollment/tokenExchange.ts";
 import { TokenStore } from "../../../src/server/enrollment/tokenStore.ts";
 import { TrustController } from "../../../src/server/enrollment/trustController.ts";
+import { journalName } from "../../../src/server/enrollment/trustFiles.ts";
+import { pageRecordsMax } from "../../../src/server/enrollment/trustIndex.ts";
 import {
   authorityNames,
+  type CertificateRecord,
   emptyTrust,
   mergeTrust,
   Phase,
+  type TrustState,
 } from "../../../src/server/enrollment/trustState.ts";
 import { certificateRecordsMax, TrustStore } from "../../../src/server/enrollment/trustStore.ts";
 import { readCertificates } from "../../../src/server/tls/certificateFiles.ts";
+import { issueCertificate } from "../../../src/server/tls/issue.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 const subject = { commonName: "member", hosts: ["127.0.0.1"], validMs: 3_600_000 };
@@ -36,6 +41,7 @@ async function clusterOf(size: number, listed = size) {
     isLearner: false,
   }));
   const exchanges = new Map<MemberId, TokenExchange>();
+  const frames: string[] = [];
   const open = async (id: MemberId) => {
     const pki = new PkiDirectory(tempDir());
     for (const name of authorityNames) await pki.saveAuthority(name, original.read(name));
@@ -43,6 +49,7 @@ async function clusterOf(size: number, listed = size) {
     const store = new TrustStore(pki, subject, silentLog);
     const member = { id, members: () => (id > listed ? list : list.slice(0, listed)) };
     const send = (to: MemberId, frame: Uint8Array): boolean => {
+      frames.push(Buffer.from(frame).subarray(2).toString());
       void exchanges.get(to)?.onFrame(id, frame);
       return true;
     };
@@ -62,7 +69,7 @@ async function clusterOf(size: number, listed = size) {
       store,
       log: silentLog,
     };
-    return { id, pki, store, exchange, controller: new TrustController(parts) };
+    return { id, pki, store, exchange, frames, exchanges, controller: new TrustController(parts) };
   };
   return Promise.all(ids.map(open));
 }
@@ -158,4 +165,133 @@ test("a clock that is ahead does not end the overlap of a rotation", async (t) =
   t.mock.method(performance, "now", () => monotonicMs + 120_000);
   await controller.advance();
   assert.equal(store.state.rotation?.phase, Phase.complete);
+});
+
+const inOneHourMs = Date.now() + 3_600_000;
+
+/** The record of a client's certificate after this many renewals. */
+const issued = (client: number, renewals = 0): CertificateRecord => ({
+  ...record,
+  serial: `40${`${client}`.padStart(18, "0")}${`${renewals}`.padStart(12, "0")}`,
+  name: `client-${client}`,
+  expiresMs: inOneHourMs + renewals,
+});
+const fleetOf = (length: number): readonly CertificateRecord[] =>
+  Array.from({ length }, (_, at) => issued(at));
+const serialsIn = ({ certificates }: TrustState): readonly string[] =>
+  certificates.map(({ serial }) => serial).sort();
+/** What a release before 0.8.0 reads. */
+const mainFileOf = (pki: PkiDirectory): TrustState =>
+  JSON.parse(readFileSync(pki.file("trust.json"), "utf8"));
+
+test("a renewal in a large fleet sends and writes only the records of its family", async () => {
+  const [first = assert.fail(), second = assert.fail()] = await clusterOf(2);
+  await first.store.merge({ certificates: fleetOf(3 * pageRecordsMax) });
+  await first.exchange.withMajority();
+  await first.exchange.withMajority();
+  const files = (): unknown => [first, second].map(({ pki }) => mainFileOf(pki));
+  const before = files();
+  first.frames.length = 0;
+  await first.store.merge({ certificates: [issued(7, 1)] });
+  await first.exchange.withMajority();
+  assert.deepEqual(new Set(first.frames.join().match(/client-\d+/g)), new Set(["client-7"]));
+  assert.deepEqual(files(), before);
+  assert.deepEqual(serialsIn(second.pki.readTrust()), serialsIn(first.store.state));
+});
+
+test("an exchange ends only when both members have all pages, and revocations come first", async () => {
+  const [first = assert.fail(), second = assert.fail()] = await clusterOf(2);
+  const fleet = fleetOf(5 * pageRecordsMax);
+  await first.store.merge({ certificates: fleet.slice(0, 3 * pageRecordsMax) });
+  await second.store.merge({ certificates: fleet.slice(3 * pageRecordsMax) });
+  await second.store.merge({ certificates: [{ ...issued(fleet.length - 1), revoked: true }] });
+  await Promise.all([1, 2, 3].map(() => first.exchange.withMajority()));
+  for (const { pki } of [first, second])
+    assert.deepEqual(serialsIn(pki.readTrust()), serialsIn({ certificates: fleet, names: [] }));
+  assert.match(first.frames.find((frame) => frame.includes("serial")) ?? "", /"revoked":true/);
+});
+
+test("trust.json alone has every revocation and family, and all records after a stop", async () => {
+  const [{ pki, store } = assert.fail()] = await clusterOf(1);
+  for (const one of [issued(1), issued(2), issued(1, 1), issued(3), issued(2, 1)])
+    await store.merge({ certificates: [one] });
+  assert.equal(mainFileOf(pki).certificates.length, 4);
+  await store.merge({ certificates: [{ ...issued(2), revoked: true }] });
+  assert.equal(mainFileOf(pki).certificates.filter(({ revoked }) => revoked).length, 2);
+  await store.merge({ certificates: [issued(3, 1)] });
+  await store.compact();
+  assert.deepEqual(serialsIn(mainFileOf(pki)), serialsIn(store.state));
+  assert.ok(!existsSync(pki.file(journalName)));
+});
+
+test("a journal with an incomplete line loses no other record, earlier or later", async () => {
+  const [{ pki, store } = assert.fail()] = await clusterOf(1);
+  await store.merge({ certificates: fleetOf(9) });
+  await store.merge({ certificates: [issued(1, 1)] });
+  appendFileSync(pki.file(journalName), '{"serial":"40');
+  await new TrustStore(pki, subject, silentLog).merge({ certificates: [issued(1, 2)] });
+  assert.equal(pki.readTrust().certificates.length, 11);
+});
+
+test("a journal that an earlier release has left undoes no revocation and adds no family", async () => {
+  const [{ pki, store } = assert.fail()] = await clusterOf(1);
+  await store.merge({ certificates: fleetOf(2) });
+  await store.merge({ certificates: [issued(0, 1), issued(1, 1)] });
+  const certificates = [{ ...issued(0), revoked: true }];
+  writeFileSync(pki.file("trust.json"), JSON.stringify({ format: 1, certificates, names: [] }));
+  assert.deepEqual(pki.readTrust().certificates, [
+    ...certificates,
+    { ...issued(0, 1), revoked: true },
+  ]);
+});
+
+test("a member of 0.7.0 confirms only a request with the whole state", async () => {
+  const [first = assert.fail(), second = assert.fail()] = await clusterOf(2);
+  first.exchanges.delete(second.id);
+  await first.store.merge({ certificates: [issued(2), issued(1)] });
+  let isConfirmed = false;
+  const round = first.exchange.withMajority().then(() => {
+    isConfirmed = true;
+  });
+  const respond = (): Promise<void> => {
+    const { id } = JSON.parse(first.frames.at(-1) ?? "");
+    const response = { id, isResponse: true, tokens: [], digest: "other", trust: emptyTrust };
+    return first.exchange.onFrame(second.id, Buffer.from(`..${JSON.stringify(response)}`));
+  };
+  await respond();
+  assert.equal(isConfirmed, false);
+  assert.deepEqual(JSON.parse(first.frames.at(-1) ?? "").trust.certificates, [
+    issued(1),
+    issued(2),
+  ]);
+  await respond();
+  await round;
+});
+
+test("a member whose clock was ahead receives the records that it discarded", async (t) => {
+  const [first = assert.fail(), second = assert.fail()] = await clusterOf(2);
+  await first.store.merge({ certificates: [issued(1)] });
+  await first.exchange.withMajority();
+  const clock = t.mock.method(Date, "now", () => inOneHourMs + 2 * 86_400_000);
+  await second.exchange.withMajority();
+  await second.store.merge({}, true);
+  assert.deepEqual(second.store.state.certificates, []);
+  clock.mock.restore();
+  await second.exchange.withMajority();
+  assert.deepEqual(second.store.state.certificates, [issued(1)]);
+});
+
+test("a full list takes the renewals of its clients, but no other certificate", async () => {
+  const [{ pki, store } = assert.fail()] = await clusterOf(1);
+  await store.merge({ certificates: fleetOf(certificateRecordsMax) });
+  for (const serialPrefix of [issued(1).serial.slice(0, 20), undefined]) {
+    const { cert } = issueCertificate({
+      issuer: pki.read("client-ca"),
+      validMs: 1e6,
+      serialPrefix,
+    });
+    store.record(new X509Certificate(cert));
+    await store.merge();
+    assert.equal(store.state.certificates.length, certificateRecordsMax + 1);
+  }
 });

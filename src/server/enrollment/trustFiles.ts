@@ -1,0 +1,90 @@
+// Stores the trust state in two files, so that a renewal need not rewrite the list of certificates.
+//
+// `trust.json` always has the rotation, all revocations and a record of each family, which is all
+// that a revocation depends on. Releases before 0.8.0 read only this file. `renewals.jsonl` has further
+// records of those families, one per line, until `trust.json` is written again.
+import { existsSync, readFileSync } from "node:fs";
+import fs from "node:fs/promises";
+import path from "node:path";
+import { errorCode } from "../../base/builtins.ts";
+import { namingFile } from "../../base/fileError.ts";
+import { StartError } from "../../base/startError.ts";
+import { readTextFile, writeFileDurably } from "../../storage/jsonFile.ts";
+import { syncDirectoryAsync, syncHandle } from "../../storage/syncDirectory.ts";
+import { familyOf } from "./clientCertificate.ts";
+import { parseFields } from "./protocol.ts";
+import { pageRecordsMax } from "./trustIndex.ts";
+import {
+  type CertificateRecord,
+  emptyTrust,
+  isCertificateRecord,
+  isTrustState,
+  mergeTrust,
+  type TrustState,
+} from "./trustState.ts";
+
+export const journalName = "renewals.jsonl";
+
+const journalBeside = (file: string): string => path.join(path.dirname(file), journalName);
+
+/** @throws {StartError} for a damaged file, because ignoring it would undo revocations. */
+export function readTrust(file: string): TrustState {
+  // In this order, a concurrent `writeTrust` hides no record.
+  const renewals = readJournal(journalBeside(file));
+  if (!existsSync(file)) return emptyTrust;
+  const { format, ...state } = parseFields(readTextFile(file));
+  if (format !== 1 || !isTrustState(state))
+    throw new StartError(`${file} is damaged or has a newer format: copy it from another member`);
+  if (renewals.length === 0) return state;
+  // An earlier release leaves the journal in place when it joins another cluster.
+  const families = new Set(state.certificates.map(({ serial }) => familyOf(serial)));
+  const certificates = renewals.filter(({ serial }) => families.has(familyOf(serial)));
+  return mergeTrust(state, { certificates }, 0);
+}
+
+/** A line that a crash left incomplete was never confirmed, and is skipped. */
+function readJournal(file: string): readonly CertificateRecord[] {
+  const text = namingFile("read", file, () => {
+    try {
+      return readFileSync(file, "utf8");
+    } catch (error) {
+      if (errorCode(error) === "ENOENT") return "";
+      throw error;
+    }
+  });
+  return text
+    .split("\n")
+    .map((line): unknown => parseFields(line))
+    .filter(isCertificateRecord);
+}
+
+export async function writeTrust(file: string, state: TrustState): Promise<void> {
+  await writeFileDurably(file, partsOf(state));
+  await fs.rm(journalBeside(file), { force: true });
+}
+
+/** The thread does other work between the parts. */
+function* partsOf({ rotation, certificates, names }: TrustState): Iterable<string> {
+  yield `${JSON.stringify({ format: 1, rotation, names }).slice(0, -1)},"certificates":[\n`;
+  for (let at = 0; at < certificates.length; at += pageRecordsMax) {
+    const lines = certificates.slice(at, at + pageRecordsMax).map((one) => JSON.stringify(one));
+    yield `${at > 0 ? ",\n" : ""}${lines.join(",\n")}`;
+  }
+  yield "\n]}\n";
+}
+
+/** Durable on return. After a failure or a restart, `writeTrust` must precede the next call. */
+export function appendRenewals(file: string, records: readonly CertificateRecord[]): Promise<void> {
+  const journal = journalBeside(file);
+  return namingFile("write", journal, async () => {
+    const isNew = !existsSync(journal);
+    const handle = await fs.open(journal, "a", 0o600);
+    try {
+      await handle.writeFile(records.map((one) => `${JSON.stringify(one)}\n`).join(""));
+      await syncHandle(handle);
+    } finally {
+      await handle.close();
+    }
+    if (isNew) await syncDirectoryAsync(path.dirname(journal));
+  });
+}

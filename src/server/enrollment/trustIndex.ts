@@ -1,0 +1,246 @@
+// The trust state in memory, indexed so that a renewal costs the same in a fleet of any size.
+//
+// `mergeTrust` decides every result. A change of the restrictions (the rotation and the revocations)
+// is merged with the whole state. Other records can affect only their own families, and are merged
+// with those. Both kinds of changes are counted, so that a peer can ask for the ones that it lacks.
+import { createHash, randomUUID } from "node:crypto";
+import { familyOf } from "./clientCertificate.ts";
+import {
+  type CertificateRecord,
+  descendsFrom,
+  laterRotation,
+  mergeRecords,
+  mergeTrust,
+  type NameRevocation,
+  type Rotation,
+  revokedFamilies,
+  type TrustState,
+} from "./trustState.ts";
+
+/** A point in one member's sequence of changes. */
+export interface Position {
+  /** Random for each start, because the counts are not stored. */
+  readonly instance: string;
+  readonly restrictions: number;
+  readonly records: number;
+}
+
+/** Whoever has the changes until `from` has those until `to` after merging `trust`. */
+export interface Page {
+  readonly from: Position;
+  readonly to: Position;
+  readonly trust: TrustState;
+}
+
+export interface Merged {
+  /** The new or changed records that are not revoked. */
+  readonly records: readonly CertificateRecord[];
+  readonly hasNewFamily: boolean;
+  readonly hasNewRestrictions: boolean;
+}
+
+/** The state as releases before 0.8.0 exchange it. Equal states have equal digests. */
+interface Whole {
+  readonly state: TrustState;
+  readonly digest: string;
+}
+
+interface Family {
+  readonly id: string;
+  records: readonly CertificateRecord[];
+  /** `Position.records` after its last change. */
+  readonly version: number;
+}
+
+/** Encoding or merging this many records takes a few milliseconds. */
+export const pageRecordsMax = 500;
+/** Each merge also removes the expired records of this many other families, in turn. */
+const prunedFamilies = 16;
+
+export const startOf = ({ instance }: Position): Position => ({
+  instance,
+  restrictions: 0,
+  records: 0,
+});
+
+export const hasReached = (own: Position | undefined, other: Position): boolean =>
+  own?.instance === other.instance &&
+  own.restrictions >= other.restrictions &&
+  own.records >= other.records;
+
+export class TrustIndex {
+  readonly #families = new Map<string, Family>();
+  /** In order of version, including families that have changed again since. */
+  #changes: Family[] = [];
+  #nextToPrune = this.#families.keys();
+  #position: Position = { instance: randomUUID(), restrictions: 0, records: 0 };
+  #restrictions: TrustState = { certificates: [], names: [] };
+  #revokedFamilies: ReadonlySet<string> = new Set();
+  #names = new Map<string, NameRevocation>();
+  #recordCount = 0;
+  #whole: Whole | undefined;
+
+  constructor(state: TrustState) {
+    this.#replaceAll(state);
+  }
+
+  get position(): Position {
+    return this.#position;
+  }
+
+  get rotation(): Rotation | undefined {
+    return this.#restrictions.rotation;
+  }
+
+  /** The state without the certificates that are not revoked. */
+  get restrictions(): TrustState {
+    return this.#restrictions;
+  }
+
+  /** Copies the whole list, which is in no particular order. */
+  get state(): TrustState {
+    const certificates: CertificateRecord[] = [];
+    for (const { records } of this.#families.values()) certificates.push(...records);
+    return { ...this.#restrictions, certificates };
+  }
+
+  /** Takes time for each record after each change. */
+  get whole(): Whole {
+    if (this.#whole !== undefined) return this.#whole;
+    const { rotation, certificates: all, names } = this.state;
+    const certificates = all.toSorted((x, y) => (x.serial < y.serial ? -1 : 1));
+    const json = JSON.stringify([rotation, certificates, names]);
+    const digest = createHash("sha256").update(json).digest("base64url");
+    this.#whole = { state: { rotation, certificates, names }, digest };
+    return this.#whole;
+  }
+
+  get familyCount(): number {
+    return this.#families.size;
+  }
+
+  get recordCount(): number {
+    return this.#recordCount;
+  }
+
+  hasFamilyOf(serial: string): boolean {
+    return this.#families.has(familyOf(serial));
+  }
+
+  find(serial: string): CertificateRecord | undefined {
+    return this.#families.get(familyOf(serial))?.records.find((one) => one.serial === serial);
+  }
+
+  revocationOf(name: string): NameRevocation | undefined {
+    return this.#names.get(name);
+  }
+
+  hasRevokedOrigin(certificate: Parameters<typeof descendsFrom>[1]): boolean {
+    return descendsFrom(this.#revokedFamilies, certificate);
+  }
+
+  /** @param prunesAll whether to remove all expired records, which takes time for each record. */
+  merge(change: Partial<TrustState>, nowMs: number, prunesAll = false): Merged {
+    const { rotation } = this;
+    const certificates = (change.certificates ?? []).filter((one) => this.#isNew(one));
+    const isRestricting =
+      laterRotation(rotation, change.rotation) !== rotation ||
+      certificates.some((one) => one.revoked || this.hasRevokedOrigin(one)) ||
+      change.names?.some(({ name, untilMs, generation }) => {
+        const known = this.#names.get(name);
+        return known === undefined || known.untilMs < untilMs || known.generation < generation;
+      });
+    if (isRestricting || prunesAll)
+      return this.#replaceAll(mergeTrust(this.state, { ...change, certificates }, nowMs));
+    const ids = new Set([...certificates.map((one) => familyOf(one.serial)), ...this.#toPrune()]);
+    const own = [...ids].flatMap((id) => this.#families.get(id)?.records ?? []);
+    const merged = mergeTrust({ rotation, certificates: own, names: [] }, { certificates }, nowMs);
+    return { ...this.#replace(ids, merged.certificates), hasNewRestrictions: false };
+  }
+
+  /** The restrictions are always complete, so that they never wait for other records. */
+  pageAfter(cursor: Position | undefined): Page {
+    const position = this.#position;
+    const from = cursor?.instance === position.instance ? cursor : startOf(position);
+    const restrictions = from.restrictions < position.restrictions ? this.#restrictions : undefined;
+    const records: CertificateRecord[] = [];
+    let at = this.#changes.findLastIndex(({ version }) => version <= from.records) + 1;
+    for (; at < this.#changes.length && records.length < pageRecordsMax; at++) {
+      const family = this.#changes[at];
+      if (family && this.#isCurrent(family))
+        records.push(...family.records.filter(({ revoked }) => !revoked));
+    }
+    const next = this.#changes[at];
+    const certificates = [...(restrictions?.certificates ?? []), ...records];
+    return {
+      from,
+      to: next === undefined ? position : { ...position, records: next.version - 1 },
+      trust: { names: [], ...restrictions, certificates },
+    };
+  }
+
+  #isCurrent(family: Family): boolean {
+    return this.#families.get(family.id) === family;
+  }
+
+  #isNew(record: CertificateRecord): boolean {
+    const known = this.find(record.serial);
+    return !known || JSON.stringify(mergeRecords(known, record)) !== JSON.stringify(known);
+  }
+
+  *#toPrune(): Iterable<string> {
+    for (let left = prunedFamilies; left > 0; left--) {
+      const { value: id } = this.#nextToPrune.next();
+      if (id === undefined) this.#nextToPrune = this.#families.keys();
+      else if (!this.#revokedFamilies.has(id)) yield id;
+    }
+  }
+
+  #replaceAll({ rotation, certificates, names }: TrustState): Merged {
+    const before = this.#restrictions;
+    const revoked = certificates.filter((one) => one.revoked);
+    const hasNewRestrictions =
+      rotation !== before.rotation ||
+      JSON.stringify([revoked, names]) !== JSON.stringify([before.certificates, before.names]);
+    if (hasNewRestrictions) {
+      this.#restrictions = { rotation, certificates: revoked, names };
+      this.#revokedFamilies = revokedFamilies(revoked);
+      this.#names = new Map(names.map((one) => [one.name, one]));
+      this.#position = { ...this.#position, restrictions: this.#position.restrictions + 1 };
+    }
+    return { ...this.#replace(this.#families.keys(), certificates), hasNewRestrictions };
+  }
+
+  /** Replaces the records of these families. A removal is no change: each member has its own clock. */
+  #replace(
+    ids: Iterable<string>,
+    certificates: readonly CertificateRecord[],
+  ): Omit<Merged, "hasNewRestrictions"> {
+    const groups = new Map<string, CertificateRecord[]>([...ids].map((id) => [id, []]));
+    for (const one of certificates) {
+      const id = familyOf(one.serial);
+      groups.set(id, [...(groups.get(id) ?? []), one]);
+    }
+    this.#whole = undefined;
+    const changed: CertificateRecord[] = [];
+    let hasNewFamily = false;
+    for (const [id, records] of groups) {
+      const known = this.#families.get(id);
+      const added = records.filter((one) => !one.revoked && !known?.records.includes(one));
+      this.#recordCount += records.length - (known?.records.length ?? 0);
+      if (records.length === 0) this.#families.delete(id);
+      else if (known !== undefined && added.length === 0) known.records = records;
+      else {
+        this.#position = { ...this.#position, records: this.#position.records + 1 };
+        const family = { id, records, version: this.#position.records };
+        this.#families.set(id, family);
+        this.#changes.push(family);
+        changed.push(...added);
+        hasNewFamily ||= known === undefined;
+      }
+    }
+    if (this.#changes.length > 2 * this.#families.size)
+      this.#changes = this.#changes.filter((one) => this.#isCurrent(one));
+    return { records: changed, hasNewFamily };
+  }
+}
