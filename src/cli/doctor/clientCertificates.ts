@@ -1,4 +1,4 @@
-// Reports the clients whose certificates the members expect to expire soon.
+// Reports the clients that the members expect to lose access soon.
 import type { Problem } from "./comparison.ts";
 import type { MemberState } from "./survey.ts";
 
@@ -19,10 +19,10 @@ export function clientCertificateProblems(members: readonly MemberState[]): read
     const hasExpired = atMs <= Date.now();
     const time = new Date(atMs).toISOString().replace(".000", "");
     const step = hasExpired
-      ? "Issue a new one with quorlet credentials"
-      : 'Run "quorlet credentials renew DIR" on its host, or issue a new one';
+      ? "Issue a new certificate with quorlet credentials"
+      : 'Run "quorlet credentials renew DIR" on its host, or issue a new certificate';
     return {
-      problem: `The newest certificate of the client ${user} ${hasExpired ? "expired" : "expires"} at ${time}.`,
+      problem: `The client ${user} ${hasExpired ? "lost" : "loses"} access at ${time}, with the expiry of its certificate or the end of a CA overlap.`,
       remedy: `${step}. If the client no longer exists, revoke its certificate.`,
     };
   });

@@ -54,7 +54,7 @@ export type Status = {
     readonly earliestMs: number;
   }[];
   readonly slowedClients?: readonly SlowedClient[];
-  /** The clients whose newest certificate expires soon. */
+  /** The clients that lose access soon. */
   readonly clientExpiries?: readonly (readonly [user: string, atMs: number])[];
   /** Long operations in progress. */
   readonly operations?: readonly OperationState[];

@@ -2,7 +2,13 @@
 //
 // A member responds only when a majority has the new record. Requests take turns and leave most of the
 // thread's time to other clients, so a fleet that renews at once delays only itself.
-import { createPrivateKey, createPublicKey, type KeyObject, verify, X509Certificate } from "node:crypto";
+import {
+  createPrivateKey,
+  createPublicKey,
+  type KeyObject,
+  verify,
+  X509Certificate,
+} from "node:crypto";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { Log } from "../../base/ports.ts";
 import type { MemberService } from "../../member/service.ts";

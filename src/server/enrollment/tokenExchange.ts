@@ -81,6 +81,9 @@ export class TokenExchange {
   /** The request with which each member is catching up. Others would repeat its pages. */
   readonly #transfers = new Map<MemberId, { readonly id: string; readonly untilMs: number }>();
   readonly #rounds = new Map<string, Round>();
+  /** The rounds of `withMajority`. */
+  #round: Promise<boolean> | undefined;
+  #nextRound: Promise<boolean> | undefined;
   #lastFrameMs = 0;
   #pendingFrames = 0;
 
@@ -106,10 +109,26 @@ export class TokenExchange {
     if (to !== this.#member.id) this.#request(to, "");
   }
 
-  /** Afterwards, a majority has stored this member's records, and this member has theirs. */
+  /**
+   * Afterwards, a majority has stored this member's records, and this member has theirs. Callers
+   * that arrive during a round share the next one.
+   */
   async withMajority(): Promise<void> {
-    if (await this.until((ids) => isMajority(votersOf(this.#member), ids))) return;
+    if (await (this.#nextRound ?? this.#startOrQueueRound())) return;
     throw new EnrollmentError(Status.unavailable, "a majority of the members is not reachable");
+  }
+
+  #startOrQueueRound(): Promise<boolean> {
+    const start = (): Promise<boolean> => {
+      this.#nextRound = undefined;
+      this.#round = this.until((ids) => isMajority(votersOf(this.#member), ids)).finally(() => {
+        this.#round = undefined;
+      });
+      return this.#round;
+    };
+    if (this.#round === undefined) return start();
+    this.#nextRound = this.#round.then(start, start);
+    return this.#nextRound;
   }
 
   /**

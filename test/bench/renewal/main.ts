@@ -79,7 +79,10 @@ async function start(env: Environment = {}): Promise<void> {
 }
 
 const publicKey = `${createPublicKey(key).export({ type: "spki", format: "pem" })}`;
-const request = { publicKey, proof: sign("sha256", provenBytes(publicKey), key).toString("base64") };
+const request = {
+  publicKey,
+  proof: sign("sha256", provenBytes(publicKey), key).toString("base64"),
+};
 
 function open(at: number, member: number): Promise<RemoteCredentials> {
   const cert = files[at % files.length] ?? "";
@@ -90,9 +93,9 @@ function open(at: number, member: number): Promise<RemoteCredentials> {
 
 async function renewInTurn(from: number): Promise<void> {
   for (let at = from; at < from + samples; at++) {
- const remote = await open(at, 0);
- await remote.call("Renew", request).finally(() => remote.close());
-}
+    const remote = await open(at, 0);
+    await remote.call("Renew", request).finally(() => remote.close());
+  }
   // Members outside the majority receive the records with their next periodic exchange.
   await sleep(2_000);
 }
@@ -155,7 +158,9 @@ async function renewAll(remotes: readonly RemoteCredentials[]): Promise<void> {
   };
   await Promise.all(remotes.map(keepTrying));
   const seconds = Math.round((performance.now() - startMs) / 1_000);
-  report(`all at once: ${remotes.length} renewed in ${seconds} s; retries: ${JSON.stringify([...errors])}`);
+  report(
+    `all at once: ${remotes.length} renewed in ${seconds} s; retries: ${JSON.stringify([...errors])}`,
+  );
 }
 
 await start({ NODE_OPTIONS: `--require ${agent}` });

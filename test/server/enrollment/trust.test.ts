@@ -211,6 +211,16 @@ test("an exchange ends only when both members have all pages, and revocations co
   assert.match(first.frames.find((frame) => frame.includes("serial")) ?? "", /"revoked":true/);
 });
 
+test("concurrent renewals share a round, but never one that began before them", async () => {
+  const [first = assert.fail(), second = assert.fail()] = await clusterOf(2);
+  const renew = async (one: CertificateRecord): Promise<void> => {
+    await Promise.all([first.store.merge({ certificates: [one] }), first.exchange.withMajority()]);
+    assert.ok(serialsIn(second.pki.readTrust()).includes(one.serial));
+  };
+  await Promise.all(fleetOf(20).map(renew));
+  assert.equal(new Set(first.frames.map((frame) => JSON.parse(frame).id)).size, 2);
+});
+
 test("trust.json alone has every revocation and family, and all records after a stop", async () => {
   const [{ pki, store } = assert.fail()] = await clusterOf(1);
   for (const one of [issued(1), issued(2), issued(1, 1), issued(3), issued(2, 1)])
