@@ -34,7 +34,7 @@ import {
 /** The limit of listed families, and separately that of revocations. */
 export const certificateRecordsMax = 10_000;
 /** Including renewals. A client that renews in time has two records. */
-export const renewalRecordsMax = 3 * certificateRecordsMax;
+const renewalRecordsMax = 3 * certificateRecordsMax;
 /** Far below the time for which `trust.json` keeps the expired record of a family. */
 const journalMsMax = 3_600_000;
 

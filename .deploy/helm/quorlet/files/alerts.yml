@@ -45,8 +45,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "The newest certificate of the client {{ $labels.user }} expires in {{ $value | humanizeDuration }}"
-          description: "Run quorlet credentials renew DIR on the client's host, or revoke the certificate if it is no longer used."
+          summary: "The client {{ $labels.user }} loses access in {{ $value | humanizeDuration }}"
+          description: "Its certificate expires, or a CA rotation ends its overlap. Run quorlet credentials renew DIR on the client's host, or revoke the certificate if it is no longer used."
 
       # A write is acknowledged after a majority has synced its log.
       - alert: QuorletSlowLogSync
