@@ -113,12 +113,13 @@ export const op = {
     checkDeleteOptions("op.delete", range, options, deleteOpOptions);
     return { kind: "deleteRange", request: deleteRequest(range, options) };
   },
-  txn: (inner: Txn): Op<"txn"> => {
+  txn: ((inner: Txn, options?: unknown): Op<"txn"> => {
+    checkWriteOptions("op.txn", options, {});
     if (inner?.request !== undefined) return { kind: "txn", request: inner.request };
     throw new TypeError(
       `op.txn() requires an uncommitted transaction; received ${describe(inner)}`,
     );
-  },
+  }) as (inner: Txn) => Op<"txn">,
 } as const;
 
 /** Sends a complete transaction. */

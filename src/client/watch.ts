@@ -12,9 +12,11 @@ import { CallError, callAborted, deadlineExceeded } from "./callError.ts";
 import { type IterationOptions, type WaitOptions, within } from "./connection/retry.ts";
 import type { KeyScope } from "./keyScope.ts";
 import { boundOf, integerOf, oneOf, timeoutMsOf } from "./numbers.ts";
+import { waitOptions } from "./options.ts";
 import { timer } from "./platform.ts";
 import { type KeyRange, rangeOf } from "./requests.ts";
 import { onAbort } from "./signals.ts";
+import { warnUnknownOptions } from "./unknownOptions.ts";
 import { batchBytes, toEvent, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
 
 export interface WatchOptions extends IterationOptions {
@@ -116,6 +118,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
    * @throws {CompactedError} if that revision is compacted.
    */
   async ready(options: WaitOptions = {}): Promise<number> {
+    warnUnknownOptions("watch.ready", options, waitOptions);
     return await within(this.#limited(this.#accepted()), options);
   }
 
@@ -152,7 +155,9 @@ export class Watch implements AsyncIterable<WatchEvent> {
   /**
    * Yields one batch per revision. If a watch has several readers, each batch goes to one of them.
    */
-  batches(): AsyncIterableIterator<WatchBatch> {
+  batches(): AsyncIterableIterator<WatchBatch>;
+  batches(options?: unknown): AsyncIterableIterator<WatchBatch> {
+    warnUnknownOptions("watch.batches", options, {});
     const iterator: AsyncIterableIterator<WatchBatch> = {
       next: async () => {
         const batch = await this.#take();

@@ -186,6 +186,7 @@ export class Leadership implements AsyncDisposable {
    * the release continues in the background.
    */
   resign(options: WaitOptions = {}): Promise<void> {
+    warnUnknownOptions("leadership.resign", options, waitOptions);
     return this.#ownership.release(options);
   }
 

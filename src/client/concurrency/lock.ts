@@ -8,7 +8,7 @@ import { describe } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import { type Bytes, quoteKey, toBytes } from "../requests.ts";
 import { anyOf } from "../signals.ts";
-import type { OptionsOf } from "../unknownOptions.ts";
+import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
 import { Ownership } from "./ownership.ts";
@@ -71,6 +71,7 @@ export class Lock implements AsyncDisposable {
    * release continues in the background.
    */
   async unlock(options: WaitOptions = {}): Promise<void> {
+    warnUnknownOptions("lock.unlock", options, waitOptions);
     await this.#ownership.release(options);
   }
 

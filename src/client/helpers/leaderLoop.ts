@@ -10,7 +10,7 @@ import { ttlSecOf } from "../numbers.ts";
 import { type Bytes, toBytes } from "../requests.ts";
 import { anyOf, onAbort } from "../signals.ts";
 import { op } from "../txn.ts";
-import { checkWriteOptions, type OptionsOf } from "../unknownOptions.ts";
+import { checkWriteOptions, type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 import {
   BackgroundTask,
   grantTimeoutMs,
@@ -91,7 +91,9 @@ export class LeaderLoop implements AsyncDisposable {
    * Aborts the function's signal, waits for the function to end, and resigns. The function itself
    * must therefore not await this call.
    */
-  close(): Promise<void> {
+  close(): Promise<void>;
+  close(options?: unknown): Promise<void> {
+    warnUnknownOptions("loop.close", options, {});
     return this.#task.close();
   }
 

@@ -172,7 +172,13 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   on<E extends keyof ViewEvents<T>>(
     event: E,
     listener: (event: ViewEvents<T>[E]) => void,
+  ): () => void;
+  on<E extends keyof ViewEvents<T>>(
+    event: E,
+    listener: (event: ViewEvents<T>[E]) => void,
+    options?: unknown,
   ): () => void {
+    warnUnknownOptions("view.on", options, {});
     if (!Object.hasOwn(this.#listeners, event)) {
       throw new RangeError(`event must be "change" or "connection"; received ${describe(event)}`);
     }
@@ -218,7 +224,9 @@ export class LiveView<T> implements ReadonlyMap<string, T>, AsyncDisposable {
   }
 
   /** Stops following changes. The contents remain readable. */
-  close(): Promise<void> {
+  close(): Promise<void>;
+  close(options?: unknown): Promise<void> {
+    warnUnknownOptions("view.close", options, {});
     return this.#task.close();
   }
 

@@ -6,13 +6,14 @@ import type { Lease } from "../concurrency/lease.ts";
 import { ttlDefault } from "../concurrency/lock.ts";
 import { isLeaseGone, reasonOf } from "../concurrency/queue.ts";
 import type { WaitOptions } from "../connection/retry.ts";
+import { checkWritten } from "../conversions.ts";
 import { ttlSecOf } from "../numbers.ts";
 import { waitOptions } from "../options.ts";
 import { type Bytes, quoteKey, toBytes } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
 import { anyOf } from "../signals.ts";
 import { compare, op } from "../txn.ts";
-import { checkWriteOptions, type OptionsOf } from "../unknownOptions.ts";
+import { checkWriteOptions, type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 import {
   BackgroundTask,
   grantTimeoutMs,
@@ -83,6 +84,7 @@ export class Registration implements AsyncDisposable {
     options: RegisterOptions,
   ): Promise<Registration> {
     checkWriteOptions("client.register", options, registerOptions);
+    checkWritten(key, value);
     const registration = new Registration(store, key, value, options);
     await registration.#task.untilStarted(() => registration.#stored !== undefined, options);
     return registration;
@@ -111,6 +113,7 @@ export class Registration implements AsyncDisposable {
    */
   async update(value: Bytes, options: WaitOptions = {}): Promise<void> {
     checkWriteOptions("registration.update", options, waitOptions);
+    checkWritten(this.#key, value);
     const bytes = copyBytes(toBytes(value, "value"));
     const sequence = ++this.#updates;
     this.#wanted = { bytes, sequence };
@@ -122,7 +125,9 @@ export class Registration implements AsyncDisposable {
   }
 
   /** Deletes the key. If that takes over five seconds, it is left to expire with its lease. */
-  close(): Promise<void> {
+  close(): Promise<void>;
+  close(options?: unknown): Promise<void> {
+    warnUnknownOptions("registration.close", options, {});
     return this.#task.close();
   }
 

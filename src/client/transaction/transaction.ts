@@ -136,17 +136,17 @@ export class Transaction {
 
   /**
    * Called when the function has returned. Waits for the work that it has left running, as far as
-   * that can be observed, to learn whether that work writes.
+   * that can be observed, to learn whether that work writes. Its reads also must not fail
+   * because the caller then closes the client.
    * @internal
    */
   async settle(): Promise<void> {
     this.#state = "returned";
     this.#hasLateCalls = this.#pendingReads.size > 0;
-    while (!this.isIncomplete) {
+    do {
       await Promise.allSettled(this.#pendingReads);
       await new Promise<void>(afterTurn);
-      if (this.#pendingReads.size === 0) return;
-    }
+    } while (this.#pendingReads.size > 0);
   }
 
   /**
