@@ -22,12 +22,16 @@ import type { KeyRange } from "./requests.ts";
 import { rangeRequest } from "./requests.ts";
 import { ownResponse } from "./results.ts";
 import { unaryCall } from "./unaryCall.ts";
+import { warnOnce } from "./unknownOptions.ts";
 import { Watch, type WatchHost, type WatchSettings } from "./watch.ts";
 import { CompactedError } from "./watchEvent.ts";
 
 const path = "/etcdserverpb.Watch/Watch";
 /** Watch id for messages about the whole stream. */
 const streamWatchId = -1;
+/** A stream that lasts this long has worked, even without events. */
+const stableStreamMs = 2_000;
+const emptyStreamsMax = 10;
 const errSilent = new EtcdError(StatusCode.unavailable, "the member does not respond");
 
 export class WatchPool implements WatchHost {
@@ -44,6 +48,10 @@ export class WatchPool implements WatchHost {
   #stream: ClientStream | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #lastId = 0;
+  /** When the stream accepted its first watch. */
+  #acceptedMs: number | undefined;
+  /** Streams in a row that accepted a watch and ended without a response for it. */
+  #emptyStreamCount = 0;
   /** Set once a message was too large. Not earlier, because etcd is very slow to split a long one. */
   #wantsFragments = false;
   /** The events of the fragments so far. Those of different watches are not interleaved. */
@@ -119,6 +127,7 @@ export class WatchPool implements WatchHost {
   #open(): ClientStream {
     let stream: ClientStream | undefined;
     this.#fragments = [];
+    this.#acceptedMs = undefined;
     const isCurrent = (): boolean => stream !== undefined && stream === this.#stream;
     stream = this.#channel.stream(
       path,
@@ -147,7 +156,8 @@ export class WatchPool implements WatchHost {
       this.#failAll(errMalformed(response.reason));
       return;
     }
-    this.#backoff.succeeded();
+    if (response.created) this.#acceptedMs ??= realTime.nowMs();
+    else if (!response.fragment) this.#onWorking();
     if (response.fragment) this.#fragments.push(response.events);
     else if (response.created) this.#onCreated(response);
     else if (response.watchId === streamWatchId) this.#onProgress(response.header.revision);
@@ -212,10 +222,28 @@ export class WatchPool implements WatchHost {
       else watch.onFailed(error);
     }
     if (this.#waiting.size === 0) return;
+    if (this.#acceptedMs !== undefined) this.#countAccepted(realTime.nowMs() - this.#acceptedMs, error);
     this.#timer = realTime.start(() => {
       this.#timer = undefined;
       this.#createAll();
     }, this.#backoff.failed());
+  }
+
+  /** A proxy can end every stream within the same long message. */
+  #countAccepted(lastedMs: number, { message }: EtcdError): void {
+    if (lastedMs >= stableStreamMs) this.#onWorking();
+    else if (++this.#emptyStreamCount === emptyStreamsMax) {
+      warnOnce(
+        `a watch is interrupted repeatedly before its next event (${message})`,
+        () => "check whether a proxy limits the size of messages",
+        "QUORLET_WATCH_INTERRUPTED",
+      );
+    }
+  }
+
+  #onWorking(): void {
+    this.#backoff.succeeded();
+    this.#emptyStreamCount = 0;
   }
 
   #failAll(error: EtcdError): void {

@@ -1,5 +1,6 @@
 // Watches, views and `follow` continue after a revision that does not reach them as one message.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { after, before, type TestContext, test } from "node:test";
 import { type EtcdError, errResponseTooLarge } from "../../src/base/errors.ts";
 import { Client } from "../../src/client/client.ts";
@@ -54,6 +55,15 @@ test("follow yields a snapshot if even the fragments are too large", async (t) =
   const { revision } = (await client.delete({ prefix: "k/" })).header;
   const { value } = await client.follow({ prefix: "k/" }, { from: revision }).next();
   assert.deepEqual([value?.isSnapshot, value?.revision, value?.events], [true, revision, []]);
+});
+
+test("a watch that is always interrupted within one message emits a warning", async (t) => {
+  const client = await limitedClient(t, keyBytes, errStreamEnded);
+  const { revision } = (await client.delete({ prefix: "k/" })).header;
+  const watch = client.watch({ prefix: "k/" }, { from: revision });
+  const [warning] = await once(process, "warning");
+  watch.close();
+  assert.equal(warning.code, "QUORLET_WATCH_INTERRUPTED");
 });
 
 for (const error of [tooLarge, errStreamEnded]) {
