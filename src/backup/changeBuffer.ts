@@ -53,7 +53,7 @@ export class ChangeBuffer {
     return bytes >= segmentBytesMax || (bytes > 0 && this.#leases.size >= segmentLeasesMax);
   }
 
-  /** Of the revision after `revision`. */
+  /** The size of the events that have arrived for the next revision. */
   get incompleteBytes(): number {
     return this.#length - this.#completeBytes;
   }

@@ -222,7 +222,8 @@ export class WatchPool implements WatchHost {
       else watch.onFailed(error);
     }
     if (this.#waiting.size === 0) return;
-    if (this.#acceptedMs !== undefined) this.#countAccepted(realTime.nowMs() - this.#acceptedMs, error);
+    if (this.#acceptedMs !== undefined)
+      this.#countAccepted(realTime.nowMs() - this.#acceptedMs, error);
     this.#timer = realTime.start(() => {
       this.#timer = undefined;
       this.#createAll();

@@ -406,7 +406,7 @@ class WatchResponses {
     return this.#eventWriter.view();
   }
 
-  /** The same for the start of a long message. These parts stay valid. */
+  /** Encodes the head and the first events of a long message. These parts stay valid. */
   firstParts(watchId: WatchId, message: EventMessage): readonly Uint8Array[] {
     const { revision, fragment, parts, laterBytes } = message;
     const first = [copyBytes(this.at(revision, { ...plainHead, watchId, fragment })), ...parts];

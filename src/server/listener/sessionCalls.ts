@@ -143,7 +143,7 @@ export class SessionStream implements StreamCall {
   /** Of an incomplete message: all its parts so far, and those that the session has not sent. */
   #incompleteBytes = 0;
   #unsentBytes = 0;
-  /** Its parts, for a client that takes only whole messages. */
+  /** The parts of an incomplete message, if the client takes only whole ones. */
   #collectedParts: Uint8Array[] = [];
   #stalled = false;
   #ended = false;

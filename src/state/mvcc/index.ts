@@ -208,7 +208,7 @@ export class Index {
     return this.#table.version(slot) > 0 && !this.#pendingDeletes.has(slot);
   }
 
-  /** Position of the key's bytes, valid until the key is removed. */
+  /** Position of the key's bytes, which never change. */
   key(slot: number): ByteSpan {
     return this.#table.span(slot);
   }

@@ -3,9 +3,9 @@
 //
 //   address: | number of the slab | place in units of 4 bytes u16 |
 //
-// A unit before each key names its owner, or has the negative number of units of a freed key. Freed
-// space is never reused, because later keys may have other lengths. Instead, the remaining keys of a
-// slab with much free space move to another, and the slab is released.
+// The unit before a key holds the number of its owner. When the key is freed, that unit holds its size
+// instead, as a negative number. Freed space is never reused, because later keys may have other lengths.
+// The remaining keys of a slab with much free space move to another slab, and the old one is released.
 
 import { assert } from "../../base/assert.ts";
 import { type ByteSpan, totalBytes } from "../../base/bytes.ts";

@@ -93,7 +93,7 @@ export class CatchUp {
       bytesMax: chunkBytesMax,
       stepRowsMax: Math.min(host.roundRowsMax, stepRowsMax),
       tree: host.tree,
-      memory: { keptBytes: 0 },
+      memory: { messages: new Set(), keptBytes: 0 },
       keptBytesMax: host.keptBytesMax,
       oldestRevision: host.oldestRevision,
     };
@@ -294,7 +294,7 @@ export class CatchUp {
     const message = this.#longMessages.get(watcher);
     const isAvailable =
       message?.source.revision === watcher.next &&
-      (message.parts !== undefined || message.source.oldestRevision >= this.#host.oldestRevision());
+      (message.parts !== undefined || message.oldestRevision >= this.#host.oldestRevision());
     const cost = isAvailable ? this.#host.sendLong(watcher, message) : 0;
     this.#forgetLongMessage(watcher);
     if (isAvailable && watcher.stream.lagging.has(watcher)) {

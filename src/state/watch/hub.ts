@@ -37,7 +37,7 @@ import { Pace, WatchedRange, Watcher } from "./watcher.ts";
 
 const stalledTicksDefault = 50;
 /** Keeping more of long revisions would save little time, compared with sending it. */
-const keptBytesMax = 128 << 20;
+const keptBytesMax = 256 << 20;
 /** So many bytes in one delivery can fill the stream of a client that keeps up. */
 const burstBytesMin = 64 << 10;
 
@@ -108,6 +108,7 @@ export class WatchHub implements WatchStreamHost {
     this.#deliveries = new LongDeliveries({
       stepRowsMax: Math.min(options.roundRowsMax ?? stepRowsMax, stepRowsMax),
       stalledTicksMax,
+      oldestRevision: () => this.#oldestRevision,
       send: (watcher, part) => this.#sendOne(watcher, part),
       onFinished: (stream, acceptsMore) => this.#onLongSent(stream, acceptsMore),
       onInterrupted: (watcher) => this.#onInterrupted(watcher),

@@ -18,8 +18,10 @@ const keptBytesPerRow = 2_048;
 
 export interface DeliveryHost {
   readonly stepRowsMax: number;
-  /** How long a client that does not read may delay a compaction. */
+  /** How long a compaction may wait for one client in all, however fast it reads. */
   readonly stalledTicksMax: number;
+  /** The first revision whose rows still exist. */
+  oldestRevision(): number;
   /** @returns false if the stream accepts no more for now. */
   send(watcher: Watcher, part: EventMessage): boolean;
   /** The last part was sent. */
@@ -28,20 +30,29 @@ export interface DeliveryHost {
   onInterrupted(watcher: Watcher): void;
 }
 
+interface Reader {
+  readonly rows: RevisionRows;
+  /** Ends the hold on the history. */
+  readonly release: () => void;
+}
+
 interface Delivery {
+  readonly store: Store;
   readonly watcher: Watcher;
   readonly message: LongMessage;
   /** For the headers. */
   readonly revision: number;
-  /** Undefined if the message has kept its parts. */
-  readonly reader: { readonly rows: RevisionRows; readonly release: () => void } | undefined;
+  /** Undefined while the message keeps its parts. */
+  reader: Reader | undefined;
+  /** Position of the first unsent event within the revision. */
+  nextSub: number;
   partCount: number;
   fragmentIndex: number;
   /** Of the current fragment. */
   sentBytes: number;
   /** Whether it waits for `onDrained`. If not, it is queued. */
   isWaiting: boolean;
-  /** Ticks in which a compaction waited for it while its client was not reading. */
+  /** Ticks in which a compaction waited for it while its stream was full. */
   stalledTicks: number;
 }
 
@@ -72,10 +83,12 @@ export class LongDeliveries {
   begin(store: Store, watcher: Watcher, message: LongMessage): number {
     message.retain();
     const delivery: Delivery = {
+      store,
       watcher,
       message,
       revision: store.revision,
-      reader: message.parts === undefined ? this.#newReader(store, message) : undefined,
+      reader: undefined,
+      nextSub: message.firstSub,
       partCount: 0,
       fragmentIndex: 0,
       sentBytes: 0,
@@ -110,7 +123,7 @@ export class LongDeliveries {
     for (const delivery of this.#open.values()) {
       if (delivery.reader === undefined) continue;
       holdsHistory = true;
-      const isBlocking = delivery.message.source.oldestRevision < compactedRevision;
+      const isBlocking = delivery.message.oldestRevision < compactedRevision;
       if (isBlocking && delivery.isWaiting) delivery.stalledTicks++;
       if (delivery.stalledTicks > this.#host.stalledTicksMax) this.#interrupt(delivery);
     }
@@ -118,7 +131,7 @@ export class LongDeliveries {
   }
 
   onStoreReplaced(): void {
-    for (const delivery of this.#open.values()) if (delivery.reader) this.#interrupt(delivery);
+    for (const delivery of this.#open.values()) this.#interrupt(delivery);
   }
 
   /** Ends the stream's delivery, if it has one. */
@@ -129,19 +142,18 @@ export class LongDeliveries {
     delivery?.message.release();
   }
 
-  #newReader(store: Store, message: LongMessage): Delivery["reader"] {
-    const { source, firstSub, lastSub, wants } = message;
+  /** @returns undefined if the history is gone. */
+  #newReader({ store, message, nextSub }: Delivery): Reader | undefined {
+    const { source, lastSub, oldestRevision } = message;
+    if (oldestRevision < this.#host.oldestRevision()) return undefined;
     const rows = new RevisionRows(store, {
       revision: source.revision,
-      firstSub,
+      firstSub: nextSub,
       lastSub,
       stepRowsMax: this.#host.stepRowsMax,
-      needsPrevKv: (key) =>
-        (wants & Want.prevKv) !== 0 &&
-        source.oldestRevision < source.revision &&
-        contains(message, key),
+      needsPrevKv: (key) => oldestRevision < source.revision && contains(message, key),
     });
-    return { rows, release: store.hold(source.oldestRevision) };
+    return { rows, release: store.hold(oldestRevision) };
   }
 
   #enqueue(delivery: Delivery): void {
@@ -151,7 +163,18 @@ export class LongDeliveries {
 
   /** Sends one part, if possible. @returns the work done, in rows of history. */
   #step(delivery: Delivery): number {
-    const { watcher, message, reader } = delivery;
+    const { watcher, message } = delivery;
+    // The client may have been told already that the watcher is cancelled.
+    if (delivery.partCount === 0 && watcher.stream.watchers.get(watcher.id) !== watcher) {
+      this.#finish(delivery, true);
+      return seekRows;
+    }
+    if (message.parts === undefined) delivery.reader ??= this.#newReader(delivery);
+    const { reader } = delivery;
+    if (message.parts === undefined && reader === undefined) {
+      this.#interrupt(delivery);
+      return seekRows;
+    }
     const unsentBytes = (message.fragmentLengths[delivery.fragmentIndex] ?? 0) - delivery.sentBytes;
     const bytesMax = Math.min(unsentBytes, partBytesMin);
     if (watcher.stream.sink.mustPostpone?.(bytesMax) === true) {
@@ -160,7 +183,7 @@ export class LongDeliveries {
     }
     const { part, rowCount } = reader
       ? readPart(message, reader.rows, bytesMax)
-      : { part: message.parts?.[delivery.partCount++], rowCount: 0 };
+      : { part: message.parts?.[delivery.partCount], rowCount: 0 };
     const bytes = part?.bytes.length ?? 0;
     const laterBytes = unsentBytes - bytes;
     // A compaction at this very revision removes a put whose key the revision also deletes.
@@ -176,6 +199,8 @@ export class LongDeliveries {
     const fragment = delivery.fragmentIndex + 1 < message.fragmentLengths.length;
     delivery.sentBytes = laterBytes > 0 ? delivery.sentBytes + part.bytes.length : 0;
     if (laterBytes === 0) delivery.fragmentIndex++;
+    delivery.partCount++;
+    delivery.nextSub = part.lastSub + 1;
     const acceptsMore = this.#host.send(watcher, {
       revision,
       first: message.source.revision,
@@ -187,11 +212,14 @@ export class LongDeliveries {
       laterBytes,
       fragment,
     });
-    if (laterBytes === 0 && !fragment) {
-      this.delete(watcher.stream);
-      this.#host.onFinished(watcher.stream, acceptsMore);
-    } else if (acceptsMore) this.#enqueue(delivery);
+    if (laterBytes === 0 && !fragment) this.#finish(delivery, acceptsMore);
+    else if (acceptsMore) this.#enqueue(delivery);
     else delivery.isWaiting = true;
+  }
+
+  #finish({ watcher: { stream } }: Delivery, acceptsMore: boolean): void {
+    this.delete(stream);
+    this.#host.onFinished(stream, acceptsMore);
   }
 
   #interrupt({ watcher }: Delivery): void {
@@ -211,12 +239,14 @@ function readPart(
 ): { readonly part: Part | undefined; readonly rowCount: number } {
   const { source, wants } = message;
   const events: Uint8Array[] = [];
-  const rowCount = rows.step(bytesMax, (key, stored) => {
+  let lastSub = 0;
+  const rowCount = rows.step(bytesMax, (key, stored, sub) => {
+    lastSub = sub;
     const event = contains(message, key) ? eventOfStored(source.revision, key, stored) : undefined;
     if (event === undefined || !wantsKind(wants, event.kind)) return 0;
     const encoded = event.encoded((wants & Want.prevKv) !== 0, source.coding);
     events.push(encoded);
     return encoded.length;
   });
-  return { part: events.length > 0 ? partOf(events) : undefined, rowCount };
+  return { part: events.length > 0 ? partOf(events, lastSub) : undefined, rowCount };
 }

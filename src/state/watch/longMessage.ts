@@ -6,7 +6,7 @@ import type { EventCoding } from "./event.ts";
 import { Want } from "./flags.ts";
 import { startsFragment } from "./message.ts";
 
-/** A part ends with the event that reaches either limit. Each stream may hold one or two parts. */
+/** A part ends with the event that reaches either limit. */
 export const partBytesMin = 128 << 10;
 const partEventsMax = 1_024;
 
@@ -14,9 +14,12 @@ const partEventsMax = 1_024;
 export interface Part {
   readonly bytes: Uint8Array;
   readonly lengths: Uint32Array;
+  /** Position of its last event within the revision. */
+  readonly lastSub: number;
 }
 
-export const partOf = (events: readonly Uint8Array[]): Part => ({
+export const partOf = (events: readonly Uint8Array[], lastSub: number): Part => ({
+  lastSub,
   bytes: joinBytes(events),
   lengths: new Uint32Array(events.map(({ length }) => length)),
 });
@@ -35,8 +38,8 @@ export interface LongSource {
   /** Reading the events again gives the same bytes, as long as `oldestRevision` is readable. */
   readonly coding: EventCoding;
   readonly oldestRevision: number;
-  /** The encoded events that all long messages of the member keep. */
-  readonly memory: { keptBytes: number };
+  /** All long messages of the member that keep their events, oldest first, and their size. */
+  readonly memory: { readonly messages: Set<LongMessage>; keptBytes: number };
 }
 
 export class LongMessage {
@@ -60,18 +63,24 @@ export class LongMessage {
     this.source = source;
     this.interval = interval;
     this.wants = wants;
+    source.memory.messages.add(this);
+  }
+
+  /** The first revision that is needed to read its events again. */
+  get oldestRevision(): number {
+    return (this.wants & Want.prevKv) !== 0 ? this.source.oldestRevision : this.source.revision;
   }
 
   add(event: Uint8Array, sub: number): void {
     const lengths = this.fragmentLengths;
     if (lengths.length === 0) this.firstSub = sub;
-    this.lastSub = sub;
     const bytes = lengths.pop() ?? 0;
     const allowsFragments = (this.wants & Want.fragment) !== 0;
     if (allowsFragments && startsFragment(event, bytes, this.source.coding)) {
       this.pack();
       lengths.push(bytes, event.length);
     } else lengths.push(bytes + event.length);
+    this.lastSub = sub;
     if (this.parts === undefined) return;
     this.#unpacked.push(event);
     this.#unpackedBytes += event.length;
@@ -81,12 +90,12 @@ export class LongMessage {
 
   /** Ends the current part. Call it after the last event. */
   pack(): void {
-    if (this.#unpacked.length > 0) this.parts?.push(partOf(this.#unpacked.splice(0)));
+    if (this.#unpacked.length > 0) this.parts?.push(partOf(this.#unpacked.splice(0), this.lastSub));
     this.#unpackedBytes = 0;
   }
 
-  /** Frees the encoded events. No delivery may have begun. */
   dropEvents(): void {
+    this.source.memory.messages.delete(this);
     this.parts = undefined;
     this.#unpacked = [];
     this.#count(-this.keptBytes);

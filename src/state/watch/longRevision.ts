@@ -27,8 +27,6 @@ export class LongRevision {
   readonly #releaseHistory: () => void;
   /** For each range with events, one message for each set of options among its watchers. */
   readonly #messages = new Map<WatchedRange, readonly LongMessage[]>();
-  /** The messages that still keep their events. */
-  readonly #kept = new Set<LongMessage>();
 
   /** @param revision must be readable. */
   constructor(store: Store, revision: number, options: LongRevisionOptions) {
@@ -59,7 +57,7 @@ export class LongRevision {
   /** @returns whether the revision has been read. */
   step(): boolean {
     this.#rows.step(this.#options.bytesMax, (key, stored, sub) => this.#collect(key, stored, sub));
-    if (this.#rows.isRead) for (const message of this.#kept) message.pack();
+    if (this.#rows.isRead) for (const message of this.#options.memory.messages) message.pack();
     return this.#rows.isRead;
   }
 
@@ -88,6 +86,7 @@ export class LongRevision {
 
   /** @returns the length of the row's longest event. */
   #collect(key: string, stored: Uint8Array, sub: number): number {
+    const { memory, keptBytesMax } = this.#options;
     let event: KeyEvent | undefined;
     let bytes = 0;
     this.#options.tree.visit(key, (span) => {
@@ -97,7 +96,7 @@ export class LongRevision {
         const encoded = event.encoded((message.wants & Want.prevKv) !== 0, this.#source.coding);
         bytes = Math.max(bytes, encoded.length);
         message.add(encoded, sub);
-        if (message.parts !== undefined) this.#limitMemory();
+        if (memory.keptBytes > keptBytesMax) this.#limitMemory();
       }
     });
     return bytes;
@@ -112,20 +111,22 @@ export class LongRevision {
       (each) => new LongMessage(this.#source, span.interval, each),
     );
     this.#messages.set(span, messages);
-    for (const message of messages) this.#kept.add(message);
     return messages;
   }
 
-  /** Drops the events of the longer messages. That frees at least half of this revision's memory. */
+  /**
+   * Drops the events of earlier revisions first, because their clients may have stopped reading. Then it
+   * drops those of the longer messages, which frees at least half of the rest.
+   */
   #limitMemory(): void {
     const { memory, keptBytesMax } = this.#options;
-    if (memory.keptBytes <= keptBytesMax) return;
-    const meanBytes =
-      [...this.#kept].reduce((sum, each) => sum + each.keptBytes, 0) / this.#kept.size;
-    for (const message of this.#kept) {
-      if (message.keptBytes < meanBytes / 2) continue;
+    for (const message of memory.messages) {
+      if (memory.keptBytes <= keptBytesMax) return;
+      if (message.source === this.#source) break;
       message.dropEvents();
-      this.#kept.delete(message);
     }
+    const meanBytes = memory.keptBytes / memory.messages.size;
+    for (const message of memory.messages)
+      if (message.keptBytes >= meanBytes / 2) message.dropEvents();
   }
 }

@@ -6,6 +6,10 @@ import { rowOfStored } from "../mvcc/row.ts";
 import type { ListRow, RowCursor } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 
+/** Previous key-values that are fetched at once. More could leave the memory before they are read. */
+const listedBytesMax = 4 * runBytes;
+const firstListedRowsMax = 16;
+
 export interface RevisionRowsOptions {
   readonly revision: number;
   /** Positions of the first and the last row within the revision. */
@@ -30,6 +34,8 @@ export class RevisionRows {
   /** Its positions are the rows of the revision, at which previous key-values are read. */
   readonly #cursor: RowCursor;
   #sub: number;
+  /** Follows the size of the last rows, since that of a previous key-value is not known in advance. */
+  #listedRowsMax = firstListedRowsMax;
 
   /** The caller must keep the revision from being compacted. */
   constructor(store: Store, options: RevisionRowsOptions) {
@@ -61,17 +67,18 @@ export class RevisionRows {
       cursor.advance();
       return true;
     });
-    cursor.skipListed();
+    this.#listedRowsMax = Math.ceil((listedBytesMax * rows) / Math.max(1, bytes));
     return rows;
   }
 
   #listPrevious(list: ListRow): void {
     const { revision, stepRowsMax, needsPrevKv } = this.#options;
+    const rowsMax = Math.min(stepRowsMax, this.#listedRowsMax);
     let [rows, bytes] = [0, 0];
     this.#visitUnread((key, stored) => {
       bytes += stored.length;
       const previous = needsPrevKv(key) ? this.#store.read.versionAt(key, revision - 1) : undefined;
-      return list(previous) && ++rows < stepRowsMax && bytes < runBytes;
+      return list(previous) && ++rows < rowsMax && bytes < runBytes;
     });
   }
 

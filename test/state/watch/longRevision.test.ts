@@ -29,8 +29,8 @@ function watch(harness: WatchHarness, range: string, wants = 0) {
 }
 
 /** A watcher whose client has stopped reading in the middle of a deletion. */
-function stalledInDeletion(harness: WatchHarness) {
-  const opened = watch(harness, "a..d", Want.prevKv);
+function stalledInDeletion(harness: WatchHarness, range = "a..d") {
+  const opened = watch(harness, range, Want.prevKv);
   opened.sink.open = false;
   const revision = harness.deleteFrom("a");
   harness.settle();
@@ -119,20 +119,67 @@ test("a client that stops within a long message is interrupted only if a compact
   assert.equal(rowCount(), 0);
 });
 
-test("a stalled client keeps its message in memory, and others read theirs from the history", () => {
+test("a message that is kept in memory outlives a compaction, however long its client stalls", () => {
+  const harness = harnessWith(400_000, "v".repeat(10_000));
+  const { sink, stream } = stalledInDeletion(harness);
+  harness.compact(harness.put("z"));
+  while (harness.hub.tick());
+  sink.open = true;
+  stream.drained();
+  harness.settle();
+  assert.deepEqual([sink.events(0).length, sink.denied], [keys.length, []]);
+});
+
+test("a stalled client gives its memory to a later revision, and reads the rest from the history", () => {
   const harness = harnessWith(400_000, "v".repeat(10_000));
   const stalled = stalledInDeletion(harness);
-  for (const key of keys) harness.put(key, "w".repeat(10_000));
-  const other = watch(harness, "a..d", Want.prevKv);
-  harness.deleteFrom("a");
-  harness.settle();
-  assert.equal(other.sink.events(0).length, keys.length);
-  harness.compact(harness.store.revision);
-  while (harness.hub.tick());
+  for (const key of keys) harness.put(`x${key}`, "w".repeat(10_000));
+  const other = stalledInDeletion(harness, "x..y");
   stalled.sink.open = true;
   stalled.stream.drained();
   harness.settle();
-  assert.deepEqual([stalled.sink.events(0).length, stalled.sink.denied], [keys.length, []]);
+  const [first] = stalled.sink.record(0).messages;
+  assert.deepEqual(
+    first?.events.map(({ key }) => key),
+    keys,
+  );
+  // The later message is kept, so it needs no history.
+  harness.compact(harness.put("z"));
+  while (harness.hub.tick());
+  other.sink.open = true;
+  other.stream.drained();
+  harness.settle();
+  assert.deepEqual([other.sink.events(0).length, other.sink.denied], [keys.length, []]);
+});
+
+test("without previous values, a compaction at the revision itself does not wait for a client", () => {
+  const harness = harnessWith(1);
+  const { sink, stream } = watch(harness, "a..d");
+  sink.open = false;
+  const revision = harness.deleteFrom("a");
+  harness.settle();
+  harness.compact(revision);
+  for (let ticks = 0; ticks < 1_000; ticks++) harness.hub.tick();
+  sink.open = true;
+  stream.drained();
+  harness.settle();
+  assert.deepEqual([sink.events(0).length, sink.denied], [keys.length, []]);
+});
+
+test("a watcher that is cancelled before the first part receives nothing, nor does its successor", () => {
+  const harness = harnessWith(1);
+  const { sink, stream } = watch(harness, "a..d");
+  let isShort = true;
+  Object.assign(sink, { mustPostpone: () => isShort });
+  harness.deleteFrom("a");
+  harness.settle();
+  stream.cancel(0);
+  const id = Number(stream.create(spec("z")));
+  harness.put("z");
+  isShort = false;
+  stream.drained();
+  harness.settle();
+  assert.deepEqual([sink.events(0).length, sink.events(id).length], [0, 1]);
 });
 
 test("a snapshot interrupts a message that is read from the history", () => {
