@@ -30,6 +30,8 @@ export class Ticks {
   #areWritesActive = false;
   #activeOthers: readonly Tick[] = [];
   #isLeaderRelayed = false;
+  /** For how long this member has led with a full disk. */
+  #fullLeaderTicks = 0;
 
   constructor(components: Components) {
     const { settings, scheduler, rounds, localClients, leases, watches } = components;
@@ -135,10 +137,14 @@ export class Ticks {
   }
 
   #checkDiskSpace(): boolean {
-    const { raft, admission, membership } = this.#components;
-    // Another member may still have free space, and should lead.
-    if (admission.diskSpace.tick() === "full" && raft.role === "leader")
-      membership.transfers.handOver(() => {});
-    return admission.diskSpace.isFull;
+    const { raft, admission, membership, settings } = this.#components;
+    const hasFilled = admission.diskSpace.tick() === "full";
+    const { isFull } = admission.diskSpace;
+    this.#fullLeaderTicks = isFull && raft.role === "leader" ? this.#fullLeaderTicks + 1 : 0;
+    // A member can also win an election with a full disk. It first waits for the reports of the others,
+    // so that leadership does not rotate when all disks are full.
+    const isDue = hasFilled || this.#fullLeaderTicks % (2 * settings.timing.electionTicks) === 0;
+    if (this.#fullLeaderTicks > 0 && isDue) membership.transfers.handOverFromFullDisk();
+    return isFull;
   }
 }

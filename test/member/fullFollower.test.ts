@@ -1,6 +1,7 @@
 // A follower whose disk is full: what it reports and logs, and how soon it catches up afterwards.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { MemberId } from "../../src/base/brand.ts";
 import { silentLog } from "../../src/base/ports.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { put } from "./support.ts";
@@ -38,4 +39,29 @@ test("a follower with a full disk reports it, logs dropped entries once a minute
   assert.equal(cluster.appliedOf(id), cluster.appliedOf(leader.id));
   cluster.tick(20);
   assert.equal(accepts(), true);
+});
+
+test("a member that is elected with a full disk hands over, unless all disks are full", () => {
+  const cluster = new LocalCluster(3, 1);
+  cluster.tick(30);
+  const fill = (id: MemberId): unknown =>
+    Object.assign(cluster.logOf(id), {
+      isOutOfSpace: true,
+      hasSpace: (bytes: number) => bytes < 100,
+    });
+  const first = cluster.leader();
+  const full = cluster.ids.find((one) => one !== first.id) ?? assert.fail();
+  fill(full);
+  cluster.tick(11);
+  first.service.transferLeadership(full, { onResult() {}, onRejected: assert.fail });
+  cluster.tick(2);
+  assert.equal(cluster.leader().id, full);
+  cluster.tick(25);
+  assert.notEqual(cluster.leader().id, full);
+
+  for (const id of cluster.ids) fill(id);
+  cluster.tick(50);
+  const { term } = cluster.leader().service.status();
+  cluster.tick(200);
+  assert.equal(cluster.leader().service.status().term, term);
 });

@@ -42,9 +42,17 @@ export class Transfers {
    * or no other can take over. It may never be called.
    */
   handOver(done: () => void): void {
-    const to = this.#successor();
+    const accepting = this.#raft.acceptingPeers();
+    const to = this.#successor((id) => accepting.get(id) === true) ?? this.#successor(() => true);
     if (to === undefined || !this.#raft.transferLeadership(to)) done();
     else this.#onNewLeader = done;
+  }
+
+  /** Hands the leadership to a voter that stores entries, if there is one, since this member cannot. */
+  handOverFromFullDisk(): void {
+    const accepting = this.#raft.acceptingPeers();
+    const to = this.#successor((id) => accepting.get(id) === true);
+    if (to !== undefined) this.#raft.transferLeadership(to);
   }
 
   /** Rejects within the call if the transfer is impossible. */
@@ -87,13 +95,13 @@ export class Transfers {
     done?.();
   }
 
-  #successor(): MemberId | undefined {
+  #successor(isEligible: (id: MemberId) => boolean): MemberId | undefined {
     const { voters } = this.#raft.latestMembership;
     const silentTicksMax = this.#timing.electionTicks;
     const fit = this.#raft
       .peers()
       .filter(({ id, silentTicks }) => voters.includes(id) && silentTicks <= silentTicksMax)
-      .filter(({ id }) => !this.#raft.isArbiter(id));
+      .filter(({ id }) => !this.#raft.isArbiter(id) && isEligible(id));
     return fit.toSorted((a, b) => b.match - a.match)[0]?.id;
   }
 
