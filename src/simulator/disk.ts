@@ -219,6 +219,10 @@ export class SimDisk {
     this.#extraStoreUs = us;
   }
 
+  get isLogSlow(): boolean {
+    return this.#extraSyncUs > 0;
+  }
+
   get isStoreSlow(): boolean {
     return this.#extraStoreUs > 0;
   }

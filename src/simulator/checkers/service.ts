@@ -68,7 +68,10 @@ export function checkService(
   fault: string,
   healthy: readonly SimMember[],
 ): void {
-  const serving = healthy.filter(({ member }) => member?.service.rejectsClients === false);
+  // A member with a slow log cannot keep up with a flood, and belongs to the faulty minority.
+  const serving = healthy.filter(
+    ({ member, disk }) => member?.service.rejectsClients === false && !disk.isLogSlow,
+  );
   new ServiceCheck(cluster, fault, serving).run();
 }
 
