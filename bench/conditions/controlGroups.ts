@@ -19,9 +19,13 @@ interface ReadLimits {
 }
 
 export interface ControlGroup extends Disposable {
+  /** A process that writes its ID to these files is limited before it starts another program. */
+  readonly processFiles: readonly string[];
   add(pid: number): void;
   /** For a group that was created with a CPU limit. Undefined removes the limit. */
   setCores(cores: number | undefined): void;
+  /** For a group that was created with a memory limit. */
+  setMemory(memoryBytes: number): void;
 }
 
 /** The kernel's files. Tests replace them. */
@@ -72,15 +76,20 @@ export class ControlGroups implements Disposable {
   create(limits: Limits): ControlGroup {
     const name = `${this.#name}-${++this.#created}`;
     const directories = new Set<string>();
+    const change = (controller: Controller, changed: Limits): void => {
+      const { version, parent } = this.#hierarchyOf(controller);
+      for (const [file, text] of settingsOf(controller, version, changed))
+        this.#set(join(parent, name, file), text);
+    };
     const group: ControlGroup = {
+      get processFiles() {
+        return [...directories].map((path) => join(path, "cgroup.procs"));
+      },
       add: (pid) => {
-        for (const path of directories) this.#files.write(join(path, "cgroup.procs"), `${pid}`);
+        for (const path of group.processFiles) this.#files.write(path, `${pid}`);
       },
-      setCores: (cores) => {
-        const { version, parent } = this.#hierarchyOf("cpu");
-        for (const [file, text] of settingsOf("cpu", version, { cores }))
-          this.#set(join(parent, name, file), text);
-      },
+      setCores: (cores) => change("cpu", { cores }),
+      setMemory: (memoryBytes) => change("memory", { memoryBytes }),
       [Symbol.dispose]: () => {
         if (this.#groups.delete(group)) for (const path of directories) this.#remove(path);
       },
@@ -94,8 +103,7 @@ export class ControlGroups implements Disposable {
         const path = join(parent, name);
         if (!directories.has(path)) this.#files.mkdir(path);
         directories.add(path);
-        for (const [file, text] of settingsOf(controller, version, limits))
-          this.#set(join(path, file), text);
+        change(controller, limits);
       }
       return group;
     } catch (cause) {
@@ -107,6 +115,11 @@ export class ControlGroups implements Disposable {
         : errorMessage(cause);
       throw new Unavailable(`cannot create a control group: ${reason}`, { cause });
     }
+  }
+
+  /** The version of the groups that limit memory. @throws {Unavailable} */
+  get memoryVersion(): 1 | 2 {
+    return this.#hierarchyOf("memory").version;
   }
 
   /** Removes all groups. Their processes must have been killed. */

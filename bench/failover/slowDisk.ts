@@ -14,6 +14,7 @@ const source = `
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
@@ -23,11 +24,14 @@ const source = `
 static int listener;
 static const char *control;
 
-static double delay_ms(void) {
+static double delay_ms(int descriptor) {
   double ms = 0;
+  char part[256] = "", link[64], path[4096] = "";
   FILE *file = fopen(control, "re");
-  if (file) { if (fscanf(file, "%lf", &ms) != 1) ms = 0; fclose(file); }
-  return ms;
+  if (file) { if (fscanf(file, "%lf %255s", &ms, part) < 1) ms = 0; fclose(file); }
+  if (!*part) return ms;
+  snprintf(link, sizeof link, "/proc/self/fd/%d", descriptor);
+  return readlink(link, path, sizeof path - 1) > 0 && strstr(path, part) ? ms : 0;
 }
 
 static double now_ms(void) {
@@ -44,7 +48,7 @@ static void *delay_syncs(void *unused) {
     struct seccomp_notif request = { 0 };
     if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &request) != 0) continue;
     /* The delay is read again every 50 ms, so that a lower one releases a waiting sync. */
-    for (double start = now_ms(), left; (left = start + delay_ms() - now_ms()) > 0;)
+    for (double start = now_ms(), left; (left = start + delay_ms(request.data.args[0]) - now_ms()) > 0;)
       usleep(1000 * (left < 50 ? left : 50));
     struct seccomp_notif_resp response = { request.id, 0, 0, SECCOMP_USER_NOTIF_FLAG_CONTINUE };
     ioctl(listener, SECCOMP_IOCTL_NOTIF_SEND, &response);
@@ -89,9 +93,10 @@ export class SlowDisks {
     return { LD_PRELOAD: library, BENCH_SYNC_DELAY_FILE: join(this.#folder, `${member}`) };
   }
 
-  setDelay(member: number, ms: number): void {
+  /** @param pathPart delays only the files whose path contains this text. */
+  setDelay(member: number, ms: number, pathPart = ""): void {
     const next = join(this.#folder, "next");
-    writeFileSync(next, `${ms}`);
+    writeFileSync(next, `${ms} ${pathPart}`);
     renameSync(next, join(this.#folder, `${member}`));
   }
 }

@@ -12,6 +12,8 @@ const queuedBytesMax = 16 << 20;
 export class Link {
   delayMs: number;
   lossPercent = 0;
+  /** For each connection. */
+  bytesPerSec = Infinity;
   /** A larger chunk blocks its connection, since every retransmission is dropped too. */
   chunkBytesMax = Infinity;
   readonly onHeal = new Set<() => void>();
@@ -46,6 +48,8 @@ interface ProxyOptions {
   readonly host?: string;
   /** One way. */
   readonly delayMs: number;
+  /** The links of all connections, in place of `delayMs`. */
+  readonly route?: Route;
   /** Selects the links by the first HTTP request of a connection. */
   readonly routeOf?: ((head: string) => Route) | undefined;
 }
@@ -82,10 +86,10 @@ export class DelayProxy implements AsyncDisposable {
   }
 
   #accept(client: Socket): void {
-    const { routeOf, delayMs } = this.#options;
+    const { route, routeOf, delayMs } = this.#options;
     this.#track(client);
     if (routeOf === undefined) {
-      this.#connect(client, { forward: new Link(delayMs), back: new Link(delayMs) });
+      this.#connect(client, route ?? { forward: new Link(delayMs), back: new Link(delayMs) });
       return;
     }
     let head = Buffer.alloc(0);
@@ -116,6 +120,7 @@ export class DelayProxy implements AsyncDisposable {
 function relay(from: Socket, to: Socket, link: Link): void {
   const queue: { bytes: number; dueMs: number; deliver: () => void }[] = [];
   let queuedBytes = 0;
+  let sentMs = 0;
   let timer: NodeJS.Timeout | undefined;
   const drain = (): void => {
     clearTimeout(timer);
@@ -134,7 +139,8 @@ function relay(from: Socket, to: Socket, link: Link): void {
   };
   const push = (bytes: number, deliver: () => void): void => {
     const lossMs = 100 * Math.random() < link.lossPercent ? retransmitMs : 0;
-    queue.push({ bytes, dueMs: performance.now() + link.delayMs + lossMs, deliver });
+    sentMs = Math.max(sentMs, performance.now()) + (1000 * bytes) / link.bytesPerSec;
+    queue.push({ bytes, dueMs: sentMs + link.delayMs + lossMs, deliver });
     queuedBytes += bytes;
     drain();
   };

@@ -143,20 +143,36 @@ export class GrpcConnection implements Caller {
     if (stream) this.#send(stream, message);
   }
 
-  stream(path: string, events: StreamEvents, { hasOneRequest = false } = {}): MessageStream {
+  stream(
+    path: string,
+    events: StreamEvents,
+    { hasOneRequest = false } = {},
+  ): MessageStream & { cancel(): void } {
     const collector = new MessageCollector();
     const onData = (chunk: Buffer): void => {
       for (const message of collector.add(chunk) ?? []) events.onMessage(message);
     };
     const stream = this.#open(path, onData, (_reply, reason) => events.onEnd(reason));
     if (stream) stream.hasOneRequest = hasOneRequest;
-    return { send: (message) => stream && this.#send(stream, message) };
+    return {
+      send: (message) => stream && this.#send(stream, message),
+      cancel: () => {
+        if (stream === undefined || !this.#streams.has(stream.id)) return;
+        this.#frame(FrameType.rstStream, 0, stream.id, cancelCode);
+        this.#end(stream, "cancelled");
+      },
+    };
   }
 
   flush(): void {
     if (this.#outBytes === 0) return;
     this.#socket.write(Buffer.from(this.#out.subarray(0, this.#outBytes)));
     this.#outBytes = 0;
+  }
+
+  /** Stops reading the socket, as a frozen client does. */
+  pause(): void {
+    this.#socket.pause();
   }
 
   close(): void {
