@@ -154,7 +154,7 @@ class Response {
   }
 }
 
-function framed(message: Uint8Array): Buffer {
+export function framed(message: Uint8Array): Buffer {
   const bytes = Buffer.alloc(prefixBytes + message.length);
   bytes.writeUInt32BE(message.length, 1);
   bytes.set(message, prefixBytes);

@@ -1,144 +1,101 @@
-// The soak test: checked requests, connection churn and maintenance against real processes.
-//   npm run soak -- [--minutes 30] [--seed N]
-import assert from "node:assert/strict";
+// The soak tests real processes: in a long run under a mixed workload, or in a table that checks
+// ordinary clients beside each disturbance.
 import { randomInt } from "node:crypto";
-import { readdirSync } from "node:fs";
-import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { anonMiB } from "../../../bench/measure/usage.ts";
-import { Prng } from "../../../src/base/prng.ts";
-import type { Client } from "../../../src/quorlet.ts";
-import { KeyModel } from "./keyModel.ts";
-import { startSecureCluster } from "./secureCluster.ts";
+import { handleInterrupts } from "../../../bench/interrupt.ts";
+import { errorMessage } from "../../../src/base/builtins.ts";
+import { twoColumns } from "../../../src/cli/flags/helpLayout.ts";
+import { disturbances } from "./disturbances/all.ts";
+import { runEndurance } from "./endurance.ts";
+import { type BudgetName, budgets } from "./memoryLimit.ts";
+import { runTable } from "./table.ts";
 
-/** An operation that takes longer is considered to hang. */
-const operationMsMax = 60_000;
-const reportsPerRun = 15;
+const usage = `Usage: npm run soak -- [--minutes 30] [--seed N]
+       npm run soak -- --table [--rows NAME,...] [--memory 256MiB,4GiB]
 
-const { values } = parseArgs({
-  options: { minutes: { type: "string", default: "30" }, seed: { type: "string" } },
-});
-const durationMs = Number(values.minutes) * 60_000;
-const seed = Number(values.seed ?? randomInt(2 ** 31));
-assert.ok(durationMs > 0, `--minutes must be a positive number; received "${values.minutes}"`);
-assert.ok(Number.isSafeInteger(seed), `--seed must be an integer; received "${values.seed}"`);
-console.log(`seed ${seed}`);
+${twoColumns([
+  ["--minutes N", "duration of the long run"],
+  ["--seed N", "seed of the long run"],
+  ["--table", "check the ordinary clients beside each disturbance instead"],
+  ["--rows LIST", "the disturbances to run (default: all)"],
+  ["--memory LIST", "the memory of each member (default: both)"],
+  ["--deadline N", "seconds for each operation of an ordinary client (default: 15)"],
+  ["--verbose", "print the log of each process after a row that fails"],
+])}
+Rows:
+${twoColumns(disturbances.map(({ name, summary }) => [name, summary]))}`;
 
-const cluster = await startSecureCluster();
-const { processes } = cluster;
-const admins = processes.all.map((member) => cluster.connect(member, "root"));
-const users = processes.all.map((member) => cluster.connect(member, "app"));
-const random = new Prng(seed);
-const [steady, churn, leased, bulk] = [
-  model("steady"),
-  model("churn"),
-  model("leased"),
-  model("bulk"),
-];
-const startMs = performance.now();
-const samples: { readonly mib: number; readonly descriptors: number }[] = [];
-let compacted = 0;
-
-try {
-  const counts = await Promise.all([
-    repeat("puts and reads", 100, () =>
-      random.oneIn(20) ? steady.read(any(users)) : steady.put(any(users)),
-    ),
-    repeat("new connections", 1000, useNewConnection),
-    repeat("leases", 500, () => leased.lease(any(users))),
-    repeat("large deletions", 15_000, () => bulk.fillAndDelete(any(users))),
-    repeat("compactions and hash comparisons", 10_000, compactAndCompare),
-    repeat("defragmentations", 15_000, () => any(admins).maintenance.defragment()),
-    repeat("backups", 30_000, backUp),
-    repeat("role changes", 60_000, changeRoles),
-    report(),
-  ]);
-  for (const keys of [steady, churn, leased, bulk]) for (const user of users) await keys.read(user);
-  assert.deepEqual(await any(admins).maintenance.alarms(), []);
-  console.log(`${counts.join("\n")}\nAll results matched the model.`);
-} catch (error) {
-  console.error(processes.output, error);
-  process.exitCode = 1;
-} finally {
-  await processes[Symbol.asyncDispose]();
-  process.exit();
+function positive(flag: string, text: string): number {
+  if (Number(text) > 0) return Number(text);
+  throw new Error(`--${flag} must be a positive number; received "${text}"`);
 }
 
-function model(name: string): KeyModel {
-  return new KeyModel(`app/${name}/`, users, new Prng(random.bits32()));
+function selected<T extends string>(
+  flag: string,
+  list: string | undefined,
+  all: readonly T[],
+): readonly T[] {
+  const names = list?.split(",") ?? all;
+  const unknown = names.find((name) => !all.includes(name as T));
+  if (unknown === undefined) return all.filter((name) => names.includes(name));
+  throw new Error(`--${flag} must list some of ${all.join(", ")}; received "${unknown}"`);
 }
 
-function any(clients: readonly Client[]): Client {
-  return clients[random.integer(clients.length)] ?? assert.fail("no client");
-}
-
-/** Runs an operation at random intervals until the end of the test. @returns a summary line. */
-async function repeat(
-  name: string,
-  meanPauseMs: number,
-  operation: () => Promise<unknown>,
-): Promise<string> {
-  const remainingMs = (): number => Math.max(0, startMs + durationMs - performance.now());
-  let count = 0;
-  for (; remainingMs() > 0; count++) {
-    await new Promise((resolve, reject) => {
-      const timer = setTimeout(() => reject(new Error(`${name}: timeout`)), operationMsMax);
-      operation()
-        .then(resolve, reject)
-        .finally(() => clearTimeout(timer));
-    });
-    await sleep(Math.min(random.integer(2 * meanPauseMs), remainingMs()));
-  }
-  return `${count} ${name}`;
-}
-
-/** The connection closes with a watch still open, which the member must release. */
-async function useNewConnection(): Promise<void> {
-  const client = cluster.connect(random.integer(users.length), "app");
-  await client.watch({ prefix: "app/churn/" }).ready();
-  await churn.put(client);
-  client.close();
-}
-
-async function compactAndCompare(): Promise<void> {
-  if (steady.revision <= compacted) return;
-  compacted = steady.revision;
-  await any(admins).compact(compacted, { physical: random.oneIn(2) });
-  const { header } = await any(admins).put("marker", "");
-  const hashes = admins.map(async (admin) => {
-    // A linearizable read waits until this member has applied the marker.
-    await admin.get("marker");
-    return await admin.maintenance.hash(header.revision);
+/** @returns the run that the arguments select, which resolves with whether it passed. */
+function parse(): () => Promise<boolean> {
+  const { values } = parseArgs({
+    options: {
+      minutes: { type: "string" },
+      seed: { type: "string" },
+      table: { type: "boolean" },
+      rows: { type: "string" },
+      memory: { type: "string" },
+      deadline: { type: "string" },
+      verbose: { type: "boolean" },
+      help: { type: "boolean" },
+    },
   });
-  const [first, ...others] = await Promise.all(hashes);
-  for (const other of others) assert.deepEqual(other, first);
-}
-
-async function backUp(): Promise<void> {
-  const file = join(processes.folder, "backup.db");
-  await cluster.command(random.integer(admins.length), "snapshot", "save", file);
-  await cluster.command(0, "snapshot", "status", file);
-}
-
-async function changeRoles(): Promise<void> {
-  await cluster.command(0, "role", "add", "temporary");
-  await cluster.command(1, "role", "delete", "temporary");
-}
-
-/** Prints the members' total resource use. Growth excludes the first half, when caches fill. */
-async function report(): Promise<string> {
-  const total = (of: (pid: number) => number): number =>
-    processes.pids.reduce((sum, pid) => sum + of(pid), 0);
-  while (samples.length < reportsPerRun) {
-    await sleep(durationMs / reportsPerRun);
-    const mib = Math.round(total(anonMiB));
-    const descriptors = total((pid) => readdirSync(`/proc/${pid}/fd`).length);
-    samples.push({ mib, descriptors });
-    const minutes = ((performance.now() - startMs) / 60_000).toFixed(1);
-    console.log(`${minutes} min: ${mib} MiB of anonymous memory, ${descriptors} file descriptors`);
+  const { table, help, minutes, seed: seedText, ...ofTable } = values;
+  if (help) {
+    console.log(usage);
+    process.exit();
   }
-  const [middle, last] = [samples[reportsPerRun >> 1], samples.at(-1)];
-  assert.ok(middle !== undefined && last !== undefined);
-  return `Growth in the second half: ${last.mib - middle.mib} MiB, ${last.descriptors - middle.descriptors} file descriptors`;
+  if (!table) {
+    const [stray] = Object.keys(ofTable);
+    if (stray !== undefined) throw new Error(`--${stray} requires --table`);
+    const durationMs = positive("minutes", minutes ?? "30") * 60_000;
+    const seed = Number(seedText ?? randomInt(2 ** 31));
+    if (!Number.isSafeInteger(seed))
+      throw new Error(`--seed must be an integer; received "${seedText}"`);
+    return () => runEndurance(durationMs, seed).then(() => true);
+  }
+  if ((minutes ?? seedText) !== undefined)
+    throw new Error("--minutes and --seed cannot be used with --table");
+  const names = selected(
+    "rows",
+    values.rows,
+    disturbances.map(({ name }) => name),
+  );
+  const memory = selected("memory", values.memory, Object.keys(budgets) as BudgetName[]);
+  const options = {
+    rows: disturbances.filter(({ name }) => names.includes(name)),
+    deadlineMs: 1000 * positive("deadline", values.deadline ?? "15"),
+    isVerbose: values.verbose === true,
+  };
+  return async () => {
+    let hasPassed = true;
+    for (const budget of memory) if (!(await runTable(budget, options))) hasPassed = false;
+    return hasPassed;
+  };
 }
+
+let run: () => Promise<boolean>;
+try {
+  run = parse();
+} catch (error) {
+  console.error(errorMessage(error));
+  process.exit(2);
+}
+// An exit kills the processes, and removes the control groups, mounts and directories.
+handleInterrupts();
+process.exit((await run()) ? 0 : 1);

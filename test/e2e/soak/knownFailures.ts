@@ -1,0 +1,114 @@
+// The cells of the table that fail because of known defects. They are shown as known failures, and
+// do not count as passed. Remove an entry with the change that repairs it.
+import type { BudgetName } from "./memoryLimit.ts";
+import type { ExpectedCells } from "./report.ts";
+
+export interface KnownFailure extends ExpectedCells {
+  readonly budgets: readonly BudgetName[];
+}
+
+const small = ["256MiB"] as const;
+const large = ["4GiB"] as const;
+const both = [...small, ...large] as const;
+/** The cells of the clients that write. */
+const writing = ["writer", "watcher", "view", "lock", "backup"] as const;
+
+/** Some cells fail only on a slow machine. */
+export const knownFailures: readonly KnownFailure[] = [
+  {
+    row: "many-lists",
+    budgets: small,
+    cells: ["watcher", "view", "compact"],
+    cause: "watch events and compaction wait for other clients' large responses",
+  },
+  {
+    row: "slow-sorted-list",
+    budgets: small,
+    cells: ["lister", "watcher", "view", "backup", "compact"],
+    cause: "a sorted list holds its revision and the memory for responses until it has been read",
+  },
+  {
+    row: "paused-readers",
+    budgets: small,
+    cells: ["compact", "own"],
+    cause: "a paused reader holds its revision, so compaction waits for it",
+  },
+  {
+    row: "stalled-sockets",
+    budgets: small,
+    cells: ["members"],
+    cause: "the budget does not count the buffers of sockets",
+  },
+  {
+    row: "unread-json",
+    budgets: small,
+    cells: ["compact", "members"],
+    cause: "paused readers hold their revision, and the budget does not count sockets",
+  },
+  {
+    row: "unread-json",
+    budgets: large,
+    cells: ["members"],
+    cause: "with ample memory, unread JSON responses have no shared limit",
+  },
+  {
+    row: "copied-values",
+    budgets: large,
+    cells: ["writer", "lister", "watcher", "view", "lock", "renewal", "doctor"],
+    cause: "with ample memory, nothing slows the writes that copy values",
+  },
+  {
+    row: "team-full-of-history",
+    budgets: both,
+    cells: ["own"],
+    cause: "the quota of a prefix causes no early compaction",
+  },
+  {
+    row: "team-with-long-keys",
+    budgets: small,
+    cells: writing,
+    cause: "a team within its quota fills the index and raises the memory alarm",
+  },
+  {
+    row: "team-with-many-leases",
+    budgets: small,
+    cells: writing,
+    cause: "leases count against no quota, and raise the memory alarm",
+  },
+  {
+    row: "fragmented-store",
+    budgets: both,
+    cells: [...writing, "own"],
+    cause: "automatic defragmentation runs only if some prefix has a quota",
+  },
+  {
+    row: "late-retention",
+    budgets: both,
+    cells: ["own"],
+    cause: "retention by time counts from the moment that it is set",
+  },
+  {
+    row: "slow-leader-store",
+    budgets: small,
+    cells: ["writer", "watcher", "view", "lock"],
+    cause: "the followers' clients keep the leader's store behind, so it rejects its own writes",
+  },
+  {
+    row: "slow-leader-store",
+    budgets: large,
+    cells: ["lock"],
+    cause: "the followers' clients keep the leader's store behind, so it rejects its own writes",
+  },
+  {
+    row: "changed-memory-limit",
+    budgets: both,
+    cells: ["own"],
+    cause: "a member reads its limit only at its start",
+  },
+  {
+    row: "copies-to-small-arbiter",
+    budgets: large,
+    cells: ["members"],
+    cause: "only the member that receives a write limits its copies",
+  },
+];
