@@ -36,8 +36,9 @@ interface SchemaInput<Input> {
  * Creates a JSON codec, optionally validated by a Standard Schema (Zod, Valibot, ArkType).
  * `encode` takes the schema's input and `decode` returns its output, so a transform takes effect
  * once: if the schema converts seconds to milliseconds, you write 5 and read 5000. Convert such a
- * value back before you write it again: a write of 5000 to the key from which 5000 was read causes a
- * TypeError, unless you pass the encoded value as bytes.
+ * value back before you write it again. If `modify`, `transaction` or `update` replaces that value
+ * with 5000, it throws a TypeError, and other writes to the key cause a warning. To store 5000 on
+ * purpose, pass the encoded value as bytes, or give `modify` a `json()` without the schema.
  *
  * The codec stores the schema's output, with defaults filled in and unknown fields stripped, if
  * reading it yields the same value. Otherwise it stores the input. `encode` throws a TypeError for a

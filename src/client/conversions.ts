@@ -1,10 +1,13 @@
 // Detects a value that was converted when it was read, and is written back without being converted
 // back. If a schema turns seconds into milliseconds, a stored 5 is read as 5000, and storing that
 // changes the field to 5,000,000. A new input of 5000 is valid, though, so a write is rejected only
-// if it repeats a field of the value that was read.
+// if it repeats a field of the read on which it depends. Any other write causes at most a warning,
+// because the last read of its key may belong to another namespace, cluster or revision.
 import { toLatin1, utf8Bytes, utf8Text } from "../base/bytes.ts";
 import { describe } from "./numbers.ts";
 import { type Bytes, quoteKey, toBytes } from "./requests.ts";
+import type { KeyValue } from "./results.ts";
+import { warnOnce } from "./unknownOptions.ts";
 
 /** Decodes JSON. */
 type Decode = (text: string) => unknown;
@@ -31,7 +34,7 @@ const keysMax = 4_096;
 const fieldsMax = 32;
 
 // These contain only converted values, and so are empty in most programs.
-const readsByKey = new Map<string, ConvertedRead>();
+const readsByKey = new Map<string, ConvertedRead & { readonly modRevision: number }>();
 const readsByBytes = new WeakMap<Uint8Array, ConvertedRead>();
 const changesByOwner = new WeakMap<object, Set<string>>();
 let hasConverted = false;
@@ -57,13 +60,13 @@ export function onDecoded(
     if (owner) changesByOwner.set(owner, (changesByOwner.get(owner) ?? new Set()).add(change));
 }
 
-/** Assigns the value that was decoded from `bytes` to its key, since programs write copies of it. */
-export function onRead(key: Uint8Array, bytes: Uint8Array): void {
-  const read = hasConverted && readsByBytes.get(bytes);
+/** Assigns the value that was just decoded to its key, since programs write copies of it. */
+export function onRead({ key, value, modRevision }: KeyValue): void {
+  const read = hasConverted && readsByBytes.get(value);
   if (!read) return;
   const id = toLatin1(key);
   readsByKey.delete(id);
-  readsByKey.set(id, read);
+  readsByKey.set(id, { ...read, modRevision });
   const [oldest = ""] = readsByKey.keys();
   if (readsByKey.size > keysMax) readsByKey.delete(oldest);
 }
@@ -74,18 +77,31 @@ export function checkEncoded(value: unknown, decode: Decode): void {
   const repeated = conversionsOf(value, decode)?.find(
     ({ owner, change }) => owner && changesByOwner.get(owner)?.has(change),
   );
-  if (repeated) throw convertedTwice("cannot encode the value", repeated);
+  if (repeated) throw new TypeError(explain("cannot encode the value", repeated));
 }
 
-/** @throws {TypeError} if the value is text that repeats a converted field of the key's last read. */
-export function checkWritten(key: Bytes, value: Bytes): void {
+/**
+ * Warns if the value is text that repeats a converted field of the key's last read.
+ * @param modRevision the revision that the write replaces, if it has that condition.
+ * @throws {TypeError} instead, if that is the revision which was read.
+ */
+export function checkWritten(key: Bytes, value: Bytes, modRevision?: number): void {
   if (readsByKey.size === 0 || typeof value !== "string") return;
   const bytes = toBytes(key);
   const read = readsByKey.get(toLatin1(bytes));
-  if (read === undefined) return;
-  const conversions = attempt(() => differences(JSON.parse(value), read.decode(value)));
-  rejectRepeated(bytes, read, conversions);
+  const repeated = read && repeatedIn(value, read);
+  if (repeated && read.modRevision === modRevision) throw cannotWrite(bytes, repeated);
   readsByKey.delete(toLatin1(bytes));
+  if (!repeated) return;
+  const advice = () => explain(`key ${quoteKey(bytes)}`, repeated);
+  warnOnce("a write may convert a field twice", advice, "QUORLET_CONVERTED_TWICE");
+}
+
+/** @throws {TypeError} if the value is text that repeats a converted field of the pair. */
+export function checkReplaced(pair: KeyValue | undefined, value: Bytes): void {
+  const read = pair && readsByBytes.get(pair.value);
+  const repeated = read && typeof value === "string" && repeatedIn(value, read);
+  if (repeated) throw cannotWrite(pair.key, repeated);
 }
 
 /**
@@ -93,7 +109,7 @@ export function checkWritten(key: Bytes, value: Bytes): void {
  * @returns a function that checks the new value and its encoding.
  */
 export function checkerOfModified(
-  { key, value: bytes }: { readonly key: Uint8Array; readonly value: Uint8Array },
+  { key, value: bytes }: KeyValue,
   value: unknown,
   codec: { decode(bytes: Uint8Array): unknown },
 ): (changed: unknown, encoded: Uint8Array) => void {
@@ -103,20 +119,20 @@ export function checkerOfModified(
   return (changed, encoded) => {
     if (read === undefined) return;
     const conversions = attempt(() => differences(changed, codec.decode(encoded)));
-    rejectRepeated(key, read, conversions);
+    const repeated = conversions?.find((conversion) => read.ids.has(idOf(conversion)));
+    if (repeated) throw cannotWrite(key, repeated);
   };
 }
 
-function rejectRepeated(key: Uint8Array, read: ConvertedRead, found: Conversion[] = []): void {
-  const repeated = found.find((conversion) => read.ids.has(idOf(conversion)));
-  if (repeated) throw convertedTwice(`cannot write key ${quoteKey(key)}`, repeated);
-}
+const repeatedIn = (text: string, { decode, ids }: ConvertedRead): Conversion | undefined =>
+  attempt(() => differences(JSON.parse(text), decode(text)))?.find((found) => ids.has(idOf(found)));
 
-const convertedTwice = (problem: string, { path, given, readBack }: Conversion): TypeError =>
-  new TypeError(
-    `${problem}: ${path} was read as ${describe(given)}, and would be read back as ${describe(readBack)}; ` +
-      "convert it back to the codec's input before writing it",
-  );
+const cannotWrite = (key: Uint8Array, repeated: Conversion): TypeError =>
+  new TypeError(explain(`cannot write key ${quoteKey(key)}`, repeated));
+
+const explain = (subject: string, { path, given, readBack }: Conversion): string =>
+  `${subject}: ${path} was read as ${describe(given)}, and would be read back as ${describe(readBack)}; ` +
+  "convert it back to the codec's input before writing it";
 
 /** How the value would change if it were stored as it is. */
 const conversionsOf = (value: unknown, decode: Decode): Conversion[] | undefined =>

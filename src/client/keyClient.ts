@@ -194,7 +194,7 @@ export abstract class KeyClient {
       "=",
       requiredInteger("options.revision", options?.revision),
     );
-    checkWritten(key, value);
+    checkWritten(key, value, options.revision);
     return this.#kv.putIf(unchanged, putRequest({ key, value }, options), options);
   }
 

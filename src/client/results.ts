@@ -64,7 +64,7 @@ export class KeyValue implements KeyValueMessage {
   as<T>(codec: Pick<Codec<T>, "decode"> & Partial<Codec<T, never>>): T {
     try {
       const value = codec.decode(this.value);
-      onRead(this.key, this.value);
+      onRead(this);
       return value;
     } catch (error) {
       throw withKey(error, this.key);

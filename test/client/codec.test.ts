@@ -68,12 +68,14 @@ test("a decoded object with a converted field is rejected wherever it has been m
   assert.equal(codec.encode([{ price: 200 }]), '[{"price":200}]');
 });
 
-test("a converted field is found beside a field that has changed its type", () => {
+test("a converted field is found beside a field that has changed its type", (t) => {
+  const warn = t.mock.method(process, "emitWarning", () => {});
   const tags = z.string().transform((text) => text.split(","));
   const codec = json(z.object({ tags, hold: z.number().transform((seconds) => seconds * 1000) }));
   const show = stored('{"tags":"a,b","hold":5}').as(codec);
   const value = codec.encode({ ...show, tags: "a" });
-  assert.throws(() => op.put("config", value), /"config": value\.hold was read as 5000/);
+  op.put("config", value);
+  assert.match(`${warn.mock.calls[0]?.arguments[0]}`, /"config": value\.hold was read as 5000/);
 });
 
 test("decoding errors name the key and the path", () => {

@@ -214,7 +214,7 @@ withEachServer(({ server, client: root }) => {
     }
   });
 
-  test("no write stores a converted field that was not converted back", async () => {
+  test("a write that depends on a read must convert its fields back", async () => {
     const client = await spaceWith();
     const schema = z.object({ hold: z.number().transform((s) => s * 1000), sold: z.number() });
     const codec = json(schema);
@@ -231,18 +231,12 @@ withEachServer(({ server, client: root }) => {
       (sell) => client.modify("show", sell, { codec }),
       (sell) => client.modify("show", sell, { codec: custom }),
       (sell) => client.transaction(async (tx) => tx.put("show", await next(sell, tx))),
-      async (sell) => client.put("show", await next(sell)),
-      async (sell) => client.put("show", JSON.stringify(sell(await read(client))), { ttl: 60 }),
+      (sell) =>
+        client.transaction(async (tx) => {
+          tx.put("show", codec.encode({ hold: 5, sold: 0 }));
+          tx.put("show", JSON.stringify(sell(await read(tx))));
+        }),
       async (sell, revision) => client.update("show", await next(sell), { revision }),
-      async (sell) =>
-        client
-          .txn()
-          .then(op.put("show", await next(sell)))
-          .commit(),
-      async (sell) => {
-        await using view = await client.view("", { codec });
-        await client.put("show", codec.encode(sell(view.get("show"))));
-      },
     ];
     const copied: Sell = (show = assert.fail()) => ({ ...show, sold: 1 });
     const changed: Sell = (show = assert.fail()) => Object.assign(show, { sold: 1 });
@@ -259,10 +253,33 @@ withEachServer(({ server, client: root }) => {
       await write(convertedBack, revision);
       assert.equal(await contentsOf(client), 'show={"hold":5,"sold":1}');
     }
-    // The same number is a valid input for another key, and as bytes for this one.
-    const long = codec.encode({ hold: (await read(client))?.hold ?? 0, sold: 0 });
-    await client.put("other", long);
-    await client.put("show", Buffer.from(String(long)));
+  });
+
+  test("an input that equals the output of another read is written", async (t) => {
+    t.mock.method(process, "emitWarning", () => {});
+    const codec = json(z.number().transform((minutes) => minutes * 60));
+    const [short, long] = [await spaceWith(), await spaceWith()];
+    const readShort = async () => (await short.get("hold"))?.as(codec);
+    await short.put("hold", "1");
+    const { revision } = (await long.put("hold", "60")).header;
+    const writes: (() => Promise<unknown>)[] = [
+      () => long.update("hold", codec.encode(60), { revision }),
+      () => long.put("hold", codec.encode(60)),
+      () => long.transaction((tx) => tx.put("hold", codec.encode(60))),
+      () => long.modify("hold", (seconds = 0) => readShort().then(() => seconds / 60), { codec }),
+      () => short.put("hold", codec.encode(60)),
+      () => short.modify("hold", () => 60, { codec: json<number>() }),
+      () =>
+        short.transaction(async (tx) => {
+          tx.put("hold", Buffer.from(`${(await tx.get("hold"))?.as(codec)}`));
+        }),
+    ];
+    for (const write of writes) {
+      await short.put("hold", "1");
+      assert.equal(await readShort(), 60);
+      await assert.doesNotReject(write, `${write}`);
+    }
+    assert.deepEqual([await contentsOf(short), await contentsOf(long)], ["hold=60", "hold=60"]);
   });
 
   test("modify accepts codecs that normalize, derive or convert in both directions", async () => {

@@ -4,7 +4,7 @@ import { copyBytes, toLatin1 } from "../../base/bytes.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import type { KeyStore } from "../concurrency/keyStore.ts";
-import { checkWritten } from "../conversions.ts";
+import { checkReplaced } from "../conversions.ts";
 import { boundOf, integerOf } from "../numbers.ts";
 import { checkDeleteOptions, filterOptions } from "../options.ts";
 import { pageSizeDefault, pagesOf } from "../pages.ts";
@@ -44,6 +44,8 @@ export class Transaction {
   /** The modification revision of each key that was read; 0 if it did not exist. */
   readonly #readKeys = new Map<string, number>();
   readonly #readRanges = new Map<string, Interval>();
+  /** The pair that the last read of each key returned. */
+  readonly #lastPairs = new Map<string, KeyValue>();
   /** 0 until the first read has chosen it. */
   #revision = 0;
   #firstRead: Promise<unknown> | undefined;
@@ -83,7 +85,7 @@ export class Transaction {
     const limit = boundOf("limit", integerOf("limit", options.limit), 0) || Infinity;
     const interval = intervalOf(range);
     const own = this.writes.within(interval);
-    if (isSingleKey(interval) && own.hides(interval.from)) return [...own.pairs];
+    if (isSingleKey(interval) && own.hides(interval.from)) return this.#remember([...own.pairs]);
 
     const reading = this.#readStored(interval, limit, own.hides);
     this.#pendingReads.add(reading);
@@ -96,7 +98,7 @@ export class Transaction {
     const read = last ? { from: interval.from, to: after(last.key) } : interval;
     // A limit can reduce the interval to a key that this transaction has put, and so has not read.
     if (!(isSingleKey(read) && own.hides(read.from))) this.#recordRead(read, stored);
-    return pairs.map(({ pair }) => pair);
+    return this.#remember(pairs.map(({ pair }) => pair));
   }
 
   /** Writes a key at the commit. Keys with the same `ttl` share a new lease. */
@@ -114,7 +116,7 @@ export class Transaction {
     );
     checkWriteOptions("transaction.put", options, { lease: true, ttl: true });
     if (options.ttl !== undefined) checkTtl(options);
-    checkWritten(key, value);
+    checkReplaced(this.#lastPairs.get(toLatin1(toBytes(key))), value);
     const pair = new KeyValue({
       key: copyBytes(toBytes(key)),
       value: copyBytes(toBytes(value, "value")),
@@ -213,6 +215,11 @@ export class Transaction {
   #modRevisionOf(key: string): number | undefined {
     const isInRange = (): boolean => [...this.#readRanges.values()].some((r) => contains(r, key));
     return this.#readKeys.get(key) ?? (isInRange() ? 0 : undefined);
+  }
+
+  #remember(pairs: KeyValue[]): KeyValue[] {
+    for (const pair of pairs) this.#lastPairs.set(toLatin1(pair.key), pair);
+    return pairs;
   }
 
   #recordRead(interval: Interval, stored: readonly KeyValue[]): void {
