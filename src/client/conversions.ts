@@ -29,9 +29,10 @@ interface ConvertedRead {
   readonly ids: ReadonlySet<string>;
 }
 
-/** The number of keys whose last read is remembered, and the number of fields of each. */
+/** The number of keys whose last read is remembered, and the number and size of their fields. */
 const keysMax = 4_096;
 const fieldsMax = 32;
+const fieldCharactersMax = 200;
 
 // These contain only converted values, and so are empty in most programs.
 const readsByKey = new Map<string, ConvertedRead & { readonly modRevision: number }>();
@@ -48,14 +49,17 @@ export function onDecoded(
   value: unknown,
   decode: Decode,
 ): void {
-  if (!attempt(() => differences(value, stored).length)) return;
+  const inputs = new Set(attempt(() => differences(value, stored))?.map((found) => found.readBack));
+  if (inputs.size === 0) return;
   // The value is not a valid input if the schema has changed the type of another field.
-  const conversions =
+  const all =
     conversionsOf(value, decode) ??
     attempt(() => differences(value, decode(JSON.stringify(overlay(stored, value)))));
+  // The output of one element may be the input of another, which can move to its place.
+  const conversions = all?.filter(({ given }) => !inputs.has(given));
   if (!conversions?.length) return;
   hasConverted = true;
-  readsByBytes.set(bytes, { decode, ids: new Set(conversions.slice(0, fieldsMax).map(idOf)) });
+  readsByBytes.set(bytes, { decode, ids: new Set(conversions.map(idOf)) });
   for (const { owner, change } of conversions)
     if (owner) changesByOwner.set(owner, (changesByOwner.get(owner) ?? new Set()).add(change));
 }
@@ -66,7 +70,8 @@ export function onRead({ key, value, modRevision }: KeyValue): void {
   if (!read) return;
   const id = toLatin1(key);
   readsByKey.delete(id);
-  readsByKey.set(id, { ...read, modRevision });
+  const ids = [...read.ids].filter((text) => text.length <= fieldCharactersMax).slice(0, fieldsMax);
+  readsByKey.set(id, { decode: read.decode, ids: new Set(ids), modRevision });
   const [oldest = ""] = readsByKey.keys();
   if (readsByKey.size > keysMax) readsByKey.delete(oldest);
 }
@@ -152,7 +157,7 @@ function differences(value: unknown, other: unknown): Conversion[] {
   function visit(given: unknown, readBack: unknown, owner: object | undefined): void {
     if (given === readBack || readBack === undefined) return;
     if (typeof given === "number" || typeof given === "string") {
-      const change = `${names.at(-1)} ${describe(given)} ${describe(readBack)}`;
+      const change = `${names.at(-1)} ${JSON.stringify(given)} ${describe(readBack)}`;
       found.push({ owner, path: names.join("."), change, given, readBack });
     } else if (isObject(given) && isObject(readBack)) {
       for (const name of Object.keys(given)) {

@@ -282,6 +282,20 @@ withEachServer(({ server, client: root }) => {
     assert.deepEqual([await contentsOf(short), await contentsOf(long)], ["hold=60", "hold=60"]);
   });
 
+  test("modify accepts a value that was converted back and resembles the output", async () => {
+    const client = await spaceWith();
+    await client.put("holds", "[1,60]");
+    await client.modify("holds", (holds) => holds?.slice(1).map((seconds) => seconds / 60), {
+      codec: json(z.array(z.number().transform((minutes) => minutes * 60))),
+    });
+    const long = "x".repeat(100);
+    await client.put("path", `"${long}"`);
+    await client.modify("path", (path) => path?.replace("/", "y"), {
+      codec: json(z.string().transform((path) => `${path}/`)),
+    });
+    assert.equal(await contentsOf(client), `holds=[60] path="${long}y"`);
+  });
+
   test("modify accepts codecs that normalize, derive or convert in both directions", async () => {
     const client = await spaceWith();
     const order = z
