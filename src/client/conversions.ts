@@ -111,6 +111,7 @@ export function checkReplaced(pair: KeyValue | undefined, value: Bytes): void {
 
 /**
  * The same check for any codec that stores JSON, which may also convert values when it encodes them.
+ * It also rejects an integer that decoding has rounded.
  * @returns a function that checks the new value and its encoding.
  */
 export function checkerOfModified(
@@ -119,14 +120,29 @@ export function checkerOfModified(
   codec: { decode(bytes: Uint8Array): unknown },
 ): (changed: unknown, encoded: Uint8Array) => void {
   const stored: unknown = attempt(() => JSON.parse(utf8Text(bytes)));
+  const integers = stored === undefined ? [] : longIntegersOf(bytes);
   onDecoded(bytes, stored, value, (text) => codec.decode(utf8Bytes(text)));
   const read = readsByBytes.get(bytes);
   return (changed, encoded) => {
+    if (integers.length > 0) rejectRounded(key, new Set(integers), new Set(longIntegersOf(encoded)));
     if (read === undefined) return;
     const conversions = attempt(() => differences(changed, codec.decode(encoded)));
     const repeated = conversions?.find((conversion) => read.ids.has(idOf(conversion)));
     if (repeated) throw cannotWrite(key, repeated);
   };
+}
+
+const longIntegersOf = (json: Uint8Array): string[] =>
+  utf8Text(json).match(/(?<![\w."])\d{16,21}(?![\w."])/g) ?? [];
+
+/** `JSON.parse` rounds integers above 2^53, such as the IDs that a Go program has stored. */
+function rejectRounded(key: Uint8Array, before: Set<string>, after: Set<string>): void {
+  for (const integer of before) {
+    const rounded = String(Number(integer));
+    if (after.has(integer) || before.has(rounded) || !after.has(rounded)) continue;
+    const problem = `the integer ${integer} would be rounded to ${rounded}`;
+    throw new TypeError(`cannot write key ${quoteKey(key)}: ${problem}; use a codec that keeps it`);
+  }
 }
 
 const repeatedIn = (text: string, { decode, ids }: ConvertedRead): Conversion | undefined =>

@@ -323,6 +323,20 @@ withEachServer(({ server, client: root }) => {
     assert.equal((await client.get("timer"))?.text(), '{"ms":5,"version":3}');
   });
 
+  test("modify does not round an integer that it did not touch", async () => {
+    const client = await spaceWith();
+    const options = { codec: json<object>() };
+    const stored = '{"id":-9007199254740993,"text":"9007199254740995","exact":9007199254740996}';
+    await client.put("a", stored);
+    await assert.rejects(
+      client.modify("a", (old) => ({ ...old, n: 1 }), options),
+      /^TypeError: .*9007199254740993 would be rounded to 9007199254740992/,
+    );
+    assert.equal(await contentsOf(client), `a=${stored}`);
+    await client.modify("a", (old) => ({ ...old, id: 1 }), options);
+    assert.equal(await contentsOf(client), `a=${stored.replace(/-\d+/, "1")}`);
+  });
+
   test("modify does not write a binary value back as text", async () => {
     const client = await spaceWith();
     await client.put("a", Uint8Array.of(0xff));

@@ -67,8 +67,8 @@ export function modification(
     if (value === undefined) return undefined;
     const lease = pair?.lease ?? noLease;
     const expiry = lease === noLease && ttl !== undefined ? { ttl } : { lease };
-    const encoded = codec.encode(value as never);
-    check?.(value, toBytes(encoded, "value"));
+    const encoded = toBytes(codec.encode(value as never), "value");
+    check?.(value, encoded);
     transaction.put(key, encoded, expiry);
     return value;
   };
