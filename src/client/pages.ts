@@ -11,7 +11,7 @@ import { realTime } from "./platform.ts";
 import { type KeyRange, keyAfter, type RangeOptions, rangeOf } from "./requests.ts";
 import type { RangeResult } from "./results.ts";
 import type { TimeOptions } from "./times.ts";
-import type { OptionsOf } from "./unknownOptions.ts";
+import { type OptionsOf, rejectOptions } from "./unknownOptions.ts";
 
 export type PageOptions = Omit<RangeOptions, "limit" | "sortBy" | "order" | "countOnly"> &
   TimeOptions &
@@ -85,10 +85,16 @@ export async function* pagesOf(
     yield page;
     const last = page.pairs.at(-1);
     if (!page.more || last === undefined) return;
+    rejectSorting("client.pages", options);
     if (adapts) limit = Math.min(size ?? pageSizeDefault, nextSize(page, targetMs / elapsedMs));
     revision ||= page.header.revision;
     from = keyAfter(last.key);
   }
+}
+
+/** A read that continues after the last key would skip and repeat keys in any other order. */
+export function rejectSorting(method: string, options: unknown): void {
+  rejectOptions(method, options, ["sortBy", "order"], "use getAll to sort more than one page");
 }
 
 const isTooLargeOrSlow = (error: unknown): error is EtcdError =>

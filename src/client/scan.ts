@@ -11,7 +11,7 @@ import { Backoff, type IterationOptions, isTransient, pause } from "./connection
 import type { KeyScope } from "./keyScope.ts";
 import { messagesOf } from "./messages.ts";
 import { readOptions, waitOptions } from "./options.ts";
-import { pagesOf } from "./pages.ts";
+import { pagesOf, rejectSorting } from "./pages.ts";
 import { type KeyRange, keyAfter, type RangeOptions, rangeOf, rangeRequest } from "./requests.ts";
 import { type KeyValue, parsed, toRangeResult } from "./results.ts";
 import type { TimeOptions } from "./times.ts";
@@ -45,6 +45,7 @@ export async function* scanRange(
   yield* first.pairs;
   let lastKey = first.pairs.at(-1)?.key;
   if (!first.more || lastKey === undefined) return;
+  rejectSorting("client.scan", options);
   const pageRequest = { ...options, revision: options.revision || first.header.revision };
   const backoff = new Backoff();
   for (;;) {
@@ -73,7 +74,9 @@ async function* streamOf(
   range: KeyRange,
   options: ScanOptions,
 ): AsyncGenerator<KeyValue, void> {
-  const request = encodeRangeRequest(new Writer(), scope.keys(rangeRequest(range, options)));
+  // The first page has also ignored the unknown option `limit`.
+  const unlimited = rangeRequest(range, { ...options, limit: 0 });
+  const request = encodeRangeRequest(new Writer(), scope.keys(unlimited));
   const stream = { windowBytes, ...(options.signal && { signal: options.signal }) };
   const info = { path: "/etcdserverpb.KV/RangeStream", request, options: stream };
   for await (const message of messagesOf(channel, info)) {

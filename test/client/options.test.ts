@@ -237,3 +237,23 @@ test("options that are shared with other calls do not prevent a correct write", 
   const page = { limit: 10, timeoutMs: 60_000 };
   assert.equal((await client.delete("k", page)).deleted, 1);
 });
+
+test("the options of getAll do not make pages and scan skip or repeat keys", async (t) => {
+  const seed = Object.fromEntries(Array.from({ length: 120 }, (_, i) => [`k${100 + i}`, `${-i}`]));
+  const { client } = await keySpace(t, { seed });
+  t.mock.method(process, "emitWarning", () => {});
+  const count = async (items: AsyncIterable<unknown>): Promise<number> => {
+    let total = 0;
+    for await (const _ of items) total++;
+    return total;
+  };
+  const range = { prefix: "k" };
+  const sortings: object[] = [{ order: "descend" }, { sortBy: "value" }];
+  for (const sorting of sortings) {
+    assert.equal(await count(client.pages(range, sorting)), 1);
+    await assert.rejects(count(client.pages(range, { ...sorting, size: 50 })), /use getAll to sort/);
+    await assert.rejects(count(client.scan(range, sorting)), /use getAll to sort/);
+  }
+  const harmless: object = { sortBy: "key", order: "ascend", limit: 5 };
+  assert.equal(await count(client.scan(range, harmless)), 120);
+});
