@@ -124,7 +124,8 @@ export function checkerOfModified(
   onDecoded(bytes, stored, value, (text) => codec.decode(utf8Bytes(text)));
   const read = readsByBytes.get(bytes);
   return (changed, encoded) => {
-    if (integers.length > 0) rejectRounded(key, new Set(integers), new Set(longIntegersOf(encoded)));
+    if (integers.length > 0)
+      rejectRounded(key, new Set(integers), new Set(longIntegersOf(encoded)));
     if (read === undefined) return;
     const conversions = attempt(() => differences(changed, codec.decode(encoded)));
     const repeated = conversions?.find((conversion) => read.ids.has(idOf(conversion)));

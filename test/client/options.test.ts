@@ -251,7 +251,10 @@ test("the options of getAll do not make pages and scan skip or repeat keys", asy
   const sortings: object[] = [{ order: "descend" }, { sortBy: "value" }];
   for (const sorting of sortings) {
     assert.equal(await count(client.pages(range, sorting)), 1);
-    await assert.rejects(count(client.pages(range, { ...sorting, size: 50 })), /use getAll to sort/);
+    await assert.rejects(
+      count(client.pages(range, { ...sorting, size: 50 })),
+      /use getAll to sort/,
+    );
     await assert.rejects(count(client.scan(range, sorting)), /use getAll to sort/);
   }
   const harmless: object = { sortBy: "key", order: "ascend", limit: 5 };
