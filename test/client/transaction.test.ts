@@ -354,6 +354,8 @@ withEachServer(({ server, client: root }) => {
     const options = { codec: json<Seat>() };
     await client.modify("a", (seat) => seat ?? { state: "free", isPaid: false }, options);
     await client.modify("a", async (seat) => seat && { ...seat, state: "sold", row: 1 }, options);
+    type Tree = string | Tree[];
+    await client.modify("missing", (tree) => tree && [tree], { codec: json<Tree>() });
     // @ts-expect-error There is no such state.
     await client.modify("missing", (seat) => seat && { ...seat, state: "gone" }, options);
     const paid = await client.modify("a", (seat) => seat && { ...seat, isPaid: true }, options);

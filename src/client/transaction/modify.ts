@@ -32,9 +32,12 @@ export type KeepsLiterals<T, Input> = [Input] extends [infer Known]
 
 /** A field that accepts any boolean must still be inferred as `boolean`, and not as `true`. */
 type LiteralsOf<Value> = boolean extends Value ? unknown : LiteralsOfEach<Value>;
-type LiteralsOfEach<Value> = Value extends object
-  ? { [Name in keyof Value]: LiteralsOf<Value[Name]> }
-  : Value;
+/** The compiler expands a mapped array type at once, which does not end if the type is recursive. */
+type LiteralsOfEach<Value> = Value extends readonly (infer Element)[]
+  ? readonly LiteralsOf<Element>[]
+  : Value extends object
+    ? { [Name in keyof Value]: LiteralsOf<Value[Name]> }
+    : Value;
 
 export const modifyOptions: OptionsOf<ModifyOptions & { codec: unknown }> = {
   codec: true,
