@@ -55,9 +55,13 @@ export function onDecoded(
   const all =
     conversionsOf(value, decode) ??
     attempt(() => differences(value, decode(JSON.stringify(overlay(stored, value)))));
+  if (!all?.length) return;
+  // A field such as the current time differs in every read, whatever is stored.
+  const generated = attempt(() => differences(value, decode(JSON.stringify(stored))));
+  const paths = new Set(generated?.map(({ path }) => path));
   // The output of one element may be the input of another, which can move to its place.
-  const conversions = all?.filter(({ given }) => !inputs.has(given));
-  if (!conversions?.length) return;
+  const conversions = all.filter(({ given, path }) => !inputs.has(given) && !paths.has(path));
+  if (conversions.length === 0) return;
   hasConverted = true;
   readsByBytes.set(bytes, { decode, ids: new Set(conversions.map(idOf)) });
   for (const { owner, change } of conversions)

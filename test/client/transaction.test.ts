@@ -323,6 +323,16 @@ withEachServer(({ server, client: root }) => {
     assert.equal((await client.get("timer"))?.text(), '{"ms":5,"version":3}');
   });
 
+  test("modify accepts a field that the schema sets to the current time", async () => {
+    const client = await spaceWith();
+    await client.put("a", '{"at":0}');
+    // The clock advances just after the value has been read.
+    const times = [1];
+    const codec = json(z.object({ at: z.number().transform(() => times.shift() ?? 2) }));
+    await client.modify("a", (old) => old && { ...old }, { codec });
+    assert.equal(await contentsOf(client), 'a={"at":2}');
+  });
+
   test("modify does not round an integer that it did not touch", async () => {
     const client = await spaceWith();
     const options = { codec: json<object>() };
