@@ -5,9 +5,10 @@
 const freeAttempts = 2;
 /** Pauses double until the repeated data average this many bytes per heartbeat. */
 const bytesPerHeartbeat = 32 << 10;
-/** Bounds of the longest pause, for the smallest and the largest attempts. */
-const longestPauseMin = 5;
-const longestPauseMax = 300;
+/** The longest pause after the smallest attempts, and whenever a commit needs the peer. */
+const shortPauseHeartbeats = 5;
+/** The longest pause after the largest attempts. */
+const longPauseHeartbeats = 300;
 
 /** Even a snapshot that is rejected at once pins a store and creates another, so it counts as this much more. */
 export const snapshotCostBytes = 1 << 20;
@@ -15,6 +16,7 @@ export const snapshotCostBytes = 1 << 20;
 export class Backoff {
   #attempts = 0;
   #heartbeatsLeft = 0;
+  #heartbeatsSinceAttempt = 0;
 
   /** Whether the peer has made no progress since the last attempt. */
   get hasAttempts(): boolean {
@@ -28,12 +30,20 @@ export class Backoff {
   /** Counts an attempt of this size. It is taken to have failed until `reset` is called. */
   onAttempt(bytes: number): void {
     if (++this.#attempts <= freeAttempts) return;
-    const longest = Math.max(Math.ceil(bytes / bytesPerHeartbeat), longestPauseMin);
-    this.#heartbeatsLeft = Math.min(2 ** (this.#attempts - freeAttempts), longest, longestPauseMax);
+    const longest = Math.max(Math.ceil(bytes / bytesPerHeartbeat), shortPauseHeartbeats);
+    const doubled = 2 ** (this.#attempts - freeAttempts);
+    this.#heartbeatsLeft = Math.min(doubled, longest, longPauseHeartbeats);
+    this.#heartbeatsSinceAttempt = 0;
   }
 
   onHeartbeat(): void {
     if (this.#heartbeatsLeft > 0) this.#heartbeatsLeft--;
+    this.#heartbeatsSinceAttempt++;
+  }
+
+  /** A commit needs the peer. One of release 0.7.0 or earlier does not report that it has recovered. */
+  onNeeded(): void {
+    if (this.#heartbeatsSinceAttempt >= shortPauseHeartbeats) this.#heartbeatsLeft = 0;
   }
 
   /** The peer has made progress, or there is reason to expect that it will. */

@@ -8,7 +8,7 @@ import { dataBytes, noEntries } from "./log.ts";
 import { everyMember, isVoter } from "./membership.ts";
 import type { AppendReplyMessage, HeartbeatReplyMessage } from "./message.ts";
 import { Progress } from "./progress.ts";
-import { jointIndex, jointVote } from "./quorum.ts";
+import { areQuorum, jointIndex, jointVote } from "./quorum.ts";
 import { confirmReads, openReadRound } from "./readIndex.ts";
 import type { ProposeResult } from "./ready.ts";
 import { encodeTimestamp, isCoveredBy } from "./timestamp.ts";
@@ -149,16 +149,36 @@ export function tickLeader(core: Core, leadership: LeaderState): void {
   if (core.heartbeatElapsed >= core.config.heartbeatTicks) {
     core.heartbeatElapsed = 0;
     leadership.heartbeatDue = true;
-    for (const peer of leadership.peers.values()) peer.allowRetry();
+    for (const peer of leadership.peers.values()) {
+      peer.allowRetry();
+      if (peer.backoff.isPaused && isNeeded(core, leadership, peer)) peer.backoff.onNeeded();
+    }
     releaseDeferred(core, leadership);
   }
+}
+
+/** Commits do not count on a peer that has been silent or stuck for longer. */
+const lateHeartbeatsMax = 3;
+
+/** Whether uncommitted entries wait for this voter, because those that make progress are no quorum. */
+function isNeeded(core: Core, { peers }: LeaderState, peer: Progress): boolean {
+  if (core.log.commit === core.log.last || !isVoter(core.membership, peer.id)) return false;
+  const ticksMax = lateHeartbeatsMax * core.config.heartbeatTicks;
+  const working = [...peers.values()].filter(
+    ({ lastContactTick, stuckTicks }) =>
+      Math.max(core.now - lastContactTick, stuckTicks) <= ticksMax,
+  );
+  return !areQuorum([core.id, ...working.map(({ id }) => id)], core.membership);
 }
 
 /** Within two election timeouts, after which a member also counts its own disk as stalled. */
 const isRecent = (core: Core, tick: number): boolean =>
   core.now - tick < 2 * core.config.electionTicksMin;
 
-/** Whether a commit could count on this peer. In an idle cluster, only its own report can deny that. */
+/**
+ * Whether a commit could count on this peer. In an idle cluster no peer lacks entries, so the leader
+ * learns of a full or stalled disk only from the peer's report.
+ */
 export const acceptsEntries = (core: Core, peer: Progress): boolean =>
   isRecent(core, peer.lastContactTick) &&
   isRecent(core, core.now - peer.stuckTicks) &&

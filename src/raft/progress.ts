@@ -159,7 +159,7 @@ export class Progress {
     if (this.state === "replicate") this.#becomeProbe(LogIndex(this.match + 1));
   }
 
-  /** The peer reports that it takes entries again. */
+  /** Ends the pause: the peer reports that it takes entries again, or is to become the leader. */
   resume(): void {
     if (this.backoff.isPaused) this.#probeSent = false;
     this.backoff.reset();

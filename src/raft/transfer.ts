@@ -11,6 +11,7 @@ export function beginTransfer(core: Core, leadership: LeaderState, to: MemberId)
   leadership.transferee = to;
   // Restart the timer: the transfer has a whole election timeout.
   core.electionElapsed = 0;
+  peer.resume();
   leadership.appendsDue = true;
   continueTransfer(core, leadership, peer);
   return true;

@@ -62,8 +62,33 @@ for (const [what, drops] of [
   }
 }
 
-test("a pause ends when the follower requests entries, or has reconnected", () => {
+test("a pause is short while a commit needs the follower", () => {
+  const cluster = newCluster(megabyte);
+  run(cluster, 50, entries);
+  while (run(cluster, 1, entries).length === 0);
+  cluster.isolate([healthy]);
+  assert.equal(run(cluster, 20, entries).length, 0, "nothing is uncommitted");
+  cluster.propose(leader, "x");
+  assert.equal(run(cluster, 1, entries).length, 1);
+  assert.equal(run(cluster, 50, entries).length, 10);
+  run(cluster, 5, nothing);
+  assert.ok(hasCaughtUp(cluster));
+});
+
+test("a pause stays long while the other voters commit", () => {
+  const cluster = newCluster(megabyte);
+  run(cluster, 50, entries);
+  while (run(cluster, 1, entries).length === 0);
+  for (let tick = 0; tick < 20; tick++) {
+    cluster.propose(leader, "x");
+    assert.equal(run(cluster, 1, entries).length, 0);
+  }
+});
+
+test("a pause ends when the follower requests entries, has reconnected, or is to lead", () => {
   for (const recover of [
+    (cluster: ManualCluster) =>
+      cluster.act(leader, ({ node }) => node.transferLeadership(follower)),
     (cluster: ManualCluster) => cluster.act(follower, ({ node }) => node.requestEntries()),
     (cluster: ManualCluster) => cluster.act(leader, ({ node }) => node.reportUnreachable(follower)),
   ]) {
