@@ -2,8 +2,8 @@
 //
 // Calls with the same name and lease share a key, on any member. A call that fails must never delete a
 // key with which another call holds the lock, however late its command arrives. So each member *claims*
-// the key by writing it in a transaction that compares its mod revision. Every member applies these
-// transactions, and so can tell them from other writes, such as Proclaim, which change no claim.
+// the key by writing it in a transaction that requires a certain mod revision, or has a tag. Every member
+// applies these transactions, and so can tell them from other writes, such as Proclaim.
 //
 // 1. A call acquires the lock only with a claim of its member, and only if no later claim was written
 //    while another key was ahead.
@@ -12,7 +12,8 @@
 // 3. The deletion compares the mod revision, so that it has no effect after a later claim. If the key is
 //    written too often for that, it checks instead that another key is still ahead.
 //
-// Release 0.7.0 and the typed client (client/concurrency/queueKey.ts) count every write as a claim.
+// Release 0.7.0 counts every write as a claim. The typed client (client/concurrency/queueKey.ts) writes
+// claims too, but cannot tell those of others from other writes.
 
 import { EtcdError } from "../../base/errors.ts";
 import { callTagMin } from "../../base/queueKeys.ts";
@@ -64,14 +65,20 @@ export class Claim {
     return row && this.#covers(row) ? row : undefined;
   }
 
-  /** Called directly after a claim was applied, so that all members see the same queue. */
+  /** This member's claim has created the key. */
+  onCreated(revision: number): void {
+    this.#allowsAcquisition = this.#allowsDeletion = true;
+    this.#revision = revision;
+  }
+
+  /** Called directly after any other claim was applied, so that all members see the same queue. */
   onClaimed(tag: number | undefined, revision: number): void {
     this.#update((row) => {
       const createRevision = rowCreateRevision(row);
       const isWaiting = (): boolean => this.#reader.hasPredecessor(this.name, createRevision);
       if (tag === this.tag) {
         const wasDeletable = this.#allowsDeletion && this.#covers(row);
-        this.#allowsDeletion = createRevision === revision || wasDeletable || isWaiting();
+        this.#allowsDeletion = wasDeletable || isWaiting();
         this.#allowsAcquisition = true;
         this.#revision = revision;
       } else {

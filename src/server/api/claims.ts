@@ -18,7 +18,7 @@ import { callTagMin, exactAttemptsMax } from "../../base/queueKeys.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { defaultRequestLimits } from "../../base/requestLimits.ts";
 import type { MemberService, TxnObserver } from "../../member/service.ts";
-import type { TxnRequest } from "../../protocol/proto/kv.ts";
+import { CompareResult, type TxnRequest } from "../../protocol/proto/kv.ts";
 import { rowCreateRevision, rowModRevision } from "../../protocol/proto/row.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { internalCaller } from "../../state/auth/access.ts";
@@ -119,12 +119,21 @@ export class Claims implements TxnObserver {
     if (op?.kind !== "put" && op?.kind !== "deleteRange") return;
     const claim = this.#byKey.get(toLatin1(op.request.key));
     if (claim === undefined || failure.some(({ kind }) => kind !== "range")) return;
-    const revisions = compare.flatMap(({ key, operand }) =>
-      operand?.kind === "mod" && equalBytes(key, claim.key) ? [operand.value] : [],
-    );
-    const tag = revisions.find((value) => value >= callTagMin);
-    if (op.kind === "put" && revisions.length > 0) claim.onClaimed(tag, revision);
-    else if (tag !== undefined) claim.withdrawnRevision = revision;
+    let tag: number | undefined;
+    let isExact = false;
+    let isNew = false;
+    for (const { key, result, operand } of compare) {
+      if (!equalBytes(key, claim.key)) continue;
+      if (result === CompareResult.equal) {
+        isExact ||= operand?.kind === "mod";
+        isNew ||= operand?.kind === "create" && operand.value === 0;
+      } else if (result === CompareResult.notEqual && operand?.kind === "mod")
+        tag = operand.value >= callTagMin ? operand.value : tag;
+    }
+    if (op.kind === "deleteRange") {
+      if (tag !== undefined) claim.withdrawnRevision = revision;
+    } else if (isNew && tag === claim.tag) claim.onCreated(revision);
+    else if (isExact || tag !== undefined) claim.onClaimed(tag, revision);
   }
 
   onReplaced(lastRevision: number): void {

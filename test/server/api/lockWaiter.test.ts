@@ -1,10 +1,11 @@
 // A Lock or Campaign that fails leaves no key, and one that can be granted is granted after few attempts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { MemberId } from "../../../src/base/brand.ts";
+import { type MemberId, noLease } from "../../../src/base/brand.ts";
 import { EtcdError, errNoSpace, errStopped } from "../../../src/base/errors.ts";
 import { silentLog } from "../../../src/base/ports.ts";
 import { encodeTxnRequest } from "../../../src/protocol/proto/encodeRequests.ts";
+import { type Compare, CompareResult } from "../../../src/protocol/proto/kv.ts";
 import { rowCreateRevision, rowLease, rowModRevision } from "../../../src/protocol/proto/row.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { Claims } from "../../../src/server/api/claims.ts";
@@ -15,9 +16,28 @@ import { LockCluster } from "./lockCluster.ts";
 
 const put = "/etcdserverpb.KV/Put";
 
+/** Puts the key in a transaction that compares its mod revision. */
+function putIf(
+  locks: LockCluster,
+  lease: number,
+  result: Compare["result"],
+  revision: number,
+): void {
+  const key = Buffer.from(`job/${lease}`);
+  const flags = { prevKv: false, ignoreValue: false, ignoreLease: true };
+  const request = { key, value: Buffer.alloc(0), lease: noLease, ...flags };
+  const txn = encodeTxnRequest(new Writer(), {
+    compare: [{ ...isUnchanged(key, revision), result }],
+    success: [{ kind: "put", request }],
+    failure: [],
+  });
+  locks.call("writer", "/etcdserverpb.KV/Txn", Buffer.from(txn));
+}
+
 const writes: Record<string, (locks: LockCluster, lease: number) => void> = {
   "a put": (locks, lease) => locks.call("writer", put, message(`job/${lease}`, "host", lease)),
   "a put without the lease": (locks, lease) => locks.call("writer", put, message(`job/${lease}`)),
+  "a transaction": (locks, lease) => putIf(locks, lease, CompareResult.greater, 0),
   // With the same value, the key looks exactly as after a repeated call.
   Proclaim: (locks, lease) => {
     const row = locks.rowOf(lease);
@@ -127,17 +147,7 @@ for (const path of ["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]) {
 
   test(`a cancelled ${method} leaves a key that a member of release 0.7.0 has claimed`, async () => {
     const { locks, call } = await waiting();
-    const key = Buffer.from("job/2");
-    const row = locks.rowOf(2) ?? assert.fail();
-    const flags = { prevKv: false, ignoreValue: false, ignoreLease: false };
-    const request = { key, value: Buffer.alloc(0), lease: rowLease(row), ...flags };
-    const compare = [isUnchanged(key, rowModRevision(row))];
-    const txn = encodeTxnRequest(new Writer(), {
-      compare,
-      success: [{ kind: "put", request }],
-      failure: [],
-    });
-    locks.call("member", "/etcdserverpb.KV/Txn", Buffer.from(txn));
+    putIf(locks, 2, CompareResult.equal, rowModRevision(locks.rowOf(2) ?? assert.fail()));
     await locks.settle();
     call.cancel();
     await locks.settle();

@@ -78,15 +78,15 @@ export const lockMutants: readonly Mutant[] = [
     name: "a cancelled lock call deletes a key that another call already holds",
     trap,
     file: claim,
-    find: "createRevision === revision || wasDeletable || isWaiting();",
+    find: "wasDeletable || isWaiting();",
     replace: "true;",
   },
   {
     name: "a waiter leaves its key behind if the key was written",
     trap,
     file: claims,
-    find: `op.kind === "put" && revisions.length > 0`,
-    replace: `op.kind === "put"`,
+    find: "else if (isExact || tag !== undefined)",
+    replace: "else",
   },
   {
     name: "a waiter starves while its key is written",
