@@ -37,12 +37,14 @@ export class Admission {
   readonly diskSpace: DiskSpace;
   readonly stalls: Stalls;
   readonly leaderLoss: LeaderLoss;
-  readonly #quorumLoss: QuorumLoss;
+  readonly quorumLoss: QuorumLoss;
   readonly #context: MemberContext;
   readonly #parts: AdmissionParts;
   #isStopped = false;
   /** Tick since which the leader's entries are dropped; undefined while they are accepted. */
   #droppingSinceTick: number | undefined;
+  /** At the last heartbeat. A member that needs a snapshot drops no entries, but the leader pauses too. */
+  #hadObstacle = false;
   #nextWarningTick = 0;
 
   constructor(context: MemberContext, parts: AdmissionParts) {
@@ -57,7 +59,7 @@ export class Admission {
       log: ports.log,
     });
     this.leaderLoss = new LeaderLoss(settings.timing);
-    this.#quorumLoss = new QuorumLoss({
+    this.quorumLoss = new QuorumLoss({
       raft,
       link: ports.link,
       log: ports.log,
@@ -127,13 +129,12 @@ export class Admission {
 
   /** Logs that entries have been dropped for long, or asks the leader for them once they fit. */
   onHeartbeat(): void {
-    if (this.#droppingSinceTick === undefined) return;
     const { raft, turns, settings, ports } = this.#context;
     const reason = this.#entryObstacle;
-    const ticks = turns.tickCount - this.#droppingSinceTick;
+    const ticks = turns.tickCount - (this.#droppingSinceTick ?? turns.tickCount);
     if (reason === undefined) {
+      if (this.#hadObstacle || this.#droppingSinceTick !== undefined) raft.requestEntries();
       this.#droppingSinceTick = undefined;
-      raft.requestEntries();
     } else if (
       ticks >= 2 * settings.timing.electionTicks &&
       turns.tickCount >= this.#nextWarningTick
@@ -145,6 +146,7 @@ export class Admission {
         took: `${ticks * settings.timing.tickMs}ms`,
       });
     }
+    this.#hadObstacle = reason !== undefined;
   }
 
   /** @returns whether a write is unfinished or there is no leader. */
@@ -154,7 +156,7 @@ export class Admission {
     if (rejectsRequests) this.#parts.store.downloads.failWaiting(errNoLeader);
     const hasLeader = this.#context.raft.leader !== noMember && !rejectsRequests;
     this.leaderLoss.tick(hasLeader);
-    this.#quorumLoss.update(this.leaderLoss.isOver);
+    this.quorumLoss.update(this.leaderLoss.isOver);
     return isWaiting || !hasLeader;
   }
 
@@ -176,7 +178,7 @@ export class Admission {
   get #hasNoLeader(): boolean {
     const { raft } = this.#context;
     if (this.stalls.rejectsRequests || raft.isRepairing) return true;
-    return this.#quorumLoss.isQuorumLost && raft.leader === noMember;
+    return this.quorumLoss.isQuorumLost && raft.leader === noMember;
   }
 
   #newStalls(): Stalls {

@@ -59,6 +59,10 @@ export class Member {
     this.internals = new MemberInternals(components, this.service, this.#ticks);
   }
 
+  get mayReachQuorum(): boolean {
+    return this.#components.admission.quorumLoss.mayReachQuorum;
+  }
+
   handle(event: MemberEvent): void {
     const { ports, raft, admission } = this.#components;
     if (admission.isStopped) return;

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemberId } from "../../src/base/brand.ts";
 import { silentLog } from "../../src/base/ports.ts";
+import { RaftNode } from "../../src/raft/node.ts";
 import { LocalCluster } from "../support/localCluster.ts";
 import { put } from "./support.ts";
 
@@ -39,6 +40,18 @@ test("a follower with a full disk reports it, logs dropped entries once a minute
   assert.equal(cluster.appliedOf(id), cluster.appliedOf(leader.id));
   cluster.tick(20);
   assert.equal(accepts(), true);
+});
+
+test("a follower requests entries once its disk has space, even if it has dropped none", (t) => {
+  const cluster = new LocalCluster(3, 1);
+  cluster.tick(30);
+  const id = cluster.ids.find((one) => one !== cluster.leader().id) ?? assert.fail();
+  const requests = t.mock.method(RaftNode.prototype, "requestEntries");
+  for (const isOutOfSpace of [true, false]) {
+    Object.assign(cluster.logOf(id), { isOutOfSpace });
+    cluster.tick(5);
+    assert.equal(requests.mock.callCount(), isOutOfSpace ? 0 : 1);
+  }
 });
 
 test("a member that is elected with a full disk hands over, unless all disks are full", () => {

@@ -60,3 +60,18 @@ test("requests wait while a reachable majority has not yet elected a leader", ()
   cluster.tick(1);
   assert.equal(requested.text, "etcdserver: no leader");
 });
+
+test("a member knows at once that it cannot reach a quorum, so that its shutdown does not wait", () => {
+  const cluster = new LocalCluster(3, 1);
+  cluster.tick(30);
+  const leader = cluster.leader();
+  const followers = cluster.ids.filter((id) => id !== leader.id);
+  const results = followers.map((id) => {
+    cluster.cut.add(id);
+    return [leader.mayReachQuorum, cluster.members.get(id)?.mayReachQuorum];
+  });
+  assert.deepEqual(results, [
+    [true, false],
+    [false, false],
+  ]);
+});

@@ -24,6 +24,12 @@ export class QuorumLoss {
     return this.#isQuorumLost;
   }
 
+  /** False if a write cannot commit: neither another leader nor a quorum of voters is connected. */
+  get mayReachQuorum(): boolean {
+    const { raft, link } = this.#parts;
+    return (raft.role !== "leader" && link.connected(raft.leader)) || this.#canElect();
+  }
+
   /** @param isLeaderLost whether there has been no leader for a while. */
   update(isLeaderLost: boolean): void {
     const isQuorumLost = isLeaderLost && !this.#canElect();

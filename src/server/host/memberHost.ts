@@ -11,7 +11,6 @@ import { blockOn } from "./pauseGate.ts";
 import { isPermanent } from "./permanent.ts";
 import { HostResources } from "./resources.ts";
 import { graceMs, Shutdown } from "./shutdown.ts";
-import { endWaitersMsMax } from "./shutdownLimits.ts";
 import { type Lifecycle, type RunningMember, type StartMessage, startMember } from "./startup.ts";
 
 /** What a host needs of its thread. */
@@ -111,7 +110,7 @@ export class MemberHost implements Lifecycle {
         void Promise.resolve(this.#shutdown?.drain()).then(() => post({ kind: "drained" }));
         break;
       case "endWaiters":
-        void Promise.resolve(this.#shutdown?.endWaiters(endWaitersMsMax)).then(() =>
+        void Promise.resolve(this.#shutdown?.endWaiters()).then(() =>
           post({ kind: "waitersEnded" }),
         );
         break;

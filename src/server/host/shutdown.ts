@@ -3,7 +3,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import type { HostResources } from "./resources.ts";
-import { drainMsMax, handOverMsMax } from "./shutdownLimits.ts";
+import { drainMsMax, endWaitersMsMax, handOverMsMax } from "./shutdownLimits.ts";
 import type { RunningMember } from "./startup.ts";
 
 /** Connections that stay open, such as those of watches, are closed after this time without output. */
@@ -50,23 +50,20 @@ export class Shutdown {
     const isBusy = (): boolean => pages.stats.hasOpenRequests || embedded.hasOpenRequests;
     const arrivedMs = performance.now() + inTransitMs;
     await this.#waitWhile(this.#deadlineMs, () => performance.now() < arrivedMs);
-    await this.endWaiters(this.#deadlineMs - performance.now());
+    await this.endWaiters();
     await this.#waitWhile(this.#deadlineMs, isBusy);
     if (this.#hasClients && isBusy())
       log.warn("shutdown timeout expired; cancelling open requests");
   }
 
   /** Rejects the calls that wait for a lock or an election, and removes their keys while it can write. */
-  async endWaiters(limitMs: number): Promise<void> {
+  async endWaiters(): Promise<void> {
     const { claims, member } = this.#running;
     if (claims.isStopping) return;
-    let deadlineMs = performance.now() + limitMs;
-    const stopListening = member.service.onLeaderLost(() => {
-      deadlineMs = 0;
-    });
+    const deadlineMs = Math.min(performance.now() + endWaitersMsMax, this.#deadlineMs ?? Infinity);
     claims.stop();
-    while (claims.calls.size > 0 && performance.now() < deadlineMs) await sleep(pollMs);
-    stopListening();
+    while (claims.calls.size > 0 && member.mayReachQuorum && performance.now() < deadlineMs)
+      await sleep(pollMs);
     if (claims.calls.size === 0) return;
     const message = "the keys of lock and campaign calls may remain until their leases expire";
     this.#host.log.warn(message, { calls: claims.calls.size });

@@ -4,7 +4,7 @@ import { type MemberTiming, requestTicksMax } from "../../member/events.ts";
 /** Longest wait for a leadership transfer. */
 export const handOverMsMax = 1_000;
 
-/** Longest wait for the keys of waiting lock and campaign calls to be removed, if there is no drain. */
+/** Longest wait for the keys of waiting lock and campaign calls to be removed. */
 export const endWaitersMsMax = 2_000;
 
 /** Longest wait for open requests: by then each has a result or has timed out. */
