@@ -13,6 +13,7 @@ export interface OwnCall {
   readonly tool?: "etcdctl" | "quorlet";
   readonly args: readonly string[];
   readonly input?: string;
+  readonly isTerminal?: boolean;
   readonly environment?: Readonly<Record<string, string>>;
   /** Called before each output. */
   readonly onWrite?: (output: string | Uint8Array) => void;
@@ -27,6 +28,7 @@ export async function ownCtl({
   tool = "etcdctl",
   args,
   input = "",
+  isTerminal = false,
   environment = {},
   onWrite,
   onError,
@@ -44,7 +46,7 @@ export async function ownCtl({
     {
       environment: { ...loginTimeout(args), ...environment },
       input: bytes(),
-      isTerminal: false,
+      isTerminal,
       write: (output) => {
         onWrite?.(output);
         stdout.push(Buffer.from(output));

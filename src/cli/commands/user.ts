@@ -65,8 +65,11 @@ async function readPassword(name: string, isInteractive: boolean, io: CommandIo)
 
 export const remove = command({}, async ({ words, ...call }) => {
   const name = onlyArgument(words, "user delete command requires user name as its argument");
-  // Afterwards, the caller's own user may no longer exist.
-  const warning = await certificateWarning(call, name, "would identify a new user of that name");
+  // Scripts compare the whole output, and `user add` warns before the certificates matter again.
+  // The lookup comes first, because afterwards the caller's own user may no longer exist.
+  const warning = call.io.isTerminal
+    ? await certificateWarning(call, name, "would identify a new user of that name")
+    : undefined;
   await changeAuth(call, "UserDelete", { name }, `User ${name} deleted`);
   if (warning !== undefined) call.io.writeError(warning);
 });

@@ -96,9 +96,9 @@ async function unlisted(
 }
 
 /** @returns the warnings. */
-async function quorlet(line: string): Promise<string> {
+async function quorlet(line: string, isTerminal = false): Promise<string> {
   const args = [...line.split(" "), atMember, "--command-timeout=60s"];
-  const { code, stderr } = await ownCtl({ tool: "quorlet", args });
+  const { code, stderr } = await ownCtl({ tool: "quorlet", args, isTerminal });
   assert.equal(code, 0, stderr);
   return stderr;
 }
@@ -158,13 +158,13 @@ test("the daemon runs a command that is due after a restart, and updates the end
 test("user add and user delete print the command that revokes the name's certificates", async () => {
   assert.equal(await quorlet("user add alex --no-password"), "");
   await issue("alex", atMember);
-  for (const line of ["user delete alex", "user add alex --no-password"])
-    assert.match(
-      await quorlet(line),
-      /still valid.*\n.*quorlet credentials revoke alex --data-dir=/,
-    );
+  assert.equal(await quorlet("user delete alex"), "", "a script sees no warning");
+  const warning = /still valid.*\n.*quorlet credentials revoke alex --data-dir=/;
+  assert.match(await quorlet("user add alex --no-password"), warning);
+  assert.match(await quorlet("user delete alex", true), warning);
   await credentials("revoke", "alex", atMember);
-  assert.equal(await quorlet("user delete alex"), "");
+  assert.equal(await quorlet("user add alex --no-password"), "");
+  assert.equal(await quorlet("user delete alex", true), "");
 });
 
 test("a certificate that was meant to end is not renewed", async () => {
