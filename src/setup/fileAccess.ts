@@ -35,6 +35,7 @@ export async function copyAccess(reference: string, file: fs.FileHandle): Promis
     // Unlike its path, nobody can replace the descriptor with a link.
     if ((await run("cp", [...flags, reference, "/dev/fd/3"], file.fd)) === undefined)
       throw new AclError(`cp cannot copy the ACL of ${reference}`);
+    // Except on Linux, this has also copied the contents, and moved the descriptor's offset.
     await file.truncate();
   }
   await file.chmod(wanted.mode & 0o777).catch(unlessForbidden);

@@ -49,7 +49,8 @@ export const writeFileDurably = (file: string, text: Text, prepare?: Prepare): P
 
 async function replaceFile(file: string, text: Text, prepare?: Prepare): Promise<void> {
   const temporary = `${file}.tmp`;
-  const create = (): Promise<fs.FileHandle> => fs.open(temporary, "wx", 0o600);
+  // Appending ignores the offset at which `prepare` has left the descriptor.
+  const create = (): Promise<fs.FileHandle> => fs.open(temporary, prepare ? "ax" : "wx", 0o600);
   const handle = await create().catch(async (error: NodeJS.ErrnoException) => {
     if (error.code !== "EEXIST") throw error;
     // An existing file would keep its owner and mode, and may be a link.

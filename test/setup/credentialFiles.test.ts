@@ -12,7 +12,7 @@ import {
 } from "node:fs";
 import fs from "node:fs/promises";
 import { join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { CredentialFiles, type Credentials } from "../../src/setup/credentialFiles.ts";
 
@@ -85,6 +85,23 @@ test("renewed files are ordinary files, also after concurrent renewals", needsLi
     assert.ok(lstatSync(files.file(part)).isFile());
 });
 
+/** Replaces `cp` with a shell script until the test ends. */
+function replaceCp(t: TestContext, script: string): void {
+  const [{ PATH }, directory] = [process.env, tempDir()];
+  t.after(() => Object.assign(process.env, { PATH }));
+  writeFileSync(join(directory, "cp"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  process.env.PATH = `${directory}:${PATH}`;
+}
+
+test("the files are intact where cp shares the descriptor, as on macOS", needsLinks, async (t) => {
+  const files = await written();
+  for (const part of ["ca", "key"] as const) chmodSync(files.file(part), 0o640);
+  replaceCp(t, "echo contents >&3");
+  await files.replace(version(2));
+  await files.saveEndpoints("https://a:1");
+  assert.deepEqual([files.read(), files.endpoints], [version(2), "https://a:1"]);
+});
+
 const setfacl = (...args: readonly string[]): boolean => spawnSync("setfacl", args).status === 0;
 const needsRoot = { skip: process.getuid?.() !== 0 && "needs root" };
 const needsAcls = {
@@ -109,14 +126,8 @@ const readersOf = (file: string): readonly boolean[] =>
 test("a renewal keeps an ACL, also where cp cannot copy it", needsAcls, async (t) => {
   const files = await shared();
   setfacl("-m", `u:${app}:r`, files.file("key"));
-  const { PATH } = process.env;
-  t.after(() => Object.assign(process.env, { PATH }));
   for (const n of [2, 3, 4]) {
-    if (n === 4) {
-      process.env.PATH = `${tempDir()}:${PATH}`;
-      const cp = join(process.env.PATH.split(":")[0] ?? "", "cp");
-      writeFileSync(cp, "#!/bin/sh\nexit 1\n", { mode: 0o755 });
-    }
+    if (n === 4) replaceCp(t, "exit 1");
     await files.replace(version(n));
     assert.deepEqual([files.read(), readersOf(files.file("key"))], [version(n), [true, false]]);
   }
