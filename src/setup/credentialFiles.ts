@@ -5,7 +5,7 @@
 // the key therefore match. Afterwards they become ordinary files again, because tools such as kubectl
 // skip links.
 import { randomBytes } from "node:crypto";
-import { existsSync, lstatSync, statSync } from "node:fs";
+import { existsSync, ftruncateSync, lstatSync, statSync, writeFileSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
 import { unreachable } from "../base/assert.ts";
@@ -141,9 +141,10 @@ export class CredentialFiles {
         handles.set(part, await namingFile("write", file, () => fs.open(file, flags)));
       }
       if (credentials === undefined) return;
-      for (const [part, handle] of handles) {
-        await handle.writeFile(credentials[part]);
-        await handle.truncate(Buffer.byteLength(credentials[part]));
+      // Synchronous, because the daemon may exit between any two turns of the event loop.
+      for (const [part, { fd }] of handles) {
+        writeFileSync(fd, credentials[part]);
+        ftruncateSync(fd, Buffer.byteLength(credentials[part]));
       }
       for (const handle of handles.values()) await syncHandle(handle);
     } finally {

@@ -13,6 +13,7 @@ import {
 import fs from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { CredentialFiles, type Credentials } from "../../src/setup/credentialFiles.ts";
 
@@ -100,6 +101,16 @@ test("the files are intact where cp shares the descriptor, as on macOS", needsLi
   await files.replace(version(2));
   await files.saveEndpoints("https://a:1");
   assert.deepEqual([files.read(), files.endpoints], [version(2), "https://a:1"]);
+});
+
+test("files that are overwritten match whenever the daemon can exit", needsLinks, async (t) => {
+  const files = await written();
+  chmodSync(files.file("key"), 0o640);
+  replaceCp(t, "exit 1");
+  const replaced = files.replace(version(2)).then(() => true);
+  while (!(await Promise.race([replaced, nextTurn(false)])))
+    assert.deepEqual(files.read(), version(files.read().ca === "ca 2" ? 2 : 1));
+  assert.deepEqual(files.read(), version(2));
 });
 
 const setfacl = (...args: readonly string[]): boolean => spawnSync("setfacl", args).status === 0;
