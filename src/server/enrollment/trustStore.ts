@@ -9,6 +9,7 @@
 import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import type { Log } from "../../base/ports.ts";
+import { issueCertificate } from "../tls/issue.ts";
 import { OpenConnections } from "../tls/openConnections.ts";
 import { commonNameIn } from "../tls/remoteCertificate.ts";
 import {
@@ -60,6 +61,8 @@ export class TrustStore {
     this.#pki = pki;
     this.#subject = subject;
     this.#log = log;
+    // The first certificate loads and compiles a library, which must not happen while clients wait.
+    issueCertificate({ issuer: pki.read("peer"), validMs: 0 });
     this.#index = new TrustIndex(pki.readTrust());
     this.#parseIssuers();
     this.#unsaved = existsSync(pki.file(journalName)) ? "all" : [];

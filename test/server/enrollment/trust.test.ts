@@ -1,5 +1,6 @@
 // Revocation and CA rotation among members whose frames are delivered in memory.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { X509Certificate } from "node:crypto";
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
@@ -23,6 +24,7 @@ import {
 import { certificateRecordsMax, TrustStore } from "../../../src/server/enrollment/trustStore.ts";
 import { readCertificates } from "../../../src/server/tls/certificateFiles.ts";
 import { issueCertificate } from "../../../src/server/tls/issue.ts";
+import { loaderFlags, runnable } from "../../support/paths.ts";
 import { turnsUntil } from "../../support/turns.ts";
 
 const subject = { commonName: "member", hosts: ["127.0.0.1"], validMs: 3_600_000 };
@@ -304,4 +306,18 @@ test("a full list takes the renewals of its clients, but no other certificate", 
     await store.merge();
     assert.equal(store.state.certificates.length, certificateRecordsMax + 1);
   }
+});
+
+test("a member loads the library that signs certificates before the first renewal", async () => {
+  const [{ pki } = assert.fail()] = await clusterOf(1);
+  const urlOf = (name: string): URL =>
+    runnable(new URL(`../../../src/server/enrollment/${name}.ts`, import.meta.url));
+  const script = `
+    import { createRequire } from "node:module";
+    import { PkiDirectory } from "${urlOf("pkiDirectory")}";
+    import { TrustStore } from "${urlOf("trustStore")}";
+    new TrustStore(new PkiDirectory(process.argv[1]));
+    console.log(Object.keys(createRequire(process.argv[1]).cache).join());`;
+  const args = [...loaderFlags, "--input-type=module", "-e", script, pki.path];
+  assert.match(execFileSync(process.execPath, args, { encoding: "utf8" }), /asn1-x509/);
 });
