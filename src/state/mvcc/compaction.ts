@@ -80,6 +80,8 @@ export class Compaction {
       units += visited + this.#noteDropped(unitsMax - units);
     }
     if (units >= unitsMax || this.#dropped.length > 0) return true;
+    // Only now, so that no key is moved that this pass removes.
+    if (state.index.shrink()) return true;
     this.#deleteDead(unitsMax - units);
     if (this.#deadRows.count > 0) return state.deletions.length < 2 * deletionsMax;
     state.swept = this.#passRevision;

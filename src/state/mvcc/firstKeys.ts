@@ -59,11 +59,11 @@ export class FirstKeys {
 
   #free(at: number): void {
     const [bytes, places] = [this.#bytes, this.#places];
-    const freed = places[2 * at] ?? 0;
-    if (!bytes.free(freed, places[2 * at + 1] ?? 0)) return;
+    bytes.free(places[2 * at] ?? 0, places[2 * at + 1] ?? 0);
     const indexByAddress = new Map<number, number>();
-    for (let i = 0; i < places.length; i += 2) indexByAddress.set(places[i] ?? 0, i);
-    bytes.empty(freed, (_, address) => {
+    bytes.emptyNext((_, address) => {
+      if (indexByAddress.size === 0)
+        for (let i = 0; i < places.length; i += 2) indexByAddress.set(places[i] ?? 0, i);
       const i = indexByAddress.get(address) ?? unreachable("each key has a place");
       const length = places[i + 1] ?? 0;
       places[i] = bytes.add(bytes.span(address, length), anyOwner);

@@ -164,6 +164,11 @@ export class Index {
     this.#table.remove(slot);
   }
 
+  /** See KeyTable.shrink. */
+  shrink(): boolean {
+    return this.#table.shrink();
+  }
+
   /**
    * Visits slots in ascending order of keys, including deleted ones, until `visit` returns false.
    * `visit` must not change the index.

@@ -33,6 +33,7 @@ export class KeyBytes {
   #freeOffset = 0;
   #nextSlabBytes = slabBytesMin;
   readonly #freedSlabs: number[] = [];
+  readonly #sparseSlabs = new Set<number>();
 
   /** The size of all slabs. */
   get allocatedBytes(): number {
@@ -41,7 +42,7 @@ export class KeyBytes {
 
   /**
    * Copies bytes [from, to).
-   * @param owner a positive number for `empty`.
+   * @param owner a positive number for `emptyNext`.
    * @returns their address, 32 bits, signed.
    */
   add({ bytes, from, to }: ByteSpan, owner: number): number {
@@ -53,31 +54,35 @@ export class KeyBytes {
     return address;
   }
 
-  /** @returns true if the caller must call `empty` for this address. */
-  free(address: number, length: number): boolean {
+  /** The memory is released by `emptyNext`. */
+  free(address: number, length: number): void {
     const number = address >>> 16;
     if (length > sharedBytesMax) {
       this.#release(number);
-      return false;
+      return;
     }
     const units = this.#units[number] ?? noUnits;
     const freedCount = (this.#freedUnitCounts[number] ?? 0) + unitsOf(length);
     units[(address & 0xffff) - 1] = -unitsOf(length);
     this.#freedUnitCounts[number] = freedCount;
-    return freedCount > freeShareMax * units.length;
+    if (freedCount > freeShareMax * units.length) this.#sparseSlabs.add(number);
   }
 
   /**
-   * Releases the slab of an address.
+   * Releases one slab with much free space.
    * @param move called for each remaining key. It must add the key again, and return its length.
+   * @returns false if there was none.
    */
-  empty(address: number, move: (owner: number, address: number) => number): void {
-    const number = address >>> 16;
+  emptyNext(move: (owner: number, address: number) => number): boolean {
+    const [number] = this.#sparseSlabs;
+    if (number === undefined) return false;
+    this.#sparseSlabs.delete(number);
     const units = this.#units[number] ?? noUnits;
     if (number === this.#currentSlabIndex) this.#currentSlabIndex = -1;
     for (let at = 0, owner = units[0] ?? 0; owner !== 0; owner = units[at] ?? 0)
       at += owner < 0 ? -owner : unitsOf(move(owner, (number << 16) | (at + 1)));
     this.#release(number);
+    return true;
   }
 
   /** Position of the bytes. They never change, even if the key moves or is freed. */

@@ -199,19 +199,19 @@ export class KeyTable {
       this.#setWord(before, Word.next, next);
     }
     this.keyBytes -= this.#word(slot, Word.length);
-    const address = this.#word(slot, Word.address);
-    if (this.#bytes.free(address, this.#word(slot, Word.length)))
-      this.#bytes.empty(address, (owner) => this.#moveKey(owner));
+    this.#bytes.free(this.#word(slot, Word.address), this.#word(slot, Word.length));
     this.#setWord(slot, Word.next, this.#firstFreeSlot);
     this.#setWord(slot, Word.length, freeLength);
     this.#firstFreeSlot = slot;
     this.#size--;
   }
 
-  /** @returns the length of the key. */
-  #moveKey(slot: number): number {
-    this.#setWord(slot, Word.address, this.#bytes.add(this.span(slot), slot));
-    return this.#word(slot, Word.length);
+  /** Releases some memory of removed keys. @returns false if there was none. */
+  shrink(): boolean {
+    return this.#bytes.emptyNext((slot) => {
+      this.#setWord(slot, Word.address, this.#bytes.add(this.span(slot), slot));
+      return this.#word(slot, Word.length);
+    });
   }
 
   main(slot: number): number {

@@ -26,8 +26,9 @@ test("batches of ever longer keys, of which a few remain, need little more than 
       const { address, text } = kept.get(each) ?? assert.fail();
       if (each % 50 === 0) continue;
       kept.delete(each);
-      if (store.free(address, text.length)) store.empty(address, move);
+      store.free(address, text.length);
     }
+    while (store.emptyNext(move));
   }
   let usedBytes = 0;
   for (const { address, text } of kept.values()) {
