@@ -314,6 +314,21 @@ test("fault tolerance accounts for relays, learners and members that only peers 
   );
 });
 
+test("a member that could not be checked is no problem, and does not count towards fault tolerance", () => {
+  const unchecked = { id: "a", name: "arbiter", isLearner: false, isUnchecked: true } as const;
+  const status = {
+    leader: "1",
+    version: undefined,
+    commitIndex: 1,
+    appliedIndex: 1,
+    errors: [],
+    links: {},
+  };
+  const voter = (id: string): MemberState => ({ id, name: `m${id}`, isLearner: false, status });
+  const { problems, failuresTolerated } = diagnose([voter("1"), voter("2"), unchecked]);
+  assert.deepEqual([problems, failuresTolerated], [[], 0]);
+});
+
 test("the report fits 80 columns and escapes control characters", () => {
   const members = membersWith({ quotaPercent: 100, syncMs: 1_234, peerCertificateDays: 3_650 }, 9);
   const named = members.map((member) => ({ ...member, name: `\x1b[2J${"n".repeat(40)}` }));

@@ -45,7 +45,9 @@ export function diagnose(
   const working = voters.filter(
     (voter) => isWorking(voter, members) && acceptsEntries(voter, members) !== false,
   );
-  const failuresTolerated = toleranceOf(working, Math.floor(voters.length / 2) + 1);
+  const quorum = Math.floor(voters.length / 2) + 1;
+  const mayHaveQuorum = working.length + voters.filter((one) => one.isUnchecked).length >= quorum;
+  const failuresTolerated = Math.max(toleranceOf(working, quorum), mayHaveQuorum ? 0 : -1);
   // One compaction applies to all members, and repeating it fails, so it is suggested only once.
   let isSuggested = false;
   const freeSpace = (status: Status): string => {
@@ -182,7 +184,7 @@ function* memberProblems(
 ): Generator<Problem> {
   const { name, status, error } = member;
   if (status === undefined) {
-    if (member.isArbiter && isWorking(member, members)) return;
+    if (member.isUnchecked || (member.isArbiter && isWorking(member, members))) return;
     yield {
       problem: `${name} is unreachable: ${error}.`,
       remedy: isWorking(member, members)

@@ -89,6 +89,8 @@ export type MemberState = {
   readonly isLearner: boolean;
   /** It has started, but publishes no client URL. */
   readonly isArbiter?: true;
+  /** It has no client URL, and no member's links are known, so it may be a working arbiter. */
+  readonly isUnchecked?: true;
   readonly status?: Status;
   /** Set if several instances of this member respond: one URL of each. */
   readonly copyUrls?: readonly string[];
@@ -224,6 +226,9 @@ function statesOf(
       ([from, { leader, links }]) =>
         leader !== "0" && (from === id || (links[id]?.state ?? "down") !== "down"),
     );
+  const withLeader = [...statuses.values()].filter(({ leader }) => leader !== "0");
+  const areLinksUnknown =
+    withLeader.length > 0 && withLeader.every(({ links }) => Object.keys(links).length === 0);
   const states = members.map((member): MemberState => {
     const id = member.id("ID").toString(16);
     const status = statuses.get(id);
@@ -236,6 +241,10 @@ function statesOf(
       name: member.text("name") || id,
       isLearner: member.flag("isLearner"),
       ...(hasStarted && url === undefined && { isArbiter: true }),
+      ...(areLinksUnknown &&
+        member.text("name") !== "" &&
+        !url &&
+        !status && { isUnchecked: true }),
       ...(status ? { status } : { error: errorAt(url) }),
       ...(copyUrls.length > 1 && { copyUrls }),
     };
@@ -243,6 +252,10 @@ function statesOf(
   states.sort((a, b) => a.name.localeCompare(b.name, "en", { numeric: true }));
   for (const { id, name } of states)
     skipped.push(...(skippedById.get(id) ?? []).map((one) => ({ ...one, member: name })));
+  for (const { name } of states.filter(({ isUnchecked }) => isUnchecked)) {
+    const reason = "it has no client URL, and the links of the other members are unknown";
+    skipped.push({ checks: `whether ${name} is running, and so the fault tolerance`, reason });
+  }
   return states;
 }
 
