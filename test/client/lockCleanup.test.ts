@@ -138,8 +138,8 @@ for (const [kind, acquire] of Object.entries(kinds)) {
 
 for (const [kind, acquire] of Object.entries(kinds)) {
   for (const leaseKind of ["its own lease", "a given lease"]) {
-    for (const write of ["with", "without"]) {
-      const name = `${kind} with ${leaseKind} deletes a key that was overwritten ${write} the lease`;
+    for (const write of ["with the lease", "without the lease", "with the same value"]) {
+      const name = `${kind} with ${leaseKind} deletes a key that was overwritten ${write}`;
       test(`an aborted ${name}`, async () => {
         await using holder = await other.lock(name, { ttl });
         const stop = new AbortController();
@@ -148,9 +148,13 @@ for (const [kind, acquire] of Object.entries(kinds)) {
         const aborted = assert.rejects(acquire(other, name, { ...given, signal: stop.signal }));
         await untilCount(name, 2);
         const { pairs } = await other.getAll({ prefix: `${name}/` });
-        const { key, lease } =
+        const { key, lease, value } =
           pairs.find((pair) => pair.lease !== holder.lease.id) ?? assert.fail();
-        await other.put(key, "host", write === "with" ? { lease } : {});
+        await other.put(
+          key,
+          write === "with the same value" ? value : "host",
+          write === "without the lease" ? {} : { lease },
+        );
         stop.abort();
         await aborted;
         await untilCount(name, 1);
@@ -170,6 +174,33 @@ for (const [kind, acquire] of Object.entries(kinds)) {
   });
 }
 
+const tryLock = async (client: Client, name: string, options: LockOptions) =>
+  (await client.tryLock(name, options)) ?? assert.fail("the lock is busy");
+
+for (const [kind, acquire] of Object.entries({ ...kinds, tryLock })) {
+  test(`a ${kind} writes its key again if a later call could delete it, and does not starve`, async () => {
+    const name = `claimed ${kind}`;
+    const first = await other.lock(name, { ttl });
+    let claimRevision = 0;
+    // Before the call looks at the queue, a member claims its key, and the lock becomes free.
+    using link = faultyClient(async () => {
+      const [, own] = (await other.getAll({ prefix: `${name}/` }, { sortBy: "create" })).pairs;
+      if (own === undefined) return;
+      claimRevision = (await other.put(own.key, "host", { lease: own.lease })).header.revision;
+      await first.unlock();
+    });
+    const lease = await link.client.lease({ ttl });
+    const holder = await acquire(link.client, name, { lease });
+    const pair = (await other.get(holder.key)) ?? assert.fail();
+    assert.ok(claimRevision > 0 && pair.modRevision > claimRevision, "the deletion has no effect");
+    assert.deepEqual([Buffer.from(pair.value).toString(), pair.lease], ["host", lease.id]);
+
+    using busy = faultyClient(() => other.put(holder.key, "progress", { lease: lease.id }));
+    const adopted = await busy.client.keepLease(lease.id);
+    assert.equal((await acquire(busy.client, name, { lease: adopted })).revision, holder.revision);
+  });
+}
+
 for (const value of ["the same value", "another value"]) {
   test(`a campaign with ${value} succeeds after another process has aborted its call`, async () => {
     using link = faultyClient();
@@ -186,7 +217,7 @@ for (const value of ["the same value", "another value"]) {
     await retryTransient(async () => assert.equal((await other.get(key))?.version, 2), "a write");
     stop.abort();
     await aborted;
-    assert.equal(await countOf(value), value === "the same value" ? 2 : 1);
+    assert.equal(await countOf(value), 1);
     await holder.unlock();
     assert.ok(
       (

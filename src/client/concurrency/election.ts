@@ -22,7 +22,7 @@ import { CompactedError } from "../watchEvent.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
 import { type LockOptions, lockOptions, withQueueEntry } from "./lock.ts";
-import { Ownership } from "./ownership.ts";
+import { type Ownership, takeOwnership } from "./ownership.ts";
 import { awaitFirst } from "./queue.ts";
 
 /** The same message as in etcd's Go client. */
@@ -50,8 +50,8 @@ export class Election {
     const name = this.#name;
     return await withQueueEntry(client, name, options, async (key, wait) => {
       const entry = await key.enter(value, wait.signal);
-      const revision = await awaitFirst(client, name, { entry, ...wait });
-      return new Leadership(client, new Ownership(client, entry, key).monitor(revision));
+      const first = await awaitFirst(client, name, { entry, ...wait });
+      return new Leadership(client, await takeOwnership(client, key, { entry, first, ...wait }));
     });
   }
 

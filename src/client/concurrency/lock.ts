@@ -11,8 +11,8 @@ import { anyOf } from "../signals.ts";
 import { type OptionsOf, warnUnknownOptions } from "../unknownOptions.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease } from "./lease.ts";
-import { Ownership } from "./ownership.ts";
-import { awaitFirst, isFirst, isLeaseGone, type QueueWait, reasonOf } from "./queue.ts";
+import { type Ownership, takeOwnership } from "./ownership.ts";
+import { awaitFirst, isLeaseGone, type QueueWait, readIfFirst, reasonOf } from "./queue.ts";
 import { QueueKey } from "./queueKey.ts";
 
 /**
@@ -84,8 +84,8 @@ export class Lock implements AsyncDisposable {
 export function acquireLock(client: KeyStore, name: Bytes, options: LockOptions): Promise<Lock> {
   return withQueueEntry(client, name, options, async (key, wait) => {
     const entry = await key.enter("", wait.signal);
-    const revision = await awaitFirst(client, name, { entry, ...wait });
-    return new Lock(new Ownership(client, entry, key).monitor(revision));
+    const first = await awaitFirst(client, name, { entry, ...wait });
+    return new Lock(await takeOwnership(client, key, { entry, first, ...wait }));
   });
 }
 
@@ -116,8 +116,9 @@ export async function tryAcquireLock(
       { ...options, timeoutMs },
       async (key, { signal }) => {
         const entry = await key.enter("", signal);
-        if (!(await isFirst(client, name, { entry, signal }))) throw busy;
-        return new Lock(new Ownership(client, entry, key).monitor(entry.modRevision));
+        const first = await readIfFirst(client, name, { entry, signal });
+        if (first === undefined) throw busy;
+        return new Lock(await takeOwnership(client, key, { entry, first, signal }));
       },
     );
   } catch (error) {

@@ -10,7 +10,7 @@ import { compare } from "../txn.ts";
 import { warnOnce } from "../unknownOptions.ts";
 import type { KeyStore } from "./keyStore.ts";
 import type { Lease, LeaseDependent } from "./lease.ts";
-import type { QueueEntry } from "./queue.ts";
+import type { FirstRead, QueueEntry } from "./queue.ts";
 import type { QueueKey } from "./queueKey.ts";
 
 /** After so many failures in a row, which take about five seconds, the program is warned. */
@@ -24,6 +24,21 @@ const warnUnwatched = (error: unknown): void =>
     () => "its deletion will not be noticed while this error lasts",
     "QUORLET_KEY_NOT_WATCHED",
   );
+
+/** Called once the key is the first in its queue. */
+export async function takeOwnership(
+  client: KeyStore,
+  key: QueueKey,
+  { entry, first, signal }: { entry: QueueEntry; first: FirstRead; signal: AbortSignal },
+): Promise<Ownership> {
+  const { readRevision, modRevision } = first;
+  if (modRevision === entry.modRevision)
+    return new Ownership(client, entry, key).monitor(readRevision);
+  // No other call knows the lease, but the holder's watch must see the change.
+  if (key.owns) return new Ownership(client, entry, key).monitor(modRevision - 1);
+  const claimed = await key.claimAgain({ ...entry, modRevision }, signal);
+  return new Ownership(client, claimed, key).monitor(claimed.modRevision);
+}
 
 export class Ownership implements LeaseDependent {
   readonly key: Uint8Array;

@@ -29,16 +29,21 @@ export interface QueueWait {
   readonly onBlocked?: (key: Uint8Array) => void;
 }
 
+/** A read that found the key to be the first. */
+export interface FirstRead {
+  readonly readRevision: number;
+  readonly modRevision: number;
+}
+
 /**
  * Waits until this key is the first.
- * @returns a revision at which it was the first.
  * @throws {EtcdError} if the key no longer exists.
  */
 export async function awaitFirst(
   client: KeyStore,
   name: Bytes,
   { entry, signal, onBlocked }: QueueWait,
-): Promise<number> {
+): Promise<FirstRead> {
   for (;;) {
     const before = await predecessorOf(client, name, { entry, signal });
     const [last] = before.pairs;
@@ -53,17 +58,21 @@ export async function awaitFirst(
   );
   const [pair] = own.pairs;
   if (pair?.createRevision !== entry.revision) throw errLeaseNotFound;
-  // If the key was modified during the wait, the holder's watch must see that change.
-  return pair.modRevision === entry.modRevision ? own.header.revision : pair.modRevision - 1;
+  return { readRevision: own.header.revision, modRevision: pair.modRevision };
 }
 
-/** Whether this key exists and is the first in the queue. */
-export async function isFirst(client: KeyStore, name: Bytes, at: QueueWait): Promise<boolean> {
+/** @returns undefined unless this key exists and is the first in the queue. */
+export async function readIfFirst(
+  client: KeyStore,
+  name: Bytes,
+  at: QueueWait,
+): Promise<FirstRead | undefined> {
   const { entry, signal } = at;
   const options = { sortBy: "create", order: "ascend", limit: 1, keysOnly: true, signal } as const;
   const prefix = queuePrefix(toBytes(name));
-  const { pairs } = await retryTransient(() => client.getAll({ prefix }, options), signal);
-  return pairs[0]?.createRevision === entry.revision;
+  const { header, pairs } = await retryTransient(() => client.getAll({ prefix }, options), signal);
+  if (pairs[0]?.createRevision !== entry.revision) return undefined;
+  return { readRevision: header.revision, modRevision: pairs[0].modRevision };
 }
 
 /** Reads the key directly before this one. */

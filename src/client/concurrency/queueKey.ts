@@ -7,14 +7,16 @@
 // 2. A deletion has a condition on that revision, so that a later call invalidates it. If the key was
 //    overwritten, the condition is instead that another key is ahead, so that nobody holds the lock.
 // 3. A call that fails deletes only a key that this process created and no longer uses.
+// 4. A call whose key was written while it waited writes it again once it is the first.
 //
 // The members recognize these transactions by their form; see server/api/claim.ts.
-import { equalBytes, toLatin1 } from "../../base/bytes.ts";
+import { toLatin1 } from "../../base/bytes.ts";
+import { errLeaseNotFound } from "../../base/errors.ts";
 import { callTagMin, exactAttemptsMax, queueKey } from "../../base/queueKeys.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import { CallError } from "../callError.ts";
 import { retryTransient, within } from "../connection/retry.ts";
-import { type Bytes, toBytes } from "../requests.ts";
+import type { Bytes } from "../requests.ts";
 import type { KeyValue } from "../results.ts";
 import { compare, op } from "../txn.ts";
 import type { KeyStore } from "./keyStore.ts";
@@ -40,8 +42,6 @@ interface KeyUsage {
   ownRevision: number;
   /** Whether a request that creates the key had an unknown outcome. */
   mayHaveCreated: boolean;
-  /** The value of the last call. */
-  value: Bytes;
 }
 
 interface WriteResult {
@@ -58,7 +58,7 @@ export class QueueKey implements QueueLease {
   readonly key: Uint8Array;
   readonly lease: Lease;
   readonly owns: boolean;
-  /** Whether the key existed before this call. The cleanup of the earlier call may then delete it. */
+  /** Whether another call may have written the key. The cleanup of that call may then delete it. */
   isShared = false;
   hasWaited = false;
   readonly #client: KeyStore;
@@ -84,15 +84,8 @@ export class QueueKey implements QueueLease {
   /** Enters the queue. If the lease already has a key there, that keeps its place. */
   async enter(value: Bytes, signal: AbortSignal): Promise<QueueEntry> {
     let current: QueueEntry | undefined;
-    this.#usage.value = value;
     for (let attempts = 0; ; attempts++) {
-      const write = (): Promise<WriteResult> => {
-        // An abort does not cancel the request, because `abandon` needs its outcome.
-        const written = this.#write(value, current, attempts <= exactAttemptsMax);
-        this.#lastWrite = written.catch(() => {});
-        return within(written, { signal });
-      };
-      const { isWritten, entry } = await retryTransient(write, signal);
+      const { isWritten, entry } = await this.#attempt(value, current, attempts, signal);
       current = entry;
       if (entry === undefined) continue;
       // Nobody else knows a lease that was granted for this call.
@@ -101,6 +94,21 @@ export class QueueKey implements QueueLease {
       // The process that granted an adopted lease may delete a key of version 1; see `#isOwn`.
       if (isWritten && !(this.lease.isAdopted && entry.modRevision === entry.revision))
         return entry;
+    }
+  }
+
+  /**
+   * Rule 4. It keeps the value, and one write is enough: a later call finds no key ahead, and so deletes
+   * nothing.
+   * @throws {EtcdError} if the key no longer exists.
+   */
+  async claimAgain(first: QueueEntry, signal: AbortSignal): Promise<QueueEntry> {
+    this.isShared = true;
+    for (let attempts = 1, current = first; ; attempts++) {
+      const { isWritten, entry } = await this.#attempt(undefined, current, attempts, signal);
+      if (entry?.revision !== first.revision) throw errLeaseNotFound;
+      if (isWritten) return entry;
+      current = entry;
     }
   }
 
@@ -167,7 +175,6 @@ export class QueueKey implements QueueLease {
       calls: 0,
       ownRevision: 0,
       mayHaveCreated: false,
-      value: "",
     };
     this.#usages.set(this.#id, usage);
     return usage;
@@ -201,11 +208,9 @@ export class QueueKey implements QueueLease {
 
   /** Each repetition follows the deletion of a key ahead, so their number is limited. */
   async #deleteOverwritten(revision: number, isLastCall: () => boolean): Promise<void> {
-    const { key, lease } = this;
-    const signal = lease.lost;
+    const { key } = this;
+    const signal = this.lease.lost;
     let pair = await retryTransient(() => this.#client.get(key), signal);
-    // Another process that repeats the call writes the same value, and keeps the place.
-    if (pair?.lease === lease.id && equalBytes(pair.value, toBytes(this.#usage.value))) return;
     while (pair?.createRevision === revision) {
       const entry = { key, revision, modRevision: pair.modRevision };
       const [ahead] = (await predecessorOf(this.#client, this.#name, { entry, signal })).pairs;
@@ -215,12 +220,27 @@ export class QueueKey implements QueueLease {
     }
   }
 
+  #attempt(
+    value: Bytes | undefined,
+    expected: QueueEntry | undefined,
+    attempts: number,
+    signal: AbortSignal,
+  ): Promise<WriteResult> {
+    return retryTransient(() => {
+      // An abort does not cancel the request, because `abandon` needs its outcome.
+      const written = this.#write(value, expected, attempts <= exactAttemptsMax);
+      this.#lastWrite = written.catch(() => {});
+      return within(written, { signal });
+    }, signal);
+  }
+
   /**
    * Writes the key if it is as expected.
+   * @param value undefined keeps the key's value.
    * @param isExact otherwise it is enough that the key has not been deleted.
    */
   async #write(
-    value: Bytes,
+    value: Bytes | undefined,
     expected: QueueEntry | undefined,
     isExact: boolean,
   ): Promise<WriteResult> {
@@ -234,7 +254,10 @@ export class QueueKey implements QueueLease {
     const { header, succeeded, results } = await this.#client
       .txn()
       .if(...conditions)
-      .then(get, op.put(key, value, { lease: this.lease.id }))
+      .then(
+        get,
+        op.put(key, value ?? "", { lease: this.lease.id, ignoreValue: value === undefined }),
+      )
       .else(get)
       .commit({ retryForMs: 0 })
       .catch((error: unknown) => {
