@@ -86,6 +86,11 @@ export class ClusterConnection {
     return this.#settings.endpoints;
   }
 
+  /** The command timeout, if the user has set it. */
+  get explicitTimeoutMs(): number | undefined {
+    return this.#explicit.commandMs;
+  }
+
   get usesTls(): boolean {
     return [...this.#parsed.values()].some((endpoint) => endpoint?.isSecure);
   }
@@ -96,14 +101,9 @@ export class ClusterConnection {
     return this.#channel;
   }
 
-  /**
-   * The same settings for a single endpoint.
-   * @param commandMs replaces the command timeout, as if the user had set it.
-   */
-  at(endpoint: string, commandMs?: number): ClusterConnection {
-    const settings = { ...this.#settings, endpoints: [endpoint] };
-    if (commandMs === undefined) return new ClusterConnection(settings, this.#explicit);
-    return new ClusterConnection({ ...settings, commandTimeoutMs: commandMs }, { commandMs });
+  /** The same settings for a single endpoint. */
+  at(endpoint: string): ClusterConnection {
+    return new ClusterConnection({ ...this.#settings, endpoints: [endpoint] }, this.#explicit);
   }
 
   /**
@@ -117,13 +117,17 @@ export class ClusterConnection {
     const endMs = performance.now() + timeoutMs;
     try {
       await within(this.#firstConnection, { timeoutMs }).catch(() => {
-        throw this.#timeoutError(timeoutMs);
+        throw this.timeoutError(timeoutMs);
       });
       const loginMs = Math.min(
         this.#settings.dialTimeoutMs || timerMsMax,
         endMs - performance.now(),
       );
-      if (channel instanceof UserChannel) await within(channel.logIn(), { timeoutMs: loginMs });
+      if (channel instanceof UserChannel) {
+        await within(channel.logIn(), { timeoutMs: loginMs }).catch((error) => {
+          throw isLate(error) ? this.timeoutError(Math.max(1, Math.round(loginMs))) : error;
+        });
+      }
       return channel;
     } catch (error) {
       if (!(channel instanceof UserChannel && error instanceof EtcdError)) throw error;
@@ -152,8 +156,7 @@ export class ClusterConnection {
         return repeatablePaths.has(path) || this.#mayRetryWrite(error);
       },
     ).catch((error) => {
-      const isLate = error instanceof EtcdError && error.code === StatusCode.deadlineExceeded;
-      throw isLate ? this.#timeoutError(timeoutMs, lastError) : asInEtcdctl(error);
+      throw isLate(error) ? this.timeoutError(timeoutMs, lastError) : asInEtcdctl(error);
     });
     checkSize("grpc: received", response, this.#settings.responseBytesMax);
     return response;
@@ -178,7 +181,7 @@ export class ClusterConnection {
     try {
       yield* messagesOf(channel, { path, request, options: { signal } });
     } catch (error) {
-      throw signal.aborted ? this.#timeoutError(commandMs) : asInEtcdctl(error);
+      throw signal.aborted ? this.timeoutError(commandMs) : asInEtcdctl(error);
     }
   }
 
@@ -222,7 +225,7 @@ export class ClusterConnection {
   #openChannel(): Channel {
     const { credentials, token, idleTimeoutMs, commandTimeoutMs, dialTimeoutMs } = this.#settings;
     const valid = this.endpoints.filter((text) => this.#parsed.get(text) !== undefined);
-    if (valid.length === 0) throw this.#timeoutError(commandTimeoutMs);
+    if (valid.length === 0) throw this.timeoutError(commandTimeoutMs);
     const timeoutMs = Math.max(dialTimeoutMs, commandTimeoutMs) || timerMsMax;
     const filter = finalUntilMemberResponds();
     const dial: Dial = (text, listener) => {
@@ -256,7 +259,7 @@ export class ClusterConnection {
     return reasons.join("; ");
   }
 
-  #timeoutError(timeoutMs: number, lastError?: EtcdError): EtcdError {
+  timeoutError(timeoutMs: number, lastError?: EtcdError): EtcdError {
     for (const [endpoint, reason] of this.#sockets?.errors ?? [])
       this.#settings.failures?.set(endpoint, reason);
     if (!this.#settings.hasDetailedErrors) return deadlineExceeded();
@@ -265,6 +268,9 @@ export class ClusterConnection {
     return new EtcdError(StatusCode.deadlineExceeded, detail ? `${summary}: ${detail}` : summary);
   }
 }
+
+const isLate = (error: unknown): boolean =>
+  error instanceof EtcdError && error.code === StatusCode.deadlineExceeded;
 
 /** Scripts match etcdctl's message for a lost connection. */
 function asInEtcdctl(error: unknown): unknown {

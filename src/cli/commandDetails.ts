@@ -64,7 +64,7 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     "A client command with --data-dir issues itself a certificate for root, which is neither stored nor listed. Revoking root also disconnects such commands.",
   ],
   doctor: [
-    "It exits with 1 if it finds a problem; notes and skipped checks do not affect the exit status. All requests together end within --command-timeout. These columns can show a problem, and a dash marks a value that is not available:",
+    "It exits with 1 if it finds a problem; notes and skipped checks do not affect the exit status. All requests together end within an explicit --command-timeout, or else within a minute. These columns can show a problem, and a dash marks a value that is not available:",
     [
       [
         "VERSION",

@@ -15,9 +15,14 @@ const proxyUrl = `http://127.0.0.1:${proxyPort}`;
 
 /** Responds to HTTP/1 in place of the member, if it is set. gRPC always reaches the member. */
 let servePage: ((socket: Socket) => void) | undefined;
+let grpcConnections = 0;
+let dropsGrpcRequests = false;
 const proxy = createServer((socket) => {
   socket.on("error", () => {});
   socket.once("data", (first: Buffer) => {
+    if (first.includes("PRI * HTTP/2")) grpcConnections++;
+    // An empty SETTINGS frame completes the connection.
+    if (dropsGrpcRequests) return void socket.write(Buffer.from([0, 0, 0, 4, 0, 0, 0, 0, 0]));
     if (servePage && !first.includes("PRI * HTTP/2")) return servePage(socket);
     socket.pause().unshift(first);
     socket.pipe(connect(port, "127.0.0.1").on("error", () => socket.destroy())).pipe(socket);
@@ -57,10 +62,12 @@ const respondWith =
   (socket: Socket) =>
     void socket.end(head(status, text.length) + text);
 
-test("nothing is skipped if all pages can be read", async () => {
+test("nothing is skipped if all pages can be read, and the calls share a connection", async () => {
+  grpcConnections = 0;
   const { members, skipped } = JSON.parse((await run("doctor", "-w", "json")).stdout);
   assert.deepEqual(skipped, []);
   assert.equal(members[0].status.disks.length, 2);
+  assert.equal(grpcConnections, 1);
 });
 
 test("a page that is missing, forbidden, cut short or replaced is reported, with status 0", async (t) => {
@@ -78,7 +85,8 @@ test("a page that is missing, forbidden, cut short or replaced is reported, with
     [respondWith(page.replace(/server_id="\w+"/, 'server_id="1"')), /not this member's/],
   ] as const) {
     servePage = serve;
-    const { skipped, problems } = JSON.parse((await run("doctor", "-w", "json")).stdout);
+    const { members, skipped, problems } = JSON.parse((await run("doctor", "-w", "json")).stdout);
+    assert.match(members[0].status.version, /^3\./);
     assert.deepEqual([skipped.length, skipped[0].member, problems], [2, "m1", []]);
     assert.match(skipped[0].reason, reason);
     assert.match(skipped[1].reason, /^cannot read \/readyz/);
@@ -86,7 +94,7 @@ test("a page that is missing, forbidden, cut short or replaced is reported, with
   const { stdout, code } = await run("doctor");
   assert.match(
     stdout,
-    /is incomplete.*Skipped: on m1: links.*quota.*Reason: +cannot read \/metrics/s,
+    /is incomplete.*Skipped: links.*quota.*\(on\s+m1\).*Reason: +cannot read \/metrics/s,
   );
   assert.doesNotMatch(stdout, /No problems|^.{81}/m);
   assert.equal(code, 0);
@@ -119,6 +127,15 @@ test("an endpoint that does not respond is reported although all members do", as
   }, "the unused endpoint");
 });
 
+test("a login that times out names the endpoint", async (t) => {
+  dropsGrpcRequests = true;
+  t.after(() => {
+    dropsGrpcRequests = false;
+  });
+  const { stderr } = await run("doctor", "--user=ann:b", "--dial-timeout=100ms");
+  assert.match(stderr, /no response from http:\/\/127\.0\.0\.1:\d+ within 100ms/);
+});
+
 test("the settings are skipped for a user without the role root", async () => {
   for (const command of [
     "user add root:a",
@@ -128,6 +145,9 @@ test("the settings are skipped for a user without the role root", async () => {
   ])
     await run(...command.split(" "));
   const { stdout, code } = await run("doctor", "--user=ann:b");
-  assert.match(stdout, /Skipped: on m1: the cluster's settings.*\nReason: .*permission denied/);
+  assert.match(
+    stdout,
+    /Skipped: the cluster's settings.* \(on m1\)\.\nReason: .*permission denied/,
+  );
   assert.equal(code, 0);
 });

@@ -36,6 +36,10 @@ export const doctor = command(flags, async (call) => {
     return failOn(stopped.problems);
   }
   const inquiry = new Inquiry(await call.cluster(), call.globals()["command-timeout"]);
+  await checkCluster(call, inquiry).finally(() => inquiry.close());
+});
+
+async function checkCluster(call: Call, inquiry: Inquiry): Promise<void> {
   const { skipped } = inquiry;
   const clusters = await survey(inquiry);
   if (clusters.length > 1) {
@@ -63,7 +67,7 @@ export const doctor = command(flags, async (call) => {
     json: () => ({ ...diagnosis, notes, skipped }),
   });
   failOn(diagnosis.problems);
-});
+}
 
 function failOn({ length }: readonly Problem[]): void {
   if (length > 0) throw new Failure(`found ${length} ${length === 1 ? "problem" : "problems"}`);

@@ -75,7 +75,9 @@ export function diagnose(
   problems.push(...recoveryProblems(voters, isOfInit), ...settingProblems(members));
   problems.push(...memoryProblems(members));
   problems.push(...clientCertificateProblems(members));
-  const versions = new Set(members.flatMap(({ status }) => status?.version ?? []));
+  const versions = new Set(
+    members.flatMap(({ status }) => (status && !status.lacksMetrics ? status.version : [])),
+  );
   if (versions.size > 1) {
     problems.push({
       problem: `The members run different versions: ${[...versions].join(", ")}.`,

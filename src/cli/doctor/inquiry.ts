@@ -1,7 +1,8 @@
-// The requests of one run of doctor. They share its timeout, and the checks that lack their response
-// are listed in the report.
+// The requests of one run of doctor. They share a connection to each URL and a time limit, and the
+// checks that lack their response are listed in the report.
 import { isError } from "../../base/builtins.ts";
 import { EtcdError } from "../../base/errors.ts";
+import { timerMsMax } from "../../client/numbers.ts";
 import type { ClusterConnection } from "../clusterConnection.ts";
 import { ExitCode, Failure } from "../failure.ts";
 
@@ -17,33 +18,52 @@ export type Skipped = {
 /** A member that does not respond must leave time for the later requests to the others. */
 const earlyShare = 0.75;
 
+/** Counting the keys of a large store takes much longer than the default timeout of a request. */
+const totalMsDefault = 60_000;
+
 export class Inquiry {
   readonly cluster: ClusterConnection;
   readonly skipped: Skipped[] = [];
+  readonly #requestMs: number;
   readonly #endMs: number;
+  readonly #connections = new Map<string, ClusterConnection>();
 
-  constructor(cluster: ClusterConnection, timeoutMs: number) {
+  constructor(cluster: ClusterConnection, requestMs: number) {
     this.cluster = cluster;
-    this.#endMs = performance.now() + timeoutMs;
+    this.#requestMs = requestMs;
+    this.#endMs = performance.now() + (cluster.explicitTimeoutMs ?? totalMsDefault);
+  }
+
+  /** The timeout of a page that is requested now. */
+  get pageTimeoutMs(): number {
+    return Math.min(this.#requestMs, this.#timeLeftMs(earlyShare));
+  }
+
+  connectionTo(url: string): ClusterConnection {
+    if (this.cluster.endpoints.every((one) => one === url)) return this.cluster;
+    const connection = this.#connections.get(url) ?? this.cluster.at(url);
+    this.#connections.set(url, connection);
+    return connection;
   }
 
   /**
-   * Reads from one URL. A single request of `read` ends in time by itself. A second one must be
-   * limited to `timeLeftMs`.
-   *
+   * Reads from one URL.
    * @param options.isLast no other request waits for this one, so it may use all the remaining time.
    * @returns the result, or a failure whose `cause` is the member's error, if it has sent one.
    */
   async at<T>(
     url: string,
-    read: (member: ClusterConnection, timeLeftMs: () => number) => Promise<T>,
+    read: (member: ClusterConnection) => Promise<T>,
     { isLast = false } = {},
   ): Promise<T | Failure> {
-    const startMs = performance.now();
-    const timeoutMs = rounded((this.#endMs - startMs) * (isLast ? 1 : earlyShare));
-    const member = this.cluster.at(url, timeoutMs);
+    const member = this.connectionTo(url);
+    const timeoutMs = this.#timeLeftMs(isLast ? 1 : earlyShare);
+    let timer: NodeJS.Timeout | undefined;
     try {
-      return await read(member, () => rounded(startMs + timeoutMs - performance.now()));
+      return await new Promise<T>((resolve, reject) => {
+        timer = setTimeout(() => reject(member.timeoutError(timeoutMs)), timeoutMs);
+        read(member).then(resolve, reject);
+      });
     } catch (error) {
       if (error instanceof Failure) return error;
       // A proxy may damage a response in JSON.
@@ -51,10 +71,18 @@ export class Inquiry {
         throw error;
       return new Failure(error.message, ExitCode.error, { cause: error });
     } finally {
-      member.close();
+      clearTimeout(timer);
     }
+  }
+
+  close(): void {
+    for (const connection of this.#connections.values()) connection.close();
+  }
+
+  #timeLeftMs(share: number): number {
+    return rounded(Math.min((this.#endMs - performance.now()) * share, timerMsMax));
   }
 }
 
-/** Error messages state the timeout. 0 would mean that there is none. */
+/** Error messages state the timeout. */
 const rounded = (ms: number): number => Math.max(1, Math.floor(ms > 1_000 ? ms - (ms % 100) : ms));

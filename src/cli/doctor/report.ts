@@ -52,7 +52,7 @@ export function skippedLines(skipped: readonly Skipped[]): readonly string[] {
     const sentence = (text: string): string => wrap(escapeControls(`${text}.`), 9);
     return [
       "",
-      `Skipped: ${sentence(names ? `on ${names}: ${one.checks}` : one.checks)}`,
+      `Skipped: ${sentence(names ? `${one.checks} (on ${names})` : one.checks)}`,
       `Reason:  ${sentence(one.reason)}`,
     ];
   });
@@ -111,7 +111,7 @@ function memberRow(member: MemberState, members: readonly MemberState[]): readon
   return [
     nameOf(member),
     isLearner ? "learner" : voterRole,
-    escapeControls(status.version ?? "-"),
+    status.lacksMetrics ? "-" : escapeControls(status.version),
     duration(status.syncMs),
     `${lagOf(status, members)}`,
     duration(skewMsOf(status, members)),

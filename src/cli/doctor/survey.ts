@@ -32,7 +32,9 @@ export type Link = {
 export type Status = {
   /** The ID of its leader; "0" if it has none. */
   readonly leader: string;
-  readonly version: string | undefined;
+  readonly version: string;
+  /** `version` is then that of the etcd API, which Quorlet's release differs from. */
+  readonly lacksMetrics?: true;
   readonly historyId?: string | undefined;
   /** How the history began, if not with an empty cluster: "restore" or "force-new-cluster". */
   readonly recoveryMethod?: string | undefined;
@@ -131,9 +133,8 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
     const urls = [...new Set([...cluster.endpoints, ...advertised])].filter(
       (url) => !samples.has(url),
     );
-    const entries = urls.map(async (url) => [url, await inquiry.at(url, sampleOf)] as const);
-    for (const [url, sample] of await Promise.all(entries))
-      samples.set(url, sample instanceof Failure ? sample.message : sample);
+    const entries = urls.map(async (url) => [url, await sampleOf(inquiry, url)] as const);
+    for (const [url, sample] of await Promise.all(entries)) samples.set(url, sample);
   };
   const first = await memberList(cluster);
   await sampleAll(first);
@@ -165,15 +166,19 @@ export async function survey(inquiry: Inquiry): Promise<readonly SurveyedCluster
 const memberList = async (cluster: ClusterConnection): Promise<Message> =>
   (await callMethod(cluster, "/etcdserverpb.Cluster/MemberList")).message;
 
-async function sampleOf(member: ClusterConnection, timeLeftMs: () => number): Promise<Sample> {
-  const { message, encoded } = await callMethod(member, "/etcdserverpb.Maintenance/Status");
+async function sampleOf(inquiry: Inquiry, url: string): Promise<Sample | string> {
+  const status = await inquiry.at(url, (one) =>
+    callMethod(one, "/etcdserverpb.Maintenance/Status"),
+  );
+  if (status instanceof Failure) return status.message;
+  const { message, encoded } = status;
   const { clusterId, memberId } = headerOf(message);
   return {
-    url: member.endpoints.join(),
+    url,
     clusterId: clusterId.toString(16),
     historyId: historyIdIn(encoded.bytes),
     message,
-    ...(await readPages(member, memberId.toString(16), timeLeftMs())),
+    ...(await readPages(inquiry.connectionTo(url), memberId.toString(16), inquiry.pageTimeoutMs)),
   };
 }
 
@@ -272,7 +277,8 @@ function statusOf(
   const peers = page ? ids.filter((peer) => peer !== id) : [];
   return {
     leader: message.id("leader").toString(16),
-    version: page && (releaseOf(page.text) ?? message.text("version")),
+    version: releaseOf(page?.text ?? "") ?? message.text("version"),
+    ...(page === undefined && { lacksMetrics: true }),
     commitIndex: message.number("raftIndex"),
     appliedIndex: message.number("raftAppliedIndex"),
     errors: message.texts("errors"),
