@@ -318,7 +318,7 @@ test("a member that could not be checked is no problem, and does not count towar
   const unchecked = { id: "a", name: "arbiter", isLearner: false, isUnchecked: true } as const;
   const status = {
     leader: "1",
-    version: undefined,
+    version: "3.5.0",
     commitIndex: 1,
     appliedIndex: 1,
     errors: [],
