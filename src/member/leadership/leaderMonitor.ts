@@ -178,8 +178,10 @@ export class LeaderMonitor {
         (a, b) => b.match - a.match || Number(raft.isArbiter(a.id)) - Number(raft.isArbiter(b.id)),
       );
     const priorityOf = (id: MemberId): number => this.#priorityRule?.priorityOf(id) ?? 0;
+    // A successor with a full disk would hand the leadership back.
+    const accepting = raft.acceptingPeers();
     const byPriority = candidates
-      .filter(({ id }) => !raft.isArbiter(id))
+      .filter(({ id }) => !raft.isArbiter(id) && accepting.get(id) === true)
       .sort((a, b) => priorityOf(b.id) - priorityOf(a.id));
     for (const reason of reasons) {
       // A stalled leader's successor must win with the log that it has, even if only an arbiter can.
