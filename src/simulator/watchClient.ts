@@ -54,7 +54,7 @@ export interface WatchClientParts {
   readonly members: readonly SimMember[];
   readonly keys: readonly string[];
   readonly readUsMax: number;
-  /** Replaces the keys of the workload. */
+  /** Replaces the keys of the workload. Its watchers start at once, and have no filter. */
   readonly range?: Pick<Watched, "from" | "to">;
 }
 
@@ -205,7 +205,7 @@ export class WatchClient {
   #watch(connection: Connection, service: MemberService): void {
     const { checker, id } = this.#parts;
     const now = service.state.revision + 1;
-    const start = this.#drawStart(now);
+    const start = this.#parts.range === undefined ? this.#drawStart(now) : 0;
     const next = start === 0 ? now : start;
     const title = `watcher ${id}.${++this.#watcherCount}`;
     const view = new WatchView(title, this.#drawWatched(), { checker, next });
@@ -250,7 +250,7 @@ export class WatchClient {
     const { random } = this.#world;
     const { keys, range } = this.#parts;
     const isAll = random.oneIn(2);
-    const filter = random.integer(6);
+    const filter = range === undefined ? random.integer(6) : undefined;
     return {
       from: isAll ? keysFrom : (keys[random.integer(keys.length || 1)] ?? keysFrom),
       to: isAll ? keysTo : undefined,

@@ -49,8 +49,10 @@ const electionsMax = 4;
 const idleLinkBytesMax = 25_000;
 /** Per second, for each member that is behind. The leader repeats 32 KiB per tick (raft/backoff.ts). */
 const idleRepeatedBytesMax = 400_000;
+/** Long enough to include data that is repeated after a pause. */
+const idlePeriodSec = 3;
 /** Members that are behind may still catch up at first. */
-const idleSecondsMax = 5;
+const idlePeriodsMax = 3;
 
 const pollUs = 10_000;
 const retryUs = 50_000;
@@ -98,6 +100,8 @@ class ServiceCheck {
     const { disturbing, config, checkers, sites } = this.#cluster;
     const { flood, stalledClients } = config.features;
     const watchers = this.#serving.map((member) => [member, this.#watch(member, 1_000)] as const);
+    // Reconnecting would cure a stall.
+    for (const [, client] of watchers) client.stay();
     if (stalledClients > 0) this.#watch(this.#anyMember(), slowReadUs);
     this.#put([putRequest(copiedKey, copiedValue, false)]);
     if (stalledClients === 2) disturbing.pauseReader(this.#anyMember());
@@ -188,15 +192,15 @@ class ServiceCheck {
   #checkIdle(): void {
     const { network, members, checkers } = this.#cluster;
     const links = members.length * (members.length - 1);
-    for (let second = 1; ; second++) {
+    for (let period = 1; ; period++) {
       const before = network.sentBytes;
-      this.#cluster.run(1_000_000);
+      this.#cluster.run(1_000_000 * idlePeriodSec);
       const behind = members.filter(({ applier }) => applier?.revision !== checkers.history.latest);
       const bytesMax = links * idleLinkBytesMax + behind.length * idleRepeatedBytesMax;
-      const bytes = network.sentBytes - before;
+      const bytes = Math.round((network.sentBytes - before) / idlePeriodSec);
       if (bytes <= bytesMax) return;
       check(
-        second < idleSecondsMax,
+        period < idlePeriodsMax,
         name,
         () => `${this.#fault}: the idle cluster sends ${bytes} bytes per second`,
       );
