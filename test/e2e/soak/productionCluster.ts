@@ -135,6 +135,10 @@ export class ProductionCluster implements AsyncDisposable {
     return (await readMetrics(this.#backupMetricsPort)).get("quorlet_backup_revision") ?? 0;
   }
 
+  async backupGapCount(): Promise<number | undefined> {
+    return (await readMetrics(this.#backupMetricsPort)).get("quorlet_backup_gaps_total");
+  }
+
   /** Sets the settings and quotas of the guide. */
   async applyPolicies(): Promise<void> {
     for (const [name, value] of Object.entries(settings))

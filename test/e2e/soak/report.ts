@@ -29,7 +29,7 @@ type Verdict = keyof typeof marks;
 
 export interface Report {
   readonly lines: readonly string[];
-  /** False if a cell has failed that is not a known failure. */
+  /** False if a cell has failed that is not a known failure, or if no row has run. */
   readonly isAcceptable: boolean;
 }
 
@@ -93,7 +93,7 @@ export function reportOf(
     "",
     `Rows: ${counts.passed} passed, ${counts.failed} failed, ${counts.known} with known failures, ${counts.notRun} not run.`,
   ];
-  return { lines, isAcceptable: counts.failed === 0 };
+  return { lines, isAcceptable: counts.failed === 0 && counts.notRun < results.length };
 }
 
 const tableLine = (name: string, cells: readonly string[]): string =>

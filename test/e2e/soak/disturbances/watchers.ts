@@ -5,13 +5,22 @@ import { callMethod, encodeWatch, keysUnder, paths } from "../../../../bench/loa
 import { encode } from "../../../../src/cli/message.ts";
 import { framed } from "../../chaos/grpcSession.ts";
 import { followedPrefix } from "../ordinaryClients.ts";
-import type { Disturbance } from "../trial.ts";
+import type { Disturbance, Trial } from "../trial.ts";
 import { fill, grant, http2Session, openCall, putOf, readSlowly, under, write } from "./calls.ts";
 
 const jobs = `${followedPrefix}jobs/`;
 /** These wait for the events of all keys, which are written and then deleted. */
 const behindEvents = ["watcher", "view", "backup", "compact"] as const;
 const marker = "the last change";
+
+/** The backup must receive the deletion, and not replace it with a snapshot. */
+async function checkDeletion(trial: Trial, remove: () => Promise<unknown>): Promise<void> {
+  const gapCount = await trial.cluster.backupGapCount();
+  await remove();
+  trial.allowMoreTime(...behindEvents);
+  await trial.check();
+  assert.equal(await trial.cluster.backupGapCount(), gapCount, "the backup has a new gap");
+}
 
 export const watchers: readonly Disturbance[] = [
   {
@@ -20,9 +29,7 @@ export const watchers: readonly Disturbance[] = [
     async run(trial) {
       const caller = await trial.grpc("app");
       await fill(caller, { count: 64_000, key: (i) => `${jobs}${i}/`.padEnd(250, "x") });
-      await callMethod(caller, paths.delete, under(jobs));
-      trial.allowMoreTime(...behindEvents);
-      await trial.check();
+      await checkDeletion(trial, () => callMethod(caller, paths.delete, under(jobs)));
     },
   },
   {
@@ -32,9 +39,7 @@ export const watchers: readonly Disturbance[] = [
       const caller = await trial.grpc("app");
       const lease = await grant(caller, 600);
       await fill(caller, { count: 15_000, key: (i) => `${jobs}${i}/`.padEnd(1000, "x"), lease });
-      await callMethod(caller, paths.revoke, { ID: lease });
-      trial.allowMoreTime(...behindEvents);
-      await trial.check();
+      await checkDeletion(trial, () => callMethod(caller, paths.revoke, { ID: lease }));
     },
   },
   {
