@@ -53,10 +53,10 @@ export const commandDetails: Readonly<Record<string, readonly Detail[]>> = {
     ],
   ],
   "credentials list": [
-    "Each certificate is valid, revoked, expired or old-ca. One that a stopped member issued is listed from its first use on. A cluster lists 10,000 certificates with their renewals, at most 30,000 in all, and keeps 10,000 revocations; a CA rotation clears both.",
+    "Each certificate is valid, revoked, expired or old-ca. One that a stopped member issued is listed from its first use on. A cluster lists up to 10,000 certificates, or 30,000 including renewals, and keeps 10,000 revocations; a CA rotation clears both.",
   ],
   "credentials renew": [
-    "Without --endpoints or ETCDCTL_ENDPOINTS, it uses the members that DIR lists, and updates that list. The files keep their readers, or the renewal fails. The key and the certificate change together, except on Windows and where a file that its group may read needs GNU cp to copy its ACL, and that is missing.",
+    "Without --endpoints or ETCDCTL_ENDPOINTS, it uses the members that DIR lists, and updates that list. Renewal fails if it would change who can read the files. The key and the certificate change together, except on Windows, or if a file is group-readable and GNU cp is missing.",
     "The daemon retries until the certificate has expired or is denied, and then exits with 1. It repeats the command of --exec until it has succeeded for the current certificate, also after a restart or another process's renewal.",
   ],
   "credentials revoke": [
