@@ -58,7 +58,7 @@ export function clientListeners(settings: Settings): ClientSettings {
       ...(settings.isChanged("enable-grpc-gateway") && { json: false }),
       ...(settings.bool("socket-reuse-port") && { reusePort: checkReusePort(settings) }),
       ...(settings.isChanged("ui") && { ui: settings.choice("ui") }),
-      ...(settings.isSet("max-client-connections") && {
+      ...(settings.isChanged("max-client-connections") && {
         connectionsMax: settings.integer("max-client-connections"),
       }),
       ...streamsOf(settings),

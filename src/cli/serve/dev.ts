@@ -51,7 +51,7 @@ export function devConfig(args: readonly string[]): DevConfig {
   return {
     ...sharedOptions(settings),
     ...corsOf(settings),
-    ...(settings.isSet("max-client-connections") && {
+    ...(settings.isChanged("max-client-connections") && {
       clientConnectionsMax: settings.integer("max-client-connections"),
     }),
     // Otherwise an existing data directory keeps the members that it has.

@@ -189,9 +189,9 @@ const extensions = {
   "access-log-reads": flag(false, "include reads in the access log"),
   "user-limits-file": flag("", "JSON file with limits per user; it is read again when it changes"),
   "max-client-connections": flag(
-    10_000,
-    "maximum client connections per member; the default is lower with less than 1.3 GiB of memory",
-    [1, 2 ** 31 - 1],
+    0,
+    "maximum client connections per member; 0 means 10000, or fewer with less than 1.3 GiB of memory",
+    [0, 2 ** 31 - 1],
   ),
   "memory-budget-bytes": flag(
     0,
