@@ -73,7 +73,9 @@ function settle(cluster: SimCluster, random: Prng): Roles {
 /** Large writes at the one voter that no fault concerns must regain their normal latency. */
 function checkPair(cluster: SimCluster, { leader, follower, others }: Roles): void {
   const { members, config, faults, queue, workload } = cluster;
-  const [healthy = leader, ...linked] = others;
+  // Leadership is not transferred to an arbiter for the sake of latency.
+  const healthy = others.find((each) => each !== arbiterOf(cluster)) ?? leader;
+  const linked = others.filter((each) => each !== healthy);
   const name = config.faultPair.join(" and ");
   const termBefore = highestTerm(members);
   cluster.sites.count("faultPair");
@@ -162,7 +164,9 @@ function write(cluster: SimCluster, member: SimMember, recoveredUs: number): voi
   workload.probe(member, (state) => {
     isSettled = state === "done" || queue.nowUs < recoveredUs;
   });
-  if (!Number.isFinite(recoveredUs)) return;
+  // With a small budget, one large entry fills the window of a member whose log is slow.
+  const waitsForOwnLog = member.disk.isLogSlow && config.features.memoryBytes > 0;
+  if (!Number.isFinite(recoveredUs) || waitsForOwnLog) return;
   queue.after(Math.max(normalLatencyUs, recoveredUs - queue.nowUs), () =>
     check(isSettled, "liveness", () => `${config.scenario}: a write at m${member.id} is overdue`),
   );

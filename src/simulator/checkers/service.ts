@@ -191,7 +191,8 @@ class ServiceCheck {
 
   #checkIdle(): void {
     const { network, members, checkers } = this.#cluster;
-    const links = members.length * (members.length - 1);
+    // Even the only member may still send to one that was removed.
+    const links = Math.max(1, members.length * (members.length - 1));
     for (let period = 1; ; period++) {
       const before = network.sentBytes;
       this.#cluster.run(1_000_000 * idlePeriodSec);
