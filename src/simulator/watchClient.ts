@@ -46,6 +46,8 @@ interface Connection {
   readonly inbox: Received[];
   /** The client has signalled backpressure to the hub. */
   stalled: boolean;
+  /** The member has ended the stream, which the client may not have read yet. */
+  isEnded?: true;
 }
 
 export interface WatchClientParts {
@@ -177,6 +179,7 @@ export class WatchClient {
           () => `m${member.id} cancels watcher ${id}: ${error.message}`,
         );
         this.#world.sites.count("watch.interrupted");
+        connection.isEnded = true;
         lag.setStalled(true);
         member.later(0, () => stream.close());
         take({ kind: "stopped" });
@@ -337,7 +340,7 @@ export class WatchClient {
   #runAtMember(connection: Connection, act: (service: MemberService) => void): void {
     const { member } = connection;
     member.later(0, () => {
-      if (this.#connection === connection) member.withService(act);
+      if (this.#connection === connection && !connection.isEnded) member.withService(act);
     });
   }
 
