@@ -56,8 +56,10 @@ export interface WatchClientParts {
   readonly members: readonly SimMember[];
   readonly keys: readonly string[];
   readonly readUsMax: number;
-  /** Replaces the keys of the workload. Its watchers start at once, and have no filter. */
+  /** Replaces the keys of the workload. */
   readonly range?: Pick<Watched, "from" | "to">;
+  /** Its watchers start at once, and have no filter. */
+  readonly isMeasured?: boolean;
 }
 
 export class WatchClient {
@@ -208,7 +210,7 @@ export class WatchClient {
   #watch(connection: Connection, service: MemberService): void {
     const { checker, id } = this.#parts;
     const now = service.state.revision + 1;
-    const start = this.#parts.range === undefined ? this.#drawStart(now) : 0;
+    const start = this.#parts.isMeasured ? 0 : this.#drawStart(now);
     const next = start === 0 ? now : start;
     const title = `watcher ${id}.${++this.#watcherCount}`;
     const view = new WatchView(title, this.#drawWatched(), { checker, next });
@@ -253,7 +255,7 @@ export class WatchClient {
     const { random } = this.#world;
     const { keys, range } = this.#parts;
     const isAll = random.oneIn(2);
-    const filter = range === undefined ? random.integer(6) : undefined;
+    const filter = this.#parts.isMeasured ? undefined : random.integer(6);
     return {
       from: isAll ? keysFrom : (keys[random.integer(keys.length || 1)] ?? keysFrom),
       to: isAll ? keysTo : undefined,

@@ -56,6 +56,7 @@ const idlePeriodsMax = 3;
 
 const pollUs = 10_000;
 const retryUs = 50_000;
+const promptReadUs = 1_000;
 const slowReadUs = 600_000;
 const stalledReadUs = 2 ** 31;
 /** No larger than the large values of the workload. */
@@ -99,7 +100,9 @@ class ServiceCheck {
   run(): void {
     const { disturbing, config, checkers, sites } = this.#cluster;
     const { flood, stalledClients } = config.features;
-    const watchers = this.#serving.map((member) => [member, this.#watch(member, 1_000)] as const);
+    const watchers = this.#serving.map(
+      (member) => [member, this.#watch(member, promptReadUs)] as const,
+    );
     // Reconnecting would cure a stall.
     for (const [, client] of watchers) client.stay();
     if (stalledClients > 0) this.#watch(this.#anyMember(), slowReadUs);
@@ -212,7 +215,11 @@ class ServiceCheck {
     const { world, checkers } = this.#cluster;
     const range = { from: bulkKeysFrom, to: bulkKeysTo };
     const parts = { id: 1, checker: checkers.watches, members: [member], keys: [], range };
-    const client = new WatchClient(world, { ...parts, readUsMax });
+    const client = new WatchClient(world, {
+      ...parts,
+      readUsMax,
+      isMeasured: readUsMax === promptReadUs,
+    });
     this.#watchClients.push(client);
     client.begin();
     return client;
