@@ -208,7 +208,7 @@ async function keepRenewed(
   }
 }
 
-/** Runs the daemon's command until it has succeeded for the current certificate, whoever renewed it. */
+/** Runs the daemon's command until it has succeeded for the current certificate, from any renewal. */
 class Reloader {
   readonly #command: string;
   readonly #files: CredentialFiles;

@@ -25,7 +25,7 @@ export interface Position {
   readonly records: number;
 }
 
-/** Whoever has the changes until `from` has those until `to` after merging `trust`. */
+/** A member with the changes until `from` has those until `to` after merging `trust`. */
 export interface Page {
   readonly from: Position;
   readonly to: Position;

@@ -341,7 +341,7 @@ function disagreement(report: string, truth: Truth, hasAlarm: boolean): string |
   return undefined;
 }
 
-/** The cluster also compacts by itself. */
+/** The cluster also compacts automatically. */
 export function ignoreCompacted(error: unknown): undefined {
   if (error instanceof CallError && error.reason === "compacted") return undefined;
   throw error;

@@ -1,4 +1,4 @@
-// Judges the results of the rows, and formats them as a table of 80 columns.
+// Evaluates the results of the rows, and formats them as a table of 80 columns.
 import { wrap } from "../../../src/cli/flags/helpLayout.ts";
 import { type ClientName, clientNames } from "./ordinaryClients.ts";
 
