@@ -1,4 +1,4 @@
-// Parses durations such as "1h30m".
+// Parses and formats durations such as "1h30m".
 
 const unitMs: Readonly<Record<string, number>> = {
   ns: 1e-6,
@@ -28,4 +28,19 @@ export function parseDuration(text: string): number | undefined {
   }
   if (parts === "") return undefined;
   return sign === "-" ? -total : total;
+}
+
+/** Formats a duration as Go does: 2.5ms, 1m30s. */
+export function durationText(ms: number): string {
+  const ns = Math.round(ms * 1e6);
+  if (ns === 0) return "0s";
+  if (ns < 1_000) return `${ns}ns`;
+  if (ns < 1_000_000) return `${ns / 1_000}µs`;
+  if (ns < 1_000_000_000) return `${ns / 1_000_000}ms`;
+  const sec = ns / 1e9;
+  const hours = Math.floor(sec / 3_600);
+  const minutes = Math.floor((sec % 3_600) / 60);
+  const rest = `${Number((sec % 60).toFixed(9))}s`;
+  if (hours > 0) return `${hours}h${minutes}m${rest}`;
+  return minutes > 0 ? `${minutes}m${rest}` : rest;
 }

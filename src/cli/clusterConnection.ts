@@ -1,6 +1,7 @@
 // Applies the command line's timeouts and error messages to the typed client's channel, which
 // implements failover and login.
 import { unreachable } from "../base/assert.ts";
+import { durationText } from "../base/duration.ts";
 import { EtcdError, errNoLeader, errTimeoutConnectionLost, StatusCode } from "../base/errors.ts";
 import { CallError, deadlineExceeded } from "../client/callError.ts";
 import { UserChannel } from "../client/connection/authChannel.ts";
@@ -16,7 +17,6 @@ import { timeoutMsOf, timerMsMax } from "../client/numbers.ts";
 import { repeatablePaths } from "../protocol/methods.ts";
 import { type Endpoint, parseEndpoint } from "./endpoints.ts";
 import { ExitCode, Failure } from "./failure.ts";
-import { durationText } from "./goText.ts";
 import type { Page, PageLimits } from "./page.ts";
 
 /** Delay before each further endpoint is dialled, so that most commands need one connection. */

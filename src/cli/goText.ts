@@ -113,33 +113,5 @@ const unescapes: ReadonlyMap<string, string> = new Map(
   Object.entries(escapes).map(([letter, written]) => [written.slice(1), letter]),
 );
 
-/** Formats a duration as Go does: 2.5ms, 1m30s. */
-export function durationText(ms: number): string {
-  const ns = Math.round(ms * 1e6);
-  if (ns === 0) return "0s";
-  if (ns < 1_000) return `${ns}ns`;
-  if (ns < 1_000_000) return `${ns / 1_000}µs`;
-  if (ns < 1_000_000_000) return `${ns / 1_000_000}ms`;
-  const sec = ns / 1e9;
-  const hours = Math.floor(sec / 3_600);
-  const minutes = Math.floor((sec % 3_600) / 60);
-  const rest = `${Number((sec % 60).toFixed(9))}s`;
-  if (hours > 0) return `${hours}h${minutes}m${rest}`;
-  return minutes > 0 ? `${minutes}m${rest}` : rest;
-}
-
-const byteUnits = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
-
-/** Formats a size with at least two digits: 20 kB, 1.2 MB. */
-export function sizeText(bytes: number): string {
-  if (bytes < 10) return `${bytes} B`;
-  const power = Math.min(byteUnits.length - 1, Math.floor(Math.log10(bytes) / 3 + 1e-9));
-  const value = Math.floor((bytes / 1_000 ** power) * 10 + 0.5) / 10;
-  return `${value < 10 ? value.toFixed(1) : halfToEven(value)} ${byteUnits[power]}`;
-}
-
-const halfToEven = (value: number): number =>
-  value % 2 === 0.5 ? Math.floor(value) : Math.round(value);
-
 /** Formats an id as etcd does. */
 export const hexId = (id: bigint): string => BigInt.asUintN(64, id).toString(16);

@@ -1,6 +1,8 @@
 // Keeps a load test within the storage quota of a cluster that holds the user's data. A full store
 // raises the alarm NOSPACE, which blocks the writes of all clients.
+
 import { minOf } from "../base/extremes.ts";
+import { sizeText } from "../base/sizeText.ts";
 import type { Message } from "./message.ts";
 import { metricValues } from "./metricValues.ts";
 
@@ -24,9 +26,6 @@ export const quotaReached =
 
 /** Estimates the space that a write takes, with its revisions and the unused part of its page. */
 export const storedBytes = (keyAndValueBytes: number): number => 1.25 * (keyAndValueBytes + 48);
-
-export const sizeText = (bytes: number): string =>
-  bytes < 2 ** 20 ? `${Math.ceil(bytes / 2 ** 10)} KiB` : `${(bytes / 2 ** 20).toFixed(1)} MiB`;
 
 /** Whether all further requests of a load test would fail in the same way. */
 export const isPersistent = (reason: string): boolean =>

@@ -1,4 +1,5 @@
 // Failures of a store, and stores with wrong content. The member must stop.
+import { sizeText } from "../base/sizeText.ts";
 import type { Table } from "./engine.ts";
 import { tableNames } from "./tables.ts";
 
@@ -74,12 +75,10 @@ function describeNoSpace(space: MissingSpace | undefined): string {
   if (space === undefined) return reason;
   const { folder, needBytes, freeBytes } = space;
   return [
-    `${reason}: converting it for another engine takes ${mebibytes(needBytes)} in ${folder}, beside the old store, and only ${mebibytes(freeBytes)} are free`,
+    `${reason}: converting it for another engine takes ${sizeText(needBytes)} in ${folder}, beside the old store, and only ${sizeText(freeBytes)} are free`,
     "Free some space, or keep using the engine that wrote the store (--store-engine).",
   ].join("\n");
 }
-
-const mebibytes = (bytes: number): string => `${Math.ceil(bytes / 2 ** 20)} MiB`;
 
 /** Two lines: the problem and its remedy. */
 function describeNoEngine(reason: string): string {

@@ -172,7 +172,7 @@ for (const [from, to] of ways) {
             assert.ok(error instanceof EngineFault);
             assert.equal(error.failure.kind, "noSpace");
             const [reason = "", cure = ""] = error.message.split("\n");
-            assert.match(reason, /converting it .* takes \d+ MiB in .* and only \d+ MiB are free$/);
+            assert.match(reason, /converting it .* takes [\d.]+ MiB in .* and only .*B are free$/);
             assert.match(cure, /^Free some space, or .*--store-engine/);
             return true;
           },

@@ -175,7 +175,7 @@ test("the dashboard browses and edits a cluster's data", { skip }, async (t) => 
       await tab.waitForText(/leader\s*node-a/, "chief");
       await tab.visit("Leases");
       await page
-        .getByRole("row", { name: /\d:\d\d of 5:00 job\// })
+        .getByRole("row", { name: /\dm\d+s of 5m0s job\// })
         .getByRole("button")
         .click();
       await tab.button("Really revoke?").click();

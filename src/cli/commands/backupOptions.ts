@@ -4,6 +4,7 @@ import { openDestination } from "../../backup/destination/open.ts";
 import { BackupError } from "../../backup/format.ts";
 import type { OnTransfer } from "../../backup/snapshots.ts";
 import { errorMessage } from "../../base/builtins.ts";
+import { sizeText } from "../../base/sizeText.ts";
 import { StartError } from "../../base/startError.ts";
 import { SnapshotFileError } from "../../restore/snapshotFile.ts";
 import { BoltFileError } from "../../storage/bolt/fileReader.ts";
@@ -11,7 +12,6 @@ import type { Call } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments, ExitCode, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
-import { sizeText } from "../goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 
 /** Without a terminal, progress is printed as a line at this interval. */

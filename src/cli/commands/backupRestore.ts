@@ -34,6 +34,7 @@ import { verifyBackup } from "../../backup/verify.ts";
 import { timeText, WallClock } from "../../backup/wallClock.ts";
 import { isRangeError } from "../../base/builtins.ts";
 import { parsePointInTime } from "../../base/pointInTime.ts";
+import { sizeText } from "../../base/sizeText.ts";
 import { isInUse, pkiName } from "../../storage/directory/dataDir.ts";
 import { markerName } from "../../storage/directory/markerFile.ts";
 import { syncHandle, syncParent } from "../../storage/syncDirectory.ts";
@@ -41,7 +42,6 @@ import { type Call, command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { badArguments, Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
-import { sizeText } from "../goText.ts";
 import { keyFileFlag, openLocation, reportingFailures, TransferProgress } from "./backupOptions.ts";
 import { systemText } from "./snapshot.ts";
 

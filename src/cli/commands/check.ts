@@ -1,6 +1,7 @@
 // The commands check perf and check datascale, which measure throughput and memory use.
 
 import { randomUUID } from "node:crypto";
+import { sizeText } from "../../base/sizeText.ts";
 import type { Client } from "../../client/client.ts";
 import { rangeOf } from "../../client/requests.ts";
 import { bytesOf } from "../byteStrings.ts";
@@ -22,7 +23,7 @@ import {
   perfLoads,
 } from "../perfVerdict.ts";
 import { type PutLoad, putAll } from "../putLoad.ts";
-import { newAllowance, StoreQuota, sizeText, storedBytes } from "../storeQuota.ts";
+import { newAllowance, StoreQuota, storedBytes } from "../storeQuota.ts";
 
 const commonFlags = {
   "auto-compact": { kind: "bool", help: "compact the history after the check" },

@@ -1,12 +1,15 @@
 // The commands endpoint health, status and hashkv, which call each member separately.
+
+import { durationText } from "../../base/duration.ts";
 import { EtcdError, errPermissionDenied, errUserEmpty } from "../../base/errors.ts";
+import { sizeText } from "../../base/sizeText.ts";
 import { callMethod, headerOf, type MethodResult } from "../callMethod.ts";
 import type { ClusterConnection } from "../clusterConnection.ts";
 import { command } from "../command.ts";
 import { clusterFlag, endpointsOf } from "../eachEndpoint.ts";
 import { ExitCode, Failure } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
-import { durationText, hexId, sizeText } from "../goText.ts";
+import { hexId } from "../goText.ts";
 import type { Message } from "../message.ts";
 import { fieldLine, headerLines } from "../output/fieldLines.ts";
 
@@ -124,7 +127,7 @@ export const status = command(clusterFlag, async ({ flags, io, ...call }) => {
       endpoint,
       hexId(memberId),
       message.text("version"),
-      sizeText(message.number("dbSize")),
+      sizeText(message.number("dbSize"), 1000),
       String(message.id("leader") === memberId),
       String(message.flag("isLearner")),
       String(message.id("raftTerm")),

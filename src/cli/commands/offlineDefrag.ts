@@ -1,6 +1,7 @@
 // defrag --data-dir: gives the free pages of a stopped member back to the disk.
 
 import { isError } from "../../base/builtins.ts";
+import { sizeText } from "../../base/sizeText.ts";
 import { defragmentDataDir } from "../../restore/defragment.ts";
 import { DataDirError } from "../../storage/directory/dataDirError.ts";
 import { EngineFault } from "../../storage/engineFault.ts";
@@ -8,7 +9,6 @@ import { command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { Failure } from "../failure.ts";
 import { type FlagTable, UsageError } from "../flags/clientSyntax.ts";
-import { sizeText } from "../goText.ts";
 import { ProgressLine } from "../output/progressLine.ts";
 
 const flags = {

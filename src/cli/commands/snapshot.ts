@@ -6,6 +6,7 @@ import { isError } from "../../base/builtins.ts";
 import { emptyBytes, equalBytes } from "../../base/bytes.ts";
 import { crc32c } from "../../base/crc.ts";
 import { EtcdError } from "../../base/errors.ts";
+import { sizeText } from "../../base/sizeText.ts";
 import { keepIfNotSuperseded } from "../../restore/previousSnapshot.ts";
 import { SnapshotFile, SnapshotFileError } from "../../restore/snapshotFile.ts";
 import { EtcdDatabase } from "../../state/apply/etcdDatabase.ts";
@@ -16,7 +17,6 @@ import type { ClusterConnection } from "../clusterConnection.ts";
 import { command } from "../command.ts";
 import type { CommandIo } from "../environment.ts";
 import { ExitCode, Failure, onlyArgument } from "../failure.ts";
-import { sizeText } from "../goText.ts";
 import { Message } from "../message.ts";
 import { fieldLine } from "../output/fieldLines.ts";
 import { ProgressLine } from "../output/progressLine.ts";
@@ -146,10 +146,10 @@ export const status = command({}, async ({ tool, words, io, ...call }) => {
   const path = onlyArgument(words, "snapshot status requires exactly one argument");
   const { hash, revision, rows, bytes } = await statusOf(path);
   await call.print({
-    simple: () => [[hash.toString(16), revision, rows, sizeText(bytes)].join(", ")],
+    simple: () => [[hash.toString(16), revision, rows, sizeText(bytes, 1000)].join(", ")],
     table: () => ({
       head: ["hash", "revision", "total keys", "total size"],
-      rows: [[hash.toString(16), `${revision}`, `${rows}`, sizeText(bytes)]],
+      rows: [[hash.toString(16), `${revision}`, `${rows}`, sizeText(bytes, 1000)]],
     }),
     fields: () => [
       fieldLine("Hash", hash),

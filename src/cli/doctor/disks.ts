@@ -1,5 +1,5 @@
 // Reports a disk that is nearly full.
-import { sizeText } from "../goText.ts";
+import { sizeText } from "../../base/sizeText.ts";
 import type { MetricValues } from "../metricValues.ts";
 import type { Problem } from "./comparison.ts";
 import type { MemberState } from "./survey.ts";

@@ -2,7 +2,7 @@
 
 import { escapeControls } from "../../base/controlCharacters.ts";
 import { reasonIndexFull } from "../../base/errors.ts";
-import { sizeText } from "../goText.ts";
+import { sizeText } from "../../base/sizeText.ts";
 import type { MetricValues } from "../metricValues.ts";
 import type { Problem } from "./comparison.ts";
 import type { MemberState } from "./survey.ts";

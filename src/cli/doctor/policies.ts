@@ -1,6 +1,7 @@
 // Checks the cluster's settings and quotas: flags that override them, prefixes that are nearly full,
 // and a retention that the store cannot hold. Without the role root, only readable quotas are checked.
 import { escapeControls } from "../../base/controlCharacters.ts";
+import { durationText } from "../../base/duration.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { settingTable } from "../../protocol/config/settings.ts";
 import { retention } from "../../protocol/config/values.ts";
@@ -15,7 +16,6 @@ import {
 } from "../clusterConfig.ts";
 import type { ClusterConnection } from "../clusterConnection.ts";
 import { Failure } from "../failure.ts";
-import { durationText } from "../goText.ts";
 import type { CommandText } from "../printedCommand.ts";
 import { nameText } from "../usage/usageText.ts";
 import type { Problem } from "./comparison.ts";

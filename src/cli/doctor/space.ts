@@ -1,4 +1,6 @@
 // Asks the member with the fullest store what fills it.
+
+import { sizeText } from "../../base/sizeText.ts";
 import { encodeUsage, reportIn } from "../../client/usage.ts";
 import {
   adviceRequest,
@@ -8,7 +10,6 @@ import {
 } from "../../protocol/usage/advice.ts";
 import { usagePath } from "../../protocol/usage/report.ts";
 import { Failure } from "../failure.ts";
-import { sizeText } from "../goText.ts";
 import { shortened } from "../output/columns.ts";
 import { nameText } from "../usage/usageText.ts";
 import type { Inquiry } from "./inquiry.ts";

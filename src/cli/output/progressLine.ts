@@ -1,8 +1,8 @@
 // Shows the progress of a long command in one line, only in a terminal.
 
 import { percentText, remainingMsOf } from "../../base/remainingTime.ts";
+import { sizeText } from "../../base/sizeText.ts";
 import type { CommandIo } from "../environment.ts";
-import { sizeText } from "../goText.ts";
 
 const everyMs = 200;
 const clearLine = "\r\x1b[K";

@@ -1,6 +1,7 @@
 // Prints the messages of the module `setup`.
+
+import { sizeText } from "../../base/sizeText.ts";
 import type { Reporter } from "../../setup/reporter.ts";
-import { sizeText } from "../goText.ts";
 import { printInfo, printWarning } from "../serve/print.ts";
 
 export const reporter: Reporter = {

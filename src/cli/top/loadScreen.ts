@@ -3,8 +3,9 @@
 import { fromLatin1 } from "../../base/bytes.ts";
 import { withPrefix } from "../../base/intervals.ts";
 import type { Interval } from "../../base/rangeTree.ts";
+import { sizeText } from "../../base/sizeText.ts";
 import type { ClusterLoad, Load } from "../../server/inspect/loadReport.ts";
-import { quoted, sizeText } from "../goText.ts";
+import { quoted } from "../goText.ts";
 import { alignedLines, truncated } from "../output/columns.ts";
 
 /** Most rows of a table, if the terminal has room for them. */

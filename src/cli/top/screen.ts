@@ -1,8 +1,10 @@
 // The screen of `top`: members, alarms and the load.
 
+import { durationText } from "../../base/duration.ts";
 import { maxOf } from "../../base/extremes.ts";
+import { sizeText } from "../../base/sizeText.ts";
 import type { ClusterLoad } from "../../server/inspect/loadReport.ts";
-import { durationText, hexId, quoted, sizeText } from "../goText.ts";
+import { hexId, quoted } from "../goText.ts";
 import { alignedLines } from "../output/columns.ts";
 import { slowedText } from "../slowedClients.ts";
 import { loadLines, loadOrders, type Size, sortedLoad } from "./loadScreen.ts";

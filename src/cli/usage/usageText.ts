@@ -2,6 +2,7 @@
 
 import { fromLatin1 } from "../../base/bytes.ts";
 import { maxOf } from "../../base/extremes.ts";
+import { sizeText } from "../../base/sizeText.ts";
 import { size } from "../../protocol/config/values.ts";
 import { type QuotaStatus, quotaShare } from "../../protocol/proto/configCodec.ts";
 import {
@@ -11,7 +12,7 @@ import {
   type UsageReport,
   unlistedUsage,
 } from "../../protocol/usage/report.ts";
-import { quoted, sizeText } from "../goText.ts";
+import { quoted } from "../goText.ts";
 import { alignedLines, shortened } from "../output/columns.ts";
 import type { Table } from "../output/report.ts";
 
@@ -79,13 +80,18 @@ export function usageLines(report: UsageReport, columns: number | undefined): st
 }
 
 export function quotaTable(quotas: readonly QuotaStatus[]): Table {
-  const rows = quotas.map((quota) => [
-    `${Math.floor(100 * quotaShare(quota))}%`,
-    quota.isCounting ? "counting" : sizeText(quota.dataBytes),
-    sizeText(quota.usedBytes) + (quota.bytesMax > 0 ? ` of ${size.format(quota.bytesMax)}` : ""),
-    countText(quota.keys) + (quota.keysMax > 0 ? ` of ${countText(quota.keysMax)}` : ""),
-    nameText(quota.prefix),
-  ]);
+  const rows = quotas.map((quota) => {
+    // The limit appears as it was set, and the row's sizes in the same kind of unit.
+    const limit = quota.bytesMax > 0 ? ` of ${size.format(quota.bytesMax)}` : "";
+    const base = /[kMGT]B$/.test(limit) ? 1000 : 1024;
+    return [
+      `${Math.floor(100 * quotaShare(quota))}%`,
+      quota.isCounting ? "counting" : sizeText(quota.dataBytes, base),
+      sizeText(quota.usedBytes, base) + limit,
+      countText(quota.keys) + (quota.keysMax > 0 ? ` of ${countText(quota.keysMax)}` : ""),
+      nameText(quota.prefix),
+    ];
+  });
   return { head: ["USED", "DATA", "WITH OVERHEAD", "KEYS", "QUOTA"], rows };
 }
 

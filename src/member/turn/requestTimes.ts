@@ -39,7 +39,7 @@ export class RequestTimes implements ReadTimes {
     this.#log.warn(message, () => {
       const { prefix, request, response, error } = facts();
       return {
-        took: durationText(tookMs),
+        took: tookText(tookMs),
         "expected-duration": `${this.slowMsMin}ms`,
         prefix,
         request,
@@ -71,7 +71,7 @@ export class RequestTimes implements ReadTimes {
   }
 }
 
-/** Formats a duration as Go does. */
-function durationText(ms: number): string {
+/** Programs parse this field of the log, so its digits are fixed. */
+function tookText(ms: number): string {
   return ms < 1_000 ? `${ms.toFixed(3)}ms` : `${(ms / 1_000).toFixed(6)}s`;
 }

@@ -1,9 +1,10 @@
 // The state of each member's disk, and the size of its store against the quota.
+
+import { sizeText } from "../../base/sizeText.ts";
 import { nearlyFullShare } from "../../protocol/usage/advice.ts";
 import type { Scene, StorageView } from "../../server/inspect/scene.ts";
 import { diskFaultOf } from "../drawing/story.ts";
 import { Card, Scroller, Table } from "../kit/parts.tsx";
-import { sizeText } from "../text/numbers.ts";
 
 export function Storage({
   scene: { members },

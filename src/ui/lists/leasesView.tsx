@@ -1,12 +1,13 @@
 // Leases with their keys and the time that the leader still gives them.
 import { useState } from "preact/hooks";
+import { durationText } from "../../base/duration.ts";
 import type { LeaseEntry } from "../../server/inspect/protocol.ts";
 import { Confirm } from "../kit/inputs.tsx";
 import { Card, Empty, KeyLink, Problem, Table } from "../kit/parts.tsx";
 import { refreshMs, useAction, useLoaded } from "../kit/tasks.ts";
 import { gather } from "../live/inspect.ts";
 import type { Session, ViewProps } from "../live/session.ts";
-import { durationText, numberText } from "../text/numbers.ts";
+import { numberText } from "../text/numbers.ts";
 
 const listedAtOnce = 100;
 
@@ -74,7 +75,7 @@ function Countdown({ lease: { leftSec, ttlSec } }: LeaseProps) {
   const share = Math.min(1, leftSec / ttlSec);
   return (
     <>
-      {durationText(leftSec)} <span class="muted">of {durationText(ttlSec)}</span>
+      {durationText(1_000 * leftSec)} <span class="muted">of {durationText(1_000 * ttlSec)}</span>
       <div class={`gauge ${share < 1 / 3 ? "warn" : "good"}`}>
         <i style={{ width: `${100 * share}%` }} />
       </div>

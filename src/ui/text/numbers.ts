@@ -19,22 +19,3 @@ export function clockText(atMs: number): string {
   const isToday = day.format(atMs) === day.format(Date.now());
   return isToday ? clock.format(atMs) : `${day.format(atMs)}, ${clock.format(atMs)}`;
 }
-
-export function sizeText(bytes: number): string {
-  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
-  const power = Math.max(
-    0,
-    units.findLastIndex((_, at) => bytes >= 1_024 ** at),
-  );
-  return `${numberText(bytes / 1_024 ** power)} ${units[power]}`;
-}
-
-/** "45 s", "4:05", "2:00:00" */
-export function durationText(sec: number): string {
-  if (sec < 60) return `${sec} s`;
-  const parts = [Math.floor(sec / 3_600), Math.floor(sec / 60) % 60, sec % 60];
-  return parts
-    .map((part) => `${part}`.padStart(2, "0"))
-    .join(":")
-    .replace(/^[0:]+/, "");
-}

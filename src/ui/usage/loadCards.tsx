@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks";
 import { escapeControls } from "../../base/controlCharacters.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
+import { sizeText } from "../../base/sizeText.ts";
 import {
   type ClientGrouping,
   type ClusterLoad,
@@ -17,7 +18,7 @@ import { messageOf, refreshMs, useLoaded } from "../kit/tasks.ts";
 import { inspect } from "../live/inspect.ts";
 import type { Session } from "../live/session.ts";
 import { shownInterval } from "../text/byteText.ts";
-import { numberText, sizeText } from "../text/numbers.ts";
+import { numberText } from "../text/numbers.ts";
 import { FigureRow, Figures } from "./figures.tsx";
 
 const depths = [1, 2, 3];

@@ -1,4 +1,6 @@
 // During a NOSPACE alarm: what fills the store, and how to free space.
+
+import { sizeText } from "../../base/sizeText.ts";
 import { requestUsage } from "../../client/usage.ts";
 import {
   adviceRequest,
@@ -10,7 +12,6 @@ import { hrefOf } from "../kit/route.ts";
 import { useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { shownKey } from "../text/byteText.ts";
-import { sizeText } from "../text/numbers.ts";
 
 /** Each count reads the whole store. */
 const recountMs = 60_000;

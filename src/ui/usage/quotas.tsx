@@ -1,11 +1,13 @@
 // The use of each prefix that has a quota, against its limits.
+
+import { sizeText } from "../../base/sizeText.ts";
 import {
   type QuotaStatus,
   quotaShare,
   quotaWarningShare,
 } from "../../protocol/proto/configCodec.ts";
 import { Card, KeyLink } from "../kit/parts.tsx";
-import { numberText, sizeText } from "../text/numbers.ts";
+import { numberText } from "../text/numbers.ts";
 import { FigureRow, Figures } from "./figures.tsx";
 
 const quotasListed = 100;

@@ -1,6 +1,7 @@
 // The stored bytes below a prefix. Counting reads every row, so it is repeated only on request.
 
 import { useState } from "preact/hooks";
+import { sizeText } from "../../base/sizeText.ts";
 import { requestUsage } from "../../client/usage.ts";
 import {
   type KeyUsage,
@@ -15,7 +16,7 @@ import { hrefOf } from "../kit/route.ts";
 import { useLoaded } from "../kit/tasks.ts";
 import type { Session } from "../live/session.ts";
 import { shownKey, typed } from "../text/byteText.ts";
-import { numberText, sizeText } from "../text/numbers.ts";
+import { numberText } from "../text/numbers.ts";
 import { FigureRow, Figures } from "./figures.tsx";
 import { Quotas } from "./quotas.tsx";
 
