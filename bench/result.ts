@@ -3,7 +3,6 @@
 
 import { maxOf } from "../src/base/extremes.ts";
 import type { Explanation } from "./explain/explanation.ts";
-import { failuresOf } from "./failures.ts";
 import type { LatencyMs, StoredLatencies } from "./load/histogram.ts";
 import type { Timeline } from "./load/timeline.ts";
 import { type MachineFacts, machineFacts } from "./measure/machine.ts";
@@ -11,7 +10,6 @@ import type { Shares } from "./measure/profile.ts";
 import type { ServerUsage } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import type { Setup } from "./targets/setup.ts";
-import type { WarmUp } from "./warmUp.ts";
 
 export interface BenchResult {
   /** The cluster: "quorlet", "etcd 3.5.30", a label. */
@@ -67,6 +65,18 @@ export interface BenchResult {
   readonly machine: MachineFacts;
 }
 
+export interface WarmUp {
+  /** Why it ended. */
+  readonly outcome: "steady" | "time limit" | "write limit";
+  readonly intervals: readonly WarmUpInterval[];
+}
+
+export interface WarmUpInterval
+  extends Pick<BenchResult, "done" | "errors" | "elapsedSec" | "perSec" | "latencyMs"> {
+  /** The servers' CPU time for one operation. */
+  readonly cpuUs: number | undefined;
+}
+
 export type OnResult = (result: BenchResult) => void;
 
 export interface OperationResult {
@@ -109,17 +119,12 @@ interface LoadFigures {
 }
 
 export const generatorBusyMax = 0.85;
-const foreignShareMax = 0.1;
 /** With fewer, the start and the end of a run distort its rate. */
 export const operationsPerClientMin = 20;
-/** On a virtual disk, steal time rises with the servers' own fsyncs: up to 6% on two cores. */
-const stealShareMax = 0.08;
-const rateShareMin = 0.95;
 /** A capacity search ends when the lowest failed rate is within this factor of the highest passed one. */
 export const capacityResolution = 1.05;
 /** The share of the offered rate that a capacity step must achieve. The rest allows for the last responses. */
 export const achievedShareMin = 0.98;
-const startLateMsMax = 250;
 
 /** The highest rate of a capacity search that met the target; 0 if none did. */
 export const capacityOf = (steps: readonly BenchResult[]): number =>
@@ -173,59 +178,3 @@ export function usageResult(
     machine: machineFacts(),
   };
 }
-
-/** The warnings about CPU time that other work on the machine, or the hypervisor, took from the run. */
-export function disturbancesOf(result: Omit<BenchResult, "warnings">): readonly string[] {
-  const { foreignCores = 0, stealCores = 0, machine } = result;
-  const warnings: string[] = [];
-  if (foreignCores > foreignShareMax * machine.cores)
-    warnings.push(`${foreignCores.toFixed(2)} cores were busy elsewhere`);
-  if (stealCores > stealShareMax * machine.cores)
-    warnings.push(`${stealCores.toFixed(2)} cores were taken by the host`);
-  return warnings;
-}
-
-export const wasDisturbed = (result: BenchResult): boolean => disturbancesOf(result).length > 0;
-
-/** The reasons to distrust a run. */
-export function warningsOf(
-  result: Omit<BenchResult, "warnings">,
-  requested: Pick<BenchOptions, "total" | "rate" | "isColdStart" | "startAt">,
-): readonly string[] {
-  const { elapsedSec, load, server, done } = result;
-  const { rate, isColdStart, startAt = Infinity } = requested;
-  const lateMs = Date.parse(result.startedAt ?? "") - startAt;
-  const { lateP99Ms = 0 } = load;
-  const serverMs = server === undefined ? Infinity : (server.cpuUs * done) / 1000;
-  const rows: readonly (readonly [boolean, string])[] = [
-    [lateMs > startLateMsMax, `the run began ${(lateMs / 1000).toFixed(1)} s after --start-at`],
-    [
-      elapsedSec < 1 && !isColdStart,
-      `the run took ${elapsedSec.toFixed(2)} s: increase --duration or --total`,
-    ],
-    [
-      rate === 0 && done < operationsPerClientMin * result.clients,
-      `fewer than ${operationsPerClientMin} operations per client`,
-    ],
-    ...disturbancesOf(result).map((text) => [true, text] as const),
-    [
-      load.busy > generatorBusyMax,
-      `a generator was ${percent(load.busy)} busy: it limited the result; increase --generators`,
-    ],
-    [
-      rate > 0 && result.perSec < rateShareMin * rate,
-      `the rate of ${rate} per second was not reached with --clients ${result.clients}`,
-    ],
-    [
-      lateP99Ms > 5 && lateP99Ms > result.latencyMs.p99 / 2,
-      `the generator sent 1% of the requests at least ${lateP99Ms.toFixed(0)} ms late`,
-    ],
-    [
-      serverMs < 200,
-      `only ${serverMs.toFixed(0)} ms of server CPU, which is measured in steps of 10 ms`,
-    ],
-  ];
-  return [...failuresOf(result), ...rows.filter(([applies]) => applies).map(([, text]) => text)];
-}
-
-const percent = (share: number): string => `${(share * 100).toFixed(0)} %`;

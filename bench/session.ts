@@ -9,17 +9,12 @@ import { profiled } from "./measure/profile.ts";
 import { cpuMsOf, usageOf } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
 import { needsKeys, plannedWrites, warmUpWrites } from "./plannedWrites.ts";
-import { type BenchResult, type OnResult, wasDisturbed } from "./result.ts";
+import type { BenchResult, OnResult, WarmUp } from "./result.ts";
 import { type LoadPool, loadPool, type RunPlan, runBench, runWarmUpInterval } from "./run.ts";
 import { type OpenTarget, targetsOf, usesExisting } from "./targets/openTarget.ts";
 import { leaderOnly, type Target } from "./targets/target.ts";
-import {
-  type RunInterval,
-  type WarmUp,
-  warmUpEqually,
-  warmUpIntervalMs,
-  warmUpMsMax,
-} from "./warmUp.ts";
+import { type RunInterval, warmUpEqually, warmUpIntervalMs, warmUpMsMax } from "./warmUp.ts";
+import { wasDisturbed } from "./warnings.ts";
 
 /** Servers are idle if they use less than `cpuMs` in `ms`. */
 const idleCheck = { ms: 200, cpuMs: 30, attemptsMax: 15 };

@@ -8,14 +8,9 @@ import type { Counters } from "./measure/counters.ts";
 import { machineFacts } from "./measure/machine.ts";
 import { cpuMsOf, type UsageSample, type UsageWindow, usageOf } from "./measure/usage.ts";
 import type { BenchOptions, LoadKind } from "./options.ts";
-import {
-  type BenchResult,
-  type OperationResult,
-  rowName,
-  type ServerFigures,
-  warningsOf,
-} from "./result.ts";
+import { type BenchResult, type OperationResult, rowName, type ServerFigures } from "./result.ts";
 import type { Target } from "./targets/target.ts";
+import { warningsOf } from "./warnings.ts";
 
 /** Waiting clusters need this much in every run. More, such as for a garbage collection, is a disturbance. */
 const heartbeatCoresMax = 0.1;

@@ -1,17 +1,5 @@
 // The default warm-up: the targets take turns under the load, a second each, until all have a steady speed.
-import type { BenchResult } from "./result.ts";
-
-export interface WarmUp {
-  /** Why it ended. */
-  readonly outcome: "steady" | "time limit" | "write limit";
-  readonly intervals: readonly WarmUpInterval[];
-}
-
-export interface WarmUpInterval
-  extends Pick<BenchResult, "done" | "errors" | "elapsedSec" | "perSec" | "latencyMs"> {
-  /** The servers' CPU time for one operation. */
-  readonly cpuUs: number | undefined;
-}
+import type { BenchResult, WarmUp, WarmUpInterval } from "./result.ts";
 
 export interface WarmUpLimits {
   /** Of each target. */

@@ -2,7 +2,8 @@
 import { minOf } from "../../src/base/extremes.ts";
 import { failedCount, verdictOf } from "../failures.ts";
 import { pairedRatios, ratioOfMedians, type Spread, spreadOf } from "../pairs.ts";
-import { type BenchResult, generatorBusyMax, wasDisturbed } from "../result.ts";
+import { type BenchResult, generatorBusyMax } from "../result.ts";
+import { wasDisturbed } from "../warnings.ts";
 
 export interface Cell {
   readonly condition: string;

@@ -4,8 +4,9 @@ import { promisify } from "node:util";
 import { interrupted } from "../interrupt.ts";
 import { machineFacts } from "../measure/machine.ts";
 import type { BenchOptions, LoadKind } from "../options.ts";
-import { type BenchResult, rowName, warningsOf } from "../result.ts";
+import { type BenchResult, rowName } from "../result.ts";
 import type { RunPlan } from "../run.ts";
+import { warningsOf } from "../warnings.ts";
 import { reserveLeases } from "./scope.ts";
 
 const run = promisify(execFile);

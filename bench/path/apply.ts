@@ -18,7 +18,8 @@ import { timelineMs } from "../load/timeline.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { machineUsage, ownUsage } from "../measure/usage.ts";
 import type { ApplyOptions } from "../options.ts";
-import { type BenchResult, warningsOf } from "../result.ts";
+import type { BenchResult } from "../result.ts";
+import { warningsOf } from "../warnings.ts";
 import { atRandom, eachOnce, stamp } from "./entries.ts";
 
 /** Commands made beforehand and applied again and again; new keys need one each. */

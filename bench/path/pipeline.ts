@@ -11,7 +11,8 @@ import { timelineMs } from "../load/timeline.ts";
 import { machineFacts } from "../measure/machine.ts";
 import { machineUsage, ownUsage } from "../measure/usage.ts";
 import type { BenchOptions } from "../options.ts";
-import { type BenchResult, warningsOf } from "../result.ts";
+import type { BenchResult } from "../result.ts";
+import { warningsOf } from "../warnings.ts";
 import type {
   FromPipelineThread,
   PipelineResult,

@@ -2,8 +2,9 @@
 import { maxOf, minOf } from "../../src/base/extremes.ts";
 import { failedCount } from "../failures.ts";
 import { comparisons, mediansOf, type RowComparison, sidesOf } from "../pairs.ts";
-import { type BenchResult, capacityOf, wasDisturbed } from "../result.ts";
+import { type BenchResult, capacityOf } from "../result.ts";
 import { type Limits, violations } from "../thresholds.ts";
+import { wasDisturbed } from "../warnings.ts";
 import { capacityLimit, caveatOf } from "./summaryTables.ts";
 import { digits } from "./table.ts";
 

@@ -2,9 +2,10 @@
 import { maxOf } from "../../src/base/extremes.ts";
 import { failuresOf, verdictOf } from "../failures.ts";
 import { sharesText } from "../measure/profile.ts";
-import { type BenchResult, wasDisturbed } from "../result.ts";
+import type { BenchResult } from "../result.ts";
 import { counted } from "../targets/setup.ts";
 import { warmUpText } from "../warmUp.ts";
+import { wasDisturbed } from "../warnings.ts";
 import { explanationLines } from "./explanationTables.ts";
 import {
   cpuText,

@@ -8,10 +8,11 @@ import {
   type Spread,
   sidesOf,
 } from "../pairs.ts";
-import { type BenchResult, capacityOf, capacityResolution, disturbancesOf } from "../result.ts";
+import { type BenchResult, capacityOf, capacityResolution } from "../result.ts";
 import { differencesOf } from "../settings.ts";
 import type { Setup } from "../targets/setup.ts";
 import { warmUpText } from "../warmUp.ts";
+import { disturbancesOf } from "../warnings.ts";
 import { digits, integerText, type Table } from "./table.ts";
 
 /** Failures come first, because they invalidate the figures. */

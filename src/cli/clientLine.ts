@@ -1,12 +1,12 @@
 // Decides whether a command line is for a running cluster. All others run a server.
+import type { Tool } from "./command.ts";
 import { isServerWord } from "./serverCommands.ts";
 
 /** Names under which the program behaves like etcd's own tools. */
 export const toolNames = ["etcdctl", "etcdutl"] as const;
 
 export interface ClientLine {
-  /** "quorlet" is the short form, with more detailed messages than etcd's. */
-  readonly tool: "quorlet" | (typeof toolNames)[number];
+  readonly tool: Tool;
   readonly args: readonly string[];
   /** Whether the program was started under the name of the tool. */
   readonly isLinked?: boolean;

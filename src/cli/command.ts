@@ -1,7 +1,6 @@
 // The definition of a command, and what it receives.
 
 import type { Client } from "../client/client.ts";
-import type { ClientLine } from "./clientLine.ts";
 import type { ClusterConnection } from "./clusterConnection.ts";
 import type { CommandIo } from "./environment.ts";
 import {
@@ -15,8 +14,11 @@ import type { Globals } from "./globals.ts";
 import type { Report } from "./output/report.ts";
 import type { CommandText } from "./printedCommand.ts";
 
+/** "quorlet" is the short form, with more detailed messages than etcd's. */
+export type Tool = "quorlet" | "etcdctl" | "etcdutl";
+
 export interface Call<Table extends FlagTable = FlagTable> {
-  readonly tool: ClientLine["tool"];
+  readonly tool: Tool;
   readonly flags: FlagValues<Table>;
   /** Includes the global flags. */
   readonly line: ParsedLine;

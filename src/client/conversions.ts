@@ -3,10 +3,11 @@
 // changes the field to 5,000,000. A new input of 5000 is valid, though, so a write is rejected only
 // if it repeats a field of the read on which it depends. Any other write causes at most a warning,
 // because the last read of its key may belong to another namespace, cluster or revision.
+
 import { toLatin1, utf8Bytes, utf8Text } from "../base/bytes.ts";
+import type { KeyValue } from "../protocol/proto/kv.ts";
 import { describe } from "./numbers.ts";
 import { type Bytes, quoteKey, toBytes } from "./requests.ts";
-import type { KeyValue } from "./results.ts";
 import { warnOnce } from "./unknownOptions.ts";
 
 /** Decodes JSON. */

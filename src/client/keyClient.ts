@@ -21,7 +21,6 @@ import {
   putOptions,
   rejectCondition,
   updateOptions,
-  watchOptions,
 } from "./options.ts";
 import { type PageOptions, pageOptions, pageSizeDefault, pagesOf } from "./pages.ts";
 import {
@@ -55,6 +54,7 @@ import { writeWithTtl } from "./ttl.ts";
 import { compare, type Txn } from "./txn.ts";
 import { checkWriteOptions, warnUnknownOptions } from "./unknownOptions.ts";
 import type { Watch, WatchOptions } from "./watch.ts";
+import { watchOptions } from "./watch.ts";
 import type { WatchPool } from "./watchPool.ts";
 
 type ReadOptions = RangeOptions & TimeOptions & CallOptions;

@@ -16,7 +16,6 @@ import {
   type OptionTable,
   rejectOptions,
 } from "./unknownOptions.ts";
-import type { WatchOptions } from "./watch.ts";
 
 export const readOptions = { revision: true, serializable: true, keysOnly: true } as const;
 export const filterOptions = {
@@ -56,14 +55,6 @@ export const deleteOptions: OptionTable = { ...deleteOpOptions, ...callOptions }
 export const compactOptions: OptionTable = { physical: true, ...callOptions };
 export const addMemberOptions: OptionTable = { learner: true, ...callOptions };
 export const timeToLiveOptions: OptionTable = { keys: true, ...callOptions };
-export const watchOptions: OptionsOf<WatchOptions> = {
-  from: true,
-  previous: true,
-  filters: true,
-  progress: true,
-  ...waitOptions,
-  bufferBytesMax: true,
-};
 
 const limits: OptionTable = {
   ...Object.fromEntries(Object.keys(defaultBatchChannelLimits).map((name) => [name, true])),

@@ -16,7 +16,7 @@ import { waitOptions } from "./options.ts";
 import { timer } from "./platform.ts";
 import { type KeyRange, rangeOf } from "./requests.ts";
 import { onAbort } from "./signals.ts";
-import { warnUnknownOptions } from "./unknownOptions.ts";
+import { type OptionsOf, warnUnknownOptions } from "./unknownOptions.ts";
 import { batchBytes, toEvent, type WatchBatch, type WatchEvent } from "./watchEvent.ts";
 
 export interface WatchOptions extends IterationOptions {
@@ -33,6 +33,16 @@ export interface WatchOptions extends IterationOptions {
   /** Maximum number of bytes to buffer before the watch pauses. Default 8 MiB. */
   readonly bufferBytesMax?: number;
 }
+
+/** @internal */
+export const watchOptions: OptionsOf<WatchOptions> = {
+  from: true,
+  previous: true,
+  filters: true,
+  progress: true,
+  ...waitOptions,
+  bufferBytesMax: true,
+};
 
 /** @internal */
 export interface WatchSettings extends WatchOptions {

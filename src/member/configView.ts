@@ -1,18 +1,7 @@
-// What the API sees of the settings and quotas on this member. Nothing here checks permissions.
-import type { SettingOverride } from "../protocol/proto/configCodec.ts";
-import type { ClusterConfig } from "../state/config/clusterConfig.ts";
-import type { Components } from "./components.ts";
+// Implements `ConfigView` with a member's components.
 
-export interface ConfigView {
-  /** As applied on this member. Do not keep it beyond the current turn. */
-  readonly replicated: Pick<ClusterConfig, "version" | "settings" | "values" | "quotas">;
-  /** See `EffectiveSettings`. */
-  readonly overrides: readonly SettingOverride[];
-  /** See config.proto. */
-  history(): Readonly<Record<"historyRevisions" | "historyMs" | "earlyCompactions", number>>;
-  /** Calls back, perhaps within the call, when the use of all quotas is current, or after two seconds. */
-  whenCounted(done: () => void): void;
-}
+import type { Components } from "./components.ts";
+import type { ConfigView } from "./service.ts";
 
 export const configViewOf = ({
   ports,

@@ -8,15 +8,17 @@ import type { AlarmRecord } from "../state/apply/alarms.ts";
 import { AuthenticatedCommandWriter } from "../state/apply/authenticatedCommand.ts";
 import { CommandKind } from "../state/apply/command.ts";
 import type { TimeLookup } from "../state/apply/revisionTimes.ts";
-import { Access, anonymous, type Caller } from "../state/auth/access.ts";
+import { Access, anonymous } from "../state/auth/access.ts";
 import type { AuthState } from "../state/auth/authState.ts";
+import type { Caller } from "../state/auth/caller.ts";
 import type { Components } from "./components.ts";
-import { type ConfigView, configViewOf } from "./configView.ts";
+import { configViewOf } from "./configView.ts";
 import type { LeaseRequests } from "./leases/leaseRequests.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
 import type {
   Completion,
+  ConfigView,
   KeySpaceHash,
   MemberService,
   MemberStatus,

@@ -5,6 +5,7 @@ import type { LogIndex, MemberId, Revision, Term } from "../base/brand.ts";
 import type { EtcdError } from "../base/errors.ts";
 import type { FeatureName } from "../base/features.ts";
 import type { MemoryLimits } from "../base/memoryLimits.ts";
+import type { SettingOverride } from "../protocol/proto/configCodec.ts";
 import type { RangeRequest, TxnRequest } from "../protocol/proto/kv.ts";
 import type { RaftRole } from "../raft/types.ts";
 import type { AlarmRecord } from "../state/apply/alarms.ts";
@@ -15,11 +16,12 @@ import type { Outcome, RangeOutcome, TxnOutcome } from "../state/apply/outcome.t
 import type { IncrementalRead } from "../state/apply/readTask.ts";
 import type { RequestCounters } from "../state/apply/requestCounters.ts";
 import type { TimeLookup } from "../state/apply/revisionTimes.ts";
-import type { Access, Caller } from "../state/auth/access.ts";
+import type { Access } from "../state/auth/access.ts";
 import type { AuthState } from "../state/auth/authState.ts";
+import type { Caller } from "../state/auth/caller.ts";
+import type { ClusterConfig } from "../state/config/clusterConfig.ts";
 import type { RangeQuery } from "../state/mvcc/rangeQuery.ts";
 import type { RangesToRead } from "../state/mvcc/readView.ts";
-import type { ConfigView } from "./configView.ts";
 import type { LeaseRequests } from "./leases/leaseRequests.ts";
 import type { ChangeRequest } from "./membership/changeRequest.ts";
 import type { MemberInfo } from "./membership/memberInfo.ts";
@@ -150,6 +152,18 @@ export interface ReadTimes {
   readonly requests: RequestCounters;
   /** Logs a slow request. Some are left out if there are very many. */
   logSlow(tookMs: number, facts: () => RequestDetails): void;
+}
+
+/** The settings and quotas on this member. Nothing here checks permissions. */
+export interface ConfigView {
+  /** As applied on this member. Do not keep it beyond the current turn. */
+  readonly replicated: Pick<ClusterConfig, "version" | "settings" | "values" | "quotas">;
+  /** See `EffectiveSettings`. */
+  readonly overrides: readonly SettingOverride[];
+  /** See config.proto. */
+  history(): Readonly<Record<"historyRevisions" | "historyMs" | "earlyCompactions", number>>;
+  /** Calls back, perhaps within the call, when the use of all quotas is current, or after two seconds. */
+  whenCounted(done: () => void): void;
 }
 
 export interface MemberService {

@@ -11,7 +11,8 @@ import { decodeLeaseGrantRequest, encodeLeaseGrantRequest } from "../protocol/pr
 import { Malformed, Reader } from "../protocol/proto/reader.ts";
 import { Writer } from "../protocol/proto/writer.ts";
 import { CommandKind } from "../state/apply/command.ts";
-import { type Caller, internalCaller } from "../state/auth/access.ts";
+import { internalCaller } from "../state/auth/access.ts";
+import type { Caller } from "../state/auth/caller.ts";
 import { AuthAction, encodeAuthChange } from "../state/auth/changes.ts";
 import { SnapshotFileError } from "./snapshotFile.ts";
 

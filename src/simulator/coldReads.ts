@@ -1,7 +1,9 @@
 // A store whose rows are sometimes not in memory, and whose fetches take time.
+
 import { copyBytes } from "../base/bytes.ts";
+import type { Prng } from "../base/prng.ts";
 import { type ColdReads, type Engine, Table } from "../storage/engine.ts";
-import type { DiskParts } from "./disk.ts";
+import type { Sites } from "./sites.ts";
 
 /** One read in so many waits for the disk, and one fetch in so many finds the store in memory again. */
 const waitOneIn = 8;
@@ -9,7 +11,11 @@ const warmOneIn = 16;
 /** Runs are short, so that a small store has several. */
 const runRowsMax = 64;
 
-type Parts = Pick<DiskParts, "random" | "sites" | "later">;
+interface Parts {
+  readonly random: Prng;
+  readonly sites: Sites;
+  readonly later: (delayUs: number, run: () => void) => void;
+}
 
 export class SimColdReads implements ColdReads {
   isCold = false;

@@ -8,8 +8,8 @@ import { ProcessCluster } from "../../bench/harness/processCluster.ts";
 import { quorlet } from "../../bench/harness/programs.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import { diagnose } from "../../src/cli/doctor/diagnosis.ts";
+import type { MemberState, Status } from "../../src/cli/doctor/memberState.ts";
 import { reportLines } from "../../src/cli/doctor/report.ts";
-import type { MemberState, Status } from "../../src/cli/doctor/survey.ts";
 import { Cluster } from "../../src/quorlet.ts";
 import {
   instanceHeader,

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { reasonIndexFull } from "../../src/base/errors.ts";
 import { diagnose } from "../../src/cli/doctor/diagnosis.ts";
+import type { MemberState } from "../../src/cli/doctor/memberState.ts";
 import { memoryNotes } from "../../src/cli/doctor/memory.ts";
-import type { MemberState } from "../../src/cli/doctor/survey.ts";
 
 const mib = 2 ** 20;
 

@@ -1,6 +1,6 @@
 // Reports the clients that the members expect to lose access soon.
 import type { Problem } from "./comparison.ts";
-import type { MemberState } from "./survey.ts";
+import type { MemberState } from "./memberState.ts";
 
 /** Reads the expiry time of each such client from a page of metrics. */
 export function clientExpiriesOf(page: string): readonly (readonly [user: string, atMs: number])[] {

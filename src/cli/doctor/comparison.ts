@@ -1,6 +1,6 @@
 // Finds the problems that only a comparison of members shows: different settings or data, and copies.
 import { settingTable } from "../../protocol/config/settings.ts";
-import type { MemberState, Status } from "./survey.ts";
+import type { MemberState, Status } from "./memberState.ts";
 
 export type Problem = { readonly problem: string; readonly remedy: string };
 

@@ -5,8 +5,8 @@ import type { CommandText } from "../printedCommand.ts";
 import { clientCertificateProblems } from "./clientCertificates.ts";
 import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
 import { diskProblems } from "./disks.ts";
+import type { MemberState, Status } from "./memberState.ts";
 import { memoryProblems } from "./memory.ts";
-import type { MemberState, Status } from "./survey.ts";
 
 const syncMsMax = 100;
 /** Until all syncs together have taken this long, a few delayed ones can decide their mean. */

@@ -2,17 +2,11 @@
 import { sizeText } from "../../base/sizeText.ts";
 import type { MetricValues } from "../metricValues.ts";
 import type { Problem } from "./comparison.ts";
-import type { MemberState } from "./survey.ts";
+import type { DiskState, MemberState } from "./memberState.ts";
 
 /** A disk is nearly full below both limits, as in the alert QuorletDiskNearlyFull. */
 const availableShareMin = 0.1;
 const availableBytesMin = 5 * 2 ** 30;
-
-export type DiskState = {
-  readonly directory: string;
-  readonly sizeBytes: number;
-  readonly availableBytes: number;
-};
 
 /** @returns none for etcd, for a member in memory, and for releases before 0.8.0. */
 export const disksOf = (values: MetricValues): readonly DiskState[] =>

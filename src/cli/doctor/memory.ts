@@ -5,16 +5,10 @@ import { reasonIndexFull } from "../../base/errors.ts";
 import { sizeText } from "../../base/sizeText.ts";
 import type { MetricValues } from "../metricValues.ts";
 import type { Problem } from "./comparison.ts";
-import type { MemberState } from "./survey.ts";
+import type { MemberState, MemoryState } from "./memberState.ts";
 
 /** As in the member's log. */
 const nearlyFullShare = 0.8;
-
-export type MemoryState = {
-  readonly budgetBytes: number;
-  readonly indexBytes: number;
-  readonly indexBytesMax: number;
-};
 
 /** @returns undefined for etcd, and for releases before 0.7.0. */
 export function memoryOf(values: MetricValues): MemoryState | undefined {

@@ -4,7 +4,7 @@ import { escapeControls } from "../../base/controlCharacters.ts";
 import type { CommandText } from "../printedCommand.ts";
 import { slowedText } from "../slowedClients.ts";
 import { acceptsEntries, isDrill } from "./diagnosis.ts";
-import type { MemberState } from "./survey.ts";
+import type { MemberState } from "./memberState.ts";
 
 const disabledSettings = [
   {

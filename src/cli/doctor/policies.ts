@@ -20,7 +20,7 @@ import type { CommandText } from "../printedCommand.ts";
 import { nameText } from "../usage/usageText.ts";
 import type { Problem } from "./comparison.ts";
 import type { Inquiry } from "./inquiry.ts";
-import type { MemberState } from "./survey.ts";
+import type { MemberState } from "./memberState.ts";
 
 /** Works without a quorum. */
 export async function policyProblems(

@@ -6,7 +6,7 @@ import { alignedLines } from "../output/columns.ts";
 import type { Problem } from "./comparison.ts";
 import { type Diagnosis, lagOf, skewMsOf } from "./diagnosis.ts";
 import type { Skipped } from "./inquiry.ts";
-import type { Link, MemberState } from "./survey.ts";
+import type { Link, MemberState } from "./memberState.ts";
 
 const nameWidthMax = 16;
 /** A wider matrix continues in another block. */

@@ -13,7 +13,7 @@ import { Failure } from "../failure.ts";
 import { shortened } from "../output/columns.ts";
 import { nameText } from "../usage/usageText.ts";
 import type { Inquiry } from "./inquiry.ts";
-import type { MemberState } from "./survey.ts";
+import type { MemberState } from "./memberState.ts";
 
 const nameWidthMax = 64;
 

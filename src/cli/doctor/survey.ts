@@ -2,103 +2,30 @@
 
 import { decodeStatusResponse } from "../../protocol/proto/maintenanceCodec.ts";
 import { Malformed } from "../../protocol/proto/reader.ts";
-import type { StoreSize } from "../../protocol/usage/advice.ts";
 import { differ } from "../../setup/clusterIds.ts";
 import { callMethod, headerOf } from "../callMethod.ts";
 import type { ClusterConnection } from "../clusterConnection.ts";
 import { Failure } from "../failure.ts";
 import type { Message } from "../message.ts";
 import { type MetricValues, metricValues } from "../metricValues.ts";
-import { type OperationState, operationsOf } from "../operations.ts";
+import { operationsOf } from "../operations.ts";
 import type { Page } from "../page.ts";
-import { type SlowedClient, slowedClientsOf } from "../slowedClients.ts";
+import { slowedClientsOf } from "../slowedClients.ts";
 import { releaseOf } from "../top/samples.ts";
 import { clientExpiriesOf } from "./clientCertificates.ts";
-import { type DiskState, disksOf } from "./disks.ts";
+import { disksOf } from "./disks.ts";
 import type { Inquiry, Skipped } from "./inquiry.ts";
-import { type MemoryState, memoryOf } from "./memory.ts";
+import {
+  type Link,
+  linkStates,
+  type MemberState,
+  type Status,
+  writeObstacles,
+} from "./memberState.ts";
+import { memoryOf } from "./memory.ts";
 import { type Pages, readPages } from "./pages.ts";
 
-const linkStates = ["direct", "relayed", "down"] as const;
-const writeObstacles = ["disk stalled", "disk full", "commit stalled"] as const;
 const syncHistogram = "etcd_disk_wal_fsync_duration_seconds";
-
-export type Link = {
-  readonly state: (typeof linkStates)[number];
-  readonly roundTripMs?: number | undefined;
-};
-
-/** Values that the member does not expose are undefined. */
-export type Status = {
-  /** The ID of its leader; "0" if it has none. */
-  readonly leader: string;
-  readonly version: string;
-  /** `version` is then that of the etcd API, which Quorlet's release differs from. */
-  readonly lacksMetrics?: true;
-  readonly historyId?: string | undefined;
-  /** How the history began, if not with an empty cluster: "restore" or "force-new-cluster". */
-  readonly recoveryMethod?: string | undefined;
-  /** Whether `--from-backup --drill` has restored this member. */
-  readonly isDrill?: boolean;
-  readonly commitIndex: number;
-  readonly appliedIndex: number;
-  readonly errors: readonly string[];
-  /** The current revision; undefined if all history before it is already compacted. */
-  readonly compactableRevision?: number | undefined;
-  /** The values of the flags that all members should share. */
-  readonly settings?: Readonly<Record<string, string>>;
-  /** Identifies this start of the member, which happened before `latestMs` by the local clock. */
-  readonly instance?: { readonly id: string; readonly latestMs: number } | undefined;
-  /** The instances of peers that dialled this member recently, after `earliestMs`. */
-  readonly peerInstances?: readonly {
-    readonly peer: string;
-    readonly id: string;
-    readonly earliestMs: number;
-  }[];
-  readonly slowedClients?: readonly SlowedClient[];
-  /** The clients that lose access soon. */
-  readonly clientExpiries?: readonly (readonly [user: string, atMs: number])[];
-  /** Long operations in progress. */
-  readonly operations?: readonly OperationState[];
-  /** Why writes through this member make no progress. */
-  readonly writeObstacle?: (typeof writeObstacles)[number] | undefined;
-  /** By the peer's ID. */
-  readonly links: Readonly<Record<string, Link | undefined>>;
-  /** By the peer's ID: whether it acknowledges entries. Only a leader knows. */
-  readonly acceptingPeers?: Readonly<Record<string, boolean | undefined>>;
-  readonly disks?: readonly DiskState[];
-  /** Mean duration of a log sync since the member started. */
-  readonly syncMs?: number | undefined;
-  /** The duration of all those syncs, and how many of them took at most 64 ms. */
-  readonly syncTotalMs?: number | undefined;
-  readonly fastSyncs?: number | undefined;
-  readonly memory?: MemoryState | undefined;
-  readonly quotaPercent?: number | undefined;
-  /** Undefined without a quota. */
-  readonly store?: Pick<StoreSize, "usedBytes" | "quotaBytes"> | undefined;
-  /** The endpoint that has responded. */
-  readonly url?: string;
-  /** The member's clock is ahead of the local one by an amount within these bounds. */
-  readonly clockOffsetMs?: readonly [min: number, max: number] | undefined;
-  /** Days until the earliest expiry in the client listener's chain, and of the peer certificate. */
-  readonly clientCertificateDays?: number | undefined;
-  readonly peerCertificateDays?: number | undefined;
-};
-
-export type MemberState = {
-  readonly id: string;
-  readonly name: string;
-  readonly isLearner: boolean;
-  /** It has started, but publishes no client URL. */
-  readonly isArbiter?: true;
-  /** It has no client URL, and no member's links are known, so it may be a working arbiter. */
-  readonly isUnchecked?: true;
-  readonly status?: Status;
-  /** Set if several instances of this member respond: one URL of each. */
-  readonly copyUrls?: readonly string[];
-  /** Why there is no status. */
-  readonly error?: string;
-};
 
 export type SurveyedCluster = {
   readonly clusterId: string;

@@ -2,7 +2,6 @@
 import { copyBytes } from "../../base/bytes.ts";
 import type { Compare } from "../../protocol/proto/kv.ts";
 import { isClosed } from "../callError.ts";
-import type { Election, Leadership } from "../concurrency/election.ts";
 import type { Lease } from "../concurrency/lease.ts";
 import { ttlDefault } from "../concurrency/lock.ts";
 import type { CallOptions } from "../connection/channel.ts";
@@ -39,6 +38,17 @@ export interface LeaderTerm {
    * restored to a lower revision.
    */
   readonly revision: number;
+}
+
+/** What the loop uses of the classes in concurrency/election.ts, which create it. */
+interface Election {
+  leader(options: CallOptions): Promise<unknown>;
+  campaign(value: Bytes, options: { lease: Lease; signal: AbortSignal }): Promise<Leadership>;
+}
+
+interface Leadership extends Omit<LeaderTerm, "signal"> {
+  readonly key: Uint8Array;
+  readonly lost: AbortSignal;
 }
 
 interface LoopParts {

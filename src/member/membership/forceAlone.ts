@@ -10,7 +10,8 @@ import { type Entry, EntryKind } from "../../raft/types.ts";
 import { BatchBuilder } from "../../state/apply/command.ts";
 import { renewedHistoryId } from "../../state/apply/historyId.ts";
 import { LogFault } from "../../storage/wal/log.ts";
-import type { MemberIdentity, MemberPorts } from "../context.ts";
+import type { MemberIdentity } from "../context.ts";
+import type { MemberPorts } from "../ports.ts";
 
 /**
  * Changes the log durably, so that a new raft on it has no peers. All entries in the log stay and

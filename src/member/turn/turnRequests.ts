@@ -1,6 +1,6 @@
 // Records why the next turn was requested. Most turns only pass on Raft's messages and log writes. They,
 // and the tick after them, need not visit the other components.
-import type { MemberPorts } from "../context.ts";
+import type { MemberPorts } from "../ports.ts";
 
 export class TurnRequests {
   /** Whether the next turn must visit all components. Setting it requests no turn. */

@@ -5,7 +5,6 @@ import type { ByteQueue } from "./byteQueue.ts";
 import { type ErrorCode, framePayloadBytesMax, initialWindowBytes } from "./frames.ts";
 import type { RequestHead } from "./requestHead.ts";
 import type { CapacityWaiter } from "./responseQueue.ts";
-import type { Sender } from "./sender.ts";
 
 /** The client of a connection. */
 export interface ConnectionCaller {
@@ -71,6 +70,17 @@ export interface StreamHost {
   mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean;
 }
 
+/** What a stream uses of its connection's `Sender`. */
+interface StreamSender {
+  reserve(stream: Http2Stream, bytes: number): boolean;
+  respond(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean;
+  writeInParts(stream: Http2Stream, prefix: Uint8Array, parts: readonly Uint8Array[]): boolean;
+  write(stream: Http2Stream, prefix: Uint8Array, body: Uint8Array): boolean;
+  begin(stream: Http2Stream, fields: Uint8Array): void;
+  end(stream: Http2Stream, ending: Ending): void;
+  discard(stream: Http2Stream): void;
+}
+
 /**
  * How a response ends: "default" with the default trailer; "plain" without anything after the body;
  * "fields" with literal fields, and `status` if no head was sent.
@@ -89,7 +99,7 @@ export type Schedule = (typeof Schedule)[keyof typeof Schedule];
 export class Http2Stream {
   readonly id: number;
   readonly #host: StreamHost;
-  readonly #sender: Sender;
+  readonly #sender: StreamSender;
 
   receiver: StreamReceiver | undefined;
   remoteEnded: boolean;
@@ -121,7 +131,7 @@ export class Http2Stream {
   /** Time by the server's clock when the client gives up. */
   readDeadlineMs = Number.POSITIVE_INFINITY;
 
-  constructor(id: number, host: StreamHost, sender: Sender, remoteEnded: boolean) {
+  constructor(id: number, host: StreamHost, sender: StreamSender, remoteEnded: boolean) {
     this.id = id;
     this.#host = host;
     this.#sender = sender;

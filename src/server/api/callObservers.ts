@@ -21,15 +21,9 @@ import type {
 } from "./call.ts";
 import { responseBytesOf } from "./call.ts";
 import { StreamWrapper, UnaryWrapper } from "./callWrappers.ts";
+import type { ClientId } from "./clientId.ts";
 import { LeaseHolders } from "./leaseHolders.ts";
 import { type RequestSummary, type Summarize, summarizers } from "./requestSummary.ts";
-
-export interface ClientId {
-  /** The logged-in user or the name in the client's certificate; empty if there is neither. */
-  readonly user: string;
-  /** `host:port`; "local" for an embedded client or a Unix socket. */
-  readonly address: string;
-}
 
 /** A request that has ended. `client` and `summary` do work, so call them only for a sample. */
 export interface EndedRequest {

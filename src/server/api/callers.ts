@@ -10,7 +10,8 @@ import {
 } from "../../base/errors.ts";
 import type { MemberService } from "../../member/service.ts";
 import { isFiniteMethod, pathsWhere } from "../../protocol/methods.ts";
-import { anonymous, type Caller, internalCaller } from "../../state/auth/access.ts";
+import { anonymous, internalCaller } from "../../state/auth/access.ts";
+import type { Caller } from "../../state/auth/caller.ts";
 import { BufferedStream } from "./bufferedStream.ts";
 import {
   type CallMetadata,

@@ -2,7 +2,7 @@
 import { constants, createPrivateKey, createPublicKey, sign, verify } from "node:crypto";
 import { errAuthUnsigned } from "../../base/errors.ts";
 import type { JwtMethod } from "../../base/jwtMethods.ts";
-import type { Caller } from "../../state/auth/access.ts";
+import type { Caller } from "../../state/auth/caller.ts";
 import { loadJwt } from "../libraries.ts";
 import type { TokenCompletion, TokenLookup, Tokens } from "./tokens.ts";
 

@@ -30,7 +30,8 @@ import {
   type UnaryCall,
   type UnaryMethod,
 } from "./call.ts";
-import { type CallObservers, type ClientId, clientOf } from "./callObservers.ts";
+import { type CallObservers, clientOf } from "./callObservers.ts";
+import type { ClientId } from "./clientId.ts";
 import type { Headers } from "./header.ts";
 import { LeaseKeysRead, LeaseListRead, rejectBeforeRead } from "./leaseReads.ts";
 import { type ReadContext, readNow } from "./read.ts";

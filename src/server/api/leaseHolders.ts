@@ -3,7 +3,7 @@
 
 import type { LeaseId } from "../../base/brand.ts";
 import type { MemberService } from "../../member/service.ts";
-import type { ClientId } from "./callObservers.ts";
+import type { ClientId } from "./clientId.ts";
 
 export const heldLeasesMax = 10_000;
 /** A full table is searched for expired and revoked leases at most this often. */

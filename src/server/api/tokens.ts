@@ -1,7 +1,7 @@
 // Tokens, which a client gets for its password and sends with every call.
 
 import type { EtcdError } from "../../base/errors.ts";
-import type { Caller } from "../../state/auth/access.ts";
+import type { Caller } from "../../state/auth/caller.ts";
 
 export interface TokenCompletion {
   onToken(token: string): void;

@@ -15,19 +15,35 @@ import { emptyBytes, equalBytes } from "../../base/bytes.ts";
 import { EtcdError, errStopped, errTooManyRequests, isOutcomeUnknown } from "../../base/errors.ts";
 import { exactAttemptsMax, queueKey } from "../../base/queueKeys.ts";
 import type { ClientCall } from "../../member/requester.ts";
+import type { MemberService } from "../../member/service.ts";
 import { rowCreateRevision, rowLease, rowModRevision, rowValue } from "../../protocol/proto/row.ts";
 import type { TxnOutcome } from "../../state/apply/outcome.ts";
 import type { Claim } from "./claim.ts";
-import { isTransient } from "./claims.ts";
+import { type Claims, isTransient } from "./claims.ts";
 import {
   type ClaimFields,
   isCreated,
   isUnchanged,
   type KeyGeneration,
+  type QueueCommands,
   toClientError,
 } from "./queueCommands.ts";
-import type { EarlierRemovals } from "./removals.ts";
-import type { WaitQueue } from "./waitQueue.ts";
+import type { QueueReader } from "./queueReader.ts";
+import type { QueuePosition } from "./queueView.ts";
+import type { EarlierRemovals, Removals } from "./removals.ts";
+
+/** What a call uses of its `WaitQueue`. */
+interface WaiterHost {
+  readonly member: MemberService;
+  readonly commands: QueueCommands;
+  readonly reader: QueueReader;
+  readonly removals: Removals;
+  readonly claims: Claims;
+  scheduleCheck(waiter: Waiter): void;
+  positionOf(waiter: Waiter, place: QueuePlace): QueuePosition | undefined;
+  leave(waiter: Waiter, place: QueuePlace): void;
+  forget(waiter: Waiter): void;
+}
 
 export interface QueueSpec {
   readonly name: Uint8Array;
@@ -59,7 +75,7 @@ export interface WaiterCompletion {
 
 export class Waiter {
   readonly call: ClientCall;
-  readonly #queue: WaitQueue;
+  readonly #queue: WaiterHost;
   readonly #spec: QueueSpec;
   readonly #completion: WaiterCompletion;
   /** Requests that the connection sent before this call, until none of them can remove its key. */
@@ -77,7 +93,7 @@ export class Waiter {
   #isConfirming = false;
   #isOver = false;
 
-  constructor(queue: WaitQueue, call: ClientCall, spec: QueueSpec, completion: WaiterCompletion) {
+  constructor(queue: WaiterHost, call: ClientCall, spec: QueueSpec, completion: WaiterCompletion) {
     this.#queue = queue;
     this.call = call;
     this.#spec = spec;

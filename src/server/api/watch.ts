@@ -45,7 +45,8 @@ import {
   type StreamHandler,
   type StreamMethod,
 } from "./call.ts";
-import { type CallObservers, type ClientId, clientOf } from "./callObservers.ts";
+import { type CallObservers, clientOf } from "./callObservers.ts";
+import type { ClientId } from "./clientId.ts";
 import { needsConfirmation } from "./denials.ts";
 import type { Headers } from "./header.ts";
 import type { UserLimits } from "./userLimits.ts";

@@ -4,8 +4,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { withPrefix } from "../../base/intervals.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import type { WatchStream } from "../../state/watch/stream.ts";
-import { Pace, type Watcher } from "../../state/watch/watcher.ts";
-import type { CallObservers, ClientId } from "../api/callObservers.ts";
+import { Pace, type Watcher } from "../../state/watch/stream.ts";
+import type { CallObservers } from "../api/callObservers.ts";
+import type { ClientId } from "../api/clientId.ts";
 import type { LeaseHolders } from "../api/leaseHolders.ts";
 import { shortened } from "../api/requestSummary.ts";
 import {

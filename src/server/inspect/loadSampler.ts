@@ -8,7 +8,8 @@ import { errCanceled, errTooManyRequests } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import { isFiniteMethod } from "../../protocol/methods.ts";
-import type { ClientId, EndedRequest, LoadObserver } from "../api/callObservers.ts";
+import type { EndedRequest, LoadObserver } from "../api/callObservers.ts";
+import type { ClientId } from "../api/clientId.ts";
 import { type RequestSummary, shortened } from "../api/requestSummary.ts";
 import { listedMax } from "./loadReport.ts";
 

@@ -1,5 +1,5 @@
 // Lists this member's watchers, as far as the user may read the watched keys.
-import { Pace } from "../../state/watch/watcher.ts";
+import { Pace } from "../../state/watch/stream.ts";
 import type { WatcherEntry, WatcherList } from "./protocol.ts";
 import type { QueryContext } from "./view.ts";
 

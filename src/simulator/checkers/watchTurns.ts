@@ -1,7 +1,7 @@
 // The watchers of a stream take turns: while one is behind and does not advance, the others fill the
 // stream with their backlogs only a limited number of times.
 import type { MemberId } from "../../base/brand.ts";
-import { Pace, type Watcher, type WatcherId } from "../../state/watch/watcher.ts";
+import { Pace, type Watcher, type WatcherId } from "../../state/watch/stream.ts";
 import { check } from "../violation.ts";
 import type { World } from "../world.ts";
 

@@ -7,7 +7,8 @@
 // `by`: 0 a user, 1 the member itself. Commands without this head have an anonymous caller.
 
 import { utf8Bytes, utf8Text } from "../../base/bytes.ts";
-import { anonymous, type Caller, internalCaller } from "../auth/access.ts";
+import { anonymous, internalCaller } from "../auth/access.ts";
+import type { Caller } from "../auth/caller.ts";
 import type { CommandKind } from "./command.ts";
 
 const headBytes = 10;

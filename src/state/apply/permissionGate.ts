@@ -2,8 +2,9 @@
 
 import { latin1Of } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
-import { Access, anonymous, type Caller } from "../auth/access.ts";
+import { Access, anonymous } from "../auth/access.ts";
 import type { AuthState } from "../auth/authState.ts";
+import type { Caller } from "../auth/caller.ts";
 import type { Lessor } from "../lease/lessor.ts";
 import { readAuthenticated } from "./authenticatedCommand.ts";
 import type { Command, Gate } from "./gates.ts";

@@ -1,5 +1,6 @@
 // Checks the permissions of a caller against the current users and roles, with etcd's errors in
 // etcd's order.
+
 import type { LeaseId } from "../../base/brand.ts";
 import { emptyBytes, toLatin1 } from "../../base/bytes.ts";
 import {
@@ -18,24 +19,8 @@ import type {
   TxnRequest,
 } from "../../protocol/proto/kv.ts";
 import type { AuthState } from "./authState.ts";
+import type { Caller } from "./caller.ts";
 import { intervalOf, KeySet } from "./keySet.ts";
-
-export interface Caller {
-  /** Empty if the caller is not identified. */
-  readonly user: string;
-  /**
-   * Revision of users and roles for which the caller's token is valid; undefined if it stays valid
-   * after changes.
-   */
-  readonly authRevision: number | undefined;
-  /** The error for all requests of a caller with an invalid token. */
-  readonly rejection?: EtcdError;
-  /**
-   * The user's password hash when the token was validated. If it changes, the caller's running
-   * requests and streams lose their access. Not set for commands in the log.
-   */
-  readonly passwordHash?: string | undefined;
-}
 
 export const anonymous: Caller = { user: "", authRevision: undefined };
 /** The member's own commands need no permission. */

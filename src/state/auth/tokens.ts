@@ -1,8 +1,9 @@
 // Tokens of logged-in users. They are in the store, so that every member knows them and they
 // survive a restart. Applying commands does not depend on them, so a member may delete expired
 // tokens at any time.
+
 import { fromLatin1, toLatin1 } from "../../base/bytes.ts";
-import type { Caller } from "./access.ts";
+import type { Caller } from "./caller.ts";
 import type { TokenChange, TokenRecord } from "./changes.ts";
 
 /** Most tokens. A new one then replaces the oldest. */

@@ -1,7 +1,14 @@
 // Divides the work of a reader into steps that are short and do not wait for the disk. The reader
 // visits positions, such as keys, and reads at most one row at each. While the store is cold, the cursor
 // asks for the rows of the next positions, and the member fetches them before the reader's next step.
-import type { Rows } from "./rows.ts";
+
+/** What a cursor uses of `Rows`. */
+interface RowSource {
+  readonly isCold: boolean;
+  readonly waitCount: number;
+  want(main: number, sub: number): boolean;
+  readInBulk(main: number, sub: number): Uint8Array;
+}
 
 /** Limits of one step. It ends when it reaches any of them. */
 export interface StepBounds {
@@ -26,7 +33,7 @@ const noLimit = Number.POSITIVE_INFINITY;
 const noBounds: StepBounds = { keys: noLimit, rows: noLimit, bytes: noLimit };
 
 export class RowCursor {
-  readonly #rows: Rows;
+  readonly #rows: RowSource;
   readonly #listNext: ((list: ListRow) => void) | undefined;
   /** Positions from the current one on whose rows were asked for. */
   #listedLeft = 0;
@@ -40,7 +47,7 @@ export class RowCursor {
   #waitCount = 0;
 
   /** @param listNext lists the positions from the current one on, or none if no more rows are read. */
-  constructor(rows: Rows, listNext?: (list: ListRow) => void) {
+  constructor(rows: RowSource, listNext?: (list: ListRow) => void) {
     this.#rows = rows;
     this.#listNext = listNext;
   }

@@ -3,8 +3,7 @@
 import type { ClientKey } from "../../base/fairQueue.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
-import type { WatchStream } from "./stream.ts";
-import type { Watcher } from "./watcher.ts";
+import type { Watcher, WatchStream } from "./stream.ts";
 
 export interface WatchLimits {
   readonly watchersMax: number;

@@ -23,8 +23,7 @@ import { costOfBytes, IndexReader, seekRows } from "./indexedCatchUp.ts";
 import type { LongMessage } from "./longMessage.ts";
 import { LongRevision, type LongRevisionOptions } from "./longRevision.ts";
 import type { EventMessage } from "./message.ts";
-import type { WatchStream } from "./stream.ts";
-import type { WatchedRange, Watcher } from "./watcher.ts";
+import type { WatchedRange, Watcher, WatchStream } from "./stream.ts";
 
 /** A round reads this many rows of history, and does as much work with the index. */
 export const roundRowsMax = 8192;

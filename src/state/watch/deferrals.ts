@@ -5,8 +5,7 @@
 // The protection ends when the client has delayed a compaction for five seconds, or accepted no
 // message for 30 seconds.
 import type { Store } from "../mvcc/store.ts";
-import type { WatchStream } from "./stream.ts";
-import type { Watcher } from "./watcher.ts";
+import type { Watcher, WatchStream } from "./stream.ts";
 
 /** Most queued progress requests of a stream. Further ones share these responses. */
 export const progressRequestsMax = 1_024;

@@ -9,7 +9,7 @@ import type { ListRow, RowCursor } from "../mvcc/rowCursor.ts";
 import type { Store } from "../mvcc/store.ts";
 import { type EventCoding, eventOfStored, type KeyEvent } from "./event.ts";
 import { Backlog, messageRevisionsMax } from "./message.ts";
-import type { WatchedRange } from "./watcher.ts";
+import type { WatchedRange } from "./stream.ts";
 
 /** A revision with more bytes, previous pairs included, is long. */
 export const bytesAtOnceMax = 4 << 20;

@@ -27,13 +27,15 @@ import type { LongMessage } from "./longMessage.ts";
 import { Backlog, type EventMessage } from "./message.ts";
 import {
   type CreateResult,
+  Pace,
+  WatchedRange,
+  Watcher,
   type WatchGuard,
   type WatchSink,
   type WatchSpec,
   WatchStream,
   type WatchStreamHost,
 } from "./stream.ts";
-import { Pace, WatchedRange, Watcher } from "./watcher.ts";
 
 const stalledTicksDefault = 50;
 /** Keeping more of long revisions would save little time, compared with sending it. */

@@ -10,7 +10,7 @@ import type { Store } from "../mvcc/store.ts";
 import { KeyEvent } from "./event.ts";
 import type { Chunk, ChunkOptions } from "./historyChunk.ts";
 import { Backlog } from "./message.ts";
-import type { WatchedRange } from "./watcher.ts";
+import type { WatchedRange } from "./stream.ts";
 
 /** Finding one row takes about as long as visiting this many consecutive ones. */
 export const seekRows = 16;

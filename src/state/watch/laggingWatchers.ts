@@ -1,8 +1,14 @@
 // The watchers of one stream that are behind, in the order in which they take turns. The list is
 // linked through the watchers, so every operation takes constant time, also with 250,000 of them.
-import type { Watcher } from "./watcher.ts";
 
-export class LaggingWatchers {
+interface ListNode<Self> {
+  /** The first revision that was not sent yet. */
+  readonly next: number;
+  predecessor: Self | undefined;
+  successor: Self | undefined;
+}
+
+export class LaggingWatchers<Watcher extends ListNode<Watcher>> {
   /** The watcher whose turn it is. */
   first: Watcher | undefined = undefined;
   /** A later watcher has filled the stream out of turn, so only the first may be served next. */

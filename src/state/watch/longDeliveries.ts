@@ -9,8 +9,7 @@ import { costOfBytes, seekRows } from "./indexedCatchUp.ts";
 import { eventsOf, type LongMessage, type Part, partBytesMin, partOf } from "./longMessage.ts";
 import type { EventMessage } from "./message.ts";
 import { RevisionRows } from "./revisionRows.ts";
-import type { WatchStream } from "./stream.ts";
-import type { Watcher } from "./watcher.ts";
+import type { Watcher, WatchStream } from "./stream.ts";
 
 /** The work of one round, in rows of history: 512 rows that are read again, or 16 MiB from memory. */
 const roundCostMax = 8_192;

@@ -8,7 +8,7 @@ import { sharedWants, Want, wantsKind } from "./flags.ts";
 import type { ChunkOptions } from "./historyChunk.ts";
 import { LongMessage, type LongSource } from "./longMessage.ts";
 import { RevisionRows } from "./revisionRows.ts";
-import type { WatchedRange, Watcher } from "./watcher.ts";
+import type { WatchedRange, Watcher } from "./stream.ts";
 
 export interface LongRevisionOptions extends ChunkOptions {
   readonly tree: RangeTree<WatchedRange>;

@@ -3,12 +3,12 @@
 import { LeaseId, LogIndex, MemberId, Revision, Term } from "../../../src/base/brand.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
 import { fullMemoryLimits } from "../../../src/base/memoryLimits.ts";
-import type { ConfigView } from "../../../src/member/configView.ts";
 import type { LeaseRequests } from "../../../src/member/leases/leaseRequests.ts";
 import type { ChangeRequest } from "../../../src/member/membership/changeRequest.ts";
 import type { MemberInfo } from "../../../src/member/membership/memberInfo.ts";
 import type {
   Completion,
+  ConfigView,
   KeySpaceHash,
   MemberService,
   MemberStatus,

@@ -4,8 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { Want } from "../../../src/state/watch/flags.ts";
-import type { WatchStream } from "../../../src/state/watch/stream.ts";
-import type { WatcherId } from "../../../src/state/watch/watcher.ts";
+import type { WatcherId, WatchStream } from "../../../src/state/watch/stream.ts";
 import { type SentEvent, type Step, spec, type TestSink, WatchHarness } from "./support.ts";
 
 const keys = ["a", "aa", "b", "ba", "c", "d"];

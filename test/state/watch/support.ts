@@ -12,8 +12,7 @@ import type { WatchLimits } from "../../../src/state/watch/capacity.ts";
 import { Want, type WatchFlags } from "../../../src/state/watch/flags.ts";
 import { WatchHub } from "../../../src/state/watch/hub.ts";
 import type { EventMessage } from "../../../src/state/watch/message.ts";
-import type { WatchSink, WatchStream } from "../../../src/state/watch/stream.ts";
-import type { WatcherId } from "../../../src/state/watch/watcher.ts";
+import type { WatcherId, WatchSink, WatchStream } from "../../../src/state/watch/stream.ts";
 import { MemoryEngine } from "../../../src/storage/memory/memoryEngine.ts";
 
 export interface SentEvent {

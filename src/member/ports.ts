@@ -1,0 +1,50 @@
+// What a member needs from its owner, and what it reports to it.
+
+import type { LeaseId } from "../base/brand.ts";
+import type { Clock, Log, OnProgress, Random } from "../base/ports.ts";
+import type { Applier } from "../state/apply/applier.ts";
+import type { StoreBackend } from "../storage/storeBackend.ts";
+import type { RaftLog } from "../storage/wal/log.ts";
+import type { LinkInfo, PeerLogIds } from "./membership/memberInfo.ts";
+import type { PeerLink } from "./peer/link.ts";
+import type { MemberStatus } from "./service.ts";
+
+export interface MemberPorts {
+  readonly clock: Clock;
+  /** Unix time, which can also move backwards. Without it, no times of revisions are recorded. */
+  readonly wallClock?: Clock;
+  /** Reveals steps of the wall clock. Default: `clock`, which is unsuitable if tests can advance it. */
+  readonly steadyClock?: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly link: PeerLink;
+  readonly raftLog: RaftLog;
+  readonly backend: StoreBackend;
+  /** The first log that each peer reported. Without it, they are kept in memory. */
+  readonly peerLogIds?: PeerLogIds;
+  /** Asks the owner to call `turn()` soon. Several requests lead to one turn. */
+  readonly requestTurn: () => void;
+  /**
+   * The same after a delay. Only the earliest request counts, so each turn must repeat those that
+   * still apply. Without it, the next tick causes the turn.
+   */
+  readonly requestTurnIn?: (ms: number) => void;
+  /** Reports how many rows have been read while a state is opened. */
+  readonly onRowsRead?: OnProgress;
+  /**
+   * Called when the member cannot continue or its data cannot be trusted. The owner must stop it.
+   */
+  readonly fail: (error: Error) => void;
+  /** Receives the state machine in use, at the start and after each snapshot. */
+  readonly onState?: (applier: Applier) => void;
+  /** Called when the leader or this member's role changes. */
+  readonly onLeader?: (status: MemberStatus) => void;
+  /** Called on the leader when a lease has expired and its keys are deleted. */
+  readonly onLeaseExpired?: (id: LeaseId, keys: readonly string[]) => void;
+  /** Receives the members to connect to, including this one, at the start and after each change. */
+  readonly onLinks?: (members: readonly LinkInfo[]) => void;
+  /** Receives the feature level of the cluster if it is above 0, at the start and when it rises. */
+  readonly onFeatureLevel?: (level: number) => void;
+  /** Called when the member was removed from the cluster. It has stopped then. */
+  readonly onRemoved?: () => void;
+}
