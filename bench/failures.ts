@@ -5,13 +5,21 @@ import type { BenchResult } from "./result.ts";
 type Run = Omit<BenchResult, "warnings">;
 
 export const interruptedReason = "interrupted";
+/** Operations that were due at a fixed rate, but for which no client became free. */
+export const unsentReason = "not sent before the end of the run";
 const stallMsMin = 1_000;
 /** A stall is at least this many times as long as the usual interval between operations. */
 const stallIntervalsMin = 10;
 const stallsListedMax = 3;
 
-export const failedCount = ({ errors }: Run): number =>
+export const failedCount = ({ errors }: Pick<Run, "errors">): number =>
   Object.values(errors).reduce((sum, n) => sum + n, 0);
+
+/** Of the operations that were sent. The others only show that the rate is above the capacity. */
+export function failedShareOf(run: Pick<Run, "errors" | "done">): number {
+  const failed = failedCount(run) - (run.errors[unsentReason] ?? 0);
+  return failed / Math.max(1, failed + run.done);
+}
 
 /** The periods in which no operation completed. */
 export function stallsOf(run: Run): ReturnType<typeof periodsOf> {

@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { errorMessage } from "../../src/base/builtins.ts";
 import { maxOf, minOf } from "../../src/base/extremes.ts";
-import { stallsOf } from "../failures.ts";
+import { failedShareOf, stallsOf } from "../failures.ts";
 import { meanAbove, restore } from "../load/histogram.ts";
 import type { LoadResult } from "../load/loadTask.ts";
 import type { BenchOptions } from "../options.ts";
@@ -224,8 +224,7 @@ function runEvidence(
   loads: readonly LoadResult[],
   { rate, watchers, p99, workload }: BenchOptions,
 ): Omit<Evidence, "members"> {
-  const { perSec, clients, done, errors, load, server, foreignCores = 0, stealCores = 0 } = result;
-  const failed = Object.values(errors).reduce((sum, count) => sum + count, 0);
+  const { perSec, clients, load, server, foreignCores = 0, stealCores = 0 } = result;
   const runQueueShares = loads.map(({ usage, elapsedMs }) => usage.runQueueMs / elapsedMs);
   const targets = [
     { name: "p99", ms: result.latencyMs.p99, targetMs: p99 },
@@ -245,7 +244,7 @@ function runEvidence(
     clients,
     rate,
     medianMs: result.latencyMs.p50,
-    failedShare: failed / Math.max(1, failed + done),
+    failedShare: failedShareOf(result),
     generator: { cpuShare: load.busy, runQueueShare: maxOf([0, ...runQueueShares]) },
     machine: server && {
       cores: result.machine.cores,

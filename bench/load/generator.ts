@@ -5,7 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { Prng } from "../../src/base/prng.ts";
 import { failingMsMax, isPersistent } from "../../src/cli/storeQuota.ts";
 import { threadTotals } from "../../src/server/tracing/threadTotals.ts";
-import { interruptedReason } from "../failures.ts";
+import { interruptedReason, unsentReason } from "../failures.ts";
 import { sampleUsage } from "../measure/usage.ts";
 import { WorkloadScenario } from "../workloads/scenario.ts";
 import type { Caller, OnReply } from "./caller.ts";
@@ -112,8 +112,7 @@ class Generator implements Recorder {
       this.#flush();
     });
     const unsent = this.#total - this.#startedCount;
-    if (unsent > 0 && unsent < Infinity && !this.#task.isWarmUp)
-      this.fail("not sent before the end of the run", unsent);
+    if (unsent > 0 && unsent < Infinity && !this.#task.isWarmUp) this.fail(unsentReason, unsent);
     if (this.#stopped === undefined)
       await new Promise<void>((resolve, reject) => {
         this.#onEnd = resolve;

@@ -1,4 +1,5 @@
 // The analysis of --explain, on given evidence. `npm run test:causes` plants the causes in real clusters.
+
 import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import type { Profiler } from "node:inspector";
@@ -19,6 +20,7 @@ import type {
 import { limitOf } from "../../bench/explain/limit.ts";
 import { SourceFiles } from "../../bench/explain/sourceFiles.ts";
 import { breakDown, joinSamples } from "../../bench/explain/stages.ts";
+import { failedShareOf, unsentReason } from "../../bench/failures.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import type { Caller } from "../../bench/load/caller.ts";
 import {
@@ -178,6 +180,11 @@ const misleadingCases: typeof cases = [
 
 test("a figure that does not account for the result is not named as its cause", () => {
   assertLimits(misleadingCases);
+});
+
+test("operations that were not sent above the capacity do not count as failures", () => {
+  assert.equal(failedShareOf({ done: 300, errors: { [unsentReason]: 1_000 } }), 0);
+  assert.equal(failedShareOf({ done: 300, errors: { [unsentReason]: 1_000, timeout: 100 } }), 0.25);
 });
 
 test("the stages add up to the latency, and activities are attributed to the operations that they overlap", () => {
