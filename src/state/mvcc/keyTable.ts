@@ -22,8 +22,13 @@ const pageBits = 10;
 const pageMask = (1 << pageBits) - 1;
 const doubles = 6;
 const words = 2 * doubles;
-/** Offsets in a record, in doubles. */
-const Double = { main: 0, created: 1, version: 2 } as const;
+/**
+ * Offsets in a record, in doubles. An object with these names would share its hidden class with row
+ * heads, which makes V8 14 deoptimize its readers repeatedly.
+ */
+const mainOffset = 0;
+const createdOffset = 1;
+const versionOffset = 2;
 /** Offsets in a record, in 32-bit words. */
 const Word = { sub: 6, hash: 7, next: 8, address: 9, length: 10, history: 11 } as const;
 const headPageBits = 13;
@@ -215,7 +220,7 @@ export class KeyTable {
   }
 
   main(slot: number): number {
-    return this.#double(slot, Double.main);
+    return this.#double(slot, mainOffset);
   }
 
   sub(slot: number): number {
@@ -224,17 +229,17 @@ export class KeyTable {
 
   /** Of the last generation, even if the key is deleted. */
   created(slot: number): number {
-    return this.#double(slot, Double.created);
+    return this.#double(slot, createdOffset);
   }
 
   /** 0 for a deleted key. */
   version(slot: number): number {
-    return Math.max(0, this.#double(slot, Double.version));
+    return Math.max(0, this.#double(slot, versionOffset));
   }
 
   /** The version of the last put, even if the key is deleted. */
   lastVersion(slot: number): number {
-    return Math.abs(this.#double(slot, Double.version));
+    return Math.abs(this.#double(slot, versionOffset));
   }
 
   endGeneration(slot: number): void {
@@ -251,17 +256,17 @@ export class KeyTable {
   }
 
   setChange(slot: number, main: number, sub: number): void {
-    this.#setDouble(slot, Double.main, main);
+    this.#setDouble(slot, mainOffset, main);
     this.#setWord(slot, Word.sub, sub);
   }
 
   setGeneration(slot: number, created: number, version: number): void {
-    this.#setDouble(slot, Double.created, created);
-    this.#setDouble(slot, Double.version, version);
+    this.#setDouble(slot, createdOffset, created);
+    this.#setDouble(slot, versionOffset, version);
   }
 
   setVersion(slot: number, version: number): void {
-    this.#setDouble(slot, Double.version, version);
+    this.#setDouble(slot, versionOffset, version);
   }
 
   /** Records a put, which starts a generation unless the key exists, and describes it in `head`. */
@@ -269,11 +274,11 @@ export class KeyTable {
     const page = this.#float64Pages[slot >>> pageBits] ?? noDoubles;
     const at = doubles * (slot & pageMask);
     head.main = main;
-    head.version = Math.max(0, page[at + Double.version] ?? 0) + 1;
-    head.created = head.version === 1 ? main : (page[at + Double.created] ?? 0);
-    page[at + Double.main] = main;
-    page[at + Double.version] = head.version;
-    page[at + Double.created] = head.created;
+    head.version = Math.max(0, page[at + versionOffset] ?? 0) + 1;
+    head.created = head.version === 1 ? main : (page[at + createdOffset] ?? 0);
+    page[at + mainOffset] = main;
+    page[at + versionOffset] = head.version;
+    page[at + createdOffset] = head.created;
     this.#setWord(slot, Word.sub, sub);
   }
 
