@@ -8,7 +8,7 @@ export class Histogram {
   sum = 0;
 
   constructor(bounds: readonly number[]) {
-    this.bounds = Float64Array.from(bounds);
+    this.bounds = new Float64Array(bounds);
     this.counts = new Float64Array(bounds.length + 1);
   }
 

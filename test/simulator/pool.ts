@@ -21,6 +21,16 @@ const compilerFlags = [
   // Later versions of V8 reject this flag.
   ...(process.versions.v8.startsWith("11.") ? ["--interrupt-budget=100000"] : []),
 ];
+/**
+ * Most of the heap is compiled code, which full collections would mark again and again. They would also
+ * discard the code and the hidden classes of features that the last few seeds did not use.
+ */
+const collectorFlags = [
+  "--heap-growing-percent=300",
+  "--no-flush-bytecode",
+  "--retain-maps-for-n-gc=20",
+  "--no-parallel-scavenge",
+];
 /** Interval at which a seed's CPU time is checked. */
 const hangPollMs = 500;
 
@@ -51,7 +61,7 @@ export async function runPool(
   onResult: (result: SeedResult) => void,
 ): Promise<void> {
   const { from, count, jobs, bundle } = options;
-  for (const flag of compilerFlags) setFlagsFromString(flag);
+  for (const flag of [...compilerFlags, ...collectorFlags]) setFlagsFromString(flag);
   const pool = new Piscina<SeedTask, SeedResult>({
     ...(bundle === undefined ? workerFile(projectRoot) : { filename: bundle, execArgv: [] }),
     name: "checkSeed",

@@ -263,7 +263,7 @@ export class StoreCopy {
 
 /** Reused memory for the rows of a batch. An allocation for each row would cost more than its copy. */
 class RowBuffer {
-  readonly #memory = new ArrayBuffer(copyBytesMax);
+  #memory = new ArrayBuffer(0);
   #length = 0;
 
   /** Invalidates all copies. */
@@ -272,10 +272,14 @@ class RowBuffer {
   }
 
   copy(bytes: Uint8Array): Uint8Array {
-    if (this.#length + bytes.length > copyBytesMax) return copyBytes(bytes);
+    const end = this.#length + bytes.length;
+    if (end > copyBytesMax) return copyBytes(bytes);
+    // Earlier copies keep the previous memory.
+    if (end > this.#memory.byteLength)
+      this.#memory = new ArrayBuffer(Math.min(8 * end, copyBytesMax));
     const copy = new Uint8Array(this.#memory, this.#length, bytes.length);
     copy.set(bytes);
-    this.#length += bytes.length;
+    this.#length = end;
     return copy;
   }
 }
