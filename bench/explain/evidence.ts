@@ -14,6 +14,8 @@ export interface Evidence {
     readonly ms: number;
     readonly targetMs: number;
   }[];
+  /** Whether the rate was missed, and most operations waited for a client. The stages omit that wait. */
+  readonly isAboveCapacity?: boolean;
   readonly hasStalled?: boolean;
   /** The part of the operations that failed. */
   readonly failedShare: number;

@@ -1,6 +1,6 @@
 // Names what limited a run. It chooses the operations to explain: those of a member that is much slower than
 // the others, the slowest if only they missed a latency target, or else the median.
-import { digits } from "../report/table.ts";
+import { digits, integerText } from "../report/table.ts";
 import {
   differenceOf,
   differs,
@@ -30,20 +30,33 @@ const sharedCauseDemandMin = 0.5;
 export function limitOf(evidence: Evidence): Limit {
   const missed = evidence.targets?.find(({ ms, targetMs }) => ms > targetMs);
   const [failure, leaderChange] = [failureOf(evidence), leaderChangeOf(evidence)];
+  // Above the capacity, any latency target is missed because of what limits the rate.
+  const [cause, targetMs] = evidence.isAboveCapacity
+    ? [asClosedLoop(evidence), undefined]
+    : [evidence, missed?.targetMs];
   const limit =
     disrupted(failure, disruptionOf(evidence) ?? (failure ? leaderChange : undefined)) ??
     // A leader with a slow disk or network transfers the leadership, and still delays its own clients.
-    ofOneMember(evidence, missed?.targetMs) ??
+    ofOneMember(cause, targetMs) ??
     disrupted(undefined, leaderChange) ??
-    ofCluster(evidence, missed?.targetMs);
+    ofCluster(cause, targetMs);
   const sentences = [
     missed &&
       `The ${missed.name} is ${digits(missed.ms)} ms, above the target of ${missed.targetMs} ms.`,
+    evidence.isAboveCapacity &&
+      `Only ${integerText(evidence.perSec)} of ${integerText(evidence.rate)} operations per second were reached.`,
     limit.sentence,
     limit.member === undefined && differenceOf(evidence),
   ];
   return { ...limit, sentence: sentences.filter(Boolean).join(" ") };
 }
+
+const asClosedLoop = (evidence: Evidence): Evidence => ({
+  ...evidence,
+  rate: 0,
+  targets: [],
+  medianMs: evidence.stages?.median.latencyMs ?? evidence.medianMs,
+});
 
 function disrupted(
   failure: string | undefined,

@@ -1,11 +1,13 @@
 // Observes the members during the measured part of one run, and explains its result. What cannot be
 // observed becomes a note, and never fails the run.
+
 import { randomBytes } from "node:crypto";
 import { errorMessage } from "../../src/base/builtins.ts";
 import { maxOf, minOf } from "../../src/base/extremes.ts";
 import { failedShareOf, stallsOf } from "../failures.ts";
 import { meanAbove, restore } from "../load/histogram.ts";
 import type { LoadResult } from "../load/loadTask.ts";
+import type { SampledOperation } from "../load/operationSampler.ts";
 import type { BenchOptions } from "../options.ts";
 import type { BenchResult } from "../result.ts";
 import type { Target } from "../targets/target.ts";
@@ -15,12 +17,14 @@ import type { MemberActivity, MemberEvidence, StageBreakdown } from "./explanati
 import { limitOf } from "./limit.ts";
 import { MemberRecording, type RecordedMember } from "./memberRecording.ts";
 import { samplingIntervalUs, saveProfiles } from "./profiles.ts";
+import { hasReachedRate } from "./rules.ts";
 import {
   asOperation,
   breakDown,
   type DividedOperation,
   joinSamples,
   withLatency,
+  withoutBacklog,
 } from "./stages.ts";
 import type { ProcessProfile, ThreadProfile } from "./threadProfiler.ts";
 
@@ -97,7 +101,11 @@ export class Observation {
   explain(result: BenchResult, loads: readonly LoadResult[]): BenchResult {
     const threads = this.#processes.flatMap((process) => process.threads);
     const cpu = saveProfiles(threads, result, this.#options);
-    const operations = this.#operations(loads);
+    const run = runEvidence(result, loads, this.#options);
+    const sampled = loads.flatMap((load) => load.sampled ?? []);
+    const started = missesRate(run) ? withoutBacklog(sampled) : undefined;
+    if (started) this.#notes.add("The stages leave out the wait for a free client.");
+    const operations = this.#operations(started ?? sampled);
     const leader = this.#members.find(({ evidence }) => evidence.isLeader)?.evidence.name;
     const surroundings = { startMs: this.#startMs, activities: this.#activities(), leader };
     const observed = this.#evidenceOfMembers(threads);
@@ -120,7 +128,7 @@ export class Observation {
       }),
     );
     const stages = this.#forClient(breakDown(operations, surroundings), result);
-    const limit = limitOf({ ...runEvidence(result, loads, this.#options), members, stages, cpu });
+    const limit = limitOf({ ...run, isAboveCapacity: started !== undefined, members, stages, cpu });
     const { activitiesMs, latencyMs = 0 } = stages?.median ?? {};
     if ((activitiesMs?.compilation ?? 0) > compilingShareMax * latencyMs)
       this.#notes.add("The members were still compiling their code; see --warmup-time.");
@@ -165,7 +173,7 @@ export class Observation {
     return members.toSorted((a, b) => a.name.localeCompare(b.name));
   }
 
-  #operations(loads: readonly LoadResult[]): readonly DividedOperation[] {
+  #operations(sampled: readonly SampledOperation[]): readonly DividedOperation[] {
     const members = this.#members;
     const samples = members.flatMap(({ samples, evidence }) =>
       samples.map((sample) => ({ ...sample, member: evidence.name })),
@@ -174,10 +182,7 @@ export class Observation {
     const samplesPerMillion = minOf(members.map((member) => member.samplesPerMillion));
     return this.marks === undefined
       ? samples.filter(({ id }) => id < samplesPerMillion).map(asOperation)
-      : joinSamples(
-          loads.flatMap(({ sampled = [] }) => sampled),
-          samples,
-        );
+      : joinSamples(sampled, samples);
   }
 
   /** Relates the stages to the latency that the client measured. */
@@ -216,6 +221,9 @@ export class Observation {
     ];
   }
 }
+
+const missesRate = (run: Omit<Evidence, "members">): boolean =>
+  run.rate > 0 && !hasReachedRate(run);
 
 const notQuorlet = "they require Quorlet 0.6.0 or later";
 

@@ -318,7 +318,7 @@ function lockContention({ band, subject, only }: Question): Limit | undefined {
   );
 }
 
-export const hasReachedRate = ({ rate, perSec, targets }: Evidence): boolean =>
+export const hasReachedRate = ({ rate, perSec, targets }: Omit<Evidence, "members">): boolean =>
   rate > 0 && perSec >= (targets?.length ? achievedShareMin : rateShareMin) * rate;
 
 /** For a run without a bottleneck, which has missed no latency target. */

@@ -55,6 +55,24 @@ export function joinSamples(
   });
 }
 
+/**
+ * Above the capacity, operations wait longer and longer for a free client. That wait follows from the
+ * limit and would hide it, so the operations are then timed from their start, as in a closed loop.
+ * @returns undefined unless most of them waited longer than they ran.
+ */
+export function withoutBacklog(
+  operations: readonly SampledOperation[],
+): readonly SampledOperation[] | undefined {
+  const delayed = operations.filter(({ delayMs, latencyMs }) => 2 * delayMs > latencyMs);
+  if (2 * delayed.length <= operations.length) return undefined;
+  return operations.map(({ startMs, latencyMs, delayMs, requests }) => ({
+    startMs: startMs + delayMs,
+    latencyMs: latencyMs - delayMs,
+    delayMs: 0,
+    requests,
+  }));
+}
+
 /** For clients that cannot mark their requests. The time outside the member is unknown. */
 export const asOperation = (sample: MemberSample): DividedOperation => ({
   startMs: sample.startMs,

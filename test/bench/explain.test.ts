@@ -19,7 +19,7 @@ import type {
 } from "../../bench/explain/explanation.ts";
 import { limitOf } from "../../bench/explain/limit.ts";
 import { SourceFiles } from "../../bench/explain/sourceFiles.ts";
-import { breakDown, joinSamples } from "../../bench/explain/stages.ts";
+import { breakDown, joinSamples, withoutBacklog } from "../../bench/explain/stages.ts";
 import { failedShareOf, unsentReason } from "../../bench/failures.ts";
 import { tempDir } from "../../bench/harness/tempDir.ts";
 import type { Caller } from "../../bench/load/caller.ts";
@@ -185,6 +185,19 @@ test("a figure that does not account for the result is not named as its cause", 
 test("operations that were not sent above the capacity do not count as failures", () => {
   assert.equal(failedShareOf({ done: 300, errors: { [unsentReason]: 1_000 } }), 0);
   assert.equal(failedShareOf({ done: 300, errors: { [unsentReason]: 1_000, timeout: 100 } }), 0.25);
+});
+
+test("above the capacity, the limit of the rate is named, and not the wait for a client", () => {
+  const waiting = { startMs: 0, latencyMs: 1_010, delayMs: 1_000, requests: [] };
+  const started = { startMs: 1_000, latencyMs: 10, delayMs: 0, requests: [] };
+  assert.deepEqual(withoutBacklog([waiting, waiting, started]), [started, started, started]);
+  assert.equal(withoutBacklog([waiting, started]), undefined);
+  const above = { ...missedTarget, rate: 5_000, medianMs: 1_000, isAboveCapacity: true };
+  const slowDisk = { members: membersOf({ syncMs: 10, logShare: 1 }), stages: slowSync };
+  assertLimits([
+    ["a slow disk", { ...above, ...slowDisk }, "disk", /Only 1,?000 of 5,?000 operations/],
+    ["too few clients", { ...above, stages: local.stages, clients: 1 }, "number of clients", /1 client waited/],
+  ]);
 });
 
 test("the stages add up to the latency, and activities are attributed to the operations that they overlap", () => {
