@@ -4,10 +4,16 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { StartError } from "../base/startError.ts";
 
+/** The search may read the times of a thousand files, so it is not repeated for each thread. */
+const found = new Map<string | undefined, URL>();
+
 /** @param here URL of a module in this folder, or of the bundle; undefined in CommonJS. */
 export function threadFile(here: string | undefined): URL {
-  const file = here === undefined ? undefined : candidates(here).find(existsSync);
-  if (file !== undefined) return file;
+  const file = found.get(here) ?? (here && candidates(here).find(existsSync));
+  if (file) {
+    found.set(here, file);
+    return file;
+  }
   throw new StartError(
     'cannot find member.cjs, the code of member threads; if this program is bundled, mark the package "quorlet" as external (esbuild: --external:quorlet)',
   );
