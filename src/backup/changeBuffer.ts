@@ -12,10 +12,14 @@ const segmentBytesMax = 16 << 20;
 const segmentLeasesMax = 10_000;
 /** Has space for the revision that fills a segment. Unused pages of a buffer take no memory. */
 const usualCapacityBytes = segmentBytesMax + (4 << 20);
+const initialCapacityBytes = 64 << 10;
 /** Revisions that arrive within this time share a mark. */
 const markIntervalMs = 10;
 /** Number of revisions that are compared after a reconnection. */
 export const digestCount = 16;
+
+const capacityFor = (bytes: number): number =>
+  bytes > usualCapacityBytes ? 2 * bytes : usualCapacityBytes;
 
 export type SegmentContent = Omit<Segment, "backupId" | "period">;
 
@@ -23,9 +27,10 @@ export class ChangeBuffer {
   readonly #source: Pick<Source, "leaseTtl">;
   /** The end of the last segment that was taken. */
   #taken: Position;
-  #bytes: Buffer = Buffer.allocUnsafeSlow(usualCapacityBytes);
+  /** Small until it is needed: V8 counts a large buffer in full, and collects all garbage for it. */
+  #bytes: Buffer = Buffer.allocUnsafeSlow(initialCapacityBytes);
   /** Holds the events that were taken last. Reusing it avoids page faults and garbage collections. */
-  #previousBytes: Buffer = Buffer.allocUnsafeSlow(usualCapacityBytes);
+  #previousBytes: Buffer = Buffer.alloc(0);
   #length = 0;
   /** The offset after each complete revision. */
   #revisionEnds: number[] = [];
@@ -65,7 +70,7 @@ export class ChangeBuffer {
   /** Adds an event of the revision after `revision`. */
   add(event: Uint8Array, { lease }: Change): void {
     const end = this.#length + eventLengthBytes + event.length;
-    if (end > this.#bytes.length) this.#moveTo(Buffer.allocUnsafeSlow(2 * end), 0);
+    if (end > this.#bytes.length) this.#moveTo(Buffer.allocUnsafeSlow(capacityFor(end)), 0);
     this.#bytes.writeUInt32BE(event.length, this.#length);
     this.#bytes.set(event, this.#length + eventLengthBytes);
     this.#length = end;
@@ -129,7 +134,10 @@ export class ChangeBuffer {
     this.#revisionEnds = [];
     this.#times = [];
     this.#leases = new LeaseTtls(this.#source);
-    const capacity = Math.max(usualCapacityBytes, this.#length - events.length);
+    const isSmall = this.#bytes.length === initialCapacityBytes;
+    const capacity = isSmall
+      ? initialCapacityBytes
+      : Math.max(usualCapacityBytes, this.#length - events.length);
     const isReusable = this.#previousBytes.length === capacity;
     const next = isReusable ? this.#previousBytes : Buffer.allocUnsafeSlow(capacity);
     this.#previousBytes = this.#bytes;
