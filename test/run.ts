@@ -21,8 +21,9 @@ const usage = `Usage: npm test -- [PATH-PART...] [OPTIONS]
 Runs the test files whose path contains a PATH-PART. Without one, runs all
 files except *.slow.test.ts.
 
-  --slow        run only *.slow.test.ts, the long fault and load tests
+  --slow        run only *.slow.test.ts, the expensive tests
   --all         run *.slow.test.ts as well
+  --also PART   run the slow files whose path contains PART as well; repeatable
   --quick       run only the files that were quick when they last passed
   --watch       run again whenever a file changes
   --coverage    write a coverage report to .build/coverage
@@ -68,7 +69,9 @@ async function main(): Promise<number> {
   }
   process.chdir(projectRoot);
   const files = await selectFiles(options);
-  const unmatched = options.filters.filter((part) => !files.some((path) => matches(path, part)));
+  const unmatched = [...options.filters, ...options.also].filter(
+    (part) => !files.some((path) => matches(path, part)),
+  );
   if (files.length === 0 || unmatched.length > 0) {
     console.error(`no test file matches ${unmatched.join(" or ") || "these options"}`);
     return 2;
@@ -100,6 +103,7 @@ function parseOptions() {
     options: {
       slow: { type: "boolean" },
       all: { type: "boolean" },
+      also: { type: "string", multiple: true, default: [] },
       quick: { type: "boolean" },
       watch: { type: "boolean" },
       coverage: { type: "boolean" },
@@ -131,23 +135,33 @@ function matches(path: string, part: string): boolean {
   return path.includes(part) || path.replace(slowFile, "").includes(part);
 }
 
-async function selectFiles({ filters, slow, all, quick }: Options): Promise<readonly string[]> {
+async function selectFiles({
+  filters,
+  slow,
+  all,
+  also,
+  quick,
+}: Options): Promise<readonly string[]> {
+  const wantsSlow = (path: string): boolean =>
+    slow || all || filters.length > 0 || also.some((part) => matches(path, part));
   const rank = (path: string): number => startOrder.findIndex((pattern) => pattern.test(path));
   const selected = (await readdir("test", { recursive: true }))
     .filter((path) => path.endsWith(".test.ts"))
     .map((path) => join("test", path))
-    .filter((path) => (slowFile.test(path) ? slow || all || filters.length > 0 : !slow))
+    .filter((path) => (slowFile.test(path) ? wantsSlow(path) : !slow))
     .filter((path) => filters.length === 0 || filters.some((part) => matches(path, part)))
     .sort((a, b) => rank(a) - rank(b) || a.localeCompare(b));
   return quick ? quickFiles(selected) : selected;
 }
 
 /** The test processes inherit the environment of this one. */
-function setEnvironment({ costs, scale, seed, rewrite }: Options): void {
+function setEnvironment({ costs, coverage, scale, seed, rewrite }: Options): void {
   process.env[costsVariable] = costs;
   process.env.QUORLET_TEST_SCALE = `${scale}`;
   if (seed !== undefined) process.env.QUORLET_SEED = seed;
   if (rewrite) process.env.QUORLET_REWRITE = "1";
+  // Hundreds of processes load the same modules, so they share the compiled code. Node 20 ignores this.
+  if (!coverage) process.env.NODE_COMPILE_CACHE ??= tempDir();
   // Tests use only their own certificates, and loading these doubles Node's startup time.
   delete process.env.NODE_EXTRA_CA_CERTS;
   // Without credentials, the AWS SDK would ask the metadata service of the machine.

@@ -21,9 +21,18 @@ const oneSeed = process.env.QUORLET_SEED;
 const seedFirst = Number(oneSeed ?? 1);
 const seedCount = oneSeed === undefined ? scaled(4) : 1;
 
+const results = new Map<number, SeedResult>();
+
+/** Runs a seed without defects, once for all tests. */
+function resultOf(seed: number): SeedResult {
+  const result = results.get(seed) ?? runSeed(seed);
+  results.set(seed, result);
+  return result;
+}
+
 test(`${seedCount} seeds pass all checkers`, () => {
   for (let seed = seedFirst; seed < seedFirst + seedCount; seed++) {
-    const { violation, config } = runSeed(seed);
+    const { violation, config } = resultOf(seed);
     if (violation === undefined) continue;
     const { checker, message, stack } = violation;
     const lines = [`npm run sim -- --seed ${seed} --trace`, ...config, stack];
@@ -46,10 +55,12 @@ function traced(seed: number): { lines: readonly string[]; result: SeedResult } 
 }
 
 test("a seed replays identically, also in another process and without tracing", () => {
-  const seed = firstSeedWhere((each) => traced(each).lines.length > 1000);
+  const [shortest] = [...results.values()].sort((a, b) => a.steps - b.steps);
+  const seed = shortest?.seed ?? seedFirst;
   const first = traced(seed);
+  assert.ok(first.lines.length > 1000);
   assert.deepEqual(traced(seed), first);
-  assert.deepEqual(runSeed(seed), first.result, "tracing changes nothing");
+  assert.deepEqual(resultOf(seed), first.result, "tracing changes nothing");
   const args = [
     ...nodeArgs(new URL("main.ts", import.meta.url)),
     "--seed",
@@ -67,8 +78,8 @@ test("a seed replays identically, also in another process and without tracing", 
 });
 
 test("a seed's result counts its faults, operations and entries", () => {
-  const seed = firstSeedWhere((each) => (runSeed(each).faults.get("crash") ?? 0) > 0);
-  const { completed, operations, entries } = runSeed(seed);
+  const seed = firstSeedWhere((each) => (resultOf(each).faults.get("crash") ?? 0) > 0);
+  const { completed, operations, entries } = resultOf(seed);
   assert.ok(completed > 0 && operations >= completed && entries > 0);
 });
 
@@ -113,6 +124,6 @@ for (const { name, make, by } of mutants) {
     const seed = firstSeedWhere((each) =>
       by.includes(runSeed(each, { doubles: make() }).violation?.checker ?? ""),
     );
-    assert.equal(runSeed(seed).violation, undefined, `seed ${seed} also fails without the defect`);
+    assert.equal(resultOf(seed).violation, undefined, `seed ${seed} also fails without the defect`);
   });
 }

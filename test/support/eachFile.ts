@@ -25,11 +25,14 @@ const clockTicksPerSec = 100;
 
 // Threads of the file load this as well.
 if (isMainThread && process.env.NODE_TEST_CONTEXT !== undefined) {
-  disableFastApiCalls();
   // ProcessCluster starts this program. The paths differ while coverage is measured.
   Object.assign(quorlet, { path: serverEntry });
   process.on("exit", noteCost);
   await endWhenIdle();
+  // The flag invalidates the bytecode of Node's own modules, so the common ones are loaded before it.
+  for (const name of ["assert/strict", "child_process", "crypto", "net", "worker_threads"])
+    process.getBuiltinModule(`node:${name}`);
+  disableFastApiCalls();
 }
 
 /** A test that failed may have left a server: the file would hang until its limit. */

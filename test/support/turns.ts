@@ -4,8 +4,9 @@ import assert from "node:assert/strict";
 /** Turns at once; from then on threads beside this one get the processor in between. */
 const quickTurns = 1_000;
 
-/** The pause between retries, which leaves the CPU to other threads and processes. */
-const retryIntervalMs = 5;
+/** Bounds of the pause between retries, which leaves the CPU to other threads and processes. */
+const pauseMsMin = 5;
+const pauseMsMax = 100;
 
 /** Retries until the call succeeds. @throws the last error after `withinMs`, which only detects a hang. */
 export async function retryTransient<T>(
@@ -13,13 +14,17 @@ export async function retryTransient<T>(
   what: string,
   withinMs = 60_000,
 ): Promise<T> {
-  const endMs = performance.now() + withinMs;
+  const startMs = performance.now();
   for (;;) {
+    const attemptMs = performance.now();
     try {
       return await attempt();
     } catch (error) {
-      if (performance.now() > endMs) throw new Error(`never came true: ${what}`, { cause: error });
-      await new Promise((resolve) => setTimeout(resolve, retryIntervalMs));
+      const nowMs = performance.now();
+      if (nowMs - startMs > withinMs) throw new Error(`never came true: ${what}`, { cause: error });
+      // Expensive attempts, and those of a long wait, are repeated less often.
+      const pauseMs = Math.max(pauseMsMin, 2 * (nowMs - attemptMs), (nowMs - startMs) / 20);
+      await new Promise((resolve) => setTimeout(resolve, Math.min(pauseMs, pauseMsMax)));
     }
   }
 }
