@@ -69,7 +69,11 @@ test("a backup of 0.4.1 is restored, verified and continued in the same period",
   assert.deepEqual(held, [period.end.revision, 0, undefined], "resets that it recorded are held");
 });
 
-for (const [release, commit] of Object.entries({ "0.5.0": "68ed7424", "0.6.0": "2d7025fd" }))
+for (const [release, commit] of Object.entries({
+  "0.5.0": "68ed7424",
+  "0.6.0": "2d7025fd",
+  "0.7.0": "4eb22557",
+}))
   test(`a backup of ${release} is verified and restored`, async () => {
     const [backup, folder] = [new TestBackup(), join(releases, commit)];
     const archive = join(folder, "backup.tgz");

@@ -1,12 +1,14 @@
 // Data directories written by released builds open with each engine, including history and users.
 // released/README.md describes the archives.
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { test } from "node:test";
+import { describe, test } from "node:test";
 import { Child } from "../../../bench/harness/child.ts";
 import { tempDir } from "../../../bench/harness/tempDir.ts";
+import { ownCtl } from "../../cli/testEnvironment.ts";
 import { contentsOf, stoppedReport } from "../../setup/support.ts";
 import { engines } from "../../storage/storeFixture.ts";
 import { projectRoot, serverEntry } from "../../support/paths.ts";
@@ -67,7 +69,7 @@ async function range(endpoint: string, body: object, token?: string): Promise<Ra
 }
 
 async function logIn(endpoint: string, credentials: string): Promise<string> {
-  const [name, password] = credentials.trim().split(":");
+  const [name, password] = credentials.split(":");
   const response = await post(endpoint, "auth/authenticate", { name, password });
   assert.equal(response.status, 200);
   return ((await response.json()) as { readonly token: string }).token;
@@ -83,13 +85,30 @@ async function checkPermissions(endpoint: string): Promise<void> {
   assert.match(await call("kv/put", "app/leased", alice), /permission denied/);
 }
 
+/** Expects the storage quota of 1 GiB, and a quota of this prefix. */
+async function checkQuotas(endpoint: string, credentials: string, prefix: string): Promise<void> {
+  const output = async (...words: string[]): Promise<string> => {
+    const args = [...words, `--endpoints=${endpoint}`, "--user", credentials];
+    const { code, stdout, stderr } = await ownCtl({ tool: "quorlet", args });
+    assert.equal(code, 0, stderr);
+    return stdout;
+  };
+  assert.match(await output("config", "get", "storage-quota"), /^1GiB$/m);
+  assert.match(await output("quota", "list"), new RegExp(` ${prefix}$`, "m"));
+}
+
+const textIn = (file: string): string => readFileSync(file, "utf8").trim();
+
 const releases = join(projectRoot, "test/e2e/wire/released");
-const withHistoryIds = ["68ed7424", "2d7025fd"];
+const withHistoryIds = ["68ed7424", "2d7025fd", "4eb22557"];
 const archives = ["5093567", "14dae34", "46d0862f", "6301f553", ...withHistoryIds].flatMap(
   (release) => ["dev-stopped", "dev-killed", "serve"].map((name) => `${release}/${name}`),
 );
 
-for (const [position, archive] of archives.entries()) {
+// Two at a time, because much of each test is spent waiting for elections.
+describe("released data directories", { concurrency: 2 }, () => archives.forEach(testArchive));
+
+function testArchive(archive: string, position: number): void {
   // The order alternates, so that each engine is the first to open a directory of each release.
   const order = [0, 1].map((start) => engines[(position + start) % engines.length] ?? "lmdb");
   test(`${archive} opens with all its data (${order.join(", then ")})`, async () => {
@@ -139,10 +158,10 @@ for (const [position, archive] of archives.entries()) {
           pattern: /^ready ETCDCTL_ENDPOINTS=([^,\s]+)/,
           timeoutMs: startMsMax,
         });
-        const token = existsSync(login)
-          ? await logIn(endpoint, readFileSync(login, "utf8"))
-          : undefined;
+        const token = existsSync(login) ? await logIn(endpoint, textIn(login)) : undefined;
         if (token !== undefined) await checkPermissions(endpoint);
+        if (existsSync(`${name}.quota`))
+          await checkQuotas(endpoint, textIn(login), textIn(`${name}.quota`));
         const { kvs = [], header } = await range(
           endpoint,
           { key: "AA==", range_end: "AA==" },
