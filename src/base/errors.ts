@@ -365,12 +365,6 @@ export const errSortTooLarge = (bytesMax: number): EtcdError =>
     `etcdserver: sorting this range needs more than the ${bytesMax} bytes that the member's memory budget allows; set a limit, or use the ascending order of keys`,
   );
 /** Not in etcd. */
-export const errCopiesTooLarge = (bytesMax: number): EtcdError =>
-  statusError(
-    resourceExhausted,
-    `etcdserver: the puts with ignore_value would copy more than the ${bytesMax} bytes that the member's memory budget allows; use smaller transactions`,
-  );
-/** Not in etcd. */
 export const errAuthTooLarge = (bytesMax: number): EtcdError =>
   statusError(
     resourceExhausted,

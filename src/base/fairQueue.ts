@@ -30,23 +30,38 @@ interface Share<Contents> {
   cost: number;
 }
 
+export interface QueueLimit<Item> {
+  /** Whether items must leave before one with this cost is added. */
+  readonly isFull: (cost: number) => boolean;
+  /** Receives an item that was evicted, or not added. */
+  readonly reject: (item: Item) => void;
+}
+
 export class FairQueue<Item> {
   readonly #costOf: (item: Item) => number;
   readonly #groups: Level<Level<Fifo<Item>>>;
+  readonly #limit: QueueLimit<Item> | undefined;
   #length = 0;
+  #cost = 0;
 
   /**
    * @param quantum the cost that each client may use per round.
    * @param costOf must be positive, and the same in every call. The time to take an item grows with
    * the ratio of its cost to the quantum.
    */
-  constructor(quantum: number, costOf: (item: Item) => number) {
+  constructor(quantum: number, costOf: (item: Item) => number, limit?: QueueLimit<Item>) {
     this.#costOf = costOf;
+    this.#limit = limit;
     this.#groups = new Level(quantum, () => new Level(quantum, () => new Fifo<Item>()));
   }
 
   get length(): number {
     return this.#length;
+  }
+
+  /** Of all items. */
+  get cost(): number {
+    return this.#cost;
   }
 
   backlogs(): readonly ClientBacklog[] {
@@ -59,10 +74,21 @@ export class FairQueue<Item> {
     return this.#groups.shares.get(group)?.contents.shares.get(connection)?.cost ?? 0;
   }
 
-  push({ group, connection }: Client, item: Item): void {
+  /**
+   * A full queue first rejects the newest items of heavier clients.
+   * @returns false if there are none, so that it has rejected this item.
+   */
+  push(client: Client, item: Item): boolean {
     const cost = this.#costOf(item);
-    this.#groups.add(group, cost).add(connection, cost).push(item);
+    while (this.#limit?.isFull(cost) === true) {
+      const evicted = this.#evictFor(client, cost);
+      this.#limit.reject(evicted ?? item);
+      if (evicted === undefined) return false;
+    }
+    this.#groups.add(client.group, cost).add(client.connection, cost).push(item);
     this.#length++;
+    this.#cost += cost;
+    return true;
   }
 
   /** Removes the item whose turn it is. */
@@ -85,7 +111,7 @@ export class FairQueue<Item> {
    * group, if that is heavier than `client` would be with `cost` more.
    * @returns undefined if the new item must be rejected instead.
    */
-  evictFor(client: Client, cost: number): Item | undefined {
+  #evictFor(client: Client, cost: number): Item | undefined {
     const own = this.#groups.shares.get(client.group);
     const group = this.#groups.heavierThan((own?.cost ?? 0) + cost) ?? own;
     const connection = group?.contents.heavierThan(group === own ? this.costOf(client) + cost : 0);
@@ -122,6 +148,7 @@ export class FairQueue<Item> {
     group.contents.subtract(connection, cost);
     this.#groups.subtract(group, cost);
     this.#length--;
+    this.#cost -= cost;
     return item;
   }
 }

@@ -2,32 +2,29 @@
 // has stopped, has lost its quorum, or has a full or stalled disk.
 
 import { noMember } from "../base/brand.ts";
-import {
-  type EtcdError,
-  errNoLeader,
-  errNoSpace,
-  errStopped,
-  errTimeout,
-  errTooManyRequests,
-} from "../base/errors.ts";
-import type { Message } from "../raft/message.ts";
+import { type EtcdError, errNoLeader, errNoSpace, errStopped, errTimeout } from "../base/errors.ts";
+import type { Entry } from "../raft/types.ts";
 import type { CommandKind } from "../state/apply/command.ts";
 import type { MemberContext } from "./context.ts";
 import type { ProposalCompletion, ReadCompletion } from "./service.ts";
 import { Stalls } from "./stalls.ts";
 import { DiskSpace } from "./store/diskSpace.ts";
 import type { StoreMaintenance } from "./store/storeMaintenance.ts";
+import type { BacklogSpace } from "./turn/backlogSpace.ts";
 import { LeaderLoss } from "./turn/leaderLoss.ts";
 import type { Pending } from "./turn/pending.ts";
 import type { Pump } from "./turn/pump.ts";
 import { QuorumLoss } from "./turn/quorumLoss.ts";
 import type { Reads } from "./turn/reads.ts";
+import type { WriteQueue } from "./turn/writeQueue.ts";
 
 /** Least time between two warnings that entries are dropped. */
 const warningIntervalMs = 60_000;
 
 interface AdmissionParts {
   readonly pending: Pending;
+  readonly writes: WriteQueue;
+  readonly backlog: BacklogSpace;
   readonly reads: Reads;
   readonly pump: Pump;
   readonly store: StoreMaintenance;
@@ -48,14 +45,13 @@ export class Admission {
   #nextWarningTick = 0;
 
   constructor(context: MemberContext, parts: AdmissionParts) {
-    const { settings, ports, raft, state } = context;
+    const { settings, ports, raft } = context;
     this.#context = context;
     this.#parts = parts;
     this.stalls = this.#newStalls();
     this.diskSpace = new DiskSpace({
       raftLog: ports.raftLog,
       store: parts.store,
-      state,
       log: ports.log,
     });
     this.leaderLoss = new LeaderLoss(settings.timing);
@@ -75,8 +71,7 @@ export class Admission {
   get proposalError(): EtcdError | undefined {
     if (this.#isStopped) return errStopped;
     if (this.#hasNoLeader) return errNoLeader;
-    if (this.diskSpace.isFull) return errNoSpace;
-    return this.#context.state.isBacklogFull ? errTooManyRequests : undefined;
+    return this.diskSpace.isFull ? errNoSpace : undefined;
   }
 
   /** Why a write through this member would not commit; undefined if there is no sign of that. */
@@ -98,7 +93,7 @@ export class Admission {
 
   /** The same for a command that has passed `rejectsWrite`. */
   accept(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
-    this.#parts.pending.add(kind, body, completion);
+    this.#parts.writes.add(kind, body, completion);
     this.#context.turns.raftOnly.requestTurn();
   }
 
@@ -113,16 +108,23 @@ export class Admission {
     }
   }
 
-  /** Whether entries from a peer are accepted. Its sender repeats those that are dropped. */
-  acceptsEntries(message: Extract<Message, { readonly kind: "append" | "forward" }>): boolean {
-    if (this.#entryObstacle === undefined) return true;
+  /**
+   * Selects the batches of a follower that are accepted. It repeats those that are dropped.
+   * @param waitingBytes of accepted batches that are not in the log yet.
+   */
+  acceptedBatches(datas: readonly Uint8Array[], waitingBytes: number): readonly Uint8Array[] {
     // With a stalled disk, they would only accumulate in memory.
-    const isStalled = this.stalls.rejectsRequests;
-    if (message.kind === "forward") return !isStalled && this.diskSpace.accepts(message.datas);
-    const datas = message.entries.map(({ data }) => data);
-    // So would the entries of a follower that catches up faster than its store is written.
-    const isAhead = this.#context.state.isBacklogFull && datas.length > 0;
-    if (!isStalled && !isAhead && this.diskSpace.accepts(datas)) return true;
+    if (this.stalls.rejectsRequests || !this.diskSpace.accepts(datas)) return [];
+    // A pause for a fast store is shorter than the wait for a repetition.
+    return this.stalls.isStoreSlow ? this.#parts.backlog.fitting(datas, waitingBytes) : datas;
+  }
+
+  /** The same for the leader's entries. A follower that cannot apply them thus slows the leader. */
+  acceptsEntries(entries: readonly Entry[]): boolean {
+    if (this.#entryObstacle === undefined) return true;
+    const datas = entries.map(({ data }) => data);
+    const mustWait = this.#context.state.isBacklogFull && datas.length > 0;
+    if (!this.stalls.rejectsRequests && !mustWait && this.diskSpace.accepts(datas)) return true;
     this.#droppingSinceTick ??= this.#context.turns.tickCount;
     return false;
   }
@@ -163,7 +165,7 @@ export class Admission {
   /** Rejects the waiting requests and all later ones. */
   stop(): void {
     this.#isStopped = true;
-    this.#parts.pending.rejectAll(errStopped);
+    this.#parts.writes.rejectAll(errStopped);
     this.#parts.reads.rejectAll(errStopped);
   }
 
@@ -183,12 +185,13 @@ export class Admission {
 
   #newStalls(): Stalls {
     const { identity, settings, ports, raft, state } = this.#context;
-    const { pending, reads, pump, store } = this.#parts;
+    const { pending, writes, reads, pump, store } = this.#parts;
     return new Stalls(settings.timing, ports.log, {
       logWrite: () => (pump.unsavedCount > 0 ? raft.durableIndex : undefined),
       storeWrite: () => store.writer.batchInProgress,
       isLogLagging: () => raft.diskLags,
-      isBacklogFull: () => state.isBacklogFull,
+      isBacklogHigh: () => state.lowBacklogBytes === 0,
+      pausedAt: () => (state.isPaused ? state.current.applied : undefined),
       unapplied: () =>
         ports.raftLog.lastIndex() > state.current.applied ? state.current.applied : undefined,
       isProposalOverdue: (ticks) => pending.isOverdue(ticks),
@@ -197,7 +200,7 @@ export class Admission {
         // Raft itself observes only the log.
         if (file === "store" && raft.role === "leader") raft.resign();
         // Other members may still commit these writes.
-        pending.rejectAll(errTimeout);
+        writes.rejectAll(errTimeout);
         reads.rejectAll(errNoLeader);
       },
     });

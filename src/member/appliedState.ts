@@ -9,20 +9,17 @@ import type { StoreBackend } from "../storage/storeBackend.ts";
 import type { TxnObserver } from "./service.ts";
 
 type Options = ApplierOptions & {
-  /** Writes are rejected while more applied bytes than this are not written to the store. */
+  /** Applying pauses while the changes that wait for the store take more memory than this. */
   readonly limits: Pick<MemoryLimits, "storeBacklogBytes">;
   readonly hashSeed: HashSeed;
   readonly unsortedKeysMax?: number | undefined;
 };
 
-/** The log entry, the row, the store's batch and its changed pages. */
-const copiesPerWrite = 4;
-/** This share of the limit always counts as free, so that small writes do not wait. */
-const smallWritesShare = 1 / 1024;
-
 export class AppliedState {
   /** Do not keep it beyond the current turn. Only `replace` assigns it. */
   current: Applier;
+  /** Whether committed entries wait for the store. Only `mayApply` and `replace` assign it. */
+  isPaused = false;
   readonly txnObservers = new Set<TxnObserver>();
   readonly #backend: StoreBackend;
   readonly #options: Options;
@@ -31,26 +28,31 @@ export class AppliedState {
   /** Opens the state in the backend's store. */
   constructor(backend: StoreBackend, { builder, ...options }: Options) {
     this.#backend = backend;
-    this.#options = { ...options, txnObservers: this.txnObservers };
+    const copyBytesMax = (): number => options.limits.storeBacklogBytes / 2;
+    this.#options = { ...options, txnObservers: this.txnObservers, copyBytesMax };
     this.current = Applier.open(backend.engine, { ...this.#options, builder });
   }
 
   /** Whether the changes that wait for the store have reached their limit. */
   get isBacklogFull(): boolean {
-    return this.current.unflushedBytes > this.#options.limits.storeBacklogBytes;
+    const { store } = this.current;
+    // Copies are written in parts, and the store could never finish if more kept coming.
+    if (this.isPaused && store.hasWaitingCopies) return true;
+    return store.backlogBytes > this.#options.limits.storeBacklogBytes;
   }
 
-  /** Whether clients that write much must wait, so that the limit does not reject everybody. */
-  get isBacklogHigh(): boolean {
-    return this.current.unflushedBytes > this.#options.limits.storeBacklogBytes / 2;
+  /** The bytes until the backlog is high, which it is from half of its limit on. Copies count in full. */
+  get lowBacklogBytes(): number {
+    const { store, unflushedBytes } = this.current;
+    if (store.hasWaitingCopies) return 0;
+    return Math.max(0, this.#options.limits.storeBacklogBytes / 2 - unflushedBytes);
   }
 
-  /** Whether writes of this size fit. Until the backlog is high, those of any size do. */
-  hasBacklogSpace(bytes: number): boolean {
-    const limit = this.#options.limits.storeBacklogBytes;
-    const freeBytes = Math.max(limit - this.current.unflushedBytes, smallWritesShare * limit);
-    return !this.isBacklogHigh || copiesPerWrite * bytes <= freeBytes;
-  }
+  /** See `RaftConfig.mayApply`. The store causes a turn when it has written a batch. */
+  readonly mayApply = (): boolean => {
+    this.isPaused = this.isBacklogFull;
+    return !this.isPaused;
+  };
 
   /** Listeners are called in the order in which they were added. */
   onReplaced(listener: (current: Applier) => void): void {
@@ -66,6 +68,7 @@ export class AppliedState {
   replace(arrived: ArrivingState): void {
     const { revision } = this.current;
     this.current.store.replaced();
+    this.isPaused = false;
     this.current = Applier.open(this.#backend.engine, { ...this.#options, ...arrived.parts });
     for (const listener of this.#listeners) listener(this.current);
     for (const observer of this.txnObservers) observer.onReplaced(revision);

@@ -76,8 +76,8 @@ export function bootMember(
   const isStoreBehind = applied === 0 || applied < ports.raftLog.base().index;
   reconcileLogAndStore(identity.id, ports.raftLog, state.current);
   const hasLostStore = isStoreBehind && ports.raftLog.initialState().repair !== undefined;
-  if (identity.forceAlone) forceAlone(identity, ports, bootRaft(config, ports, state));
-  const raft = bootRaft(config, ports, state);
+  if (identity.forceAlone) forceAlone(identity, ports, bootRaft(config, ports, state, limits));
+  const raft = bootRaft(config, ports, state, limits);
   // Campaign at once: no other member's vote or leadership could be disturbed.
   if (isAlone(raft, identity.id)) raft.campaign();
   const fetches = new RowFetches(() => state.current.store.rows);
@@ -113,10 +113,10 @@ function bootRaft(
   { identity, settings }: MemberConfig,
   ports: MemberPorts,
   state: AppliedState,
+  limits: MemoryLimits,
 ): RaftNode {
   const { raftLog, random, wallClock } = ports;
   const { applied, members } = state.current;
-  const limits = limitsOf(settings);
   return new RaftNode(
     {
       id: identity.id,
@@ -124,8 +124,13 @@ function bootRaft(
       heartbeatTicks: settings.timing.heartbeatTicks,
       maxAppendBytes: settings.thresholds.appendBytesMax ?? appendBytesMax,
       inflightMax: inflightAppendsMax,
-      inflightBytesMax: limits.inflightBytes,
-      uncommittedBytesMax: limits.uncommittedBytes,
+      get inflightBytesMax() {
+        return limits.inflightBytes;
+      },
+      get uncommittedBytesMax() {
+        return limits.uncommittedBytes;
+      },
+      mayApply: state.mayApply,
       preVote: settings.preVote,
       checkQuorum: true,
       isArbiter: settings.placement.arbiter,

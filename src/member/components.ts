@@ -10,21 +10,27 @@ import { Leases } from "./leases/leases.ts";
 import { MembershipManager } from "./membership/membershipManager.ts";
 import { SlowedClients } from "./slowedClients.ts";
 import { StoreMaintenance } from "./store/storeMaintenance.ts";
+import { BacklogSpace } from "./turn/backlogSpace.ts";
 import { BusyHeartbeat } from "./turn/busyHeartbeat.ts";
 import { LocalClients } from "./turn/localClients.ts";
 import { Outbox } from "./turn/outbox.ts";
-import { Pending, type PendingOptions } from "./turn/pending.ts";
+import { Pending } from "./turn/pending.ts";
 import { Pump, type PumpHooks } from "./turn/pump.ts";
 import { Reads } from "./turn/reads.ts";
 import { Rounds } from "./turn/rounds.ts";
+import { WriteQueue } from "./turn/writeQueue.ts";
 import { deferMsMax } from "./turn/writeSeries.ts";
 import { defaultWindowBounds } from "./turn/writeWindow.ts";
 import { WatchDelivery } from "./watchDelivery.ts";
-import { mustWaitForStore, rejectsWrite } from "./writeChecks.ts";
+import { mustWaitForQuota, rejectsWrite } from "./writeChecks.ts";
 
 export interface Components extends MemberContext {
   /** Commands of this member's clients that wait for their outcome. */
   readonly pending: Pending;
+  /** Admits commands to `pending`. */
+  readonly writes: WriteQueue;
+  /** The space for changes that wait for this member's store, and for the leader's. */
+  readonly backlog: BacklogSpace;
   /** Linearizable reads that wait for a quorum round or for its index to be applied. */
   readonly reads: Reads;
   readonly slowedClients: SlowedClients;
@@ -52,9 +58,15 @@ export interface Components extends MemberContext {
 }
 
 export function createComponents(context: MemberContext, hooks: PumpHooks): Components {
-  const { ports, raft } = context;
-  const pending = createPending(context, {
-    mustWait: (bytes) => mustWaitForStore(components, bytes),
+  const { limits, ports, raft, state } = context;
+  const pending = createPending(context, (): boolean => !writes.isEmpty);
+  const backlog = new BacklogSpace(context);
+  const writes: WriteQueue = new WriteQueue({
+    pending,
+    limits,
+    space: backlog,
+    valueBytes: (key) => state.current.store.read.valueBytes(key),
+    mustWait: (bytes) => mustWaitForQuota(maintenance.quota, bytes),
     rejects: ({ kind, body, completion }, hasWaited) =>
       rejectsWrite(components, kind, body, completion, hasWaited),
   });
@@ -63,7 +75,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
   const store = new StoreMaintenance(context, pending);
   const outbox = new Outbox(ports.link, (peer) => store.snapshots.want(peer));
   const pump = new Pump({ raft, log: ports.raftLog, outbox, hooks });
-  const admission = new Admission(context, { pending, reads, pump, store });
+  const admission = new Admission(context, { pending, writes, backlog, reads, pump, store });
   const localClients = new LocalClients(context, admission);
   const watches = new WatchDelivery(context, localClients);
   const membership = new MembershipManager(context, admission);
@@ -80,6 +92,8 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
   const components: Components = {
     ...context,
     pending,
+    writes,
+    backlog,
     reads,
     slowedClients: new SlowedClients(ports.clock),
     rounds,
@@ -98,10 +112,7 @@ export function createComponents(context: MemberContext, hooks: PumpHooks): Comp
   return components;
 }
 
-function createPending(
-  context: MemberContext,
-  checks: Pick<PendingOptions, "mustWait" | "rejects">,
-): Pending {
+function createPending(context: MemberContext, isLimiting: () => boolean): Pending {
   const { identity, settings, limits, raft, counters, times, rateLimitedLog } = context;
   const { timing } = settings;
   return new Pending({
@@ -111,12 +122,15 @@ function createPending(
     resendTicksMin: 2 * timing.electionTicks,
     tickMs: timing.tickMs,
     window: settings.thresholds.writeWindow ?? {
-      costMin: Math.min(defaultWindowBounds.costMin, limits.writeWindowBytes),
-      costMax: limits.writeWindowBytes,
+      get costMin() {
+        return Math.min(defaultWindowBounds.costMin, limits.writeWindowBytes);
+      },
+      get costMax() {
+        return limits.writeWindowBytes;
+      },
     },
-    queuedBytesMax: limits.queuedWriteBytes,
     memberCount: () => raft.membership.voters.length + raft.membership.learners.length,
-    ...checks,
+    isLimiting,
     times,
     propose: (batches) => raft.propose(batches) === "accepted",
     onBatch: (commands) => counters.batchCommands.observe(commands),
@@ -131,7 +145,9 @@ function createReads(context: MemberContext): Reads {
   return new Reads({
     incarnation: identity.incarnation,
     waitTicksMax: requestTicksMax(timing),
-    readsMax: limits.waitingRequests,
+    get readsMax() {
+      return limits.waitingRequests;
+    },
     retryTicks: Math.ceil(readRetryMs / timing.tickMs),
     nowMs: () => times.nowMs(),
     requestReadIndex: (requestId) => raft.readIndex(requestId),
@@ -141,20 +157,12 @@ function createReads(context: MemberContext): Reads {
 }
 
 function createRounds(context: MemberContext, pending: Pending): Rounds {
-  const { settings, limits, ports, turns, raft, state } = context;
-  // Writes slow down when this much waits behind the rows of a long deletion.
-  const congestedBytesMin = limits.storeBacklogBytes / 4;
-  const { congestedBytes = congestedBytesMin, deferMs = deferMsMax } = settings.thresholds;
+  const { settings, ports, turns, raft } = context;
   return new Rounds({
     raft,
     pending,
     clock: ports.clock,
     wakeIn: turns.raftOnly.requestTurnIn,
-    deferMs,
-    isCongested: () => state.current.isAhead && state.current.unflushedBytes > congestedBytes,
-    // After a longer delay, followers would send their batches again.
-    mustHoldForwards: (bytes, waitedTicks) =>
-      waitedTicks < settings.timing.electionTicks &&
-      !state.hasBacklogSpace(bytes + raft.uncommittedBytes),
+    deferMs: settings.thresholds.deferMs ?? deferMsMax,
   });
 }

@@ -2,7 +2,7 @@
 
 import type { MemberId } from "../base/brand.ts";
 import type { Components } from "./components.ts";
-import { isIndexFullFrame } from "./leadership/probeFrames.ts";
+import { isBacklogFrame, isIndexFullFrame } from "./leadership/probeFrames.ts";
 import { decodeFrame, FrameKind, frameKind } from "./peer/frame.ts";
 
 /** Requests a turn if the frame leaves work. */
@@ -25,7 +25,11 @@ export function dispatchFrame(components: Components, from: MemberId, bytes: Uin
       break;
     case FrameKind.probe:
       if (isIndexFullFrame(bytes)) maintenance.memory.onReport(from);
-      else if (!monitor.onFrame(from, bytes)) counters.onBadFrame(from);
+      else if (isBacklogFrame(bytes)) {
+        components.backlog.onFrame(from, bytes);
+        // The next report may withdraw the space, if the leader's own clients are quicker.
+        components.writes.admit();
+      } else if (!monitor.onFrame(from, bytes)) counters.onBadFrame(from);
       break;
     default:
       dispatchMessages(components, from, bytes);
@@ -49,12 +53,14 @@ function dispatchMessages(components: Components, from: MemberId, bytes: Uint8Ar
   for (const message of frame.messages) {
     hasOnlyReplies &&= message.kind === "appendReply" || message.kind === "heartbeatReply";
     if (message.kind === "forward") {
-      if (admission.acceptsEntries(message)) rounds.forwards.add(message);
+      const datas = admission.acceptedBatches(message.datas, rounds.forwardedBytes);
+      if (datas.length > 0) rounds.addForward({ ...message, datas });
     }
     // Ignore snapshot messages from peers. Only SnapshotTransfers, which holds the chunks, may
     // pass one to raft; otherwise the log would start after a state that the store does not have.
     else if (message.kind === "snapshot") counters.onBadFrame(from);
-    else if (message.kind !== "append" || admission.acceptsEntries(message)) raft.step(message);
+    else if (message.kind !== "append" || admission.acceptsEntries(message.entries))
+      raft.step(message);
     if (message.kind === "heartbeat") admission.onHeartbeat();
   }
   // Most replies leave no work: the quorum was already complete, or is still incomplete.

@@ -51,8 +51,9 @@ export class MemberInternals {
     return this.#components.rounds.series;
   }
 
-  get isHoldingForwards(): boolean {
-    return this.#components.rounds.forwards.isHolding;
+  /** Whether committed entries wait for the store. */
+  get isPaused(): boolean {
+    return this.#components.state.isPaused;
   }
 
   /** Why a write through this member would not commit; undefined if there is no sign of that. */
@@ -68,8 +69,8 @@ export class MemberInternals {
 
   /** Whether no request is waiting for its outcome. */
   get isIdle(): boolean {
-    const { pending, reads } = this.#components;
-    return pending.count === 0 && reads.count === 0;
+    const { writes, reads } = this.#components;
+    return writes.count === 0 && reads.count === 0;
   }
 
   /** @returns a function that removes the observer. */

@@ -133,8 +133,11 @@ export class Member {
   }
 
   #runRaft(): void {
-    const { rounds, pump, outbox, monitor } = this.#components;
+    const { backlog, writes, rounds, pump, outbox, monitor } = this.#components;
     const hasTime = this.#timeBudget(raftBudgetMs);
+    // Followers learn of new space in the store before this member's clients take it.
+    backlog.report();
+    writes.admit();
     do {
       // 3. Propose the waiting commands as one entry, unless a round is still in progress.
       rounds.begin();
@@ -143,7 +146,9 @@ export class Member {
       // 5. Give a new leader the requests that the old one left unanswered.
       this.#checkLeader();
       // A commit may have ended the round, so that the next batch can follow.
+      writes.admit();
     } while (rounds.isDue);
+    backlog.report();
     // 6. If a round is waiting for more commands, set a timer in case none arrive.
     rounds.wakeWhenDue();
     // 7. Send one frame to each peer, with all of Raft's messages.

@@ -53,6 +53,8 @@ export interface MemberNumbers {
   readonly compactedRevision: number;
   /** Applied bytes that are not written to the store yet. */
   readonly unflushedBytes: number;
+  /** The time for which committed entries have waited for the store. */
+  readonly pausedSec: number;
   readonly coldReads: Rows["coldNumbers"];
   readonly store: {
     readonly ranges: number;
@@ -79,7 +81,7 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
   return {
     status,
     counters,
-    pendingCommands: pending.count,
+    pendingCommands: components.writes.count,
     failedCommands: pending.failedCount,
     pendingReads: reads.count,
     failedReads: reads.failedCount,
@@ -103,12 +105,13 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
     memory: {
       indexBytes: maintenance.memory.usedBytes,
       watcherBytes: hub.bytes,
-      queuedWriteBytes: pending.queuedBytes,
-      storeBacklogBytes: applier.unflushedBytes,
+      queuedWriteBytes: components.writes.bytes,
+      storeBacklogBytes: applier.store.backlogBytes,
     },
     memoryLimits: components.limits,
     compactedRevision: applier.store.compactedRevision,
     unflushedBytes: applier.unflushedBytes,
+    pausedSec: components.admission.stalls.pausedSec,
     coldReads: applier.store.rows.coldNumbers,
     store: applier.store.counters,
     watch: {

@@ -31,6 +31,8 @@ import type { Watches } from "./watches.ts";
 
 /** Receives the result of one command. Exactly one of the two methods is called, once. */
 export interface ProposalCompletion extends Requester {
+  /** The keys of its puts with `ignore_value`, whose values count for the size of the command. */
+  readonly copiedKeys?: readonly Uint8Array[] | undefined;
   onOutcome(outcome: Outcome): void;
   /** The command may still be applied later unless the error says otherwise. */
   onRejected(error: EtcdError): void;

@@ -146,8 +146,6 @@ export interface Thresholds {
   readonly downloadPages?: number;
   /** Keys in a chunk of the sorted index. */
   readonly keysPerIndexChunk?: number;
-  /** Unwritten bytes from which writes are throttled. */
-  readonly congestedBytes?: number;
   readonly writeWindow?: WindowBounds;
   /** Time for which a leader defers messages. */
   readonly deferMs?: number;

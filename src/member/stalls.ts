@@ -4,7 +4,7 @@
 // A member whose log hangs while a quorum is faster rejects requests and new entries after two
 // election timeouts. If no quorum is faster, as when shared storage pauses, it does so only after
 // the request timeout. A store that has hung `storeFactor` times as long has the same effect once
-// the changes that wait for it have reached their limit, and a leader then steps down.
+// large writes have to wait for it, and a leader then steps down.
 import type { Log } from "../base/ports.ts";
 import { type MemberTiming, requestTicksMax } from "./events.ts";
 
@@ -17,8 +17,10 @@ export interface StallSources {
   readonly storeWrite: () => unknown;
   /** Whether a quorum of other members writes its log much faster. */
   readonly isLogLagging: () => boolean;
-  /** Whether the changes that wait for the store have reached their limit. */
-  readonly isBacklogFull: () => boolean;
+  /** Whether so many changes wait for the store that large writes must wait too. */
+  readonly isBacklogHigh: () => boolean;
+  /** The applied index while applying is paused for the store, else undefined. */
+  readonly pausedAt: () => number | undefined;
   /** The applied index if the log has later entries, else undefined. */
   readonly unapplied: () => number | undefined;
   /** Whether a proposal of this member has waited for that many ticks. */
@@ -37,20 +39,25 @@ const storeFactor = 3;
 /** Counts the ticks for which the same work has been unfinished. */
 class Wait {
   ticks = 0;
+  /** Those of the previous work. */
+  lastTicks = 0;
   #work: unknown;
 
   tick(work: unknown): void {
+    if (this.#work !== undefined && work !== this.#work) this.lastTicks = this.ticks;
     this.ticks = work !== undefined && work === this.#work ? this.ticks + 1 : 0;
     this.#work = work;
   }
 }
 
 export class Stalls {
+  /** The time for which applying has paused, as sampled by the ticks. */
+  pausedSec = 0;
   readonly #timing: MemberTiming;
   readonly #log: Log;
   readonly #sources: StallSources;
   readonly #diskTicksMax: number;
-  readonly #waits = { log: new Wait(), store: new Wait(), commit: new Wait() };
+  readonly #waits = { log: new Wait(), store: new Wait(), commit: new Wait(), apply: new Wait() };
   #rejectsRequests = false;
 
   constructor(timing: MemberTiming, log: Log, sources: StallSources) {
@@ -73,10 +80,17 @@ export class Stalls {
     return this.#isLogStalled || this.#isStoreStalled;
   }
 
+  /** Whether the present or the previous batch of the store has taken an election timeout. */
+  get isStoreSlow(): boolean {
+    const { ticks, lastTicks } = this.#waits.store;
+    return Math.max(ticks, lastTicks) >= this.#timing.electionTicks;
+  }
+
   /** Why a write through this member would not commit; undefined if there is no sign of that. */
   get reason(): string | undefined {
     if (this.#isLogStalled || this.#isStoreBlocking) return "disk stalled";
     const ticks = this.#timing.electionTicks;
+    if (this.#waits.apply.ticks >= ticks) return "store backlog full";
     const isStuck = this.#waits.commit.ticks >= ticks || this.#sources.isProposalOverdue(2 * ticks);
     return isStuck ? "commit stalled" : undefined;
   }
@@ -85,6 +99,7 @@ export class Stalls {
   tick(): boolean {
     const { logWrite, storeWrite, unapplied, hasPeers, onRejecting } = this.#sources;
     this.#waits.commit.tick(unapplied());
+    this.#watchPause();
     this.#watchDisk("store", storeWrite(), storeFactor * this.#diskTicksMax);
     this.#watchDisk("log", logWrite(), this.#diskTicksMax);
     const wasRejecting = this.#rejectsRequests;
@@ -109,7 +124,17 @@ export class Stalls {
   }
 
   get #isStoreBlocking(): boolean {
-    return this.#isStoreStalled && this.#sources.isBacklogFull();
+    return this.#isStoreStalled && this.#sources.isBacklogHigh();
+  }
+
+  #watchPause(): void {
+    const { tickMs, electionTicks } = this.#timing;
+    const index = this.#sources.pausedAt();
+    this.#waits.apply.tick(index);
+    if (index === undefined) return;
+    this.pausedSec += tickMs / 1000;
+    if (this.#waits.apply.ticks === electionTicks)
+      this.#log.warn("applying is paused until the store has written its backlog", { index });
   }
 
   #watchDisk(file: DiskFile, work: unknown, ticksMax: number): void {

@@ -97,8 +97,8 @@ export class Ticks {
 
   /** Writes do not call `ports.requestTurn`, so they are found by their state. */
   get #hasUnfinishedWrite(): boolean {
-    const { ports, raft, pending, rounds, pump, store } = this.#components;
-    if (pending.count > 0 || pump.unsavedCount > 0 || store.writer.isWriting) return true;
+    const { ports, raft, writes, rounds, pump, store } = this.#components;
+    if (writes.count > 0 || pump.unsavedCount > 0 || store.writer.isWriting) return true;
     return rounds.isWaiting || ports.raftLog.lastIndex() > raft.appliedIndex;
   }
 
@@ -110,9 +110,9 @@ export class Ticks {
   }
 
   #tickWrites(): boolean {
-    const { pending, slowedClients } = this.#components;
-    if (pending.count > 0) slowedClients.sample(pending.backlogs(), "writes");
-    return pending.tick();
+    const { writes, slowedClients } = this.#components;
+    if (writes.count > 0) slowedClients.sample(writes.backlogs(), "writes");
+    return writes.tick();
   }
 
   #tickReads(): boolean {

@@ -36,12 +36,7 @@ export function rejectsWrite(
 }
 
 /** Whether further writes must wait until the store has received those of `bytesInProgress`. */
-export function mustWaitForStore(
-  { admission, maintenance: { quota }, state }: WriteCheckParts,
-  bytesInProgress: number,
-): boolean {
-  // Waiting does not help a stalled store, and only a full backlog makes its member give up requests.
-  if (state.isBacklogHigh && !admission.stalls.isDiskStalled) return true;
+export function mustWaitForQuota(quota: Quota, bytesInProgress: number): boolean {
   // The writes in progress may fill the quota, and it is not known yet whether they do.
   return !quota.hasSpace(bytesInProgress) && quota.hasSpace(0);
 }

@@ -1,4 +1,4 @@
-// Configuration of a raft node. All limits of this module are defined here.
+// Configuration of a raft node. All limits of this module are defined here. Those in bytes may be getters.
 import { assert } from "../base/assert.ts";
 import { type LogIndex, type MemberId, noMember, type Term } from "../base/brand.ts";
 import type { Clock } from "../base/ports.ts";
@@ -20,6 +20,8 @@ export interface RaftConfig {
   readonly uncommittedBytesMax: number;
   /** Data bytes of `committed` in one Ready, but at least one entry. Default 1 MiB. */
   readonly committedBytesMax?: number;
+  /** Asked while committed entries wait. They stay in the log as long as it returns false. */
+  readonly mayApply?: () => boolean;
   /** Run a pre-vote before raising the term (thesis 9.6). */
   readonly preVote: boolean;
   /** A leader without a quorum steps down; followers of a live leader ignore votes (thesis 6.2). */

@@ -477,6 +477,7 @@ export class RaftNode {
   #applicableLast(): LogIndex {
     const core = this.#core;
     const { log, durability } = core;
+    if (core.config.mayApply?.() === false) return log.applying;
     if (log.commit <= durability.index) return log.commit;
     const appliesEarly =
       durability.isSlow(core.now) &&

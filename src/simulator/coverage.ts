@@ -45,7 +45,7 @@ export const coverageMarks: readonly string[] = [
   "loneClient.slowDisk",
   "memory.alarm",
   "memory.backlogFull",
-  "memory.forwardsHeld",
+  "memory.applyPaused",
   "permission.granted",
   "permission.denied",
   "permission.watchCancelled",
@@ -81,7 +81,7 @@ export const coverageMarks: readonly string[] = [
   "watch.turnAwaited",
   "write.ignoreValue",
   "write.responseLost",
-  "write.throttled",
+  "write.deferredCopy",
 ];
 
 /** Marks that only a long run must reach. */
@@ -109,20 +109,19 @@ export class Coverage {
 
   afterTurn({ store, alarms }: Applier, hub: WatchHub): void {
     const { sites, config, queue } = this.#world;
-    const { quotaBytes, indexBytes, memoryBytes, chunkKeys, congestedBytes } = config.features;
+    const { quotaBytes, indexBytes, memoryBytes, chunkKeys } = config.features;
     const { download, defragment, read } = this.open;
     const isFull = quotaBytes > 0 && alarms.list(AlarmKind.noSpace).length > 0;
     if (this.#wasFull && !isFull && queue.nowUs < config.faultsUs) sites.count("quota.recovered");
     this.#wasFull = isFull;
     if (indexBytes > 0 && quotaBytes === 0 && alarms.isOutOfSpace) sites.count("memory.alarm");
-    if (memoryBytes > 0 && store.pendingBytes > backlogShare * memoryBytes)
+    if (memoryBytes > 0 && store.backlogBytes > backlogShare * memoryBytes)
       sites.count("memory.backlogFull");
     if (chunkKeys > 0 && this.#keyCount !== undefined) {
       if (this.#keyCount <= chunkKeys && store.keyCount > chunkKeys) sites.count("index.split");
       this.#keyCount = store.keyCount;
     }
-    if (congestedBytes > 0 && store.isAhead && store.pendingBytes > congestedBytes)
-      sites.count("write.throttled");
+    if (store.hasWaitingCopies) sites.count("write.deferredCopy");
     this.#mark(
       Number(download > 0) |
         (Number(defragment > 0) << 1) |

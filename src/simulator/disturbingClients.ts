@@ -28,8 +28,6 @@ const range = encodeRangeRequest(
 
 export class DisturbingClients {
   readonly #world: World;
-  /** One for each incarnation, since it has the queue of puts with `ignore_value`. */
-  readonly #services = new WeakMap<MemberService, KvService>();
   /** Incremented to end the repeating puts. */
   #generation = 0;
   #paused: { readonly member: SimMember; readonly rest: LaterParts } | undefined;
@@ -106,12 +104,9 @@ export class DisturbingClients {
 
   #withKv(member: SimMember, act: (service: MemberService, kv: KvService) => void): void {
     member.later(0, () =>
-      member.withService((service) => {
-        const kv =
-          this.#services.get(service) ?? new KvService(service, new Headers(service), new Writer());
-        this.#services.set(service, kv);
-        act(service, kv);
-      }),
+      member.withService((service) =>
+        act(service, new KvService(service, new Headers(service), new Writer())),
+      ),
     );
   }
 }

@@ -44,7 +44,6 @@ const choices = {
   stepRows: [4, 32],
   changedKeys: [2, 20],
   chunkKeys: [2, 4],
-  congestedBytes: [1],
   watchRows: [1, 3],
   watchBytes: [1],
   /**
@@ -131,15 +130,18 @@ export const revisionBytesOf = ({ memoryBytes }: Features): number =>
  * more for one batch than these budgets have.
  */
 export function memoryOf(
-  { memoryBytes, indexBytes }: Features,
+  features: Features,
   id: number,
   hasFaults: () => boolean,
   isStoreSlow: () => boolean,
 ): Pick<MemberSettings, "memory" | "thresholds"> {
+  const { memoryBytes, indexBytes, largeDeletion } = features;
   const unlimited = Number.POSITIVE_INFINITY;
   const { storeBacklogBytes, watcherBytes, bufferedResponseBytes, sortBytes, waitingRequests } =
     fullMemoryLimits;
-  const slowBacklogBytes = limitsOf(memoryBytes || unlimited).storeBacklogBytes;
+  // A real backlog holds the tombstones of a deletion that is too short to be written in parts.
+  const tombstoneBytes = largeDeletion > 0 ? 4 * revisionBytesOf(features) : 0;
+  const slowBacklogBytes = limitsOf(memoryBytes || unlimited).storeBacklogBytes + tombstoneBytes;
   return {
     memory: { ...unlimitedMemory, bytes: memoryBytes || unlimited },
     thresholds: {
@@ -174,7 +176,7 @@ export function maintenanceOf(features: Features): Overrides<MemberSettings> {
 export const readStep = { keys: 2, rows: 1, bytes: 1_000 };
 
 export function thresholdsOf(features: Features): Thresholds {
-  const { stepRows, changedKeys, chunkKeys, congestedBytes, watchRows, watchBytes } = features;
+  const { stepRows, changedKeys, chunkKeys, watchRows, watchBytes } = features;
   return {
     downloadPages: 2,
     deferMs: features.timers,
@@ -191,7 +193,6 @@ export function thresholdsOf(features: Features): Thresholds {
     ...(stepRows > 0 && { stepRows }),
     ...(changedKeys > 0 && { changedKeysMax: changedKeys }),
     ...(chunkKeys > 0 && { keysPerIndexChunk: chunkKeys, unsortedKeysMax: chunkKeys }),
-    ...(congestedBytes > 0 && { congestedBytes }),
     watch: {
       ...(features.memoryBytes > 0 && { keptBytesMax: features.memoryBytes >> 12 }),
       ...(watchRows > 0 && { roundRowsMax: watchRows }),

@@ -27,28 +27,4 @@ export const knownFailures: readonly KnownFailure[] = [
     findCause: ({ disturbing }) =>
       disturbing.pausedAt && { at: disturbing.pausedAt, remove: () => disturbing.closeReader() },
   },
-  {
-    name: "leases do not expire behind a slow store",
-    delays: ["expiry"],
-    findCause: (cluster) =>
-      slowLeaderStore(cluster, ({ applier, member }) => {
-        const limit = member?.service.limits.storeBacklogBytes ?? 0;
-        return (applier?.unflushedBytes ?? 0) > limit;
-      }),
-  },
-  {
-    name: "a leader with a slow store holds small writes behind large ones",
-    delays: ["request", "handover"],
-    findCause: (cluster) =>
-      slowLeaderStore(cluster, ({ member }) => member?.internals.isHoldingForwards === true),
-  },
 ];
-
-function slowLeaderStore(
-  { members }: SimCluster,
-  isAffected: (leader: SimMember) => boolean,
-): Cause | undefined {
-  const slow = members.find(({ disk }) => disk.isStoreSlow);
-  if (slow?.member?.internals.raftStatus.role !== "leader" || !isAffected(slow)) return undefined;
-  return { remove: () => slow.disk.delayStore(0) };
-}

@@ -26,7 +26,7 @@ export interface Scenario {
 
 export const slowSyncUs = 300_000;
 /** Just below the time after which a member treats its store as stalled. */
-const slowStoreUs = 5_500_000;
+export const slowStoreUs = 5_500_000;
 export const slowLinkUs = 100_000;
 
 /** An inline sync takes no virtual time. */

@@ -459,8 +459,7 @@ export class SimMember implements EventOwner {
     incarnation.member.turn();
     const { isDeferring, isSteady } = incarnation.member.internals.writeSeries;
     if (isDeferring) this.#world.sites.count(`replication.${isSteady ? "steady" : "deferred"}`);
-    if (incarnation.member.internals.isHoldingForwards)
-      this.#world.sites.count("memory.forwardsHeld");
+    if (incarnation.member.internals.isPaused) this.#world.sites.count("memory.applyPaused");
     this.coverage.afterTurn(incarnation.applier, incarnation.hub);
     this.#parts.checkers.afterTurn(
       incarnation.member.service.status(),

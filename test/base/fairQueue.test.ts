@@ -1,7 +1,7 @@
 // The queue that clients share by cost.
 import assert from "node:assert/strict";
 import test from "node:test";
-import { type Client, FairQueue } from "../../src/base/fairQueue.ts";
+import { type Client, FairQueue, type QueueLimit } from "../../src/base/fairQueue.ts";
 
 interface Item {
   readonly name: string;
@@ -11,8 +11,11 @@ interface Item {
 /** The first letter names the user, and the whole name the connection. */
 const clientNamed = (name: string): Client => ({ group: name.charAt(0), connection: name });
 
-function queueOf(costs: Readonly<Record<string, readonly number[]>>): FairQueue<Item> {
-  const queue = new FairQueue<Item>(2, ({ cost }) => cost);
+function queueOf(
+  costs: Readonly<Record<string, readonly number[]>>,
+  limit?: QueueLimit<Item>,
+): FairQueue<Item> {
+  const queue = new FairQueue<Item>(2, ({ cost }) => cost, limit);
   for (const [client, list] of Object.entries(costs))
     for (const [i, cost] of list.entries())
       queue.push(clientNamed(client), { name: `${client}${i}`, cost });
@@ -37,10 +40,8 @@ test("a cost that is charged afterwards delays the client's next item", () => {
   assert.equal(queue.shift(), undefined);
 });
 
-test("items can be removed from either end, and a client without items is forgotten", () => {
-  const queue = queueOf({ a: [1, 1, 9], b: [5], c: [1, 2] });
-  assert.equal(queue.evictFor(clientNamed("a"), 1), undefined);
-  assert.equal(queue.evictFor(clientNamed("c"), 1)?.name, "a2");
+test("the oldest items can be removed, and a client without items is forgotten", () => {
+  const queue = queueOf({ a: [1, 1], b: [5], c: [1, 2] });
   assert.equal(queue.removeWhile(({ cost }) => cost === 1).length, 3);
   assert.deepEqual(
     queue.backlogs().map(({ client }) => client),
@@ -57,10 +58,19 @@ test("a user gains nothing from more connections, which share the user's turns e
 });
 
 test("a full queue evicts from the heaviest connection of the heaviest user", () => {
-  const queue = queueOf({ ax: [1], ay: [2, 3], b: [5] });
-  assert.equal(queue.evictFor(clientNamed("ay"), 1), undefined, "the sender is the heaviest");
-  assert.equal(queue.evictFor(clientNamed("ax"), 1)?.name, "ay1", "the user's other connection");
-  assert.equal(queue.evictFor(clientNamed("ax"), 1)?.name, "b0", "another user is heavier now");
-  assert.equal(queue.evictFor(clientNamed("c"), 1)?.name, "ay0");
-  assert.equal(queue.evictFor(clientNamed("c"), 1), undefined, "nobody is heavier");
+  const rejected: string[] = [];
+  let isFull = (): boolean => false;
+  const queue = queueOf(
+    { ax: [1], ay: [2, 3], b: [5] },
+    { isFull: () => isFull(), reject: ({ name }) => void rejected.push(name) },
+  );
+  isFull = () => queue.length >= 4;
+  const push = (name: string): unknown[] => [
+    queue.push(clientNamed(name), { name, cost: 1 }),
+    ...rejected.splice(0),
+  ];
+  assert.deepEqual(push("ay"), [false, "ay"], "the sender is the heaviest");
+  assert.deepEqual(push("ax"), [true, "ay1"], "the user's other connection");
+  assert.deepEqual(push("c"), [true, "b0"], "another user is heavier now");
+  assert.deepEqual([queue.length, queue.cost], [4, 5]);
 });

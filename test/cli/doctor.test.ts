@@ -162,6 +162,7 @@ test("each fault is reported as one problem", () => {
     [{ clockOffsetMs: [0, 10] }, /^m1 has a clock skew of at least 59990 ms/],
     [{ syncMs: 300, syncTotalMs: 900, fastSyncs: 0 }, /300 ms for a disk sync/],
     [{ syncMs: 150, syncTotalMs: 15_000, fastSyncs: 80 }, /150 ms for a disk sync/],
+    [{ writeObstacle: "store backlog full" }, /until its store has caught up/],
     [{ writeObstacle: "commit stalled" }, /writes that do not commit/],
     [
       { disks: [{ directory: "log", sizeBytes: 1e9, availableBytes: 9e7 }] },

@@ -5,7 +5,7 @@ import { silentLog } from "../../src/base/ports.ts";
 import { DiskSpace } from "../../src/member/store/diskSpace.ts";
 
 test("a member with a full disk rejects writes, except those that still fit into the log", () => {
-  const full = { log: false, store: false, backlog: false };
+  const full = { log: false, store: false };
   const lines: string[] = [];
   let checks = 0;
   let handedOver = 0;
@@ -24,26 +24,19 @@ test("a member with a full disk rejects writes, except those that still fit into
         },
       },
     },
-    state: {
-      get isBacklogFull() {
-        return full.backlog;
-      },
-    },
     log: { ...silentLog, warn: (message) => void lines.push(message) },
   });
   const accepts = (...lengths: readonly number[]): boolean =>
     diskSpace.accepts(lengths.map((length) => new Uint8Array(length)));
   for (const [state, want, reason] of [
     [{}, [false, true, true, true], "there is room"],
-    [{ backlog: true }, [false, true, true, true], "a slow store is not a full one"],
     [{ log: true }, [true, true, true, false], "the rest of a segment"],
-    [{ log: false, store: true, backlog: false }, [true, true, true, true], "memory holds it"],
-    [{ backlog: true }, [true, true, false, false], "no more of it"],
-    [{ store: false, backlog: false }, [false, true, true, true], "there is room again"],
+    [{ log: false, store: true }, [true, true, true, true], "memory holds it"],
+    [{ store: false }, [false, true, true, true], "there is room again"],
   ] as const) {
     Object.assign(full, state);
     if (diskSpace.tick() === "full") handedOver++;
     assert.deepEqual([diskSpace.isFull, accepts(), accepts(5, 5), accepts(5, 6)], want, reason);
   }
-  assert.deepEqual([checks, handedOver, lines.length], [6, 1, 2]);
+  assert.deepEqual([checks, handedOver, lines.length], [4, 1, 2]);
 });

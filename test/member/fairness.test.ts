@@ -8,6 +8,7 @@ import type { ReadCompletion } from "../../src/member/service.ts";
 import { completeAll, Pending } from "../../src/member/turn/pending.ts";
 import { reservedReadsPerClient } from "../../src/member/turn/reads.ts";
 import { ReadyReads } from "../../src/member/turn/readyReads.ts";
+import { WriteQueue } from "../../src/member/turn/writeQueue.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { Applier } from "../../src/state/apply/applier.ts";
@@ -37,11 +38,27 @@ class Writes {
     tickMs: 100,
     resendTicksMin: 20,
   });
+  /** The space in the backlog of the store. */
+  readonly space = { isLow: true, smallBytesMax: 0 };
+  readonly #queue = new WriteQueue({
+    pending: this.pending,
+    limits: fullMemoryLimits,
+    space: { admitsAny: () => this.space.isLow, smallBytesMax: () => this.space.smallBytesMax },
+    valueBytes: () => 0,
+    mustWait: () => false,
+    rejects: () => false,
+  });
 
   /** @param address undefined for the member's own command. */
-  add(name: string, body: Uint8Array, address?: string, user = ""): TestCall {
+  add(
+    name: string,
+    body: Uint8Array,
+    address?: string,
+    user = "",
+    kind: CommandKind = CommandKind.put,
+  ): TestCall {
     const call: TestCall = { cancelled: false, address: address ?? "" };
-    this.pending.add(CommandKind.put, body, {
+    this.#queue.add(kind, body, {
       ...(address !== undefined && { call, user }),
       onOutcome: () => void this.applied.push(name),
       onRejected: (error) => void this.rejected.set(name, error),
@@ -56,7 +73,7 @@ class Writes {
   }
 
   tick(count: number): void {
-    for (let i = 0; i < count; i++) this.pending.tick();
+    for (let i = 0; i < count; i++) this.#queue.tick();
   }
 
   applyOne(): void {
@@ -64,6 +81,7 @@ class Writes {
     const batch = this.#proposed.shift() ?? assert.fail("no batch is in progress");
     for (const completion of this.pending.take(batch) ?? [])
       completion?.onOutcome({ kind: "rejected", error: errCanceled });
+    this.#queue.admit();
   }
 
   applyAll(): void {
@@ -195,40 +213,26 @@ test("while the store is behind, large writes wait or expire, and small ones are
   assert.deepEqual(results, ["delayed"]);
 });
 
-test("while the leader's store is behind, large writes through a follower are delayed", (t) => {
-  const cluster = new LocalCluster(3, 1);
-  cluster.tick(30);
-  const leader = cluster.leader();
-  const follower = [...cluster.members.values()].find((member) => member !== leader);
-  let backlogBytes = fullMemoryLimits.storeBacklogBytes - large.length;
-  let applied = 0;
-  const put = (value: Uint8Array): void => {
-    const options = { lease: noLease, prevKv: false, ignoreValue: false, ignoreLease: false };
-    const body = encodePutRequest(new Writer(), { key: Buffer.from("k"), value, ...options });
-    // The follower accepts the write without a backlog of its own.
-    const leaderBytes = backlogBytes;
-    backlogBytes = 0;
-    follower?.service.propose(CommandKind.put, body, {
-      onOutcome: () => void applied++,
-      onRejected: assert.fail,
-    });
-    backlogBytes = leaderBytes;
-    cluster.settle();
-  };
-  t.mock.getter(Applier.prototype, "unflushedBytes", () => backlogBytes);
-  put(small);
-  assert.equal(applied, 1, "a small write does not wait");
-  put(large);
-  cluster.tick(9);
-  assert.equal(applied, 1);
-  cluster.tick(1);
-  assert.equal(applied, 2, "the delay ends after an election timeout");
-  put(large);
-  assert.equal(applied, 2);
-  backlogBytes = 0;
-  leader.turn();
-  cluster.settle();
-  assert.equal(applied, 3, "the delay ends when the store has caught up");
+test("a light client passes the queue while the store is behind, and so does a deletion", () => {
+  const writes = new Writes();
+  Object.assign(writes.space, { isLow: false, smallBytesMax: small.length });
+  for (let i = 0; i < 40; i++) writes.add("light", small, "a");
+  writes.add("medium", new Uint8Array(1_000), "b");
+  writes.add("deletion", new Uint8Array(1_000), "c", "", CommandKind.deleteRange);
+  for (let i = 0; i < 3; i++) {
+    writes.applyAll();
+    writes.tick(1);
+  }
+  assert.deepEqual([writes.applied.length, writes.applied.includes("medium")], [41, false]);
+});
+
+test("commands that need no window are rejected while too many of their bytes are in progress", () => {
+  const writes = new Writes();
+  writes.add("first", new Uint8Array(fullMemoryLimits.queuedWriteBytes + (1 << 20)));
+  writes.add("rejected", small);
+  writes.applyAll();
+  writes.add("later", small);
+  assert.deepEqual([...writes.rejected], [["rejected", errTooManyRequests]]);
 });
 
 function readOf(

@@ -8,7 +8,6 @@ import {
   errStopped,
   errTimeout,
   errTimeoutLeaderFail,
-  errTooManyRequests,
 } from "../../src/base/errors.ts";
 import type { ProposalCompletion } from "../../src/member/service.ts";
 import {
@@ -18,7 +17,6 @@ import {
   forwardBytesPerTick,
   Pending,
   type ProposeBatches,
-  pendingBytesMax,
   proposalBytesMax,
 } from "../../src/member/turn/pending.ts";
 import { batchOrigin, CommandKind, forEachCommand } from "../../src/state/apply/command.ts";
@@ -127,7 +125,7 @@ test("pending batches are proposed in order, in groups that fit into a message",
   const pieces: (readonly Uint8Array[])[] = [];
   const pending = new Pending({ ...options, propose: (datas) => pieces.push(datas) === 0 });
   const big = new Uint8Array(batchBytesMax - 64);
-  const count = pendingBytesMax / batchBytesMax;
+  const count = (3 * proposalBytesMax) / batchBytesMax;
   for (let i = 0; i < count; i++) pending.add(CommandKind.put, big, new Caller());
   for (const send of ["proposeTurn", "onLeader"] as const) {
     pieces.length = 0;
@@ -160,21 +158,6 @@ test("other commands in flight do not extend the timeout of a command", () => {
     [70, 71, 72, 73, 74],
   );
   assert.equal(pending.commands, 0);
-});
-
-test("a command above the pending byte limit is rejected until space is freed", () => {
-  const { pending, proposed } = setUp();
-  const half = new Uint8Array(pendingBytesMax / 2);
-  pending.add(CommandKind.put, half, new Caller());
-  pending.add(CommandKind.put, half, new Caller());
-  const rejected = new Caller();
-  pending.add(CommandKind.put, body("x"), rejected);
-  assert.equal(rejected.error, errTooManyRequests);
-  pending.proposeTurn();
-  for (const data of proposed) completeAll(pending.take(data) ?? [], [put(2)]);
-  const later = new Caller();
-  pending.add(CommandKind.put, body("x"), later);
-  assert.equal(later.error, undefined);
 });
 
 test("all pending batches are resent to a new leader, unchanged and in order", () => {
@@ -275,7 +258,7 @@ test("an overtaken batch is proposed again without its cancelled commands", () =
   forEachCommand(renewed, (_, from, to) => bodies.push(`${renewed.subarray(from, to)}`));
   completeAll(pending.take(renewed) ?? [], [put(9)]);
   assert.deepEqual([bodies, cancelled.error, kept.outcome], [["b"], errCanceled, put(9)]);
-  assert.deepEqual([pending.count, pending.inFlightBytes], [0, 0]);
+  assert.deepEqual([pending.commands, pending.inFlightBytes], [0, 0]);
 });
 
 test("stopping rejects both proposed and queued commands", () => {

@@ -11,6 +11,7 @@ test("a probe frame has a fixed layout", () => {
     urgent: false,
     slowDisk: true,
     arbiter: false,
+    backlog: false,
     delayMs: 7,
   } as const;
   const bytes = Buffer.from("010601050201000007000000", "hex");

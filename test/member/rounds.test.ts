@@ -3,21 +3,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemberId, Term } from "../../src/base/brand.ts";
-import { Forwards } from "../../src/member/turn/forwards.ts";
 import { overlapMsMin } from "../../src/member/turn/overlap.ts";
 import { batchesOverlappingMax, Pending } from "../../src/member/turn/pending.ts";
-import {
-  congestedBytesPerMs,
-  holdTicksMax,
-  pauseMsMax,
-  Rounds,
-} from "../../src/member/turn/rounds.ts";
+import { holdTicksMax, Rounds } from "../../src/member/turn/rounds.ts";
 import { CommandKind } from "../../src/state/apply/command.ts";
 
 const self = MemberId(1n);
 const caller = { onOutcome: () => {}, onRejected: () => {} };
 
-function setUp(isCongested = () => false) {
+function setUp() {
   const raft = {
     isCommitting: false,
     uncommittedBytes: 0,
@@ -45,7 +39,6 @@ function setUp(isCongested = () => false) {
   const rounds = new Rounds({
     raft,
     pending,
-    isCongested,
     deferMs: 0,
     clock: { nowMs: () => nowMs },
     wakeIn: (ms) => void wakes.push(ms),
@@ -101,7 +94,7 @@ test("delayed proposals, including forwarded ones, are all released after a few 
   turn();
   raft.uncommittedBytes = 1_000;
   const forward = (bytes: number) =>
-    rounds.forwards.add({
+    rounds.addForward({
       kind: "forward",
       from: MemberId(2n),
       to: self,
@@ -140,38 +133,4 @@ test("a follower limits its batches in flight, with a higher limit for overlappi
     add(50);
   }
   assert.equal(proposed.length, batchesOverlappingMax);
-});
-
-test("while the store is congested, each round is followed by a pause proportional to its size", () => {
-  for (const [commands, pauseMs] of [
-    [congestedBytesPerMs, 100],
-    [30_000, pauseMsMax],
-  ] as const) {
-    const { raft, rounds, add, pass, turn } = setUp(() => true);
-    add(commands);
-    assert.ok(turn());
-    raft.isCommitting = false;
-    add(commands);
-    pass(pauseMs - 1);
-    assert.ok(!rounds.isDue);
-    pass(1);
-    assert.ok(rounds.isDue);
-  }
-});
-
-test("held batches delay the later ones of their own follower, but not those of another", () => {
-  const forwards = new Forwards((bytes, ticks) => bytes > 100 && ticks === 0);
-  const add = (from: bigint, bytes: number): void => {
-    const datas = [new Uint8Array(bytes)];
-    forwards.add({ kind: "forward", from: MemberId(from), to: self, term: Term(0), datas });
-  };
-  const take = () => forwards.takeDue().map(({ datas }) => datas[0]?.length);
-  add(2n, 500);
-  add(2n, 1);
-  assert.deepEqual([forwards.hasDue, take()], [false, []]);
-  add(3n, 2);
-  add(3n, 3);
-  assert.deepEqual([forwards.hasDue, take(), forwards.bytes], [true, [2, 3], 501]);
-  forwards.tick();
-  assert.deepEqual([take(), forwards.isEmpty], [[500, 1], true]);
 });

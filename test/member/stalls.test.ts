@@ -120,14 +120,15 @@ test("when all disks pause, requests are rejected only after the request timeout
   assert.equal(put(cluster.leader(), "k", "v").error, errNoLeader);
 });
 
-test("a hung store causes rejections once its backlog is full", () => {
-  const store = { batch: 1, isFull: false };
+test("a hung store causes rejections once its backlog is high", () => {
+  const store = { batch: 1, isHigh: false };
   const causes: string[] = [];
   const stalls = new Stalls(defaultTiming, silentLog, {
     logWrite: () => undefined,
     storeWrite: () => store.batch,
     isLogLagging: () => false,
-    isBacklogFull: () => store.isFull,
+    isBacklogHigh: () => store.isHigh,
+    pausedAt: () => undefined,
     unapplied: () => undefined,
     isProposalOverdue: () => false,
     hasPeers: () => true,
@@ -138,7 +139,7 @@ test("a hung store causes rejections once its backlog is full", () => {
     return [stalls.isDiskStalled, stalls.rejectsRequests, stalls.reason];
   };
   assert.deepEqual(stateAfter(100), [true, false, undefined]);
-  store.isFull = true;
+  store.isHigh = true;
   assert.deepEqual(stateAfter(2), [true, true, "disk stalled"]);
   store.batch++;
   assert.deepEqual(stateAfter(1), [false, false, undefined]);

@@ -209,6 +209,11 @@ function* memberProblems(
       "Free space on the file system of its data directory.",
     ],
     [
+      writeObstacle === "store backlog full",
+      "applies no writes until its store has caught up",
+      "Move its data to a faster disk, or give it as much memory as the other members.",
+    ],
+    [
       writeObstacle === "commit stalled",
       "has writes that do not commit",
       "Check the disks of the other voters, and whether their links carry large packets.",

@@ -5,7 +5,12 @@ import type { OperationState } from "../operations.ts";
 import type { SlowedClient } from "../slowedClients.ts";
 
 export const linkStates = ["direct", "relayed", "down"] as const;
-export const writeObstacles = ["disk stalled", "disk full", "commit stalled"] as const;
+export const writeObstacles = [
+  "disk stalled",
+  "disk full",
+  "store backlog full",
+  "commit stalled",
+] as const;
 
 export type DiskState = {
   readonly directory: string;

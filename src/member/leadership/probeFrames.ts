@@ -41,12 +41,17 @@ export interface ProbeFrame {
   readonly slowDisk?: boolean;
   /** Offer: the sender is an arbiter. Its priority is 0, so releases before 0.7.0 ignore the offer. */
   readonly arbiter?: boolean;
+  /**
+   * Watchers: the frame is instead the leader's report of its backlog (turn/backlogSpace.ts), with two
+   * sizes in the place of sequence and delay. Followers before 0.8.0 ignore it.
+   */
+  readonly backlog?: boolean;
   /** Echo: the sender's mean round trip to a quorum, if known. Offer: its disk latency. */
   readonly delayMs?: number | undefined;
 }
 
 const formatVersion = 1;
-const Flag = { large: 1, urgent: 2, slowDisk: 4, arbiter: 8 } as const;
+const Flag = { large: 1, urgent: 2, slowDisk: 4, arbiter: 8, backlog: 16 } as const;
 const smallBytes = 12;
 /** More than one Ethernet packet. */
 const largeBytes = 2_048;
@@ -58,6 +63,9 @@ export const isLarge = ({ type }: ProbeFrame): boolean =>
 export const isIndexFullFrame = (bytes: Uint8Array): boolean =>
   types[bytes[2] ?? 0] === "indexFull";
 
+export const isBacklogFrame = (bytes: Uint8Array): boolean =>
+  ((bytes[3] ?? 0) & Flag.backlog) !== 0;
+
 export function encodeProbeFrame(frame: ProbeFrame): Uint8Array {
   const bytes = Buffer.allocUnsafeSlow(isLarge(frame) ? largeBytes : smallBytes).fill(0);
   bytes[0] = formatVersion;
@@ -67,7 +75,8 @@ export function encodeProbeFrame(frame: ProbeFrame): Uint8Array {
     (frame.large ? Flag.large : 0) |
     (frame.urgent ? Flag.urgent : 0) |
     (frame.slowDisk ? Flag.slowDisk : 0) |
-    (frame.arbiter ? Flag.arbiter : 0);
+    (frame.arbiter ? Flag.arbiter : 0) |
+    (frame.backlog ? Flag.backlog : 0);
   bytes.writeUInt32LE(frame.sequence ?? 0, 4);
   bytes.writeUInt32LE(Math.min(Math.ceil(frame.delayMs ?? unknownDelay), unknownDelay), 8);
   return bytes;
@@ -86,6 +95,7 @@ export function decodeProbeFrame(bytes: Uint8Array): Required<ProbeFrame> | unde
     urgent: (frame.readUInt8(3) & Flag.urgent) !== 0,
     slowDisk: (frame.readUInt8(3) & Flag.slowDisk) !== 0,
     arbiter: (frame.readUInt8(3) & Flag.arbiter) !== 0,
+    backlog: isBacklogFrame(bytes),
     delayMs: delayMs === unknownDelay ? undefined : delayMs,
   };
 }

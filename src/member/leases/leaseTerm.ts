@@ -61,6 +61,7 @@ export class LeaseTerm implements LeaseSink {
   /** Ticks that the present command has taken, and the tick until which leases are spared for it. */
   #busyTicks = 0;
   #graceEndsAtTick = 0;
+  #pausedTicks = 0;
 
   /**
    * Restarts the time of every lease and adds an election timeout, since the renewals by the
@@ -135,6 +136,13 @@ export class LeaseTerm implements LeaseSink {
     this.#busyTicks += heartbeatTicks;
     if (this.#busyTicks * tickMs > this.#graceMs / 2)
       this.#graceEndsAtTick = this.#tick + electionTicks;
+  }
+
+  /** Call it before `tick`. Renewals wait during a long pause in applying, so they go first after it. */
+  setPaused(isPaused: boolean): void {
+    this.#pausedTicks = isPaused ? this.#pausedTicks + 1 : 0;
+    if (this.#pausedTicks * this.#parts.timing.tickMs > this.#graceMs / 2)
+      this.#retryTick = this.#tick + retryTicks;
   }
 
   tick(): void {

@@ -202,6 +202,7 @@ export class Leases implements LeaseRequests {
   tick(): boolean {
     this.#tick++;
     const counted = this.#leadership();
+    counted?.setPaused(this.#context.state.isPaused);
     counted?.tick();
     if (this.#count === 0) return counted !== undefined && counted.lessor.count > 0;
     const silent = this.#forwards.takeOlder(this.#context.ports.clock.nowMs() - retryMs);

@@ -2,12 +2,10 @@
 // the rest of the log's last segment is enough for votes. It rejects writes until there is space again.
 import type { Log } from "../../base/ports.ts";
 import type { RaftLog } from "../../storage/wal/log.ts";
-import type { AppliedState } from "../appliedState.ts";
 
 interface DiskSpaceParts {
   readonly raftLog: Pick<RaftLog, "isOutOfSpace" | "hasSpace" | "checkSpace">;
   readonly store: { readonly writer: { readonly isOutOfSpace: boolean } };
-  readonly state: Pick<AppliedState, "isBacklogFull">;
   readonly log: Log;
 }
 
@@ -26,9 +24,8 @@ export class DiskSpace {
   /** Whether there is still space for these entries from another member. */
   accepts(datas: readonly Uint8Array[]): boolean {
     if (!this.isFull || datas.length === 0) return true;
-    const { raftLog, store, state } = this.#parts;
     const bytes = datas.reduce((sum, { length }) => sum + length, 0);
-    return raftLog.hasSpace(bytes) && !(store.writer.isOutOfSpace && state.isBacklogFull);
+    return this.#parts.raftLog.hasSpace(bytes);
   }
 
   /** @returns the new condition of the disk, if it has changed. */

@@ -1,6 +1,6 @@
 // Proposals that wait for their outcome, in one batch per turn. A batch keeps its bytes until it is
 // applied, so that it can be proposed again after a change of leader. The applier ignores repeated
-// batches. While the write window is full, the commands of clients wait in a fair queue.
+// batches. The batches in progress fill the write window, and writeQueue.ts admits commands to it.
 
 import { assert } from "../../base/assert.ts";
 import type { MemberId } from "../../base/brand.ts";
@@ -9,10 +9,8 @@ import {
   errCanceled,
   errTimeout,
   errTimeoutLeaderFail,
-  errTooManyRequests,
   isOutcomeUnknown,
 } from "../../base/errors.ts";
-import type { ClientBacklog } from "../../base/fairQueue.ts";
 import {
   BatchBuilder,
   batchOrigin,
@@ -21,11 +19,10 @@ import {
 } from "../../state/apply/command.ts";
 import { closeUnread, type Outcome } from "../../state/apply/outcome.ts";
 import type { MemberObserver } from "../observer.ts";
-import { clientOf } from "../requester.ts";
 import type { ProposalCompletion, ReadTimes } from "../service.ts";
 import { overlapsAfterMs } from "./overlap.ts";
-import { costOf, costOfBatch, type QueuedCommand, WriteQueue } from "./writeQueue.ts";
 import {
+  costOfBatch,
   defaultWindowBounds,
   type WindowBounds,
   type WindowMark,
@@ -47,12 +44,6 @@ export const batchesOverlappingMax = 16;
  * the leader.
  */
 export const proposalBytesMax = 8 << 20;
-/**
- * Commands that need no window are rejected while more bytes than this are in batches. The last
- * accepted command may exceed the limit.
- */
-export const pendingBytesMax = 128 << 20;
-const pendingCommandsMax = 200_000;
 /** Bytes per tick on a slow link to the leader: 4 Mbit/s with ticks of 100 ms. */
 export const forwardBytesPerTick = 50_000;
 
@@ -102,14 +93,11 @@ export interface PendingOptions {
   readonly waitTicksMax: number;
   readonly resendTicksMin: number;
   readonly window?: WindowBounds | undefined;
-  readonly queuedBytesMax?: number;
   readonly times?: ReadTimes;
   /** The members that share the log. Default: one. */
   readonly memberCount?: () => number;
-  /** While it returns true for the bytes in batches, the window counts as full. */
-  readonly mustWait?: (bytes: number) => boolean;
-  /** Checks a command again when it leaves the queue. Returns true if it has rejected it. */
-  readonly rejects?: (command: QueuedCommand, hasWaited: boolean) => boolean;
+  /** Whether commands wait for the window. */
+  readonly isLimiting?: () => boolean;
   readonly onBatch?: (commands: number) => void;
   /** Called when commands are about to be answered, with the wait of the first one. */
   readonly onOutcome?: (commands: number, waitedTicks: number) => void;
@@ -118,14 +106,9 @@ export interface PendingOptions {
 export class Pending {
   /** Set while a dashboard is open. */
   observer: MemberObserver | undefined = undefined;
-  readonly #propose: ProposeBatches;
-  readonly #self: MemberId;
-  readonly #incarnation: number;
-  readonly #waitTicksMax: number;
-  readonly #resendTicksMin: number;
+  readonly window: WriteWindow;
+  readonly timing: Pick<PendingOptions, "tickMs" | "waitTicksMax">;
   readonly #builder = new BatchBuilder();
-  readonly #window: WriteWindow;
-  readonly #queue: WriteQueue;
   readonly #options: PendingOptions;
   #openWindowCost = 0;
   /** The cost in progress before and after the last command joined the open batch. */
@@ -139,106 +122,33 @@ export class Pending {
   /** Proposed batches, in order of their sequence numbers. */
   readonly #waiting = new Map<number, Batch>();
   #sequence = 0;
-  #bodyBytes = 0;
+  /** The size of the commands in batches. */
+  bodyBytes = 0;
   #openBodyBytes = 0;
   /** Tick of the first command in the open batch. */
   #batchOpenedAtTick = 0;
   #batchOpenedAtMs = 0;
   /** Commands in batches. */
   commands = 0;
-  #tick = 0;
+  /** Batches of this member that were applied, and commands without an outcome in time. */
+  appliedCount = 0;
+  failedCount = 0;
+  tickCount = 0;
   #electionTick = Number.NEGATIVE_INFINITY;
-
-  #failedCount = 0;
-  readonly #times: ReadTimes | undefined;
 
   constructor(options: PendingOptions) {
     const { window = defaultWindowBounds, waitTicksMax, tickMs } = options;
-    this.#options = options;
-    this.#window = new WriteWindow(window, (waitTicksMax * tickMs) / 2);
-    this.#queue = new WriteQueue({
-      windowCostMin: window.costMin,
-      bytesMax: options.queuedBytesMax,
-      isTooLate: (command) => this.#isTooLate(command),
-    });
-    this.#propose = options.propose;
-    this.#times = options.times;
-    this.#self = options.self;
-    this.#incarnation = options.incarnation;
-    this.#waitTicksMax = options.waitTicksMax;
-    this.#resendTicksMin = options.resendTicksMin;
+    this.#options = this.timing = options;
+    this.window = new WriteWindow(window, (waitTicksMax * tickMs) / 2);
   }
 
-  /** Commands without an outcome in time, since the start of the member. */
-  get failedCount(): number {
-    return this.#failedCount;
-  }
-
-  /** Commands in batches and in the queue. */
-  get count(): number {
-    return this.commands + this.#queue.length;
-  }
-
-  get queuedBytes(): number {
-    return this.#queue.bytes;
-  }
-
-  /** The commands of each client that wait for the write window. */
-  backlogs(): readonly ClientBacklog[] {
-    return this.#queue.backlogs();
-  }
-
-  /**
-   * Adds a command to the batch of this turn, or to the queue. Rejects it within the call if a limit
-   * is exceeded.
-   */
-  add(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
-    const cost = costOf(body);
-    if (this.#bodyBytes >= pendingBytesMax || this.commands >= pendingCommandsMax)
-      completion.onRejected(errTooManyRequests);
-    else if (completion.call === undefined) this.#addToBatch(kind, body, completion, 0);
-    else if (this.#queue.length === 0 && this.#isWindowOpen)
-      this.#addToBatch(kind, body, completion, cost);
-    else if (this.#queue.mayBypass(clientOf(completion), cost))
-      this.#addToBatch(kind, body, completion, 0);
-    else this.#queue.add({ kind, body, completion, arrivalTick: this.#tick });
-  }
-
-  get #isWindowOpen(): boolean {
-    return (
-      this.#window.cost < this.#window.limit && this.#options.mustWait?.(this.#bodyBytes) !== true
-    );
-  }
-
-  /** Fills the window from the queue. Call it in each turn, since the store may have caught up. */
-  admitQueued(): void {
-    while (this.#queue.length > 0 && this.#isWindowOpen) {
-      const command = this.#queue.shift();
-      if (command === undefined) return;
-      const { kind, body, completion, arrivalTick } = command;
-      completion.call?.onAdmitted?.();
-      if (this.#options.rejects?.(command, arrivalTick < this.#tick) !== true)
-        this.#addToBatch(kind, body, completion, costOf(body), arrivalTick);
-    }
-  }
-
-  /** The margin makes a rejection, after which a retry is safe, more likely than a timeout. */
-  #isTooLate({ completion, arrivalTick }: QueuedCommand): boolean {
-    const { tickMs } = this.#options;
-    const waitedMs = (this.#tick - arrivalTick) * tickMs;
-    const leftMs = Math.min(
-      this.#waitTicksMax * tickMs - waitedMs,
-      completion.call?.remainingMs?.() ?? Number.POSITIVE_INFINITY,
-    );
-    return leftMs <= 1.5 * this.#window.expectedLatencyMs + waitedMs / 32;
-  }
-
-  #addToBatch(
+  /** Adds a command to the batch of this turn. */
+  add(
     kind: CommandKind,
     body: Uint8Array,
     completion: ProposalCompletion,
-    windowCost: number,
-    arrivalTick = this.#tick,
+    windowCost = 0,
+    arrivalTick = this.tickCount,
   ): void {
     if (
       this.#openBatchCompletions.length > 0 &&
@@ -246,20 +156,20 @@ export class Pending {
     )
       this.#seal();
     if (this.#openBatchCompletions.length === 0) {
-      this.#batchOpenedAtTick = this.#tick;
-      this.#openDeliveredCost = this.#window.deliveredCost;
-      this.#batchOpenedAtMs = this.#times?.nowMs() ?? 0;
+      this.#batchOpenedAtTick = this.tickCount;
+      this.#openDeliveredCost = this.window.deliveredCost;
+      this.#batchOpenedAtMs = this.#options.times?.nowMs() ?? 0;
     }
     this.#builder.add(kind, body);
     this.#openBatchCompletions.push(completion);
     this.commands++;
-    this.#bodyBytes += body.length;
+    this.bodyBytes += body.length;
     this.#openBodyBytes += body.length;
     this.#openWindowCost += windowCost;
     this.#openArrivalTicks.push(arrivalTick);
-    this.#openCostBefore = this.#window.cost;
-    this.#window.cost += windowCost;
-    this.#openCostAfter = this.#window.cost;
+    this.#openCostBefore = this.window.cost;
+    this.window.cost += windowCost;
+    this.#openCostAfter = this.window.cost;
   }
 
   /** Whether some commands are not proposed yet. */
@@ -279,12 +189,12 @@ export class Pending {
     const [oldest] = this.#waiting.values();
     if (oldest === undefined) return false;
     const sinceTick = Math.max(oldest.openedTick, this.#electionTick);
-    return this.#tick - sinceTick >= ticks + oldest.bodyBytes / bytesPerTick;
+    return this.tickCount - sinceTick >= ticks + oldest.bodyBytes / bytesPerTick;
   }
 
   /** Bytes of the proposed commands without an outcome. */
   get inFlightBytes(): number {
-    return this.#bodyBytes - this.openBytes;
+    return this.bodyBytes - this.openBytes;
   }
 
   /**
@@ -306,7 +216,7 @@ export class Pending {
     const batches = this.#sealedBatches;
     this.#sealedBatches = [];
     for (const batch of batches) this.#waiting.set(batch.sequence, batch);
-    proposeInGroups(batches, this.#propose);
+    proposeInGroups(batches, this.#options.propose);
   }
 
   /**
@@ -321,9 +231,11 @@ export class Pending {
     if (batch === undefined) return undefined;
     this.#waiting.delete(batch.sequence);
     this.#uncount(batch, { isApplied: true });
-    this.#queue.onBatchApplied();
-    this.admitQueued();
-    this.#options.onOutcome?.(batch.completions.length, this.#tick - (batch.arrivalTicks[0] ?? 0));
+    this.appliedCount++;
+    this.#options.onOutcome?.(
+      batch.completions.length,
+      this.tickCount - (batch.arrivalTicks[0] ?? 0),
+    );
     this.observer?.onOutcome(batch.sequence);
     return batch.completions;
   }
@@ -333,8 +245,8 @@ export class Pending {
    * @returns whether callers on this member wait for its outcome.
    */
   onCommitted(data: Uint8Array, logIndex: number): boolean {
-    this.#window.logIndex = logIndex;
-    this.#window.deliveredCost += costOfBatch(data);
+    this.window.logIndex = logIndex;
+    this.window.deliveredCost += costOfBatch(data);
     return this.#waiting.size > 0 && this.#find(data) !== undefined;
   }
 
@@ -357,7 +269,7 @@ export class Pending {
       data: restampBatch(batch.data, sequence, (i) => isAwaited[i] === true),
       completions: completions.filter((_, i) => isAwaited[i]),
       arrivalTicks: arrivalTicks.filter((_, i) => isAwaited[i]),
-      sentTick: this.#tick,
+      sentTick: this.tickCount,
     };
     this.commands -= completions.length - renewed.completions.length;
     if (renewed.completions.length > 0) this.#sealedBatches.push(renewed);
@@ -373,19 +285,18 @@ export class Pending {
   onStateReplaced(
     last: { readonly incarnation: number; readonly sequence: number } | undefined,
   ): void {
-    if (last?.incarnation !== this.#incarnation) return;
+    if (last?.incarnation !== this.#options.incarnation) return;
     for (const batch of this.#waiting.values()) {
       if (batch.sequence > last.sequence) continue;
       this.#waiting.delete(batch.sequence);
       this.#uncount(batch, { isApplied: false });
       rejectAll(batch.completions, errTimeoutLeaderFail);
     }
-    this.admitQueued();
   }
 
   /** Proposes all batches again to a new leader, since they may have been lost with the old one. */
   onLeader(): void {
-    this.#electionTick = this.#tick;
+    this.#electionTick = this.tickCount;
     this.resend();
   }
 
@@ -394,19 +305,16 @@ export class Pending {
     if (this.#waiting.size > 0) this.#proposeAgain([...this.#waiting.values()]);
   }
 
-  /**
-   * Rejects commands after their timeout, and repeats unanswered batches, oldest first.
-   * @returns whether commands are still waiting.
-   */
-  tick(): boolean {
-    this.#tick++;
+  /** Rejects commands after their timeout, and repeats unanswered batches, oldest first. */
+  tick(): void {
+    this.tickCount++;
     let resend = false;
     const late: LateCommand[] = [];
     for (const batch of this.#waiting.values()) {
       if (!this.#takeLate(batch.completions, batch.arrivalTicks, late)) {
         this.#waiting.delete(batch.sequence);
         this.#uncount(batch, { isApplied: false });
-      } else if (!batch.isInLeaderLog && this.#tick - batch.sentTick >= batch.resendTicks) {
+      } else if (!batch.isInLeaderLog && this.tickCount - batch.sentTick >= batch.resendTicks) {
         resend = true;
       }
     }
@@ -414,16 +322,13 @@ export class Pending {
     const open = this.#openBatchCompletions;
     if (open.length > 0 && !this.#takeLate(open, this.#openArrivalTicks, late))
       this.#uncount(this.#closeOpen(), { isApplied: false });
-    this.#failedCount += late.length;
+    this.failedCount += late.length;
     for (const { completion, error } of late) rejectAll([completion], error);
-    this.#queue.expire();
-    this.admitQueued();
     if (resend) {
       const lost = [...this.#waiting.values()].filter(({ isInLeaderLog }) => !isInLeaderLog);
       for (const batch of lost) batch.resendTicks *= 2;
       this.#proposeAgain(lost);
     }
-    return this.count > 0;
   }
 
   /** Rejects all commands, including those not proposed yet. */
@@ -432,11 +337,10 @@ export class Pending {
     const batches = [...this.#waiting.values(), ...this.#sealedBatches];
     this.#waiting.clear();
     this.#sealedBatches = [];
-    this.#bodyBytes = 0;
+    this.bodyBytes = 0;
     this.commands = 0;
-    this.#window.cost = 0;
+    this.window.cost = 0;
     for (const batch of batches) rejectAll(batch.completions, error);
-    this.#queue.rejectAll(error);
   }
 
   #hasSpace(sinceMs: number): boolean {
@@ -454,8 +358,8 @@ export class Pending {
     this.#sequence++;
     this.observer?.onBatch(this.#sequence, this.#openBatchCompletions.length);
     const origin = {
-      member: this.#self,
-      incarnation: this.#incarnation,
+      member: this.#options.self,
+      incarnation: this.#options.incarnation,
       sequence: this.#sequence,
     };
     const batch = {
@@ -472,8 +376,8 @@ export class Pending {
       },
       openedTick: this.#batchOpenedAtTick,
       createdMs: this.#batchOpenedAtMs,
-      sentTick: this.#tick,
-      resendTicks: this.#resendTicksMin + Math.floor(this.#bodyBytes / forwardBytesPerTick),
+      sentTick: this.tickCount,
+      resendTicks: this.#options.resendTicksMin + Math.floor(this.bodyBytes / forwardBytesPerTick),
       isInLeaderLog: false,
     };
     this.#openBatchCompletions = [];
@@ -484,7 +388,8 @@ export class Pending {
 
   #find(data: Uint8Array): Batch | undefined {
     const origin = batchOrigin(data);
-    if (origin.member !== this.#self || origin.incarnation !== this.#incarnation) return undefined;
+    if (origin.member !== this.#options.self || origin.incarnation !== this.#options.incarnation)
+      return undefined;
     return this.#waiting.get(origin.sequence);
   }
 
@@ -499,7 +404,8 @@ export class Pending {
   ): boolean {
     for (const [i, completion] of completions.entries()) {
       const arrivalTick = arrivalTicks[i] ?? 0;
-      if (completion === undefined || this.#tick - arrivalTick < this.#waitTicksMax) continue;
+      if (completion === undefined || this.tickCount - arrivalTick < this.#options.waitTicksMax)
+        continue;
       completions[i] = undefined;
       const error = arrivalTick <= this.#electionTick ? errTimeoutLeaderFail : errTimeout;
       late.push({ completion, error });
@@ -509,21 +415,21 @@ export class Pending {
 
   #uncount(batch: Batch, { isApplied }: { readonly isApplied: boolean }): void {
     const { windowMark: mark, windowCost: cost, createdMs: startMs } = batch;
-    const endMs = this.#times?.nowMs() ?? 0;
-    this.#times?.requests.onBatch(batch.data, endMs - startMs, isApplied);
-    this.#window.cost -= cost;
+    const endMs = this.#options.times?.nowMs() ?? 0;
+    this.#options.times?.requests.onBatch(batch.data, endMs - startMs, isApplied);
+    this.window.cost -= cost;
     if (isApplied) {
       const memberCount = this.#options.memberCount?.() ?? 1;
-      const isLimiting = this.#queue.length > 0;
-      this.#window.adapt({ mark, cost, startMs, endMs, memberCount, isLimiting });
+      const isLimiting = this.#options.isLimiting?.() === true;
+      this.window.adapt({ mark, cost, startMs, endMs, memberCount, isLimiting });
     }
     this.commands -= batch.completions.length;
-    this.#bodyBytes -= batch.bodyBytes;
+    this.bodyBytes -= batch.bodyBytes;
   }
 
   #proposeAgain(batches: readonly Batch[]): void {
-    for (const batch of batches) batch.sentTick = this.#tick;
-    proposeInGroups(batches, this.#propose);
+    for (const batch of batches) batch.sentTick = this.tickCount;
+    proposeInGroups(batches, this.#options.propose);
   }
 }
 

@@ -48,7 +48,7 @@ export class Reads {
   readonly #requestReadIndex: RequestReadIndex;
   readonly #waitTicksMax: number;
   readonly #retryTicks: number;
-  readonly #readsMax: number;
+  readonly #readsMax: () => number;
   #queuedReads: ReadCompletion[] = [];
   /** When the oldest of them arrived. Ticks may pass before the next turn. */
   #queuedTick = 0;
@@ -93,7 +93,7 @@ export class Reads {
     this.#lastRequestId = (options.incarnation % incarnationsMax) * idsPerIncarnation;
     this.#waitTicksMax = options.waitTicksMax;
     this.#retryTicks = options.retryTicks;
-    this.#readsMax = options.readsMax ?? fullMemoryLimits.waitingRequests;
+    this.#readsMax = () => options.readsMax ?? fullMemoryLimits.waitingRequests;
   }
 
   /** Reads rejected since the start of the member. */
@@ -119,7 +119,7 @@ export class Reads {
   }
 
   add(completion: ReadCompletion): void {
-    if (this.count >= this.#readsMax && !this.#takeReserve(completion)) {
+    if (this.count >= this.#readsMax() && !this.#takeReserve(completion)) {
       completion.onRejected(errTooManyRequests);
       return;
     }
@@ -129,7 +129,7 @@ export class Reads {
 
   /** Adds a read that has already started and needs no quorum round. */
   addLong(completion: ReadCompletion): void {
-    if (this.count >= this.#readsMax && !this.#takeReserve(completion)) {
+    if (this.count >= this.#readsMax() && !this.#takeReserve(completion)) {
       completion.onRejected(errTooManyRequests);
       return;
     }
@@ -260,7 +260,7 @@ export class Reads {
   #takeReserve(read: ReadCompletion): boolean {
     const { connection } = clientOf(read);
     const used = this.#reserveUsed.get(connection) ?? 0;
-    if (used >= reservedReadsPerClient || this.count >= 1.5 * this.#readsMax) return false;
+    if (used >= reservedReadsPerClient || this.count >= 1.5 * this.#readsMax()) return false;
     this.#reserveUsed.set(connection, used + 1);
     return true;
   }

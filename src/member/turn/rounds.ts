@@ -2,9 +2,10 @@
 // ones back, so that a busy cluster needs a sync and a frame per round instead of per batch. This
 // saves nothing while all wait for a distant peer, so the delay ends after a short time if enough
 // data is waiting (src/docs/internals/consensus.md).
+import { totalBytes } from "../../base/bytes.ts";
 import type { Clock } from "../../base/ports.ts";
+import type { Message } from "../../raft/message.ts";
 import type { RaftNode } from "../../raft/node.ts";
-import { Forwards, type MustHold } from "./forwards.ts";
 import { overlapsAfterMs } from "./overlap.ts";
 import type { Pending } from "./pending.ts";
 import { WriteSeries } from "./writeSeries.ts";
@@ -16,10 +17,7 @@ export const holdTicksMax = 2;
 /** Longer delays need no timer, since ticks handle them. */
 const wakeMsMax = 100;
 
-/** Rate of proposals while the store is congested. */
-export const congestedBytesPerMs = 2_048;
-/** Longest pause between two rounds at that rate. */
-export const pauseMsMax = 1_000;
+type Forward = Extract<Message, { readonly kind: "forward" }>;
 
 export interface RoundsParts {
   readonly raft: Pick<
@@ -28,9 +26,6 @@ export interface RoundsParts {
   >;
   readonly pending: Pending;
   readonly clock: Clock;
-  /** Whether writes must slow down, so that they need not be rejected later. */
-  readonly isCongested?: () => boolean;
-  readonly mustHoldForwards?: MustHold;
   /** See `deferMsMax`. */
   readonly deferMs: number;
   /**
@@ -42,24 +37,28 @@ export interface RoundsParts {
 
 export class Rounds {
   readonly series: WriteSeries;
-  readonly forwards: Forwards;
+  /** The size of `#forwards`. */
+  forwardedBytes = 0;
+  /** The batches of followers that wait for the next round. */
+  #forwards: Forward[] = [];
   readonly #parts: RoundsParts;
   /** Ticks since the last round started. */
   #ticks = 0;
   #beganMs = Number.NEGATIVE_INFINITY;
-  /** Least time from the start of the last round to the next. */
-  #pauseMs = 0;
 
   constructor(parts: RoundsParts) {
     this.#parts = parts;
     this.series = new WriteSeries(parts.raft, parts.wakeIn === undefined ? 0 : parts.deferMs);
-    this.forwards = new Forwards(parts.mustHoldForwards);
+  }
+
+  addForward(forward: Forward): void {
+    this.#forwards.push(forward);
+    this.forwardedBytes += totalBytes(forward.datas);
   }
 
   /** @returns whether commands are waiting. */
   tick(): boolean {
     this.#ticks++;
-    this.forwards.tick();
     return this.isWaiting;
   }
 
@@ -69,24 +68,22 @@ export class Rounds {
   }
 
   #mayBegin(sinceMs: number): boolean {
-    if (sinceMs < this.#pauseMs || this.#isHolding(sinceMs)) return false;
-    return this.forwards.hasDue || this.#parts.pending.canPropose(sinceMs);
+    if (this.#isHolding(sinceMs)) return false;
+    return this.#forwards.length > 0 || this.#parts.pending.canPropose(sinceMs);
   }
 
   begin(): void {
-    const { raft, pending, clock, isCongested } = this.#parts;
+    const { raft, pending, clock } = this.#parts;
     const { series } = this;
-    pending.admitQueued();
     const isWaiting = this.isWaiting;
     if (!isWaiting && !series.isDeferring) return;
     const nowMs = clock.nowMs();
     const sinceMs = nowMs - this.#beganMs;
     if (series.isDeferring) series.expire(nowMs);
     if (!isWaiting || !this.#mayBegin(sinceMs)) return;
-    const waitingBytes = this.#waitingBytes;
-    const forwards = this.forwards.takeDue();
-    const roundBytes = waitingBytes - this.forwards.bytes;
-    this.#pauseMs = isCongested?.() ? Math.min(pauseMsMax, roundBytes / congestedBytesPerMs) : 0;
+    const forwards = this.#forwards;
+    if (forwards.length > 0) this.#forwards = [];
+    this.forwardedBytes = 0;
     this.#ticks = 0;
     this.#beganMs = nowMs;
     const isBroadcast = series.onRound(nowMs, sinceMs);
@@ -104,18 +101,17 @@ export class Rounds {
     if (this.series.isDeferring) wakeIn?.(this.series.dueMs - clock.nowMs());
     if (!this.isWaiting || wakeIn === undefined) return;
     const underWay = raft.isCommitting ? raft.uncommittedBytes : pending.inFlightBytes;
-    const ms =
-      Math.max(this.#pauseMs, overlapsAfterMs(this.#waitingBytes, underWay)) - this.#sinceMs;
+    const ms = overlapsAfterMs(this.#waitingBytes, underWay) - this.#sinceMs;
     if (ms > 0 && ms < wakeMsMax) wakeIn(ms);
   }
 
   /** Whether commands wait for a round. */
   get isWaiting(): boolean {
-    return !this.forwards.isEmpty || this.#parts.pending.hasOpen;
+    return this.#forwards.length > 0 || this.#parts.pending.hasOpen;
   }
 
   get #waitingBytes(): number {
-    return this.#parts.pending.openBytes + this.forwards.bytes;
+    return this.#parts.pending.openBytes + this.forwardedBytes;
   }
 
   get #sinceMs(): number {

@@ -1,33 +1,24 @@
-// The clients' commands that wait for the write window. Clients share the window equally by cost, and
-// under overload the commands of the heaviest client are rejected first.
+// Decides when a client's command joins a batch. While the write window or the backlog of the store is
+// full, commands wait here. Clients share the window equally by cost, and under overload the commands of
+// the heaviest client are rejected first.
 //
 // A command is rejected with `too many requests` when less than 1.5 times the recent latency is
 // left of the request timeout or the client's deadline. When it leaves the queue, the quota, the
 // disk space and the leader are checked again.
 
 import { type EtcdError, errCanceled, errTooManyRequests } from "../../base/errors.ts";
-import {
-  type Client,
-  type ClientBacklog,
-  type ClientKey,
-  FairQueue,
-} from "../../base/fairQueue.ts";
-import { fullMemoryLimits } from "../../base/memoryLimits.ts";
-import { type CommandKind, commandCountOf } from "../../state/apply/command.ts";
+import { type ClientBacklog, type ClientKey, FairQueue } from "../../base/fairQueue.ts";
+import type { MemoryLimits } from "../../base/memoryLimits.ts";
+import { wouldTakeSpace } from "../../state/apply/alarms.ts";
+import type { CommandKind } from "../../state/apply/command.ts";
 import { clientOf } from "../requester.ts";
 import type { ProposalCompletion } from "../service.ts";
+import type { BacklogSpace } from "./backlogSpace.ts";
+import type { Pending } from "./pending.ts";
+import { commandCost, costOf } from "./writeWindow.ts";
 
-/** A command takes about as much time as this many bytes of a value. */
-const commandCost = 2_048;
-/** The cost of a command: its bytes, and a fixed amount. */
-export const costOf = (body: Uint8Array): number => body.length + commandCost;
-export const costOfBatch = (data: Uint8Array): number =>
-  data.length + commandCost * commandCountOf(data);
-
-const queuedCommandsMax = 200_000;
-/** Between two applied batches, a client may pass the queue with this cost, and all clients with 16 times as much. */
-const bypassCostMax = 16 * commandCost;
-const bypassClientsMax = 16;
+/** Between two applied batches, a client may pass the queue with so many commands, and so many clients may. */
+const bypassCount = 16;
 
 export interface QueuedCommand {
   readonly kind: CommandKind;
@@ -36,110 +27,188 @@ export interface QueuedCommand {
   readonly arrivalTick: number;
 }
 
-export interface WriteQueueOptions {
-  /** A small window also lowers the cost that may pass the queue. */
-  readonly windowCostMin: number;
-  /** The last accepted command may exceed this limit. */
-  readonly bytesMax?: number | undefined;
-  /** Whether the command could no longer finish within its timeout. */
-  readonly isTooLate: (command: QueuedCommand) => boolean;
+export interface WriteQueueParts {
+  readonly pending: Pending;
+  /** The last accepted command may exceed a limit. */
+  readonly limits: Pick<MemoryLimits, "queuedWriteBytes" | "waitingRequests">;
+  readonly space: Pick<BacklogSpace, "admitsAny" | "smallBytesMax">;
+  /** The length of a key's present value. */
+  readonly valueBytes: (key: Uint8Array) => number;
+  /** While it returns true for the bytes in batches, the window counts as full. */
+  readonly mustWait: (bytes: number) => boolean;
+  /** Checks a command again when it leaves the queue. Returns true if it has rejected it. */
+  readonly rejects: (command: QueuedCommand, hasWaited: boolean) => boolean;
 }
 
 export class WriteQueue {
+  readonly #parts: WriteQueueParts;
+  readonly #pending: Pending;
   readonly #queue: FairQueue<QueuedCommand>;
-  readonly #isTooLate: (command: QueuedCommand) => boolean;
+  /** A small window lowers it. */
   readonly #bypassCostMax: number;
-  readonly #bytesMax: number;
   readonly #bypassed = new Map<ClientKey, number>();
   #bypassedCost = 0;
-  #bytes = 0;
+  /** `Pending.appliedCount` when `#bypassed` was last cleared. */
+  #appliedCount = 0;
 
-  constructor({ windowCostMin, bytesMax, isTooLate }: WriteQueueOptions) {
-    this.#bytesMax = bytesMax ?? fullMemoryLimits.queuedWriteBytes;
-    this.#isTooLate = isTooLate;
-    this.#bypassCostMax = Math.min(bypassCostMax, windowCostMin);
-    this.#queue = new FairQueue(this.#bypassCostMax, ({ body }) => costOf(body));
+  constructor(parts: WriteQueueParts) {
+    const { pending, limits } = parts;
+    this.#parts = parts;
+    this.#pending = pending;
+    this.#bypassCostMax = Math.min(bypassCount * commandCost, pending.window.bounds.costMin);
+    this.#queue = new FairQueue<QueuedCommand>(this.#bypassCostMax, ({ body }) => costOf(body), {
+      isFull: () =>
+        this.bytes >= limits.queuedWriteBytes || this.#queue.length >= limits.waitingRequests,
+      reject: ({ completion }) => completion.onRejected(errTooManyRequests),
+    });
   }
 
-  get length(): number {
-    return this.#queue.length;
+  /** Commands in batches and in the queue. */
+  get count(): number {
+    return this.#pending.commands + this.#queue.length;
   }
 
+  get isEmpty(): boolean {
+    return this.#queue.length === 0;
+  }
+
+  /** Of the commands in the queue. */
   get bytes(): number {
-    return this.#bytes;
+    return this.#queue.cost - commandCost * this.#queue.length;
   }
 
   backlogs(): readonly ClientBacklog[] {
     return this.#queue.backlogs();
   }
 
-  /** Whether the client has sent so little that its command need not wait for the window. */
-  mayBypass(client: Client, cost: number): boolean {
-    const total = (this.#bypassed.get(client.connection) ?? 0) + cost;
-    if (total > this.#bypassCostMax || this.#queue.costOf(client) > 0) return false;
-    if (this.#bypassedCost + cost > bypassClientsMax * this.#bypassCostMax) return false;
-    this.#bypassed.set(client.connection, total);
-    this.#bypassedCost += cost;
-    return true;
+  /**
+   * Adds a command to the batch of this turn, or to the queue. Rejects this command or another one within
+   * the call if a limit is exceeded.
+   */
+  add(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
+    const pending = this.#pending;
+    if (this.#isPendingFull) completion.onRejected(errTooManyRequests);
+    else if (completion.call === undefined) pending.add(kind, body, completion);
+    else if (this.#queue.length === 0 && this.#isOpen)
+      pending.add(kind, body, completion, costOf(body) + this.#copiedBytes(completion));
+    else this.#addToQueue({ kind, body, completion, arrivalTick: pending.tickCount });
   }
 
-  onBatchApplied(): void {
-    if (this.#bypassedCost === 0) return;
-    this.#bypassed.clear();
-    this.#bypassedCost = 0;
+  /** Fills the window from the queue. Call it whenever a batch has ended or the store may have caught up. */
+  admit(): void {
+    while (this.#queue.length > 0 && this.#isOpen) {
+      const command = this.#queue.shift();
+      if (command === undefined || !this.#isStillWanted(command)) continue;
+      const { kind, body, completion, arrivalTick } = command;
+      const copiedBytes = this.#copiedBytes(completion);
+      this.#queue.charge(copiedBytes);
+      this.#pending.add(kind, body, completion, costOf(body) + copiedBytes, arrivalTick);
+    }
   }
 
-  /** Copies the body. Rejects this command or another one within the call if a limit is exceeded. */
-  add(command: QueuedCommand): void {
-    const { completion } = command;
-    // The caller of a rejected command may encode its cleanup into the buffer that holds this body.
-    const body = Buffer.from(command.body);
-    const client = clientOf(completion);
-    if (!this.#makeSpace(client, costOf(body))) {
+  /**
+   * Advances the timeouts of the queue and the batches.
+   * @returns whether commands are still waiting.
+   */
+  tick(): boolean {
+    const pending = this.#pending;
+    pending.tick();
+    if (this.#queue.length === 0) return pending.commands > 0;
+    // They were never proposed, so clients can retry.
+    for (const { completion } of this.#queue.removeWhile(this.#isTooLate))
       completion.onRejected(errTooManyRequests);
-      return;
-    }
-    this.#queue.push(client, { ...command, body });
-    this.#bytes += body.length;
-    completion.call?.withholdWindow?.(body.length);
+    this.admit();
+    // A slow store can keep the queue waiting for seconds, which must not affect light clients.
+    if (pending.window.isOpen && !this.#parts.mustWait(pending.bodyBytes))
+      for (const command of this.#queue.removeWhile(this.#takeBypass))
+        if (this.#isStillWanted(command))
+          pending.add(command.kind, command.body, command.completion, 0, command.arrivalTick);
+    return this.count > 0;
   }
 
-  /** @returns the next command whose client still waits for it, and that can finish in time. */
-  shift(): QueuedCommand | undefined {
-    for (let command = this.#queue.shift(); command; command = this.#queue.shift()) {
-      if (command.completion.call?.cancelled === true) this.#reject(command, errCanceled);
-      else if (this.#isTooLate(command)) this.#reject(command, errTooManyRequests);
-      else {
-        this.#bytes -= command.body.length;
-        return command;
-      }
-    }
-    return undefined;
-  }
-
-  /** Rejects the commands that have waited too long. They were never proposed, so clients can retry. */
-  expire(): void {
-    if (this.#queue.length === 0) return;
-    for (const command of this.#queue.removeWhile(this.#isTooLate))
-      this.#reject(command, errTooManyRequests);
-  }
-
+  /** Rejects the commands in batches too. */
   rejectAll(error: EtcdError): void {
-    for (const command of this.#queue.removeWhile(() => true)) this.#reject(command, error);
+    this.#pending.rejectAll(error);
+    for (const { completion } of this.#queue.removeWhile(() => true)) completion.onRejected(error);
   }
 
-  /** @returns false if the queue is full and no other client is heavier than this one. */
-  #makeSpace(client: Client, cost: number): boolean {
-    while (this.#bytes >= this.#bytesMax || this.#queue.length >= queuedCommandsMax) {
-      const evicted = this.#queue.evictFor(client, cost);
-      if (evicted === undefined) return false;
-      this.#reject(evicted, errTooManyRequests);
+  get #isOpen(): boolean {
+    const { window, bodyBytes } = this.#pending;
+    const { space, mustWait } = this.#parts;
+    return window.isOpen && space.admitsAny(bodyBytes) && !mustWait(bodyBytes);
+  }
+
+  /** Limits the commands that need no window. */
+  get #isPendingFull(): boolean {
+    const { window, bodyBytes, commands } = this.#pending;
+    const { queuedWriteBytes, waitingRequests } = this.#parts.limits;
+    const bytesMax = queuedWriteBytes + bypassCount * bypassCount * commandCost;
+    return bodyBytes - window.cost >= bytesMax || commands >= waitingRequests;
+  }
+
+  #addToQueue(command: QueuedCommand): void {
+    const { kind, body, completion } = command;
+    const client = clientOf(completion);
+    if (this.#queue.costOf(client) === 0 && this.#takeBypass(command))
+      this.#pending.add(kind, body, completion);
+    // The caller of a rejected command may encode its cleanup into the buffer that holds this body.
+    else if (this.#queue.push(client, { ...command, body: Buffer.from(body) }))
+      completion.call?.withholdWindow?.(body.length);
+  }
+
+  /** Whether the client has sent so little that its command need not wait. It is then counted. */
+  readonly #takeBypass = ({ kind, body, completion }: QueuedCommand): boolean => {
+    const { appliedCount, bodyBytes } = this.#pending;
+    if (appliedCount !== this.#appliedCount) {
+      this.#appliedCount = appliedCount;
+      this.#bypassed.clear();
+      this.#bypassedCost = 0;
     }
+    const { connection } = clientOf(completion);
+    const before = this.#bypassed.get(connection) ?? 0;
+    const costMax = Math.min(
+      this.#bypassCostMax - before,
+      bypassCount * this.#bypassCostMax - this.#bypassedCost,
+    );
+    if (costOf(body) > costMax) return false;
+    const bytes = body.length + this.#copiedBytes(completion, costMax);
+    if (bytes + commandCost > costMax) return false;
+    const { space } = this.#parts;
+    const fits = space.admitsAny(bodyBytes) || bytes <= space.smallBytesMax(bodyBytes);
+    if (!fits && wouldTakeSpace(kind, body)) return false;
+    this.#bypassed.set(connection, before + bytes + commandCost);
+    this.#bypassedCost += bytes + commandCost;
     return true;
+  };
+
+  /** An estimate by the present values. It stops above `bytesMax`. */
+  #copiedBytes({ copiedKeys }: ProposalCompletion, bytesMax = Infinity): number {
+    let bytes = 0;
+    if (copiedKeys !== undefined)
+      for (const key of copiedKeys) if (bytes <= bytesMax) bytes += this.#parts.valueBytes(key);
+    return bytes;
   }
 
-  #reject({ body, completion }: QueuedCommand, error: EtcdError): void {
-    this.#bytes -= body.length;
-    completion.onRejected(error);
+  /** Checks a command that has left the queue. @returns false if it was rejected. */
+  #isStillWanted(command: QueuedCommand): boolean {
+    const { completion, arrivalTick } = command;
+    if (completion.call?.cancelled === true) completion.onRejected(errCanceled);
+    else if (this.#isTooLate(command)) completion.onRejected(errTooManyRequests);
+    else {
+      completion.call?.onAdmitted?.();
+      return !this.#parts.rejects(command, arrivalTick < this.#pending.tickCount);
+    }
+    return false;
   }
+
+  /** The margin makes a rejection, after which a retry is safe, more likely than a timeout. */
+  readonly #isTooLate = ({ completion, arrivalTick }: QueuedCommand): boolean => {
+    const { tickCount, window, timing } = this.#pending;
+    const waitedMs = (tickCount - arrivalTick) * timing.tickMs;
+    const leftMs = Math.min(
+      timing.waitTicksMax * timing.tickMs - waitedMs,
+      completion.call?.remainingMs?.() ?? Number.POSITIVE_INFINITY,
+    );
+    return leftMs <= 1.5 * window.expectedLatencyMs + waitedMs / 32;
+  };
 }

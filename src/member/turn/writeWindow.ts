@@ -5,8 +5,17 @@
 // The target is three times the base latency (baseLatency.ts), but at least `queueingMsMin` more
 // than twice the base, and at most half of the request timeout. Each applied batch shows how much
 // cost can be in progress at the target, and the limit moves there within a round trip.
+import { commandCountOf } from "../../state/apply/command.ts";
 import { BaseLatency } from "./baseLatency.ts";
 
+/** A command takes about as much time as this many bytes of a value. */
+export const commandCost = 2_048;
+/** The cost of a command: its bytes, and a fixed amount. */
+export const costOf = (body: Uint8Array): number => body.length + commandCost;
+export const costOfBatch = (data: Uint8Array): number =>
+  data.length + commandCost * commandCountOf(data);
+
+/** They may change at any time. */
 export interface WindowBounds {
   readonly costMin: number;
   readonly costMax: number;
@@ -54,7 +63,7 @@ export class WriteWindow {
   logIndex = 0;
   /** The latency that a batch can expect. A single slow round trip does not raise it. */
   expectedLatencyMs = 0;
-  readonly #bounds: WindowBounds;
+  readonly bounds: WindowBounds;
   readonly #targetMsMax: number;
   readonly #base = new BaseLatency();
   /** The limit outside of probes. */
@@ -64,16 +73,20 @@ export class WriteWindow {
 
   /** @param targetMsMax must be well below the timeout of a request. */
   constructor(bounds: WindowBounds, targetMsMax: number) {
-    this.#bounds = bounds;
+    this.bounds = bounds;
     this.#targetMsMax = targetMsMax;
     this.limit = this.#size = bounds.costMin;
+  }
+
+  get isOpen(): boolean {
+    return this.cost < this.limit && this.cost < this.bounds.costMax;
   }
 
   /** Called when a batch of this member was applied. */
   adapt({ mark, cost, startMs, endMs, memberCount, isLimiting }: WindowSample): void {
     const base = this.#base;
     const latencyMs = endMs - startMs;
-    const probeCost = probeShare * this.#bounds.costMin;
+    const probeCost = probeShare * this.bounds.costMin;
     const deliveredCost = this.deliveredCost - mark.deliveredCost;
     // If members took each other's queues for the base latency, their windows would keep growing.
     const isUnloaded =
@@ -95,7 +108,7 @@ export class WriteWindow {
     if (isLimiting) {
       // Members estimate different base latencies, and the one with the lowest would yield to the others.
       const othersAverage = (deliveredCost - mark.costAfter) / Math.max(1, memberCount - 1);
-      const fairSize = Math.min(this.#bounds.costMax, fairShare * othersAverage);
+      const fairSize = Math.min(this.bounds.costMax, fairShare * othersAverage);
       if (fairSize > this.#size && latencyMs < this.#targetMsMax) this.#size = fairSize;
       else base.probeIfDue(startMs, targetMs, this.logIndex);
     }
@@ -119,6 +132,6 @@ export class WriteWindow {
     if (gain >= 1 && suitable <= this.#size) return;
     const roundTripCost = gain >= 1 ? costInProgress : Math.max(costInProgress, this.#size);
     const size = this.#size + (suitable - this.#size) * Math.min(1, batchCost / roundTripCost);
-    this.#size = Math.min(this.#bounds.costMax, Math.max(this.#bounds.costMin, size));
+    this.#size = Math.min(this.bounds.costMax, Math.max(this.bounds.costMin, size));
   }
 }

@@ -3,9 +3,9 @@
 // Each call creates only one small object.
 
 import { unreachable } from "../../base/assert.ts";
-import { copyBytes, totalBytes } from "../../base/bytes.ts";
+import { totalBytes } from "../../base/bytes.ts";
 import {
-  EtcdError,
+  type EtcdError,
   errCompacted,
   errLearnerRejects,
   errMalformed,
@@ -45,8 +45,6 @@ import {
 } from "../../state/apply/outcome.ts";
 import type { StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
 import { CheckedTxn, wantComparedRows } from "./checkedTxn.ts";
-import { copiesValues, padForCopies } from "./copiedValues.ts";
-import { CopyQueue } from "./copyQueue.ts";
 import type { Headers } from "./header.ts";
 import { RangeRead, TxnRead } from "./kvReads.ts";
 import { RangeStream } from "./rangeStream.ts";
@@ -66,16 +64,13 @@ export class KvService {
   readonly #responses: ResponseEncoder;
   readonly #readContext: ReadContext;
   readonly #limits: RequestLimits;
-  readonly #copies: CopyQueue;
 
   constructor(
     member: MemberService,
     headers: Headers,
     writer: Writer,
     limits: RequestLimits = defaultRequestLimits,
-    copies: CopyQueue = new CopyQueue(member, limits.requestBytesMax),
   ) {
-    this.#copies = copies;
     this.#member = member;
     this.#limits = limits;
     this.#readContext = { member, headers, writer };
@@ -160,30 +155,12 @@ export class KvService {
   }
 
   #write(call: UnaryCall, op: Write, message: Uint8Array): void {
-    const completion = new Proposal(this.#responses, call);
     const rejection = checkSize(message, this.#limits.requestBytesMax);
     if (rejection !== undefined) call.fail(rejection);
-    else if (this.#member.limits.isAmple || !copiesValues(op))
-      this.#submit(op, message, completion);
-    else this.#queueCopying(op.kind, copyBytes(message), completion);
+    else this.#submit(op, message, new Proposal(this.#responses, call, withCopiedKeys(op)));
   }
 
-  /** @param message a valid request that owns its bytes. */
-  #queueCopying(kind: Write["kind"], message: Uint8Array, completion: Proposal): void {
-    const propose = (counted: Required<ProposalCompletion>): void => {
-      const op = decodeWrite(kind, message);
-      const body = padForCopies(this.#member, op, message, this.#limits.requestBytesMax);
-      if (body instanceof EtcdError) counted.onRejected(body);
-      else this.#submit(op, body, counted);
-    };
-    this.#copies.add({ bytes: message.length, completion, propose });
-  }
-
-  #submit(
-    { kind, request }: Write,
-    message: Uint8Array,
-    completion: Required<ProposalCompletion>,
-  ): void {
+  #submit({ kind, request }: Write, message: Uint8Array, completion: Proposal): void {
     const member = this.#member;
     const { call } = completion;
     if (kind === "put") member.propose(CommandKind.put, message, completion);
@@ -210,8 +187,10 @@ export class KvService {
 class Proposal implements ProposalCompletion {
   readonly #responses: ResponseEncoder;
   readonly call: UnaryCall;
+  readonly copiedKeys: readonly Uint8Array[] | undefined;
 
-  constructor(responses: ResponseEncoder, call: UnaryCall) {
+  constructor(responses: ResponseEncoder, call: UnaryCall, copiedKeys?: readonly Uint8Array[]) {
+    this.copiedKeys = copiedKeys;
     this.#responses = responses;
     this.call = call;
   }
@@ -307,12 +286,17 @@ class ResponseEncoder {
   }
 }
 
-function decodeWrite(kind: Write["kind"], message: Uint8Array): Write {
-  const valid = <T>(request: T | Malformed): T =>
-    request instanceof Malformed ? unreachable("it was checked") : request;
-  return kind === "put"
-    ? { kind, request: valid(decodePutRequest(message)) }
-    : { kind, request: valid(decodeTxnRequest(message)) };
+/** Adds the keys of the puts with `ignore_value` in all branches. @returns undefined without any. */
+function withCopiedKeys(op: RequestOp, found?: Uint8Array[]): Uint8Array[] | undefined {
+  let keys = found;
+  if (op.kind === "txn") {
+    for (const each of op.request.success) keys = withCopiedKeys(each, keys);
+    for (const each of op.request.failure) keys = withCopiedKeys(each, keys);
+  } else if (op.kind === "put" && op.request.ignoreValue) {
+    keys ??= [];
+    keys.push(Buffer.from(op.request.key));
+  }
+  return keys;
 }
 
 function isReadOnly(request: TxnRequest): boolean {

@@ -18,7 +18,6 @@ import { CallObservers } from "./callObservers.ts";
 import { Claims } from "./claims.ts";
 import { ClusterService } from "./cluster.ts";
 import { ConfigService } from "./config.ts";
-import { CopyQueue } from "./copyQueue.ts";
 import { ElectionService } from "./election.ts";
 import { Headers } from "./header.ts";
 import { HealthService } from "./health.ts";
@@ -91,7 +90,6 @@ export function bindMethods(
   };
   const removals = new Removals();
   const claims = new Claims(member, { log });
-  const copies = new CopyQueue(member, limits.requestBytesMax);
   const shared = {
     writer,
     limits,
@@ -100,7 +98,6 @@ export function bindMethods(
     userLimits,
     removals,
     claims,
-    copies,
   };
   const methods = removals.wrap(bindMore((seen) => methodsFor(seen, shared)));
   return { ...methods, bindMore, observers, claims };
@@ -123,13 +120,12 @@ interface SharedParts {
   readonly userLimits: UserLimits | undefined;
   readonly removals: Removals;
   readonly claims: Claims;
-  readonly copies: CopyQueue;
 }
 
 function methodsFor(member: MemberService, shared: SharedParts): MethodTable {
-  const { writer, limits, authParts, observers, userLimits, removals, claims, copies } = shared;
+  const { writer, limits, authParts, observers, userLimits, removals, claims } = shared;
   const headers = new Headers(member);
-  const kv = new KvService(member, headers, writer, limits, copies);
+  const kv = new KvService(member, headers, writer, limits);
   const cluster = new ClusterService(member, headers, writer);
   const maintenance = new MaintenanceService(member, headers, writer);
   const auth = new AuthService(member, headers, writer, authParts);

@@ -57,8 +57,10 @@ export class PasswordPool implements Passwords {
     string,
     { readonly requester: Requester; readonly done: CheckCallback }[]
   >();
-  readonly #queue = new FairQueue<Waiting>(1, ({ places }) => places);
-  #queuedPlaces = 0;
+  readonly #queue = new FairQueue<Waiting>(1, ({ places }) => places, {
+    isFull: (places): boolean => this.#queue.cost + places > this.#placesMax,
+    reject: (task) => task.reject(errTooManyRequests),
+  });
   readonly #threadsMax: number;
   readonly #placesMax: number;
   #busyThreads = 0;
@@ -121,16 +123,6 @@ export class PasswordPool implements Passwords {
     const call = asked.requester;
     const client = { ...clientOf({ call }), group: hostOfAddress(call.address ?? "") };
     const places = 1 + Math.floor(task.password.length / charactersPerPlace);
-    while (this.#queuedPlaces + places > this.#placesMax) {
-      const evicted = this.#queue.evictFor(client, places);
-      if (evicted === undefined) {
-        asked.done(errTooManyRequests);
-        return;
-      }
-      this.#queuedPlaces -= evicted.places;
-      evicted.reject(errTooManyRequests);
-    }
-    this.#queuedPlaces += places;
     this.#pool ??= newPool(this.#threadsMax);
     const pool = this.#pool;
     this.#queue.push(client, {
@@ -147,7 +139,6 @@ export class PasswordPool implements Passwords {
     this.#busyThreads++;
     try {
       for (let next = this.#queue.shift(); next !== undefined; next = this.#queue.shift()) {
-        this.#queuedPlaces -= next.places;
         if (next.isWanted()) await next.run();
         else next.reject(errCanceled);
       }

@@ -15,8 +15,11 @@ interface Query {
 }
 
 export class QueryQueue {
-  readonly #waiting = new FairQueue<Query>(1, ({ cost }) => cost);
-  #cost = 0;
+  readonly #waiting = new FairQueue<Query>(1, ({ cost }) => cost, {
+    isFull: (cost): boolean =>
+      this.#waiting.length > 0 && this.#waiting.cost + cost > waitingCallsMax,
+    reject: (query) => query.reject(errTooManyRequests),
+  });
   #isScheduled = false;
 
   /**
@@ -25,15 +28,8 @@ export class QueryQueue {
    */
   turn(client: Client, requestBytes: number): Promise<void> {
     const cost = 1 + Math.floor(requestBytes / bytesPerCall);
-    while (this.#cost > 0 && this.#cost + cost > waitingCallsMax) {
-      const evicted = this.#waiting.evictFor(client, cost);
-      if (evicted === undefined) return Promise.reject(errTooManyRequests);
-      this.#cost -= evicted.cost;
-      evicted.reject(errTooManyRequests);
-    }
     return new Promise((resolve, reject) => {
       this.#waiting.push(client, { cost, resolve, reject });
-      this.#cost += cost;
       this.#schedule();
     });
   }
@@ -42,9 +38,7 @@ export class QueryQueue {
     if (this.#isScheduled || this.#waiting.length === 0) return;
     this.#isScheduled = true;
     setImmediate(() => {
-      const query = this.#waiting.shift();
-      this.#cost -= query?.cost ?? 0;
-      query?.resolve();
+      this.#waiting.shift()?.resolve();
       this.#isScheduled = false;
       this.#schedule();
     });

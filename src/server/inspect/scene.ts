@@ -32,7 +32,7 @@ export interface SceneMember {
 }
 
 export interface StorageView {
-  /** "disk full", "disk stalled" or "commit stalled". */
+  /** "disk full", "disk stalled", "store backlog full" or "commit stalled". */
   readonly obstacle?: string | undefined;
   /** The bytes that count against the quota. */
   readonly usedBytes: number;

@@ -401,6 +401,11 @@ function writeQuorletFamilies(text: MetricsText, numbers: MemberNumbers): void {
     "Bytes that are applied and not yet in the store.",
     numbers.unflushedBytes,
   );
+  text.counter(
+    "quorlet_apply_paused_seconds_total",
+    "Time for which committed entries waited, because the backlog of the store was full.",
+    numbers.pausedSec,
+  );
   const { cold, waits, preloadedBytes } = numbers.coldReads;
   text.gauge(
     "quorlet_store_cold",

@@ -16,6 +16,7 @@ import { revisionBytesOf } from "../features.ts";
 import { type Cause, type KnownFailure, knownFailures, type Work } from "../knownFailures.ts";
 import { LockConnection } from "../lockConnection.ts";
 import { putRequest } from "../requests.ts";
+import { slowStoreUs } from "../scenarios.ts";
 import type { SimMember } from "../simMember.ts";
 import { check } from "../violation.ts";
 import { WatchClient } from "../watchClient.ts";
@@ -242,11 +243,13 @@ class ServiceCheck {
   #put(requests: readonly PutRequest[]): void {
     const success = requests.map((request) => ({ kind: "put", request }) as const);
     const body = encodeTxnRequest(new Writer(), { compare: [], success, failure: [] });
-    this.#propose(CommandKind.txn, body);
+    // With a small budget these are large writes, which may wait for two batches of a slow store.
+    const isStoreSlow = this.#cluster.members.some(({ disk }) => disk.isStoreSlow);
+    this.#propose(CommandKind.txn, body, isStoreSlow ? 2 * slowStoreUs : 0);
   }
 
   /** Any outcome counts: an earlier attempt may have been applied, or the lease may have expired. */
-  #propose(kind: CommandKind, body: Uint8Array): SimMember {
+  #propose(kind: CommandKind, body: Uint8Array, extraUs = 0): SimMember {
     const member = this.#anyMember();
     const call = { cancelled: false, address: "ordinary client" };
     const isDone = this.#repeat((onEnd) =>
@@ -258,7 +261,7 @@ class ServiceCheck {
         }),
       ),
     );
-    this.#await("request", member, isDone);
+    this.#await("request", member, isDone, this.#cluster.queue.nowUs + extraUs);
     return member;
   }
 

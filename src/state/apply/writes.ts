@@ -5,7 +5,7 @@ import { emptyBytes } from "../../base/bytes.ts";
 import { type EtcdError, errKeyNotFound, errLeaseNotFound } from "../../base/errors.ts";
 import type { DeleteRangeRequest, PutRequest } from "../../protocol/proto/kv.ts";
 import type { PlainPut } from "../../protocol/proto/plainPut.ts";
-import { pairOf, rowLease, rowValue } from "../../protocol/proto/row.ts";
+import { pairOf } from "../../protocol/proto/row.ts";
 import { PreviousRows } from "../mvcc/previousRows.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { ReadBudget } from "../mvcc/readBudget.ts";
@@ -28,23 +28,17 @@ export function keyRejection(store: Store, request: PutRequest): EtcdError | und
 
 /** @returns undefined if the outcome is not needed. */
 export function put(store: Store, request: PutRequest, wanted: boolean): PutOutcome | undefined {
-  let { value, lease } = request;
-  let prevRow: Uint8Array | undefined;
-  if (request.ignoreValue || request.ignoreLease || (request.prevKv && wanted)) {
-    const version = store.read.version(request.key);
-    prevRow = version && store.read.rowOf(version);
-    // A missing pair is only possible if a txn deletes the key before this put. The checks cannot
-    // see that, and it must not stop the member.
-    if (request.ignoreValue) value = prevRow === undefined ? emptyBytes : rowValue(prevRow);
-    if (request.ignoreLease) lease = prevRow === undefined ? noLease : rowLease(prevRow);
-  }
-  store.write.put(pairOf(request.key, value), lease);
-  if (!wanted) return undefined;
-  return {
-    kind: "put",
-    revision: store.revision,
-    prevRow: request.prevKv ? prevRow : undefined,
-  };
+  const { key, ignoreValue, ignoreLease } = request;
+  const wantsPrevious = request.prevKv && wanted;
+  // A missing key is only possible if a txn deletes it before this put. The checks cannot see that,
+  // and it must not stop the member.
+  const version = ignoreValue || ignoreLease || wantsPrevious ? store.read.version(key) : undefined;
+  const prevRow = wantsPrevious && version ? store.read.rowOf(version) : undefined;
+  let { lease } = request;
+  if (ignoreLease) lease = version === undefined ? noLease : store.read.leaseOf(version);
+  if (ignoreValue && version !== undefined) store.write.copy(key, version, lease);
+  else store.write.put(pairOf(key, ignoreValue ? emptyBytes : request.value), lease);
+  return wanted ? { kind: "put", revision: store.revision, prevRow } : undefined;
 }
 
 /** A put whose previous row is wanted, and may have to be read after the write. */

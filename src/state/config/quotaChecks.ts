@@ -3,7 +3,7 @@ import { compareBytes, fromLatin1, spanOf, utf8Text } from "../../base/bytes.ts"
 import { type EtcdError, errPrefixQuota } from "../../base/errors.ts";
 import { size } from "../../protocol/config/values.ts";
 import type { DeleteRangeRequest, PutRequest } from "../../protocol/proto/kv.ts";
-import { type KeyValueSpans, rowValue } from "../../protocol/proto/row.ts";
+import type { KeyValueSpans } from "../../protocol/proto/row.ts";
 import { chargeOf, type PrefixQuota } from "../mvcc/prefixQuotas.ts";
 import { keyRange } from "../mvcc/rangeQuery.ts";
 import type { KeyBounds } from "../mvcc/sortedKeys.ts";
@@ -47,7 +47,7 @@ export function quotaRejection(
     const quota = store.quotas.find(spanOf(key));
     if (quota === undefined) continue;
     const version = store.read.version(key);
-    const { length } = ignoreValue && version ? rowValue(store.read.rowOf(version)) : value;
+    const length = ignoreValue ? store.read.valueBytes(key) : value.length;
     const isNew = version === undefined || deleted.some((range) => contains(range, key));
     const growth = growths.get(quota) ?? { bytes: 0, keys: 0 };
     growth.bytes += chargeOf(key.length, length, isNew);

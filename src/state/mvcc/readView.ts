@@ -1,7 +1,7 @@
 // Ranges at a revision, evaluated in etcd's order: fetch by key → filter → sort → limit → drop
 // values.
 
-import type { Revision } from "../../base/brand.ts";
+import type { LeaseId, Revision } from "../../base/brand.ts";
 import { compareBytes, copyOf, spanOf } from "../../base/bytes.ts";
 import { errCompacted, errFutureRevision } from "../../base/errors.ts";
 import { rowValue, withoutValue } from "../../protocol/proto/row.ts";
@@ -226,6 +226,16 @@ export class ReadView {
   rowOf(version: KeyVersion): Uint8Array {
     this.#state.countWork();
     return this.#state.rows.read(version.modified, version.sub);
+  }
+
+  /** The length of a key's present value; 0 if the key does not exist. */
+  valueBytes(key: Uint8Array): number {
+    const version = this.version(key);
+    return version === undefined ? 0 : this.#state.rows.valueBytes(version.modified, version.sub);
+  }
+
+  leaseOf({ modified, sub }: KeyVersion): LeaseId {
+    return this.#state.rows.lease(modified, sub);
   }
 
   #mayWaitFor(version: KeyVersion | undefined): boolean {

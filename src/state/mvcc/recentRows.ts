@@ -7,9 +7,12 @@
 //   rows    |  one slot per row in #slabs, #startOffsets, #lengths: where its bytes lie
 //
 // All four are rings indexed by a number that only grows. A row is a place in a slab, not an object;
-// reading it creates a view. The tombstones of a long deletion form a run, which needs no places.
+// reading it creates a view. The tombstones of a long deletion form a run, which needs no places. A
+// copy of a value (rowCopy.ts) may take the place of a slab.
 import { assert } from "../../base/assert.ts";
-import type { RowPlace } from "./row.ts";
+import { Fifo } from "../../base/fifo.ts";
+import { type RowPlace, rowAt } from "./row.ts";
+import { RowCopy } from "./rowCopy.ts";
 
 /** Memory of a row besides its bytes. */
 const rowOverheadBytes = 24;
@@ -34,8 +37,17 @@ interface PlacedRun {
   readonly run: RowRun;
 }
 
-/** @returns false to stop. */
-type VisitRow = (main: number, sub: number, stored: Uint8Array, bytes: number) => boolean;
+/**
+ * @param maker set for a row that was created for this call.
+ * @returns false to stop.
+ */
+type VisitRow = (
+  main: number,
+  sub: number,
+  stored: Uint8Array,
+  bytes: number,
+  maker?: RowRun | RowCopy,
+) => boolean;
 
 /** The rows in [row, end), of one main revision. The first has the sub-revision `sub`. */
 interface RowSpan {
@@ -48,7 +60,7 @@ interface RowSpan {
 export class RecentRows {
   readonly #budgetBytes: number;
   #starts = new Float64Array(slotsMin);
-  #slabs: Buffer[] = new Array<Buffer>(slotsMin).fill(noSlab);
+  #slabs = new Array<Buffer | RowCopy>(slotsMin).fill(noSlab);
   #startOffsets = new Uint32Array(slotsMin);
   #lengths = new Uint32Array(slotsMin);
   #firstRevision: number;
@@ -61,13 +73,20 @@ export class RecentRows {
   #isBatchInProgress = false;
   /** Oldest first. */
   readonly #runs: PlacedRun[] = [];
+  readonly #copies = new Fifo<RowCopy>();
+  #copiesInBatch: RowCopy[] = [];
+  /** Copies that are not part of a batch yet. */
+  waitingCopies = 0;
   /** Numbers of the oldest row and of the next one. */
   #firstRow = 0;
   #nextRow = 0;
   #retainedBytes = 0;
   /** Size of the rows that the engine does not have yet, including overhead. */
   pendingBytes = 0;
+  /** The part of it in runs, whose size the index limits, and in the values of copies. */
+  deferredBytes = 0;
   #bytesInBatch = 0;
+  #deferredBytesInBatch = 0;
   #waitingRows = 0;
 
   /** @param nextMain the next main revision. */
@@ -100,6 +119,17 @@ export class RecentRows {
    * last one with the next sub.
    */
   append(main: number, sub: number, place: RowPlace): void {
+    this.#append(main, sub, place.slab, place.from, place.to - place.from);
+  }
+
+  appendCopy(main: number, sub: number, copy: RowCopy): void {
+    this.#append(main, sub, copy, 0, copy.bytes);
+    this.#copies.push(copy);
+    this.waitingCopies++;
+    this.deferredBytes += copy.source.valueBytes;
+  }
+
+  #append(main: number, sub: number, slab: Buffer | RowCopy, from: number, length: number): void {
     const row = this.#nextRow++;
     if (sub === 0) this.#open(main, row);
     else
@@ -109,9 +139,8 @@ export class RecentRows {
       );
     if (row - this.#firstRow >= this.#slabs.length) this.#growRows();
     const slot = row & (this.#slabs.length - 1);
-    const length = place.to - place.from;
-    this.#slabs[slot] = place.slab;
-    this.#startOffsets[slot] = place.from;
+    this.#slabs[slot] = slab;
+    this.#startOffsets[slot] = from;
     this.#lengths[slot] = length;
     this.#waitingRows++;
     this.pendingBytes += length + rowOverheadBytes;
@@ -134,6 +163,7 @@ export class RecentRows {
     this.#runs.push({ main, sub, run });
     this.#waitingRows += run.count;
     this.pendingBytes += run.bytes;
+    this.deferredBytes += run.bytes;
   }
 
   /**
@@ -143,9 +173,15 @@ export class RecentRows {
     return this.#runs.length > 0;
   }
 
-  /** Main revision of the oldest such run; Infinity if there is none. */
-  get firstRun(): number {
-    return this.#runs[0]?.main ?? Number.POSITIVE_INFINITY;
+  /** Main revision of the oldest such run, or copy; Infinity if there is none. */
+  get firstDeferred(): number {
+    return Math.min(this.#runs[0]?.main ?? Infinity, this.#copies.first?.main ?? Infinity);
+  }
+
+  copyAt(main: number, sub: number): RowCopy | undefined {
+    const slot = this.#copies.length === 0 ? undefined : this.#slotOf(main, sub);
+    const slab = slot === undefined ? undefined : this.#slabs[slot];
+    return slab instanceof RowCopy ? slab : undefined;
   }
 
   /** Number of rows of the run that starts here; 0 if none does. */
@@ -158,6 +194,7 @@ export class RecentRows {
     const slot = this.#slotOf(main, sub);
     if (slot === undefined) return undefined;
     const slab = this.#slabs[slot] ?? noSlab;
+    if (slab instanceof RowCopy) return rowAt(slab.build());
     const from = slab.byteOffset + (this.#startOffsets[slot] ?? 0);
     return new Uint8Array(slab.buffer, from, this.#lengths[slot]);
   }
@@ -208,23 +245,34 @@ export class RecentRows {
   /**
    * Passes the oldest waiting rows to a batch, with their flags.
    *
-   * @returns false if there are more than `rowsMax`, so that some are left.
+   * @param copyBytesMax a batch of this size takes no further copy.
+   * @returns false if some rows are left.
    */
-  take(rowsMax: number, visit: (main: number, sub: number, stored: Uint8Array) => void): boolean {
+  take(
+    rowsMax: number,
+    visit: (main: number, sub: number, stored: Uint8Array) => void,
+    copyBytesMax = Infinity,
+  ): boolean {
     assert(!this.#isBatchInProgress, "one batch at a time");
     this.#isBatchInProgress = true;
     this.#batchedUpToRevision = this.#nextRevision;
     this.#batchedRowsOfPartialRevision = 0;
     const from = { main: this.#writtenUpToRevision, sub: this.#writtenRowsOfPartialRevision };
     const rowsLeft = this.#waitingRows - rowsMax;
-    this.visit(from, (main, sub, stored, bytes) => {
-      if (this.#waitingRows === rowsLeft) {
+    this.visit(from, (main, sub, stored, bytes, maker) => {
+      const isCopy = maker instanceof RowCopy;
+      if (this.#waitingRows === rowsLeft || (isCopy && this.#bytesInBatch > copyBytesMax)) {
         this.#batchedUpToRevision = main;
         this.#batchedRowsOfPartialRevision = sub;
         return false;
       }
       this.#waitingRows--;
       this.#bytesInBatch += bytes;
+      if (isCopy) {
+        this.waitingCopies--;
+        this.#copiesInBatch.push(maker);
+        this.#deferredBytesInBatch += maker.source.valueBytes;
+      } else if (maker !== undefined) this.#deferredBytesInBatch += bytes;
       visit(main, sub, stored);
       return true;
     });
@@ -238,21 +286,19 @@ export class RecentRows {
     this.#writtenRowsOfPartialRevision = this.#batchedRowsOfPartialRevision;
     this.pendingBytes -= this.#bytesInBatch;
     this.#retainedBytes += this.#bytesInBatch;
-    this.#bytesInBatch = 0;
+    this.deferredBytes -= this.#deferredBytesInBatch;
+    this.#bytesInBatch = this.#deferredBytesInBatch = 0;
+    for (const copy of this.#copiesInBatch) copy.onWritten();
+    this.#copiesInBatch = [];
     while (
       this.#firstRevision < this.#writtenUpToRevision &&
-      (this.#isOverBudget || this.#hasWrittenRun)
+      (this.#isOverBudget || this.firstDeferred < this.#writtenUpToRevision)
     )
       this.#evict();
   }
 
   get #isOverBudget(): boolean {
     return this.#retainedBytes > this.#budgetBytes;
-  }
-
-  get #hasWrittenRun(): boolean {
-    const [oldest] = this.#runs;
-    return oldest !== undefined && oldest.main < this.#writtenUpToRevision;
   }
 
   #open(main: number, row: number): void {
@@ -286,9 +332,15 @@ export class RecentRows {
       const length = this.#lengths[slot] ?? dropped;
       if (length === dropped) continue;
       const slab = this.#slabs[slot] ?? noSlab;
-      const flagAt = slab.byteOffset + (this.#startOffsets[slot] ?? 1) - 1;
-      const stored = new Uint8Array(slab.buffer, flagAt, 1 + length);
-      if (!visit(main, subOfRow0 + at, stored, length + rowOverheadBytes)) return false;
+      const bytes = length + rowOverheadBytes;
+      if (slab instanceof RowCopy) {
+        const place = slab.build();
+        const stored = storedAt(place.slab, place.from, place.to - place.from);
+        if (!visit(main, subOfRow0 + at, stored, bytes, slab)) return false;
+      } else {
+        const stored = storedAt(slab, this.#startOffsets[slot] ?? 1, length);
+        if (!visit(main, subOfRow0 + at, stored, bytes)) return false;
+      }
     }
     return true;
   }
@@ -311,6 +363,7 @@ export class RecentRows {
     }
     while (this.#runs[0]?.main === this.#firstRevision)
       this.#retainedBytes -= this.#runs.shift()?.run.bytes ?? 0;
+    while (this.#copies.first?.main === this.#firstRevision) this.#copies.shift();
     this.#firstRevision++;
   }
 
@@ -325,7 +378,7 @@ export class RecentRows {
   #growRows(): void {
     const mask = this.#slabs.length - 1;
     const slots = 2 * this.#slabs.length;
-    const slabs = new Array<Buffer>(slots).fill(noSlab);
+    const slabs = new Array<Buffer | RowCopy>(slots).fill(noSlab);
     const startOffsets = new Uint32Array(slots);
     const lengths = new Uint32Array(slots);
     for (let row = this.#firstRow; row < this.#nextRow - 1; row++) {
@@ -340,10 +393,14 @@ export class RecentRows {
   }
 }
 
+/** A view of a row with its flag. */
+const storedAt = (slab: Buffer, from: number, length: number): Uint8Array =>
+  new Uint8Array(slab.buffer, slab.byteOffset + from - 1, 1 + length);
+
 function visitRun({ main, sub, run }: PlacedRun, fromSub: number, visit: VisitRow): boolean {
   const bytes = run.bytes / run.count;
   for (let i = Math.max(0, fromSub - sub); i < run.count; i++) {
-    if (!visit(main, sub + i, run.stored(i), bytes)) return false;
+    if (!visit(main, sub + i, run.stored(i), bytes, run)) return false;
   }
   return true;
 }

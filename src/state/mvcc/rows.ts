@@ -1,7 +1,8 @@
 // Finds a row by its revision: in the recent rows, in a small cache, or in the engine.
 import { unreachable } from "../../base/assert.ts";
+import type { LeaseId } from "../../base/brand.ts";
 import { copyBytes } from "../../base/bytes.ts";
-import { rowValue } from "../../protocol/proto/row.ts";
+import { rowLease, rowValue } from "../../protocol/proto/row.ts";
 import { type ColdReads, type Engine, Table } from "../../storage/engine.ts";
 import { LargeRows } from "./largeRows.ts";
 import { ReadAhead } from "./readAhead.ts";
@@ -9,6 +10,7 @@ import type { RecentRows } from "./recentRows.ts";
 import type { ResponseBytes } from "./responseBytes.ts";
 import { revisionKeyBytes, writeKeyOf } from "./revision.ts";
 import { rowOfStored } from "./row.ts";
+import type { ValueSource } from "./rowCopy.ts";
 import { type ListRow, RowCursor } from "./rowCursor.ts";
 
 /** One slot per hash of a revision. */
@@ -164,11 +166,32 @@ export class Rows {
 
   /** The length of a row's value. The row is neither copied nor cached, if that can be avoided. */
   valueBytes(main: number, sub: number): number {
+    const copy = this.recent.copyAt(main, sub);
+    return copy?.source.valueBytes ?? rowValue(this.#peek(main, sub)).length;
+  }
+
+  /** The same for its lease. */
+  lease(main: number, sub: number): LeaseId {
+    return this.recent.copyAt(main, sub)?.lease ?? rowLease(this.#peek(main, sub));
+  }
+
+  /** Where a copy of the row can read its value later. */
+  sourceOf(main: number, sub: number): ValueSource {
+    const copy = this.recent.copyAt(main, sub);
+    if (copy !== undefined) return copy.source;
+    const valueBytes = this.valueBytes(main, sub);
+    return { main, sub, isCopy: false, valueBytes, readValue: this.#readValue };
+  }
+
+  readonly #readValue = ({ main, sub, isCopy }: ValueSource): Uint8Array =>
+    rowValue(isCopy ? this.#readWritten(main, sub) : this.read(main, sub));
+
+  /** The result is valid until the next read. */
+  #peek(main: number, sub: number): Uint8Array {
     const recent = this.recent.get(main, sub);
-    if (recent !== undefined) return rowValue(recent).length;
+    if (recent !== undefined) return recent;
     writeKeyOf(this.#key, 0, main, sub);
-    const stored = this.#engine.peekKeyRow?.(this.#key, true) ?? this.#get(main, sub);
-    return rowValue(rowOfStored(stored)).length;
+    return rowOfStored(this.#engine.peekKeyRow?.(this.#key, true) ?? this.#get(main, sub));
   }
 
   #get(main: number, sub: number): Uint8Array {

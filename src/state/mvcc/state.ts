@@ -26,18 +26,18 @@ export interface Change {
  */
 export interface ChangeSink {
   onChanges(revision: Revision, changes: readonly Change[]): void;
-  /** Called for a revision with too many changes to list them. */
+  /** Called for a revision whose changes are too many or too large to list them. */
   onLongChange(revision: Revision, change: LongChange): void;
   /** Called when the store has skipped to a revision, and is compacted there. */
   onRaised?(revision: Revision): void;
 }
 
-/** The deleted keys can be found in the history. */
+/** The changes that are not listed can be found in the history. */
 export interface LongChange {
-  /** All changes except the long deletions. */
+  /** All changes except the long deletions and the deferred copies. */
   readonly changes: readonly Change[];
-  /** First and last key of each long deletion, in latin1. */
-  readonly deleted: readonly { readonly first: string; readonly last: string }[];
+  /** First and last key of each of those, in latin1. */
+  readonly unlisted: readonly { readonly first: string; readonly last: string }[];
 }
 
 /** How the work of a long deletion is split. */
@@ -77,6 +77,8 @@ export class StoreState {
   readonly quotas: PrefixQuotas;
   readonly holds = new RevisionHolds();
   readonly longDeletes: LongDeleteBounds;
+  /** See `StoreOptions`. */
+  readonly copyBytesMax: () => number;
   /**
    * Current main revision. Within a transaction, this is the transaction's own from its first
    * change on.
@@ -107,7 +109,9 @@ export class StoreState {
     saved: { revision: number; compacted: number; swept: number; digest: number };
     longDeletes: LongDeleteBounds;
     hasDigest: boolean;
+    copyBytesMax: () => number;
   }) {
+    this.copyBytesMax = parts.copyBytesMax;
     this.hasDigest = parts.hasDigest;
     this.longDeletes = parts.longDeletes;
     this.engine = parts.engine;
@@ -151,9 +155,10 @@ export class StoreState {
 
   /**
    * Whether history up to a revision may be removed: the long deletions up to there must be entered
-   * and written. Later ones do not matter, since their keys stay in the index.
+   * and written, and so must the copies. Later ones do not matter, since the keys and values that
+   * they need are not removed.
    */
   mayRemove(revision: number): boolean {
-    return revision < Math.min(this.index.firstUnsettled, this.rows.recent.firstRun);
+    return revision < Math.min(this.index.firstUnsettled, this.rows.recent.firstDeferred);
   }
 }

@@ -42,6 +42,11 @@ export interface StoreOptions {
   /** Size limit of each cache of rows that were read from the engine. */
   readonly cacheBytesMax?: number | undefined;
   readonly longDeletes?: LongDeleteBounds | undefined;
+  /**
+   * While more bytes than this wait for the engine, copies of values are deferred (rowCopy.ts). They are
+   * then written in batches of this size.
+   */
+  readonly copyBytesMax?: () => number;
   /** False saves the work for `stateHash`, which only tests and the simulator use. Default: true. */
   readonly hasDigest?: boolean;
   /** Most keys in a chunk of the sorted index. */
@@ -85,6 +90,8 @@ export class Store {
    */
   #partialBatchRowsMax: number;
   #partialChangeRowsLeft = 0;
+  /** Whether that change includes a long deletion. */
+  #limitsRows = false;
   /**
    * Rows of a change that was not completed before the restart, as pairs of main and sub. They are
    * deleted before anything is written.
@@ -145,6 +152,7 @@ export class Store {
       saved,
       longDeletes,
       hasDigest,
+      copyBytesMax: options.copyBytesMax ?? (() => recentRowBytes),
     });
     return new Store(state, saved, builder.uncommittedRevisions);
   }
@@ -192,9 +200,19 @@ export class Store {
     return this.#state.index.countAlive({ from: new Uint8Array(0), to: undefined });
   }
 
-  /** Bytes that are applied but not in the engine yet: the measure for back pressure. */
+  /** Bytes that are applied but not in the engine yet. */
   get pendingBytes(): number {
     return this.#state.rows.recent.pendingBytes + this.#stagedBytes;
+  }
+
+  /** The part of them that takes memory which only the engine can free. */
+  get backlogBytes(): number {
+    return this.pendingBytes - this.#state.rows.recent.deferredBytes;
+  }
+
+  /** Whether deferred copies wait for a batch. */
+  get hasWaitingCopies(): boolean {
+    return this.#state.rows.recent.waitingCopies > 0;
   }
 
   /** Rows and deletions that the next batch would contain. */
@@ -352,8 +370,8 @@ export class Store {
 
   /**
    * @returns the changes since the last batch; undefined if there are none. Call `flushed` before
-   * the next batch. A long deletion takes several batches, and only the last one changes the saved
-   * state. After a crash between them, the deletion has not happened.
+   * the next batch. A long deletion or large copies take several batches, and only the last one
+   * changes the saved state. After a crash between them, the change has not happened.
    *
    * @param applied last entry whose changes are included.
    */
@@ -415,12 +433,13 @@ export class Store {
     const keys = Buffer.allocUnsafeSlow(Math.min(recent.waitingRows, rowsMax) * revisionKeyBytes);
     const memory = keys.buffer;
     let at = 0;
-    return recent.take(rowsMax, (main, sub, stored) => {
+    const add = (main: number, sub: number, stored: Uint8Array): void => {
       writeKeyOf(keys, at, main, sub);
       const key = new Uint8Array(memory, at, revisionKeyBytes);
       puts.push({ table: Table.key, key, value: stored });
       at += revisionKeyBytes;
-    });
+    };
+    return recent.take(rowsMax, add, this.#state.copyBytesMax());
   }
 
   /**
@@ -430,8 +449,10 @@ export class Store {
   #batchRowsMax(): number {
     const { longDeletes, rows } = this.#state;
     const { waitingRows, hasRuns } = rows.recent;
-    if (!this.isAhead && !hasRuns) return Number.POSITIVE_INFINITY;
-    if (!this.isAhead) this.#partialBatchRowsMax = longDeletes.batchRowsMax;
+    const continues = this.isAhead && this.#limitsRows;
+    this.#limitsRows = continues || hasRuns;
+    if (!this.#limitsRows) return Number.POSITIVE_INFINITY;
+    if (!continues) this.#partialBatchRowsMax = longDeletes.batchRowsMax;
     // Double the limit, so that the writing ends even if there are many new changes.
     else if (waitingRows >= this.#partialChangeRowsLeft) this.#partialBatchRowsMax *= 2;
     this.#partialChangeRowsLeft = waitingRows;

@@ -4,12 +4,14 @@
 
 import { assert } from "../../base/assert.ts";
 import { type LeaseId, noLease, Revision } from "../../base/brand.ts";
-import { spanOf } from "../../base/bytes.ts";
-import type { KeyValueSpans } from "../../protocol/proto/row.ts";
+import { type ByteSpan, spanOf } from "../../base/bytes.ts";
+import { type KeyValueSpans, pairOf, rowValue } from "../../protocol/proto/row.ts";
 import type { SlotList } from "./deletedKeys.ts";
+import type { KeyVersion } from "./keyHistory.ts";
 import { noKey } from "./keyTable.ts";
 import type { PreviousRows } from "./previousRows.ts";
 import { rowAt } from "./row.ts";
+import { copyOverheadBytes, RowCopy } from "./rowCopy.ts";
 import type { KeyBounds } from "./sortedKeys.ts";
 import type { Change, LongChange, StoreState } from "./state.ts";
 import { TombstoneRun } from "./tombstoneRun.ts";
@@ -24,8 +26,7 @@ export class WriteTxn {
   #revisionAtBegin = 0;
   #nextSubRevision = 0;
   #changes: Change[] | undefined = undefined;
-  /** First and last keys of the long deletions. */
-  #deleted: LongChange["deleted"][number][] = [];
+  #unlisted: LongChange["unlisted"][number][] = [];
 
   constructor(state: StoreState) {
     this.#state = state;
@@ -63,22 +64,50 @@ export class WriteTxn {
    */
   put(pair: KeyValueSpans, lease: LeaseId): void {
     const state = this.#state;
+    const { index } = state;
+    const sub = this.#nextSubRevision;
+    const slot = this.#enter(pair.key, pair.value.to - pair.value.from, lease);
+    const place = state.writer.put(index.lastPut, pair, lease);
+    state.rows.recent.append(state.revision, sub, place);
+    if (state.hasDigest) state.digestRow(place);
+    this.#changes?.push({ kind: "put", key: index.text(slot), row: rowAt(place) });
+  }
+
+  /**
+   * Puts a key again with its present value. While much waits for the engine, the value is not copied
+   * before its row is written.
+   */
+  copy(key: Uint8Array, { modified, sub: fromSub }: KeyVersion, lease: LeaseId): void {
+    const state = this.#state;
+    const { index, rows } = state;
+    const isBehind = rows.recent.pendingBytes > state.copyBytesMax();
+    const source = isBehind ? rows.sourceOf(modified, fromSub) : undefined;
+    if (source === undefined || source.valueBytes <= copyOverheadBytes) {
+      this.put(pairOf(key, rowValue(rows.read(modified, fromSub))), lease);
+      return;
+    }
+    const sub = this.#nextSubRevision;
+    const text = index.text(this.#enter(spanOf(key), source.valueBytes, lease));
+    const copy = new RowCopy({ head: index.lastPut, sub, key: text, lease, source });
+    rows.recent.appendCopy(state.revision, sub, copy);
+    if (state.hasDigest) state.digestRow(copy.build());
+    this.#unlisted.push({ first: text, last: text });
+  }
+
+  /** Enters a put into everything except the rows. @returns the slot of its key. */
+  #enter(key: ByteSpan, valueBytes: number, lease: LeaseId): number {
+    const state = this.#state;
     const { index, leases, quotas } = state;
-    const { key, value } = pair;
     const main = this.#revisionAtBegin + 1;
-    const sub = this.#nextSubRevision++;
     state.countWork();
     state.counters.puts++;
-    state.counters.putBytes += key.to - key.from + value.to - value.from;
-    const slot = index.put(key, main, sub);
-    if (!quotas.isEmpty) quotas.onPut(key, value.to - value.from, index.lastPut.version === 1);
-    const place = state.writer.put(index.lastPut, pair, lease);
+    state.counters.putBytes += key.to - key.from + valueBytes;
+    const slot = index.put(key, main, this.#nextSubRevision++);
+    if (!quotas.isEmpty) quotas.onPut(key, valueBytes, index.lastPut.version === 1);
     state.revision = main;
-    state.rows.recent.append(main, sub, place);
-    if (state.hasDigest) state.digestRow(place);
     if (lease !== noLease) leases.attach(lease, slot);
     else if (leases.attachedCount > 0) leases.detach(slot);
-    this.#changes?.push({ kind: "put", key: index.text(slot), row: rowAt(place) });
+    return slot;
   }
 
   /** Call it directly before a put whose caller wants the previous row. */
@@ -159,13 +188,13 @@ export class WriteTxn {
     if (this.#nextSubRevision > 1) this.#state.counters.txns++;
     if (this.#nextSubRevision > 0 && changes !== undefined) {
       const revision = Revision(this.#state.revision);
-      const deleted = this.#deleted;
+      const unlisted = this.#unlisted;
       for (const sink of this.#state.sinks) {
-        if (deleted.length > 0) sink.onLongChange(revision, { changes, deleted });
+        if (unlisted.length > 0) sink.onLongChange(revision, { changes, unlisted });
         else sink.onChanges(revision, changes);
       }
     }
-    if (this.#deleted.length > 0) this.#deleted = [];
+    if (this.#unlisted.length > 0) this.#unlisted = [];
     return Revision(this.#state.revision);
   }
 
@@ -183,7 +212,7 @@ export class WriteTxn {
     this.#nextSubRevision += count;
     const [first, last] = [slots.at(0), slots.at(count - 1)];
     if (!state.quotas.isEmpty) state.quotas.onLongDelete(slots);
-    this.#deleted.push({ first: index.text(first), last: index.text(last) });
+    this.#unlisted.push({ first: index.text(first), last: index.text(last) });
     state.revision = main;
     const run = new TombstoneRun(slots, main, (slot) => index.key(slot));
     state.rows.recent.appendRun(main, sub, run);

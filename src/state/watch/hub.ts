@@ -374,7 +374,7 @@ export class WatchHub implements WatchStreamHost {
   #onChanges(revision: number, changes: readonly Change[]): void {
     // A short transaction can copy many large values.
     if (changes.length > 1 && rowBytesOf(changes) > bytesAtOnceMax) {
-      this.#onLongChange(revision, { changes, deleted: [] });
+      this.#onLongChange(revision, { changes, unlisted: [] });
       return;
     }
     this.#lastChangeRevision = revision;
@@ -393,12 +393,12 @@ export class WatchHub implements WatchStreamHost {
   }
 
   /** Lets all affected watchers read the revision from the history. */
-  #onLongChange(revision: number, { changes, deleted }: LongChange): void {
+  #onLongChange(revision: number, { changes, unlisted }: LongChange): void {
     // Deliver earlier events first, so that no watcher gets them again.
     this.beforeSending();
     this.deliver();
     const spans = new Set<WatchedRange>();
-    for (const keys of deleted) this.#tree.visitWithin(keys, (span) => spans.add(span));
+    for (const keys of unlisted) this.#tree.visitWithin(keys, (span) => spans.add(span));
     for (const { key } of changes) this.#tree.visit(key, (span) => spans.add(span));
     for (const { live } of spans) for (const watcher of [...live]) this.#defer(watcher, revision);
     this.#lastChangeRevision = this.#deliveredRevision = revision;

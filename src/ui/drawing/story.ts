@@ -30,6 +30,7 @@ interface EventSummary extends Pick<ClusterEvent, "text" | "tone" | "isTimeUpper
 const obstacleTexts: Readonly<Record<string, { disk?: string; long: string } | undefined>> = {
   "disk full": { disk: "full", long: "has a full disk" },
   "disk stalled": { disk: "not responding", long: "has a disk that does not complete writes" },
+  "store backlog full": { disk: "slow", long: "applies no writes until its store has caught up" },
   "commit stalled": { long: "has writes that do not commit" },
 };
 

@@ -52,12 +52,6 @@ export const knownFailures: readonly KnownFailure[] = [
     cause: "with ample memory, unread JSON responses have no shared limit",
   },
   {
-    row: "copied-values",
-    budgets: large,
-    cells: ["writer", "lister", "watcher", "view", "lock", "renewal", "doctor"],
-    cause: "with ample memory, nothing slows the writes that copy values",
-  },
-  {
     row: "team-full-of-history",
     budgets: both,
     cells: ["own"],
@@ -88,27 +82,9 @@ export const knownFailures: readonly KnownFailure[] = [
     cause: "retention by time counts from the moment that it is set",
   },
   {
-    row: "slow-leader-store",
-    budgets: small,
-    cells: ["writer", "watcher", "view", "lock"],
-    cause: "the followers' clients keep the leader's store behind, so it rejects its own writes",
-  },
-  {
-    row: "slow-leader-store",
-    budgets: large,
-    cells: ["lock"],
-    cause: "the followers' clients keep the leader's store behind, so it rejects its own writes",
-  },
-  {
     row: "changed-memory-limit",
     budgets: both,
     cells: ["own"],
     cause: "a member reads its limit only at its start",
-  },
-  {
-    row: "copies-to-small-arbiter",
-    budgets: large,
-    cells: ["members"],
-    cause: "only the member that receives a write limits its copies",
   },
 ];

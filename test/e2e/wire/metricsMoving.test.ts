@@ -78,6 +78,7 @@ const constantReasons: Readonly<Record<string, string>> = {
   etcd_server_snapshot_apply_in_progress_total: "the same",
   etcd_disk_defrag_inflight: "may be over at once: test/member/defragment.test.ts",
   quorlet_quota_reached_seconds: "takes minutes of growth: test/member/quota.test.ts",
+  quorlet_apply_paused_seconds_total: "needs a store that cannot keep up",
   quorlet_unflushed_bytes: "may be written whenever somebody looks",
   quorlet_memory_budget_bytes: "constant: test/e2e/wire/memoryBudget.slow.test.ts",
   quorlet_memory_limit_bytes: "constant",

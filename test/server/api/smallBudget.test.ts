@@ -1,7 +1,7 @@
 // Requests that need much more memory than their own size, at a member with 256 MiB.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { errAuthTooLarge, errCopiesTooLarge } from "../../../src/base/errors.ts";
+import { errAuthTooLarge } from "../../../src/base/errors.ts";
 import { unlimitedMemory } from "../../../src/base/memoryBudget.ts";
 import { memoryLimitsOf } from "../../../src/base/memoryLimits.ts";
 import { Writer } from "../../../src/protocol/proto/writer.ts";
@@ -24,9 +24,8 @@ const txnOf = (puts: readonly Buffer[]): Buffer =>
   secondField(...puts.map((put) => secondField(put)));
 const ignoringValue = (key: string): Buffer => message(key, "", 0, 0, 1);
 
-async function serverWith(keys: readonly string[], members = 1): Promise<LocalServer> {
-  const server = new LocalServer({ memory }, members);
-  for (const key of keys) server.call("a", `${kv}/Put`, message(key, value));
+async function newServer(): Promise<LocalServer> {
+  const server = new LocalServer({ memory });
   await server.settle();
   return server;
 }
@@ -35,47 +34,39 @@ for (const [method, request] of [
   ["Put", ignoringValue("k")],
   ["Txn", txnOf([ignoringValue("k")])],
 ] as const) {
-  test(`the log entry of a ${method} with ignore_value is as long as the copy that it stores`, async (t) => {
-    const server = await serverWith(["k"], 3);
-    const apply = t.mock.method(Applier.prototype, "apply");
-    const write = server.call("a", `${kv}/${method}`, request);
-    await server.settle();
-    const get = server.call("a", `${kv}/Range`, message("k"));
-    await server.settle();
-    assert.equal(write.result, "ok");
-    assert.ok(get.response?.includes(value));
-    const long = apply.mock.calls.filter((call) => call.arguments[0].data.length > value.length);
-    assert.equal(long.length, 3, "once on each member");
-  });
-
-  test(`${method} calls with ignore_value behind an unapplied put are padded, except for the first six`, async (t) => {
-    const server = await serverWith([]);
-    const apply = t.mock.method(Applier.prototype, "apply");
-    const length = 100_000;
-    server.call("a", `${kv}/Put`, message("k", value.slice(0, length)));
+  test(`${method} calls with ignore_value behind an unapplied put keep the backlog within its limit`, async (t) => {
+    const server = await newServer();
+    let peakBytes = 0;
+    const { takeBatch } = Applier.prototype;
+    t.mock.method(Applier.prototype, "takeBatch", function (this: Applier) {
+      peakBytes = Math.max(peakBytes, this.unflushedBytes);
+      return takeBatch.call(this);
+    });
+    server.call("a", `${kv}/Put`, message("k", value.repeat(2).slice(900_000)));
     const writes = Array.from({ length: 30 }, () => server.call("a", `${kv}/${method}`, request));
     await server.settle(20);
     assert.deepEqual(new Set(writes.map(({ result }) => result)), new Set(["ok"]));
-    const logged = apply.mock.calls.reduce((sum, call) => sum + call.arguments[0].data.length, 0);
-    assert.equal(Math.floor(logged / length), 1 + writes.length - 6);
+    assert.ok(peakBytes > 0 && peakBytes <= limits.storeBacklogBytes, `${peakBytes}`);
   });
 }
 
-test("a transaction that would copy more values than fit is rejected with the limit", async () => {
-  const keys = ["1", "2", "3"];
-  const server = await serverWith(keys);
-  const calls = [keys, keys.slice(1)].map((some) =>
-    server.call("a", `${kv}/Txn`, txnOf(some.map(ignoringValue))),
-  );
+test("a transaction may copy more than the backlog of the store can hold", async () => {
+  const keys = Array.from({ length: 24 }, (_, i) => `${i}`);
+  const server = await newServer();
+  for (const key of keys) {
+    server.call("a", `${kv}/Put`, message(key, value));
+    await server.settle();
+  }
+  const write = server.call("a", `${kv}/Txn`, txnOf(keys.map(ignoringValue)));
   await server.settle();
-  assert.deepEqual(
-    calls.map(({ result }) => result),
-    [errCopiesTooLarge(limits.writeWindowBytes), "ok"],
-  );
+  const get = server.call("a", `${kv}/Range`, message("23"));
+  await server.settle();
+  assert.equal(write.result, "ok");
+  assert.ok(get.response?.includes(value));
 });
 
 test("concurrent grants stop at the limit of users and roles, and a deletion makes space", async () => {
-  const server = await serverWith([]);
+  const server = await newServer();
   const auth = (method: string, request: Buffer) =>
     server.call("a", `/etcdserverpb.Auth/${method}`, request);
   const grant = (role: string, key: string) =>
@@ -96,7 +87,7 @@ test("concurrent grants stop at the limit of users and roles, and a deletion mak
 });
 
 test("a queued write stays intact if the write that it displaces proposes a cleanup", async () => {
-  const server = await serverWith([]);
+  const server = await newServer();
   // Each call gets a lease of its own, which is revoked if the call fails.
   const lock = (address: string, name: string) =>
     server.call(address, "/v3lockpb.Lock/Lock", message(name));

@@ -50,7 +50,7 @@ export const backgroundMutants: readonly Mutant[] = [
     name: "an applied batch does not free the write window",
     trap,
     file: "src/member/turn/pending.ts",
-    find: `    this.#window.cost -= cost;\n`,
+    find: `    this.window.cost -= cost;\n`,
     replace: ``,
   },
   {

@@ -48,7 +48,7 @@ export const lockMutants: readonly Mutant[] = [
     also: [
       onlyUnlock,
       {
-        file: "src/member/turn/pending.ts",
+        file: "src/member/turn/writeQueue.ts",
         find: "else if (completion.call === undefined)",
         replace: `else if (completion.call === undefined || (kind === 3 && completion.call.address?.startsWith("lock")))`,
       },

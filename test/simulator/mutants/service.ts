@@ -78,7 +78,7 @@ export const serviceMutants: readonly Mutant[] = [
     name: "a put with ignore_value stores an empty value",
     trap,
     file: "src/state/apply/writes.ts",
-    find: `value = prevRow === undefined ? emptyBytes : rowValue(prevRow);`,
-    replace: `value = emptyBytes;`,
+    find: `if (ignoreValue && version !== undefined) store`,
+    replace: `if (false) store`,
   },
 ];

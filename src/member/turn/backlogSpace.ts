@@ -1,0 +1,101 @@
+// Admits writes by the space in the backlog of the store, so that applying rarely has to pause
+// (src/docs/internals/overload.md). A follower also obeys the space that its leader reports: reads and
+// leases wait for a leader that pauses, and only the member of a client can tell its writes from others.
+import type { MemberId } from "../../base/brand.ts";
+import type { MemberContext } from "../context.ts";
+import { decodeProbeFrame, encodeProbeFrame } from "../leadership/probeFrames.ts";
+
+/** The share of the limit that only the member's own commands, and those that free space, may use. */
+const reservedShare = 1 / 16;
+/** A write is small if the free space could take this many of them. */
+const smallWritesMin = 64;
+
+interface Report {
+  readonly from: MemberId;
+  readonly untilTick: number;
+  readonly windowBytes: number;
+  readonly freeBytes: number;
+}
+
+export class BacklogSpace {
+  readonly #context: MemberContext;
+  #received: Report | undefined;
+  /** The size of the backlog in the last report of this member, in steps of half the reserve. */
+  #sentSteps = 0;
+  #sentTick = 0;
+
+  constructor(context: MemberContext) {
+    this.#context = context;
+  }
+
+  /** Whether another write of any size may follow those in progress. */
+  admitsAny(bytesInProgress: number): boolean {
+    const report = this.#leaderReport;
+    if (report !== undefined && bytesInProgress >= report.windowBytes) return false;
+    return bytesInProgress < this.#context.state.lowBacklogBytes;
+  }
+
+  /** The size up to which a write is admitted anyway. Smaller writes thus outlast larger ones. */
+  smallBytesMax(bytesInProgress: number): number {
+    const freeBytes = Math.min(this.#freeBytes, this.#leaderReport?.freeBytes ?? Infinity);
+    return (freeBytes - bytesInProgress) / smallWritesMin;
+  }
+
+  /**
+   * Selects the forwarded batches that a leader can apply without a pause. Followers before 0.8.0 ignore
+   * its reports, and repeat the others.
+   */
+  fitting(datas: readonly Uint8Array[], waitingBytes: number): readonly Uint8Array[] {
+    const { limits, raft } = this.#context;
+    const smallBytes = (reservedShare * limits.storeBacklogBytes) / smallWritesMin;
+    let freeBytes = this.#freeBytes - raft.uncommittedBytes - waitingBytes;
+    return datas.filter(({ length }) => {
+      if (length > Math.max(freeBytes, smallBytes)) return false;
+      freeBytes -= length;
+      return true;
+    });
+  }
+
+  /** A leader reports each step of its backlog, and repeats that in every tick unless it is almost empty. */
+  report(): void {
+    const { limits, ports, turns, raft, state } = this.#context;
+    if (raft.peerCount === 0) return;
+    const limit = limits.storeBacklogBytes;
+    const windowBytes = Math.max(0, state.lowBacklogBytes - raft.uncommittedBytes);
+    const freeBytes = Math.max(0, this.#freeBytes - raft.uncommittedBytes);
+    const usedBytes = Math.max(limit / 2 - windowBytes, (1 - reservedShare) * limit - freeBytes);
+    const steps = Math.floor((2 * usedBytes) / (reservedShare * limit));
+    if (steps === this.#sentSteps && (steps === 0 || turns.tickCount === this.#sentTick)) return;
+    this.#sentSteps = steps;
+    this.#sentTick = turns.tickCount;
+    const frame = {
+      type: "watchers",
+      backlog: true,
+      sequence: Math.ceil(windowBytes / (raft.peerCount + 1)),
+      delayMs: freeBytes,
+    } as const;
+    for (const { id } of raft.peers())
+      if (ports.link.versionWith?.(id) !== 1) ports.link.send(id, encodeProbeFrame(frame));
+  }
+
+  /** A report is valid for an election timeout, since the next one may be lost. */
+  onFrame(from: MemberId, bytes: Uint8Array): void {
+    const { settings, turns } = this.#context;
+    const { sequence: windowBytes = 0, delayMs: freeBytes = 0 } = decodeProbeFrame(bytes) ?? {};
+    const untilTick = turns.tickCount + settings.timing.electionTicks;
+    this.#received = { from, untilTick, windowBytes, freeBytes };
+  }
+
+  get #leaderReport(): Report | undefined {
+    const report = this.#received;
+    if (report === undefined) return undefined;
+    const { turns, raft } = this.#context;
+    return report.from === raft.leader && turns.tickCount < report.untilTick ? report : undefined;
+  }
+
+  get #freeBytes(): number {
+    const { limits, state } = this.#context;
+    if (state.isPaused) return 0;
+    return (1 - reservedShare) * limits.storeBacklogBytes - state.current.store.backlogBytes;
+  }
+}
