@@ -66,3 +66,18 @@ test("one voter with less memory warns, and does not stop the writes of the clus
   assert.deepEqual(["a", "b", "c", "d"].map(write), ["put", "put", "put", "put"]);
   assert.match(warnings.join(), /index of keys has reached its share/);
 });
+
+test("deleting 30% of the keys and compacting once ends the alarm, also above the limit", () => {
+  const cluster = new LocalCluster(1, 1);
+  restart(cluster, m1, { thresholds: { memoryLimits: { indexBytes: 76_000 } } });
+  const member = cluster.leader();
+  for (let i = 0; i < 100; i++) put(member, longKey(`${100 + i}`), "v");
+  cluster.tick(30);
+  assert.equal(member.service.alarms().length, 1);
+  const range = { key: Buffer.from("100"), rangeEnd: Buffer.from("130"), prevKv: false };
+  propose(member, CommandKind.deleteRange, encodeDeleteRangeRequest(new Writer(), range));
+  cluster.tick(5);
+  compact(member, member.service.status().revision);
+  cluster.tick(30);
+  assert.deepEqual(member.service.alarms(), []);
+});

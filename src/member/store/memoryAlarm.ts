@@ -11,8 +11,10 @@ import type { Clock, Log } from "../../base/ports.ts";
 import type { Store } from "../../state/mvcc/store.ts";
 
 /** The memory of a lease with its deadline on the leader, and of a key's attachment to one. */
-const leaseBytes = 256;
+export const leaseBytes = 256;
 const attachmentBytes = 24;
+/** Free records in the index count towards the alarm only beyond this share of the limit. */
+const reusableShareMax = 0.25;
 /** A warning is logged from this share of the limit on. */
 const indexWarningShare = 0.8;
 /** A full index has space again below this share. */
@@ -30,6 +32,7 @@ export interface MemoryAlarmParts {
   readonly bytesMax: () => number;
   readonly state: () => {
     readonly store: Store;
+    readonly auth: { readonly bytes: number };
     readonly lessor: { readonly count: number; readonly attachedCount: number };
   };
   readonly voters: () => readonly MemberId[];
@@ -52,17 +55,27 @@ export class MemoryAlarm {
   #warnedMs = Number.NEGATIVE_INFINITY;
   #isRaising = false;
   #wasNearlyFull = false;
-  #discount = { revision: Number.NaN, bytes: 0 };
+  #discount = { revision: 0, bytes: 0 };
 
   constructor(parts: MemoryAlarmParts) {
     this.#parts = parts;
-    this.isFull = this.usedBytes >= parts.bytesMax();
+    this.isFull = this.chargedBytes >= parts.bytesMax();
   }
 
+  /** The memory that is allocated for the index, the leases and the users. */
   get usedBytes(): number {
-    const { store, lessor } = this.#parts.state();
+    const { store, lessor, auth } = this.#parts.state();
     const leasesBytes = leaseBytes * lessor.count + attachmentBytes * lessor.attachedCount;
-    return store.indexBytes - this.#discountFor(store) + leasesBytes;
+    return store.indexMemory.bytes + leasesBytes + auth.bytes;
+  }
+
+  /** What is compared with the limit. It omits what a deletion and a compaction cannot release. */
+  get chargedBytes(): number {
+    const { store } = this.#parts.state();
+    const limit = this.#parts.bytesMax();
+    const used =
+      this.usedBytes - Math.min(store.indexMemory.reusableBytes, reusableShareMax * limit);
+    return Math.floor(used - this.#discountFor(store, Math.max(used - limit / 2, limit / 2)));
   }
 
   /** Whether memory is a cause of an active alarm. */
@@ -78,8 +91,8 @@ export class MemoryAlarm {
   /** Call it with each tick, and when the store has been written. */
   check(): void {
     const { bytesMax, clock, log, isRaised, onRecovered } = this.#parts;
-    const [used, limit, wasFull] = [this.usedBytes, bytesMax(), this.isFull];
-    this.#parts.state().store.rows.largeRows.setSpareBytes((limit - used) / 2);
+    const [used, limit, wasFull] = [this.chargedBytes, bytesMax(), this.isFull];
+    this.#parts.state().store.rows.largeRows.setSpareBytes((limit - this.usedBytes) / 2);
     this.isFull = used >= (wasFull ? recoveryShare : 1) * limit;
     if (wasFull !== this.isFull) this.#warnedMs = Number.NEGATIVE_INFINITY;
     if (wasFull && !this.isFull)
@@ -103,15 +116,16 @@ export class MemoryAlarm {
 
   /**
    * The keys that were deleted in the compacted revision stay until a later one is compacted, and the
-   * alarm prevents later revisions. They count half, so that a deletion and a compaction can end it.
+   * alarm prevents later revisions. They do not count, so that a deletion and one compaction end it.
+   * @param bytesMax limits the new keys that take their place meanwhile.
    */
-  #discountFor(store: Store): number {
-    const { revision, compactedRevision, keyCount } = store;
-    if (this.#discount.revision === compactedRevision) return this.#discount.bytes;
-    if (revision !== compactedRevision || !store.compactionSettled) return 0;
-    const deletedShare = 1 - store.liveKeyCount / Math.max(1, keyCount);
-    this.#discount = { revision, bytes: Math.floor((deletedShare * store.indexBytes) / 2) };
-    return this.#discount.bytes;
+  #discountFor(store: Store, bytesMax: number): number {
+    const { revision, compactedRevision, indexMemory } = store;
+    if (revision === compactedRevision && store.compactionSettled)
+      this.#discount = { revision, bytes: indexMemory.deletedKeyBytes };
+    // The next compaction releases them in steps.
+    if (store.sweptRevision > this.#discount.revision) return 0;
+    return Math.min(this.#discount.bytes, indexMemory.deletedKeyBytes, bytesMax);
   }
 
   #onFull(nowMs: number): void {
@@ -131,7 +145,7 @@ export class MemoryAlarm {
     raise((error) => {
       this.#isRaising = false;
       if (error !== undefined) return;
-      const fields = { used: this.usedBytes, limit: bytesMax(), remedy };
+      const fields = { used: this.chargedBytes, limit: bytesMax(), remedy };
       log.warn("no memory is left for the index of keys: raised the NOSPACE alarm", fields);
     });
   }

@@ -31,10 +31,14 @@ const visitsPerSearch = 2_048;
 
 /** The record of a key, its bucket, and its place in a chunk. */
 const slotBytes = 64;
+/** Free space in the newest page of each kind. Like the code, it is part of a member's fixed memory. */
+const openPagesBytes = 512 << 10;
 
 export class Index {
   /** Revisions and version of the last `put`; the object is reused. */
   readonly lastPut = { created: 0, main: 0, version: 0 };
+  /** The part of `bytes` that deleted keys take, without their history. */
+  deletedKeyBytes = 0;
   #isSettled = true;
   readonly #table: KeyTable;
   readonly #sorted: SortedKeys;
@@ -68,9 +72,17 @@ export class Index {
     return this.#table.size;
   }
 
-  /** The memory in use. What removed keys have left is reused or released, and is not counted. */
+  /** The allocated memory, including its free space. */
   get bytes(): number {
-    return slotBytes * this.#table.size + this.#table.keyBytes + this.#runs.usedBytes;
+    const { size, keyBytes, freeRecordBytes } = this.#table;
+    const used = keyBytes.usedBytes + this.#runs.usedBytes;
+    const allocated = keyBytes.allocatedBytes + this.#runs.allocatedBytes + freeRecordBytes;
+    return slotBytes * size + Math.max(used, allocated - openPagesBytes);
+  }
+
+  /** The part of `bytes` that any new keys can use. */
+  get reusableBytes(): number {
+    return Math.max(0, this.#table.freeRecordBytes - openPagesBytes);
   }
 
   /** @returns the slot of a key, even if it is deleted, or `noKey`. */
@@ -94,7 +106,10 @@ export class Index {
     if (!isNew) {
       this.#settle(slot);
       this.#histories.beforePut(slot, sub);
-      if (table.version(slot) === 0) this.#sorted.noteDead(slot, -1);
+      if (table.version(slot) === 0) {
+        this.#sorted.noteDead(slot, -1);
+        this.deletedKeyBytes -= this.#bytesOf(slot);
+      }
     }
     table.recordPut(slot, main, sub, this.lastPut);
     if (isNew) this.#sorted.add(slot, key);
@@ -159,6 +174,7 @@ export class Index {
   /** Removes a deleted key completely. */
   remove(slot: number): void {
     assert(!this.isAlive(slot), "only dead keys leave the index");
+    this.deletedKeyBytes -= this.#bytesOf(slot);
     this.#sorted.remove(slot);
     this.#histories.forget(slot);
     this.#table.remove(slot);
@@ -265,6 +281,12 @@ export class Index {
     return this.#table.history(slot) !== 0 || this.#table.version(slot) === 0;
   }
 
+  /** The lowest revision whose compaction drops a put of the key; Infinity if there is none. */
+  firstObsolete(slot: number): number {
+    this.#settle(slot);
+    return this.#histories.firstObsolete(slot);
+  }
+
   /**
    * Drops what is no longer visible from `revision` on: in each generation the puts before the last one
    * at or below `revision`, and generations that ended before it. A tombstone exactly at `revision`
@@ -306,7 +328,10 @@ export class Index {
   /** Records a put from its row; earlier puts of the same generation may have been compacted. */
   restorePut(slot: number, { main, sub, created, version }: Put): void {
     const table = this.#table;
-    if (table.main(slot) > 0) this.#histories.beforePut(slot, sub);
+    if (table.main(slot) > 0) {
+      this.#histories.beforePut(slot, sub);
+      if (table.version(slot) === 0) this.deletedKeyBytes -= this.#bytesOf(slot);
+    }
     table.setChange(slot, main, sub);
     table.setGeneration(slot, created, version);
   }
@@ -353,5 +378,10 @@ export class Index {
     if (this.#table.main(slot) > 0) this.#histories.beforeTombstone(slot);
     this.#table.setChange(slot, main, sub);
     this.#table.endGeneration(slot);
+    this.deletedKeyBytes += this.#bytesOf(slot);
+  }
+
+  #bytesOf(slot: number): number {
+    return slotBytes + this.#table.storedKeyBytes(slot);
   }
 }

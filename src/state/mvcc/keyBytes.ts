@@ -8,7 +8,7 @@
 // The remaining keys of a slab with much free space move to another slab, and the old one is released.
 
 import { assert } from "../../base/assert.ts";
-import { type ByteSpan, totalBytes } from "../../base/bytes.ts";
+import type { ByteSpan } from "../../base/bytes.ts";
 
 const unitsPerSlab = 65_536;
 const slabsMax = 65_536;
@@ -17,11 +17,14 @@ const slabBytesMax = 4 * unitsPerSlab;
 /** A longer key gets its own slab, whose number is reused after the key is removed. */
 const sharedBytesMax = slabBytesMax / 4;
 /** A slab is emptied when this share of it is free. */
-const freeShareMax = 1 / 4;
+const freeShareMax = 1 / 8;
 const noBytes = new Uint8Array(0);
 const noUnits = new Int32Array(0);
 
 export class KeyBytes {
+  /** The size of all slabs, and of the keys in them. */
+  allocatedBytes = 0;
+  usedBytes = 0;
   /** Length of the common prefix found by the last `compare`. */
   commonPrefixLength = 0;
   readonly #slabs: Uint8Array[] = [];
@@ -35,11 +38,6 @@ export class KeyBytes {
   readonly #freedSlabs: number[] = [];
   readonly #sparseSlabs = new Set<number>();
 
-  /** The size of all slabs. */
-  get allocatedBytes(): number {
-    return totalBytes(this.#slabs);
-  }
-
   /**
    * Copies bytes [from, to).
    * @param owner a positive number for `emptyNext`.
@@ -51,12 +49,14 @@ export class KeyBytes {
     const slab = this.#slabs[address >>> 16] ?? noBytes;
     const at = 4 * (address & 0xffff);
     for (let i = 0; i < length; i++) slab[at + i] = bytes[from + i] ?? 0;
+    this.usedBytes += storedKeyBytes(length);
     return address;
   }
 
   /** The memory is released by `emptyNext`. */
   free(address: number, length: number): void {
     const number = address >>> 16;
+    this.usedBytes -= storedKeyBytes(length);
     if (length > sharedBytesMax) {
       this.#release(number);
       return;
@@ -79,8 +79,10 @@ export class KeyBytes {
     this.#sparseSlabs.delete(number);
     const units = this.#units[number] ?? noUnits;
     if (number === this.#currentSlabIndex) this.#currentSlabIndex = -1;
+    const { usedBytes } = this;
     for (let at = 0, owner = units[0] ?? 0; owner !== 0; owner = units[at] ?? 0)
       at += owner < 0 ? -owner : unitsOf(move(owner, (number << 16) | (at + 1)));
+    this.usedBytes = usedBytes;
     this.#release(number);
     return true;
   }
@@ -136,6 +138,7 @@ export class KeyBytes {
   }
 
   #release(number: number): void {
+    this.allocatedBytes -= this.#slabs[number]?.length ?? 0;
     this.#slabs[number] = noBytes;
     this.#units[number] = noUnits;
     this.#freedSlabs.push(number);
@@ -145,6 +148,7 @@ export class KeyBytes {
     const number = this.#freedSlabs.pop() ?? this.#slabs.length;
     assert(number < slabsMax, "the keys fit into memory");
     this.#slabs[number] = new Uint8Array(bytes);
+    this.allocatedBytes += bytes;
     this.#units[number] = noUnits;
     this.#freedUnitCounts[number] = 0;
     return number << 16;
@@ -153,3 +157,5 @@ export class KeyBytes {
 
 /** Includes the unit of the owner. */
 const unitsOf = (length: number): number => 1 + ((length + 3) >>> 2);
+
+export const storedKeyBytes = (length: number): number => 4 * unitsOf(length);

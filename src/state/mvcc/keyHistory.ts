@@ -104,6 +104,13 @@ export class KeyHistories {
     while (at >= 0 && visit(this.#main(at), this.#sub(at), this.#version(at))) at--;
   }
 
+  /** See Index.firstObsolete. */
+  firstObsolete(slot: number): number {
+    this.#open(slot);
+    const position = this.#version(0) === 0 ? 2 : 1;
+    return position > this.#count ? Number.POSITIVE_INFINITY : this.#main(position);
+  }
+
   /** See Index.compact. */
   compact(slot: number, revision: number, drop: Drop): boolean {
     this.#open(slot);

@@ -4,14 +4,16 @@
 //   record, 48 bytes: | main f64 | created f64 | version f64 | sub | hash | next | address | length | history |
 //
 // A deleted key has a negative version. The last six fields have 32 bits each. `next` is the next
-// record of the same bucket, or the next free record. Buckets are split a few at a time (linear
-// hashing; Litwin, 1980), so no put ever waits while a table is copied:
+// record of the same bucket, or the next free record of the page. A page is released with its last key.
+// Buckets are split a few at a time (linear hashing; Litwin, 1980), so no put ever waits while a table
+// is copied:
 //
 //   buckets   0 ... split ... size | ... size + split
 //             <-- split --><- not yet ->|<- other halves ->
+import { unreachable } from "../../base/assert.ts";
 import { type ByteSpan, latin1Of } from "../../base/bytes.ts";
 import type { RowHead } from "../../protocol/proto/row.ts";
-import { KeyBytes } from "./keyBytes.ts";
+import { KeyBytes, storedKeyBytes } from "./keyBytes.ts";
 import { type HashSeed, keyHash } from "./keyHash.ts";
 import { SeenHashes } from "./seenHashes.ts";
 
@@ -22,6 +24,7 @@ const pageBits = 10;
 const pageMask = (1 << pageBits) - 1;
 const doubles = 6;
 const words = 2 * doubles;
+const recordBytes = 8 * doubles;
 /**
  * Offsets in a record, in doubles. An object with these names would share its hidden class with row
  * heads, which makes V8 14 deoptimize its readers repeatedly.
@@ -46,9 +49,19 @@ const noWords = new Int32Array(0);
 
 type WritableHead = { -readonly [Field in keyof RowHead]: number };
 
+interface PageUse {
+  readonly number: number;
+  keyCount: number;
+  firstFreeSlot: number;
+}
+
 export class KeyTable {
   readonly #seed: HashSeed;
   readonly #bytes = new KeyBytes();
+  readonly #pageUses: PageUse[] = [];
+  /** The pages with a free record, and the numbers of released pages. */
+  readonly #openPages: PageUse[] = [];
+  readonly #releasedPages: number[] = [];
   readonly #float64Pages: Float64Array[] = [];
   readonly #int32Pages: Int32Array[] = [];
   /** First record of each bucket. */
@@ -60,11 +73,6 @@ export class KeyTable {
   #bucketsAtRoundStart = 1;
   #splitBucketCount = 0;
   #size = 0;
-  /** The bytes of all keys. */
-  keyBytes = 0;
-  /** Number of slots ever used, and the first free one among them. */
-  #allocatedSlotCount = 0;
-  #firstFreeSlot = noKey;
   /** Length of the common prefix found by the last `compare`. */
   commonPrefixLength = 0;
   /** For `findOrAddAll`: the hash of each key, and a record of its bucket. */
@@ -86,7 +94,20 @@ export class KeyTable {
 
   /** Greater than all slots in use. */
   get slotEnd(): number {
-    return this.#allocatedSlotCount + 1;
+    return this.#int32Pages.length << pageBits;
+  }
+
+  get keyBytes(): Readonly<Pick<KeyBytes, "allocatedBytes" | "usedBytes">> {
+    return this.#bytes;
+  }
+
+  /** The size of the allocated records that have no key. */
+  get freeRecordBytes(): number {
+    return recordBytes * (this.slotEnd - (this.#releasedPages.length << pageBits) - this.#size);
+  }
+
+  storedKeyBytes(slot: number): number {
+    return storedKeyBytes(this.#word(slot, Word.length));
   }
 
   /**
@@ -110,8 +131,9 @@ export class KeyTable {
   slots(): Uint32Array {
     const slots = new Uint32Array(this.#size);
     let count = 0;
-    for (let slot = 1; slot <= this.#allocatedSlotCount; slot++) {
-      if (this.#word(slot, Word.length) !== freeLength) slots[count++] = slot;
+    for (let slot = 1; count < slots.length; slot++) {
+      const length = this.#int32Pages[slot >>> pageBits]?.[words * (slot & pageMask) + Word.length];
+      if ((length ?? freeLength) !== freeLength) slots[count++] = slot;
     }
     return slots;
   }
@@ -179,14 +201,13 @@ export class KeyTable {
   }
 
   #add(key: ByteSpan, hash: number): number {
-    const slot = this.#freeSlot();
+    const slot = this.#takeSlot();
     const page = this.#int32Pages[slot >>> pageBits] ?? noWords;
     const at = words * (slot & pageMask);
     page[at + Word.hash] = hash;
     page[at + Word.address] = this.#bytes.add(key, slot);
     page[at + Word.length] = key.to - key.from;
     this.#size++;
-    this.keyBytes += key.to - key.from;
     if (this.#size > this.#bucketsAtRoundStart + this.#splitBucketCount) this.#splitGroup();
     const bucket = this.#bucketOf(hash);
     page[at + Word.next] = this.#headOf(bucket);
@@ -203,11 +224,8 @@ export class KeyTable {
       while (this.#word(before, Word.next) !== slot) before = this.#word(before, Word.next);
       this.#setWord(before, Word.next, next);
     }
-    this.keyBytes -= this.#word(slot, Word.length);
     this.#bytes.free(this.#word(slot, Word.address), this.#word(slot, Word.length));
-    this.#setWord(slot, Word.next, this.#firstFreeSlot);
-    this.#setWord(slot, Word.length, freeLength);
-    this.#firstFreeSlot = slot;
+    this.#freeSlot(slot);
     this.#size--;
   }
 
@@ -321,22 +339,50 @@ export class KeyTable {
     return this.compare(slot, this.span(other), 0) < 0;
   }
 
-  #freeSlot(): number {
-    const slot = this.#firstFreeSlot;
-    if (slot !== noKey) {
-      this.#firstFreeSlot = this.#word(slot, Word.next);
-      for (let word = 0; word < words; word++) this.#setWord(slot, word, 0);
-      return slot;
-    }
-    this.#allocatedSlotCount++;
-    if (this.#allocatedSlotCount >>> pageBits === this.#int32Pages.length) this.#addPage();
-    return this.#allocatedSlotCount;
+  #takeSlot(): number {
+    const use = this.#openPages[this.#openPages.length - 1] ?? this.#addPage();
+    const slot = use.firstFreeSlot;
+    const page = this.#int32Pages[use.number] ?? noWords;
+    const at = words * (slot & pageMask);
+    use.firstFreeSlot = page[at + Word.next] ?? noKey;
+    use.keyCount++;
+    if (use.firstFreeSlot === noKey) this.#openPages.pop();
+    for (let word = 0; word < words; word++) page[at + word] = 0;
+    return slot;
   }
 
-  #addPage(): void {
-    const page = new ArrayBuffer(8 * doubles * (pageMask + 1));
-    this.#float64Pages.push(new Float64Array(page));
-    this.#int32Pages.push(new Int32Array(page));
+  #freeSlot(slot: number): void {
+    const use = this.#pageUses[slot >>> pageBits] ?? unreachable("a key has a page");
+    if (use.firstFreeSlot === noKey) this.#openPages.push(use);
+    this.#setWord(slot, Word.next, use.firstFreeSlot);
+    this.#setWord(slot, Word.length, freeLength);
+    use.firstFreeSlot = slot;
+    // The first page stays, because look-ups read the record of `noKey`.
+    if (--use.keyCount > 0 || use.number === 0) return;
+    this.#openPages.splice(this.#openPages.lastIndexOf(use), 1);
+    this.#float64Pages[use.number] = noDoubles;
+    this.#int32Pages[use.number] = noWords;
+    this.#releasedPages.push(use.number);
+  }
+
+  #addPage(): PageUse {
+    const number = this.#releasedPages.pop() ?? this.#int32Pages.length;
+    const page = new Int32Array(words << pageBits);
+    this.#float64Pages[number] = new Float64Array(page.buffer);
+    this.#int32Pages[number] = page;
+    const use = { number, keyCount: 0, firstFreeSlot: noKey };
+    for (
+      let slot = (number << pageBits) + pageMask;
+      slot >= Math.max(1, number << pageBits);
+      slot--
+    ) {
+      page[words * (slot & pageMask) + Word.next] = use.firstFreeSlot;
+      page[words * (slot & pageMask) + Word.length] = freeLength;
+      use.firstFreeSlot = slot;
+    }
+    this.#pageUses[number] = use;
+    this.#openPages.push(use);
+    return use;
   }
 
   #bucketOf(hash: number): number {

@@ -27,18 +27,14 @@ interface PageUse {
 }
 
 export class NumberRuns {
-  /** The size of the runs in use. */
+  /** The size of all pages, and of the runs in use. */
+  allocatedBytes = 0;
   usedBytes = 0;
   readonly #pages: Float64Array[] = [none];
   readonly #pageUsage: (PageUse | undefined)[] = [undefined];
   /** Pages with a free run, by the size of their runs. */
   readonly #pagesWithFreeRuns: PageUse[][] = [];
   readonly #freedPages: number[] = [];
-
-  /** Total size of all pages, in numbers. */
-  get places(): number {
-    return this.#pages.reduce((sum, page) => sum + page.length, 0);
-  }
 
   /** @returns the address of 2^bits places with undefined content. */
   take(bits: number): number {
@@ -63,6 +59,7 @@ export class NumberRuns {
     // One empty page stays, so that a list that comes and goes allocates nothing.
     if (use.usedRunCount > 0 || (open.length === 1 && use.bits <= pageBits)) return;
     this.#close(use);
+    this.allocatedBytes -= this.page(address).byteLength;
     this.#pages[use.number] = none;
     this.#pageUsage[use.number] = undefined;
     this.#freedPages.push(use.number);
@@ -101,6 +98,7 @@ export class NumberRuns {
     const open = this.#openOf(bits);
     const use = { number, bits, usedRunCount: 0, firstFreeRun: 0, openListIndex: open.length };
     open.push(use);
+    this.allocatedBytes += page.byteLength;
     this.#pages[number] = page;
     this.#pageUsage[number] = use;
     return use;

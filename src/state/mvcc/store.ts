@@ -15,6 +15,7 @@ import type { StoreCounters } from "./counters.ts";
 import { finished } from "./digest.ts";
 import { type HashKind, HashRun } from "./hash.ts";
 import { type VisitRevision, visitHistory } from "./history.ts";
+import type { Index } from "./index.ts";
 import { IndexBuilder } from "./indexBuilder.ts";
 import type { HashSeed } from "./keyHash.ts";
 import { type LeaseIndex, noLeases } from "./leases.ts";
@@ -191,8 +192,8 @@ export class Store {
     return this.#state.index.size;
   }
 
-  get indexBytes(): number {
-    return this.#state.index.bytes;
+  get indexMemory(): Readonly<Pick<Index, "bytes" | "reusableBytes" | "deletedKeyBytes">> {
+    return this.#state.index;
   }
 
   /** Number of keys that exist at the current revision. */

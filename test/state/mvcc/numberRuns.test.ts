@@ -29,9 +29,9 @@ test("each run keeps its numbers while other runs are allocated and freed", () =
 test("pages are released with their last run", () => {
   const runs = new NumberRuns();
   runs.free(runs.take(3));
-  const onePage = runs.places;
+  const onePage = runs.allocatedBytes;
   const addresses = [runs.take(18), ...Array.from({ length: 100_000 }, () => runs.take(3))];
-  assert.ok(runs.places <= 2 ** 18 + 800_000 + onePage);
+  assert.ok(runs.allocatedBytes <= 8 * (2 ** 18 + 800_000) + onePage);
   for (const address of addresses) runs.free(address);
-  assert.equal(runs.places, onePage);
+  assert.equal(runs.allocatedBytes, onePage);
 });
