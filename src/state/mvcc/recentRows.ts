@@ -57,6 +57,9 @@ interface RowSpan {
   readonly end: number;
 }
 
+/** The rows of a run are created for a batch, and `pendingBytes` omits them. Larger ones shorten it. */
+const runRowBytes = 1_024;
+
 export class RecentRows {
   readonly #budgetBytes: number;
   #starts = new Float64Array(slotsMin);
@@ -259,9 +262,11 @@ export class RecentRows {
     this.#batchedRowsOfPartialRevision = 0;
     const from = { main: this.#writtenUpToRevision, sub: this.#writtenRowsOfPartialRevision };
     const rowsLeft = this.#waitingRows - rowsMax;
+    let runBytesLeft = rowsMax * runRowBytes;
     this.visit(from, (main, sub, stored, bytes, maker) => {
       const isCopy = maker instanceof RowCopy;
-      if (this.#waitingRows === rowsLeft || (isCopy && this.#bytesInBatch > copyBytesMax)) {
+      const isFull = this.#waitingRows === rowsLeft || runBytesLeft < 0;
+      if (isFull || (isCopy && this.#bytesInBatch > copyBytesMax)) {
         this.#batchedUpToRevision = main;
         this.#batchedRowsOfPartialRevision = sub;
         return false;
@@ -272,7 +277,10 @@ export class RecentRows {
         this.waitingCopies--;
         this.#copiesInBatch.push(maker);
         this.#deferredBytesInBatch += maker.source.valueBytes;
-      } else if (maker !== undefined) this.#deferredBytesInBatch += bytes;
+      } else if (maker !== undefined) {
+        this.#deferredBytesInBatch += bytes;
+        runBytesLeft -= stored.length;
+      }
       visit(main, sub, stored);
       return true;
     });
