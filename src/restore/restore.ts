@@ -18,12 +18,16 @@ import fs from "node:fs/promises";
 import path from "node:path";
 import { assert } from "../base/assert.ts";
 import { noMember } from "../base/brand.ts";
+import { escapeControls } from "../base/controlCharacters.ts";
 import { type OnProgress, silentLog } from "../base/ports.ts";
 import { openDataLocation } from "../cluster/dataLocation.ts";
 import type { ClusterSeed, MemberSeed } from "../cluster/identity.ts";
+import { count, size, type ValueType } from "../protocol/config/values.ts";
 import type { MemberFolders } from "../server/host/control.ts";
 import { EtcdDatabase } from "../state/apply/etcdDatabase.ts";
 import { EtcdRows, firstApplied, type NewCluster } from "../state/apply/etcdRows.ts";
+import type { ConfigRow } from "../state/config/configRows.ts";
+import { prefixText } from "../state/config/quotaChecks.ts";
 import { inspectDataDir, nestedName, restoringName } from "../storage/directory/dataDir.ts";
 import { DataDirError } from "../storage/directory/dataDirError.ts";
 import { lockDirectory, lockName } from "../storage/directory/dataDirLock.ts";
@@ -47,6 +51,26 @@ import { writeRows } from "./writeRows.ts";
 
 const corruptWarning =
   "the restored state has a CORRUPT alarm, which blocks writes. It may come from a member with damaged data: check the keys, and then run quorlet alarm disarm";
+
+const listedConfigMax = 50;
+
+/** etcd keeps these rows without showing them, so they may be from long ago. */
+function configWarning(rows: readonly ConfigRow[]): string {
+  const limit = (flag: string, value: number, type: ValueType<number>): string =>
+    Number.isFinite(value) ? ` --${flag} ${type.format(value)}` : "";
+  const texts = rows.flatMap((row) => {
+    if (row.kind !== "quota") return row.kind === "setting" ? `${row.name} ${row.text}` : [];
+    return `quota ${prefixText(row.prefix)}${limit("bytes", row.bytesMax, size)}${limit("keys", row.keysMax, count)}`;
+  });
+  const rank = (text: string): number => Number(/^(quota |user\.)/.test(text));
+  const listed = texts
+    .toSorted((a, b) => rank(a) - rank(b))
+    .slice(0, listedConfigMax)
+    .map(escapeControls)
+    .join(", ");
+  const rest = texts.length > listedConfigMax ? ` and ${texts.length - listedConfigMax} more` : "";
+  return `the restored settings and quotas are in force again: ${listed}${rest}. Check them with quorlet config list and quorlet quota list`;
+}
 
 export interface RestoreOptions extends Omit<NewCluster, "members"> {
   readonly file: string;
@@ -148,6 +172,7 @@ async function fill(restoration: RestoreOptions, database: EtcdDatabase): Promis
     await raiseFeatureLevel(rows.featureLevel);
     revision = rows.revision;
     if (rows.hasCorruptAlarm) restoration.onWarning?.(corruptWarning);
+    if (rows.config.length > 0) restoration.onWarning?.(configWarning(rows.config));
   } finally {
     await location.release();
   }

@@ -14,7 +14,7 @@ import { BoltFileError } from "../../storage/bolt/fileReader.ts";
 import { type EngineRow, Table, type TableRow } from "../../storage/engine.ts";
 import { roleKey, switchKey, switchRow, userKey } from "../auth/authRows.ts";
 import { firstAuthRevision } from "../auth/authState.ts";
-import { configBucket, readConfigRow } from "../config/configRows.ts";
+import { type ConfigRow, configBucket, readConfigRow } from "../config/configRows.ts";
 import { leaseRow, leaseRowKey } from "../lease/lessor.ts";
 import { revisionKeyBytes, writeKeyOf } from "../mvcc/revision.ts";
 import { RowFlag, StoredHead } from "../mvcc/row.ts";
@@ -52,6 +52,8 @@ export const firstApplied = ({ members }: NewCluster): Applied => ({
 });
 
 export class EtcdRows {
+  /** The settings and quotas. Final after the last row. */
+  readonly config: ConfigRow[] = [];
   readonly #database: EtcdDatabase;
   readonly #cluster: NewCluster;
   readonly #applied: Applied;
@@ -171,6 +173,7 @@ export class EtcdRows {
       );
     }
     if (row.kind !== "version") {
+      this.config.push(row);
       const feature = row.kind === "setting" ? requireSetting(row.name).feature : "settings";
       this.#featureLevel = Math.max(this.#featureLevel, features[feature].level);
       const bytes = Buffer.concat([key, value]);
