@@ -325,8 +325,12 @@ export const isPrefixQuota = ({ message }: EtcdError): boolean =>
 export const errPrefixQuota = (prefix: string, limit: string, remedy: string): EtcdError =>
   statusError(
     resourceExhausted,
-    `${prefixQuotaExceeded} ${prefix}: its limit is ${limit}; ${remedy}, or raise the limit with "quorlet quota set"`,
+    `${prefixQuotaExceeded} ${prefix}: its limit is ${limit}; ${remedy}, or ask an administrator to raise the limit with "quorlet quota set"`,
   );
+export const errTooManyLeases = statusError(
+  resourceExhausted,
+  "quorlet: too many leases: the remaining space is reserved for other clients; reuse or revoke leases, or wait until some expire",
+);
 export const errTooManyAlarms = statusError(resourceExhausted, "etcdserver: too many alarms");
 /**
  * UNAVAILABLE; the text is ours: the store had to grow, which released the state that was being

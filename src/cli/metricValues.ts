@@ -12,3 +12,6 @@ export function metricValues(page = ""): MetricValues {
   }
   return values;
 }
+
+export const labelValue = (escaped: string): string =>
+  escaped.replace(/\\(.)/g, (_, character) => (character === "n" ? "\n" : character));

@@ -1,12 +1,13 @@
 // Reads from a member's metrics which clients it is slowing, for `top` and `doctor`.
 import { escapeControls } from "../base/controlCharacters.ts";
+import { labelValue } from "./metricValues.ts";
 
 export type SlowedClient = { readonly client: string; readonly reason: string };
 
 export function slowedClientsOf(page: string): readonly SlowedClient[] {
   const samples = page.matchAll(/^quorlet_slowed_client\{reason="([\w ]+)",client="(.*)"\} 1$/gm);
   return [...samples].map(([, reason = "", label = ""]) => ({
-    client: label.replace(/\\(.)/g, (_, escaped) => (escaped === "n" ? "\n" : escaped)),
+    client: labelValue(label),
     reason,
   }));
 }

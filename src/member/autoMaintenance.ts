@@ -19,6 +19,7 @@ import type { ProposalCompletion } from "./service.ts";
 import type { AutoCompaction } from "./settings.ts";
 import { AutoCompactor } from "./store/autoCompactor.ts";
 import { AutoDefragment } from "./store/autoDefragment.ts";
+import { Capacity } from "./store/capacity.ts";
 import { DataChecks } from "./store/dataChecks.ts";
 import { EarlyCompactor } from "./store/earlyCompactor.ts";
 import { MemoryAlarm } from "./store/memoryAlarm.ts";
@@ -45,6 +46,7 @@ export class AutoMaintenance {
   readonly quota: Quota;
   readonly #autoDefragment: AutoDefragment;
   readonly memory: MemoryAlarm;
+  readonly capacity: Capacity;
   readonly checks: DataChecks;
   readonly clocks: ClockMonitor;
 
@@ -55,6 +57,7 @@ export class AutoMaintenance {
     this.#autoDefragment = new AutoDefragment(context, parts.store.defragment, this.quota);
     this.memory = this.#newMemoryAlarm();
     parts.store.onWritten(() => this.memory.check());
+    this.capacity = new Capacity(context, this.quota, this.memory);
     this.checks = this.#newDataChecks();
     this.clocks = new ClockMonitor(context);
     this.quotaCounter = new QuotaCounter(context, (body, done) =>
@@ -85,7 +88,8 @@ export class AutoMaintenance {
     this.#autoDefragment.check();
     this.quota.tick();
     this.clocks.tick();
-    this.#earlyCompactor?.check();
+    this.capacity.tick();
+    this.#earlyCompactor?.tick();
     const isWaiting = [this.quotaCounter.update(), this.checks.tick()].includes(true);
     return isWaiting || this.compactor?.isDueWithin(fullTickIntervalMsMax) === true;
   }
@@ -115,6 +119,7 @@ export class AutoMaintenance {
       clock: ports.clock,
       log: ports.log,
       revision: () => state.current.revision,
+      revisionOlderThan: (ms) => this.clocks.revisionOlderThan(ms),
       isLeader: () => raft.role === "leader",
       compact: this.#compact,
     });

@@ -13,6 +13,9 @@ import type { MemberContext } from "./context.ts";
 /** Beyond this number, the two oldest intervals are merged. */
 export const skippedIntervalsMax = 16;
 
+/** If the last write before a start is older than this, the clock is more likely to be wrong. */
+const idleBeforeStartMsMax = 30 * 24 * 3_600_000;
+
 interface Interval {
   readonly fromMs: number;
   readonly toMs: number;
@@ -27,8 +30,14 @@ export class ClockMonitor {
   /** What the wall clock has skipped since this member started, in ascending order. */
   #skipped: readonly Interval[] = [];
   #checkedTimestamp: AppliedTimestamp | undefined;
+  /** The time from the last write to this member's start, if that is implausible. */
+  readonly #doubtfulMs: number;
 
   constructor(context: Context) {
+    const { revisionTimes, revision } = context.state.current;
+    const nowMs = context.ports.wallClock?.nowMs() ?? 0;
+    const idleMs = nowMs - (revisionTimes.timeOf(revision) ?? nowMs);
+    this.#doubtfulMs = idleMs > idleBeforeStartMsMax ? idleMs : 0;
     this.#context = context;
     this.tick();
   }
@@ -54,6 +63,16 @@ export class ClockMonitor {
     const lookup = lookUpTime(this.#context.state.current, timeMs, nowMs);
     const skipped = this.#skipped.find(({ fromMs, toMs }) => timeMs > fromMs && timeMs < toMs);
     return lookup.kind === "found" && skipped ? { kind: "skipped", ...skipped } : lookup;
+  }
+
+  /** The last revision that is older by the stored times; 0 if that is uncertain or compacted. */
+  revisionOlderThan(ageMs: number): number {
+    const { ports, state } = this.#context;
+    const wallMs = ports.wallClock?.nowMs();
+    if (wallMs === undefined) return 0;
+    const lookup = this.lookUpTime(wallMs - this.#doubtfulMs - ageMs - clockSkewMsMax, wallMs);
+    const revision = lookup.kind === "found" ? lookup.revision : 0;
+    return revision > state.current.store.compactedRevision ? revision : 0;
   }
 
   #onStep(fromMs: number, toMs: number, stepMs: number): void {

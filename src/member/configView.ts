@@ -26,5 +26,6 @@ export const configViewOf = ({
       earlyCompactions: counters.earlyCompactions,
     };
   },
+  shortages: () => maintenance.capacity.shortages(),
   whenCounted: (done) => maintenance.quotaCounter.whenCounted(done),
 });

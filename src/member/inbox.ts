@@ -2,7 +2,7 @@
 
 import type { MemberId } from "../base/brand.ts";
 import type { Components } from "./components.ts";
-import { isBacklogFrame, isIndexFullFrame } from "./leadership/probeFrames.ts";
+import { indexLimitOf, isBacklogFrame, isIndexFullFrame } from "./leadership/probeFrames.ts";
 import { decodeFrame, FrameKind, frameKind } from "./peer/frame.ts";
 
 /** Requests a turn if the frame leaves work. */
@@ -23,14 +23,17 @@ export function dispatchFrame(components: Components, from: MemberId, bytes: Uin
     case FrameKind.lease:
       if (!leases.onFrame(from, bytes)) counters.onBadFrame(from);
       break;
-    case FrameKind.probe:
-      if (isIndexFullFrame(bytes)) maintenance.memory.onReport(from);
+    case FrameKind.probe: {
+      const indexLimit = indexLimitOf(bytes);
+      if (indexLimit !== undefined) maintenance.capacity.onReport(from, indexLimit);
+      else if (isIndexFullFrame(bytes)) maintenance.memory.onReport(from);
       else if (isBacklogFrame(bytes)) {
         components.backlog.onFrame(from, bytes);
         // The next report may withdraw the space, if the leader's own clients are quicker.
         components.writes.admit();
       } else if (!monitor.onFrame(from, bytes)) counters.onBadFrame(from);
       break;
+    }
     default:
       dispatchMessages(components, from, bytes);
       return;

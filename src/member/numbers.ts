@@ -10,6 +10,7 @@ import type { MemberCounters } from "./counters.ts";
 import type { MemberStatus } from "./service.ts";
 import type { AutoCompaction } from "./settings.ts";
 import type { SlowedClient } from "./slowedClients.ts";
+import type { Capacity } from "./store/capacity.ts";
 import type { Operation } from "./store/operations.ts";
 import type { QuotaNumbers } from "./store/quota.ts";
 
@@ -40,6 +41,7 @@ export interface MemberNumbers {
   /** The retention that is in force. */
   readonly autoCompaction: AutoCompaction | undefined;
   readonly prefixQuotas: () => readonly QuotaStatus[];
+  readonly leaseFlood: Capacity["leaseFlood"];
   readonly featureLevel: number;
   readonly authRevision: number;
   readonly recoveryMethod: RecoveryMethod | undefined;
@@ -98,12 +100,13 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
     quota: maintenance.quota.numbers,
     autoCompaction: components.effective.autoCompaction,
     prefixQuotas: () => applier.config.quotas(),
+    leaseFlood: () => maintenance.capacity.leaseFlood(),
     featureLevel: applier.store.featureLevel,
     authRevision: applier.auth.revision,
     recoveryMethod: applier.recoveryMethod,
     keys: applier.store.liveKeyCount,
     memory: {
-      indexBytes: maintenance.memory.usedBytes,
+      indexBytes: maintenance.memory.chargedBytes,
       watcherBytes: hub.bytes,
       queuedWriteBytes: components.writes.bytes,
       storeBacklogBytes: applier.store.backlogBytes,

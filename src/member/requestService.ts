@@ -94,8 +94,11 @@ export class RequestService implements MemberService {
     return new RequestService(this.#components, caller);
   }
 
-  propose(kind: CommandKind, body: Uint8Array, completion: ProposalCompletion): void {
+  propose(kind: CommandKind, body: Uint8Array, given: ProposalCompletion): void {
     const { auth } = this;
+    const { capacity } = this.#components.maintenance;
+    const completion = kind === CommandKind.leaseGrant ? capacity.admitGrant(given) : given;
+    if (completion === undefined) return;
     // Release 0.1.0 cannot decode the caller of a command, so it is left out while authentication is
     // disabled.
     if (this.#commandWriter === undefined || !auth.isEnabled) {

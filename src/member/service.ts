@@ -164,6 +164,7 @@ export interface ConfigView {
   readonly overrides: readonly SettingOverride[];
   /** See config.proto. */
   history(): Readonly<Record<"historyRevisions" | "historyMs" | "earlyCompactions", number>>;
+  shortages(): Iterable<Shortage>;
   /** Calls back, perhaps within the call, when the use of all quotas is current, or after two seconds. */
   whenCounted(done: () => void): void;
 }
@@ -249,4 +250,15 @@ export interface MemberService {
   changeMembership(request: ChangeRequest, completion: Completion<readonly MemberInfo[]>): void;
   /** Works only on the leader. May call back within the call. */
   transferLeadership(to: MemberId, completion: Completion<void>): void;
+}
+
+/** The quotas of prefixes exceed what one resource can guarantee. */
+export interface Shortage {
+  /** The voter that lacks memory; undefined for the storage quota. */
+  readonly voter: MemberId | undefined;
+  /** The sum of the quotas, and the largest sum that fits. */
+  readonly sumBytes: number;
+  readonly fittingBytes: number;
+  /** The limit in which the present sum fits. */
+  readonly neededBytes: number;
 }

@@ -88,7 +88,9 @@ export const coverageMarks: readonly string[] = [
 export const rareMarks: readonly string[] = [
   ...["read", "catchUp", "deletion"].map((name) => `${name}+noSpace`),
   ...["download", "defragment", "compaction", "noSpace"].map((name) => `${name}+snapshot`),
+  "compaction.forPrefix",
   "defragment.automatic",
+  "lease.tooMany",
   "usage.overtakenByCompaction",
 ];
 

@@ -179,6 +179,7 @@ export function thresholdsOf(features: Features): Thresholds {
   const { stepRows, changedKeys, chunkKeys, watchRows, watchBytes } = features;
   return {
     downloadPages: 2,
+    floodLeasesMin: 1,
     deferMs: features.timers,
     readBounds: {
       singleStepKeysMax: Math.max(1, features.singleStepKeys),

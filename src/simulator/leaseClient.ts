@@ -1,7 +1,13 @@
 // A client with one lease at a time: it is granted, a key is attached, it is kept alive through any
 // member, and in the end revoked or abandoned.
 
-import { type EtcdError, errLeaseNotFound, errNoSpace, errUserEmpty } from "../base/errors.ts";
+import {
+  type EtcdError,
+  errLeaseNotFound,
+  errNoSpace,
+  errTooManyLeases,
+  errUserEmpty,
+} from "../base/errors.ts";
 import type { MemberService } from "../member/service.ts";
 import { encodePutRequest } from "../protocol/proto/encodeRequests.ts";
 import { encodeLeaseIdRequest } from "../protocol/proto/leaseCodec.ts";
@@ -152,8 +158,9 @@ export class LeaseClient {
   /** The quota was reached, or authentication was enabled after the request was proposed. */
   #isExpected(error: EtcdError): boolean {
     const { features } = this.#world.config;
+    if (error === errTooManyLeases) this.#world.sites.count("lease.tooMany");
     return (
-      (error === errNoSpace && mayRunOutOfSpace(features)) ||
+      ((error === errNoSpace || error === errTooManyLeases) && mayRunOutOfSpace(features)) ||
       (error === errUserEmpty && features.userClients > 0)
     );
   }

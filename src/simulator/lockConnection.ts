@@ -8,6 +8,7 @@ import {
   errMutexExpired,
   errNoLeader,
   errNoSpace,
+  errTooManyLeases,
   errTooManyRequests,
 } from "../base/errors.ts";
 import { queueEnd, queueKey, queuePrefix } from "../base/queueKeys.ts";
@@ -77,7 +78,9 @@ class ObservedQueue extends WaitQueue {
 }
 
 const isSafeToRepeat = (error: EtcdError): boolean =>
-  [errNoLeader, errNoSpace, errTooManyRequests].some(({ message }) => message === error.message);
+  [errNoLeader, errNoSpace, errTooManyLeases, errTooManyRequests].some(
+    ({ message }) => message === error.message,
+  );
 
 /** Its methods run on the member. Those that send a request return a function that cancels it. */
 export class LockConnection {

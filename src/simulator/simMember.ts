@@ -230,6 +230,7 @@ export class SimMember implements EventOwner {
         const isAllowed = revision <= checkers.history.latest - Number(keptMin);
         check(isAllowed, "retention", () => `m${this.id} keeps fewer than ${keptMin} revisions`);
         this.#world.sites.count("compaction.early");
+        if (message.includes("the prefix")) this.#world.sites.count("compaction.forPrefix");
         checkers.watches.onCompact(revision);
       },
     };

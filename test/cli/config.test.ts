@@ -126,7 +126,7 @@ test("a limit of keys allows overwrites and moves, and counts large deletions", 
   await Promise.all(Array.from({ length: 600 }, (_, i) => team.put(`${i}`, "")));
   assert.match(
     (await team.quotas.set("", { bytes: "3GiB" })).warnings.join(),
-    /add up to 150% of the storage quota of 2GiB/,
+    /add up to 3.2 GB, which is too much for the storage quota.* a sum of 1GB, or storage-quota 6500MB/,
   );
   await team.quotas.set("", { keys: 600 });
   await assert.rejects(team.put("new", ""), /its limit is 600 keys/);
@@ -148,6 +148,16 @@ test("a limit of keys allows overwrites and moves, and counts large deletions", 
   );
 });
 
+test("lease revoke --empty-ttl spares leases with keys or a shorter TTL", async () => {
+  const grant = async (ttl: number): Promise<string> =>
+    /lease (\w+) granted/.exec(await succeeds(`lease grant ${ttl}`))?.[1] ?? "";
+  const [used, short] = [await grant(3_600), await grant(3_599), await grant(3_600)];
+  await succeeds(`put leased value --lease ${used}`);
+  await fails(`lease revoke ${used} --empty-ttl 1`, /takes no lease ID/);
+  assert.equal(await succeeds("lease revoke --empty-ttl 3600"), "1 leases revoked\n");
+  assert.equal(await succeeds("lease list"), `found 2 leases\n${short}\n${used}\n`);
+});
+
 const file = join(tempDir(), "snapshot.db");
 
 test("a snapshot restores the settings and quotas", async () => {
@@ -159,6 +169,10 @@ test("a snapshot restores the settings and quotas", async () => {
     args: ["snapshot", "restore", file, "--data-dir", dataDir],
   });
   assert.equal(restore.code, 0, restore.stderr);
+  assert.match(
+    restore.stderr,
+    /again: storage-quota 2GiB, quota "\/k\/" --bytes 3GiB --keys 600\./,
+  );
   await using restored = await Cluster.start({ dataDir });
   assert.deepEqual(await restored.client().config.list(), await client.config.list());
   await retryTransient(async () => {

@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { reasonIndexFull } from "../../src/base/errors.ts";
 import { diagnose } from "../../src/cli/doctor/diagnosis.ts";
 import type { MemberState } from "../../src/cli/doctor/memberState.ts";
-import { memoryNotes } from "../../src/cli/doctor/memory.ts";
+import { memoryNotes, memoryOf } from "../../src/cli/doctor/memory.ts";
+import { metricValues } from "../../src/cli/metricValues.ts";
 
 const mib = 2 ** 20;
 
@@ -41,4 +42,15 @@ test("doctor reports an alarm that memory has caused as one problem", () => {
   const problems = problemsOf(clusterOf([200], ["memberID:1 alarm:NOSPACE ", reasonIndexFull]));
   assert.equal(problems.length, 1);
   assert.match(problems.join(), /memory budget .* has raised the alarm NOSPACE/);
+});
+
+test("doctor names the client of a flood of leases, and the command that removes them", () => {
+  const page = 'quorlet_memory_budget_bytes 9\nquorlet_client_leases{client="a\\"b"} 180000\n';
+  const members = clusterOf([1024]).map((member) => ({
+    ...member,
+    ...(member.status && { status: { ...member.status, memory: memoryOf(metricValues(page)) } }),
+  }));
+  const { problem = "", remedy = "" } = diagnose(members).problems.at(-1) ?? {};
+  assert.match(problem, /the client a"b holds 180,000/);
+  assert.match(remedy, /"quorlet lease revoke --empty-ttl 3600"/);
 });

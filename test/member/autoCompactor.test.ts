@@ -24,6 +24,7 @@ class Fixture {
       clock: { nowMs: () => this.#minute * minuteMs },
       log: silentLog,
       revision: () => this.#minute + 1,
+      revisionOlderThan: () => 0,
       isLeader: () => this.isLeader,
       compact: (revision, done) => {
         this.compactions.push([this.#minute, revision]);

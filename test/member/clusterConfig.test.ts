@@ -168,6 +168,46 @@ test("after a restart, the recorded times decide which history is older than the
   assert.equal(storeOf(cluster).compactedRevision, 6);
 });
 
+test("a full prefix causes an early compaction, but only one that frees space for it", () => {
+  const cluster = started(3);
+  const write = (key: string, bytes: number): string =>
+    outcomeOf(cluster, put(cluster.leader(), key, Buffer.alloc(bytes)));
+  setting(cluster, "retention-min", "3s");
+  quota(cluster, "a/", 100_000);
+  for (const key of ["other", "other", "a/1", "other"]) write(key, 50_000);
+  cluster.tick(100);
+  assert.equal(write("a/2", 0), "put");
+  assert.match(write("a/3", 50_000), /free their space after about 3s \(retention-min\)/);
+  assert.match(write("a/3", 100_000), /write less at once/);
+  assert.equal(write("a/1", 0), "put");
+  const { revision } = storeOf(cluster);
+  cluster.tick(25);
+  assert.equal(storeOf(cluster).compactedRevision, -1);
+  cluster.tick(25);
+  assert.equal(storeOf(cluster).compactedRevision, revision);
+  assert.equal(write("a/3", 50_000), "put");
+});
+
+test("retention counts from the stored times of revisions, unless the clock is implausible", () => {
+  for (const [downDays, compacted] of [
+    [0, 3],
+    [1, 4],
+    [365, 3],
+  ] as const) {
+    let wallStartMs = Date.UTC(2026, 0);
+    const cluster = started(1, { wallStartMs: () => wallStartMs });
+    for (const ticks of [1, 700, 30]) {
+      put(cluster.leader(), "k", "v");
+      cluster.tick(ticks);
+    }
+    cluster.crash(MemberId(1n));
+    wallStartMs += downDays * 86_400_000;
+    cluster.start(MemberId(1n), { autoCompaction: { mode: "periodic", periodMs: 60_000 } });
+    cluster.tick(30);
+    assert.equal(storeOf(cluster).compactedRevision, compacted, `after ${downDays} days`);
+  }
+});
+
 test("the numbers of settings and quotas are limited", () => {
   const cluster = started(1);
   for (let i = 0; i < settingsMax; i++) setting(cluster, `user.${i}.watchers`, "1");

@@ -1,8 +1,9 @@
 // The commands lease grant, revoke, timetolive, list and keep-alive.
 
 import { LeaseId } from "../../base/brand.ts";
+import { errorMessage } from "../../base/builtins.ts";
 import { emptyBytes } from "../../base/bytes.ts";
-import { EtcdError } from "../../base/errors.ts";
+import { EtcdError, errLeaseNotFound } from "../../base/errors.ts";
 import { LeaseKeeper } from "../../client/concurrency/leaseKeeper.ts";
 import type { Channel } from "../../client/connection/channel.ts";
 import { parsed } from "../../client/results.ts";
@@ -19,6 +20,7 @@ import { Reader } from "../../protocol/proto/reader.ts";
 import type { ResponseHeader } from "../../protocol/proto/responses.ts";
 import { Writer } from "../../protocol/proto/writer.ts";
 import { stringOf } from "../byteStrings.ts";
+import type { ClusterConnection } from "../clusterConnection.ts";
 import { command } from "../command.ts";
 import { badArguments, ExitCode, Failure, onlyArgument } from "../failure.ts";
 import type { FlagTable } from "../flags/clientSyntax.ts";
@@ -45,7 +47,23 @@ export const grant = command({}, async ({ words, ...call }) => {
   });
 });
 
-export const revoke = command({}, async ({ words, ...call }) => {
+const revokeFlags = {
+  "empty-ttl": {
+    kind: "integer",
+    help: "instead of one lease, revoke all that have no keys and a TTL of at least so many seconds",
+  },
+} as const satisfies FlagTable;
+
+export const revoke = command(revokeFlags, async ({ flags, words, ...call }) => {
+  if (call.line.given.has("empty-ttl")) {
+    if (words.length > 0) throw badArguments("lease revoke --empty-ttl takes no lease ID");
+    const cluster = await call.cluster();
+    const revoked = await revokeEmpty(cluster, flags["empty-ttl"]).catch(failedTo("revoke"));
+    return await call.print({
+      simple: () => [`${revoked} leases revoked`],
+      json: () => ({ revoked }),
+    });
+  }
   const id = onlyLease(words, "lease revoke command needs 1 argument");
   const cluster = await call.cluster();
   const bytes = await cluster
@@ -57,6 +75,31 @@ export const revoke = command({}, async ({ words, ...call }) => {
     encoded: { type: "etcdserverpb.LeaseRevokeResponse", bytes },
   });
 });
+
+const revocationsAtOnce = 200;
+
+/** @returns the number of revoked leases. */
+async function revokeEmpty(cluster: ClusterConnection, ttlSecMin: number): Promise<number> {
+  const call = (method: string, request: Uint8Array): Promise<Uint8Array> =>
+    cluster.call(`/etcdserverpb.Lease/Lease${method}`, request);
+  const ids = parsed(decodeLeaseLeasesResponse(await call("Leases", emptyBytes))).leases.values();
+  let count = 0;
+  const work = async (): Promise<void> => {
+    for (const id of ids) {
+      const query = encodeLeaseTimeToLiveRequest(new Writer(), { id, keys: true });
+      const lease = parsed(decodeLeaseTimeToLiveResponse(await call("TimeToLive", query)));
+      if (lease.keys.length > 0 || lease.grantedTtlSec < ttlSecMin) continue;
+      try {
+        await call("Revoke", encodeLeaseIdRequest(new Writer(), { id }));
+        count++;
+      } catch (error) {
+        if (errorMessage(error) !== errLeaseNotFound.message) throw error;
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: revocationsAtOnce }, work));
+  return count;
+}
 
 const timeToLiveFlags = {
   keys: { kind: "bool", help: "also list the keys attached to the lease" },

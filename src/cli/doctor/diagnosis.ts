@@ -6,7 +6,7 @@ import { clientCertificateProblems } from "./clientCertificates.ts";
 import { copyProblems, type Problem, settingProblems } from "./comparison.ts";
 import { diskProblems } from "./disks.ts";
 import type { MemberState, Status } from "./memberState.ts";
-import { memoryProblems } from "./memory.ts";
+import { leaseProblems, memoryProblems } from "./memory.ts";
 
 const syncMsMax = 100;
 /** Until all syncs together have taken this long, a few delayed ones can decide their mean. */
@@ -73,7 +73,7 @@ export function diagnose(
   }
   problems.unshift(...copyProblems(members));
   problems.push(...recoveryProblems(voters, isOfInit), ...settingProblems(members));
-  problems.push(...memoryProblems(members));
+  problems.push(...memoryProblems(members), ...leaseProblems(members, commandText));
   problems.push(...clientCertificateProblems(members));
   const versions = new Set(
     members.flatMap(({ status }) => (status && !status.lacksMetrics ? status.version : [])),

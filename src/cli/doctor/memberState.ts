@@ -22,6 +22,8 @@ export type MemoryState = {
   readonly budgetBytes: number;
   readonly indexBytes: number;
   readonly indexBytesMax: number;
+  /** The client with the most leases, while space for leases is short. Its name may be empty. */
+  readonly leaseFlood?: { readonly client: string; readonly count: number };
 };
 
 export type Link = {

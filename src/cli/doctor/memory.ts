@@ -1,9 +1,10 @@
-// Reports the memory budgets of the members, and an index of keys that is about to outgrow one.
+// Reports the memory budgets of the members, an index that is about to outgrow one, and a flood of leases.
 
 import { escapeControls } from "../../base/controlCharacters.ts";
 import { reasonIndexFull } from "../../base/errors.ts";
 import { sizeText } from "../../base/sizeText.ts";
-import type { MetricValues } from "../metricValues.ts";
+import { labelValue, type MetricValues } from "../metricValues.ts";
+import type { CommandText } from "../printedCommand.ts";
 import type { Problem } from "./comparison.ts";
 import type { MemberState, MemoryState } from "./memberState.ts";
 
@@ -15,7 +16,12 @@ export function memoryOf(values: MetricValues): MemoryState | undefined {
   const budgetBytes = values.get("quorlet_memory_budget_bytes") ?? Number.NaN;
   const indexBytes = values.get('quorlet_memory_used_bytes{share="index"}') ?? 0;
   const indexBytesMax = values.get('quorlet_memory_limit_bytes{share="index"}') ?? 0;
-  return Number.isFinite(budgetBytes) ? { budgetBytes, indexBytes, indexBytesMax } : undefined;
+  if (!Number.isFinite(budgetBytes)) return undefined;
+  const [leaseFlood] = [...values].flatMap(([series, count]) => {
+    const label = /^quorlet_client_leases\{client="(.*)"\}$/.exec(series)?.[1];
+    return label === undefined ? [] : [{ client: labelValue(label), count }];
+  });
+  return { budgetBytes, indexBytes, indexBytesMax, ...(leaseFlood && { leaseFlood }) };
 }
 
 const budgetsOf = (members: readonly MemberState[]): readonly (MemberState & MemoryState)[] =>
@@ -39,6 +45,23 @@ export function* memoryProblems(members: readonly MemberState[]): Generator<Prob
       remedy: "Restart it with more memory, or delete keys and leases and compact the history.",
     };
   }
+}
+
+export function* leaseProblems(
+  members: readonly MemberState[],
+  commandText: CommandText,
+): Generator<Problem> {
+  const floods = budgetsOf(members).flatMap(({ leaseFlood }) => leaseFlood ?? []);
+  const flood = floods.find(({ client }) => client !== "") ?? floods[0];
+  if (flood === undefined) return;
+  const count = flood.count.toLocaleString("en");
+  const revoke = commandText("lease revoke", "--empty-ttl", "3600");
+  yield {
+    problem: flood.client
+      ? `Space for leases is short, and the client ${escapeControls(flood.client)} holds ${count} of them. Its next grants may be rejected.`
+      : `Space for leases is short. The members have restarted since ${count} of them were granted, so their client is unknown.`,
+    remedy: `Stop that client. ${revoke} revokes all leases that have no keys and a TTL of at least 3600 s; shorter ones expire.`,
+  };
 }
 
 export function memoryNotes(members: readonly MemberState[]): readonly string[] {

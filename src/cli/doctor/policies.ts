@@ -5,7 +5,7 @@ import { durationText } from "../../base/duration.ts";
 import { EtcdError, StatusCode } from "../../base/errors.ts";
 import { settingTable } from "../../protocol/config/settings.ts";
 import { retention } from "../../protocol/config/values.ts";
-import { quotaShare, quotaWarningShare } from "../../protocol/proto/configCodec.ts";
+import { isShareOfKeys, quotaShare, quotaWarningShare } from "../../protocol/proto/configCodec.ts";
 import {
   listConfig,
   listQuotas,
@@ -67,16 +67,16 @@ function* quotaProblems(
 ): Generator<Problem> {
   for (const quota of quotas.filter((one) => quotaShare(one) >= quotaWarningShare)) {
     const prefix = nameText(quota.prefix);
-    const isOfKeys = quotaShare({ ...quota, bytesMax: 0 }) === quotaShare(quota);
+    const isOfKeys = isShareOfKeys(quota);
     yield {
       problem: `The prefix ${prefix} uses ${Math.floor(100 * quotaShare(quota))}% of its quota of ${isOfKeys ? "keys" : "bytes"}.`,
-      remedy: `"${commandText("du", prefix)}" shows what fills it. Delete keys${isOfKeys ? "" : " and compact the history"}, or raise the limit with quota set.`,
+      remedy: `"${commandText("du", prefix)}" shows what fills it. Delete keys, or raise the limit with quota set.${isOfKeys ? "" : " With retention-min, older history is compacted to free space."}`,
     };
   }
   for (const warning of warnings) {
     yield {
       problem: `${warning.replace(/^./, (letter) => letter.toUpperCase())}.`,
-      remedy: "Lower the quotas with quota set, or raise storage-quota with config set.",
+      remedy: "Lower the quotas with quota set, or provide that much space.",
     };
   }
 }
@@ -120,8 +120,7 @@ function* retentionProblems(members: readonly MemberConfig[]): Generator<Problem
     ? durationText(1_000 * Math.round(historyMs / 1_000))
     : `${historyRevisions} revisions`;
   yield {
-    problem: `The retention of ${text} is not met: history was compacted early to fit the storage quota, and only ${kept} of it remain.`,
-    remedy:
-      "Raise storage-quota or lower retention with config set, or limit the prefixes that write most with quota set.",
+    problem: `The retention of ${text} is not met: history was compacted early to fit a quota, and only ${kept} of it remain.`,
+    remedy: "The leader's log names the quota. Raise it, or lower retention with config set.",
   };
 }

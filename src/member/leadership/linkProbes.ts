@@ -25,7 +25,7 @@ const windowTimeouts = 8;
 const reportTimeoutsMin = 3;
 const largeProbesPerTimeout = 3;
 /** Sequence numbers are 32 bits on the wire; measurement restarts when they run out. */
-const sequenceMax = 0xffff_ffff;
+const sequenceMax = 0xffff_fffe;
 
 export interface LinkProbesParts {
   readonly self: MemberId;

@@ -66,6 +66,20 @@ export const isIndexFullFrame = (bytes: Uint8Array): boolean =>
 export const isBacklogFrame = (bytes: Uint8Array): boolean =>
   ((bytes[3] ?? 0) & Flag.backlog) !== 0;
 
+/** The echo of a probe that is never sent. Releases before 0.8.0 ignore it, without counting an error. */
+const indexLimitSequence = 0xffff_ffff;
+
+/** Reports the limit of the sender's index (store/capacity.ts), in KiB in the place of the delay. */
+export const encodeIndexLimitFrame = (bytes: number): Uint8Array =>
+  encodeProbeFrame({ type: "echo", sequence: indexLimitSequence, delayMs: bytes / 1_024 });
+
+/** @returns undefined for any other frame. */
+export function indexLimitOf(bytes: Uint8Array): number | undefined {
+  const frame = decodeProbeFrame(bytes);
+  if (frame?.type !== "echo" || frame.sequence !== indexLimitSequence) return undefined;
+  return 1_024 * (frame.delayMs ?? Number.POSITIVE_INFINITY);
+}
+
 export function encodeProbeFrame(frame: ProbeFrame): Uint8Array {
   const bytes = Buffer.allocUnsafeSlow(isLarge(frame) ? largeBytes : smallBytes).fill(0);
   bytes[0] = formatVersion;

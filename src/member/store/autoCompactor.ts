@@ -1,4 +1,4 @@
-// Compacts old history automatically, with etcd's rules. Every member records its revisions; only
+// Compacts old history automatically, at etcd's intervals. Every member records its revisions; only
 // the leader compacts.
 import { type EtcdError, errCompacted } from "../../base/errors.ts";
 import type { Clock, Log } from "../../base/ports.ts";
@@ -14,6 +14,8 @@ export interface AutoCompactorParts {
   readonly clock: Clock;
   readonly log: Log;
   readonly revision: () => number;
+  /** By the stored times of revisions; 0 if there is none. */
+  readonly revisionOlderThan: (ms: number) => number;
   readonly isLeader: () => boolean;
   /** @param done called once. */
   readonly compact: (revision: number, done: (error: EtcdError | undefined) => void) => void;
@@ -32,16 +34,19 @@ export class AutoCompactor {
   readonly #mode: AutoCompaction["mode"];
   readonly #parts: AutoCompactorParts;
   readonly #rule: Rule;
-  #checkMs = 0;
+  #checkMs = Number.NEGATIVE_INFINITY;
   #isCompacting = false;
+  /** The first check as the leader does not wait for its time. */
+  #hasChecked: boolean;
 
   constructor(wanted: AutoCompaction, parts: AutoCompactorParts) {
     this.#mode = wanted.mode;
     this.#parts = parts;
+    this.#hasChecked = wanted.mode === "revision";
     const nowMs = parts.clock.nowMs();
     this.#rule =
       wanted.mode === "periodic"
-        ? new PeriodicRule(wanted.periodMs, nowMs)
+        ? new PeriodicRule(wanted.periodMs, nowMs, parts)
         : new RevisionRule(wanted.revisions);
     this.#note();
   }
@@ -57,15 +62,19 @@ export class AutoCompactor {
   tick(): void {
     const { clock, isLeader, revision } = this.#parts;
     const nowMs = clock.nowMs();
-    if (this.#isCompacting || nowMs < this.#checkMs) return;
+    if (this.#isCompacting || (nowMs < this.#checkMs && (this.#hasChecked || !isLeader()))) return;
+    this.#hasChecked ||= isLeader();
     const due = isLeader() ? this.#rule.due(revision(), nowMs) : undefined;
     if (due === undefined) this.#note();
     else this.#compact(due);
   }
 
   #note(): void {
+    const nowMs = this.#parts.clock.nowMs();
+    // The rules count their samples, so none may be early.
+    if (nowMs < this.#checkMs) return;
     this.#rule.note(this.#parts.revision());
-    this.#checkMs = this.#parts.clock.nowMs() + this.#rule.gapMs;
+    this.#checkMs = nowMs + this.#rule.gapMs;
   }
 
   #compact(revision: number): void {
@@ -91,8 +100,8 @@ export class AutoCompactor {
 }
 
 /**
- * Compacts up to the latest revision of one period ago. The first compaction happens after one
- * period, the next ones after each further period, or every hour if the period is longer.
+ * Compacts up to the latest revision of one period ago: once per period, or every hour if the period is
+ * longer. A wall clock can be wrong, so the stored times decide only until the samples cover a period.
  */
 class PeriodicRule implements Rule {
   readonly gapMs: number;
@@ -100,16 +109,17 @@ class PeriodicRule implements Rule {
   readonly #samplesMax: number;
   /** Revisions at the last checks; when full, the first is one period old. */
   readonly #samples: number[] = [];
-  #waitMs: number;
-  #sinceMs: number;
+  readonly #storedRevision: () => number;
+  readonly #sampledMs: number;
+  #nextMs = Number.NEGATIVE_INFINITY;
   #compacted = 0;
 
-  constructor(periodMs: number, nowMs: number) {
+  constructor(periodMs: number, nowMs: number, parts: AutoCompactorParts) {
     this.#roundMs = Math.min(periodMs, hourMs);
     this.gapMs = this.#roundMs / checksPerInterval;
     this.#samplesMax = Math.round(periodMs / this.gapMs) + 1;
-    this.#waitMs = periodMs;
-    this.#sinceMs = nowMs;
+    this.#storedRevision = () => parts.revisionOlderThan(periodMs);
+    this.#sampledMs = nowMs + periodMs;
   }
 
   note(revision: number): void {
@@ -118,15 +128,16 @@ class PeriodicRule implements Rule {
   }
 
   due(_revision: number, nowMs: number): number | undefined {
-    const [oldest] = this.#samples;
-    if (oldest === this.#compacted || nowMs - this.#sinceMs < this.#waitMs) return undefined;
-    this.#waitMs = this.#roundMs;
-    return oldest;
+    if (nowMs < this.#nextMs) return undefined;
+    const [oldest = 0] = this.#samples;
+    const revision = nowMs < this.#sampledMs ? Math.min(oldest, this.#storedRevision()) : oldest;
+    return revision > this.#compacted ? revision : undefined;
   }
 
   onCompacted(revision: number, nowMs: number): void {
     this.#compacted = revision;
-    this.#sinceMs = nowMs;
+    const nextMs = nowMs + this.#roundMs;
+    this.#nextMs = nowMs < this.#sampledMs ? Math.min(nextMs, this.#sampledMs) : nextMs;
   }
 }
 

@@ -1,6 +1,6 @@
-// Keeps the pages that compactions leave partly empty from raising NOSPACE. No prefix's quota counts
-// them, so a prefix could otherwise fill the store far below its limit. A member whose cluster has such
-// quotas therefore defragments near the store's quota, and may exceed that quota until it has finished.
+// Keeps the pages that compactions leave partly empty from raising NOSPACE. A cluster with retention-min
+// or quotas of prefixes relies on compaction for its space. Each of its members therefore defragments near
+// the store's quota, and may exceed that quota until it has finished.
 import type { MemberContext } from "../context.ts";
 import type { Defragment } from "./defragment.ts";
 import type { Quota } from "./quota.ts";
@@ -44,19 +44,20 @@ export class AutoDefragment {
     if (quota.reclaimableBytes > 0) quota.onWritten();
     quota.reclaimableBytes = 0;
     const { quotaBytes } = effective;
-    if (store.quotas.isEmpty || !Number.isFinite(quotaBytes)) return;
+    if (!Number.isFinite(quotaBytes)) return;
     if (ports.clock.nowMs() < this.#notBeforeMs) return;
     const emptyBytes = emptyBytesPerRowMax * (store.counters.compactedRows - this.#denseRows);
-    quota.reclaimableBytes = Math.min(emptyBytes, this.#sumOfLimits(), quotaBytes);
+    quota.reclaimableBytes = Math.min(emptyBytes, this.#compactedBytesMax(), quotaBytes);
     if (this.#isRunning || quota.reclaimableBytes === 0) return;
     const { usedBytes } = quota.numbers;
     const hasChanged = Math.abs(usedBytes - this.#denseBytes) >= changeShare * quotaBytes;
     if (usedBytes >= (hasChanged ? startShare : 1) * quotaBytes) this.#start(usedBytes, quotaBytes);
   }
 
-  /** The most that the prefixes can write between two compactions. */
-  #sumOfLimits(): number {
+  /** The most that can be written between two compactions, and is expected to become free. */
+  #compactedBytesMax(): number {
     const { config, store } = this.#context.state.current;
+    if (config.values.retentionMin !== undefined) return Number.POSITIVE_INFINITY;
     if (config.version !== this.#limits.version) {
       const limits = store.quotas.all.map(({ bytesMax }) => bytesMax).filter(Number.isFinite);
       this.#limits = { version: config.version, bytes: limits.reduce((a, b) => a + b, 0) };

@@ -1,13 +1,16 @@
-// Compacts the oldest history when the store nears its quota, but keeps the minimum that the setting
-// retention-min names. Every member records its revisions; only the leader compacts.
+// Compacts the oldest history when the store or a prefix nears its quota, but keeps the minimum that the
+// setting retention-min names. Every member records its revisions; only the leader compacts.
 import { type EtcdError, errCompacted } from "../../base/errors.ts";
+import type { Task } from "../../base/task.ts";
 import { type Retention, retention } from "../../protocol/config/values.ts";
-import { clockSkewMsMax } from "../../state/apply/spanSeries.ts";
+import { prefixText } from "../../state/config/quotaChecks.ts";
+import type { PrefixQuota } from "../../state/mvcc/prefixQuotas.ts";
 import type { ClockMonitor } from "../clockMonitor.ts";
 import type { MemberContext } from "../context.ts";
+import type { Job } from "../scheduler.ts";
 import type { Quota } from "./quota.ts";
 
-/** Compaction begins at this share of the quota, below the warnings of `doctor`. */
+/** Compaction begins at this share of a quota, below the warnings of `doctor`. */
 const startShare = 0.75;
 /** The part of the retained revisions that is compacted first. It doubles while that is not enough. */
 const firstPart = 0.25;
@@ -15,11 +18,22 @@ const firstPart = 0.25;
 const pauseMs = 10_000;
 const pauseGrowthShare = 0.02;
 const samplesPerMinimum = 20;
+const keysPerStep = 1_024;
 
 export interface EarlyCompactorParts {
   readonly quota: Quota;
   readonly clocks: ClockMonitor;
   readonly compact: (revision: number, done: (error: EtcdError | undefined) => void) => void;
+}
+
+/** A quota that is nearly full. */
+interface Demand {
+  /** Undefined for the store. */
+  readonly prefix?: string;
+  readonly quota: number;
+  readonly used: number;
+  /** The compaction of an earlier revision frees nothing for it. */
+  readonly revisionMin: number;
 }
 
 export class EarlyCompactor {
@@ -28,42 +42,84 @@ export class EarlyCompactor {
   readonly #parts: EarlyCompactorParts;
   /** The applied revision at several times, oldest first. Only the first can be older than the minimum. */
   readonly #samples: { readonly ms: number; readonly revision: number }[] = [];
+  /** The prefixes that are nearly full and have history, as of the last tick. */
+  #fullPrefixes: readonly PrefixQuota[] = [];
+  /** The `revisionMin` of prefixes. It is valid until their next count. */
+  readonly #searched = new WeakMap<PrefixQuota, { epoch: number; revisionMin: number }>();
+  readonly #search: Job;
   #part = firstPart;
   #isCompacting = false;
-  #pause: { readonly untilMs: number; leastBytes: number } | undefined;
+  #pause: { readonly untilMs: number; leastShare: number } | undefined;
 
   constructor(minimum: Retention, context: MemberContext, parts: EarlyCompactorParts) {
     this.#minimum = minimum;
     this.#context = context;
     this.#parts = parts;
+    this.#search = context.scheduler.job(() => this.#searchPrefixes());
   }
 
-  /** Call it in ticks, and when the store has changed. */
+  tick(): void {
+    const { raft, state } = this.#context;
+    this.#fullPrefixes =
+      raft.role === "leader" ? state.current.store.quotas.all.filter(isFull) : [];
+    if (this.#fullPrefixes.some((quota) => this.#needsSearch(quota))) this.#search.start();
+    this.check();
+  }
+
+  /** Call it when the store has changed. */
   check(): void {
     const { ports, raft, state } = this.#context;
     const { store } = state.current;
     const nowMs = ports.clock.nowMs();
     this.#sample(nowMs);
     if (raft.role !== "leader" || this.#isCompacting || !store.compactionSettled) return;
+    const oldest = Math.max(1, store.compactedRevision);
     const { bytes, usedBytes } = this.#parts.quota.numbers;
-    if (usedBytes < startShare * bytes) {
+    const demands: Demand[] = [];
+    if (usedBytes >= startShare * bytes)
+      demands.push({ quota: bytes, used: usedBytes, revisionMin: oldest + 1 });
+    else if (this.#fullPrefixes.length === 0) {
       this.#part = firstPart;
       this.#pause = undefined;
       return;
     }
-    const pause = this.#pause;
-    if (pause !== undefined && nowMs < pause.untilMs) {
-      pause.leastBytes = Math.min(pause.leastBytes, usedBytes);
-      if (usedBytes < pause.leastBytes + pauseGrowthShare * bytes) return;
+    for (const quota of this.#fullPrefixes) {
+      const { prefix, bytesMax, usedBytes: used, staleEpoch } = quota;
+      const found = this.#searched.get(quota);
+      if (found?.epoch === staleEpoch && found.revisionMin > oldest)
+        demands.push({ prefix, quota: bytesMax, used, revisionMin: found.revisionMin });
     }
-    const oldest = Math.max(1, store.compactedRevision);
-    const wanted = oldest + Math.ceil(this.#part * (store.revision - oldest));
     const allowed = this.#allowedRevision(nowMs);
-    if (allowed <= oldest) return;
+    const [demand] = demands
+      .filter(({ revisionMin }) => revisionMin <= allowed)
+      .sort((a, b) => shareOf(b) - shareOf(a));
+    if (demand === undefined) return;
+    const [pause, share] = [this.#pause, shareOf(demand)];
+    if (pause !== undefined && nowMs < pause.untilMs) {
+      pause.leastShare = Math.min(pause.leastShare, share);
+      if (share < pause.leastShare + pauseGrowthShare) return;
+    }
+    const partEnd = oldest + Math.ceil(this.#part * (store.revision - oldest));
+    const wanted = Math.max(partEnd, demand.revisionMin);
     this.#part = Math.min(1, 2 * this.#part);
-    this.#pause =
-      wanted < allowed ? undefined : { untilMs: nowMs + pauseMs, leastBytes: usedBytes };
-    this.#compact(Math.min(wanted, allowed), { quota: bytes, used: usedBytes });
+    this.#pause = wanted < allowed ? undefined : { untilMs: nowMs + pauseMs, leastShare: share };
+    this.#compact(Math.min(wanted, allowed), demand);
+  }
+
+  #needsSearch(quota: PrefixQuota): boolean {
+    const { compactionSettled } = this.#context.state.current.store;
+    return (
+      compactionSettled && quota.isCounted && this.#searched.get(quota)?.epoch !== quota.staleEpoch
+    );
+  }
+
+  *#searchPrefixes(): Task {
+    const { store } = this.#context.state.current;
+    for (const quota of this.#fullPrefixes.filter((one) => this.#needsSearch(one))) {
+      const epoch = quota.staleEpoch;
+      const revisionMin = yield* store.quotas.firstObsolete(quota, keysPerStep);
+      this.#searched.set(quota, { epoch, revisionMin });
+    }
   }
 
   #sample(nowMs: number): void {
@@ -78,30 +134,35 @@ export class EarlyCompactor {
 
   /** The highest revision that may be compacted; 0 if there is none. */
   #allowedRevision(nowMs: number): number {
-    const { ports, state } = this.#context;
+    const { state } = this.#context;
     if (this.#minimum.mode === "revision") return state.current.revision - this.#minimum.revisions;
     const { periodMs } = this.#minimum;
     const [first = { ms: nowMs, revision: 0 }] = this.#samples;
     if (nowMs - first.ms >= periodMs) return first.revision;
     // A wall clock can be wrong, so it decides only about the revisions from before the first sample.
-    const wallMs = ports.wallClock?.nowMs();
-    if (wallMs === undefined) return 0;
-    const lookup = this.#parts.clocks.lookUpTime(wallMs - periodMs - clockSkewMsMax, wallMs);
-    return lookup.kind === "found" ? Math.min(lookup.revision, first.revision) : 0;
+    return Math.min(this.#parts.clocks.revisionOlderThan(periodMs), first.revision);
   }
 
-  #compact(revision: number, sizes: { readonly quota: number; readonly used: number }): void {
+  #compact(revision: number, demand: Demand): void {
     const { ports, counters } = this.#context;
-    const fields = { revision, ...sizes, "retention-min": retention.format(this.#minimum) };
+    const { prefix, quota, used } = demand;
+    const fields = { revision, quota, used, "retention-min": retention.format(this.#minimum) };
+    const subject = prefix === undefined ? "the database" : `the prefix ${prefixText(prefix)}`;
     this.#isCompacting = true;
-    ports.log.warn("compacting history early: the database is near its quota", fields);
+    ports.log.warn(`compacting history early: ${subject} is near its quota`, fields);
     this.#parts.compact(revision, (error) => {
       this.#isCompacting = false;
       if (error === undefined) counters.earlyCompactions++;
       else if (error !== errCompacted) {
-        this.#pause = { untilMs: ports.clock.nowMs() + pauseMs, leastBytes: sizes.used };
+        this.#pause = { untilMs: ports.clock.nowMs() + pauseMs, leastShare: shareOf(demand) };
         ports.log.warn("failed to compact history early", { revision, error: error.message });
       }
     });
   }
 }
+
+const shareOf = ({ used, quota }: Demand): number => used / quota;
+
+/** A large write can be rejected below `startShare`. */
+const isFull = ({ rows, keys, usedBytes, bytesMax, rejectedBytes }: PrefixQuota): boolean =>
+  rows > keys && (usedBytes >= startShare * bytesMax || usedBytes + rejectedBytes > bytesMax);

@@ -69,5 +69,8 @@ export const quotaResponse = response({ quotas: repeated(quota), warnings: strin
 export const quotaShare = ({ usedBytes, bytesMax, keys, keysMax }: QuotaStatus): number =>
   Math.max(bytesMax && usedBytes / bytesMax, keysMax && keys / keysMax);
 
+export const isShareOfKeys = (quota: QuotaStatus): boolean =>
+  quota.keysMax > 0 && quota.keys / quota.keysMax === quotaShare(quota);
+
 /** From this share on, `doctor` and the dashboard warn. */
 export const quotaWarningShare = 0.8;

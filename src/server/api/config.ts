@@ -11,7 +11,6 @@ import {
   settingTable,
   userOfSetting,
 } from "../../protocol/config/settings.ts";
-import { size } from "../../protocol/config/values.ts";
 import {
   configListResponse,
   listRequest,
@@ -32,6 +31,7 @@ import { errNoLimit, errNoQuota } from "../../state/config/clusterConfig.ts";
 import { prefixText } from "../../state/config/quotaChecks.ts";
 import type { UnaryCall, UnaryMethod } from "./call.ts";
 import { Headers } from "./header.ts";
+import { shortageWarnings } from "./quotaWarnings.ts";
 
 const prefixBytesMax = 256;
 
@@ -169,28 +169,27 @@ export class ConfigService {
       yield `the user ${JSON.stringify(user)} does not exist`;
     else if (user !== undefined && !auth.isEnabled)
       yield "the limits of users apply only while authentication is enabled";
-    if (name === "retention-min" && config.replicated.values.retentionMin && dbQuotaBytes === 0)
-      yield "retention-min has no effect until storage-quota is set";
+    const hasQuota = dbQuotaBytes > 0 || config.replicated.quotas().some((one) => one.bytesMax > 0);
+    if (name === "retention-min" && config.replicated.values.retentionMin && !hasQuota)
+      yield "retention-min has no effect until storage-quota or the quota of a prefix is set";
     if (name !== "storage-quota") return;
     if (dbQuotaBytes > 0 && dbSizeInUseBytes >= dbQuotaBytes)
       yield `the store already uses ${dbSizeInUseBytes} bytes, so writes are rejected`;
-    yield* this.#sumWarnings();
-  }
-
-  *#sumWarnings(): Generator<string> {
-    const { dbQuotaBytes } = this.#member.status();
-    const sum = this.#member.config.replicated.quotas().reduce((all, one) => all + one.bytesMax, 0);
-    if (dbQuotaBytes > 0 && sum > dbQuotaBytes)
-      yield `the quotas of prefixes add up to ${Math.ceil((100 * sum) / dbQuotaBytes)}% of the storage quota of ${size.format(dbQuotaBytes)}, so one prefix can still cause NOSPACE for the others`;
+    yield* shortageWarnings(this.#member);
   }
 
   /** @param changed the prefix whose quota was set. */
   #respondWithQuotas(call: UnaryCall, quotas: readonly QuotaStatus[], changed?: string): void {
-    const warnings = this.#member.access.root() === undefined ? [...this.#sumWarnings()] : [];
+    const warnings =
+      this.#member.access.root() === undefined ? [...shortageWarnings(this.#member)] : [];
     for (const { prefix, usedBytes, bytesMax, keys, keysMax } of quotas) {
       if (prefix !== changed) continue;
       if (usedBytes > (bytesMax || usedBytes) || keys > (keysMax || keys))
         warnings.push(`the prefix ${prefixText(prefix)} already exceeds its quota`);
+      if (bytesMax === 0)
+        warnings.push(
+          `the prefix ${prefixText(prefix)} has no limit on bytes, so it can cause NOSPACE`,
+        );
     }
     call.respond(quotaResponse.encode(this.#writer, this.#headers.current(), { quotas, warnings }));
   }

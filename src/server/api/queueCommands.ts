@@ -6,6 +6,7 @@ import { emptyBytes } from "../../base/bytes.ts";
 import {
   type EtcdError,
   errStopped,
+  errTooManyLeases,
   errUnknownFrom,
   isPrefixQuota,
   StatusCode,
@@ -166,12 +167,12 @@ function isOutcome<Kind extends Outcome["kind"]>(
 
 /**
  * Converts a member's error to the one that the services return. `errStopped` stays unchanged, so
- * that clients try another member. So does the error of a prefix's quota, which etcd does not have.
+ * that clients try another member. So do the errors of quotas and leases that etcd does not have.
  * @param mayRunAgain whether to keep the cause, by which denials.ts recognizes a denial.
  */
 export function toClientError(error: EtcdError, { mayRunAgain = true } = {}): EtcdError {
-  if (error === errStopped || error.code === StatusCode.unknown || isPrefixQuota(error))
-    return error;
+  const isOwn = isPrefixQuota(error) || error === errTooManyLeases;
+  if (error === errStopped || error.code === StatusCode.unknown || isOwn) return error;
   return errUnknownFrom(error, mayRunAgain ? { cause: error } : {});
 }
 

@@ -23,9 +23,19 @@ export function writeQuotas(text: MetricsText, numbers: MemberNumbers): void {
   );
   text.counter(
     "quorlet_early_compactions_total",
-    "Compactions that this member has started because the store was near its quota.",
+    "Compactions that this member has started because the store or a prefix was near its quota.",
     numbers.counters.earlyCompactions,
   );
+  const flood = numbers.leaseFlood();
+  if (flood !== undefined) {
+    const name = "quorlet_client_leases";
+    text.family(
+      name,
+      "gauge",
+      "Leases of the client that has most, while space for leases is short.",
+    );
+    text.sample(name, [["client", flood.client]], flood.count);
+  }
   const quotas = numbers.prefixQuotas();
   for (const [field, suffix, help] of families) {
     const name = `quorlet_prefix_quota_${suffix}`;

@@ -489,7 +489,10 @@ export class Applier {
   #grant(request: LeaseGrantRequest | Malformed): Outcome {
     if (request instanceof Malformed) return rejected(errMalformed(request.reason));
     const error = this.#rejection({ kind: "leaseGrant", request }) ?? grantRejection(this, request);
-    return error === undefined ? grant(this, request) : rejected(error);
+    if (error !== undefined) return rejected(error);
+    const outcome = grant(this, request);
+    this.lessor.setOwner(request.id, this.#permission.access.userName);
+    return outcome;
   }
 
   #revoke(request: LeaseIdRequest | Malformed): Outcome {

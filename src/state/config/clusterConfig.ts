@@ -4,7 +4,7 @@ import { assert } from "../../base/assert.ts";
 import { utf8Bytes } from "../../base/bytes.ts";
 import { EtcdError, errMalformed, StatusCode } from "../../base/errors.ts";
 import { settingTable, userOfSetting } from "../../protocol/config/settings.ts";
-import type { Retention } from "../../protocol/config/values.ts";
+import { type Retention, retention } from "../../protocol/config/values.ts";
 import {
   QuotaLimit,
   type QuotaStatus,
@@ -72,6 +72,7 @@ export class ClusterConfig {
     const use = engine.get(Table.meta, useKey);
     if (use !== undefined) restoreUse(store.quotas, use);
     store.quotas.hasChanged = false;
+    store.quotas.whenCompacted = () => whenCompacted(this.values);
   }
 
   /** Rises with each change of a setting or of a quota's limits; 0 before the first. */
@@ -172,6 +173,12 @@ export const errNoLimit = new EtcdError(
 
 export const errNoQuota = (prefix: string): EtcdError =>
   new EtcdError(StatusCode.notFound, `quorlet: the prefix ${prefixText(prefix)} has no quota`);
+
+function whenCompacted(values: ConfigValues): string {
+  const kept = values.retentionMin ?? values.retention;
+  if (kept === undefined) return "at the next compaction";
+  return `after about ${retention.format(kept)} (${values.retentionMin ? "retention-min" : "retention"})`;
+}
 
 function limitOf(requested: number, before = Number.POSITIVE_INFINITY): number {
   if (requested === QuotaLimit.unchanged) return before;

@@ -25,7 +25,8 @@ export function plainPutRejection(
   const fits = quota.usedBytes + chargeOf(keyBytes, valueBytes, true) <= quota.bytesMax;
   if (fits && quota.keys < quota.keysMax) return undefined;
   const isNew = store.read.version(key.bytes.subarray(key.from, key.to)) === undefined;
-  return rejectionOf(quota, { bytes: chargeOf(keyBytes, valueBytes, isNew), keys: Number(isNew) });
+  const growth = { bytes: chargeOf(keyBytes, valueBytes, isNew), keys: Number(isNew) };
+  return rejectionOf(store, quota, growth);
 }
 
 interface Growth {
@@ -56,7 +57,7 @@ export function quotaRejection(
   }
   for (const [quota, growth] of growths) {
     if (quota.keys + growth.keys > quota.keysMax) growth.keys -= deletedKeys(store, quota, deleted);
-    const error = rejectionOf(quota, growth);
+    const error = rejectionOf(store, quota, growth);
     if (error !== undefined) return error;
   }
   return undefined;
@@ -83,11 +84,18 @@ function deletedKeys(store: Store, quota: PrefixQuota, ranges: readonly KeyBound
   return count;
 }
 
-function rejectionOf(quota: PrefixQuota, { bytes, keys }: Growth): EtcdError | undefined {
+function rejectionOf(
+  store: Store,
+  quota: PrefixQuota,
+  { bytes, keys }: Growth,
+): EtcdError | undefined {
   const { prefix, bytesMax, keysMax } = quota;
   if (keys > 0 && quota.keys + keys > keysMax)
     return errPrefixQuota(prefixText(prefix), `${keysMax} keys`, "delete keys");
   if (quota.usedBytes + bytes <= bytesMax) return undefined;
   const limit = `${size.format(bytesMax)}, including the history`;
-  return errPrefixQuota(prefixText(prefix), limit, "delete keys and compact the history");
+  if (bytes > bytesMax) return errPrefixQuota(prefixText(prefix), limit, "write less at once");
+  quota.rejectedBytes = bytes;
+  const remedy = `replaced and deleted values free their space ${store.quotas.whenCompacted()}; delete keys or write less often`;
+  return errPrefixQuota(prefixText(prefix), limit, remedy);
 }

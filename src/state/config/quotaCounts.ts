@@ -45,6 +45,7 @@ export function applyCount(quotas: PrefixQuotas, count: QuotaCount): void {
   const quota = quotas.overlapping(count.prefix);
   if (quota?.prefix !== count.prefix || quota.countedEpoch !== count.countedEpoch) return;
   quota.countedEpoch = count.staleEpoch;
+  quota.rejectedBytes = 0;
   quota.rows += count.rows;
   quota.dataBytes += count.dataBytes;
   quota.usedBytes += count.usedBytes;

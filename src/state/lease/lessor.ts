@@ -48,6 +48,13 @@ interface LeaseRecord extends Holder {
   readonly ttlSec: number;
   remainingSec: number;
   changedIndex: LogIndex;
+  owner: Owner;
+}
+
+/** A client that has granted leases. Each member remembers this for itself, until it restarts. */
+interface Owner {
+  readonly client: string;
+  count: number;
 }
 
 const formatVersion = 1;
@@ -62,6 +69,8 @@ export class Lessor {
   readonly #attached = new Attachments<LeaseRecord>();
   #attachedCount = 0;
   readonly #coverage = new Map<LeaseId, Coverage>();
+  readonly #unknownOwner: Owner = { client: "", count: 0 };
+  readonly #owners = new Map([["", this.#unknownOwner]]);
   #keys = noKeys;
   #sink: LeaseSink | undefined;
 
@@ -86,7 +95,8 @@ export class Lessor {
   /** @throws {AssertionFailure} for an unknown format. */
   loadRow(key: Uint8Array, value: Uint8Array): void {
     const { id, ttlSec, remainingSec, changedIndex } = leaseOfRow(key, value);
-    this.#leases.set(id, { id, ttlSec, remainingSec, changedIndex, slots: undefined });
+    const owner = this.#addTo("");
+    this.#leases.set(id, { id, ttlSec, remainingSec, changedIndex, slots: undefined, owner });
   }
 
   /** Must be called before keys are attached. */
@@ -111,6 +121,25 @@ export class Lessor {
     return this.#leases.has(id);
   }
 
+  /** The number of leases that a client has granted; with "", of those whose owner is unknown. */
+  countOf(client: string): number {
+    return this.#owners.get(client)?.count ?? 0;
+  }
+
+  largestOwner(): Readonly<Owner> {
+    let largest = this.#unknownOwner;
+    for (const owner of this.#owners.values()) if (owner.count > largest.count) largest = owner;
+    return largest;
+  }
+
+  /** Does nothing if the lease has ended, or already has an owner. */
+  setOwner(id: LeaseId, client: string): void {
+    const lease = this.#leases.get(id);
+    if (lease?.owner !== this.#unknownOwner) return;
+    lease.owner.count--;
+    lease.owner = this.#addTo(client);
+  }
+
   /** Sets the only receiver of changes; undefined for none. */
   listen(sink: LeaseSink | undefined): void {
     this.#sink = sink;
@@ -122,7 +151,8 @@ export class Lessor {
    */
   grant(id: LeaseId, ttlSec: number, index: LogIndex): GrantedLease {
     assert(!this.#leases.has(id), "a lease is granted once");
-    const lease = { id, ttlSec, remainingSec: 0, changedIndex: index, slots: undefined };
+    const owner = this.#addTo("");
+    const lease = { id, ttlSec, remainingSec: 0, changedIndex: index, slots: undefined, owner };
     this.#leases.set(id, lease);
     this.#sink?.onGranted(lease);
     return lease;
@@ -134,7 +164,9 @@ export class Lessor {
    */
   remove(id: LeaseId): void {
     const hasKeys = this.#keys.isSettled && this.#attachedCountOf(id) > 0;
-    assert(this.#leases.has(id) && !hasKeys, "a lease ends once, without keys");
+    const owner = this.#leases.get(id)?.owner;
+    assert(owner !== undefined && !hasKeys, "a lease ends once, without keys");
+    if (--owner.count === 0 && owner !== this.#unknownOwner) this.#owners.delete(owner.client);
     this.#leases.delete(id);
     this.#coverage.delete(id);
     this.#sink?.onExited(id);
@@ -213,6 +245,12 @@ export class Lessor {
   detach(slot: number): void {
     this.#attached.detach(slot);
     this.#attachedCount = this.#attached.count;
+  }
+
+  #addTo(client: string): Owner {
+    const owner = this.#owners.get(client) ?? { client, count: 0 };
+    if (owner.count++ === 0) this.#owners.set(client, owner);
+    return owner;
   }
 
   #slotsOf(id: LeaseId): readonly number[] {

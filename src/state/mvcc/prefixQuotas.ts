@@ -3,6 +3,7 @@
 // (docs/internals/storage.md#quotas-of-prefixes). All members therefore have the same numbers.
 import { type ByteSpan, fromLatin1, spanOf } from "../../base/bytes.ts";
 import { withPrefix } from "../../base/intervals.ts";
+import type { Task } from "../../base/task.ts";
 import type { SlotList } from "./deletedKeys.ts";
 import type { Index } from "./index.ts";
 import type { KeyBounds } from "./sortedKeys.ts";
@@ -46,6 +47,8 @@ export class PrefixQuota {
   /** The epoch of the last event that requires a count, and of the last one that a count includes. */
   staleEpoch = 0;
   countedEpoch = 0;
+  /** The charge of the last write that lacked space, until the next count. It is not replicated. */
+  rejectedBytes = 0;
 
   constructor(prefix: string) {
     const { to } = withPrefix(prefix);
@@ -65,6 +68,8 @@ export class PrefixQuotas {
   epoch = 0;
   /** Whether a number has changed since it was last stored. */
   hasChanged = false;
+  /** Says when the settings cause history to be compacted, for the error of a full quota. */
+  whenCompacted = (): string => "at the next compaction";
   readonly #index: Index;
   /** The prefixes of `all`. */
   readonly #prefixes = new SortedPrefixes();
@@ -116,6 +121,23 @@ export class PrefixQuotas {
 
   countKeys(range: KeyBounds): number {
     return this.#index.countAlive(range);
+  }
+
+  /** Finds the lowest revision whose compaction frees space in a prefix; Infinity if there is none. */
+  *firstObsolete({ range }: PrefixQuota, keysPerStep: number): Task<number> {
+    const index = this.#index;
+    let revision = Number.POSITIVE_INFINITY;
+    for (let next: Uint8Array | undefined = range.from; next !== undefined; yield) {
+      const from: Uint8Array = next;
+      let keysLeft = keysPerStep;
+      next = undefined;
+      index.visit({ from, to: range.to }, (slot) => {
+        if (keysLeft-- === 0) next = fromLatin1(index.text(slot));
+        else revision = Math.min(revision, index.firstObsolete(slot));
+        return next === undefined;
+      });
+    }
+    return revision;
   }
 
   onPut(key: ByteSpan, valueBytes: number, isNewKey: boolean): void {

@@ -2,6 +2,7 @@
 
 import { sizeText } from "../../base/sizeText.ts";
 import {
+  isShareOfKeys,
   type QuotaStatus,
   quotaShare,
   quotaWarningShare,
@@ -39,7 +40,9 @@ function QuotaRow({ quota }: { readonly quota: QuotaStatus }) {
   return (
     <FigureRow
       figures={[
-        isCounting ? "counting" : `${Math.floor(100 * share)}%`,
+        isCounting
+          ? "counting"
+          : `${Math.floor(100 * share)}% of ${isShareOfKeys(quota) ? "keys" : "bytes"}`,
         against(sizeText, usedBytes, bytesMax),
         against(numberText, keys, keysMax),
       ]}

@@ -65,6 +65,7 @@ export class FakeMember implements MemberService {
     },
     overrides: [],
     history: () => ({ historyRevisions: 0, historyMs: 0, earlyCompactions: 0 }),
+    shortages: () => [],
     whenCounted: (done) => done(),
   };
 

@@ -1,0 +1,226 @@
+// Keeps the promise of the quotas of prefixes: that no team can cause NOSPACE. It compares their worst
+// case with the storage quota and with the memory of the smallest voter. Leases belong to no prefix, so
+// they get the space that the quotas leave, and no client gets all of that.
+//
+// These are estimates of one member. They cause warnings, and reject requests before they enter the log.
+import type { MemberId } from "../../base/brand.ts";
+import { errTooManyLeases } from "../../base/errors.ts";
+import { minOf } from "../../base/extremes.ts";
+import type { MemberContext } from "../context.ts";
+import { encodeIndexLimitFrame } from "../leadership/probeFrames.ts";
+import { supportsVersion2 } from "../peer/link.ts";
+import type { ProposalCompletion, Shortage } from "../service.ts";
+import { leaseBytes, type MemoryAlarm } from "./memoryAlarm.ts";
+import type { Quota } from "./quota.ts";
+
+/**
+ * The most bytes of memory or storage for one byte of a quota. The worst case is long keys without
+ * values, in addition to as many deleted ones, which stay if exactly their revision is compacted.
+ */
+const worstCaseFactor = 1.5;
+/** Quotas fit if they leave this share of a limit to leases. */
+const leaseShare = 0.25;
+/** Leases leave this share of a limit free. */
+const reservedShare = 0.01;
+/** The row of a lease, in a page that is half full. */
+const storedLeaseBytes = 96;
+/** Fewer leases are never a flood. */
+const floodLeasesMin = 1_000;
+/** A client may hold so many leases for each one that still fits. It is reported from the lower number. */
+const heldPerFreeMax = 16;
+const heldPerFreeReported = 4;
+const reportEveryMs = 10_000;
+const recountMs = 1_000;
+
+interface Resource {
+  readonly limitBytes: number;
+  readonly usedBytes: number;
+  /** Of keys that have no quota. */
+  readonly otherBytes: number;
+  readonly bytesPerLease: number;
+}
+
+export class Capacity {
+  readonly #context: MemberContext;
+  readonly #quota: Quota;
+  readonly #memory: MemoryAlarm;
+  /** The limits of the peers' indexes, and what they were last sent about this member's. */
+  readonly #peerLimits = new Map<MemberId, number>();
+  readonly #reports = new Map<MemberId, { readonly ms: number; readonly bytes: number }>();
+  /** Grants that are not applied yet. */
+  readonly #pendingByClient = new Map<string, number>();
+  #pendingCount = 0;
+  #totals = { ms: Number.NEGATIVE_INFINITY, bytesMax: 0, usedBytes: 0, otherShare: 1 };
+
+  constructor(context: MemberContext, quota: Quota, memory: MemoryAlarm) {
+    this.#context = context;
+    this.#quota = quota;
+    this.#memory = memory;
+  }
+
+  onReport(from: MemberId, limitBytes: number): void {
+    this.#peerLimits.set(from, limitBytes);
+  }
+
+  tick(): void {
+    const { identity, limits, ports, raft } = this.#context;
+    const { voters, learners } = raft.membership;
+    const [ms, bytes] = [ports.clock.nowMs(), limits.indexBytes];
+    if (!Number.isFinite(bytes)) return;
+    for (const peer of [...voters, ...learners]) {
+      const last = this.#reports.get(peer);
+      if (peer === identity.id || !ports.link.connected(peer)) this.#reports.delete(peer);
+      else if (last?.bytes !== bytes || ms - last.ms >= reportEveryMs) {
+        this.#reports.set(peer, { ms, bytes });
+        if (supportsVersion2(ports.link, peer)) ports.link.send(peer, encodeIndexLimitFrame(bytes));
+      }
+    }
+  }
+
+  *shortages(): Generator<Shortage> {
+    this.#recount(0);
+    const [smallest] = this.#voterLimits();
+    const resources = [
+      [undefined, this.#storage()],
+      [smallest?.id, this.#index(smallest?.bytes)],
+    ] as const;
+    for (const [voter, resource] of resources) {
+      const [sumBytes, fittingBytes] = [this.#totals.bytesMax, this.#fittingBytes(resource)];
+      if (sumBytes <= fittingBytes) continue;
+      const keysBytes = resource.otherBytes + worstCaseFactor * sumBytes;
+      const withLeases = keysBytes + this.#leasesBytes(resource);
+      const neededBytes = Math.max(withLeases, keysBytes / (1 - leaseShare));
+      yield { voter, sumBytes, fittingBytes, neededBytes };
+    }
+  }
+
+  /**
+   * Admits the grant of a lease.
+   * @returns the completion to propose it with, or undefined if it was rejected.
+   */
+  admitGrant(completion: ProposalCompletion): ProposalCompletion | undefined {
+    const { state } = this.#context;
+    const { lessor, alarms } = state.current;
+    if (lessor.count < this.#floodLeasesMin || alarms.isOutOfSpace) return completion;
+    const client = completion.user || completion.call?.address || "local";
+    const pending = this.#pendingByClient.get(client) ?? 0;
+    const held = lessor.countOf(client) + pending;
+    // The owners are unknown after a restart, and a client without a user may have several connections.
+    const mayHold = completion.user ? held + lessor.countOf("") : lessor.count + pending;
+    // A minority that has already exceeded its memory does not stop writes.
+    const { chargedBytes } = this.#memory;
+    const free = this.#freeLeases(this.#voterLimits().find(({ bytes }) => bytes > chargedBytes));
+    if (mayHold >= Math.max(this.#floodLeasesMin, heldPerFreeMax * free) && 2 * held >= free) {
+      completion.onRejected(errTooManyLeases);
+      return undefined;
+    }
+    this.#addPending(client, 1);
+    return {
+      ...completion,
+      onOutcome: (outcome) => {
+        this.#addPending(client, -1);
+        if (outcome.kind === "leaseGrant") state.current.lessor.setOwner(outcome.id, client);
+        completion.onOutcome(outcome);
+      },
+      onRejected: (error) => {
+        this.#addPending(client, -1);
+        completion.onRejected(error);
+      },
+    };
+  }
+
+  /** The client with the most leases, if leases have taken most of their space. "" is unknown. */
+  leaseFlood(): { readonly client: string; readonly count: number } | undefined {
+    const { lessor } = this.#context.state.current;
+    if (lessor.count < this.#floodLeasesMin) return undefined;
+    const isShort = lessor.count >= heldPerFreeReported * this.#freeLeases(this.#voterLimits()[0]);
+    return isShort ? lessor.largestOwner() : undefined;
+  }
+
+  get #floodLeasesMin(): number {
+    return this.#context.settings.thresholds.floodLeasesMin ?? floodLeasesMin;
+  }
+
+  #addPending(client: string, change: number): void {
+    const count = (this.#pendingByClient.get(client) ?? 0) + change;
+    if (count > 0) this.#pendingByClient.set(client, count);
+    else this.#pendingByClient.delete(client);
+    this.#pendingCount += change;
+  }
+
+  /** Ascending. A voter of a release before 0.8.0 reports none. */
+  #voterLimits(): readonly { readonly id: MemberId; readonly bytes: number }[] {
+    const { identity, limits, raft } = this.#context;
+    return raft.membership.voters
+      .flatMap((id) => {
+        const bytes = id === identity.id ? limits.indexBytes : this.#peerLimits.get(id);
+        return bytes === undefined ? [] : [{ id, bytes }];
+      })
+      .sort((a, b) => a.bytes - b.bytes);
+  }
+
+  /** How many more leases fit. Quotas that do not fit reserve nothing. */
+  #freeLeases(memory: { readonly bytes: number } | undefined): number {
+    this.#recount(recountMs);
+    const counts = [this.#storage(), this.#index(memory?.bytes)].map((resource) => {
+      const { limitBytes, usedBytes, otherBytes, bytesPerLease } = resource;
+      const worstBytes = otherBytes + worstCaseFactor * this.#totals.bytesMax;
+      const promised = worstBytes <= (1 - leaseShare) * limitBytes ? worstBytes : 0;
+      const taken = Math.max(usedBytes, promised + this.#leasesBytes(resource));
+      return ((1 - reservedShare) * limitBytes - taken) / bytesPerLease;
+    });
+    return Math.floor(minOf(counts)) - this.#pendingCount;
+  }
+
+  #fittingBytes(resource: Resource): number {
+    const { limitBytes, otherBytes } = resource;
+    const forKeys = Math.min(
+      (1 - leaseShare) * limitBytes,
+      limitBytes - this.#leasesBytes(resource),
+    );
+    return Math.max(0, forKeys - otherBytes) / worstCaseFactor;
+  }
+
+  #leasesBytes({ bytesPerLease }: Pick<Resource, "bytesPerLease">): number {
+    return bytesPerLease * this.#context.state.current.lessor.count;
+  }
+
+  #storage(): Resource {
+    const { bytes, usedBytes } = this.#quota.numbers;
+    const keysBytes = usedBytes - this.#leasesBytes({ bytesPerLease: storedLeaseBytes });
+    const { otherShare, usedBytes: countedBytes } = this.#totals;
+    return {
+      limitBytes: bytes,
+      usedBytes: usedBytes - this.#quota.reclaimableBytes,
+      otherBytes: Math.max(0, Math.min(keysBytes - countedBytes, otherShare * keysBytes)),
+      bytesPerLease: storedLeaseBytes,
+    };
+  }
+
+  #index(limitBytes = Number.POSITIVE_INFINITY): Resource {
+    const { store, auth } = this.#context.state.current;
+    const { bytes, reusableBytes } = store.indexMemory;
+    return {
+      limitBytes,
+      usedBytes: this.#memory.chargedBytes,
+      otherBytes: this.#totals.otherShare * (bytes - reusableBytes) + auth.bytes,
+      bytesPerLease: leaseBytes,
+    };
+  }
+
+  /** Sums up the quotas that limit bytes, and finds the share of the keys that they do not cover. */
+  #recount(ageMsMax: number): void {
+    const { ports, state } = this.#context;
+    const { store } = state.current;
+    const ms = ports.clock.nowMs();
+    if (ms - this.#totals.ms < ageMsMax) return;
+    let [bytesMax, usedBytes, keys] = [0, 0, 0];
+    for (const quota of store.quotas.all) {
+      if (!Number.isFinite(quota.bytesMax)) continue;
+      bytesMax += quota.bytesMax;
+      usedBytes += quota.usedBytes;
+      keys += store.read.countDead(quota.range).all;
+    }
+    this.#totals = { ms, bytesMax, usedBytes, otherShare: 1 - keys / Math.max(1, store.keyCount) };
+  }
+}
