@@ -10,8 +10,6 @@ export interface KnownFailure extends ExpectedCells {
 const small = ["256MiB"] as const;
 const large = ["4GiB"] as const;
 const both = [...small, ...large] as const;
-/** The cells of the clients that write. */
-const writing = ["writer", "watcher", "view", "lock", "backup"] as const;
 
 /** Some cells fail only on a slow machine. */
 export const knownFailures: readonly KnownFailure[] = [
@@ -50,36 +48,6 @@ export const knownFailures: readonly KnownFailure[] = [
     budgets: large,
     cells: ["members"],
     cause: "with ample memory, unread JSON responses have no shared limit",
-  },
-  {
-    row: "team-full-of-history",
-    budgets: both,
-    cells: ["own"],
-    cause: "the quota of a prefix causes no early compaction",
-  },
-  {
-    row: "team-with-long-keys",
-    budgets: small,
-    cells: writing,
-    cause: "a team within its quota fills the index and raises the memory alarm",
-  },
-  {
-    row: "team-with-many-leases",
-    budgets: small,
-    cells: writing,
-    cause: "leases count against no quota, and raise the memory alarm",
-  },
-  {
-    row: "fragmented-store",
-    budgets: both,
-    cells: [...writing, "own"],
-    cause: "automatic defragmentation runs only if some prefix has a quota",
-  },
-  {
-    row: "late-retention",
-    budgets: both,
-    cells: ["own"],
-    cause: "retention by time counts from the moment that it is set",
   },
   {
     row: "changed-memory-limit",

@@ -1,10 +1,18 @@
 // Disturbances by teams that use up space, and by stores that reach their quota.
+import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { callOnce, inParallel, paths } from "../../../../bench/load/requests.ts";
+import {
+  callMethod,
+  callOnce,
+  encodeWatch,
+  inParallel,
+  keysUnder,
+  paths,
+} from "../../../../bench/load/requests.ts";
 import { encode } from "../../../../src/cli/message.ts";
 import { quota, quotaPrefixes } from "../productionCluster.ts";
 import type { Disturbance, Trial } from "../trial.ts";
-import { fill, filler, putOf, succeedsUnless, txnOf } from "./calls.ts";
+import { fill, filler, grant, putOf, succeedsUnless, txnOf, under } from "./calls.ts";
 
 const noSpace = /quota|space exceeded/;
 
@@ -16,6 +24,21 @@ async function quotaThatFits(trial: Trial): Promise<void> {
       ({ warnings } = await trial.cluster.root.quotas.set(prefix, { keys, bytes }));
     if (!warnings.some((warning) => /memory/i.test(warning))) return;
   }
+}
+
+/** Reads a key of the ordinary clients at the revisions that are nearly `keptMs` old. */
+function checkHistory(trial: Trial, keptMs: number): void {
+  const app = trial.client("app");
+  const written: { readonly ms: number; readonly revision: number }[] = [];
+  trial.repeat(250, async () => {
+    const ms = performance.now();
+    written.push({ ms, revision: (await app.put("/app/history", "")).header.revision });
+    const oldest = written.find((one) => performance.now() - one.ms < keptMs - 500);
+    if (oldest === undefined) return;
+    await app.getAll("/app/history", { revision: oldest.revision }).catch((error) => {
+      if (performance.now() - oldest.ms < keptMs) throw error;
+    });
+  });
 }
 
 export const teams: readonly Disturbance[] = [
@@ -61,6 +84,53 @@ export const teams: readonly Disturbance[] = [
         inParallel(220_000, 1000, () => callOnce(team, paths.grant, request)),
       );
       await trial.check();
+    },
+  },
+  {
+    name: "team-tries-everything",
+    summary: "A team fills its quota with keys, history and locks, beside its leases and watchers.",
+    isLastOnCluster: true,
+    async run(trial) {
+      const { root } = trial.cluster;
+      const team = await trial.grpc("team");
+      await trial.keepHistory();
+      await root.quotas.set("/app/", { bytes: "10MB" });
+      await root.quotas.set("/team/", { bytes: "2MB" });
+      await root.config.set("retention-min", "10s");
+      assert.deepEqual((await root.config.set("storage-quota", "25MB")).warnings, []);
+      checkHistory(trial, 10_000);
+      const watchers = team.stream(paths.watch, { onMessage() {}, onEnd() {} });
+      for (let i = 0; i < 1_000; i++) watchers.send(encodeWatch(keysUnder(`/team/${i}/`)));
+      const untilRejected = (path: string, atOnce: number, request: (i: number) => Uint8Array) =>
+        assert.rejects(
+          inParallel(1e6, atOnce, (i) => callOnce(team, path, request(i))),
+          /quota exceeded for prefix|too many leases/,
+        );
+      const put = (key: (i: number) => string, valueBytes = (_: number) => 0) =>
+        untilRejected(paths.put, 16, (i) => putOf(key(i), valueBytes(i)));
+      const lease = encode("etcdserverpb.LeaseGrantRequest", { TTL: 3600 });
+      const session = await grant(team, 3600);
+      await trial.check(async () => {
+        await Promise.all([put((i) => `/team/${i}/`.padEnd(600, "x")), put((i) => `/team/${i}`)]);
+        await callMethod(team, paths.delete, under("/team/"));
+        await untilRejected(paths.grant, 500, () => lease);
+        await trial.until("the team has no space after its deletion", () =>
+          succeedsUnless(/for prefix/, callOnce(team, paths.put, putOf("/team/large", 500_000))),
+        );
+        await Promise.all([
+          put(() => "/team/status"),
+          put(
+            (i) => `/team/${i}/`,
+            (i) => (i % 2 ? 1_900 : 100),
+          ),
+          untilRejected(paths.lock, 16, (i) =>
+            encode("v3lockpb.LockRequest", { name: `/team/locks/${i}`, lease: session }),
+          ),
+        ]);
+      });
+      trial.truth.finding = /the client team holds/;
+      await trial.check();
+      assert.deepEqual(await root.maintenance.alarms(), []);
     },
   },
   {
