@@ -157,8 +157,8 @@ export interface Thresholds {
   readonly longDeletes?: LongDeleteBounds;
   /** Replaces some shares of the memory budget. Those of the index and the backlog may be getters. */
   readonly memoryLimits?: Partial<MemoryLimits>;
-  /** Leases from which the grants of a client can be rejected. */
-  readonly floodLeasesMin?: number;
+  /** When the grants of a client are rejected; see store/capacity.ts. */
+  readonly leaseBounds?: { readonly countMin: number; readonly heldPerFreeMax: number };
   /** Most data in one append to a peer. */
   readonly appendBytesMax?: number;
   /** The revision to which a restored cluster is raised at a Unix time. */

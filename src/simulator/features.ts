@@ -145,6 +145,12 @@ export function memoryOf(
   return {
     memory: { ...unlimitedMemory, bytes: memoryBytes || unlimited },
     thresholds: {
+      leaseBounds: {
+        get countMin() {
+          return hasFaults() ? 1 : unlimited;
+        },
+        heldPerFreeMax: 0.1,
+      },
       memoryLimits: {
         get indexBytes() {
           return indexBytes > 0 && hasFaults() ? indexBytes + 50 * (id - 1) : unlimited;
@@ -179,7 +185,6 @@ export function thresholdsOf(features: Features): Thresholds {
   const { stepRows, changedKeys, chunkKeys, watchRows, watchBytes } = features;
   return {
     downloadPages: 2,
-    floodLeasesMin: 1,
     deferMs: features.timers,
     readBounds: {
       singleStepKeysMax: Math.max(1, features.singleStepKeys),

@@ -158,9 +158,8 @@ export class LeaseClient {
   /** The quota was reached, or authentication was enabled after the request was proposed. */
   #isExpected(error: EtcdError): boolean {
     const { features } = this.#world.config;
-    if (error === errTooManyLeases) this.#world.sites.count("lease.tooMany");
     return (
-      ((error === errNoSpace || error === errTooManyLeases) && mayRunOutOfSpace(features)) ||
+      (error === errNoSpace && mayRunOutOfSpace(features)) ||
       (error === errUserEmpty && features.userClients > 0)
     );
   }
@@ -184,7 +183,10 @@ export class LeaseClient {
           else on.onOutcome(outcome);
           done("done");
         },
-        onRejected: () => done(undefined),
+        onRejected: (error) => {
+          if (error === errTooManyLeases) this.#world.sites.count("lease.tooMany");
+          done(undefined);
+        },
       }),
     );
   }

@@ -24,10 +24,9 @@ const leaseShare = 0.25;
 const reservedShare = 0.01;
 /** The row of a lease, in a page that is half full. */
 const storedLeaseBytes = 96;
-/** Fewer leases are never a flood. */
-const floodLeasesMin = 1_000;
-/** A client may hold so many leases for each one that still fits. It is reported from the lower number. */
-const heldPerFreeMax = 16;
+/** From `countMin` leases on, a client may hold so many for each one that still fits. */
+const defaultLeaseBounds = { countMin: 1_000, heldPerFreeMax: 16 };
+/** From this number on, `doctor` reports the client. */
 const heldPerFreeReported = 4;
 const reportEveryMs = 10_000;
 const recountMs = 1_000;
@@ -101,7 +100,8 @@ export class Capacity {
   admitGrant(completion: ProposalCompletion): ProposalCompletion | undefined {
     const { state } = this.#context;
     const { lessor, alarms } = state.current;
-    if (lessor.count < this.#floodLeasesMin || alarms.isOutOfSpace) return completion;
+    const { countMin, heldPerFreeMax } = this.#leaseBounds;
+    if (lessor.count < countMin || alarms.isOutOfSpace) return completion;
     const client = completion.user || completion.call?.address || "local";
     const pending = this.#pendingByClient.get(client) ?? 0;
     const held = lessor.countOf(client) + pending;
@@ -110,7 +110,7 @@ export class Capacity {
     // A minority that has already exceeded its memory does not stop writes.
     const { chargedBytes } = this.#memory;
     const free = this.#freeLeases(this.#voterLimits().find(({ bytes }) => bytes > chargedBytes));
-    if (mayHold >= Math.max(this.#floodLeasesMin, heldPerFreeMax * free) && 2 * held >= free) {
+    if (mayHold >= Math.max(countMin, heldPerFreeMax * free) && 2 * held >= free) {
       completion.onRejected(errTooManyLeases);
       return undefined;
     }
@@ -132,13 +132,13 @@ export class Capacity {
   /** The client with the most leases, if leases have taken most of their space. "" is unknown. */
   leaseFlood(): { readonly client: string; readonly count: number } | undefined {
     const { lessor } = this.#context.state.current;
-    if (lessor.count < this.#floodLeasesMin) return undefined;
+    if (lessor.count < this.#leaseBounds.countMin) return undefined;
     const isShort = lessor.count >= heldPerFreeReported * this.#freeLeases(this.#voterLimits()[0]);
     return isShort ? lessor.largestOwner() : undefined;
   }
 
-  get #floodLeasesMin(): number {
-    return this.#context.settings.thresholds.floodLeasesMin ?? floodLeasesMin;
+  get #leaseBounds(): typeof defaultLeaseBounds {
+    return this.#context.settings.thresholds.leaseBounds ?? defaultLeaseBounds;
   }
 
   #addPending(client: string, change: number): void {
