@@ -68,6 +68,7 @@ function withEveryEvent(numbers: MemberNumbers, peer: MemberId): MemberNumbers {
     operations: [{ kind: "snapshot_send", peer, startMs: nowMs - 60_000, done: 1, total: 2 }],
     acceptingPeers: new Map([[peer, true]]),
     recoveryMethod: "restore",
+    leaseFlood: () => ({ client: "local", count: 1 }),
     prefixQuotas: () => [
       {
         prefix: "a/",
