@@ -1,99 +1,181 @@
-// Divides a member's memory budget among everything that clients can make it keep. The reference lists
-// the results (src/docs/reference/limits.md#memory-budget).
+// Derives a member's limits from its memory budget. The rules are the same for every budget; see the
+// overview in src/docs/internals/overload.md.
 import type { MemoryBudget } from "./memoryBudget.ts";
 
 const kib = 1024;
 const mib = 1024 * kib;
 const none = Number.POSITIVE_INFINITY;
 
-/** From this budget on, every limit has its full value. A machine of 4 GiB reports somewhat less. */
-const ampleMemoryBytes = 3584 * mib;
-/** The least budget in which all limits fit beside the runtime. */
+/** The least budget that is tested under load. */
 export const supportedMemoryBytes = 256 * mib;
-/** For Node, the compiled code, the young generation, and the free memory that a load leaves in malloc. */
+/** For Node, the compiled code, garbage, and the free memory that a load leaves in malloc. */
 const runtimeBytes = 112 * mib;
+/** What the index leaves to the rest of a large member: a quarter of the budget, and at least this. */
+const besideIndexBytesMin = 896 * mib;
+/** More memory would only let one account hide a problem for longer. */
+const accountBytesMax = 2048 * mib;
+/** Each account is guaranteed this part of the memory that a full index leaves. */
+const guaranteedShare = 1 / 16;
+/** An unwritten row is also in its log entry and in the store's batch. */
+const copiesPerUnwrittenRow = 3;
+const storeBacklogBytesMax = 128 * mib;
 
-interface Limit {
+interface FixedLimit {
   /** The limit is the budget without the runtime, divided by this number. */
   readonly divisor: number;
-  /** The value with ample memory. No smaller budget gives more. */
-  readonly full: number;
+  readonly max: number;
   /** Whether it limits objects, which V8's heap must also hold. */
   readonly isInHeap?: true;
 }
 
-const table = {
-  /** Watchers and their keys. */
-  watcherBytes: { divisor: 8, full: none, isInHeap: true },
-  /** Open calls and their complete requests. */
-  callBytes: { divisor: 8, full: none, isInHeap: true },
-  unfinishedRequestBytes: { divisor: 8, full: 512 * mib },
-  /** Responses that their clients have not read. */
-  responseBytes: { divisor: 6, full: 1024 * mib },
-  /** One response that is built in memory: of a write, a list about leases, or the events of one revision. */
-  bufferedResponseBytes: { divisor: 12, full: none },
-  /** The rows of a longer response to a read are not kept, but read again as the client receives them. */
-  keptResponseBytes: { divisor: 96, full: none },
-  /** What one read holds to sort its results. */
-  sortBytes: { divisor: 12, full: none, isInHeap: true },
+/** Sizes of caches, windows and queues. They depend only on the budget. */
+const fixedLimits = {
   /** The rows whose sizes one usage scan reads together. Each takes 40 bytes, and 16 scans run at once. */
-  scanRows: { divisor: 13 * kib, full: 500_000 },
+  scanRows: { divisor: 13 * kib, max: 500_000 },
   /** Users, roles and their permissions. A change of a role copies all of it several times. */
-  authBytes: { divisor: 48, full: none, isInHeap: true },
+  authBytes: { divisor: 48, max: none, isInHeap: true },
   /** Unsent bytes from which a stream's method pauses. */
-  streamBacklogBytes: { divisor: 1536, full: mib },
-  /** Writes that wait for the write window. */
-  queuedWriteBytes: { divisor: 16, full: 128 * mib },
-  writeWindowBytes: { divisor: 64, full: 64 * mib },
+  streamBacklogBytes: { divisor: 1536, max: mib },
+  /** Writes that wait for the write window. Their memory belongs to their open calls. */
+  queuedWriteBytes: { divisor: 16, max: 128 * mib },
+  writeWindowBytes: { divisor: 64, max: 64 * mib },
   /** What a leader has appended and not committed. */
-  uncommittedBytes: { divisor: 12, full: 64 * mib },
+  uncommittedBytes: { divisor: 12, max: 64 * mib },
   /** Unacknowledged entries for one follower. */
-  inflightBytes: { divisor: 48, full: 32 * mib },
-  /** Applied writes that are not in the store yet. */
-  storeBacklogBytes: { divisor: 8, full: 128 * mib },
+  inflightBytes: { divisor: 48, max: 32 * mib },
   /** Written rows that stay in memory for reads. */
-  recentRowBytes: { divisor: 48, full: 12 * mib },
+  recentRowBytes: { divisor: 48, max: 12 * mib },
   /** Small rows that were read from the store; also, separately, large ones. */
-  rowCacheBytes: { divisor: 32, full: 16 * mib },
+  rowCacheBytes: { divisor: 32, max: 16 * mib },
   /** Unreachable objects and buffers from which a collection is forced. */
-  garbageBytes: { divisor: 8, full: none },
+  garbageBytes: { divisor: 8, max: none },
   /** Reads that wait for a quorum round; also, separately, lease requests. */
-  waitingRequests: { divisor: 8 * kib, full: 200_000, isInHeap: true },
+  waitingRequests: { divisor: 8 * kib, max: 200_000, isInHeap: true },
   /** Keys that change during a defragmentation, from which its final pass begins. */
-  changedKeys: { divisor: 4 * kib, full: 200_000, isInHeap: true },
+  changedKeys: { divisor: 4 * kib, max: 200_000, isInHeap: true },
   /** The headers of one HTTP/1.1 request, which Node buffers. */
-  headerBytes: { divisor: 6 * kib, full: mib },
+  headerBytes: { divisor: 3_400, max: mib },
   /** Logins that wait for a thread, and the threads. */
-  waitingLogins: { divisor: 128 * kib, full: 10_000, isInHeap: true },
-  passwordThreads: { divisor: 192 * mib, full: 4 },
-  connections: { divisor: 128 * kib, full: 10_000, isInHeap: true },
+  waitingLogins: { divisor: 128 * kib, max: 10_000, isInHeap: true },
+  passwordThreads: { divisor: 192 * mib, max: 4 },
+  connections: { divisor: 128 * kib, max: 10_000, isInHeap: true },
   /** Replaces `connections` if clients use TLS, whose state and buffers take over 100 KiB under load. */
-  tlsConnections: { divisor: 256 * kib, full: 10_000, isInHeap: true },
-} as const satisfies Readonly<Record<string, Limit>>;
+  tlsConnections: { divisor: 256 * kib, max: 10_000, isInHeap: true },
+} as const satisfies Readonly<Record<string, FixedLimit>>;
 
-export type MemoryLimits = { readonly [Name in keyof typeof table]: number } & {
-  /** The index of keys and the leases. */
-  readonly indexBytes: number;
-  /** Whether all limits have their full value. */
-  readonly isAmple: boolean;
+/** The accounts that borrow from the spare memory. As a limit, each may change with every turn. */
+export interface BorrowingAccounts {
+  /** Watchers and their keys. */
+  watcherBytes: number;
+  /** Open calls and their complete requests. */
+  callBytes: number;
+  unfinishedRequestBytes: number;
+  /** Responses that their clients have not read. */
+  responseBytes: number;
+  /** Applied writes that are not in the store yet. */
+  storeBacklogBytes: number;
+}
+
+/** The memory in use, by account. */
+export interface MemoryUse extends BorrowingAccounts {
+  /** The index of keys and the leases. They cannot be reclaimed. */
+  indexBytes: number;
+  connectionBytes: number;
+  /** The events of large revisions, which are kept for their watchers. */
+  eventBytes: number;
+}
+
+export interface LentLimits extends BorrowingAccounts {
+  /** What one request may build in memory: a sorted range, a list about leases, or the events of a revision. */
+  bufferedResponseBytes: number;
+  /** The rows of a longer response are not kept, but read again as the client receives them. */
+  keptResponseBytes: number;
+}
+
+type FixedLimits = Record<keyof typeof fixedLimits, number> & {
+  /** From this size, the index raises the alarm NOSPACE. */
+  indexBytes: number;
+  /** What each borrowing account may use, whatever the others use. */
+  guaranteedBytes: number;
+  /** The budget without the runtime, the log, the caches and the guarantees. */
+  spareBytes: number;
+  /** The most that an account of objects may have in V8's heap. */
+  objectBytes: number;
 };
 
-export function memoryLimitsOf({
-  bytes,
-  heapBytes,
-}: Pick<MemoryBudget, "bytes" | "heapBytes">): MemoryLimits {
+export type MemoryLimits = Readonly<FixedLimits & LentLimits>;
+
+export const noMemoryUse: Readonly<MemoryUse> = {
+  watcherBytes: 0,
+  callBytes: 0,
+  unfinishedRequestBytes: 0,
+  responseBytes: 0,
+  storeBacklogBytes: 0,
+  indexBytes: 0,
+  connectionBytes: 0,
+  eventBytes: 0,
+};
+
+const borrowingAccountCount = 5;
+
+export function memoryLimitsOf(
+  { bytes, heapBytes }: Pick<MemoryBudget, "bytes" | "heapBytes">,
+  use = noMemoryUse,
+): MemoryLimits {
+  const usableBytes = withoutRuntime(bytes);
   // By default, V8 gives its heap half of the memory.
-  const bytesForObjects = Math.min(bytes, 2 * heapBytes);
-  const limits = Object.entries<Limit>(table).map(([name, { divisor, full, isInHeap }]) => {
-    const budget = isInHeap ? bytesForObjects : bytes;
-    const share = Math.max(1, Math.floor(withoutRuntime(budget) / divisor));
-    return [name, budget >= ampleMemoryBytes ? full : Math.min(full, share)];
-  });
+  const usableForObjects = withoutRuntime(Math.min(bytes, 2 * heapBytes));
+  const sizes = Object.fromEntries(
+    Object.entries<FixedLimit>(fixedLimits).map(([name, { divisor, max, isInHeap }]) => {
+      const share = Math.floor((isInHeap ? usableForObjects : usableBytes) / divisor);
+      return [name, Math.min(max, Math.max(1, share))];
+    }),
+  ) as Record<keyof typeof fixedLimits, number>;
+  const indexBytes = Math.floor(
+    Math.max(usableBytes / 3, Math.min((bytes * 3) / 4, bytes - besideIndexBytesMin)),
+  );
+  const guaranteedBytes = Number.isFinite(bytes)
+    ? Math.floor(guaranteedShare * (usableBytes - indexBytes))
+    : accountBytesMax;
+  const logAndCacheBytes = sizes.uncommittedBytes + sizes.recentRowBytes + 2 * sizes.rowCacheBytes;
+  const spareBytes = usableBytes - logAndCacheBytes - borrowingAccountCount * guaranteedBytes;
+  const objectBytes = Math.min(accountBytesMax, heapBytes / 3);
+  const limits = { ...sizes, indexBytes, guaranteedBytes, spareBytes, objectBytes };
+  return { ...limits, ...lentLimitsOf(limits, use) };
+}
+
+/**
+ * Each account may borrow up to half of the spare memory that the index and the connections leave, as far
+ * as it is free. So the sum stays within the budget, and no single account can take all of it.
+ */
+export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): LentLimits {
+  const { guaranteedBytes, objectBytes } = limits;
+  const backlogBytes = copiesPerUnwrittenRow * use.storeBacklogBytes;
+  const lendableBytes = limits.spareBytes - use.indexBytes - use.connectionBytes;
+  const borrowed = (usedBytes: number): number => Math.max(0, usedBytes - guaranteedBytes);
+  const freeBytes =
+    lendableBytes -
+    use.eventBytes -
+    borrowed(use.watcherBytes) -
+    borrowed(use.callBytes) -
+    borrowed(use.unfinishedRequestBytes) -
+    borrowed(use.responseBytes) -
+    borrowed(backlogBytes);
+  const limitOf = (usedBytes: number, bytesMax: number): number => {
+    const loanBytes = Math.max(0, Math.min(lendableBytes / 2, borrowed(usedBytes) + freeBytes));
+    return Math.floor(Math.min(bytesMax, guaranteedBytes + loanBytes));
+  };
+  const responseBytes = limitOf(use.responseBytes, accountBytesMax);
   return {
-    ...Object.fromEntries(limits),
-    // The other limits stop growing, which leaves most of a large budget to the index.
-    indexBytes: Math.floor(bytes >= ampleMemoryBytes ? (bytes * 3) / 4 : withoutRuntime(bytes) / 3),
-    isAmple: bytesForObjects >= ampleMemoryBytes,
+    watcherBytes: limitOf(use.watcherBytes, objectBytes),
+    callBytes: limitOf(use.callBytes, objectBytes),
+    unfinishedRequestBytes: limitOf(use.unfinishedRequestBytes, accountBytesMax),
+    responseBytes,
+    storeBacklogBytes: Math.floor(
+      limitOf(backlogBytes, copiesPerUnwrittenRow * storeBacklogBytesMax) / copiesPerUnwrittenRow,
+    ),
+    bufferedResponseBytes: Math.floor(Math.min(objectBytes, responseBytes / 2)),
+    keptResponseBytes: Math.floor(Math.max(0, responseBytes - use.responseBytes) / 8),
   };
 }
 

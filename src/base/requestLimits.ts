@@ -44,3 +44,6 @@ const envelopeBytes = 524_288;
 export function messageBytesMax({ requestBytesMax }: RequestLimits): number {
   return requestBytesMax + envelopeBytes;
 }
+
+/** The least value of a limit that covers several messages, so that a few of the largest size fit. */
+export const largeMessagesBytes = (limits: RequestLimits): number => 4 * messageBytesMax(limits);

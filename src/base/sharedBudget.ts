@@ -31,7 +31,7 @@ interface Group {
 }
 
 interface Totals {
-  readonly usedMax: number;
+  readonly usedMax: () => number;
   readonly groups: Map<ClientKey, Group>;
   used: number;
   activeCount: number;
@@ -40,8 +40,14 @@ interface Totals {
 export class SharedBudget {
   readonly #totals: Totals;
 
-  constructor(usedMax: number) {
+  /** @param limit a function if the limit can change. */
+  constructor(limit: number | (() => number)) {
+    const usedMax = typeof limit === "number" ? () => limit : limit;
     this.#totals = { usedMax, groups: new Map(), used: 0, activeCount: 0 };
+  }
+
+  get usedMax(): number {
+    return this.#totals.usedMax();
   }
 
   get used(): number {
@@ -56,19 +62,29 @@ export class SharedBudget {
   open(options: AccountOptions): Account {
     return new OpenAccount(this.#totals, options);
   }
+
+  /** Takes what exceeds a limit that has fallen. */
+  reclaimExcess(): void {
+    if (this.used > this.usedMax) this.reclaim(this.used - this.usedMax);
+  }
+
+  /** Asks the heaviest accounts to release this amount. */
+  reclaim(amount: number): void {
+    makeSpace(this.#totals, amount, { accounts: new Set(), used: 0 }, 0, 0);
+  }
 }
 
 class OpenAccount implements Account {
   readonly #totals: Totals;
-  readonly #options: AccountOptions;
+  readonly options: AccountOptions;
   readonly #group: Group;
   readonly #usedMax: number;
   used = 0;
 
   constructor(totals: Totals, options: AccountOptions) {
     this.#totals = totals;
-    this.#options = options;
-    this.#usedMax = Math.min(options.usedMax ?? totals.usedMax, totals.usedMax);
+    this.options = options;
+    this.#usedMax = options.usedMax ?? Number.POSITIVE_INFINITY;
     this.#group = totals.groups.get(options.group) ?? { accounts: new Set(), used: 0 };
     this.#group.accounts.add(this);
     totals.groups.set(options.group, this.#group);
@@ -77,8 +93,10 @@ class OpenAccount implements Account {
   take(amount: number): boolean {
     if (this.used + amount > this.#usedMax) return false;
     const totals = this.#totals;
-    const lacking = totals.used + amount - totals.usedMax;
-    if (lacking > 0 && !this.#makeSpace(amount, lacking)) return false;
+    const usedMax = totals.usedMax();
+    const lacking = totals.used + amount - usedMax;
+    if (lacking > 0 && (this.used + amount > usedMax || !this.#makeSpace(amount, lacking)))
+      return false;
     this.#add(amount);
     return true;
   }
@@ -95,23 +113,12 @@ class OpenAccount implements Account {
     this.#add(-this.used);
     const { accounts } = this.#group;
     if (accounts.delete(this) && accounts.size === 0)
-      this.#totals.groups.delete(this.#options.group);
+      this.#totals.groups.delete(this.options.group);
   }
 
   #makeSpace(amount: number, needed: number): boolean {
-    const totals = this.#totals;
-    const asked = new Set<OpenAccount>();
-    for (let lacking = needed; lacking > 0; ) {
-      const group = heaviest(totals.groups.values(), this.#group.used + amount) ?? this.#group;
-      const others = [...group.accounts].filter((account) => !asked.has(account));
-      const account = heaviest(others, group === this.#group ? this.used + amount : 0);
-      if (account === undefined) return false;
-      asked.add(account);
-      const reclaimed = Math.min(lacking, account.used);
-      account.#options.reclaim(reclaimed);
-      lacking -= reclaimed;
-    }
-    return true;
+    const group = this.#group;
+    return makeSpace(this.#totals, needed, group, group.used + amount, this.used + amount);
   }
 
   #add(amount: number): void {
@@ -122,6 +129,28 @@ class OpenAccount implements Account {
     this.#group.used += amount;
     totals.used += amount;
   }
+}
+
+/** Asks accounts that are heavier than the requester would be, which has `used` in a group with `groupUsed`. */
+function makeSpace(
+  totals: Totals,
+  needed: number,
+  ownGroup: Group,
+  groupUsed: number,
+  used: number,
+): boolean {
+  const asked = new Set<OpenAccount>();
+  for (let lacking = needed; lacking > 0; ) {
+    const group = heaviest(totals.groups.values(), groupUsed) ?? ownGroup;
+    const others = [...group.accounts].filter((account) => !asked.has(account));
+    const account = heaviest(others, group === ownGroup ? used : 0);
+    if (account === undefined) return false;
+    asked.add(account);
+    const reclaimed = Math.min(lacking, account.used);
+    account.options.reclaim(reclaimed);
+    lacking -= reclaimed;
+  }
+  return true;
 }
 
 /** The one that uses most, if that is more than `usedMin`; of several, the newest. */

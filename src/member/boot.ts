@@ -1,9 +1,10 @@
 // Builds a member from the data on its disk: first the state machine, then raft.
 
 import { type MemberId, Term } from "../base/brand.ts";
-import { type MemoryLimits, memoryLimitsOf } from "../base/memoryLimits.ts";
+import { MemoryAccounts } from "../base/memoryAccounts.ts";
+import type { MemoryLimits } from "../base/memoryLimits.ts";
 import { RateLimitedLog } from "../base/rateLimitedLog.ts";
-import { messageBytesMax } from "../base/requestLimits.ts";
+import { largeMessagesBytes } from "../base/requestLimits.ts";
 import { RaftNode } from "../raft/node.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import { defaultReadBounds } from "../state/apply/readBounds.ts";
@@ -46,7 +47,12 @@ export function bootMember(
   const { ports } = turns;
   const { recentBytesMax, readBounds, longDeletes, keysPerIndexChunk, stepRows } =
     settings.thresholds;
-  const limits = limitsOf(settings);
+  const memory =
+    ownerPorts.memory ?? new MemoryAccounts(settings.memory, largeMessagesBytes(settings.requests));
+  const replaced = settings.thresholds.memoryLimits;
+  const limits: MemoryLimits = replaced
+    ? Object.create(memory.limits, Object.getOwnPropertyDescriptors(replaced))
+    : memory.limits;
   const counters = new MemberCounters(settings.slowMs.request);
   const times = new RequestTimes(ports, counters, settings.slowMs.apply);
   const state = new AppliedState(ports.backend, {
@@ -56,8 +62,12 @@ export function bootMember(
     cacheBytesMax: limits.rowCacheBytes,
     readBounds: {
       ...(readBounds ?? defaultReadBounds),
-      keptBytesMax: limits.keptResponseBytes,
-      sortBytesMax: limits.sortBytes,
+      get keptBytesMax() {
+        return limits.keptResponseBytes;
+      },
+      get sortBytesMax() {
+        return limits.bufferedResponseBytes;
+      },
     },
     longDeletes,
     keysPerIndexChunk,
@@ -86,6 +96,7 @@ export function bootMember(
   return new Member({
     ...config,
     effective: new EffectiveSettings(settings, state),
+    memory,
     limits,
     ports,
     turns,
@@ -98,15 +109,6 @@ export function bootMember(
     rateLimitedLog,
     hasLostStore,
   });
-}
-
-function limitsOf({ memory, requests, thresholds }: MemberConfig["settings"]): MemoryLimits {
-  const limits = memoryLimitsOf(memory);
-  // A few writes of the largest size must not make a small member reject all others.
-  const largeWritesBytes = limits.isAmple ? 0 : 4 * messageBytesMax(requests);
-  const storeBacklogBytes = Math.max(limits.storeBacklogBytes, largeWritesBytes);
-  const replaced = Object.getOwnPropertyDescriptors(thresholds.memoryLimits ?? {});
-  return Object.defineProperties({ ...limits, storeBacklogBytes }, replaced);
 }
 
 function bootRaft(

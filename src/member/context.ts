@@ -2,6 +2,7 @@
 // outside, its Raft node and its applied state.
 
 import type { MemberId } from "../base/brand.ts";
+import type { MemoryAccounts } from "../base/memoryAccounts.ts";
 import type { MemoryLimits } from "../base/memoryLimits.ts";
 import type { RateLimitedLog } from "../base/rateLimitedLog.ts";
 import type { RaftNode } from "../raft/node.ts";
@@ -21,7 +22,8 @@ export interface MemberContext {
   readonly settings: MemberSettings;
   /** Read the quota and the retention here, since the cluster may set them. */
   readonly effective: EffectiveSettings;
-  /** The shares of `settings.memory`. */
+  readonly memory: MemoryAccounts;
+  /** Those of `memory`. They change, so read them when they are needed. */
   readonly limits: MemoryLimits;
   readonly ports: MemberPorts;
   readonly turns: TurnRequests;

@@ -55,6 +55,13 @@ export class Member {
     this.#longReads = context.scheduler.job(() =>
       components.reads.serveLong(context.scheduler.hasTime),
     );
+    context.memory.addMeter((use) => {
+      const { maintenance, watches, state } = components;
+      use.indexBytes = maintenance.memory.usedBytes;
+      use.storeBacklogBytes = state.current.unflushedBytes;
+      use.watcherBytes = watches.hub.bytes;
+      use.eventBytes = watches.hub.eventBytes;
+    });
     this.service = new RequestService(components);
     this.internals = new MemberInternals(components, this.service, this.#ticks);
   }
@@ -158,6 +165,7 @@ export class Member {
 
   #respond(isFullTurn: boolean): void {
     const { ports, reads, leases, watches } = this.#components;
+    this.#components.memory.update();
     // 8. Serve reads and lease renewals, which see everything that this turn has applied.
     const hasReads = reads.count > 0;
     if (hasReads) {

@@ -1,6 +1,7 @@
 // The values of a member from which its metrics are written.
 
 import type { MemberId } from "../base/brand.ts";
+import type { MemoryBudget } from "../base/memoryBudget.ts";
 import type { MemoryLimits } from "../base/memoryLimits.ts";
 import type { QuotaStatus } from "../protocol/proto/configCodec.ts";
 import type { RecoveryMethod } from "../state/apply/historyId.ts";
@@ -52,6 +53,7 @@ export interface MemberNumbers {
     "indexBytes" | "watcherBytes" | "queuedWriteBytes" | "storeBacklogBytes"
   >;
   readonly memoryLimits: MemoryLimits;
+  readonly memoryBudget: MemoryBudget;
   readonly compactedRevision: number;
   /** Applied bytes that are not written to the store yet. */
   readonly unflushedBytes: number;
@@ -112,6 +114,7 @@ export function numbersOf(components: Components, status: MemberStatus): MemberN
       storeBacklogBytes: applier.store.backlogBytes,
     },
     memoryLimits: components.limits,
+    memoryBudget: components.memory.budget,
     compactedRevision: applier.store.compactedRevision,
     unflushedBytes: applier.unflushedBytes,
     pausedSec: components.admission.stalls.pausedSec,

@@ -1,6 +1,7 @@
 // What a member needs from its owner, and what it reports to it.
 
 import type { LeaseId } from "../base/brand.ts";
+import type { MemoryAccounts } from "../base/memoryAccounts.ts";
 import type { Clock, Log, OnProgress, Random } from "../base/ports.ts";
 import type { Applier } from "../state/apply/applier.ts";
 import type { StoreBackend } from "../storage/storeBackend.ts";
@@ -20,6 +21,8 @@ export interface MemberPorts {
   readonly link: PeerLink;
   readonly raftLog: RaftLog;
   readonly backend: StoreBackend;
+  /** The accounts that the member shares with its listeners. Default: new ones for `settings.memory`. */
+  readonly memory?: MemoryAccounts;
   /** The first log that each peer reported. Without it, they are kept in memory. */
   readonly peerLogIds?: PeerLogIds;
   /** Asks the owner to call `turn()` soon. Several requests lead to one turn. */

@@ -155,7 +155,7 @@ export interface Thresholds {
   /** Limits of the reads in one turn. */
   readonly readBounds?: ReadBounds;
   readonly longDeletes?: LongDeleteBounds;
-  /** Replaces some shares of the memory budget. Those of the index and the backlog may be getters. */
+  /** Replaces some limits of the memory budget. They may be getters. */
   readonly memoryLimits?: Partial<MemoryLimits>;
   /** When the grants of a client are rejected; see store/capacity.ts. */
   readonly leaseBounds?: { readonly countMin: number; readonly heldPerFreeMax: number };

@@ -8,10 +8,8 @@ import type { AuthState } from "../state/auth/authState.ts";
 import { WatchHub } from "../state/watch/hub.ts";
 import type { MemberContext } from "./context.ts";
 import type { Job } from "./scheduler.ts";
+import { compactionDelayMsMax } from "./store/historyTasks.ts";
 import type { LocalClients } from "./turn/localClients.ts";
-
-/** How long a client that does not read its deferred watch events may delay a compaction. */
-const watchStallMsMax = 5_000;
 
 export class WatchDelivery {
   readonly hub: WatchHub;
@@ -35,10 +33,9 @@ export class WatchDelivery {
       random: ports.random,
       wake: ports.requestTurn,
       progressTicks: Math.max(1, Math.round(settings.watchProgressMs / tickMs)),
-      stalledTicksMax: watchStallMsMax / tickMs,
+      stalledTicksMax: compactionDelayMsMax / tickMs,
       fragmentBytesMax: messageBytesMax(settings.requests),
-      keptBytesMax: limits.bufferedResponseBytes,
-      limits: { bytesMax: limits.watcherBytes },
+      memoryLimits: limits,
       ...settings.thresholds.watch,
     });
     this.hub.beforeSending = () => this.#reauthorize();

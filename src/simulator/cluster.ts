@@ -57,8 +57,6 @@ export class SimCluster {
   readonly configClient: ConfigClient;
   readonly config: SeedConfig;
   readonly disturbing: DisturbingClients;
-  /** The names of those that the run has met. */
-  readonly knownFailures = new Set<string>();
   readonly world: World;
   readonly network: Network;
   /** Includes former members and spares. */

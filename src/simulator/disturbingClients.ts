@@ -48,7 +48,7 @@ export class DisturbingClients {
 
   end(): void {
     this.#generation++;
-    this.closeReader();
+    this.#closeReader();
   }
 
   burst(member: SimMember, puts = burstPuts): void {
@@ -80,12 +80,7 @@ export class DisturbingClients {
     );
   }
 
-  /** The member that has yet to read the rows of the paused response. */
-  get pausedAt(): SimMember | undefined {
-    return this.#paused?.member;
-  }
-
-  closeReader(): void {
+  #closeReader(): void {
     const paused = this.#paused;
     this.#paused = undefined;
     paused?.member.later(0, () => paused.rest.close());

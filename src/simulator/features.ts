@@ -137,7 +137,7 @@ export function memoryOf(
 ): Pick<MemberSettings, "memory" | "thresholds"> {
   const { memoryBytes, indexBytes, largeDeletion } = features;
   const unlimited = Number.POSITIVE_INFINITY;
-  const { storeBacklogBytes, watcherBytes, bufferedResponseBytes, sortBytes, waitingRequests } =
+  const { storeBacklogBytes, watcherBytes, bufferedResponseBytes, waitingRequests } =
     fullMemoryLimits;
   // A real backlog holds the tombstones of a deletion that is too short to be written in parts.
   const tombstoneBytes = largeDeletion > 0 ? 4 * revisionBytesOf(features) : 0;
@@ -163,7 +163,6 @@ export function memoryOf(
         // The checkers do not expect the rejections of these limits.
         watcherBytes,
         bufferedResponseBytes,
-        sortBytes,
         waitingRequests,
       },
     },

@@ -26,8 +26,6 @@ export interface SeedResult {
   readonly seed: number;
   readonly config: readonly string[];
   readonly violation: Failure | undefined;
-  /** See knownFailures.ts. A seed with one has not passed. */
-  readonly knownFailures: readonly string[];
   readonly steps: number;
   readonly simulatedUs: number;
   readonly operations: number;
@@ -66,7 +64,6 @@ export function runSeed(seed: number, options: SeedOptions = {}): SeedResult {
     seed,
     config: describeConfig(config),
     violation,
-    knownFailures: [...cluster.knownFailures],
     steps: cluster.queue.steps,
     simulatedUs: cluster.queue.nowUs,
     operations: operations.length,

@@ -1,7 +1,8 @@
 // Reads as the KV service does: what is not done at once continues in later turns, while others write.
 
-import { unreachable } from "../base/assert.ts";
+import { assert, unreachable } from "../base/assert.ts";
 import { Revision } from "../base/brand.ts";
+import { equalBytes, joinBytes } from "../base/bytes.ts";
 import { EtcdError } from "../base/errors.ts";
 import type { Task } from "../base/task.ts";
 import type { ClientCall } from "../member/requester.ts";
@@ -13,6 +14,7 @@ import {
   type LongRangeOutcome,
   type Outcome,
   type RangeOutcome,
+  type Unread,
   unreadOf,
 } from "../state/apply/outcome.ts";
 import type { ReadTask } from "../state/apply/readTask.ts";
@@ -110,11 +112,29 @@ export function* readRest<T extends Outcome>(outcome: T): Task<T> {
   try {
     for (let op = unreadOf(outcome); op !== undefined; op = unreadOf(outcome)) {
       op.unread?.read(2, 1_000);
+      if (op.unread?.isRead) yield* compareSecondReading(op.unread);
       yield;
     }
     return outcome;
   } finally {
     closeUnread(outcome);
+  }
+}
+
+/** A long response to a write is read a second time while its client receives it. */
+function* compareSecondReading({ source, rows }: Unread): Task {
+  if (source === undefined) return;
+  const release = source.hold();
+  try {
+    const again: Uint8Array[] = [];
+    const steps = source.open();
+    while (steps.step({ keys: 8, rows: 8, bytes: 4_000 }, again)) {
+      yield;
+      if (source.isLost()) return;
+    }
+    assert(equalBytes(joinBytes(again), joinBytes(rows)), "a write has the same rows twice");
+  } finally {
+    release();
   }
 }
 
@@ -132,7 +152,7 @@ export function* finish<T>(service: MemberService, read: ReadTask<T>): Task<T> {
 
 /** Reads rows that were only measured a second time. */
 function* readAgain(service: MemberService, later: LaterRows): Task<readonly Uint8Array[]> {
-  const release = later.hold();
+  const release = later.source.hold();
   try {
     const parts: Uint8Array[] = [];
     while (!later.isRead) {

@@ -1,26 +1,88 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { fullMemoryLimits, memoryLimitsOf } from "../../src/base/memoryLimits.ts";
+import { MemoryAccounts } from "../../src/base/memoryAccounts.ts";
+import { unlimitedMemory } from "../../src/base/memoryBudget.ts";
+import {
+  fullMemoryLimits,
+  type MemoryLimits,
+  type MemoryUse,
+  memoryLimitsOf,
+  noMemoryUse,
+} from "../../src/base/memoryLimits.ts";
 
 const mib = 2 ** 20;
 const limitsOf = (budgetMib: number, heapMib = Math.max(256, budgetMib / 2)) =>
   memoryLimitsOf({ bytes: budgetMib * mib, heapBytes: heapMib * mib });
 
-test("a machine with 4 GiB has the full limits, although it reports less memory", () => {
-  assert.deepEqual({ ...limitsOf(3_800), indexBytes: 0 }, { ...fullMemoryLimits, indexBytes: 0 });
+const borrowers = [
+  "watcherBytes",
+  "callBytes",
+  "unfinishedRequestBytes",
+  "responseBytes",
+  "storeBacklogBytes",
+] as const;
+
+function accountsOf(budgetMib: number) {
+  const budget = { ...unlimitedMemory, bytes: budgetMib * mib };
+  const [accounts, use] = [new MemoryAccounts(budget), { ...noMemoryUse }];
+  accounts.addMeter((all) => Object.assign(all, use));
+  const fill = (name: keyof MemoryUse & keyof MemoryLimits): void => {
+    use[name] = accounts.limits[name];
+    accounts.update();
+  };
+  return { accounts, use, fill };
+}
+
+test("the index may use a third of a small budget, and three quarters of a large one", () => {
+  const capacities = [256, 1_024, 3_584, 16_384].map((each) => limitsOf(each).indexBytes / mib);
+  assert.deepEqual(capacities, [48, 304, 2_688, 12_288]);
+});
+
+for (const budgetMib of [256, 1_024, 3_072, 4_096, 65_536]) {
+  test(`all accounts together stay within a budget of ${budgetMib} MiB, and each keeps its guarantee`, () => {
+    const { accounts, use, fill } = accountsOf(budgetMib);
+    fill("indexBytes");
+    for (const name of borrowers) fill(name);
+    const { uncommittedBytes, recentRowBytes, rowCacheBytes, guaranteedBytes } = accounts.limits;
+    const usedBytes =
+      Object.values(use).reduce((sum, bytes) => sum + bytes) + 2 * use.storeBacklogBytes;
+    assert.ok(
+      usedBytes + uncommittedBytes + recentRowBytes + 2 * rowCacheBytes <= (budgetMib - 112) * mib,
+    );
+    assert.ok(use.responseBytes >= guaranteedBytes);
+    for (const name of borrowers) assert.ok(accounts.limits[name] >= use[name], name);
+  });
+}
+
+test("an account borrows what the index does not use, and one full account leaves another its limit", () => {
+  const { accounts, fill } = accountsOf(256);
+  fill("watcherBytes");
+  assert.equal(accounts.limits.responseBytes, 51 * mib);
+  const full = accountsOf(256);
+  full.fill("indexBytes");
+  assert.equal(full.accounts.limits.responseBytes, 27 * mib);
+});
+
+test("the limits follow the budget in both directions", () => {
+  const { accounts } = accountsOf(4_096);
+  const { limits } = accounts;
+  for (const budgetMib of [256, 1_024]) {
+    accounts.setBudget({ ...unlimitedMemory, bytes: budgetMib * mib });
+    assert.deepEqual(limits, limitsOf(budgetMib, Infinity));
+  }
 });
 
 test("no limit falls when the budget grows", () => {
   for (let budgetMib = 32; budgetMib < 8_192; budgetMib += 32) {
-    const larger: Readonly<Record<string, number | boolean>> = limitsOf(budgetMib + 32);
+    const larger: Readonly<Record<string, number>> = limitsOf(budgetMib + 32);
     for (const [name, limit] of Object.entries(limitsOf(budgetMib)))
       assert.ok(Number(larger[name]) >= Number(limit), `${name} at ${budgetMib} MiB`);
   }
 });
 
 test("a small heap lowers the limits of objects, but not those of buffers or of the index", () => {
-  const limits = limitsOf(16_384, 128);
-  assert.equal(limits.watcherBytes, limitsOf(256).watcherBytes);
+  const limits = limitsOf(16_384, 96);
+  assert.equal(limits.watcherBytes, 32 * mib);
   assert.equal(limits.responseBytes, fullMemoryLimits.responseBytes);
   assert.equal(limits.indexBytes, 12_288 * mib);
 });

@@ -165,6 +165,7 @@ test("the rows that were kept for the response of a timed-out command are releas
     rows: [],
     isRead: false,
     read: () => 0,
+    source: undefined,
     close: (): void => {
       unread.isRead = true;
     },

@@ -6,11 +6,9 @@ import { encodeProbeFrame } from "../../src/member/leadership/probeFrames.ts";
 import { SimCluster } from "../../src/simulator/cluster.ts";
 import type { Doubles } from "../../src/simulator/doubles.ts";
 import { withFocus } from "../../src/simulator/focus.ts";
-import { knownFailures } from "../../src/simulator/knownFailures.ts";
 import { runSeed } from "../../src/simulator/runSeed.ts";
 import { drawConfig, scenarioNames } from "../../src/simulator/seedConfig.ts";
 import { onlyPair, onlyScenario } from "./mutants/failover.ts";
-import { Summary } from "./summary.ts";
 
 const seedFirst = Number(process.env.QUORLET_SEED ?? 1);
 const seedCount = Number(process.env.QUORLET_SEEDS ?? 2);
@@ -42,25 +40,6 @@ for (const pair of [
     assert.equal(faults.get("faultPair"), 1);
   });
 }
-
-// When one is repaired, this test fails until it is removed from the list.
-test("each known failure still occurs, and its seed does not count as passed", () => {
-  const features = { memoryBytes: 256 << 10, flood: 1, stalledClients: 2, smallWriteWindow: 3 };
-  const focus = { ...onlyScenario("leaderStoreSlow"), features };
-  const missing = new Set(knownFailures.map(({ name }) => name));
-  for (let seed = 1; missing.size > 0; seed++) {
-    assert.ok(seed <= 40, `no seed meets: ${[...missing].join("; ")}`);
-    const result = runSeed(seed, { config: (drawn) => withFocus(drawn, focus) });
-    assert.ok(result.violation === undefined, `seed ${seed}: ${result.violation?.message}`);
-    const summary = new Summary();
-    summary.add(result);
-    for (const name of result.knownFailures) {
-      missing.delete(name);
-      assert.ok(summary.lines().includes("0 of 1 seeds passed"));
-      assert.ok(summary.lines().some((line) => line.endsWith(name)));
-    }
-  }
-});
 
 test("transfers become rare if the links of every new leader turn slow", () => {
   const random = new Prng(seedFirst);

@@ -22,8 +22,6 @@ interface Mark {
 export class Summary {
   readonly #faults = new Map<string, number>();
   readonly #violations: string[] = [];
-  /** The seeds that met each known failure. */
-  readonly #knownFailures = new Map<string, number[]>();
   #seeds = 0;
   #passed = 0;
   #steps = 0;
@@ -62,10 +60,8 @@ export class Summary {
     for (const name of result.faults.keys()) {
       this.#faults.set(name, (this.#faults.get(name) ?? 0) + 1);
     }
-    const { seed, violation, knownFailures } = result;
-    for (const name of knownFailures)
-      this.#knownFailures.set(name, [...(this.#knownFailures.get(name) ?? []), seed]);
-    if (violation === undefined && knownFailures.length === 0) this.#passed++;
+    const { seed, violation } = result;
+    if (violation === undefined) this.#passed++;
     if (violation) this.#violations.push(`${violation.checker}: seed ${seed}`);
   }
 
@@ -88,12 +84,8 @@ export class Summary {
       `seeds by fault and coverage mark: ${faults.map(([name, count]) => `${name} ${count}`).join(", ")}`,
       ...(this.missed.length === 0 ? [] : [`never reached: ${this.missed.join(", ")}`]),
       `${this.#passed} of ${this.#seeds} seeds passed`,
-      ...Array.from(
-        this.#knownFailures,
-        ([name, seeds]) => `known failure in ${seeds.length} seeds, such as ${seeds[0]}: ${name}`,
-      ),
       this.#violations.length === 0
-        ? `no ${this.#knownFailures.size === 0 ? "" : "other "}violations`
+        ? "no violations"
         : `violations: ${this.#violations.join(", ")}`,
     ];
   }

@@ -24,6 +24,8 @@ export type MemoryState = {
   readonly indexBytesMax: number;
   /** The client with the most leases, while space for leases is short. Its name may be empty. */
   readonly leaseFlood?: { readonly client: string; readonly count: number };
+  /** For how long a client has waited for the unread responses of others. */
+  readonly responseWaitSec?: number;
 };
 
 export type Link = {

@@ -1,4 +1,5 @@
-// Reports the memory budgets of the members, an index that is about to outgrow one, and a flood of leases.
+// Reports the memory budgets of the members, an index that is about to outgrow one, a flood of leases, and
+// clients that wait for memory.
 
 import { escapeControls } from "../../base/controlCharacters.ts";
 import { reasonIndexFull } from "../../base/errors.ts";
@@ -10,6 +11,8 @@ import type { MemberState, MemoryState } from "./memberState.ts";
 
 /** As in the member's log. */
 const nearlyFullShare = 0.8;
+/** A shorter wait ends by itself if its cause is a client that reads nothing. */
+const responseWaitSecMax = 15;
 
 /** @returns undefined for etcd, and for releases before 0.7.0. */
 export function memoryOf(values: MetricValues): MemoryState | undefined {
@@ -21,7 +24,8 @@ export function memoryOf(values: MetricValues): MemoryState | undefined {
     const label = /^quorlet_client_leases\{client="(.*)"\}$/.exec(series)?.[1];
     return label === undefined ? [] : [{ client: labelValue(label), count }];
   });
-  return { budgetBytes, indexBytes, indexBytesMax, ...(leaseFlood && { leaseFlood }) };
+  const responseWaitSec = values.get("quorlet_memory_response_wait_seconds") ?? 0;
+  return { budgetBytes, indexBytes, indexBytesMax, ...(leaseFlood && { leaseFlood }), ...(responseWaitSec > 0 && { responseWaitSec }) };
 }
 
 const budgetsOf = (members: readonly MemberState[]): readonly (MemberState & MemoryState)[] =>
@@ -30,6 +34,13 @@ const budgetsOf = (members: readonly MemberState[]): readonly (MemberState & Mem
   );
 
 export function* memoryProblems(members: readonly MemberState[]): Generator<Problem> {
+  for (const { name, responseWaitSec = 0 } of budgetsOf(members)) {
+    if (responseWaitSec <= responseWaitSecMax) continue;
+    yield {
+      problem: `A client of ${name} has waited ${Math.round(responseWaitSec)} s for a large response, because slow clients use the memory for responses.`,
+      remedy: "Find them with quorlet top, or give the member more memory.",
+    };
+  }
   const voterCount = members.filter(({ isLearner }) => !isLearner).length;
   const full = budgetsOf(members).filter(
     (one) => one.indexBytes >= nearlyFullShare * one.indexBytesMax,
@@ -42,7 +53,7 @@ export function* memoryProblems(members: readonly MemberState[]): Generator<Prob
     if (status?.errors.includes(reasonIndexFull)) effect = "It has raised the alarm NOSPACE.";
     yield {
       problem: `The keys and leases of ${name} use ${Math.floor((100 * indexBytes) / indexBytesMax)}% of the ${sizeText(indexBytesMax)} that its memory budget of ${sizeText(budgetBytes)} allows. ${effect}`,
-      remedy: "Restart it with more memory, or delete keys and leases and compact the history.",
+      remedy: "Give it more memory, or delete keys and leases and compact the history.",
     };
   }
 }

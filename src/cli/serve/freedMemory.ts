@@ -1,6 +1,7 @@
 // Decides when a server process returns freed memory to the system. glibc keeps all that lies between
 // blocks in use, which is hundreds of megabytes after a flood of large requests.
 import { type AllocatorTrim, keepFreedMemory, loadAllocatorTrim } from "../../base/allocator.ts";
+import { errorMessage } from "../../base/builtins.ts";
 import { anonymousBytes } from "../../base/system.ts";
 import { memoryBudgetOf } from "../../server/host/memoryLimit.ts";
 
@@ -21,7 +22,6 @@ export interface ProcessSample {
 }
 
 export class TrimSchedule {
-  readonly nextCheckMs = checkEveryMs;
   readonly #initialBytes: number;
   /** Since the process became idle. */
   #lowestBytes: number;
@@ -46,10 +46,9 @@ export class TrimSchedule {
   }
 }
 
-/** With a lower limit, the free pages of a flood could get the process killed. */
-const smallLimitBytes = 1 << 30;
-/** A flood can add 25 MiB within the longer interval. */
-const pressureCheckEveryMs = { normal: 200, nearLimit: 40 };
+/** The fastest growth in a flood. It determines how soon the next check must follow. */
+const floodBytesPerMs = 128 << 10;
+const pressureCheckMsMin = 40;
 const pressureShare = 3 / 4;
 const regrownBytesMin = 8 << 20;
 
@@ -57,60 +56,69 @@ const regrownBytesMin = 8 << 20;
 export class MemoryPressure {
   /** At the last check. */
   isNearLimit = false;
-  readonly #bytesMax: number;
+  nextCheckMs = pressureCheckMsMin;
+  limitBytes: number;
   /** Since the last trim. A process that really needs its memory is not trimmed again. */
   #lowestBytes = 0;
 
   constructor(limitBytes: number) {
-    this.#bytesMax = pressureShare * limitBytes;
-  }
-
-  get nextCheckMs(): number {
-    return this.isNearLimit ? pressureCheckEveryMs.nearLimit : pressureCheckEveryMs.normal;
+    this.limitBytes = limitBytes;
   }
 
   isDue(bytes: number): boolean {
-    this.isNearLimit = bytes > this.#bytesMax;
+    const freeBytes = pressureShare * this.limitBytes - bytes;
+    this.isNearLimit = freeBytes < 0;
+    this.nextCheckMs = Math.min(
+      checkEveryMs,
+      Math.max(pressureCheckMsMin, freeBytes / floodBytesPerMs),
+    );
     const isDue = this.isNearLimit && bytes - this.#lowestBytes >= regrownBytesMin;
     this.#lowestBytes = isDue ? bytes : Math.min(this.#lowestBytes, bytes);
     return isDue;
   }
 }
 
-/** Keeps freed memory during a load, and returns it afterwards. Call it once, after startup. */
-export function manageFreedMemory(): void {
+/**
+ * Keeps freed memory during a load, and returns it afterwards. Call it once, after startup.
+ * @param configuredBytes replaces the limit of the process, unless it is 0.
+ * @param warn is called once if memory should be returned, but cannot be.
+ */
+export function manageFreedMemory(
+  configuredBytes: number | undefined,
+  warn: (text: string) => void,
+): void {
   keepFreedMemory();
   if (process.platform !== "linux" || process.versions.bun || process.versions.deno) return;
-  const limitBytes = memoryBudgetOf(1).bytes;
-  const pressure = limitBytes < smallLimitBytes ? new MemoryPressure(limitBytes) : undefined;
-  let allocatorTrim: AllocatorTrim | undefined;
-  const trim = (): Promise<void> => {
-    allocatorTrim ??= loadAllocatorTrim();
-    return allocatorTrim(pressure?.isNearLimit);
-  };
+  const limitBytes = (): number => memoryBudgetOf(1, configuredBytes).bytes;
+  const pressure = new MemoryPressure(limitBytes());
   const schedule = new TrimSchedule(anonymousBytes());
   let cpuBefore = process.cpuUsage();
-  trimWhen(trim, schedule, () => {
+  let checkedMs = performance.now();
+  const isScheduled = (bytes: number): boolean => {
+    const elapsedMs = performance.now() - checkedMs;
+    // A timer can fire slightly early.
+    if (elapsedMs < checkEveryMs - pressureCheckMsMin) return false;
     const { user, system } = process.cpuUsage(cpuBefore);
-    cpuBefore = process.cpuUsage();
-    const cores = (user + system) / 1_000 / checkEveryMs;
-    return schedule.isDue({ anonymousBytes: anonymousBytes(), cores });
-  });
-  if (pressure !== undefined) trimWhen(trim, pressure, () => pressure.isDue(anonymousBytes()));
-}
-
-function trimWhen(
-  trim: () => Promise<void>,
-  timing: { readonly nextCheckMs: number },
-  isDue: () => boolean,
-): void {
-  const check = async (): Promise<void> => {
-    try {
-      if (isDue()) await trim();
-      setTimeout(check, timing.nextCheckMs).unref();
-    } catch {
-      // Without glibc or the optional package, the checks end.
-    }
+    [cpuBefore, checkedMs] = [process.cpuUsage(), performance.now()];
+    pressure.limitBytes = limitBytes();
+    return schedule.isDue({ anonymousBytes: bytes, cores: (user + system) / 1_000 / elapsedMs });
   };
-  setTimeout(check, timing.nextCheckMs).unref();
+  let trim: AllocatorTrim | undefined;
+  const check = async (): Promise<void> => {
+    const bytes = anonymousBytes();
+    if ([isScheduled(bytes), pressure.isDue(bytes)].includes(true)) {
+      try {
+        trim ??= loadAllocatorTrim();
+        await trim(pressure.isNearLimit);
+      } catch (error) {
+        const [reason] = errorMessage(error).split("\n", 1);
+        return warn(
+          `freed memory is not returned to the system, which needs glibc and the optional package koffi: ${reason}`,
+        );
+      }
+    }
+    const untilScheduledMs = checkedMs + checkEveryMs - performance.now();
+    setTimeout(check, Math.max(1, Math.min(pressure.nextCheckMs, untilScheduledMs))).unref();
+  };
+  void check();
 }

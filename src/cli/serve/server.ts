@@ -77,7 +77,7 @@ async function runDev({ warnings, scenario, ...config }: DevConfig): Promise<voi
   });
   try {
     const cluster = await starting;
-    manageFreedMemory();
+    manageFreedMemory(config.memoryBudgetBytes, printWarning);
     printCluster(cluster, config);
     manager?.ready(`serving clients at ${cluster.endpoints.join()}`);
   } catch (error) {
@@ -314,7 +314,7 @@ async function runSolo(server: SoloServer, options: SoloOptions): Promise<void> 
   });
   try {
     await member.start();
-    manageFreedMemory();
+    manageFreedMemory(options.settings?.memoryBudgetBytes, printWarning);
     await secured?.onStarted();
     printMember(member, options, waiting);
     const timer = setTimeout(() => manager?.ready(waiting), leaderWaitMsMax);

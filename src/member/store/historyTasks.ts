@@ -17,6 +17,9 @@ const hashesMax = 64;
 /** All members finish a large deletion at the same time, perhaps on the same processors. */
 const settlePauseMs = 1;
 
+/** How long a client that does not read its response or its events may delay a compaction. */
+export const compactionDelayMsMax = 5_000;
+
 interface HashRequest {
   readonly startMs: number;
   readonly revision: number;
@@ -61,6 +64,18 @@ export class HistoryTasks {
     const store = this.#store;
     if (!store.isSettled) this.#settling.start();
     if (!store.compactionSettled) this.#sweeping.start();
+  }
+
+  /** Ends the responses that have delayed a compaction too long. @returns whether one may delay it. */
+  tick(): boolean {
+    const { settings, ports, rateLimitedLog } = this.#context;
+    if (!this.#store.isCompactionHeld) return false;
+    const responses = this.#store.expireHolds(compactionDelayMsMax / settings.timing.tickMs);
+    if (responses === 0) return true;
+    const message = "ended long responses whose clients delayed a compaction";
+    rateLimitedLog.warn("expired responses", message, { responses });
+    ports.requestTurn();
+    return true;
   }
 
   addHash(revision: number, completion: Completion<KeySpaceHash>, kind: HashKind): void {

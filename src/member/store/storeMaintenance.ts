@@ -105,7 +105,10 @@ export class StoreMaintenance {
     // Resumes a compaction that a restart has interrupted.
     this.history.startPending();
     this.#logCompaction.tick(this.snapshots.oldestIndex);
-    return hasTransfers || hasDownloads;
+    const { state, settings, limits } = this.#context;
+    const { recentBytesMax = limits.recentRowBytes } = settings.thresholds;
+    state.current.store.rows.resize(recentBytesMax, limits.rowCacheBytes);
+    return this.history.tick() || hasTransfers || hasDownloads;
   }
 
   stop(): void {

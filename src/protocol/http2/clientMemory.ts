@@ -1,67 +1,85 @@
-// The memory that the connections of a server share, for requests and for responses.
+// The accounts that the client connections of all protocols share, for requests and for responses.
+import { fullMemoryLimits, type MemoryLimits } from "../../base/memoryLimits.ts";
 import { SharedBudget } from "../../base/sharedBudget.ts";
+import { CreditPool } from "./creditPool.ts";
 import { framePayloadBytesMax, initialWindowBytes } from "./frames.ts";
 import type { Http2Limits } from "./limits.ts";
-import { Loans } from "./loans.ts";
 import { ServerResponseCapacity } from "./responseCapacity.ts";
 
 /** The memory of an open call without its request, and what a call with streams needs in addition. */
-export const callBytes = 1_024;
-export const streamCallBytes = 2_048;
-/** Loans of all connections may use this part of the memory for unfinished requests. */
-export const lentShare = 1 / 4;
-/** Where memory is scarce, so may the windows of the connections, and as much again their output. */
-const bufferShare = 1 / 4;
+export const bytesPerCall = 1_024;
+export const bytesPerStreamCall = 2_048;
+/**
+ * The credit for long requests may use this part of the memory for unfinished requests. So may the
+ * windows of all connections, and their output.
+ */
+export const flowControlShare = 1 / 4;
 /** The initial window of streams when there are too many connections for the usual one. */
 const crowdedWindowBytes = 8_192;
 
+export interface ClientMemoryOptions {
+  /** They may change at any time. */
+  readonly accounts?: Pick<MemoryLimits, "unfinishedRequestBytes" | "callBytes" | "responseBytes">;
+  /** The least limit of an account, so that messages of the largest size always fit. */
+  readonly bytesMin?: number;
+  readonly onTransfer?: () => void;
+}
+
 export class ClientMemory {
-  /** Unfinished requests. */
-  readonly held: SharedBudget;
-  /** Open calls and their complete requests; undefined if they have no limit. */
-  readonly calls: SharedBudget | undefined;
+  readonly unfinishedRequests: SharedBudget;
+  /** Open calls and their complete requests. */
+  readonly openCalls: SharedBudget;
   readonly responses: ServerResponseCapacity;
-  readonly loans: Loans;
+  readonly credit: CreditPool;
   readonly limits: Http2Limits;
   /** Call it when a socket is read or written, which leaves garbage outside the member's turns. */
   readonly onTransfer: (() => void) | undefined;
   /** The present limits of one connection; see `Http2Limits`. */
-  connectionWindowBytes: number;
-  outputBytesHigh: number;
+  connectionWindowBytes = 0;
+  outputBytesHigh = 0;
   streamWindowBytes = initialWindowBytes;
 
-  constructor(limits: Http2Limits, onTransfer?: () => void) {
-    const { heldBytesServerMax, callBytesServerMax, isMemoryScarce } = limits;
+  constructor(limits: Http2Limits, options: ClientMemoryOptions = {}) {
+    const { accounts = fullMemoryLimits, bytesMin = 0 } = options;
     this.limits = limits;
-    this.onTransfer = onTransfer;
-    this.held = new SharedBudget(heldBytesServerMax);
-    this.calls = Number.isFinite(callBytesServerMax)
-      ? new SharedBudget(callBytesServerMax)
-      : undefined;
-    this.responses = new ServerResponseCapacity(limits.queuedBytesServerMax);
-    this.loans = new Loans(isMemoryScarce ? lentShare * heldBytesServerMax : Infinity);
-    this.connectionWindowBytes = limits.connectionWindowBytes;
-    this.outputBytesHigh = limits.outputBytesHigh;
+    this.onTransfer = options.onTransfer;
+    this.unfinishedRequests = new SharedBudget(() =>
+      Math.max(bytesMin, accounts.unfinishedRequestBytes),
+    );
+    this.openCalls = new SharedBudget(() => Math.max(bytesMin, accounts.callBytes));
+    // A response can contain both a value and the one that it replaced.
+    this.responses = new ServerResponseCapacity(() =>
+      Math.max(2 * bytesMin, accounts.responseBytes),
+    );
+    this.credit = new CreditPool(() => flowControlShare * this.unfinishedRequests.usedMax);
+    this.divideAmong(1);
   }
 
   /** Whether every connection with many bytes of requests should be slowed. */
   get isShort(): boolean {
-    const { isMemoryScarce, heldBytesServerMax, callBytesServerMax } = this.limits;
-    if (!isMemoryScarce) return false;
+    const { unfinishedRequests, openCalls } = this;
     return (
-      this.held.used > lentShare * heldBytesServerMax ||
-      (this.calls?.used ?? 0) > lentShare * callBytesServerMax
+      unfinishedRequests.used > flowControlShare * unfinishedRequests.usedMax ||
+      openCalls.used > flowControlShare * openCalls.usedMax
     );
   }
 
-  /** Call it when the number of HTTP/2 connections changes. */
+  /** Call it when the number of HTTP/2 connections changes, and about once per second. */
   divideAmong(connections: number): void {
     const { limits } = this;
-    if (!limits.isMemoryScarce) return;
+    const bytes = flowControlShare * this.unfinishedRequests.usedMax;
     // One connection alone must leave space for those that come later.
-    const share = Math.floor((bufferShare * limits.heldBytesServerMax) / Math.max(8, connections));
+    const share = Math.floor(bytes / Math.max(8, connections));
     this.connectionWindowBytes = Math.min(limits.connectionWindowBytes, share);
     this.outputBytesHigh = Math.min(limits.outputBytesHigh, Math.max(framePayloadBytesMax, share));
     this.streamWindowBytes = share < initialWindowBytes ? crowdedWindowBytes : initialWindowBytes;
+  }
+
+  /** Call it about once per second. It also reclaims memory after a limit has fallen. */
+  sweep(nowMs: number): void {
+    this.credit.sweep(nowMs);
+    this.unfinishedRequests.reclaimExcess();
+    this.openCalls.reclaimExcess();
+    this.responses.sweep(nowMs);
   }
 }

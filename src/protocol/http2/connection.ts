@@ -21,7 +21,7 @@ import {
   windowBytesMax,
 } from "./frames.ts";
 import { HeldPing, type HeldPings } from "./heldPings.ts";
-import { type Http2Limits, immediateBytesMax, smallResponseBytes, TokenBucket } from "./limits.ts";
+import { type Http2Limits, immediateBytesMax, TokenBucket } from "./limits.ts";
 import { type ChunkPool, Output } from "./output.ts";
 import { ReadShare } from "./readShare.ts";
 import { Requests } from "./requests.ts";
@@ -253,8 +253,7 @@ export class Connection {
   // A client has less time if its unread responses take much of the capacity for which others wait.
   get #stallMsMax(): number {
     const { stallMsMax, contendedStallMsMax } = this.#limits;
-    const isHeavy = this.#responses.bytes > smallResponseBytes(this.#limits);
-    return isHeavy && this.#responses.isContended ? contendedStallMsMax : stallMsMax;
+    return this.#responses.isInTheWay ? contendedStallMsMax : stallMsMax;
   }
 
   #sendSettings(): void {

@@ -36,32 +36,15 @@ export interface Http2Limits {
   /** Above this, the connection is not read until the socket has accepted everything. */
   readonly outputBytesMax: number;
   /**
-   * Bytes of responses that wait for window or the socket. Above this, no read is started; long reads
-   * already stop at a quarter. Responses to reads in progress may use up to twice as much, and are
-   * rejected beyond.
+   * The longest response, and the unsent responses of a connection. Above this, no read is started; large ones
+   * already stop at a quarter. Responses to writes may use up to twice as much, and are rejected beyond.
    */
   readonly queuedBytesPerConnectionMax: number;
-  readonly queuedBytesServerMax: number;
-  /** The longest response. Default: `queuedBytesPerConnectionMax`. A longer one is written in portions. */
-  readonly responseBytesMax?: number;
-  /** Open calls and their complete requests, in all connections. Beyond this, the heaviest loses some. */
-  readonly callBytesServerMax: number;
   /**
-   * Whether these limits are so low that a few hundred clients reach them. Then connections divide the
-   * buffers that each otherwise has for itself, and the messages of streams wait for capacity.
+   * Credit, besides the initial window, for the long messages of one connection; further messages
+   * wait. A connection whose requests use twice as much memory gets a smaller initial window.
    */
-  readonly isMemoryScarce: boolean;
-  /**
-   * Bytes of incomplete request messages. Flow control normally keeps them far lower. Beyond this,
-   * requests of the heaviest connection are rejected.
-   */
-  readonly heldBytesPerConnectionMax: number;
-  readonly heldBytesServerMax: number;
-  /**
-   * Extra window, besides the initial one, lent to long messages of one connection; further
-   * messages wait. A connection that holds twice as much gets a smaller initial window.
-   */
-  readonly lentBytesPerConnectionMax: number;
+  readonly creditBytesPerConnectionMax: number;
   /**
    * Receive window of a connection, at least 65,535 bytes. A stream's window starts at the
    * protocol's 65,535.
@@ -106,24 +89,15 @@ export const defaultHttp2Limits: Http2Limits = {
   outputBytesHigh: 256 * kib,
   outputBytesMax: mib,
   queuedBytesPerConnectionMax: 256 * mib,
-  queuedBytesServerMax: 512 * mib,
-  callBytesServerMax: Number.POSITIVE_INFINITY,
-  isMemoryScarce: false,
-  heldBytesPerConnectionMax: 128 * mib,
-  heldBytesServerMax: 512 * mib,
-  lentBytesPerConnectionMax: 16 * mib,
+  creditBytesPerConnectionMax: 16 * mib,
   connectionWindowBytes: 4 * mib,
   handshakeMsMax: 10_000,
   pingHoldMs: 25,
   stallMsMax: 600_000,
   responseStallMsMax: 600_000,
-  contendedStallMsMax: 60_000,
+  contendedStallMsMax: 10_000,
   lingerMsMax: 1_000,
 };
-
-/** Responses up to this size take too little memory to matter. */
-export const smallResponseBytes = ({ isMemoryScarce }: Http2Limits): number =>
-  isMemoryScarce ? 16 * kib : mib;
 
 /**
  * So much output reaches even a slow client at once. More may wait in the kernel, which discards it

@@ -4,7 +4,12 @@
 import { hostOfAddress } from "../../base/addressOf.ts";
 import { uint32BeAt } from "../../base/integers.ts";
 import type { Account } from "../../base/sharedBudget.ts";
-import { type ClientMemory, callBytes, lentShare, streamCallBytes } from "./clientMemory.ts";
+import {
+  bytesPerCall,
+  bytesPerStreamCall,
+  type ClientMemory,
+  flowControlShare,
+} from "./clientMemory.ts";
 import type { ConnectionWindow } from "./flow.ts";
 import {
   ConnectionFault,
@@ -56,7 +61,7 @@ const tokensPerRequest = 8;
 const recentRequestsMax = 4;
 /** An eviction visits all streams, so it frees at least this part of the connection's bytes. */
 const evictedShareMin = 1 / 16;
-/** A longer header list counts as held until its stream closes, and is not cached. */
+/** A longer header list counts as an unfinished request until its stream closes, and is not cached. */
 const typicalHeadBytesMax = 16_384;
 
 interface RoutedRequest {
@@ -74,14 +79,14 @@ export class Requests implements StreamHost {
   readonly #assembly: HeaderAssembly;
   readonly #window: ConnectionWindow;
   readonly #windows: StreamWindows;
-  readonly #held: Account;
-  readonly #calls: Account | undefined;
+  readonly #unfinished: Account;
+  readonly #calls: Account;
   readonly #fragment: Fragment = { from: 0, to: 0 };
   readonly #recentRoutes: RoutedRequest[] = [];
   #nextRecentRouteIndex = 0;
   #request = noRequest;
   #rejectsNewStreams = false;
-  /** The part of `#held` for an incomplete header block. */
+  /** The part of `#unfinished` for an incomplete header block. */
   #assemblyBytes = 0;
 
   constructor(parts: RequestsParts) {
@@ -92,21 +97,19 @@ export class Requests implements StreamHost {
     this.#assembly = new HeaderAssembly(limits);
     this.#streams = parts.streams;
     this.#window = parts.window;
-    this.#held = memory.held.open({
-      group,
-      usedMax: limits.heldBytesPerConnectionMax,
-      reclaim: (bytes) => this.#evict(bytes),
-    });
-    this.#calls = memory.calls?.open({ group, reclaim: (bytes) => this.#dropCalls(bytes) });
+    const { unfinishedRequests } = memory;
+    this.#unfinished = unfinishedRequests.open({ group, reclaim: (bytes) => this.#evict(bytes) });
+    this.#calls = memory.openCalls.open({ group, reclaim: (bytes) => this.#dropCalls(bytes) });
     this.#windows = new StreamWindows({
-      loans: memory.loans,
+      credit: memory.credit,
       usualBytes: () => memory.streamWindowBytes,
       isMemoryShort: () => memory.isShort,
       openStreams: parts.streams.open,
-      lentBytesMax: () =>
+      creditBytesMax: () =>
         Math.min(
-          limits.lentBytesPerConnectionMax,
-          (lentShare * limits.heldBytesServerMax) / Math.max(1, memory.held.activeCount),
+          limits.creditBytesPerConnectionMax,
+          (flowControlShare * unfinishedRequests.usedMax) /
+            Math.max(1, unfinishedRequests.activeCount),
         ),
       announce: ({ id }, increment) => {
         parts.out.windowUpdate(id, increment);
@@ -124,12 +127,7 @@ export class Requests implements StreamHost {
   }
 
   get responseBytesMax(): number {
-    const { limits } = this.#parts;
-    return limits.responseBytesMax ?? limits.queuedBytesPerConnectionMax;
-  }
-
-  get isMemoryScarce(): boolean {
-    return this.#parts.limits.isMemoryScarce;
+    return this.#parts.limits.queuedBytesPerConnectionMax;
   }
 
   /** Call it after the server's preface. */
@@ -169,14 +167,15 @@ export class Requests implements StreamHost {
   onContinuation(frame: Frame): void {
     const id = this.#assembly.streamId;
     const block = this.#assembly.append(frame);
-    this.#held.release(this.#assemblyBytes);
+    this.#unfinished.release(this.#assemblyBytes);
     this.#assemblyBytes = 0;
     if (block === undefined) {
-      // Rejecting an incomplete block ends the whole connection, so it is a last resort.
-      if (!this.isMemoryScarce) return;
-      if (!this.#held.take(this.#assembly.bytes))
+      // Rejecting an incomplete block ends the whole connection. So one that already has as much may
+      // exceed the limit, and loses only the call when the block is complete.
+      const { bytes } = this.#assembly;
+      if (this.#unfinished.take(bytes)) this.#assemblyBytes = bytes;
+      else if (this.#unfinished.used < bytes)
         throw new ConnectionFault(ErrorCode.enhanceYourCalm, "no memory for this header block");
-      this.#assemblyBytes = this.#assembly.bytes;
       return;
     }
     const inList = this.#decoder.decode(block, 0, block.length);
@@ -276,8 +275,8 @@ export class Requests implements StreamHost {
   /** The connection receives nothing more. */
   abortAll(): void {
     for (const stream of [...this.#streams.open.values()]) this.#abort(stream, ClosedBy.ourReset);
-    this.#held.close();
-    this.#calls?.close();
+    this.#unfinished.close();
+    this.#calls.close();
   }
 
   reset(stream: Http2Stream, code: ErrorCode): void {
@@ -295,58 +294,57 @@ export class Requests implements StreamHost {
 
   settle(stream: Http2Stream): void {
     stream.bufferedBytes = stream.missingBytes = 0;
-    if (stream.lentBytes > 0 || stream.waitsForWindow) this.#windows.release(stream);
-    if (stream.heldBytes === 0) return;
-    this.#held.release(stream.heldBytes);
-    stream.heldBytes = 0;
+    if (stream.creditBytes > 0 || stream.waitsForWindow) this.#windows.release(stream);
+    if (stream.unfinishedBytes === 0) return;
+    this.#unfinished.release(stream.unfinishedBytes);
+    stream.unfinishedBytes = 0;
   }
 
   withhold(stream: Http2Stream, bytes: number): void {
     this.#windows.withhold(stream, bytes);
   }
 
-  hold(stream: Http2Stream, bytes: number): boolean {
-    if (!this.#held.take(bytes)) return false;
-    stream.heldBytes += bytes;
+  countUnfinished(stream: Http2Stream, bytes: number): boolean {
+    if (!this.#unfinished.take(bytes)) return false;
+    stream.unfinishedBytes += bytes;
     return true;
   }
 
-  keep(stream: Http2Stream, bytes: number): boolean {
-    if (this.#calls === undefined) return true;
+  countCall(stream: Http2Stream, bytes: number): boolean {
     if (!this.#calls.take(bytes)) return false;
-    stream.keptBytes += bytes;
+    stream.callBytes += bytes;
     if (bytes > reducedWindowBytes) this.#windows.reduceIfHeavy(this.#requestBytes);
     return true;
   }
 
-  mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean {
-    stream.waitsForCapacity = this.#parts.responses.mustWait(stream, isLong, read);
+  mustWait(stream: Http2Stream, bytes: number, waiter: CapacityWaiter): boolean {
+    stream.waitsForCapacity = this.#parts.responses.mustWait(stream, bytes, waiter);
     return stream.waitsForCapacity;
   }
 
   /** The memory of the requests, as far as it is counted and a smaller window can lower it. */
   get #requestBytes(): number {
-    const fixedBytes = this.#streams.open.size * (callBytes + streamCallBytes);
-    return this.#held.used + Math.max(0, (this.#calls?.used ?? 0) - fixedBytes);
+    const fixedBytes = this.#streams.open.size * (bytesPerCall + bytesPerStreamCall);
+    return this.#unfinished.used + Math.max(0, this.#calls.used - fixedBytes);
   }
 
   /** Resets the newest streams. Their requests may be running, so they must not be rejected. */
   #dropCalls(bytes: number): void {
-    let left = Math.max(bytes, evictedShareMin * (this.#calls?.used ?? 0));
+    let left = Math.max(bytes, evictedShareMin * this.#calls.used);
     for (const stream of [...this.#streams.open.values()].reverse()) {
       if (left <= 0) return;
-      left -= stream.keptBytes;
+      left -= stream.callBytes;
       if (!stream.closed) this.#drop(stream, ErrorCode.enhanceYourCalm);
     }
   }
 
   /** Ends the newest streams that hold memory. */
   #evict(bytes: number): void {
-    const held = this.#held;
-    const usedMax = held.used - Math.max(bytes, evictedShareMin * held.used);
+    const unfinished = this.#unfinished;
+    const usedMax = unfinished.used - Math.max(bytes, evictedShareMin * unfinished.used);
     for (const stream of [...this.#streams.open.values()].reverse()) {
-      if (held.used <= usedMax) return;
-      if (stream.heldBytes > 0) {
+      if (unfinished.used <= usedMax) return;
+      if (stream.unfinishedBytes > 0) {
         stream.receiver?.onEvicted();
         this.settle(stream);
       }
@@ -379,7 +377,7 @@ export class Requests implements StreamHost {
     stream.headBytes = this.#headBytes;
     this.#parts.resets.onOpened(stream);
     const isFull = this.#streams.open.size >= this.#parts.limits.streamsPerConnectionMax;
-    if (isFull || !this.keep(stream, callBytes)) {
+    if (isFull || !this.countCall(stream, bytesPerCall)) {
       this.#parts.handler.reject(this.#request.head, stream);
       return;
     }
@@ -402,7 +400,7 @@ export class Requests implements StreamHost {
     if (!this.#request.head.matches(this.#decoder.fields, this.#decoder.count))
       this.#request = this.#recentRequest() ?? this.#newRequest();
     if (this.#request.head.fault !== undefined) return ErrorCode.protocolError;
-    const isHeld = this.#headBytes === 0 || this.#held.take(this.#headBytes);
+    const isHeld = this.#headBytes === 0 || this.#unfinished.take(this.#headBytes);
     return isHeld ? undefined : ErrorCode.enhanceYourCalm;
   }
 
@@ -498,11 +496,11 @@ export class Requests implements StreamHost {
     stream.closed = true;
     stream.receiver = undefined;
     this.#streams.close(stream.id, by);
-    const heldBytes = stream.headBytes + stream.heldBytes;
-    if (heldBytes > 0) this.#held.release(heldBytes);
-    if (stream.keptBytes > 0) this.#calls?.release(stream.keptBytes);
-    stream.headBytes = stream.heldBytes = stream.keptBytes = 0;
-    if (stream.lentBytes > 0 || stream.waitsForWindow) this.#windows.release(stream);
+    const unfinishedBytes = stream.headBytes + stream.unfinishedBytes;
+    if (unfinishedBytes > 0) this.#unfinished.release(unfinishedBytes);
+    if (stream.callBytes > 0) this.#calls.release(stream.callBytes);
+    stream.headBytes = stream.unfinishedBytes = stream.callBytes = 0;
+    if (stream.creditBytes > 0 || stream.waitsForWindow) this.#windows.release(stream);
     if (stream.waitsForCapacity) this.#parts.responses.leave(stream);
     this.#parts.sender.discard(stream);
     // After its last stream, a draining connection closes in the flush that this requests.

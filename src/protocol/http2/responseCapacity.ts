@@ -1,16 +1,69 @@
-// Limits the buffered response bytes, per connection and in total.
-
+// Limits the responses that clients have not read, per connection and in total.
+//
+// A response waits unless it leaves memory free for others: more if it is large, and as much again as its
+// connection already uses. So slow clients can fill the account only for responses like their own, and
+// smaller ones still pass. A client that reads nothing while others wait for it loses its responses.
 import { type Account, SharedBudget } from "../../base/sharedBudget.ts";
-import { type CapacityWaiter, inFlightFactor, ResponseQueue } from "./responseQueue.ts";
+import {
+  type CapacityWaiter,
+  fitsConnection,
+  inFlightFactor,
+  ResponseQueue,
+  smallResponseBytes,
+} from "./responseQueue.ts";
+
+/** What stays free for the responses that do not wait. Streamed responses leave twice as much. */
+const reserveShare = 1 / 8;
+/** What a response leaves free for smaller ones, as a part of its own size. */
+const headroomShare = 1 / 4;
 
 export class ServerResponseCapacity {
   readonly budget: SharedBudget;
-  readonly waiters: ResponseQueue<object>;
+  /** The connections with waiting calls, longest-waiting first. */
+  readonly waiting = new Set<ResponseCapacity>();
+  /** Whether, at the last sweep, a call waited for the responses of other connections. */
+  isContended = false;
+  /** For how long one connection has waited so without starting any response. */
+  longestWaitMs = 0;
+  #isWaking = false;
 
-  /** @param bytesMax waiting bytes above which reads wait. */
-  constructor(bytesMax: number) {
-    this.budget = new SharedBudget(inFlightFactor * bytesMax);
-    this.waiters = new ResponseQueue(() => this.budget.used, bytesMax);
+  constructor(bytesMax: () => number) {
+    this.budget = new SharedBudget(bytesMax);
+  }
+
+  /** Whether a response may start if its connection has `ownBytes` unread, and the others `otherBytes`. */
+  fits(bytes: number, waiter: CapacityWaiter, ownBytes: number, otherBytes: number): boolean {
+    const { usedMax } = this.budget;
+    const freeBytes = usedMax - ownBytes - otherBytes;
+    // If necessary, a small response takes its memory from a heavier client.
+    if (bytes <= smallResponseBytes) return ownBytes <= Math.max(smallResponseBytes, freeBytes);
+    const reserveBytes = (waiter.isStreamed ? 2 : 1) * reserveShare * usedMax;
+    const neededBytes = ownBytes + (1 + headroomShare) * bytes + reserveBytes;
+    return neededBytes <= freeBytes || ownBytes + otherBytes <= smallResponseBytes;
+  }
+
+  /** Call it when clients have received something. */
+  wakeLater(): void {
+    if (this.#isWaking || this.waiting.size === 0) return;
+    this.#isWaking = true;
+    // Wait until the present send has finished.
+    queueMicrotask(() => {
+      this.#isWaking = false;
+      for (const connection of [...this.waiting]) connection.wake();
+    });
+  }
+
+  sweep(nowMs: number): void {
+    this.budget.reclaimExcess();
+    this.isContended = false;
+    this.longestWaitMs = 0;
+    for (const connection of this.waiting) {
+      const waitMs = connection.waitForOthersMs(nowMs);
+      this.isContended ||= waitMs !== undefined;
+      this.longestWaitMs = Math.max(this.longestWaitMs, waitMs ?? 0);
+    }
+    // The limit may have risen.
+    this.wakeLater();
   }
 }
 
@@ -24,10 +77,11 @@ export interface ResponseCapacityOptions {
 
 /** The part of one connection. */
 export class ResponseCapacity {
+  readonly #server: ServerResponseCapacity;
   readonly #account: Account;
-  readonly #waiters: ResponseQueue<object>;
-  readonly #serverWaiters: ResponseQueue<object>;
+  readonly #queue: ResponseQueue<object>;
   #bytesToDrop = 0;
+  #waitingSinceMs: number | undefined;
 
   constructor(server: ServerResponseCapacity, { group, bytesMax, drop }: ResponseCapacityOptions) {
     const dropNow = (): void => {
@@ -35,6 +89,7 @@ export class ResponseCapacity {
       this.#bytesToDrop = 0;
       drop(bytes);
     };
+    this.#server = server;
     this.#account = server.budget.open({
       group,
       usedMax: inFlightFactor * bytesMax,
@@ -44,32 +99,34 @@ export class ResponseCapacity {
         this.#bytesToDrop = Math.max(this.#bytesToDrop, bytes);
       },
     });
-    this.#waiters = new ResponseQueue(() => this.bytes, bytesMax);
-    this.#serverWaiters = server.waiters;
+    this.#queue = new ResponseQueue(
+      (bytes, waiter) =>
+        fitsConnection(bytes, this.bytes, bytesMax) &&
+        server.fits(bytes, waiter, this.bytes, server.budget.used - this.bytes),
+    );
   }
 
   get bytes(): number {
     return this.#account.used;
   }
 
-  /** Whether other connections wait for capacity. A client with unread responses alone does not count. */
-  get isContended(): boolean {
-    return this.#serverWaiters.length > 0;
+  /** Whether this connection has so much unread that it may be the reason why others wait. */
+  get isInTheWay(): boolean {
+    return this.#server.isContended && this.bytes > smallResponseBytes;
   }
 
   /** Like `UnaryCall.mustWait`. */
-  mustWait(call: object, isLong: boolean, read: CapacityWaiter): boolean {
-    if (this.#waiters.join(call, isLong, read)) return true;
-    const hasReadAll = this.bytes === 0;
-    // Other clients never delay such a read: its response makes space for itself if necessary.
-    if (hasReadAll && !isLong) return false;
-    return this.#serverWaiters.join(call, isLong, read, hasReadAll);
+  mustWait(call: object, bytes: number, waiter: CapacityWaiter): boolean {
+    if (bytes <= smallResponseBytes && this.bytes === 0) return false;
+    if (!this.#queue.join(call, bytes, waiter)) return false;
+    this.#server.waiting.add(this);
+    return true;
   }
 
-  /** Call it when a call ends: its read no longer waits. */
+  /** Call it when a call ends: it no longer waits. */
   leave(call: object): void {
-    this.#waiters.leave(call);
-    this.#serverWaiters.leave(call);
+    this.#queue.leave(call);
+    if (this.#queue.length === 0) this.#stopWaiting();
   }
 
   take(bytes: number): boolean {
@@ -78,12 +135,35 @@ export class ResponseCapacity {
 
   release(bytes: number): void {
     this.#account.release(bytes);
-    this.#waiters.onTaken();
-    this.#serverWaiters.onTaken();
+    this.#server.wakeLater();
+  }
+
+  /** Continues the calls that fit. The connection's other calls then wait behind other connections. */
+  wake(): void {
+    if (this.#queue.wake() === 0) return;
+    this.#stopWaiting();
+    if (this.#queue.length > 0) this.#server.waiting.add(this);
+  }
+
+  /** @returns undefined unless a call would wait even if this client had read everything. */
+  waitForOthersMs(nowMs: number): number | undefined {
+    const server = this.#server;
+    const otherBytes = server.budget.used - this.bytes;
+    const isWaiting = this.#queue.some(
+      (bytes, waiter) => !server.fits(bytes, waiter, 0, otherBytes),
+    );
+    this.#waitingSinceMs = isWaiting ? (this.#waitingSinceMs ?? nowMs) : undefined;
+    return this.#waitingSinceMs === undefined ? undefined : nowMs - this.#waitingSinceMs;
   }
 
   close(): void {
     this.#account.close();
-    this.#serverWaiters.onTaken();
+    this.#stopWaiting();
+    this.#server.wakeLater();
+  }
+
+  #stopWaiting(): void {
+    this.#server.waiting.delete(this);
+    this.#waitingSinceMs = undefined;
   }
 }

@@ -1,85 +1,87 @@
-// Delays reads while too many responses wait for their clients. So no response is rejected for lack of
-// space, and nothing is read that could not be sent soon. Long responses wait at a lower limit than
-// short ones, which hardly matter.
+// The reads and stream messages of one connection that wait until clients have received earlier responses.
+// So no response is rejected for lack of space, and nothing is read that could not be sent soon.
 
-/** Responses to reads in progress may exceed the limit by this factor, so that none is rejected. */
+/** Responses up to this size take too little memory to wait for other clients. */
+export const smallResponseBytes = 16_384;
+/** Responses that cannot wait, such as those to writes, may exceed a connection's limit by this factor. */
 export const inFlightFactor = 2;
-/** No long response is started above this share of the limit. */
+/** A connection starts only small responses above this share of its limit. */
 const largeResponseShare = 1 / 4;
-/** The same for a client without unread responses, which one other client should not delay. */
-const firstResponseShare = 1 / 2;
 
-/** A read that waits for capacity. */
 export interface CapacityWaiter {
-  /** The read may ask for capacity again. */
+  /** Whether its response is read again as the client receives it, and so may stay for long. */
+  readonly isStreamed?: boolean;
+  /** It may ask for capacity again. */
   onCapacity(): void;
 }
 
-interface Waiting<Key> {
-  readonly bytesMax: number;
-  /** Longest-waiting first. */
-  readonly reads: Map<Key, CapacityWaiter>;
+export type Fits = (bytes: number, waiter: CapacityWaiter) => boolean;
+
+/** Whether a connection with `unreadBytes` may start a response within its own limit. */
+export const fitsConnection = (bytes: number, unreadBytes: number, bytesMax: number): boolean =>
+  unreadBytes < (bytes > smallResponseBytes ? largeResponseShare : 1) * bytesMax;
+
+interface Waiting {
+  readonly bytes: number;
+  readonly waiter: CapacityWaiter;
 }
 
 export class ResponseQueue<Key> {
-  readonly #bytes: () => number;
-  readonly #short: Waiting<Key>;
-  readonly #firstLong: Waiting<Key>;
-  readonly #long: Waiting<Key>;
-  #isWaking = false;
+  readonly #fits: Fits;
+  /** By the logarithm of the size, so that none waits behind a much larger one. Longest-waiting first. */
+  readonly #bySize: (Map<Key, Waiting> | undefined)[] = [];
+  #length = 0;
 
-  /**
-   * @param bytes that wait for clients at the moment.
-   * @param bytesMax limit above which no response is started.
-   */
-  constructor(bytes: () => number, bytesMax: number) {
-    this.#bytes = bytes;
-    this.#short = { bytesMax, reads: new Map() };
-    this.#firstLong = { bytesMax: bytesMax * firstResponseShare, reads: new Map() };
-    this.#long = { bytesMax: bytesMax * largeResponseShare, reads: new Map() };
+  constructor(fits: Fits) {
+    this.#fits = fits;
   }
 
   get length(): number {
-    return this.#short.reads.size + this.#firstLong.reads.size + this.#long.reads.size;
+    return this.#length;
   }
 
-  /**
-   * @param isFirst whether the queue is shared, and the call's client has no unread responses.
-   * @returns true if the call's read must wait.
-   */
-  join(call: Key, isLong: boolean, read: CapacityWaiter, isFirst = false): boolean {
-    const long = isFirst ? this.#firstLong : this.#long;
-    const { bytesMax, reads } = isLong ? long : this.#short;
-    if (this.#bytes() < bytesMax) return false;
-    reads.set(call, read);
+  /** @returns true if the call must wait. */
+  join(call: Key, bytes: number, waiter: CapacityWaiter): boolean {
+    if (this.#fits(bytes, waiter)) return false;
+    this.leave(call);
+    const size = Math.ceil(Math.log2(Math.max(1, bytes / smallResponseBytes)));
+    this.#bySize[size] ??= new Map();
+    this.#bySize[size].set(call, { bytes, waiter });
+    this.#length++;
     return true;
   }
 
   /** Does nothing for a call that is not waiting. */
   leave(call: Key): void {
-    this.#short.reads.delete(call);
-    this.#firstLong.reads.delete(call);
-    this.#long.reads.delete(call);
+    if (this.#length === 0) return;
+    for (const calls of this.#bySize) if (calls?.delete(call)) this.#length--;
   }
 
-  /** Call it when clients have received something. */
-  onTaken(): void {
-    if (this.#isWaking || this.length === 0) return;
-    this.#isWaking = true;
-    // Wait until the present send has finished.
-    queueMicrotask(() => {
-      this.#isWaking = false;
-      this.#wake(this.#short);
-      this.#wake(this.#firstLong);
-      this.#wake(this.#long);
+  /** Whether the first call of some size matches. */
+  some(matches: Fits): boolean {
+    return this.#bySize.some((calls) => {
+      const [first] = calls?.values() ?? [];
+      return first !== undefined && matches(first.bytes, first.waiter);
     });
   }
 
-  #wake({ bytesMax, reads }: Waiting<Key>): void {
-    // A read that finds no capacity again moves to the end, and is not asked twice.
-    for (const [call, read] of [...reads]) {
-      if (this.#bytes() >= bytesMax) return;
-      if (reads.delete(call)) read.onCapacity();
+  /**
+   * Continues the calls that fit, the smallest first. Do not call it while a response is being sent.
+   * @returns their number.
+   */
+  wake(): number {
+    let count = 0;
+    for (const calls of this.#bySize) {
+      if (calls === undefined) continue;
+      // A call that finds no capacity again moves to the end, and is not asked twice.
+      let left = calls.size;
+      for (const [call, { bytes, waiter }] of calls) {
+        if (left-- === 0 || !this.#fits(bytes, waiter)) break;
+        this.leave(call);
+        waiter.onCapacity();
+        count++;
+      }
     }
+    return count;
   }
 }

@@ -15,10 +15,11 @@ import {
   initialWindowBytes,
   windowBytesMax,
 } from "./frames.ts";
-import { type Http2Limits, smallResponseBytes, type TokenBucket } from "./limits.ts";
+import type { Http2Limits, TokenBucket } from "./limits.ts";
 import { type Output, writeFrameHeader } from "./output.ts";
 import type { ResponseBlocks } from "./responseBlocks.ts";
 import type { ResponseCapacity } from "./responseCapacity.ts";
+import { smallResponseBytes } from "./responseQueue.ts";
 import { type Ending, type Http2Stream, Schedule } from "./stream.ts";
 
 /**
@@ -197,22 +198,20 @@ export class Sender {
 
   /**
    * Responses that their clients did not read in time, or that got no window for too long. A stream
-   * that its method keeps open may stall without limit, unless others wait for scarce memory.
+   * that its method keeps open may stall without limit, unless others wait for its memory.
    */
   unread(nowMs: number, elapsedMs: number): readonly Unread[] {
     const unread: Unread[] = [];
-    const { isContended } = this.#responses;
-    const { responseStallMsMax, contendedStallMsMax, isMemoryScarce } = this.#limits;
-    const smallBytes = smallResponseBytes(this.#limits);
+    const { responseStallMsMax, contendedStallMsMax } = this.#limits;
     const look = (stream: Http2Stream, isStarved: boolean): void => {
       const isOpenEnded = stream.ending === undefined && stream.reservedBytes === 0;
-      if (stream.closed || (isOpenEnded && !isMemoryScarce)) return;
+      if (stream.closed) return;
       const hasMoved = !isStarved || stream.backlogBytes !== stream.stalledBytes;
       stream.stalledMs = hasMoved ? 0 : stream.stalledMs + elapsedMs;
       stream.stalledBytes = stream.backlogBytes;
       if (nowMs >= stream.readDeadlineMs) unread.push({ stream, code: ErrorCode.cancel });
       else {
-        const isInTheWay = isContended && stream.responseBytes > smallBytes;
+        const isInTheWay = this.#responses.isInTheWay && stream.responseBytes > smallResponseBytes;
         const usualMsMax = isOpenEnded ? Number.POSITIVE_INFINITY : responseStallMsMax;
         if (stream.stalledMs > (isInTheWay ? contendedStallMsMax : usualMsMax))
           unread.push({ stream, code: ErrorCode.enhanceYourCalm });

@@ -131,8 +131,9 @@ export class Http2Server {
   #sweep(): void {
     const nowMs = this.#options.timers.nowMs();
     const elapsedMs = nowMs - this.#sweptMs;
+    this.#host.memory.sweep(nowMs);
+    this.#host.memory.divideAmong(this.#connections.size);
     for (const connection of [...this.#connections]) connection.sweep(nowMs, elapsedMs);
-    this.#host.memory.loans.sweep(nowMs);
     this.#cancelSweep = undefined;
     if (this.#connections.size > 0) this.#planSweep();
   }

@@ -2,7 +2,7 @@
 // without a doc comment belong to connection.ts and sender.ts.
 
 import type { ByteQueue } from "./byteQueue.ts";
-import { type ErrorCode, framePayloadBytesMax, initialWindowBytes } from "./frames.ts";
+import { type ErrorCode, initialWindowBytes } from "./frames.ts";
 import type { RequestHead } from "./requestHead.ts";
 import type { CapacityWaiter } from "./responseQueue.ts";
 
@@ -40,7 +40,7 @@ export interface StreamReceiver {
   onData(bytes: Buffer, from: number, to: number, ended: boolean): void;
   /** The backlog has fallen to the value that `notifyBelow` requested. */
   onDrain(): void;
-  /** Bytes that `hold` has counted are needed for another client: drop them and reject the request. */
+  /** Bytes that `countUnfinished` has counted are needed for another client: drop them and reject the request. */
   onEvicted(): void;
   /** The peer reset the stream, or the connection is gone: nothing more can be sent. */
   onAborted(): void;
@@ -58,16 +58,15 @@ export interface PartialMessage {
 export interface StreamHost {
   /** Limit for a queued response. */
   readonly responseBytesMax: number;
-  readonly isMemoryScarce: boolean;
-  /** What a stream may receive without a loan. */
+  /** What a stream may receive without credit. */
   readonly initialWindowBytes: number;
   reset(stream: Http2Stream, code: ErrorCode): void;
   expect(stream: Http2Stream, unfinished: PartialMessage): void;
-  hold(stream: Http2Stream, bytes: number): boolean;
+  countUnfinished(stream: Http2Stream, bytes: number): boolean;
   settle(stream: Http2Stream): void;
-  keep(stream: Http2Stream, bytes: number): boolean;
+  countCall(stream: Http2Stream, bytes: number): boolean;
   withhold(stream: Http2Stream, bytes: number): void;
-  mustWait(stream: Http2Stream, isLong: boolean, read: CapacityWaiter): boolean;
+  mustWait(stream: Http2Stream, bytes: number, waiter: CapacityWaiter): boolean;
 }
 
 /** What a stream uses of its connection's `Sender`. */
@@ -107,12 +106,12 @@ export class Http2Stream {
   receiveWindow = initialWindowBytes;
   bufferedBytes = 0;
   missingBytes = 0;
-  lentBytes = 0;
-  heldBytes = 0;
+  creditBytes = 0;
+  unfinishedBytes = 0;
   /** Size of its headers if they are unusually long, else 0. */
   headBytes = 0;
   /** What it has taken from the memory for open calls. */
-  keptBytes = 0;
+  callBytes = 0;
   reservedBytes = 0;
   waitsForWindow = false;
   waitsForCapacity = false;
@@ -142,14 +141,14 @@ export class Http2Stream {
     return this.#host.responseBytesMax;
   }
 
-  /** What the stream may receive without a loan. */
+  /** What the stream may receive without credit. */
   get initialWindowBytes(): number {
     return this.#host.initialWindowBytes;
   }
 
-  /** Whether the connection has lent window for the whole of the present message. */
-  get hasLoan(): boolean {
-    return this.lentBytes > 0;
+  /** Whether the connection has granted credit for the whole of the present message. */
+  get hasCredit(): boolean {
+    return this.creditBytes > 0;
   }
 
   /** Bytes written and not yet framed. */
@@ -169,11 +168,6 @@ export class Http2Stream {
    */
   reserve(bytes: number): boolean {
     return !this.closed && this.#sender.reserve(this, bytes);
-  }
-
-  /** Like `mustWait`, for a message of a stream. It waits only where memory is scarce. */
-  mustPostpone(bytes: number, sender: CapacityWaiter): boolean {
-    return this.#host.isMemoryScarce && this.mustWait(bytes > framePayloadBytesMax, sender);
   }
 
   /**
@@ -200,9 +194,9 @@ export class Http2Stream {
     return this.closed || this.#sender.writeInParts(this, prefix, parts);
   }
 
-  /** @returns true if the read must wait until clients have received more of their responses. */
-  mustWait(isLong: boolean, read: CapacityWaiter): boolean {
-    return !this.closed && this.#host.mustWait(this, isLong, read);
+  /** @returns true if a response of this size must wait until clients have received earlier ones. */
+  mustWait(bytes: number, waiter: CapacityWaiter): boolean {
+    return !this.closed && this.#host.mustWait(this, bytes, waiter);
   }
 
   /**
@@ -259,19 +253,19 @@ export class Http2Stream {
    * Counts stored bytes of an incomplete message.
    * @returns false if the limit is reached, and no other connection holds more.
    */
-  hold(bytes: number): boolean {
-    return this.closed || this.#host.hold(this, bytes);
+  countUnfinished(bytes: number): boolean {
+    return this.closed || this.#host.countUnfinished(this, bytes);
   }
 
   /**
    * Counts memory that the call may need until the stream closes, such as its complete request.
    * @returns false if the limit is reached, and no other connection has more.
    */
-  keep(bytes: number): boolean {
-    return this.closed || this.#host.keep(this, bytes);
+  countCall(bytes: number): boolean {
+    return this.closed || this.#host.countCall(this, bytes);
   }
 
-  /** Counts a complete request as lent window until the stream closes, which delays further long ones. */
+  /** Counts a complete request as credit until the stream closes, which delays further long ones. */
   withholdWindow(bytes: number): void {
     if (!this.closed && bytes > this.initialWindowBytes) this.#host.withhold(this, bytes);
   }

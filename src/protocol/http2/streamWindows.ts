@@ -1,15 +1,15 @@
 // The receive windows of a connection's streams. They limit the memory of unfinished requests by
 // slowing the client.
 //
-// A stream may always have its initial window in memory. A longer message borrows the rest, first
-// come, first served. A loan covers the whole message, so messages never block each other. Thousands
+// A stream may always have its initial window in memory. A longer message gets credit for the rest, first
+// come, first served. The credit covers the whole message, so messages never block each other. Thousands
 // of initial windows also add up, so a connection that holds too much gets a smaller initial window.
 // Closing the connection's window instead could deadlock, since the client chooses the streams on
 // which to spend it, and would block its lease renewals.
 
 import { Fifo } from "../../base/fifo.ts";
+import type { CreditPool, CreditWaiter } from "./creditPool.ts";
 import { initialWindowBytes } from "./frames.ts";
-import type { Borrower, Loans } from "./loans.ts";
 import type { Http2Stream } from "./stream.ts";
 
 /** Enough for lease renewals, and for most reads and watch requests. */
@@ -17,21 +17,21 @@ export const reducedWindowBytes = 2_048;
 
 export interface StreamWindowsHost {
   readonly openStreams: ReadonlyMap<number, Http2Stream>;
-  readonly loans: Loans;
+  readonly credit: CreditPool;
   /** The initial window while the connection holds little. */
   usualBytes(): number;
   /** Whether the connections together hold so much that each with more than one window is heavy. */
   isMemoryShort(): boolean;
-  /** Further messages wait while this much is lent. It falls when other connections need memory. */
-  lentBytesMax(): number;
+  /** Further messages wait while this much credit is granted. It falls when other connections need memory. */
+  creditBytesMax(): number;
   announce(stream: Http2Stream, increment: number): void;
   announceInitial(bytes: number): void;
 }
 
-export class StreamWindows implements Borrower {
+export class StreamWindows implements CreditWaiter {
   readonly #host: StreamWindowsHost;
   #waiting = new Fifo<Http2Stream>();
-  #lentBytes = 0;
+  #creditBytes = 0;
   /** As last announced. */
   initialBytes = initialWindowBytes;
 
@@ -42,7 +42,7 @@ export class StreamWindows implements Borrower {
   /** Enlarges the stream's window as far as its present message needs, now or later. */
   update(stream: Http2Stream): void {
     const { initialBytes } = this;
-    // Without a loan, stored bytes and remaining window together stay within the initial window.
+    // Without credit, stored bytes and remaining window together stay within the initial window.
     // Some clients need one byte of window to end the stream.
     const freeBytes = Math.max(
       initialBytes - stream.bufferedBytes,
@@ -53,7 +53,7 @@ export class StreamWindows implements Borrower {
     if (lacking <= 0) {
       if (increment * 2 >= initialBytes) this.#enlarge(stream, increment);
     } else if (lacking <= increment) this.#enlarge(stream, increment);
-    else if (stream.lentBytes > 0) this.#lend(stream, lacking);
+    else if (stream.creditBytes > 0) this.#grant(stream, lacking);
     else if (!stream.waitsForWindow) {
       stream.waitsForWindow = true;
       this.#waiting.push(stream);
@@ -61,19 +61,19 @@ export class StreamWindows implements Borrower {
     }
   }
 
-  /** Counts the bytes as lent until `release`, without enlarging the window. */
+  /** Counts the bytes as credit until `release`, without enlarging the window. */
   withhold(stream: Http2Stream, bytes: number): void {
-    this.#lentBytes += bytes;
-    this.#host.loans.add(bytes);
-    stream.lentBytes += bytes;
+    this.#creditBytes += bytes;
+    this.#host.credit.add(bytes);
+    stream.creditBytes += bytes;
   }
 
   /** The message is complete, or its stream was closed. */
   release(stream: Http2Stream): void {
-    const { lentBytes } = stream;
-    this.#lentBytes -= lentBytes;
-    stream.lentBytes = 0;
-    this.#host.loans.release(lentBytes);
+    const { creditBytes } = stream;
+    this.#creditBytes -= creditBytes;
+    stream.creditBytes = 0;
+    this.#host.credit.release(creditBytes);
     this.#serve();
   }
 
@@ -86,10 +86,10 @@ export class StreamWindows implements Borrower {
     this.#setInitial(this.#host.usualBytes());
   }
 
-  /** @param heldBytes the memory that the connection's requests use now. */
-  reduceIfHeavy(heldBytes: number): void {
-    if (this.initialBytes === reducedWindowBytes || heldBytes <= initialWindowBytes) return;
-    if (heldBytes <= 2 * this.#host.lentBytesMax() && !this.#host.isMemoryShort()) return;
+  /** @param requestBytes the memory that the connection's requests use now. */
+  reduceIfHeavy(requestBytes: number): void {
+    if (this.initialBytes === reducedWindowBytes || requestBytes <= initialWindowBytes) return;
+    if (requestBytes <= 2 * this.#host.creditBytesMax() && !this.#host.isMemoryShort()) return;
     this.#setInitial(reducedWindowBytes);
     // The change also shrinks the windows of open streams (RFC 9113, 6.9.2).
     for (const stream of this.#host.openStreams.values())
@@ -97,13 +97,13 @@ export class StreamWindows implements Borrower {
   }
 
   /** Restores the initial window if the connection holds little. Call it about once per second. */
-  sweep(heldBytes: number): void {
+  sweep(requestBytes: number): void {
     this.#forgetClosed();
     this.#serve();
     const usualBytes = this.#host.usualBytes();
     if (this.initialBytes >= usualBytes || this.#waiting.length > 0) return;
-    const lightBytesMax = this.#host.isMemoryShort() ? 0 : this.#host.lentBytesMax();
-    if (heldBytes <= lightBytesMax) this.#setInitial(usualBytes);
+    const lightBytesMax = this.#host.isMemoryShort() ? 0 : this.#host.creditBytesMax();
+    if (requestBytes <= lightBytesMax) this.#setInitial(usualBytes);
   }
 
   // They would accumulate behind a message whose client does not finish it.
@@ -132,26 +132,27 @@ export class StreamWindows implements Borrower {
   }
 
   #serve(): void {
-    const { loans } = this.#host;
+    const { credit } = this.#host;
     for (let stream = this.#waiting.first; stream !== undefined; stream = this.#waiting.first) {
       const isOver = stream.closed || stream.remoteEnded || stream.missingBytes === 0;
       const bytes = isOver ? 0 : this.#lackingBytes(stream);
-      // A single loan is always granted, whatever the limit.
-      const fits = this.#lentBytes === 0 || this.#lentBytes + bytes <= this.#host.lentBytesMax();
+      // A single message always gets credit, whatever the limit.
+      const fits =
+        this.#creditBytes === 0 || this.#creditBytes + bytes <= this.#host.creditBytesMax();
       if (bytes > 0 && !fits) break;
       // What has arrived also counts, or the complete messages would exceed the shared limit.
-      const receivedBytes = loans.isLimited ? stream.bufferedBytes : 0;
-      if (bytes > 0 && !loans.mayLend(this, receivedBytes + bytes)) return;
+      const receivedBytes = stream.bufferedBytes;
+      if (bytes > 0 && !credit.mayGrant(this, receivedBytes + bytes)) return;
       this.#waiting.shift();
       stream.waitsForWindow = false;
       if (bytes <= 0) continue;
       this.withhold(stream, receivedBytes);
-      this.#lend(stream, bytes);
+      this.#grant(stream, bytes);
     }
-    loans.withdraw(this);
+    credit.withdraw(this);
   }
 
-  #lend(stream: Http2Stream, bytes: number): void {
+  #grant(stream: Http2Stream, bytes: number): void {
     this.withhold(stream, bytes);
     this.#enlarge(stream, bytes);
   }

@@ -32,6 +32,9 @@ const [handleKey, bufferKey] = ["kHandle", "kBuffer"].map((name) =>
 const handleOf = (socket: Duplex): Handle | undefined =>
   handleKey && ((socket as SocketInternals)[handleKey] as Handle | undefined);
 
+/** -1 if the socket is closed, or the runtime does not show its descriptor. */
+export const descriptorOf = (socket: Duplex): number => handleOf(socket)?.fd ?? -1;
+
 /** The same as `socket.writableLength`, without its getter. */
 export const queuedBytes = (socket: Duplex): number =>
   (isNode ? (socket as SocketInternals)._writableState?.length : undefined) ??
@@ -77,7 +80,7 @@ export function readDirectly(
  */
 export function writeDirectly(socket: Duplex, bytes: Uint8Array, length: number): number {
   if (socket.constructor !== Socket || queuedBytes(socket) > 0) return 0;
-  const fd = handleOf(socket)?.fd ?? -1;
+  const fd = descriptorOf(socket);
   if (fd < 0) return 0;
   try {
     return writeSync(fd, bytes, undefined, length);

@@ -88,24 +88,28 @@ export function encodeTxnParts<Rows extends Sized>(
 }
 
 /** The encoded rows of those operations that were read in steps. */
-export type RowParts = ReadonlyMap<OpReply, readonly Uint8Array[]>;
+export type RowParts<Rows> = ReadonlyMap<OpReply, readonly Rows[]>;
 
 type WriteReply = Extract<OpReply, { readonly kind: "put" }> | DeleteRangeReply | TxnReply;
 
 /** Like `encodeRangeParts`, for a deletion, any txn, or a put whose previous row is in `rows`. */
-export function encodeWriteParts(
+export function encodeWriteParts<Rows extends Sized>(
   writer: Writer,
   header: ReplyHeader,
   reply: WriteReply,
-  rows: RowParts,
-): readonly Uint8Array[] {
+  rows: RowParts<Rows>,
+): readonly (Uint8Array | Rows)[] {
   const rest = beginWrite(writer, reply, rows);
   writeHeader(writer, header);
   return withinSendLimit([copyBytes(writer.finish()), ...rest]);
 }
 
 /** Writes the field after the header. @returns the parts that follow it. */
-function beginWrite(writer: Writer, reply: WriteReply, rows: RowParts): readonly Uint8Array[] {
+function beginWrite<Rows extends Sized>(
+  writer: Writer,
+  reply: WriteReply,
+  rows: RowParts<Rows>,
+): readonly (Uint8Array | Rows)[] {
   if (reply.kind === "put") return rows.get(reply) ?? [];
   if (reply.kind === "deleteRange") {
     writer.integer(0x10, reply.deleted);
@@ -116,7 +120,11 @@ function beginWrite(writer: Writer, reply: WriteReply, rows: RowParts): readonly
   return rest;
 }
 
-function opWithin(writer: Writer, reply: OpReply, rows: RowParts): readonly Uint8Array[] {
+function opWithin<Rows extends Sized>(
+  writer: Writer,
+  reply: OpReply,
+  rows: RowParts<Rows>,
+): readonly (Uint8Array | Rows)[] {
   switch (reply.kind) {
     case "put": {
       const previous = rows.get(reply);
@@ -127,7 +135,7 @@ function opWithin(writer: Writer, reply: OpReply, rows: RowParts): readonly Uint
     }
     case "range": {
       const { revision, more, count } = reply;
-      const parts = rows.get(reply) ?? [encodeRows(reply.rows)];
+      const parts: readonly (Uint8Array | Rows)[] = rows.get(reply) ?? [encodeRows(reply.rows)];
       return rangeWithin(writer, { revision, more, count, parts });
     }
     case "deleteRange":

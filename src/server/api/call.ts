@@ -2,6 +2,7 @@
 // callers by themselves.
 import { totalBytes } from "../../base/bytes.ts";
 import type { EtcdError } from "../../base/errors.ts";
+import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 
 export interface CallMetadata {
   /**
@@ -27,7 +28,9 @@ export interface LaterParts {
   /** Of all parts. */
   readonly length: number;
   /** The memory that reading needs. It counts as an unread response until the last part. */
-  readonly heldBytes: number;
+  readonly memoryBytes: number;
+  /** Whether it is the response to a write, whose failure must not promise that it had no effect. */
+  readonly hasEffect: boolean;
   /** Calls one method of the receiver in a later turn. Request one part at a time. */
   request(receiver: PartReceiver): void;
   /** Nothing more is needed, and the receiver is not called any more. */
@@ -37,7 +40,7 @@ export interface LaterParts {
 export interface PartReceiver {
   /** Takes ownership of the part. */
   onPart(part: Uint8Array, isLast: boolean): void;
-  /** The response cannot be completed. */
+  /** The response cannot be completed. It can also be called while no part is requested. */
   onFailed(error: EtcdError): void;
 }
 
@@ -52,12 +55,12 @@ export interface UnaryCall extends CallMetadata {
    */
   readonly cancelled: boolean;
   /**
-   * Call it before a read starts. A further response might have to be rejected if too many bytes are
-   * waiting for the client.
-   * @returns whether the read has to wait. Then `read.onCapacity` is called when it can retry,
+   * Call it before a read starts, and again if its response needs more memory than expected.
+   * @param bytes the memory that the response needs until the client has read it.
+   * @returns whether the read has to wait. Then `waiter.onCapacity` is called when it can retry,
    * unless the call has ended.
    */
-  mustWait(isLong: boolean, read: { onCapacity(): void }): boolean;
+  mustWait(bytes: number, waiter: CapacityWaiter): boolean;
   /** Keeps the request's bytes from the client's flow-control window until the call ends. */
   withholdWindow?(bytes: number): void;
   /** The time until the client's deadline; Infinity without one. */

@@ -10,6 +10,7 @@ import { type EtcdError, errCanceled } from "../../base/errors.ts";
 import type { Clock } from "../../base/ports.ts";
 import type { Interval } from "../../base/rangeTree.ts";
 import type { MemberService } from "../../member/service.ts";
+import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { Access } from "../../state/auth/access.ts";
 import type {
   CallMetadata,
@@ -212,9 +213,9 @@ class ObservedCall extends UnaryWrapper {
     return this.call.takesSharedParts === true;
   }
 
-  override mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
+  override mustWait(bytes: number, waiter: CapacityWaiter): boolean {
     this.#request.trace?.onRead();
-    return this.call.mustWait(isLong, read);
+    return this.call.mustWait(bytes, waiter);
   }
 
   override onAdmitted(): void {

@@ -1,6 +1,7 @@
 // Base classes of calls that pass everything on to another call, and observe or change a part of it.
 
 import { type EtcdError, errCanceled } from "../../base/errors.ts";
+import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type {
   CallMetadata,
   LaterParts,
@@ -50,8 +51,8 @@ export abstract class UnaryWrapper extends CallWrapper<UnaryCall> implements Una
     return this.call.responseBytesMax;
   }
 
-  mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
-    return this.call.mustWait(isLong, read);
+  mustWait(bytes: number, waiter: CapacityWaiter): boolean {
+    return this.call.mustWait(bytes, waiter);
   }
 
   withholdWindow(bytes: number): void {

@@ -47,6 +47,7 @@ import type { StreamMethod, UnaryCall, UnaryMethod } from "./call.ts";
 import { CheckedTxn, wantComparedRows } from "./checkedTxn.ts";
 import type { Headers } from "./header.ts";
 import { RangeRead, TxnRead } from "./kvReads.ts";
+import { respondWithParts } from "./laterResponse.ts";
 import { RangeStream } from "./rangeStream.ts";
 import { type ReadContext, readNow, rejectionOf } from "./read.ts";
 import { type RowsCallback, UnreadOutcome } from "./unreadOutcome.ts";
@@ -243,10 +244,9 @@ class ResponseEncoder {
       );
       const bytes = totalBytes(parts);
       if (bytes > call.responseBytesMax) throw errResponseTooLarge(bytes, call.responseBytesMax);
-      call.respondInParts(parts);
+      respondWithParts(this.#member, call, parts, true);
     };
-    const { bufferedResponseBytes } = this.#member.limits;
-    const read = new UnreadOutcome(call, outcome, onRows, this.user, bufferedResponseBytes);
+    const read = new UnreadOutcome(call, outcome, onRows, this.user, this.#member.limits);
     // A read that waits for a fetch takes its first step without waiting for large reads.
     unreadOf(outcome)?.unread?.wantRows();
     this.#member.readOn(read);

@@ -1,57 +1,80 @@
 // The end of a response whose rows were only measured (state/apply/laterRows.ts). The listener requests
 // its parts one by one, and each is queued as a small read of its own.
 import { totalBytes } from "../../base/bytes.ts";
-import { EtcdError } from "../../base/errors.ts";
+import { EtcdError, errTimeout, isOutcomeUnknown } from "../../base/errors.ts";
 import { maxOf } from "../../base/extremes.ts";
 import type { MemberService, ReadCompletion } from "../../member/service.ts";
 import { LaterRows } from "../../state/apply/laterRows.ts";
 import { defaultReadBounds } from "../../state/apply/readBounds.ts";
+import type { HoldingResponse } from "../../state/mvcc/revisionHolds.ts";
 import type { LaterParts, PartReceiver, UnaryCall } from "./call.ts";
 
 export type ResponsePart = Uint8Array | LaterRows;
 
 const isEncoded = (part: ResponsePart): part is Uint8Array => !(part instanceof LaterRows);
 
-/** Responds with the parts. Call it in the turn that has measured their rows. */
+export const isStreamed = (parts: readonly ResponsePart[]): boolean => !parts.every(isEncoded);
+
+/** The memory that the response needs until its client has read it. Later rows are read one after another. */
+export const memoryOfParts = (parts: readonly ResponsePart[]): number =>
+  totalBytes(parts.filter(isEncoded)) +
+  maxOf([0, ...parts.map((part) => (isEncoded(part) ? 0 : part.memoryBytes))]);
+
+/**
+ * Responds with the parts, whose rows must still be held.
+ * @param hasEffect whether they are the response to a write.
+ */
 export function respondWithParts(
   member: MemberService,
   call: UnaryCall,
   parts: readonly ResponsePart[],
+  hasEffect = false,
 ): void {
   const laterFrom = parts.findIndex((part) => !isEncoded(part));
   if (laterFrom < 0) call.respondInParts(parts.filter(isEncoded));
   else {
-    const later = new LaterResponse(member, call, parts.slice(laterFrom));
+    const later = new LaterResponse(member, call, parts.slice(laterFrom), hasEffect);
     call.respondInParts(parts.slice(0, laterFrom).filter(isEncoded), later);
   }
 }
 
-class LaterResponse implements LaterParts, ReadCompletion {
+class LaterResponse implements LaterParts, ReadCompletion, HoldingResponse {
   readonly length: number;
-  readonly heldBytes: number;
+  readonly memoryBytes: number;
+  readonly hasEffect: boolean;
   readonly call: UnaryCall;
   readonly user: string;
   readonly keysToVisit = defaultReadBounds.step.keys;
   hasMore = false;
+  waitsForClient = true;
   readonly #member: MemberService;
   /** In reverse order. */
   readonly #unsent: ResponsePart[];
   readonly #holds: (() => void)[];
   #receiver: PartReceiver | undefined;
+  /** Set if it has failed before the first request. */
+  #error: EtcdError | undefined;
 
-  constructor(member: MemberService, call: UnaryCall, parts: readonly ResponsePart[]) {
+  constructor(
+    member: MemberService,
+    call: UnaryCall,
+    parts: readonly ResponsePart[],
+    hasEffect: boolean,
+  ) {
     const rows = parts.filter((part) => part instanceof LaterRows);
     this.#member = member;
     this.call = call;
     this.user = member.access.userName;
     this.length = totalBytes(parts);
-    this.heldBytes = maxOf(rows.map(({ heldBytes }) => heldBytes));
+    this.memoryBytes = memoryOfParts(parts);
+    this.hasEffect = hasEffect;
     this.#unsent = parts.filter(({ length }) => length > 0).reverse();
-    this.#holds = rows.map((each) => each.hold());
+    this.#holds = rows.map((each) => each.source.hold(this));
   }
 
   request(receiver: PartReceiver): void {
     this.#receiver = receiver;
+    this.waitsForClient = false;
     this.#member.readOn(this);
   }
 
@@ -64,6 +87,7 @@ class LaterResponse implements LaterParts, ReadCompletion {
   onReady(): void {
     const [receiver, next] = [this.#receiver, this.#unsent.at(-1)];
     this.hasMore = false;
+    if (this.#error !== undefined) this.onRejected(this.#error);
     if (receiver === undefined || next === undefined) return;
     try {
       const part = isEncoded(next) ? next : this.#member.state.step(next);
@@ -72,7 +96,7 @@ class LaterResponse implements LaterParts, ReadCompletion {
       if (isEncoded(next) || next.isRead) this.#unsent.pop();
       const isLast = this.#unsent.length === 0;
       if (isLast) this.close();
-      this.#receiver = undefined;
+      this.waitsForClient = true;
       receiver.onPart(part, isLast);
     } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
@@ -80,10 +104,15 @@ class LaterResponse implements LaterParts, ReadCompletion {
     }
   }
 
+  onExpired(): void {
+    this.onRejected(errTimeout);
+  }
+
   onRejected(error: EtcdError): void {
     const receiver = this.#receiver;
     this.hasMore = false;
     this.close();
-    receiver?.onFailed(error);
+    this.#error = this.hasEffect && !isOutcomeUnknown(error) ? errTimeout : error;
+    receiver?.onFailed(this.#error);
   }
 }

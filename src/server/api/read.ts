@@ -9,20 +9,18 @@ import type {
   RequestDetails,
   StateReader,
 } from "../../member/service.ts";
+import { smallResponseBytes } from "../../protocol/http2/responseQueue.ts";
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
 import type { UnaryCall } from "./call.ts";
 import type { Headers } from "./header.ts";
-import { type ResponsePart, respondWithParts } from "./laterResponse.ts";
+import { isStreamed, memoryOfParts, type ResponsePart, respondWithParts } from "./laterResponse.ts";
 
 export interface ReadContext {
   readonly member: MemberService;
   readonly headers: Headers;
   readonly writer: Writer;
 }
-
-/** With a small memory budget, a longer response waits for capacity like that of a long read. */
-const immediateResponseBytesMax = 65_536;
 
 /** A read. Subclasses find the response and describe the request for the log. */
 export abstract class Read implements ReadCompletion {
@@ -32,6 +30,9 @@ export abstract class Read implements ReadCompletion {
   /** When the waiting was over. */
   #startedMs: number | undefined;
   hasMore = false;
+  isStreamed = false;
+  /** What its response needs, as far as known. */
+  #memoryBytes = 0;
   /**
    * The state of a long read. Long reads run one after the other, so that at most one holds partial
    * results.
@@ -82,7 +83,7 @@ export abstract class Read implements ReadCompletion {
       this.call.fail(errCanceled);
       return;
     }
-    if (!this.#hasStarted && this.call.mustWait(this.#longRead !== undefined, this)) return;
+    if (!this.#hasStarted && this.call.mustWait(this.#memoryBytes, this)) return;
     this.#startedMs ??= this.readContext.member.times.nowMs();
     try {
       const response = this.#nextResponse();
@@ -92,7 +93,7 @@ export abstract class Read implements ReadCompletion {
       }
       const { parts, counts } = response;
       const size = parts === undefined ? response.bytes.length : totalBytes(parts);
-      if (size > immediateResponseBytesMax && this.#mustReadAgain()) return;
+      if (size > smallResponseBytes && this.#mustReadAgain(parts ?? [response.bytes])) return;
       if (parts === undefined) this.call.respond(response.bytes);
       else respondWithParts(this.readContext.member, this.call, parts);
       this.#finish(true, () => ({ response: `${counts()} size:${size}` }));
@@ -112,10 +113,13 @@ export abstract class Read implements ReadCompletion {
     this.#finish(false, () => ({ response: "", error: error.message }));
   }
 
-  /** The size of a short read is known only afterwards. Sending it could drop other responses. */
-  #mustReadAgain(): boolean {
-    if (this.#hasStarted || this.readContext.member.limits.isAmple) return false;
-    return this.call.mustWait(true, this);
+  /** The size of a response is known only afterwards. It is not kept while it waits for memory. */
+  #mustReadAgain(parts: readonly ResponsePart[]): boolean {
+    this.#memoryBytes = memoryOfParts(parts);
+    this.isStreamed = isStreamed(parts);
+    this.#longRead = undefined;
+    this.#hasStarted = this.#hasWantedRows = false;
+    return this.call.mustWait(this.#memoryBytes, this);
   }
 
   /** @returns undefined if not everything is read yet. */
@@ -129,6 +133,7 @@ export abstract class Read implements ReadCompletion {
       const started = this.begin(state);
       if (!("step" in started)) return started;
       this.#longRead = started;
+      this.#memoryBytes = Math.max(this.#memoryBytes, smallResponseBytes + 1);
       return undefined;
     }
     this.#hasStarted = true;

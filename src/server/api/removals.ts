@@ -8,6 +8,7 @@
 import type { EtcdError } from "../../base/errors.ts";
 import type { ClientKey } from "../../base/fairQueue.ts";
 import { type ClientCall, clientOf } from "../../member/requester.ts";
+import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import { pathsWhere } from "../../protocol/methods.ts";
 import type { LaterParts, MethodTable, UnaryCall, UnaryMethod } from "./call.ts";
 import { ForwardingCall } from "./callWrappers.ts";
@@ -132,9 +133,9 @@ class RemovalCall extends ForwardingCall {
   }
 
   /** Only the response is left then, and a read that waits for a closed connection never ends. */
-  override mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
+  override mustWait(bytes: number, waiter: CapacityWaiter): boolean {
     this.end({ hasFailed: false });
-    return super.mustWait(isLong, read);
+    return super.mustWait(bytes, waiter);
   }
 
   override respond(message: Uint8Array): void {

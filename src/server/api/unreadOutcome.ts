@@ -1,11 +1,15 @@
 // The response to a write with very many or large rows, from `prev_kv` or the ranges of a txn. The rows
-// are read and encoded in steps after the write.
+// are read and encoded in steps after the write. Those that do not fit into memory are only measured, and
+// read again as the client receives them.
 
 import { type EtcdError, errCanceled, errResponseTooLarge } from "../../base/errors.ts";
+import type { MemoryLimits } from "../../base/memoryLimits.ts";
 import type { ReadCompletion } from "../../member/service.ts";
 import { encodeDeletedRows, encodeRows, type RowParts } from "../../protocol/proto/rangeParts.ts";
+import { LaterRows, MeasuredRows } from "../../state/apply/laterRows.ts";
 import { closeUnread, type OpOutcome, type Outcome, unreadOf } from "../../state/apply/outcome.ts";
 import type { UnaryCall } from "./call.ts";
+import type { ResponsePart } from "./laterResponse.ts";
 import { rejectionOf } from "./read.ts";
 
 /** About a millisecond of work. */
@@ -13,27 +17,33 @@ const rowsPerStep = 128;
 const bytesPerStep = 524_288;
 
 /** @throws {EtcdError} */
-export type RowsCallback = (rows: RowParts) => void;
+export type RowsCallback = (rows: RowParts<ResponsePart>) => void;
+
+type Limits = Pick<MemoryLimits, "keptResponseBytes" | "bufferedResponseBytes">;
 
 export class UnreadOutcome implements ReadCompletion {
   readonly call: UnaryCall;
   readonly user: string;
   readonly #outcome: Outcome;
   readonly #onRows: RowsCallback;
-  readonly #parts = new Map<OpOutcome, Uint8Array[]>();
-  readonly #bytesMax: number;
+  readonly #limits: Limits;
+  readonly #parts = new Map<OpOutcome, ResponsePart[]>();
+  /** Of the operation that is being read. */
+  #measured = new MeasuredRows();
+  /** End the holds of the rows that were only measured. */
+  readonly #releases: (() => void)[] = [];
   #bytes = 0;
+  #isStreamed = false;
   hasMore = false;
 
-  /** @param bytesMax the memory for one response. */
   constructor(
     call: UnaryCall,
     outcome: Outcome,
     onRows: RowsCallback,
-    user = "",
-    bytesMax = Infinity,
+    user: string,
+    limits: Limits,
   ) {
-    this.#bytesMax = Math.min(call.responseBytesMax, bytesMax);
+    this.#limits = limits;
     this.user = user;
     this.call = call;
     this.#outcome = outcome;
@@ -45,7 +55,9 @@ export class UnreadOutcome implements ReadCompletion {
       // Do not read if the caller has cancelled.
       if (this.call.cancelled) throw errCanceled;
       this.hasMore = this.#read();
-      if (!this.hasMore) this.#onRows(this.#parts);
+      if (this.hasMore) return;
+      this.#onRows(this.#parts);
+      this.#release();
     } catch (error) {
       this.onRejected(rejectionOf(error));
     }
@@ -54,21 +66,44 @@ export class UnreadOutcome implements ReadCompletion {
   onRejected(error: EtcdError): void {
     this.hasMore = false;
     closeUnread(this.#outcome);
+    this.#release();
     this.call.fail(error);
   }
 
   /** @returns whether there is more to read. */
   #read(): boolean {
     const op = unreadOf(this.#outcome);
-    if (op?.unread === undefined) return false;
+    if (op?.unread?.source === undefined) return false;
     const { unread } = op;
-    this.#bytes += unread.read(rowsPerStep, bytesPerStep);
-    if (this.#bytes > this.#bytesMax) throw errResponseTooLarge(this.#bytes, this.#bytesMax);
+    const { source } = op.unread;
+    const measured = this.#measured;
+    const encode = op.kind === "deleteRange" ? encodeDeletedRows : encodeRows;
+    unread.read(rowsPerStep, bytesPerStep);
     const rows = unread.rows.splice(0);
-    const parts = this.#parts.get(op) ?? [];
-    if (rows.length > 0)
-      parts.push(op.kind === "deleteRange" ? encodeDeletedRows(rows) : encodeRows(rows));
+    const part = encode(rows);
+    measured.add(rows, part);
+    measured.sortBytes = Math.max(measured.sortBytes, unread.sortBytes ?? 0);
+    this.#bytes += part.length;
+    requireAtMost(this.#bytes, this.call.responseBytesMax);
+    requireAtMost(measured.sortBytes, this.#limits.bufferedResponseBytes);
+    this.#isStreamed ||= this.#bytes > this.#limits.keptResponseBytes;
+    const parts = this.#isStreamed ? [] : (this.#parts.get(op) ?? []);
     this.#parts.set(op, parts);
+    if (!this.#isStreamed) {
+      if (part.length > 0) parts.push(part);
+    } else if (unread.isRead && measured.length > 0) {
+      this.#releases.push(source.hold());
+      parts.push(new LaterRows(source, measured, encode));
+    }
+    if (unread.isRead) this.#measured = new MeasuredRows();
     return unreadOf(this.#outcome) !== undefined;
   }
+
+  #release(): void {
+    for (const release of this.#releases.splice(0)) release();
+  }
+}
+
+function requireAtMost(bytes: number, bytesMax: number): void {
+  if (bytes > bytesMax) throw errResponseTooLarge(bytes, bytesMax);
 }

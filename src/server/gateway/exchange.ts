@@ -1,4 +1,5 @@
 // A request and its response as the gateway sees them, for any version of HTTP.
+import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { CallMetadata } from "../api/call.ts";
 
 export interface HttpRequest {
@@ -43,11 +44,9 @@ export interface HttpReply {
   /** Like `UnaryCall.withholdWindow`; present if the protocol has flow control. */
   withholdWindow?(bytes: number): void;
   /** Like `UnaryCall.mustWait`. */
-  mustWait?(isLong: boolean, read: { onCapacity(): void }): boolean;
-  /** Like `StreamCall.mustPostpone`. */
-  mustPostpone?(bytes: number, sender: { onCapacity(): void }): boolean;
+  mustWait?(bytes: number, waiter: CapacityWaiter): boolean;
   /** Counts memory of the call until the response ends. @returns false if there is not enough. */
-  keep?(bytes: number): boolean;
+  countCall?(bytes: number): boolean;
   /** The same for memory of the response, besides what is written. */
   reserve?(bytes: number): boolean;
 }
@@ -64,8 +63,6 @@ export interface GatewayLimits {
   readonly headerBytesMax: number;
   /** Longest body of a request. */
   readonly bodyBytesMax: number;
-  /** Bytes of incomplete bodies, in all HTTP/1.1 requests together. Beyond this, the largest is rejected. */
-  readonly heldBytesMax: number;
   /** Longest request message after conversion to protobuf, as over gRPC. */
   readonly messageBytesMax: number;
   /** Longest answer message as protobuf. */
@@ -90,7 +87,6 @@ export const defaultGatewayLimits: GatewayLimits = {
   checkEveryMs: 1_000,
   headerBytesMax: mib,
   bodyBytesMax: 4 * mib,
-  heldBytesMax: 512 * mib,
   messageBytesMax: 2 * mib,
   responseBytesMax: 256 * mib,
   bufferedResponseBytesMax: 64 * mib,

@@ -30,7 +30,7 @@ export interface Http1Options {
    * (RFC 9110, 7.8).
    */
   readonly upgrades: ReadonlyMap<string, UpgradeHandler>;
-  readonly memory?: SocketMemories | undefined;
+  readonly memory: SocketMemories;
 }
 
 /** Number of waiting pipelined requests above which their socket is not read. */
@@ -59,7 +59,7 @@ export class Http1Server {
   readonly #jsonSockets: JsonSockets;
   readonly #server: Server;
   readonly #bodies: RequestBodies;
-  readonly #memory: SocketMemories | undefined;
+  readonly #memory: SocketMemories;
   readonly #sockets = new Set<Socket>();
   readonly #upgraded = new WeakSet<Duplex>();
   /** The last request's reply on each socket, until it is complete. */
@@ -76,7 +76,7 @@ export class Http1Server {
     this.#upgrades = upgrades;
     this.#jsonSockets = new JsonSockets(gateway, memory);
     this.#memory = memory;
-    this.#bodies = new RequestBodies(limits, memory?.shared);
+    this.#bodies = new RequestBodies(limits, memory.shared);
     this.#server = createServer({
       headersTimeout: limits.headersMsMax,
       // The client of a stream may send requests for as long as the stream is open.
@@ -252,7 +252,7 @@ export class Http1Server {
       socket: incoming.socket,
       commonHeaders: this.#gateway.commonFields(request),
       backlogBytesMax: this.#gateway.limits.streamBacklogBytesMax,
-      memory: this.#memory?.of(incoming.socket),
+      memory: this.#memory.of(incoming.socket),
     });
     const isHidden =
       this.#metricsOnlySockets.has(incoming.socket) && !isHealthOrMetricsPath(request.path);
@@ -359,11 +359,11 @@ class Http1Reply extends SocketReply implements HttpReply {
       readonly socket: Duplex;
       readonly commonHeaders: Fields;
       readonly backlogBytesMax: number;
-      readonly memory: SocketMemory | undefined;
+      readonly memory: SocketMemory;
     },
   ) {
     super(options.memory);
-    if (options.memory !== undefined) response.once("close", () => this.releaseMemory());
+    response.once("close", () => this.releaseMemory());
     this.#response = response;
     this.#socket = options.socket;
     this.#commonHeaders = options.commonHeaders;

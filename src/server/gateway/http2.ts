@@ -1,8 +1,10 @@
 // HTTP/2 for the gateway: requests without gRPC's content type, on the listener's own server.
+
 import { type EtcdError, errMessageTooLarge } from "../../base/errors.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { RequestHead } from "../../protocol/http2/requestHead.ts";
 import { literalFields } from "../../protocol/http2/responseBlocks.ts";
+import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type {
   Http2Stream,
   PartialMessage,
@@ -177,16 +179,12 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     this.#events = events;
   }
 
-  mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
-    return this.#stream.mustWait(isLong, read);
+  mustWait(bytes: number, waiter: CapacityWaiter): boolean {
+    return this.#stream.mustWait(bytes, waiter);
   }
 
-  mustPostpone(bytes: number, sender: { onCapacity(): void }): boolean {
-    return this.#stream.mustPostpone(bytes, sender);
-  }
-
-  keep(bytes: number): boolean {
-    return this.#stream.keep(bytes);
+  countCall(bytes: number): boolean {
+    return this.#stream.countCall(bytes);
   }
 
   reserve(bytes: number): boolean {
@@ -214,7 +212,7 @@ class Http2Exchange implements StreamReceiver, HttpReply {
     const { bodyBytesMax, messageBytesMax } = this.#gateway.limits;
     if (this.#bytes + part.length > bodyBytesMax) {
       this.#rejectBody(errMessageTooLarge(this.#bytes + part.length, messageBytesMax));
-    } else if (!this.#stream.hold(part.length)) this.#rejectBody(errBodyBacklog);
+    } else if (!this.#stream.countUnfinished(part.length)) this.#rejectBody(errBodyBacklog);
     else {
       this.#bytes += part.length;
       this.#parts.push(Buffer.from(part));

@@ -18,11 +18,11 @@ const normalClosure = 1000;
 export class JsonSockets {
   readonly #gateway: Gateway;
   readonly #sockets: WebSockets;
-  readonly #memory: SocketMemories | undefined;
+  readonly #memory: SocketMemories;
   /** Sockets with a request for a finite method. They close after its response. */
   readonly #closeAfterResponse = new WeakSet<WebSocket>();
 
-  constructor(gateway: Gateway, memory?: SocketMemories) {
+  constructor(gateway: Gateway, memory: SocketMemories) {
     this.#memory = memory;
     const { bodyBytesMax } = gateway.limits;
     this.#gateway = gateway;
@@ -37,8 +37,8 @@ export class JsonSockets {
   accept(httpRequest: HttpRequest, request: IncomingMessage, socket: Duplex, head: Buffer): void {
     this.#sockets.accept(request, socket, head, (opened) => {
       const { streamBacklogBytesMax } = this.#gateway.limits;
-      const memory = this.#memory?.of(request.socket);
-      memory?.countMessages(opened);
+      const memory = this.#memory.of(request.socket);
+      memory.countMessages(opened);
       const exchange = new SocketExchange(opened, streamBacklogBytesMax, memory);
       exchange.start(this.#gateway, asSocketRequest(httpRequest));
       if (this.#gateway.isFinite(httpRequest.path))
@@ -79,7 +79,7 @@ class SocketExchange extends SocketReply implements HttpReply {
   #isMidMessage = false;
   #hasRequest = false;
 
-  constructor(socket: WebSocket, backlogBytesMax: number, memory: SocketMemory | undefined) {
+  constructor(socket: WebSocket, backlogBytesMax: number, memory: SocketMemory) {
     super(memory);
     this.#socket = socket;
     this.#backlogBytesMax = backlogBytesMax;

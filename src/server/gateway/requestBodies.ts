@@ -14,29 +14,25 @@ const noBytes = Buffer.alloc(0);
 
 export class RequestBodies {
   readonly #limits: GatewayLimits;
-  readonly #memory: ClientMemory | undefined;
-  readonly #held: SharedBudget;
-  /** The beginnings of waiting bodies. In `#held`, they would displace the bodies that they wait for. */
+  readonly #memory: ClientMemory;
+  /** The beginnings of waiting bodies. As unfinished requests, they would displace the bodies that they wait for. */
   readonly #readAhead: SharedBudget;
 
-  /** @param memory undefined if memory is ample. */
-  constructor(limits: GatewayLimits, memory: ClientMemory | undefined) {
+  constructor(limits: GatewayLimits, memory: ClientMemory) {
     this.#limits = limits;
     this.#memory = memory;
-    this.#held = memory?.held ?? new SharedBudget(limits.heldBytesMax);
-    this.#readAhead = new SharedBudget(memory?.limits.heldBytesServerMax ?? Infinity);
+    this.#readAhead = new SharedBudget(() => memory.unfinishedRequests.usedMax / 2);
   }
 
-  /** Where memory is scarce, a long body waits in the socket until there is memory for it. */
+  /** A long body waits in the socket until there is memory for it. */
   read(
     incoming: IncomingMessage,
     response: ServerResponse,
     reply: HttpReply,
     onBody: (body: Buffer) => void,
   ): void {
-    const loans = this.#memory?.loans;
     const bytes = Math.min(announcedBytes(incoming), this.#limits.bodyBytesMax);
-    if (loans === undefined || bytes <= reducedWindowBytes) {
+    if (bytes <= reducedWindowBytes) {
       this.#collect(incoming, reply, onBody);
       return;
     }
@@ -52,13 +48,13 @@ export class RequestBodies {
       reject();
       return;
     }
-    const endLoan = loans.borrow(bytes, () => {
+    const returnCredit = this.#memory.credit.request(bytes, () => {
       waiting.close();
       if (!reply.isOver) this.#collect(incoming, reply, onBody);
     });
     response.once("close", () => {
       waiting.close();
-      endLoan();
+      returnCredit();
     });
   }
 
@@ -75,14 +71,14 @@ export class RequestBodies {
       this.#reject(incoming, reply, error);
     };
     const hold = (more: number): boolean => {
-      account ??= this.#held.open({
+      account ??= this.#memory.unfinishedRequests.open({
         group: remoteHostOf(incoming.socket) ?? "",
         reclaim: () => rejectBody(errBodyBacklog),
       });
       return account.take(more);
     };
     incoming.on("data", (chunk: Buffer) => {
-      this.#memory?.onTransfer?.();
+      this.#memory.onTransfer?.();
       bytes += chunk.length;
       if (bytes > bodyBytesMax)
         rejectBody(errMessageTooLarge(Math.max(announced, bytes), messageBytesMax));
@@ -102,7 +98,7 @@ export class RequestBodies {
 
   /** Reads and drops the rest of the body, until the time limit of the request. */
   #reject(incoming: IncomingMessage, reply: HttpReply, error: EtcdError): void {
-    incoming.on("data", () => this.#memory?.onTransfer?.());
+    incoming.on("data", () => this.#memory.onTransfer?.());
     rejectRequest(reply, error);
   }
 }

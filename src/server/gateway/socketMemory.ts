@@ -4,11 +4,11 @@ import type { Socket } from "node:net";
 import type { WebSocket } from "ws";
 import { remoteHostOf } from "../../base/addressOf.ts";
 import type { Account } from "../../base/sharedBudget.ts";
-import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
-import { smallResponseBytes } from "../../protocol/http2/limits.ts";
+import { ClientMemory } from "../../protocol/http2/clientMemory.ts";
+import { defaultHttp2Limits } from "../../protocol/http2/limits.ts";
 import { ResponseCapacity } from "../../protocol/http2/responseCapacity.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
-import type { Timers } from "../../protocol/http2/timers.ts";
+import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 
 const sweepEveryMs = 1_000;
 /** The header and mask of a control frame from a client. */
@@ -20,16 +20,19 @@ export class SocketMemories {
   readonly #open = new Map<Socket, SocketMemory>();
   #isSweepPlanned = false;
 
-  constructor(shared: ClientMemory, timers: Timers) {
+  constructor(shared = new ClientMemory(defaultHttp2Limits), timers = systemTimers) {
     this.shared = shared;
     this.#timers = timers;
   }
 
-  /** @returns undefined if the socket is closed. */
-  of(socket: Socket): SocketMemory | undefined {
+  of(socket: Socket): SocketMemory {
     const known = this.#open.get(socket);
-    if (known !== undefined || socket.destroyed) return known;
+    if (known !== undefined) return known;
     const memory = new SocketMemory(this.shared, socket);
+    if (socket.destroyed) {
+      memory.close();
+      return memory;
+    }
     this.#open.set(socket, memory);
     socket.once("close", () => {
       this.#open.delete(socket);
@@ -44,8 +47,8 @@ export class SocketMemories {
     this.#isSweepPlanned = true;
     this.#timers.after(sweepEveryMs, () => {
       this.#isSweepPlanned = false;
+      this.shared.sweep(this.#timers.nowMs());
       for (const memory of this.#open.values()) memory.sweep(sweepEveryMs);
-      this.shared.loans.sweep(this.#timers.nowMs());
       this.#planSweep();
     });
   }
@@ -54,8 +57,8 @@ export class SocketMemories {
 export class SocketMemory {
   readonly shared: ClientMemory;
   readonly #socket: Socket;
-  readonly #held: Account;
-  readonly #calls: Account | undefined;
+  readonly #unfinished: Account;
+  readonly #calls: Account;
   readonly #responses: ResponseCapacity;
   /** The calls that wait for capacity, or did. */
   readonly #waiting = new Set<object>();
@@ -68,32 +71,32 @@ export class SocketMemory {
     const drop = (): void => this.close();
     this.shared = shared;
     this.#socket = socket;
-    this.#held = shared.held.open({ group, reclaim: drop });
-    this.#calls = shared.calls?.open({ group, reclaim: drop });
+    this.#unfinished = shared.unfinishedRequests.open({ group, reclaim: drop });
+    this.#calls = shared.openCalls.open({ group, reclaim: drop });
     const bytesMax = shared.limits.queuedBytesPerConnectionMax;
     this.#responses = new ResponseCapacity(shared.responses, { group, bytesMax, drop });
   }
 
   /** Counts the incomplete messages of a WebSocket on this socket. */
   countMessages(webSocket: WebSocket): void {
-    const held = this.#held;
+    const unfinished = this.#unfinished;
     const onControl = ({ length }: Buffer): void =>
-      held.release(Math.min(held.used, length + controlFrameBytes));
+      unfinished.release(Math.min(unfinished.used, length + controlFrameBytes));
     this.#socket.prependListener("data", ({ length }: Buffer) => {
       this.shared.onTransfer?.();
-      if (!this.#isClosed && !held.take(length)) this.close();
+      if (!this.#isClosed && !unfinished.take(length)) this.close();
     });
     webSocket.on("ping", onControl).on("pong", onControl);
-    webSocket.prependListener("message", () => held.release(held.used));
+    webSocket.prependListener("message", () => unfinished.release(unfinished.used));
   }
 
   /** Counts the memory of a call. @returns false if the limit is reached, and nobody has more. */
-  keep(bytes: number): boolean {
-    return !this.#isClosed && this.#calls?.take(bytes) !== false;
+  countCall(bytes: number): boolean {
+    return !this.#isClosed && this.#calls.take(bytes);
   }
 
   release(bytes: number): void {
-    if (!this.#isClosed) this.#calls?.release(bytes);
+    if (!this.#isClosed) this.#calls.release(bytes);
   }
 
   /**
@@ -115,15 +118,10 @@ export class SocketMemory {
   }
 
   /** Like `UnaryCall.mustWait`. */
-  mustWait(call: object, isLong: boolean, read: CapacityWaiter): boolean {
-    if (this.#isClosed || !this.#responses.mustWait(call, isLong, read)) return false;
+  mustWait(call: object, bytes: number, waiter: CapacityWaiter): boolean {
+    if (this.#isClosed || !this.#responses.mustWait(call, bytes, waiter)) return false;
     this.#waiting.add(call);
     return true;
-  }
-
-  /** Like `StreamCall.mustPostpone`. */
-  mustPostpone(call: object, bytes: number, sender: CapacityWaiter): boolean {
-    return this.mustWait(call, bytes > smallResponseBytes(this.shared.limits), sender);
   }
 
   /** Call it when a call ends. */
@@ -133,19 +131,18 @@ export class SocketMemory {
 
   /** Closes the connection if its client does not read, while others wait for the memory. */
   sweep(elapsedMs: number): void {
-    const { limits } = this.shared;
     this.update();
-    const isHeavy = this.#responses.bytes > smallResponseBytes(limits);
-    this.#stalledMs = isHeavy && this.#socket.writableLength > 0 ? this.#stalledMs + elapsedMs : 0;
-    if (this.#stalledMs > limits.contendedStallMsMax && this.#responses.isContended) this.close();
+    this.#stalledMs = this.#socket.writableLength > 0 ? this.#stalledMs + elapsedMs : 0;
+    const { contendedStallMsMax } = this.shared.limits;
+    if (this.#stalledMs > contendedStallMsMax && this.#responses.isInTheWay) this.close();
   }
 
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
     for (const call of this.#waiting) this.leave(call);
-    this.#held.close();
-    this.#calls?.close();
+    this.#unfinished.close();
+    this.#calls.close();
     this.#responses.close();
     this.#socket.destroy();
   }

@@ -4,40 +4,35 @@ import type { SocketMemory } from "./socketMemory.ts";
 
 /** Implements those methods of `HttpReply` that concern memory. */
 export class SocketReply {
-  readonly #memory: SocketMemory | undefined;
-  #keptBytes = 0;
+  readonly #memory: SocketMemory;
+  #callBytes = 0;
 
-  /** @param memory undefined if there is no limit. */
-  constructor(memory: SocketMemory | undefined) {
+  constructor(memory: SocketMemory) {
     this.#memory = memory;
   }
 
-  mustWait(isLong: boolean, read: CapacityWaiter): boolean {
-    return this.#memory?.mustWait(this, isLong, read) === true;
+  mustWait(bytes: number, waiter: CapacityWaiter): boolean {
+    return this.#memory.mustWait(this, bytes, waiter);
   }
 
-  mustPostpone(bytes: number, sender: CapacityWaiter): boolean {
-    return this.#memory?.mustPostpone(this, bytes, sender) === true;
-  }
-
-  keep(bytes: number): boolean {
-    if (this.#memory?.keep(bytes) === false) return false;
-    this.#keptBytes += bytes;
+  countCall(bytes: number): boolean {
+    if (!this.#memory.countCall(bytes)) return false;
+    this.#callBytes += bytes;
     return true;
   }
 
   reserve(bytes: number): boolean {
-    return this.#memory?.update(bytes) !== false;
+    return this.#memory.update(bytes);
   }
 
   /** Call it after a write, and when one has completed. */
-  protected readonly countOutput = (): void => void this.#memory?.update();
+  protected readonly countOutput = (): void => void this.#memory.update();
 
   /** Call it when the call has ended. */
   protected releaseMemory(): void {
-    this.#memory?.release(this.#keptBytes);
-    this.#keptBytes = 0;
-    this.#memory?.leave(this);
-    this.#memory?.update(0);
+    this.#memory.release(this.#callBytes);
+    this.#callBytes = 0;
+    this.#memory.leave(this);
+    this.#memory.update(0);
   }
 }

@@ -91,7 +91,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
   }
 
   mustPostpone(bytes: number, sender: { onCapacity(): void }): boolean {
-    return this.#parts.reply.mustPostpone?.(bytes, sender) === true;
+    return this.#parts.reply.mustWait?.(bytes, sender) === true;
   }
 
   get backlogBytes(): number {
@@ -237,7 +237,7 @@ export class JsonStreamCall extends GatewayMetadata implements StreamCall, Expir
     if (length > bodyBytesMax)
       this.#abort(errMessageTooLarge(length, messageBytesMax), rejectRequest);
     else if (length <= this.#keptBytes) return;
-    else if (this.#parts.reply.keep?.(length - this.#keptBytes) === false)
+    else if (this.#parts.reply.countCall?.(length - this.#keptBytes) === false)
       this.#abort(errBodyBacklog, rejectRequest);
     else this.#keptBytes = length;
   }

@@ -10,6 +10,7 @@ import {
   errTooManyRequests,
   StatusCode,
 } from "../../base/errors.ts";
+import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { MessageDescriptor, MethodDescriptor } from "../../protocol/proto/descriptors.ts";
 import {
   type LaterParts,
@@ -93,8 +94,8 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
     return this.#environment.deadlines.remainingMs(this.#deadline);
   }
 
-  mustWait(isLong: boolean, read: { onCapacity(): void }): boolean {
-    return this.#reply.mustWait?.(isLong, read) === true;
+  mustWait(bytes: number, waiter: CapacityWaiter): boolean {
+    return this.#reply.mustWait?.(bytes, waiter) === true;
   }
 
   withholdWindow(bytes: number): void {
@@ -115,7 +116,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
 
   run(method: UnaryMethod, message: Uint8Array): void {
     try {
-      if (this.#reply.keep?.(message.length) === false) this.fail(errTooManyRequests);
+      if (this.#reply.countCall?.(message.length) === false) this.fail(errTooManyRequests);
       else method(this, message);
     } catch (thrown) {
       if (thrown instanceof EtcdError) this.fail(thrown);
@@ -146,7 +147,7 @@ class JsonUnaryCall extends GatewayMetadata implements UnaryCall, Expiring {
       return;
     }
     this.#disarm();
-    if (this.#reply.reserve?.(length + (later?.heldBytes ?? 0)) === false)
+    if (this.#reply.reserve?.(length + (later?.memoryBytes ?? 0)) === false)
       this.#reject(errResponseBacklog);
     if (this.#reply.isOver) {
       later?.close();

@@ -26,7 +26,7 @@ export class LaterSender implements StreamReceiver, PartReceiver {
     parts: readonly Uint8Array[],
     later: LaterParts,
   ): boolean {
-    if (!stream.reserve(later.heldBytes) || !stream.writeInParts(prefix, parts)) {
+    if (!stream.reserve(later.memoryBytes) || !stream.writeInParts(prefix, parts)) {
       later.close();
       return false;
     }
@@ -42,9 +42,9 @@ export class LaterSender implements StreamReceiver, PartReceiver {
     else this.#continue();
   }
 
-  /** A status cannot follow half a message. Clients report this code as UNAVAILABLE, and may retry. */
+  /** A status cannot follow half a message. Clients report REFUSED_STREAM as UNAVAILABLE, and may retry. */
   onFailed(): void {
-    this.#reset(ErrorCode.refusedStream);
+    this.#reset(this.#later.hasEffect ? ErrorCode.internalError : ErrorCode.refusedStream);
   }
 
   onDrain(): void {

@@ -138,13 +138,13 @@ export class MessageReader {
   }
 
   // The buffer grows with the received bytes, by doubling, and not with the announced length: a
-  // false length costs the sender nothing. Loans are limited, so a message that has one
+  // false length costs the sender nothing. Credit is limited, so a message that has it
   // gets its whole buffer.
   #reserve(bytes: number, stream: Http2Stream): boolean {
     if (bytes <= this.#body.length) return true;
     const doubled = Math.min(this.#length, Math.max(bytes, 2 * this.#body.length));
-    const size = stream.hasLoan ? this.#length : doubled;
-    if (!stream.hold(size - this.#body.length)) return false;
+    const size = stream.hasCredit ? this.#length : doubled;
+    if (!stream.countUnfinished(size - this.#body.length)) return false;
     const body = Buffer.allocUnsafeSlow(size);
     this.#body.copy(body, 0, 0, this.#bodyBytesRead);
     this.#body = body;

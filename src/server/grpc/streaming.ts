@@ -7,7 +7,7 @@ import {
   errResponseBacklog,
   StatusCode,
 } from "../../base/errors.ts";
-import { streamCallBytes } from "../../protocol/http2/clientMemory.ts";
+import { bytesPerStreamCall } from "../../protocol/http2/clientMemory.ts";
 import { ErrorCode } from "../../protocol/http2/frames.ts";
 import type { Http2Stream, StreamReceiver } from "../../protocol/http2/stream.ts";
 import type { StreamCall, StreamHandler, StreamMethod } from "../api/call.ts";
@@ -42,7 +42,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   /** Runs the method; `halfClosed` if the client sends no messages. */
   start(method: StreamMethod, halfClosed: boolean): void {
     this.#guard(() => {
-      if (!this.#stream.keep(streamCallBytes)) throw errTooManyStreams;
+      if (!this.#stream.countCall(bytesPerStreamCall)) throw errTooManyStreams;
       this.#handler = method(this);
       if (halfClosed && !this.#ended) this.#handler.onHalfClose();
     });
@@ -53,7 +53,7 @@ export class StreamExchange implements StreamCall, StreamReceiver, MessageSink, 
   }
 
   mustPostpone(bytes: number, sender: { onCapacity(): void }): boolean {
-    return this.#stream.mustPostpone(bytes, sender);
+    return this.#stream.mustWait(bytes, sender);
   }
 
   get backlogBytes(): number {

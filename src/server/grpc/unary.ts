@@ -79,8 +79,8 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     return metadataOf(this.#call.head, name);
   }
 
-  mustWait(isLong: boolean, read: CapacityWaiter): boolean {
-    return this.#stream.mustWait(isLong, read);
+  mustWait(bytes: number, waiter: CapacityWaiter): boolean {
+    return this.#stream.mustWait(bytes, waiter);
   }
 
   commonName(): string | undefined {
@@ -141,7 +141,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
   onMessage(message: Buffer, isOwned: boolean): boolean {
     if (this.#waiting !== undefined) {
       this.fail(errManyRequestMessages);
-    } else if (this.#stream.hold(message.length)) {
+    } else if (this.#stream.countUnfinished(message.length)) {
       this.#waiting = isOwned ? message : Buffer.from(message);
     } else {
       this.fail(errRequestBacklog);
@@ -200,7 +200,7 @@ export class UnaryExchange implements UnaryCall, StreamReceiver, MessageSink, Ex
     stats.received++;
     context.stats.receivedBytes += message.length;
     try {
-      if (this.#stream.keep(message.length)) this.#method(this, message);
+      if (this.#stream.countCall(message.length)) this.#method(this, message);
       else this.fail(errTooManyRequests);
     } catch (thrown) {
       this.#onThrown(thrown);

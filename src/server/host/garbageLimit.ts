@@ -1,11 +1,12 @@
-// Collects garbage before it exceeds its share of a small memory budget. V8 lets about 64 MiB of
+// Collects garbage before it exceeds its share of the memory budget. V8 lets about 64 MiB of
 // unreachable buffers accumulate, and its heap grow to several times the size of what is reachable.
+import type { MemoryLimits } from "../../base/memoryLimits.ts";
 import type { Clock } from "../../base/ports.ts";
 import { systemClock } from "../../base/system.ts";
 import { type ThreadMemory, thisThread } from "./idleMemory.ts";
 
-/** A thread allocates at most a few MiB in this time. */
-const checkEveryMs = 4;
+/** Checks are so frequent that a thread allocates only a small part of the limit between two. */
+const limitBytesPerCheckMs = 4 << 20;
 /**
  * Garbage may also take the space of shares that are unused, until the thread uses this many times the
  * limit. Until then, only recent objects are collected, which is much cheaper. With a lower factor, the
@@ -18,7 +19,7 @@ const exhaustedFactor = 8;
 type Memory = Pick<ThreadMemory, "usedBytes" | "collectOnce" | "collectYoung">;
 
 export class GarbageLimit {
-  readonly #bytesMax: number;
+  readonly #limits: Pick<MemoryLimits, "garbageBytes">;
   readonly #memory: Memory;
   readonly #clock: Clock;
   #checkedMs = Number.NEGATIVE_INFINITY;
@@ -27,31 +28,34 @@ export class GarbageLimit {
   #lowestSinceYoungBytes = Number.POSITIVE_INFINITY;
   #isCollecting = false;
 
-  constructor(bytesMax: number, memory: Memory, clock: Clock) {
-    this.#bytesMax = bytesMax;
+  constructor(
+    limits: Pick<MemoryLimits, "garbageBytes">,
+    memory: Memory = thisThread(),
+    clock: Clock = systemClock,
+  ) {
+    this.#limits = limits;
     this.#memory = memory;
     this.#clock = clock;
-  }
-
-  /** @returns undefined if there is no limit. */
-  static ofThisThread(bytesMax: number): GarbageLimit | undefined {
-    return Number.isFinite(bytesMax)
-      ? new GarbageLimit(bytesMax, thisThread(), systemClock)
-      : undefined;
   }
 
   /** Call it after each turn, and after other work that allocates much. */
   readonly check = (): void => {
     const nowMs = this.#clock.nowMs();
-    if (this.#isCollecting || nowMs - this.#checkedMs < checkEveryMs) return;
+    const bytesMax = this.#limits.garbageBytes;
+    if (this.#isCollecting || (nowMs - this.#checkedMs) * limitBytesPerCheckMs < bytesMax) return;
     this.#checkedMs = nowMs;
     const usedBytes = this.#memory.usedBytes();
     this.#lowestUsedBytes = Math.min(this.#lowestUsedBytes, usedBytes);
     this.#lowestSinceYoungBytes = Math.min(this.#lowestSinceYoungBytes, usedBytes);
-    const isExhausted = usedBytes >= exhaustedFactor * this.#bytesMax;
-    if (usedBytes - this.#lowestUsedBytes < this.#bytesMax / (isExhausted ? 2 : 1)) return;
-    if (usedBytes < fullCollectionFactor * this.#bytesMax) {
-      if (usedBytes - this.#lowestSinceYoungBytes < this.#bytesMax) return;
+    const budgetBytes = exhaustedFactor * bytesMax;
+    // If what is reachable exceeds the budget, collections cannot meet it, so they become rarer.
+    const allowedBytes = Math.max(
+      usedBytes >= budgetBytes ? bytesMax / 2 : bytesMax,
+      2 * (this.#lowestUsedBytes - budgetBytes),
+    );
+    if (usedBytes - this.#lowestUsedBytes < allowedBytes) return;
+    if (usedBytes < fullCollectionFactor * bytesMax) {
+      if (usedBytes - this.#lowestSinceYoungBytes < bytesMax) return;
       this.#lowestSinceYoungBytes = usedBytes;
       this.#memory.collectYoung();
       return;

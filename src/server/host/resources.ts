@@ -1,13 +1,13 @@
 // What a member's thread has before its data is opened: its log, its listeners and its event loop.
 
-import { type MemoryLimits, memoryLimitsOf } from "../../base/memoryLimits.ts";
+import { MemoryAccounts } from "../../base/memoryAccounts.ts";
 import { MovableClock } from "../../base/movableClock.ts";
 import type { Log } from "../../base/ports.ts";
+import { largeMessagesBytes } from "../../base/requestLimits.ts";
 import { systemClock, systemLog } from "../../base/system.ts";
 import { ThreadGate } from "../../base/threadGate.ts";
 import { ClientMemory } from "../../protocol/http2/clientMemory.ts";
 import { defaultHttp2Limits } from "../../protocol/http2/limits.ts";
-import { systemTimers } from "../../protocol/http2/timers.ts";
 import { PkiDirectory } from "../enrollment/pkiDirectory.ts";
 import { TrustStore } from "../enrollment/trustStore.ts";
 import { SocketMemories } from "../gateway/socketMemory.ts";
@@ -24,6 +24,9 @@ import { MemberPages } from "./memberPages.ts";
 import { FileBudget } from "./openFiles.ts";
 import { PeerNetwork } from "./peerNetwork.ts";
 
+/** The state of a client connection, and what the kernel usually keeps for it. */
+const bytesPerConnection = 32 << 10;
+
 interface ResourceHooks {
   readonly post: (message: FromMember) => void;
   /** Runs the member's turn, once there is a member. */
@@ -35,12 +38,10 @@ export class HostResources {
   readonly data: MemberThreadData;
   readonly loop: EventLoop;
   readonly limits: ServerLimits;
-  readonly memoryLimits: MemoryLimits;
-  readonly connectionsMax: number;
+  readonly memory: MemoryAccounts;
   readonly clientMemory: ClientMemory;
-  /** Undefined if memory is ample: HTTP/1.1 and WebSockets then have only their own limits. */
-  readonly socketMemory: SocketMemories | undefined;
-  readonly #garbage: GarbageLimit | undefined;
+  readonly socketMemory: SocketMemories;
+  readonly #garbage: GarbageLimit;
   readonly gate: ThreadGate;
   /** Sends a message to the main thread. */
   readonly post: (message: FromMember) => void;
@@ -61,12 +62,11 @@ export class HostResources {
     const { requestFlush } = this.loop;
     this.gate = new ThreadGate(data.gate);
     this.data = data;
-    this.memoryLimits = memoryLimitsOf(settings.memory);
-    const { connections, tlsConnections } = this.memoryLimits;
-    this.connectionsMax =
-      data.listeners?.connectionsMax ?? (data.listeners?.tls ? tlsConnections : connections);
-    this.limits = serverLimitsFor(settings.requests, this.memoryLimits);
-    this.#garbage = GarbageLimit.ofThisThread(this.memoryLimits.garbageBytes);
+    const bytesMin = largeMessagesBytes(settings.requests);
+    this.memory = new MemoryAccounts(settings.memory, bytesMin);
+    const { limits: memoryLimits } = this.memory;
+    this.limits = serverLimitsFor(settings.requests, memoryLimits);
+    this.#garbage = new GarbageLimit(memoryLimits);
     this.post = post;
     this.log = systemLog({
       level: settings.logLevel,
@@ -86,10 +86,11 @@ export class HostResources {
     });
     const { stats } = this.pages;
     const { http2, grpc, sockets, embedded } = this.limits;
-    this.clientMemory = new ClientMemory({ ...defaultHttp2Limits, ...http2 }, this.#garbage?.check);
-    this.socketMemory = this.memoryLimits.isAmple
-      ? undefined
-      : new SocketMemories(this.clientMemory, systemTimers);
+    this.clientMemory = new ClientMemory(
+      { ...defaultHttp2Limits, ...http2 },
+      { accounts: memoryLimits, bytesMin, onTransfer: this.#garbage.check },
+    );
+    this.socketMemory = new SocketMemories(this.clientMemory);
     this.listener = new Listener({
       memory: this.clientMemory,
       requestFlush,
@@ -98,7 +99,8 @@ export class HostResources {
       stats,
       http2: { ...http2, ...http2LimitsOf(data.listeners) },
       grpc,
-      connectionsMax: this.connectionsMax,
+      connectionsMax: () => this.connectionsMax,
+      memoryLimits,
       metricsConnectionsMax: files?.shares.metrics,
       files,
       connections: this.trust?.clients,
@@ -115,6 +117,19 @@ export class HostResources {
       limits: sockets,
       memory: this.socketMemory,
     });
+    this.memory.addMeter((use) => {
+      const { openCalls, unfinishedRequests, responses } = this.clientMemory;
+      use.callBytes = openCalls.used;
+      use.unfinishedRequestBytes = unfinishedRequests.used;
+      use.responseBytes = responses.budget.used;
+      use.connectionBytes = bytesPerConnection * this.listener.connectionCount;
+    });
+  }
+
+  get connectionsMax(): number {
+    const { listeners } = this.data;
+    const { connections, tlsConnections } = this.memory.limits;
+    return listeners?.connectionsMax ?? (listeners?.tls ? tlsConnections : connections);
   }
 
   /**
@@ -132,7 +147,7 @@ export class HostResources {
   readonly flush = (): void => {
     this.listener.flush();
     this.embedded.flush();
-    this.#garbage?.check();
+    this.#garbage.check();
   };
 }
 

@@ -39,6 +39,7 @@ import { LostDataError } from "./failure.ts";
 import { IdleMemory } from "./idleMemory.ts";
 import { MembershipLog } from "./membershipLog.ts";
 import { logMemoryBudget } from "./memoryLimit.ts";
+import { watchMemory } from "./memoryWatch.ts";
 import { largeStoreFile, openStore } from "./openStore.ts";
 import type { HostResources } from "./resources.ts";
 import { StartReports } from "./startReports.ts";
@@ -126,6 +127,7 @@ export async function startMember(
     member.handle({ kind: "tick" });
   });
   lifecycle.onClose(IdleMemory.watch(host.log, () => backend.engine.trim?.() === true));
+  lifecycle.onClose(watchMemory(host));
   return { member, raftLog, ...served };
 }
 
@@ -240,6 +242,7 @@ function openMember(start: Start, opened: OpenData): Member {
     link,
     raftLog,
     backend,
+    memory: host.memory,
     ...(directory && { peerLogIds: new LogIdsFile(directory) }),
     requestTurn: loop.requestTurn,
     requestTurnIn: loop.requestTurnIn,
@@ -317,7 +320,7 @@ function serve(
 ): Pick<RunningMember, "claims" | "dashboard" | "frontend"> {
   const { host, lifecycle } = start;
   const { settings, listeners } = host.data;
-  const auth = authOptionsOf(settings.auth, lifecycle.crash, host.memoryLimits);
+  const auth = authOptionsOf(settings.auth, lifecycle.crash, host.memory.limits);
   const bound = bindMethods(member.service, settings.requests, {
     ...auth,
     accessLog,

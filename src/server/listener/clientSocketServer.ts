@@ -13,7 +13,7 @@ import type { WebSocket } from "ws";
 import { addressOf } from "../../base/addressOf.ts";
 import { heartbeatMs } from "../../protocol/batch/callBatch.ts";
 import { webSocketUser } from "../gateway/clientCertificate.ts";
-import type { SocketMemories, SocketMemory } from "../gateway/socketMemory.ts";
+import { SocketMemories, type SocketMemory } from "../gateway/socketMemory.ts";
 import { WebSockets } from "../gateway/webSockets.ts";
 import { defaultSessionLimits, type SessionLimits } from "./session.ts";
 import { postedBytesMax, type SessionPort } from "./sessionPort.ts";
@@ -68,7 +68,8 @@ export interface ClientSocketOptions {
   /** Origins whose pages may connect, besides the member's own; "*": all. */
   readonly origins?: readonly string[];
   readonly limits?: Partial<ClientSocketLimits>;
-  readonly memory?: SocketMemories | undefined;
+  /** Default: memory of its own. */
+  readonly memory?: SocketMemories;
 }
 
 interface Connection {
@@ -83,11 +84,13 @@ export class ClientSocketServer {
   readonly #options: ClientSocketOptions;
   readonly #limits: ClientSocketLimits;
   readonly #sockets: WebSockets;
+  readonly #memory: SocketMemories;
   readonly #connections = new Map<WebSocket, Connection>();
   #heartbeat: NodeJS.Timeout | undefined;
 
   constructor(options: ClientSocketOptions) {
     this.#options = options;
+    this.#memory = options.memory ?? new SocketMemories();
     this.#limits = { ...defaultClientSocketLimits, ...options.limits };
     this.#sockets = new WebSockets({
       origins: options.origins ?? [],
@@ -130,8 +133,8 @@ export class ClientSocketServer {
 
   #open(socket: WebSocket, request: IncomingMessage): void {
     const stream = request.socket;
-    const memory = this.#options.memory?.of(stream);
-    memory?.countMessages(socket);
+    const memory = this.#memory.of(stream);
+    memory.countMessages(socket);
     const port = overSocket(socket, this.#limits, request, memory);
     const session = this.#options.attach(port, this.#limits.session, request);
     this.#connections.set(socket, { session, stream, bytesRead: 0, missedHeartbeats: 0 });
@@ -161,7 +164,7 @@ function overSocket(
   socket: WebSocket,
   limits: ClientSocketLimits,
   request: IncomingMessage,
-  memory: SocketMemory | undefined,
+  memory: SocketMemory,
 ): SessionPort {
   let hasSpace = (): void => {};
   let isThrottled = false;
@@ -170,7 +173,7 @@ function overSocket(
       socket.resume();
   };
   const onSent = (): void => {
-    memory?.update();
+    memory.update();
     if (socket.bufferedAmount <= postedBytesMax) hasSpace();
     resumeIfIdle();
   };

@@ -7,7 +7,7 @@ import { defaultGatewayLimits, type GatewayLimits } from "../gateway/exchange.ts
 import { Http1Server, type UpgradeHandler } from "../gateway/http1.ts";
 import { versionPage } from "../gateway/pages.ts";
 import { Gateway, type Page } from "../gateway/server.ts";
-import type { SocketMemories } from "../gateway/socketMemory.ts";
+import { SocketMemories } from "../gateway/socketMemory.ts";
 import { GrpcStats } from "../grpc/stats.ts";
 
 export interface HttpFrontendOptions {
@@ -16,7 +16,8 @@ export interface HttpFrontendOptions {
   readonly json?: boolean;
   readonly access?: AccessRules;
   readonly limits?: Partial<GatewayLimits>;
-  readonly memory?: SocketMemories | undefined;
+  /** Default: memory of its own. */
+  readonly memory?: SocketMemories;
   readonly timers?: Timers;
   /** Pages besides `/version`, by path. */
   readonly pages?: ReadonlyMap<string, Page>;
@@ -45,7 +46,7 @@ export function openHttpFrontend(options: HttpFrontendOptions): HttpFrontend {
   const http1 = new Http1Server({
     gateway,
     upgrades: options.upgrades ?? new Map(),
-    memory: options.memory,
+    memory: options.memory ?? new SocketMemories(),
   });
   return { gateway, http1 };
 }

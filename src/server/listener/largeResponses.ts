@@ -68,7 +68,7 @@ export class LargeResponses {
   /** Adds a response that ends with `later`. */
   addWithLater(id: number, parts: readonly Uint8Array[], later: LaterParts): void {
     this.#later.set(id, later);
-    this.#bytes += later.heldBytes;
+    this.#bytes += later.memoryBytes;
     this.add(id, "part", parts);
   }
 
@@ -115,7 +115,7 @@ export class LargeResponses {
     const later = this.#later.get(id);
     if (later === undefined) return;
     this.#later.delete(id);
-    this.#bytes -= later.heldBytes;
+    this.#bytes -= later.memoryBytes;
     later.close();
   }
 }

@@ -3,6 +3,7 @@
 
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { remoteHostOf } from "../../base/addressOf.ts";
+import { fullMemoryLimits, type MemoryLimits } from "../../base/memoryLimits.ts";
 import { type Log, silentLog } from "../../base/ports.ts";
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { SharedBudget } from "../../base/sharedBudget.ts";
@@ -15,6 +16,7 @@ import { Http2Server } from "../../protocol/http2/server.ts";
 import type { RequestHandler } from "../../protocol/http2/stream.ts";
 import { systemTimers, type Timers } from "../../protocol/http2/timers.ts";
 import { listenOn } from "../../protocol/net/listen.ts";
+import { kernelUnsentBytesMax, limitUnsentBytes } from "../../protocol/net/unsentBytes.ts";
 import type { MethodTable } from "../api/call.ts";
 import { certificateUsers, hasRemoteCertificate } from "../gateway/clientCertificate.ts";
 import type { Http1Server } from "../gateway/http1.ts";
@@ -37,7 +39,9 @@ export interface ListenerOptions {
   readonly requestFlush?: () => void;
   readonly http2?: Partial<Http2Limits>;
   /** Limit of client connections, of all protocols and addresses together. */
-  readonly connectionsMax?: number | undefined;
+  readonly connectionsMax?: number | (() => number) | undefined;
+  /** Limits what the kernel keeps for clients that do not read. Default: as with unlimited memory. */
+  readonly memoryLimits?: Pick<MemoryLimits, "responseBytes" | "streamBacklogBytes">;
   /** Limit of connections to the addresses for metrics, which do not count as clients. */
   readonly metricsConnectionsMax?: number | undefined;
   /** The file descriptors for clients, which the members of a process share. */
@@ -205,6 +209,10 @@ export class Listener {
     for (const [socket, { setup }] of [...this.#pending]) this.#begin(socket, setup);
   }
 
+  get connectionCount(): number {
+    return this.#clients.used;
+  }
+
   /** Writes the output of the turn, once per connection. */
   flush(): void {
     this.#http2?.flush();
@@ -251,7 +259,24 @@ export class Listener {
     // For errors before the protocol is known; later owners add their own listeners.
     socket.on("error", () => socket.destroy());
     socket.setKeepAlive(true, keepAliveAfterMs);
+    this.#limitKernelBuffer(socket);
     this.#register(socket, setup);
+  }
+
+  // The first few sockets keep the default, since they cannot fill the memory and need no native code then.
+  #limitKernelBuffer(socket: Socket): void {
+    const { responseBytes, streamBacklogBytes } = this.#options.memoryLimits ?? fullMemoryLimits;
+    if (this.#sockets.size * kernelUnsentBytesMax <= responseBytes / 4) return;
+    const error = limitUnsentBytes(socket, Math.ceil(streamBacklogBytes / 4));
+    if (error === undefined) return;
+    this.#rejections.warn(
+      "kernel buffers",
+      "clients that do not read can fill the memory of sockets",
+      {
+        reason: error.message,
+        hint: "install the optional package koffi, or set net.ipv4.tcp_notsent_lowat",
+      },
+    );
   }
 
   // At the limit, the newest connection of a host that has more makes space for this one.

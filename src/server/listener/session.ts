@@ -20,9 +20,10 @@ import {
   type OpenHead,
   readCalls,
 } from "../../protocol/batch/callBatch.ts";
-import { streamCallBytes } from "../../protocol/http2/clientMemory.ts";
+import { bytesPerStreamCall } from "../../protocol/http2/clientMemory.ts";
 import {
   type CapacityWaiter,
+  fitsConnection,
   inFlightFactor,
   ResponseQueue,
 } from "../../protocol/http2/responseQueue.ts";
@@ -57,8 +58,8 @@ export interface SessionLimits {
    */
   readonly overdraftBytesMax: number;
   /**
-   * Unsent responses for one client. Above this, no read is started for it; long reads already stop
-   * at a quarter. Responses to reads under way may use up to twice as much, and fail beyond.
+   * Unsent responses for one client. Above this, no read is started for it; large ones already stop
+   * at a quarter. Responses to writes may use up to twice as much, and fail beyond.
    */
   readonly responseBytesMax: number;
   /** A batch of this size is sent before the turn ends. */
@@ -126,10 +127,12 @@ export class Session implements CallVisitor, CallOwner {
     this.memory = port.memory && new SessionMemory(port.memory, port);
     this.#host = host;
     this.#limits = limits;
-    this.#waitingReads = new ResponseQueue(() => this.#waitingBytes, limits.responseBytesMax);
+    this.#waitingReads = new ResponseQueue((bytes) =>
+      fitsConnection(bytes, this.#waitingBytes, limits.responseBytesMax),
+    );
     port.onClose(() => this.#onClose());
     port.onCapacity(() => {
-      this.#waitingReads.onTaken();
+      this.#wakeReads();
       this.#sendPartLater();
     });
   }
@@ -150,7 +153,7 @@ export class Session implements CallVisitor, CallOwner {
     if (this.#responses.isEmpty || this.#closed) return;
     this.#port.post(this.#responses.finish());
     this.#countOutput();
-    this.#waitingReads.onTaken();
+    this.#wakeReads();
   }
 
   close(): void {
@@ -203,7 +206,7 @@ export class Session implements CallVisitor, CallOwner {
     else if (route.kind === "unary") this.onFailed(head.id, errNotStream);
     else if (
       this.#streams.size >= streamsMax ||
-      this.memory?.open(head.id, streamCallBytes) === false
+      this.memory?.open(head.id, bytesPerStreamCall) === false
     )
       this.onFailed(head.id, errTooManyRequests);
     else {
@@ -252,7 +255,7 @@ export class Session implements CallVisitor, CallOwner {
   }
 
   onResponseInParts(id: number, parts: readonly Uint8Array[], later?: LaterParts): void {
-    const bytes = totalBytes(parts) + (later?.heldBytes ?? 0);
+    const bytes = totalBytes(parts) + (later?.memoryBytes ?? 0);
     if (this.#isFull(bytes)) {
       later?.close();
       this.onFailed(id, errResponseBacklog);
@@ -316,9 +319,10 @@ export class Session implements CallVisitor, CallOwner {
     return this.#limits.responseBytesMax;
   }
 
-  mustWait(id: number, isLong: boolean, read: CapacityWaiter): boolean {
+  mustWait(id: number, bytes: number, waiter: CapacityWaiter): boolean {
     return (
-      this.#waitingReads.join(id, isLong, read) || this.memory?.mustWait(id, isLong, read) === true
+      this.#waitingReads.join(id, bytes, waiter) ||
+      this.memory?.mustWait(id, bytes, waiter) === true
     );
   }
 
@@ -381,9 +385,7 @@ export class Session implements CallVisitor, CallOwner {
   // Sends one part per turn, or several short ones, as long as the client reads them.
   #sendPart(): void {
     this.#isSending = false;
-    // Scarce memory is not used to keep the socket busy.
-    const unreadBytesMax = this.memory === undefined ? postedBytesMax : singlePartBytesMax;
-    if (this.#closed || this.#port.backlogBytes > unreadBytesMax) return;
+    if (this.#closed || this.#port.backlogBytes > postedBytesMax) return;
     for (let sentBytes = 0; sentBytes < turnBytesMin; ) {
       const part = this.#largeResponses.next();
       if (part === undefined) break;
@@ -400,6 +402,10 @@ export class Session implements CallVisitor, CallOwner {
     if (this.#isSending || !this.#largeResponses.hasPart) return;
     this.#isSending = true;
     setImmediate(() => this.#sendPart());
+  }
+
+  #wakeReads(): void {
+    if (this.#waitingReads.length > 0) queueMicrotask(() => this.#waitingReads.wake());
   }
 
   #postIfLarge(): void {

@@ -23,7 +23,7 @@ export interface CallOwner {
   readonly responseBytesMax: number;
   readonly memory: SessionMemory | undefined;
   /** Like `UnaryCall.mustWait`. */
-  mustWait(id: number, isLong: boolean, read: CapacityWaiter): boolean;
+  mustWait(id: number, bytes: number, waiter: CapacityWaiter): boolean;
   nowMs(): number;
   header(name: string): string | undefined;
   onResponse(id: number, message: Uint8Array): void;
@@ -77,8 +77,8 @@ export class SessionCall implements UnaryCall {
     return this.#deadlineMs - this.#owner.nowMs();
   }
 
-  mustWait(isLong: boolean, read: CapacityWaiter): boolean {
-    return !this.#ended && this.#owner.mustWait(this.#id, isLong, read);
+  mustWait(bytes: number, waiter: CapacityWaiter): boolean {
+    return !this.#ended && this.#owner.mustWait(this.#id, bytes, waiter);
   }
 
   withholdWindow(bytes: number): void {
@@ -179,7 +179,7 @@ export class SessionStream implements StreamCall {
   }
 
   mustPostpone(bytes: number, sender: CapacityWaiter): boolean {
-    return this.#owner.memory?.mustPostpone(this.id, bytes, sender) === true;
+    return this.#owner.memory?.mustWait(this.id, bytes, sender) === true;
   }
 
   get backlogBytes(): number {

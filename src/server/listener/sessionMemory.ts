@@ -1,12 +1,12 @@
-// What the calls of one WebSocket client take from memory that is scarce.
-import { callBytes } from "../../protocol/http2/clientMemory.ts";
+// What the calls of one WebSocket client take from the memory that all clients share.
+import { bytesPerCall } from "../../protocol/http2/clientMemory.ts";
 import { initialWindowBytes } from "../../protocol/http2/frames.ts";
 import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
 import type { SocketMemory } from "../gateway/socketMemory.ts";
 import type { SessionPort } from "./sessionPort.ts";
 
 interface OpenCall {
-  readonly keptBytes: number;
+  readonly callBytes: number;
   queuedBytes: number;
 }
 
@@ -24,9 +24,9 @@ export class SessionMemory {
 
   /** @returns false if there is no memory for a call with `bytes` of its own. */
   open(id: number, bytes: number): boolean {
-    const keptBytes = callBytes + bytes;
-    if (!this.#socket.keep(keptBytes)) return false;
-    this.#calls.set(id, { keptBytes, queuedBytes: 0 });
+    const callBytes = bytesPerCall + bytes;
+    if (!this.#socket.countCall(callBytes)) return false;
+    this.#calls.set(id, { callBytes, queuedBytes: 0 });
     return true;
   }
 
@@ -35,7 +35,7 @@ export class SessionMemory {
     const call = this.#calls.get(id);
     if (call === undefined) return;
     this.#calls.delete(id);
-    this.#socket.release(call.keptBytes);
+    this.#socket.release(call.callBytes);
     this.#socket.leave(call);
     if (call.queuedBytes > 0) this.#addQueued(-call.queuedBytes);
   }
@@ -48,14 +48,9 @@ export class SessionMemory {
     this.#addQueued(bytes);
   }
 
-  mustWait(id: number, isLong: boolean, read: CapacityWaiter): boolean {
+  mustWait(id: number, bytes: number, waiter: CapacityWaiter): boolean {
     const call = this.#calls.get(id);
-    return call !== undefined && this.#socket.mustWait(call, isLong, read);
-  }
-
-  mustPostpone(id: number, bytes: number, sender: CapacityWaiter): boolean {
-    const call = this.#calls.get(id);
-    return call !== undefined && this.#socket.mustPostpone(call, bytes, sender);
+    return call !== undefined && this.#socket.mustWait(call, bytes, waiter);
   }
 
   #addQueued(bytes: number): void {

@@ -7,7 +7,7 @@ import { postBytes } from "../../protocol/batch/postBytes.ts";
 import type { SocketMemory } from "../gateway/socketMemory.ts";
 
 /** No further part of a long response is sent while more than this is unread. */
-export const postedBytesMax = 1 << 20;
+export const postedBytesMax = 128 << 10;
 
 export interface SessionPort {
   /** Whether the client is the program that runs the member. */
@@ -29,8 +29,8 @@ export interface SessionPort {
   onCapacity(hasSpace: () => void): void;
   /** Bytes that the other side has not read yet, as far as known. */
   readonly backlogBytes: number;
-  /** Present if the client shares scarce memory with others. */
-  readonly memory?: SocketMemory | undefined;
+  /** Missing for a client in the same process. */
+  readonly memory?: SocketMemory;
   /** While it is true, nothing more is read from the client. */
   setThrottled?(isThrottled: boolean): void;
   close(): void;

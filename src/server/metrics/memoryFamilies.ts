@@ -1,16 +1,13 @@
-// Metrics for the memory budget: its size, its shares and their use.
-import type { MemoryBudget } from "../../base/memoryBudget.ts";
+// Metrics for the memory budget: its size, its accounts and their use.
 import type { MemberNumbers } from "../../member/numbers.ts";
 import type { ClientMemory } from "../../protocol/http2/clientMemory.ts";
-import { inFlightFactor } from "../../protocol/http2/responseQueue.ts";
 import type { MetricsText } from "./text.ts";
 
 type Share = readonly [name: string, usedBytes: number, limitBytes: number];
 
 export function writeMemory(
   text: MetricsText,
-  budget: MemoryBudget,
-  { memory, memoryLimits }: MemberNumbers,
+  { memory, memoryLimits, memoryBudget: budget }: MemberNumbers,
   clients: ClientMemory | undefined,
 ): void {
   const name = "quorlet_memory_budget_bytes";
@@ -23,17 +20,27 @@ export function writeMemory(
     ["unwritten_rows", memory.storeBacklogBytes, memoryLimits.storeBacklogBytes],
     ...(clients === undefined ? [] : sharesOf(clients)),
   ];
-  text.family("quorlet_memory_used_bytes", "gauge", "Use of each share of the memory budget.");
+  text.family("quorlet_memory_used_bytes", "gauge", "Use of each account of the memory budget.");
   for (const [share, used] of shares)
     text.sample("quorlet_memory_used_bytes", [["share", share]], used);
-  text.family("quorlet_memory_limit_bytes", "gauge", "Size of each share of the memory budget.");
+  text.family(
+    "quorlet_memory_limit_bytes",
+    "gauge",
+    "Present limit of each account of the memory budget.",
+  );
   for (const [share, , limit] of shares)
     text.sample("quorlet_memory_limit_bytes", [["share", share]], limit);
+  const wait = "quorlet_memory_response_wait_seconds";
+  text.family(
+    wait,
+    "gauge",
+    "For how long a client has waited for the memory of other clients' unread responses.",
+  );
+  text.sample(wait, [], (clients?.responses.longestWaitMs ?? 0) / 1000);
 }
 
-/** Open calls are counted only if they have a limit. */
-const sharesOf = ({ held, calls, responses, limits }: ClientMemory): readonly Share[] => [
-  ["unfinished_requests", held.used, limits.heldBytesServerMax],
-  ["unread_responses", responses.budget.used, inFlightFactor * limits.queuedBytesServerMax],
-  ...(calls === undefined ? [] : [["open_calls", calls.used, limits.callBytesServerMax] as const]),
+const sharesOf = ({ unfinishedRequests, openCalls, responses }: ClientMemory): readonly Share[] => [
+  ["unfinished_requests", unfinishedRequests.used, unfinishedRequests.usedMax],
+  ["unread_responses", responses.budget.used, responses.budget.usedMax],
+  ["open_calls", openCalls.used, openCalls.usedMax],
 ];

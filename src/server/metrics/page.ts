@@ -131,7 +131,7 @@ export class MetricsPage {
     writeClients(text, this.#sources.grpc);
     writeGrpc(text, this.#sources.grpc);
     writeQuorletFamilies(text, numbers);
-    writeMemory(text, this.#sources.settings.memory, numbers, this.#sources.clientMemory);
+    writeMemory(text, numbers, this.#sources.clientMemory);
     this.#loop.write(text);
     writeProcess(text, readProcess());
     this.#runtime.write(text);

@@ -1,7 +1,6 @@
 // Liveness: while a fault of the minority continues, and so do slow, stalled and flooding clients, the work
 // of other clients finishes within its bound at every healthy member. The idle cluster then sends little.
 import { LeaseId, noLease } from "../../base/brand.ts";
-import { defaultTiming, requestTicksMax } from "../../member/events.ts";
 import {
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
@@ -13,7 +12,6 @@ import { Writer } from "../../protocol/proto/writer.ts";
 import { CommandKind } from "../../state/apply/command.ts";
 import type { SimCluster } from "../cluster.ts";
 import { revisionBytesOf } from "../features.ts";
-import { type Cause, type KnownFailure, knownFailures, type Work } from "../knownFailures.ts";
 import { LockConnection } from "../lockConnection.ts";
 import { putRequest } from "../requests.ts";
 import { slowStoreUs } from "../scenarios.ts";
@@ -29,7 +27,8 @@ const waiterTtlSec = 600;
 
 /** A leader drops proposals while too much is uncommitted, and they are repeated after this time. */
 const resendUs = 2_000_000;
-const requestTimeoutUs = 1_000 * defaultTiming.tickMs * requestTicksMax(defaultTiming);
+
+type Work = "request" | "watcher" | "expiry" | "handover" | "compaction";
 
 /** Each counts from the start of the work, or from a later election. */
 const boundsUs: Readonly<Record<Work, number>> = {
@@ -84,8 +83,6 @@ class ServiceCheck {
   readonly #fault: string;
   readonly #serving: readonly SimMember[];
   readonly #termBefore: number;
-  /** Those that were present at some time. */
-  readonly #causes = new Map<KnownFailure, Cause>();
   readonly #watchClients: WatchClient[] = [];
   #term: number;
   /** No bound counts from an earlier time. */
@@ -284,34 +281,14 @@ class ServiceCheck {
   ): void {
     const { queue } = this.#cluster;
     while (!isDone()) {
-      for (const known of knownFailures) {
-        const cause = known.findCause(this.#cluster);
-        if (cause !== undefined) this.#causes.set(known, cause);
-      }
       this.#noticeElection();
-      if (queue.nowUs >= Math.max(sinceUs, this.#restartedUs) + boundsUs[work])
-        this.#onOverdue(work, member);
+      check(
+        queue.nowUs < Math.max(sinceUs, this.#restartedUs) + boundsUs[work],
+        name,
+        () => `${this.#fault}: the ${work} at m${member.id} is overdue`,
+      );
       this.#cluster.run(pollUs);
     }
-  }
-
-  /** @throws {Violation} unless a known failure explains the delay, which each does only once. */
-  #onOverdue(work: Work, member: SimMember): void {
-    const { knownFailures: met, queue } = this.#cluster;
-    const match = [...this.#causes].find(
-      ([known, { at = member }]) =>
-        known.delays.includes(work) && at === member && !met.has(known.name),
-    );
-    check(
-      match !== undefined,
-      name,
-      () => `${this.#fault}: the ${work} at m${member.id} is overdue`,
-    );
-    const [known, cause] = match;
-    met.add(known.name);
-    cause.remove();
-    // The requests that it has delayed may fill a write window until they time out.
-    this.#restartedUs = queue.nowUs + requestTimeoutUs;
   }
 
   #noticeElection(): void {

@@ -1,42 +1,48 @@
-// The rows of a range whose response is too long to keep in memory. gRPC sends the length of a message
-// first, so the range has been read once to measure it. It is read again at the same revision, as fast
-// as the client receives it.
+// The rows of a response that is too long to keep in memory. gRPC sends the length of a message first, so
+// the rows have been read once to measure it. They are read again as fast as the client receives them.
 import { assert } from "../../base/assert.ts";
 import { errLeaderChanged } from "../../base/errors.ts";
-import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import { encodeRows } from "../../protocol/proto/rangeParts.ts";
-import type { RangeSteps } from "../mvcc/rangeSteps.ts";
 import type { StepBounds } from "../mvcc/rowCursor.ts";
-import type { Store } from "../mvcc/store.ts";
+import type { RowSource, RowSteps } from "../mvcc/rowSource.ts";
 
 /** A part ends with the row that reaches this size. Many clients may each hold one or two. */
 const laterPartBytesMin = 128 << 10;
 
 /** What the first reading has found. */
-export interface MeasuredRows {
+export class MeasuredRows {
   /** Of all encoded rows. */
-  readonly length: number;
-  readonly rowBytesMax: number;
+  length = 0;
+  rowBytesMax = 0;
   /** The most memory that sorting needed. */
-  readonly sortBytes: number;
+  sortBytes = 0;
+
+  /** @param part the encoded rows. */
+  add(rows: readonly Uint8Array[], part: Uint8Array): void {
+    this.length += part.length;
+    for (const row of rows) this.rowBytesMax = Math.max(this.rowBytesMax, row.length);
+  }
 }
 
 export class LaterRows {
   readonly length: number;
-  /** The memory that the second reading needs. */
-  readonly heldBytes: number;
-  readonly #store: Store;
-  readonly #request: RangeRequest;
-  readonly #revision: number;
-  #steps: RangeSteps | undefined;
+  /** What the second reading needs. */
+  readonly memoryBytes: number;
+  /** Its owner must hold it from the first reading on. */
+  readonly source: RowSource;
+  readonly #encode: (rows: readonly Uint8Array[]) => Uint8Array;
+  #steps: RowSteps | undefined;
   #unreadBytes: number;
 
-  constructor(store: Store, request: RangeRequest, revision: number, measured: MeasuredRows) {
+  constructor(
+    source: RowSource,
+    measured: MeasuredRows,
+    encode: (rows: readonly Uint8Array[]) => Uint8Array = encodeRows,
+  ) {
     this.length = this.#unreadBytes = measured.length;
-    this.heldBytes = laterPartBytesMin + measured.rowBytesMax + measured.sortBytes;
-    this.#store = store;
-    this.#request = request;
-    this.#revision = revision;
+    this.memoryBytes = laterPartBytesMin + measured.rowBytesMax + measured.sortBytes;
+    this.source = source;
+    this.#encode = encode;
   }
 
   get isRead(): boolean {
@@ -44,24 +50,16 @@ export class LaterRows {
   }
 
   /**
-   * Keeps the rows from being compacted. Call it in the turn that has finished the first reading.
-   * @returns a function that ends the hold.
-   */
-  hold(): () => void {
-    return this.#store.hold(this.#revision);
-  }
-
-  /**
    * @returns the next encoded rows; a step may find none.
    * @throws {EtcdError} if a snapshot has replaced the store.
    */
-  step(store: Store, bounds: StepBounds): Uint8Array {
-    if (store !== this.#store) throw errLeaderChanged;
-    this.#steps ??= store.read.steps(this.#request, this.#revision);
+  step(_store: unknown, bounds: StepBounds): Uint8Array {
+    if (this.source.isLost()) throw errLeaderChanged;
+    this.#steps ??= this.source.open();
     const rows: Uint8Array[] = [];
     const bytes = Math.min(bounds.bytes, laterPartBytesMin);
     const hasMore = this.#steps.step({ ...bounds, bytes }, rows);
-    const part = encodeRows(rows);
+    const part = this.#encode(rows);
     this.#unreadBytes -= part.length;
     assert(
       this.#unreadBytes >= 0 && (hasMore || this.isRead),

@@ -9,8 +9,9 @@ import { encodeRows } from "../../protocol/proto/rangeParts.ts";
 import { sendBytesMax } from "../../protocol/proto/writer.ts";
 import { isByKey, keyRange, Order, Target } from "../mvcc/rangeQuery.ts";
 import { ResponseBytes } from "../mvcc/responseBytes.ts";
+import type { RowSource } from "../mvcc/rowSource.ts";
 import type { Store } from "../mvcc/store.ts";
-import { LaterRows } from "./laterRows.ts";
+import { LaterRows, MeasuredRows } from "./laterRows.ts";
 import type { LongRangeOutcome, RangeOutcome } from "./outcome.ts";
 import { range } from "./range.ts";
 import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
@@ -55,18 +56,14 @@ export function* readRange(
   const readRevision = request.revision > 0 ? request.revision : revision;
   const steps = store.read.steps(request, readRevision);
   const parts: Uint8Array[] = [];
-  const measured = { length: 0, rowBytesMax: 0, sortBytes: 0 };
+  const measured = new MeasuredRows();
   for (let rowCount = 0; ; yield) {
     const rows: Uint8Array[] = [];
     const hasMore = steps.step(step, rows);
     if (rows.length > 0) {
       const part = encodeRows(rows);
       size.add(part);
-      measured.length += part.length;
-      measured.rowBytesMax = rows.reduce(
-        (max, row) => Math.max(max, row.length),
-        measured.rowBytesMax,
-      );
+      measured.add(rows, part);
       if (size.bytes <= keptBytesMax) parts.push(part);
       else parts.length = 0;
       rowCount += rows.length;
@@ -77,7 +74,12 @@ export function* readRange(
     if (hasMore) continue;
     const { more, count } = steps;
     const isDropped = rowCount > 0 && parts.length === 0;
-    const later = isDropped && { later: new LaterRows(store, request, readRevision, measured) };
+    const source: RowSource = {
+      isLost: () => store.isReplaced,
+      hold: (response) => store.hold(readRevision, response),
+      open: () => store.read.steps(request, readRevision),
+    };
+    const later = isDropped && { later: new LaterRows(source, measured) };
     return { kind: "longRange", revision, rowCount, parts, more, count, ...later };
   }
 }

@@ -52,7 +52,11 @@ export interface PutOutcome {
 }
 
 /** Rows of a long deletion or range, which are read in steps. */
-export type Unread = Pick<PreviousRows, "rows" | "isRead" | "wantRows" | "read" | "close">;
+export interface Unread
+  extends Pick<PreviousRows, "rows" | "isRead" | "source" | "wantRows" | "read" | "close"> {
+  /** The memory of the rows that wait to be sorted. */
+  readonly sortBytes?: number;
+}
 
 export interface DeleteRangeOutcome {
   readonly kind: "deleteRange";

@@ -5,6 +5,7 @@ import { totalBytes } from "../../base/bytes.ts";
 import { errTimeoutLeaderFail } from "../../base/errors.ts";
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import type { RangeSteps } from "../mvcc/rangeSteps.ts";
+import type { RowSource } from "../mvcc/rowSource.ts";
 import type { Store } from "../mvcc/store.ts";
 import type { RangeOutcome, Unread } from "./outcome.ts";
 
@@ -12,7 +13,7 @@ export class UnreadRange implements RangeOutcome, Unread {
   readonly kind = "range";
   readonly revision: Revision;
   readonly rows: Uint8Array[] = [];
-  readonly #store: Store;
+  readonly source: RowSource;
   readonly #steps: RangeSteps;
   readonly #keysPerStep: number;
   #release: (() => void) | undefined;
@@ -22,12 +23,18 @@ export class UnreadRange implements RangeOutcome, Unread {
     const { read, write } = store;
     const isOfNow = request.revision <= 0;
     this.revision = store.revision;
-    this.#store = store;
     this.#keysPerStep = keysPerStep;
-    this.#release = store.hold(isOfNow ? write.before : request.revision);
-    this.#steps = isOfNow
-      ? read.steps(request, store.revision, write.changed ? write.nextSub : undefined)
-      : read.steps(request, request.revision);
+    const heldRevision = isOfNow ? write.before : request.revision;
+    const readRevision = isOfNow ? store.revision : request.revision;
+    const subEnd = isOfNow && write.changed ? write.nextSub : undefined;
+    const open = (): RangeSteps => read.steps(request, readRevision, subEnd);
+    this.source = {
+      isLost: () => store.isReplaced,
+      hold: (response) => store.hold(heldRevision, response),
+      open,
+    };
+    this.#release = this.source.hold();
+    this.#steps = open();
   }
 
   get unread(): Unread {
@@ -46,13 +53,17 @@ export class UnreadRange implements RangeOutcome, Unread {
     return this.#steps.count;
   }
 
+  get sortBytes(): number {
+    return this.#steps.sortBytes;
+  }
+
   wantRows(): boolean {
     return this.#steps.wantRows();
   }
 
   /** @see PreviousRows.read */
   read(rowsMax: number, bytesMax: number): number {
-    if (this.#store.isReplaced) throw errTimeoutLeaderFail;
+    if (this.source.isLost()) throw errTimeoutLeaderFail;
     const from = this.rows.length;
     const bounds = { keys: this.#keysPerStep, rows: rowsMax, bytes: bytesMax };
     if (!this.#steps.step(bounds, this.rows)) this.close();

@@ -5,17 +5,17 @@ import { fullMemoryLimits } from "../../base/memoryLimits.ts";
 export class LargeRows {
   /** By revision; the least recently used row is first. */
   readonly #rows = new Map<string, Uint8Array>();
-  readonly #ownBytes: number;
+  ownBytes: number;
   #bytesMax: number;
   #bytes = 0;
 
   constructor(bytesMax: number) {
-    this.#bytesMax = this.#ownBytes = bytesMax;
+    this.#bytesMax = this.ownBytes = bytesMax;
   }
 
   /** Lets the cache also use memory that another share of the budget does not need at present. */
   setSpareBytes(bytes: number): void {
-    this.#bytesMax = Math.min(fullMemoryLimits.rowCacheBytes, this.#ownBytes + Math.max(0, bytes));
+    this.#bytesMax = Math.min(fullMemoryLimits.rowCacheBytes, this.ownBytes + Math.max(0, bytes));
     this.#evict();
   }
 

@@ -2,29 +2,30 @@
 // and those beyond the allowance of a write, are read in steps while other work continues. Their
 // history is kept until they are read or no longer needed.
 
+import { totalBytes } from "../../base/bytes.ts";
 import { errTimeoutLeaderFail } from "../../base/errors.ts";
 import type { SlotList } from "./deletedKeys.ts";
 import type { KeyVersion } from "./keyHistory.ts";
 import type { ReadBudget } from "./readBudget.ts";
-import type { RowCursor } from "./rowCursor.ts";
+import type { RowCursor, StepBounds } from "./rowCursor.ts";
+import type { RowSource, RowSteps } from "./rowSource.ts";
 import type { StoreState } from "./state.ts";
 
-interface Unread {
+interface Changes {
   readonly state: StoreState;
   /** In ascending order of keys. */
   readonly slots: SlotList | readonly number[];
   /** Revision of the first change; the others follow with consecutive sub-revisions. */
   readonly main: number;
   readonly sub: number;
-  readonly release: () => void;
-  readonly cursor: RowCursor;
-  next: number;
 }
 
 export class PreviousRows {
   readonly rows: Uint8Array[] = [];
+  /** All rows, from the first one on. Undefined if they were read at once. */
+  source: RowSource | undefined;
   readonly #allowance: ReadBudget | undefined;
-  #unread: Unread | undefined;
+  #unread: { readonly steps: PreviousRowSteps; readonly release: () => void } | undefined;
   /** The slots of `#unread`, if they are added one by one. */
   #slots: number[] | undefined;
 
@@ -61,20 +62,22 @@ export class PreviousRows {
   /** Adds a long deletion, which must be the only one. */
   addLong(
     state: StoreState,
-    slots: Unread["slots"],
+    slots: Changes["slots"],
     first: { readonly main: number; readonly sub: number },
   ): void {
-    const release = state.holds.hold(first.main - 1);
-    const cursor = state.rows.cursor((list) => {
-      for (let at = unread.next; at < slots.length; at++) if (!list(versionAt(unread, at))) return;
-    });
-    const unread: Unread = { state, slots, ...first, release, cursor, next: 0 };
-    this.#unread = unread;
+    const changes = { state, slots, ...first };
+    const earlierRows = [...this.rows];
+    this.source = {
+      isLost: () => state.isReplaced,
+      hold: (response) => state.holds.hold(first.main - 1, response),
+      open: () => new PreviousRowSteps(changes, [...earlierRows]),
+    };
+    this.#unread = { steps: new PreviousRowSteps(changes, []), release: this.source.hold() };
   }
 
   /** See `RowCursor.wantRows`. */
   wantRows(): boolean {
-    return this.#unread?.cursor.wantRows() === true;
+    return this.#unread?.steps.cursor.wantRows() === true;
   }
 
   /**
@@ -85,25 +88,15 @@ export class PreviousRows {
    * be found.
    */
   read(rowsMax: number, bytesMax: number): number {
-    const unread = this.#unread;
-    if (unread === undefined) return 0;
-    const { state, slots, cursor } = unread;
-    if (state.isReplaced) {
+    if (this.#unread === undefined) return 0;
+    if (this.source?.isLost()) {
       this.close();
       throw errTimeoutLeaderFail;
     }
-    cursor.beginStep({ keys: rowsMax, rows: rowsMax, bytes: bytesMax });
-    let bytes = 0;
-    for (; unread.next < slots.length && !cursor.isStepOver; unread.next++) {
-      cursor.advance();
-      const version = versionAt(unread, unread.next);
-      if (version === undefined) continue;
-      const row = cursor.read(version.modified, version.sub);
-      bytes += row.length;
-      this.rows.push(row);
-    }
-    if (unread.next === slots.length) this.close();
-    return bytes;
+    const from = this.rows.length;
+    const bounds = { keys: rowsMax, rows: rowsMax, bytes: bytesMax };
+    if (!this.#unread.steps.step(bounds, this.rows)) this.close();
+    return totalBytes(this.rows.slice(from));
   }
 
   /** Ends the reading and releases the history. */
@@ -113,5 +106,37 @@ export class PreviousRows {
   }
 }
 
-const versionAt = ({ state, slots, main, sub }: Unread, at: number): KeyVersion | undefined =>
-  state.index.before(slots.at(at) ?? 0, { main, sub: sub + at });
+class PreviousRowSteps implements RowSteps {
+  readonly cursor: RowCursor;
+  readonly #changes: Changes;
+  readonly #earlierRows: Uint8Array[];
+  #next = 0;
+
+  /** @param earlierRows precede those of the changes. It takes ownership of the array. */
+  constructor(changes: Changes, earlierRows: Uint8Array[]) {
+    this.#changes = changes;
+    this.#earlierRows = earlierRows;
+    this.cursor = changes.state.rows.cursor((list) => {
+      for (let at = this.#next; at < changes.slots.length; at++)
+        if (!list(this.#versionAt(at))) return;
+    });
+  }
+
+  step(bounds: StepBounds, rows: Uint8Array[]): boolean {
+    const { cursor } = this;
+    const { length } = this.#changes.slots;
+    for (const row of this.#earlierRows.splice(0)) rows.push(row);
+    cursor.beginStep(bounds);
+    for (; this.#next < length && !cursor.isStepOver; this.#next++) {
+      cursor.advance();
+      const version = this.#versionAt(this.#next);
+      if (version !== undefined) rows.push(cursor.read(version.modified, version.sub));
+    }
+    return this.#next < length;
+  }
+
+  #versionAt(at: number): KeyVersion | undefined {
+    const { state, slots, main, sub } = this.#changes;
+    return state.index.before(slots.at(at) ?? 0, { main, sub: sub + at });
+  }
+}

@@ -61,7 +61,7 @@ interface RowSpan {
 const runRowBytes = 1_024;
 
 export class RecentRows {
-  readonly #budgetBytes: number;
+  budgetBytes: number;
   #starts = new Float64Array(slotsMin);
   #slabs = new Array<Buffer | RowCopy>(slotsMin).fill(noSlab);
   #startOffsets = new Uint32Array(slotsMin);
@@ -99,7 +99,7 @@ export class RecentRows {
       this.#batchedUpToRevision =
       this.#nextRevision =
         nextMain;
-    this.#budgetBytes = budgetBytes;
+    this.budgetBytes = budgetBytes;
   }
 
   /** Rows that are not part of a batch yet. */
@@ -306,7 +306,7 @@ export class RecentRows {
   }
 
   get #isOverBudget(): boolean {
-    return this.#retainedBytes > this.#budgetBytes;
+    return this.#retainedBytes > this.budgetBytes;
   }
 
   #open(main: number, row: number): void {

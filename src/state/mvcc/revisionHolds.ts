@@ -1,9 +1,24 @@
 // Revisions that are being read in steps. Everything visible at a held revision stays, even if it
 // is compacted meanwhile; new reads below the compacted revision are rejected all the same.
 
+/** A response that holds a revision for as long as its client needs to read it. */
+export interface HoldingResponse {
+  readonly waitsForClient: boolean;
+  /** It has delayed a compaction too long, and must end its holds. */
+  onExpired(): void;
+}
+
+interface ResponseHold {
+  readonly revision: number;
+  readonly response: HoldingResponse;
+  /** Ticks in which a compaction waited for the client. */
+  delayTicks: number;
+}
+
 export class RevisionHolds {
   /** Number of holds for each revision. */
   readonly #counts = new Map<number, number>();
+  readonly #ofResponses = new Set<ResponseHold>();
 
   /** Infinity if nothing is held. */
   get lowest(): number {
@@ -16,13 +31,31 @@ export class RevisionHolds {
    * @param revision must not be compacted.
    * @returns a function that ends the hold; further calls have no effect.
    */
-  hold(revision: number): () => void {
+  hold(revision: number, response?: HoldingResponse): () => void {
     this.#counts.set(revision, (this.#counts.get(revision) ?? 0) + 1);
+    const hold = response && { revision, response, delayTicks: 0 };
+    if (hold) this.#ofResponses.add(hold);
     let isHeld = true;
     return () => {
       if (isHeld) this.#release(revision);
+      if (hold) this.#ofResponses.delete(hold);
       isHeld = false;
     };
+  }
+
+  /**
+   * Counts one tick, and ends the responses whose clients have delayed a compaction for `ticksMax` in all.
+   * @returns their number.
+   */
+  tick(compacted: number, ticksMax: number): number {
+    let expiredCount = 0;
+    for (const hold of this.#ofResponses) {
+      if (hold.revision >= compacted || !hold.response.waitsForClient) continue;
+      if (++hold.delayTicks <= ticksMax) continue;
+      hold.response.onExpired();
+      expiredCount++;
+    }
+    return expiredCount;
   }
 
   #release(revision: number): void {

@@ -53,7 +53,7 @@ export class Rows {
   #wanted: number[] = [];
   #wantedRuns: ReadAhead[] = [];
   readonly #key = Buffer.alloc(revisionKeyBytes);
-  readonly #cacheBytesMax: number;
+  #cacheBytesMax: number;
   /** Created by the first read of an older row, since many stores have none. */
   #cache: RowCache | undefined;
   /** Memory for the rows of `readInBulk`, used up to `#slabEnd`. */
@@ -68,6 +68,12 @@ export class Rows {
     this.#engine = engine;
     this.#cold = engine.cold;
     this.recent = recent;
+  }
+
+  /** Follows the memory budget. The caches shrink as their rows are replaced. */
+  resize(recentBytesMax: number, cacheBytesMax: number): void {
+    this.recent.budgetBytes = recentBytesMax;
+    this.#cacheBytesMax = this.largeRows.ownBytes = cacheBytesMax;
   }
 
   /** Number of rows in the engine. */

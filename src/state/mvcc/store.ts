@@ -23,6 +23,7 @@ import type { PrefixQuotas } from "./prefixQuotas.ts";
 import { ReadView } from "./readView.ts";
 import { RecentRows } from "./recentRows.ts";
 import { revisionKeyBytes, writeKeyOf } from "./revision.ts";
+import type { HoldingResponse } from "./revisionHolds.ts";
 import { RowWriter } from "./row.ts";
 import { Rows } from "./rows.ts";
 import {
@@ -281,8 +282,18 @@ export class Store {
    * @param revision must not be compacted, unless its rows are certain to exist still.
    * @returns a function that ends the hold. It must be called, or rows are never deleted again.
    */
-  hold(revision: number): () => void {
-    return this.#state.holds.hold(revision);
+  hold(revision: number, response?: HoldingResponse): () => void {
+    return this.#state.holds.hold(revision, response);
+  }
+
+  /** Whether a compaction waits for a read of an older revision. */
+  get isCompactionHeld(): boolean {
+    return !this.compactionSettled && this.#state.holds.lowest < this.#state.compacted;
+  }
+
+  /** See `RevisionHolds.tick`. */
+  expireHolds(ticksMax: number): number {
+    return this.#state.holds.tick(this.#state.compacted, ticksMax);
   }
 
   /**

@@ -10,15 +10,12 @@ export interface WatchLimits {
   readonly watchersPerStreamMax: number;
   /** Keys and range ends of all watchers. */
   readonly keyBytesMax: number;
-  /** The memory of all watchers. */
-  readonly bytesMax: number;
 }
 
 export const defaultWatchLimits: WatchLimits = {
   watchersMax: 1_000_000,
   watchersPerStreamMax: 250_000,
   keyBytesMax: 256 << 20,
-  bytesMax: Number.POSITIVE_INFINITY,
 };
 
 /** The memory of a watcher, and without its keys of a range that watchers share. */
@@ -38,6 +35,7 @@ export class WatchCapacity {
   /** The memory of all watchers. */
   bytes = 0;
   readonly #limits: WatchLimits;
+  readonly #bytesMax: () => number;
   readonly #evict: (watcher: Watcher) => void;
   /** Only compares clients. It counts every watcher as if its range were its own. */
   readonly #weights = new SharedBudget(Number.POSITIVE_INFINITY);
@@ -45,7 +43,8 @@ export class WatchCapacity {
   #keyBytes = 0;
 
   /** @param evict must cancel the watcher. */
-  constructor(limits: WatchLimits, evict: (watcher: Watcher) => void) {
+  constructor(limits: WatchLimits, bytesMax: () => number, evict: (watcher: Watcher) => void) {
+    this.#bytesMax = bytesMax;
     this.#limits = limits;
     this.#evict = evict;
   }
@@ -59,6 +58,15 @@ export class WatchCapacity {
       if (!hasAsked || this.watcherCount === watcherCount) return false;
     }
     return true;
+  }
+
+  /** Cancels watchers of the heaviest clients after the limit of memory has fallen. */
+  reclaimExcess(): void {
+    while (this.bytes > this.#bytesMax()) {
+      const { watcherCount } = this;
+      this.#weights.reclaim(1);
+      if (this.watcherCount === watcherCount) return;
+    }
   }
 
   /** @param isAlone whether its range has no other watcher. */
@@ -88,11 +96,11 @@ export class WatchCapacity {
   }
 
   #isFull(interval: Interval): boolean {
-    const { watchersMax, keyBytesMax, bytesMax } = this.#limits;
+    const { watchersMax, keyBytesMax } = this.#limits;
     return (
       this.watcherCount >= watchersMax ||
       this.#keyBytes + keyBytesOf(interval) > keyBytesMax ||
-      this.bytes + weightOf(interval) > bytesMax
+      this.bytes + weightOf(interval) > this.#bytesMax()
     );
   }
 

@@ -36,7 +36,7 @@ const sentBytesMax = 16 << 20;
 
 export interface CatchUpHost {
   readonly roundRowsMax: number;
-  readonly keptBytesMax: number;
+  readonly keptBytesMax: () => number;
   readonly tree: RangeTree<WatchedRange>;
   readonly coding: EventCoding;
   /**
@@ -60,6 +60,7 @@ interface Scan {
 }
 
 export class CatchUp {
+  readonly keptEvents: LongRevisionOptions["memory"] = { messages: new Set(), keptBytes: 0 };
   readonly #host: CatchUpHost;
   readonly #options: LongRevisionOptions;
   readonly #index: IndexReader;
@@ -92,7 +93,7 @@ export class CatchUp {
       bytesMax: chunkBytesMax,
       stepRowsMax: Math.min(host.roundRowsMax, stepRowsMax),
       tree: host.tree,
-      memory: { messages: new Set(), keptBytes: 0 },
+      memory: this.keptEvents,
       keptBytesMax: host.keptBytesMax,
       oldestRevision: host.oldestRevision,
     };

@@ -10,6 +10,7 @@ import { Revision } from "../../base/brand.ts";
 import { toLatin1 } from "../../base/bytes.ts";
 import { type EtcdError, errTooManyWatchers, errWatchInterrupted } from "../../base/errors.ts";
 import type { ClientKey } from "../../base/fairQueue.ts";
+import { fullMemoryLimits, type MemoryLimits } from "../../base/memoryLimits.ts";
 import type { Random } from "../../base/ports.ts";
 import { type Interval, RangeTree } from "../../base/rangeTree.ts";
 import { defaultRequestLimits, messageBytesMax } from "../../base/requestLimits.ts";
@@ -52,7 +53,9 @@ export interface WatchHubOptions {
   /** Interval of progress messages to an idle watcher; each stream adds up to a tenth. */
   readonly progressTicks: number;
   readonly limits?: Partial<WatchLimits>;
-  /** The memory for the events of long revisions. Those that exceed it are read again for each watcher. */
+  /** The events of long revisions that exceed `bufferedResponseBytes` are read again for each watcher. */
+  readonly memoryLimits?: Pick<MemoryLimits, "watcherBytes" | "bufferedResponseBytes">;
+  /** A lower limit for those events. Default: the hub's own. */
   readonly keptBytesMax?: number;
   /** Most rows of history read in one turn. Default: the hub's own limit. */
   readonly roundRowsMax?: number;
@@ -100,10 +103,12 @@ export class WatchHub implements WatchStreamHost {
   #nextProgressTick = Number.POSITIVE_INFINITY;
 
   constructor({ store, ...options }: WatchHubOptions) {
-    const { stalledTicksMax = stalledTicksDefault } = options;
+    const { stalledTicksMax = stalledTicksDefault, memoryLimits = fullMemoryLimits } = options;
     this.#options = options;
-    this.#capacity = new WatchCapacity({ ...defaultWatchLimits, ...options.limits }, (watcher) =>
-      this.#cancel(watcher, errTooManyWatchers),
+    this.#capacity = new WatchCapacity(
+      { ...defaultWatchLimits, ...options.limits },
+      () => memoryLimits.watcherBytes,
+      (watcher) => this.#cancel(watcher, errTooManyWatchers),
     );
     this.#store = store;
     this.#deferrals = new Deferrals(stalledTicksMax);
@@ -126,7 +131,8 @@ export class WatchHub implements WatchStreamHost {
       send: (watcher, messages) => this.#send(watcher, messages),
       onCompacted: (watcher, floor) => this.#onCompacted(watcher, floor),
       sendLong: (watcher, message) => this.#sendLong(watcher, message),
-      keptBytesMax: Math.min(options.keptBytesMax ?? keptBytesMax, keptBytesMax),
+      keptBytesMax: () =>
+        Math.min(memoryLimits.bufferedResponseBytes, options.keptBytesMax ?? keptBytesMax),
       oldestRevision: () => this.#oldestRevision,
       onCaughtUp: (watcher) => this.#goLive(watcher),
       coding: this.#coding,
@@ -140,6 +146,11 @@ export class WatchHub implements WatchStreamHost {
   /** The memory of the watchers. */
   get bytes(): number {
     return this.#capacity.bytes;
+  }
+
+  /** The memory of the events that are kept for long revisions. */
+  get eventBytes(): number {
+    return this.#catchUp.keptEvents.keptBytes;
   }
 
   get streams(): Iterable<WatchStream> {
@@ -197,6 +208,7 @@ export class WatchHub implements WatchStreamHost {
    */
   tick(): boolean {
     this.#ticks++;
+    this.#capacity.reclaimExcess();
     this.deliver();
     const hasDeferrals = this.#deferrals.tick(this.#store);
     const holdsHistory = this.#deliveries.tick(this.#store);

@@ -14,7 +14,7 @@ export interface LongRevisionOptions extends ChunkOptions {
   readonly tree: RangeTree<WatchedRange>;
   readonly memory: LongSource["memory"];
   /** The limit of `memory`. */
-  readonly keptBytesMax: number;
+  readonly keptBytesMax: () => number;
   /** The first revision whose rows still exist. */
   oldestRevision(): number;
 }
@@ -96,7 +96,7 @@ export class LongRevision {
         const encoded = event.encoded((message.wants & Want.prevKv) !== 0, this.#source.coding);
         bytes = Math.max(bytes, encoded.length);
         message.add(encoded, sub);
-        if (memory.keptBytes > keptBytesMax) this.#limitMemory();
+        if (memory.keptBytes > keptBytesMax()) this.#limitMemory();
       }
     });
     return bytes;
@@ -121,7 +121,7 @@ export class LongRevision {
   #limitMemory(): void {
     const { memory, keptBytesMax } = this.#options;
     for (const message of memory.messages) {
-      if (memory.keptBytes <= keptBytesMax) return;
+      if (memory.keptBytes <= keptBytesMax()) return;
       if (message.source === this.#source) break;
       message.dropEvents();
     }

@@ -53,13 +53,13 @@ test("near its limit, a process trims whenever it has grown again", () => {
   assert.deepEqual(trims, [200, 210, 195]);
 });
 
-test("a process checks its memory more often only while it is near its limit", () => {
+test("a process checks its memory more often the closer it is to its limit", () => {
   const pressure = new MemoryPressure(256 << 20);
   const intervals = [100, 200, 201, 170].map((mib) => {
     pressure.isDue(mib << 20);
     return pressure.nextCheckMs;
   });
-  assert.deepEqual(intervals, [200, 40, 40, 200]);
+  assert.deepEqual(intervals, [736, 40, 40, 176]);
 });
 
 const hasGlibc = JSON.stringify(process.report.getReport()).includes("glibcVersionRuntime");

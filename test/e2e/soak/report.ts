@@ -18,28 +18,17 @@ export interface RowResult {
   readonly notRun?: string | undefined;
 }
 
-export interface ExpectedCells {
-  readonly row: string;
-  readonly cells: readonly Column[];
-  readonly cause: string;
-}
-
-const marks = { passed: "ok", failed: "FAIL", known: "KF", notRun: "-" } as const;
+const marks = { passed: "ok", failed: "FAIL", notRun: "-" } as const;
 type Verdict = keyof typeof marks;
 
 export interface Report {
   readonly lines: readonly string[];
-  /** False if a cell has failed that is not a known failure, or if no row has run. */
+  /** False if a cell has failed, or if no row has run. */
   readonly isAcceptable: boolean;
 }
 
-/** @param known the known failures of this budget. */
-export function reportOf(
-  title: string,
-  results: readonly RowResult[],
-  known: readonly ExpectedCells[],
-): Report {
-  const counts = { passed: 0, failed: 0, known: 0, notRun: 0 };
+export function reportOf(title: string, results: readonly RowResult[]): Report {
+  const counts = { passed: 0, failed: 0, notRun: 0 };
   const rows: string[] = [];
   const notes: string[] = [];
   const note = (text: string, indent = 0): void => {
@@ -48,12 +37,11 @@ export function reportOf(
     );
   };
   for (const { name, passed, failures, notRun } of results) {
-    const entries = known.filter(({ row }) => row === name);
     const verdicts = columns.map((column): Verdict => {
       if (!failures.has(column)) return passed.has(column) ? "passed" : "notRun";
-      return entries.some(({ cells }) => cells.includes(column)) ? "known" : "failed";
+      return "failed";
     });
-    const worst = (["failed", "known", "notRun"] as const).find((one) => verdicts.includes(one));
+    const worst = (["failed", "notRun"] as const).find((one) => verdicts.includes(one));
     counts[worst ?? "passed"]++;
     rows.push(
       tableLine(
@@ -61,17 +49,12 @@ export function reportOf(
         verdicts.map((verdict) => marks[verdict]),
       ),
     );
-    if (worst === undefined && entries.length === 0) continue;
+    if (worst === undefined) continue;
     notes.push("", name);
     if (notRun !== undefined) note(`Not run: ${notRun}`, 2);
-    for (const [at, column] of columns.entries()) {
+    for (const column of columns) {
       const reason = failures.get(column)?.slice(0, reasonLengthMax);
-      if (reason !== undefined) note(`${marks[verdicts[at] ?? "failed"]} ${column}: ${reason}`, 2);
-    }
-    for (const { cells, cause } of entries) {
-      if (cells.some((cell) => failures.has(cell))) note(`Known cause: ${cause}`, 2);
-      else if (cells.every((cell) => passed.has(cell)))
-        note(`This known failure did not occur: ${cause}`, 2);
+      if (reason !== undefined) note(`${marks.failed} ${column}: ${reason}`, 2);
     }
   }
   // The names are wider than the cells, so they alternate between two lines.
@@ -88,10 +71,10 @@ export function reportOf(
     "ROW".padEnd(nameWidth + cellWidth) + head(1),
     ...rows,
     "",
-    `${marks.known}: known failure. ${marks.notRun}: not run, or ended by the failure of another cell.`,
+    `${marks.notRun}: not run, or ended by the failure of another cell.`,
     ...notes,
     "",
-    `Rows: ${counts.passed} passed, ${counts.failed} failed, ${counts.known} with known failures, ${counts.notRun} not run.`,
+    `Rows: ${counts.passed} passed, ${counts.failed} failed, ${counts.notRun} not run.`,
   ];
   return { lines, isAcceptable: counts.failed === 0 && counts.notRun < results.length };
 }

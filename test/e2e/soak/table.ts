@@ -2,7 +2,6 @@
 import { Unavailable } from "../../../bench/conditions/unavailable.ts";
 import { errorMessage } from "../../../src/base/builtins.ts";
 import { standardLayout } from "./disturbances/layouts.ts";
-import { knownFailures } from "./knownFailures.ts";
 import { type BudgetName, memoryLimitOf } from "./memoryLimit.ts";
 import { ProductionCluster } from "./productionCluster.ts";
 import { type RowResult, reportOf } from "./report.ts";
@@ -14,7 +13,7 @@ interface TableOptions {
   readonly isVerbose: boolean;
 }
 
-/** Prints the progress to stderr and the table to stdout. @returns false after an unknown failure. */
+/** Prints the progress to stderr and the table to stdout. @returns false after a failure. */
 export async function runTable(
   budget: BudgetName,
   { rows, deadlineMs, isVerbose }: TableOptions,
@@ -35,7 +34,6 @@ export async function runTable(
       if (error instanceof Unavailable) result = { ...result, notRun: error.message };
       else {
         console.error(error);
-        // No known failure excuses this, so it is not recorded in a single cell.
         const reason = `the cluster did not start: ${errorMessage(error)}`;
         result = {
           ...result,
@@ -55,8 +53,7 @@ export async function runTable(
     console.error(`${budget} ${row.name}: ${seconds} s`);
     for (const [column, reason] of result.failures) console.error(`  ${column}: ${reason}`);
   }
-  const known = knownFailures.filter(({ budgets }) => budgets.includes(budget));
-  const { lines, isAcceptable } = reportOf(limit.description, results, known);
+  const { lines, isAcceptable } = reportOf(limit.description, results);
   console.log(`\n${lines.join("\n")}\n`);
   return isAcceptable;
 }

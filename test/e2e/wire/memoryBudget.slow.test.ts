@@ -65,7 +65,7 @@ test("the typed client receives a long range in either order", async () => {
 test("sorting more values than fit is rejected with the limit", async () => {
   await assert.rejects(
     client.getAll({ prefix: "k/" }, { sortBy: "value" }),
-    /6291456 bytes .* memory budget/,
+    /\d+ bytes .* memory budget/,
   );
 });
 
@@ -111,6 +111,36 @@ test("only a limited number of long JSON requests wait for memory", async (t) =>
   const [response] = await Promise.any(requests.map((request) => once(request, "response")));
   assert.equal(response.statusCode, 429);
   await client.put("small", "is served", patient);
+});
+
+test("a deletion returns more previous values than fit into memory", async () => {
+  for (let from = 0; from < keys.length; from += 20)
+    await Promise.all(
+      keys.slice(from, from + 20).map((key) => client.put(`d${key}`, valueFor(key), patient)),
+    );
+  const [key, range_end] = [btoa("dk/"), btoa("dk0")];
+  const success = [
+    { request_range: { key, range_end } },
+    { request_delete_range: { key, range_end, prev_kv: true } },
+  ];
+  const response = await fetch(`http://${address}/v3/kv/txn`, {
+    method: "POST",
+    body: JSON.stringify({ success }),
+  });
+  assert.equal(
+    response.status,
+    200,
+    await response
+      .clone()
+      .text()
+      .then((text) => text.slice(0, 200)),
+  );
+  type Rows = { value: string }[];
+  const { responses } = (await response.json()) as {
+    responses: [{ response_range: { kvs: Rows } }, { response_delete_range: { prev_kvs: Rows } }];
+  };
+  for (const rows of [responses[0].response_range.kvs, responses[1].response_delete_range.prev_kvs])
+    assert.ok(keys.every((each, i) => atob(rows[i]?.value ?? "") === valueFor(each)));
 });
 
 test("a long gRPC response shows one revision, although its keys are deleted and compacted meanwhile", async (t) => {

@@ -39,7 +39,7 @@ before(async () => {
       idleFramesBurstMax: 1000,
       continuationFramesMax: 8,
       headerBlockBytesMax: 65_536,
-      lentBytesPerConnectionMax: 100_000,
+      creditBytesPerConnectionMax: 100_000,
     },
   });
   healthy = await RawPeer.start(server.port);

@@ -17,7 +17,7 @@ import {
 } from "../../../src/protocol/http2/readShare.ts";
 import type { Pair } from "./hpackEncoder.ts";
 import { ManualTimers } from "./manualTimers.ts";
-import { connectionHost } from "./memoryHost.ts";
+import { clientMemory, connectionHost, withFullWindows } from "./memoryHost.ts";
 import { frameBytes, grpcHeaders, grpcMessage, RawPeer, setting, u32 } from "./rawPeer.ts";
 import { openListener, pattern } from "./testListener.ts";
 
@@ -190,7 +190,7 @@ async function sendWithin(peer: RawPeer, id: number, message: Buffer): Promise<v
 }
 
 test("large requests above the window lending limit wait in turn, and all arrive", async (t) => {
-  const { port } = await openListener(t, { http2: { lentBytesPerConnectionMax: 300_000 } });
+  const { port } = await openListener(t, { http2: { creditBytesPerConnectionMax: 300_000 } });
   const peer = await RawPeer.start(port, [initialWindow(4 * mib)]);
   peer.window(0, 64 * mib);
   const message = grpcMessage(pattern(250_000));
@@ -222,7 +222,7 @@ test("large requests above the window lending limit wait in turn, and all arrive
 });
 
 test("a stream that closes while waiting for extra window passes its turn to the next", async (t) => {
-  const { port } = await openListener(t, { http2: { lentBytesPerConnectionMax: 1_000_000 } });
+  const { port } = await openListener(t, { http2: { creditBytesPerConnectionMax: 1_000_000 } });
   const peer = await RawPeer.start(port);
   const claim = (id: number, bytes: number): void => {
     peer.headers(id, grpcHeaders("/test.T/Hang"));
@@ -242,7 +242,9 @@ test("a stream that closes while waiting for extra window passes its turn to the
 });
 
 test("incomplete requests above the memory limit are rejected", async (t) => {
-  const { port } = await openListener(t, { http2: { heldBytesPerConnectionMax: 100_000 } });
+  const { port } = await openListener(t, {
+    memory: withFullWindows({ unfinishedRequestBytes: 100_000 }),
+  });
   const peer = await RawPeer.start(port);
   for (let id = 1; id < 15; id += 2) {
     peer.headers(id, grpcHeaders("/test.T/Echo"));
@@ -361,28 +363,48 @@ test("reads are delayed until clients have received the earlier responses", asyn
   peer.destroy();
 });
 
-test("the unread responses of one client delay its own long reads before those of others", async (t) => {
-  const { port, seen } = await openListener(t, { http2: { queuedBytesServerMax: 8 * mib } });
-  const [stalled, other] = await Promise.all(
-    [1, 2].map(() => RawPeer.start(port, [initialWindow(0)])),
+async function stalledPeers(port: number, count: number): Promise<RawPeer[]> {
+  return await Promise.all(
+    Array.from({ length: count }, () => RawPeer.start(port, [initialWindow(0)])),
   );
+}
+
+test("the unread responses of one client delay its own large reads, but not those of others", async (t) => {
+  const { port, seen } = await openListener(t, { accounts: { responseBytes: 8 * mib } });
+  const [stalled, other] = await stalledPeers(port, 2);
   assert.ok(stalled && other);
   stalled.call(1, "/test.T/Read", `${3 * mib}`);
-  stalled.call(3, "/test.T/Read", "5");
-  await stalled.heads(1);
-  other.call(1, "/test.T/Read", "5");
+  stalled.call(3, "/test.T/Read", `${mib}`);
+  stalled.call(5, "/test.T/Read", "5");
+  await stalled.heads(5);
+  other.call(1, "/test.T/Read", `${mib}`);
   await other.heads(1);
-  assert.equal(seen.events.length, 2);
+  assert.equal(seen.events.length, 3);
   for (const peer of [stalled, other]) peer.destroy();
+});
+
+test("any number of slow clients leave memory for responses that are smaller than theirs", async (t) => {
+  const [timers, memory] = [new ManualTimers(), clientMemory({ responseBytes: 8 * mib })];
+  const { port, seen } = await openListener(t, { timers, memory });
+  const [other, ...stalled] = await stalledPeers(port, 11);
+  assert.ok(other);
+  for (const peer of stalled) {
+    peer.call(1, "/test.T/Read", `${mib}`);
+    peer.call(3, "/test.T/Echo", "behind");
+    await peer.heads(3);
+  }
+  assert.equal(seen.events.length, 6);
+  other.call(1, "/test.T/Read", `${mib / 2}`);
+  await other.heads(1);
+  for (let i = 0; i < 3; i++) timers.advance(1_000);
+  assert.equal(memory.responses.longestWaitMs, 2_000);
+  for (const peer of [other, ...stalled]) peer.destroy();
 });
 
 test("the timeout of a stalled client is shorter while other clients wait for capacity", async (t) => {
   const timers = new ManualTimers();
-  const http2 = { queuedBytesServerMax: 8 * mib };
-  const { port, seen } = await openListener(t, { timers, http2 });
-  const [stalled, small, other] = await Promise.all(
-    [1, 2, 3].map(() => RawPeer.start(port, [initialWindow(0)])),
-  );
+  const { port, seen } = await openListener(t, { timers, accounts: { responseBytes: 8 * mib } });
+  const [stalled, small, other] = await stalledPeers(port, 3);
   assert.ok(stalled && small && other);
   small.call(1, "/test.T/Read", "1000");
   const echo = async (id: number): Promise<void> => {
@@ -391,23 +413,21 @@ test("the timeout of a stalled client is shorter while other clients wait for ca
     await other.response(id);
   };
   await small.heads(1);
-  stalled.call(1, "/test.T/Read", `${5 * mib}`);
+  stalled.call(1, "/test.T/Read", `${7 * mib}`);
+  stalled.call(3, "/test.T/Read", "50000");
   await stalled.heads(1);
   for (let id = 1; id < 21; id += 2) {
     timers.advance(50_000);
     await echo(id);
   }
-  assert.equal(seen.events.length, 2, "both are waited for");
-  other.call(21, "/test.T/Read", "5");
+  assert.equal(seen.events.length, 2, "a client that only delays itself keeps its response");
+  other.call(21, "/test.T/Read", "50000");
   await echo(23);
-  assert.equal(seen.events.length, 2, "no room");
-  for (let id = 25; id < 29; id += 2) {
-    timers.advance(31_000);
-    await echo(id);
-  }
+  assert.equal(seen.events.length, 2, "the other client waits");
+  timers.advance(1_000);
   assert.equal(await stalled.resetOf(1), ErrorCode.enhanceYourCalm);
-  other.window(21, 10);
-  assert.equal((await other.response(21)).body.length, 10);
+  other.window(21, 50_005);
+  assert.equal((await other.response(21)).body.length, 50_005);
   small.window(1, 2_000);
   assert.equal((await small.response(1)).body.length, 1_005);
   for (const peer of [stalled, small, other]) peer.destroy();

@@ -4,7 +4,6 @@ import { Duplex } from "node:stream";
 import { test } from "node:test";
 import fc from "fast-check";
 import { Prng } from "../../../src/base/prng.ts";
-import { ClientMemory } from "../../../src/protocol/http2/clientMemory.ts";
 import { Connection, type ConnectionHost } from "../../../src/protocol/http2/connection.ts";
 import { connectionPreface, FrameType } from "../../../src/protocol/http2/frames.ts";
 import { HeldPings } from "../../../src/protocol/http2/heldPings.ts";
@@ -15,6 +14,7 @@ import { defaultGrpcLimits } from "../../../src/server/grpc/exchange.ts";
 import { GrpcServer } from "../../../src/server/grpc/server.ts";
 import { usualFields } from "../../../src/server/grpc/status.ts";
 import { ManualTimers } from "./manualTimers.ts";
+import { clientMemory } from "./memoryHost.ts";
 import { frameBytes, grpcHeaders, grpcMessage, setting, u32 } from "./rawPeer.ts";
 import { pattern } from "./testListener.ts";
 
@@ -42,16 +42,12 @@ function testHost(timers: ManualTimers): ConnectionHost {
     },
   });
   return {
-    limits: { ...defaultHttp2Limits, lentBytesPerConnectionMax: 100_000 },
+    limits: { ...defaultHttp2Limits, creditBytesPerConnectionMax: 100_000 },
     handler,
     defaultFields: usualFields,
     pool: new ChunkPool(),
     timers,
-    memory: new ClientMemory({
-      ...defaultHttp2Limits,
-      queuedBytesServerMax: 100_000,
-      heldBytesServerMax: 200_000,
-    }),
+    memory: clientMemory({ responseBytes: 200_000, unfinishedRequestBytes: 200_000 }),
     writtenBytes: 0,
     heldPings: new HeldPings(timers, defaultHttp2Limits.pingHoldMs),
     onDirty() {},
@@ -170,7 +166,7 @@ function play(seed: number): { readonly written: number } {
   pending = [];
   assert.equal(connection.streamCount, 0);
   assert.equal(host.memory.responses.budget.used, 0, "bytes of answers");
-  assert.equal(host.memory.held.used, 0, "held bytes");
+  assert.equal(host.memory.unfinishedRequests.used, 0, "bytes of unfinished requests");
   assert.equal(timers.pending <= 1, true, "alarms");
   return { written };
 }

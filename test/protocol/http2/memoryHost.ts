@@ -1,12 +1,28 @@
 // What a single connection needs, without a server around it.
 
+import { fullMemoryLimits, type MemoryLimits } from "../../../src/base/memoryLimits.ts";
 import { ClientMemory } from "../../../src/protocol/http2/clientMemory.ts";
 import type { ConnectionHost } from "../../../src/protocol/http2/connection.ts";
 import { HeldPings } from "../../../src/protocol/http2/heldPings.ts";
-import { defaultHttp2Limits } from "../../../src/protocol/http2/limits.ts";
+import { defaultHttp2Limits, type Http2Limits } from "../../../src/protocol/http2/limits.ts";
 import { ChunkPool } from "../../../src/protocol/http2/output.ts";
 import { DefaultFields } from "../../../src/protocol/http2/responseBlocks.ts";
 import { ManualTimers } from "./manualTimers.ts";
+
+export const clientMemory = (
+  accounts: Partial<MemoryLimits> = {},
+  http2: Partial<Http2Limits> = {},
+): ClientMemory =>
+  new ClientMemory(
+    { ...defaultHttp2Limits, ...http2 },
+    { accounts: { ...fullMemoryLimits, ...accounts } },
+  );
+
+/** For peers that ignore the window of their connection, which a small limit would reduce. */
+export function withFullWindows(accounts: Partial<MemoryLimits>): ClientMemory {
+  const { connectionWindowBytes } = defaultHttp2Limits;
+  return Object.assign(clientMemory(accounts), { connectionWindowBytes, divideAmong() {} });
+}
 
 export function connectionHost(): ConnectionHost {
   const timers = new ManualTimers();
@@ -18,11 +34,7 @@ export function connectionHost(): ConnectionHost {
     timers,
     writtenBytes: 0,
     heldPings: new HeldPings(timers, defaultHttp2Limits.pingHoldMs),
-    memory: new ClientMemory({
-      ...defaultHttp2Limits,
-      queuedBytesServerMax: 1 << 20,
-      heldBytesServerMax: 1 << 20,
-    }),
+    memory: clientMemory({ responseBytes: 2 << 20, unfinishedRequestBytes: 1 << 20 }),
     onDirty() {},
     onClosed() {},
   };

@@ -9,6 +9,7 @@ import { ErrorCode, Flag, FrameType, Setting } from "../../../src/protocol/http2
 import { rapidResetMsMax } from "../../../src/protocol/http2/resetLimit.ts";
 import { reducedWindowBytes } from "../../../src/protocol/http2/streamWindows.ts";
 import { ManualTimers } from "./manualTimers.ts";
+import { withFullWindows } from "./memoryHost.ts";
 import { frameBytes, grpcHeaders, grpcMessage, RawPeer, setting, u32 } from "./rawPeer.ts";
 import { openListener, pattern } from "./testListener.ts";
 
@@ -37,12 +38,15 @@ const request = (session: ClientHttp2Session, path: string) =>
 /** Together, the initial windows of these calls are twice the limit. */
 const flood = {
   calls: 400,
-  http2: { heldBytesPerConnectionMax: 12 * mib, lentBytesPerConnectionMax: mib },
+  options: {
+    accounts: { unfinishedRequestBytes: 12 * mib },
+    http2: { creditBytesPerConnectionMax: mib },
+  },
 };
 
 for (const bytes of [60_000, 100_000]) {
   test(`hundreds of requests of ${bytes} bytes at once are slowed, and an open stream continues`, async (t) => {
-    const { port } = await openListener(t, { http2: flood.http2 });
+    const { port } = await openListener(t, flood.options);
     const session = openSession(t, port);
     const talk = request(session, "/test.T/Talk");
     const ask = (length: number): Promise<unknown> => {
@@ -65,7 +69,7 @@ for (const bytes of [60_000, 100_000]) {
 }
 
 test("grpc-js: hundreds of large requests at once all arrive intact", async (t) => {
-  const { port } = await openListener(t, { http2: flood.http2 });
+  const { port } = await openListener(t, flood.options);
   const client = new Client(`127.0.0.1:${port}`, credentials.createInsecure());
   t.after(() => client.close());
   const same = (bytes: Buffer): Buffer => bytes;
@@ -90,7 +94,10 @@ function startRequests(peer: RawPeer, ids: readonly number[], path = "/test.T/Ec
 
 test("the initial window is restored when the connection holds little again", async (t) => {
   const timers = new ManualTimers();
-  const { port } = await openListener(t, { timers, http2: { lentBytesPerConnectionMax: 40_000 } });
+  const { port } = await openListener(t, {
+    timers,
+    http2: { creditBytesPerConnectionMax: 40_000 },
+  });
   const peer = await RawPeer.start(port);
   const nextSettings = async (): Promise<Buffer> =>
     (await peer.next(({ type, flags }) => type === FrameType.settings && flags === 0, "SETTINGS"))
@@ -107,7 +114,9 @@ test("the initial window is restored when the connection holds little again", as
 
 for (const path of ["/test.T/Echo", "/test.T/Talk"]) {
   test(`at the server's limit, the heaviest connection loses its newest unfinished request: ${path}`, async (t) => {
-    const { port } = await openListener(t, { http2: { heldBytesServerMax: 100_000 } });
+    const { port } = await openListener(t, {
+      memory: withFullWindows({ unfinishedRequestBytes: 100_000 }),
+    });
     const [heavy, light] = [await RawPeer.start(port), await RawPeer.start(port)];
     startRequests(heavy, idsOf(11), path);
     assert.equal((await heavy.response(21)).trailers.get("grpc-message"), requestBacklog);
@@ -120,7 +129,7 @@ for (const path of ["/test.T/Echo", "/test.T/Talk"]) {
 }
 
 test("a running call that is evicted for its long metadata gets no error that promises no effect", async (t) => {
-  const { port } = await openListener(t, { http2: { heldBytesServerMax: 50_000 } });
+  const { port } = await openListener(t, { accounts: { unfinishedRequestBytes: 50_000 } });
   const [heavy, light] = [await RawPeer.start(port), await RawPeer.start(port)];
   const head = grpcHeaders("/test.T/Hang", [["long", "m".repeat(45_000)]]);
   heavy.frame(FrameType.headers, 0, 1, head.subarray(0, 16_000));
@@ -135,7 +144,7 @@ test("a running call that is evicted for its long metadata gets no error that pr
 });
 
 test("at the server's limit, the heaviest connection loses an unread response", async (t) => {
-  const { port } = await openListener(t, { http2: { queuedBytesServerMax: mib } });
+  const { port } = await openListener(t, { accounts: { responseBytes: 2 * mib } });
   const heavy = await RawPeer.start(port, [setting(Setting.initialWindowSize, 0)]);
   heavy.call(1, "/test.T/Big", `${2 * mib - 100}`);
   await heavy.heads(1);

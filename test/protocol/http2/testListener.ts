@@ -1,6 +1,7 @@
 // An HTTP/2 server on a free port, with methods for protocol tests.
 import type { TestContext } from "node:test";
 import { EtcdError, StatusCode } from "../../../src/base/errors.ts";
+import type { MemoryLimits } from "../../../src/base/memoryLimits.ts";
 import type {
   MethodTable,
   StreamCall,
@@ -8,6 +9,7 @@ import type {
   UnaryCall,
 } from "../../../src/server/api/call.ts";
 import { Listener, type ListenerOptions } from "../../../src/server/listener/listener.ts";
+import { clientMemory } from "./memoryHost.ts";
 
 const errRejected = new EtcdError(StatusCode.notFound, "test: 100 % refusé");
 
@@ -28,10 +30,12 @@ export interface TestHttpListener {
   close(): Promise<void>;
 }
 
+type TestOptions = ListenerOptions & { readonly accounts?: Partial<MemoryLimits> };
+
 /** Closed after the test `t` in any case. */
 export async function openListener(
   t: TestContext,
-  options: ListenerOptions = {},
+  options: TestOptions = {},
 ): Promise<TestHttpListener> {
   const server = await openSharedListener(options);
   t.after(() => server.close());
@@ -39,10 +43,17 @@ export async function openListener(
 }
 
 /** To be closed by the caller. */
-export async function openSharedListener(options: ListenerOptions = {}): Promise<TestHttpListener> {
+export async function openSharedListener({
+  accounts,
+  ...options
+}: TestOptions = {}): Promise<TestHttpListener> {
   const seen: Seen = { hung: [], streams: [], events: [], internalErrors: [] };
   const onInternalError = (error: unknown): void => void seen.internalErrors.push(error);
-  const listener = new Listener({ onInternalError, ...options });
+  const listener = new Listener({
+    onInternalError,
+    memory: clientMemory(accounts, options.http2),
+    ...options,
+  });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
   listener.serve(testMethods(seen));
   return { port, listener, seen, close: () => listener.close({ graceMs: 0 }) };
@@ -79,7 +90,7 @@ function testMethods(seen: Seen): MethodTable {
           const length = Number(textOf(message));
           const read = {
             onCapacity() {
-              if (call.mustWait(true, read)) return;
+              if (call.mustWait(length, read)) return;
               seen.events.push("read");
               call.respond(pattern(length));
             },

@@ -309,7 +309,7 @@ export class FakeCall implements UnaryCall {
     this.#onCancel?.();
   }
 
-  mustWait(_isLong: boolean, read: { onCapacity(): void }): boolean {
+  mustWait(_bytes: number, read: { onCapacity(): void }): boolean {
     if (!this.hasSpace) this.capacityWaiters.push(read);
     return !this.hasSpace;
   }

@@ -65,7 +65,7 @@ test("a large range is sent in parts that concatenate to the complete response",
   );
 });
 
-test("backpressure from the client delays the start of a read, but not a running read", () => {
+test("backpressure from the client delays the start of a read, and makes a finished one start again", () => {
   const { member, kv, call, read, expected } = served();
   call.hasSpace = false;
   read.onReady();
@@ -87,6 +87,10 @@ test("backpressure from the client delays the start of a read, but not a running
   read.onReady();
   call.hasSpace = false;
   while (read.hasMore === true) read.onReady();
+  assert.deepEqual([call.responses.length, call.capacityWaiters.length], [0, 1]);
+  call.hasSpace = true;
+  call.capacityWaiters.pop()?.onCapacity();
+  while (call.responses.length === 0) read.onReady();
   assert.ok(call.responses[0] instanceof Buffer && call.responses[0].equals(expected()));
   // A txn that need not ask others waits with a copy of its request.
   const txn = new FakeCall();

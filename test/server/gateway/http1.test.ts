@@ -12,8 +12,10 @@ import type { AccessRules } from "../../../src/server/gateway/access.ts";
 import { defaultGatewayLimits, type GatewayLimits } from "../../../src/server/gateway/exchange.ts";
 import type { UpgradeHandler } from "../../../src/server/gateway/http1.ts";
 import { textPage } from "../../../src/server/gateway/pages.ts";
+import { SocketMemories } from "../../../src/server/gateway/socketMemory.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
 import { Listener } from "../../../src/server/listener/listener.ts";
+import { clientMemory } from "../../protocol/http2/memoryHost.ts";
 import { encodeMessage } from "../../support/messages.ts";
 import { Raw } from "../../support/rawConnection.ts";
 
@@ -30,6 +32,7 @@ async function openListener(
   t: TestContext,
   options: {
     readonly limits?: Partial<GatewayLimits>;
+    readonly memory?: SocketMemories;
     readonly access?: AccessRules;
     readonly upgrades?: ReadonlyMap<string, UpgradeHandler>;
   } = {},
@@ -119,8 +122,9 @@ test("request deadlines start at the first byte, and idle connections are closed
 });
 
 test("request bodies are limited individually and in total", async (t) => {
-  const limits = { bodyBytesMax: 1000, heldBytesMax: 1500 };
-  const { port } = await openListener(t, { limits });
+  const limits = { bodyBytesMax: 1000 };
+  const memory = new SocketMemories(clientMemory({ unfinishedRequestBytes: 1500 }));
+  const { port } = await openListener(t, { limits, memory });
   const long = new Raw(port);
   long.send(request("POST /v3/kv/put", "x".repeat(1001)));
   await long.until(/^HTTP\/1\.1 429 .*received message larger than max \(1001 vs\. 2097152\)/s);
@@ -142,7 +146,8 @@ test("request bodies are limited individually and in total", async (t) => {
 });
 
 test("the largest unfinished body makes space for a smaller one", async (t) => {
-  const { port } = await openListener(t, { limits: { heldBytesMax: 1000 } });
+  const memory = new SocketMemories(clientMemory({ unfinishedRequestBytes: 1000 }));
+  const { port } = await openListener(t, { memory });
   const putOf = (length: number): string =>
     request("POST /v3/kv/put", `{"key":"YQ==","value":"${"A".repeat(length)}"}`);
   const [large, echo, small] = [new Raw(port), new Raw(port), new Raw(port)];

@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type ClientHttp2Session, connect, type OutgoingHttpHeaders } from "node:http2";
 import { type TestContext, test } from "node:test";
-import type { Http2Limits } from "../../../src/protocol/http2/limits.ts";
 import type { MethodTable, StreamCall, UnaryCall } from "../../../src/server/api/call.ts";
 import { openHttpFrontend } from "../../../src/server/listener/httpFrontend.ts";
-import { Listener } from "../../../src/server/listener/listener.ts";
+import { Listener, type ListenerOptions } from "../../../src/server/listener/listener.ts";
+import { clientMemory } from "../../protocol/http2/memoryHost.ts";
 import { encodeMessage } from "../../support/messages.ts";
 
 const long = "x".repeat(300_000);
@@ -14,7 +14,7 @@ const long = "x".repeat(300_000);
 async function openSession(
   t: TestContext,
   events: string[] = [],
-  http2: Partial<Http2Limits> = {},
+  options: ListenerOptions = {},
 ): Promise<ClientHttp2Session> {
   const methods: MethodTable = {
     unary: new Map([
@@ -40,7 +40,7 @@ async function openSession(
     ]),
   };
   const onInternalError = (error: unknown): void => assert.fail(`${error}`);
-  const listener = new Listener({ onInternalError, http2 });
+  const listener = new Listener({ onInternalError, ...options });
   const { port } = await listener.listen({ host: "127.0.0.1", port: 0 });
   listener.serve(
     methods,
@@ -128,7 +128,7 @@ test("the content type decides between JSON and gRPC", async (t) => {
 });
 
 test("a request above the limit of open requests is rejected", async (t) => {
-  const session = await openSession(t, [], { streamsPerConnectionMax: 1 });
+  const session = await openSession(t, [], { http2: { streamsPerConnectionMax: 1 } });
   const watch = session.request({ ":method": "POST", ":path": "/v3/watch" }).resume();
   await once(watch, "response");
   const put = { ":path": "/v3/kv/put" };
@@ -174,8 +174,8 @@ test("a stream's lines are delivered as they are written, followed by the end of
 
 for (const hasLength of [true, false]) {
   test(`many long bodies at once are slowed instead of rejected, ${hasLength ? "with" : "without"} a length`, async (t) => {
-    const limits = { heldBytesPerConnectionMax: 8 << 20, lentBytesPerConnectionMax: 1 << 20 };
-    const session = await openSession(t, [], limits);
+    const memory = clientMemory({ unfinishedRequestBytes: 8 << 20 });
+    const session = await openSession(t, [], { memory });
     const body = Buffer.from(`{"key":"YQ==","value":"${"A".repeat(200_000)}"}`);
     const headers = { ":path": "/v3/kv/put", ...(hasLength && { "content-length": body.length }) };
     const responses = await Promise.all(

@@ -323,7 +323,7 @@ for (const { reason, pairs, http, code } of headRows) {
 }
 
 test("grpc-js: a megabyte of metadata is accepted, and excess metadata fails only its own call", async (t) => {
-  const own = await openListener(t, { http2: { heldBytesPerConnectionMax: 2_500_000 } });
+  const own = await openListener(t, { accounts: { unfinishedRequestBytes: 2_500_000 } });
   const other = new Client(`127.0.0.1:${own.port}`, credentials.createInsecure());
   t.after(() => other.close());
   const send = (path: string, bytes: number) => {

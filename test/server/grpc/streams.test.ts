@@ -47,7 +47,8 @@ test("messages split at any byte are delivered one by one", async (t) => {
 
 test("a long-running stream exhausts neither its flow-control window nor its buffer limit", async (t) => {
   const listener = await openListener(t, {
-    http2: { heldBytesPerConnectionMax: 50_000, lentBytesPerConnectionMax: 50_000 },
+    accounts: { unfinishedRequestBytes: 300_000 },
+    http2: { creditBytesPerConnectionMax: 50_000 },
   });
   const peer = await RawPeer.start(listener.port, [
     setting(Setting.initialWindowSize, 0x7fff_ffff),

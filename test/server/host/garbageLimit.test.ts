@@ -17,7 +17,7 @@ function collectionsAt(amounts: readonly number[], reachable: number): string[] 
       onDone();
     },
   };
-  const limit = new GarbageLimit(20, memory, { nowMs: () => thread.nowMs });
+  const limit = new GarbageLimit({ garbageBytes: 20 }, memory, { nowMs: () => thread.nowMs });
   return amounts.map((used) => {
     Object.assign(thread, { used, nowMs: thread.nowMs + 10, collection: "" });
     limit.check();
@@ -42,5 +42,9 @@ test("what is allocated right after a full collection counts as garbage", () => 
 });
 
 test("less garbage is allowed when the budget is used up", () => {
-  assert.deepEqual(collectionsAt([50, 200, 209, 210], 200), ["", "full", "", "full"]);
+  assert.deepEqual(collectionsAt([50, 160, 169, 170], 160), ["", "full", "", "full"]);
+});
+
+test("collections become rarer if what is reachable exceeds the budget", () => {
+  assert.deepEqual(collectionsAt([50, 200, 279, 280], 200), ["", "full", "", "full"]);
 });

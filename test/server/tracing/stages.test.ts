@@ -132,7 +132,7 @@ test("a serializable read that waits for rows has not waited for a quorum", asyn
   const client = open();
   client.report();
   const call = observers.unary(rangePath, callWith("r.1"), read(true));
-  const attempt = () => call.mustWait(false, { onCapacity() {} });
+  const attempt = () => call.mustWait(0, { onCapacity() {} });
   attempt();
   await Promise.resolve();
   cluster.pass(9);

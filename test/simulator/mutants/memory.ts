@@ -7,9 +7,16 @@ export const memoryMutants: readonly Mutant[] = [
   {
     name: "a long response is read a second time at the current revision",
     trap,
-    file: "src/state/apply/laterRows.ts",
-    find: `store.read.steps(this.#request, this.#revision)`,
-    replace: `store.read.steps(this.#request, store.revision)`,
+    file: "src/state/apply/longRange.ts",
+    find: `open: () => store.read.steps(request, readRevision)`,
+    replace: `open: () => store.read.steps(request, store.revision)`,
+  },
+  {
+    name: "a paused reader delays a compaction for ever",
+    trap,
+    file: "src/state/mvcc/revisionHolds.ts",
+    find: `hold.response.onExpired();`,
+    replace: `continue;`,
   },
   {
     name: "a full index never has space again",

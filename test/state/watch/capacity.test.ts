@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { reasonTooManyWatchers } from "../../../src/base/errors.ts";
+import { fullMemoryLimits } from "../../../src/base/memoryLimits.ts";
 import { spec, TestSink, WatchHarness } from "./support.ts";
 
 function openClient({ hub }: WatchHarness) {
@@ -10,9 +11,12 @@ function openClient({ hub }: WatchHarness) {
   return { sink, stream: hub.open(sink) };
 }
 
-for (const limits of [{ watchersMax: 10 }, { bytesMax: 6_100 }])
-  test(`at ${JSON.stringify(limits)}, a new client displaces the newest watcher of the heaviest`, () => {
-    const harness = new WatchHarness({ limits });
+for (const [name, options] of [
+  ["number", { limits: { watchersMax: 10 } }],
+  ["memory", { memoryLimits: { ...fullMemoryLimits, watcherBytes: 6_100 } }],
+] as const)
+  test(`at the limit of their ${name}, a new client displaces the newest watcher of the heaviest`, () => {
+    const harness = new WatchHarness(options);
     const [light, heavy, late] = [openClient(harness), openClient(harness), openClient(harness)];
     light.stream.create(spec("light"));
     const ids = Array.from({ length: 10 }, (_, i) => heavy.stream.create(spec(`k${i}`)));
@@ -24,6 +28,17 @@ for (const limits of [{ watchersMax: 10 }, { bytesMax: 6_100 }])
     for (const { stream } of [light, heavy, late]) stream.close();
     assert.equal(harness.hub.bytes, 0);
   });
+
+test("when the limit of memory falls, the heaviest client loses watchers", () => {
+  const memoryLimits = { ...fullMemoryLimits };
+  const harness = new WatchHarness({ memoryLimits });
+  const [light, heavy] = [openClient(harness), openClient(harness)];
+  light.stream.create(spec("light"));
+  for (let i = 0; i < 10; i++) heavy.stream.create(spec(`k${i}`));
+  memoryLimits.watcherBytes = 3_100;
+  harness.hub.tick();
+  assert.deepEqual([light.sink.denied.length, heavy.sink.denied.length], [0, 6]);
+});
 
 test("watchers of one range share its memory, until the last of them is cancelled", () => {
   const harness = new WatchHarness();

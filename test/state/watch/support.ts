@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { LogIndex, noLease, Term } from "../../../src/base/brand.ts";
 import { fromLatin1 } from "../../../src/base/bytes.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
+import { fullMemoryLimits, type MemoryLimits } from "../../../src/base/memoryLimits.ts";
 import { Prng } from "../../../src/base/prng.ts";
 import { pairOf, rowKeyText, rowModRevision, rowValue } from "../../../src/protocol/proto/row.ts";
 import type { LongDeleteBounds } from "../../../src/state/mvcc/state.ts";
@@ -130,6 +131,7 @@ export class WatchHarness {
       fragmentBytesMax?: number;
       roundRowsMax?: number;
       keptBytesMax?: number;
+      memoryLimits?: MemoryLimits;
       longDeletes?: LongDeleteBounds;
     } = {},
   ) {
@@ -145,6 +147,7 @@ export class WatchHarness {
       wake: () => void this.wakes++,
       progressTicks: options.progressTicks ?? 10,
       limits: options.limits ?? {},
+      memoryLimits: options.memoryLimits ?? fullMemoryLimits,
       ...(options.keptBytesMax && { keptBytesMax: options.keptBytesMax }),
       ...(roundRowsMax && { roundRowsMax }),
       ...(options.fragmentBytesMax && { fragmentBytesMax: options.fragmentBytesMax }),

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Loans } from "../../../src/protocol/http2/loans.ts";
+import { CreditPool } from "../../../src/protocol/http2/creditPool.ts";
 
 function borrowers(limit: number) {
-  const loans = new Loans(limit);
+  const credit = new CreditPool(() => limit);
   const granted: string[] = [];
-  const borrow = (name: string, bytes: number) => loans.borrow(bytes, () => granted.push(name));
-  return { loans, granted, borrow };
+  const borrow = (name: string, bytes: number) => credit.request(bytes, () => granted.push(name));
+  return { credit, granted, borrow };
 }
 
-test("loans are granted in order, and a single one may exceed the limit", () => {
+test("credit is granted in order, and a single message may exceed the limit", () => {
   const { granted, borrow } = borrowers(100);
   const ends = [borrow("a", 60), borrow("large", 500), borrow("cancelled", 1), borrow("b", 1)];
   assert.deepEqual(granted, ["a"]);
@@ -21,12 +21,12 @@ test("loans are granted in order, and a single one may exceed the limit", () => 
 });
 
 test("a client that does not finish its message delays the others for at most two sweeps", () => {
-  const { loans, granted, borrow } = borrowers(100);
+  const { credit, granted, borrow } = borrowers(100);
   borrow("stalled", 100);
   borrow("a", 100);
   borrow("b", 100);
-  loans.sweep(1_000);
+  credit.sweep(1_000);
   assert.deepEqual(granted, ["stalled"]);
-  loans.sweep(2_000);
+  credit.sweep(2_000);
   assert.deepEqual(granted, ["stalled", "a"]);
 });

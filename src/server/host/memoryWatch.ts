@@ -1,0 +1,35 @@
+// Follows a memory limit that changes while the member runs, and logs clients that wait for memory.
+import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
+import { systemClock } from "../../base/system.ts";
+import { logMemoryBudget, memoryBudgetOf } from "./memoryLimit.ts";
+import type { HostResources } from "./resources.ts";
+
+const checkEveryMs = 5_000;
+
+/** @returns a function that stops the checks. */
+export function watchMemory(host: HostResources): () => void {
+  const warnings = new RateLimitedLog(host.log, systemClock);
+  const timer = setInterval(() => {
+    followLimit(host);
+    const { responses, limits } = host.clientMemory;
+    // Until then, the wait ends by itself if its cause is a client that reads nothing.
+    if (responses.longestWaitMs <= limits.contendedStallMsMax) return;
+    warnings.warn("responses", "large responses wait until slow clients have read theirs", {
+      took: `${Math.round(responses.longestWaitMs)}ms`,
+      used: responses.budget.used,
+      limit: responses.budget.usedMax,
+    });
+  }, checkEveryMs).unref();
+  return () => clearInterval(timer);
+}
+
+function followLimit(host: HostResources): void {
+  const { memory, log } = host;
+  const { bytes: previous, source, members, heapBytes } = memory.budget;
+  if (source === "setting") return;
+  const budget = { ...memoryBudgetOf(members), heapBytes };
+  if (budget.bytes === previous) return;
+  memory.setBudget(budget);
+  log.info("the memory limit has changed", { previous, bytes: budget.bytes });
+  logMemoryBudget(log, budget, host.connectionsMax);
+}
