@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { projectRoot } from "../support/paths.ts";
 import { benchReference } from "./benchReference.ts";
+import { capacityReference } from "./capacityReference.ts";
 import { commandReference } from "./commandReference.ts";
 import { describeProtos } from "./descriptors.ts";
 import { flagReference } from "./flagReference.ts";
@@ -18,6 +19,7 @@ export const generatedFiles: Readonly<Record<string, () => string | Promise<stri
   "src/docs/reference/flags.md": flagReference,
   "src/docs/reference/commands.md": commandReference,
   "src/docs/reference/bench.md": benchReference,
+  "src/docs/reference/capacity.md": capacityReference,
   "src/docs/reference/metrics.md": metricsReference,
   ".deploy/helm/quorlet/files/alerts.yml": chartAlerts,
 };

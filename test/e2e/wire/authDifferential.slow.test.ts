@@ -11,7 +11,7 @@ const skip = binary ? false : noEtcdReason;
 const seed = Number(process.env.QUORLET_SEED ?? Date.now() % 1_000_000);
 const callCount = Number(process.env.QUORLET_DIFF_REQUESTS ?? scaled(1_000));
 
-/** Each stands in src/docs/reference/limits.md. */
+/** Each stands in src/docs/reference/differences.md. */
 const known: readonly KnownDifference[] = [
   {
     reason: "every user may ask for the status",
