@@ -25,7 +25,13 @@ export function memoryOf(values: MetricValues): MemoryState | undefined {
     return label === undefined ? [] : [{ client: labelValue(label), count }];
   });
   const responseWaitSec = values.get("quorlet_memory_response_wait_seconds") ?? 0;
-  return { budgetBytes, indexBytes, indexBytesMax, ...(leaseFlood && { leaseFlood }), ...(responseWaitSec > 0 && { responseWaitSec }) };
+  return {
+    budgetBytes,
+    indexBytes,
+    indexBytesMax,
+    ...(leaseFlood && { leaseFlood }),
+    ...(responseWaitSec > 0 && { responseWaitSec }),
+  };
 }
 
 const budgetsOf = (members: readonly MemberState[]): readonly (MemberState & MemoryState)[] =>
