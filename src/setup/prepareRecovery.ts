@@ -1,41 +1,17 @@
 // Decides whether `--from-backup` restores, resumes an interrupted restore, or keeps the data.
+
 import { rm, stat } from "node:fs/promises";
 import { resolve } from "node:path";
-import type { RestoreTarget } from "../backup/restorePoint.ts";
 import { shellWord } from "../base/shellWord.ts";
 import { StartError } from "../base/startError.ts";
 import { isSecured } from "../cluster/securedDirectory.ts";
 import { exitOnSignal } from "../cluster/shutdownSignals.ts";
 import { isIgnored, namesIn, nestedName } from "../storage/directory/dataDir.ts";
-import type { StoreEngine } from "../storage/engineNames.ts";
 import type { Action } from "./actions.ts";
 import type { LocalMember } from "./localMember.ts";
+import type { Recovery } from "./recoveryRequest.ts";
 import type { Reporter } from "./reporter.ts";
 import { discardUnfinishedRestore } from "./unfinishedRestore.ts";
-
-export interface RecoveryRequest {
-  /** Equal for equal flags. It is recorded, so that a repeated command does not restore twice. */
-  readonly id: string;
-  readonly location: string;
-  readonly keyFile: string | undefined;
-  readonly target: RestoreTarget;
-  /** Whether the original cluster keeps running, and keeps its backup. */
-  readonly isDrill: boolean;
-  /** Set for `autojoin`, whose flags may be left over from an earlier recovery. */
-  readonly unattended?: { readonly newestPeriod: number | undefined };
-}
-
-export interface RecoveredMember {
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-  readonly walDir?: string | undefined;
-  readonly storeEngine: StoreEngine;
-}
-
-export interface Recovery {
-  readonly request: RecoveryRequest;
-  readonly member: RecoveredMember;
-}
 
 /** Restores the backup, unless the same command has already done so. */
 export async function prepareRecovery(

@@ -35,7 +35,7 @@ import { discardLogOf, logsIn } from "../storage/directory/logPlace.ts";
 import { EngineFault } from "../storage/engineFault.ts";
 import { prepareInstallation } from "./authorityBundle.ts";
 import type { LocalMember } from "./localMember.ts";
-import type { Recovery, RecoveryRequest } from "./prepareRecovery.ts";
+import type { Recovery, RecoveryRequest } from "./recoveryRequest.ts";
 import type { Reporter } from "./reporter.ts";
 
 const progressIntervalMs = 10_000;

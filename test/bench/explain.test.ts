@@ -196,7 +196,12 @@ test("above the capacity, the limit of the rate is named, and not the wait for a
   const slowDisk = { members: membersOf({ syncMs: 10, logShare: 1 }), stages: slowSync };
   assertLimits([
     ["a slow disk", { ...above, ...slowDisk }, "disk", /Only 1,?000 of 5,?000 operations/],
-    ["too few clients", { ...above, stages: local.stages, clients: 1 }, "number of clients", /1 client waited/],
+    [
+      "too few clients",
+      { ...above, stages: local.stages, clients: 1 },
+      "number of clients",
+      /1 client waited/,
+    ],
   ]);
 });
 

@@ -8,11 +8,8 @@ import { parseAddress } from "../../server/host/address.ts";
 import { isHttpsUrl, type JoinToken, parseToken, redactTokens } from "../../setup/joinToken.ts";
 import type { LocalMember } from "../../setup/localMember.ts";
 import { type ConfiguredMember, prepareInit, prepareJoin } from "../../setup/prepare.ts";
-import {
-  prepareRecovery,
-  type RecoveredMember,
-  type RecoveryRequest,
-} from "../../setup/prepareRecovery.ts";
+import { prepareRecovery } from "../../setup/prepareRecovery.ts";
+import type { RecoveredMember, RecoveryRequest } from "../../setup/recoveryRequest.ts";
 import { isInUse } from "../../storage/directory/dataDir.ts";
 import { usageError } from "../flags/serverSyntax.ts";
 import { ownName } from "../printedCommand.ts";

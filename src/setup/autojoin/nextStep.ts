@@ -5,7 +5,7 @@ import { isInUse } from "../../storage/directory/dataDir.ts";
 import type { DataMarker } from "../../storage/directory/markerFile.ts";
 import { differ } from "../clusterIds.ts";
 import type { LocalMember } from "../localMember.ts";
-import type { RecoveryRequest } from "../prepareRecovery.ts";
+import type { RecoveryRequest } from "../recoveryRequest.ts";
 import type { Reporter } from "../reporter.ts";
 import { OtherClusterError, recordedCluster } from "./clusterRecord.ts";
 import type { Group } from "./group.ts";

@@ -1,0 +1,27 @@
+// What `--from-backup` is to restore, and as which member.
+import type { RestoreTarget } from "../backup/restorePoint.ts";
+import type { StoreEngine } from "../storage/engineNames.ts";
+
+export interface RecoveryRequest {
+  /** Equal for equal flags. It is recorded, so that a repeated command does not restore twice. */
+  readonly id: string;
+  readonly location: string;
+  readonly keyFile: string | undefined;
+  readonly target: RestoreTarget;
+  /** Whether the original cluster keeps running, and keeps its backup. */
+  readonly isDrill: boolean;
+  /** Set for `autojoin`, whose flags may be left over from an earlier recovery. */
+  readonly unattended?: { readonly newestPeriod: number | undefined };
+}
+
+export interface RecoveredMember {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly walDir?: string | undefined;
+  readonly storeEngine: StoreEngine;
+}
+
+export interface Recovery {
+  readonly request: RecoveryRequest;
+  readonly member: RecoveredMember;
+}
