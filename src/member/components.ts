@@ -1,4 +1,5 @@
-// Creates the components of a member. Each one depends only on those that are created before it.
+// Creates the components of a member. Each constructor receives only components that were created before it.
+// The checks of writes are callbacks into later ones, so nothing may propose a command during construction.
 
 import { Admission } from "./admission.ts";
 import { AutoMaintenance } from "./autoMaintenance.ts";

@@ -2,9 +2,12 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
+import type { Doubles } from "../../src/simulator/doubles.ts";
+import { runSeed, type SeedResult } from "../../src/simulator/runSeed.ts";
+import { nodeArgs, projectRoot } from "../support/paths.ts";
+import { scaled } from "../support/scale.ts";
 import {
   commitForgingLink,
-  type Doubles,
   duplicatingMember,
   earlyAckLog,
   localReader,
@@ -12,10 +15,7 @@ import {
   rowLosingEngine,
   voteGrantingLink,
   voteLosingLog,
-} from "../../src/simulator/doubles.ts";
-import { runSeed, type SeedResult } from "../../src/simulator/runSeed.ts";
-import { nodeArgs, projectRoot } from "../support/paths.ts";
-import { scaled } from "../support/scale.ts";
+} from "./defectiveParts.ts";
 
 const oneSeed = process.env.QUORLET_SEED;
 const seedFirst = Number(oneSeed ?? 1);

@@ -1,5 +1,5 @@
 // Decoders of the KV responses, for clients. Byte strings are views into the input.
-import { readKeyValue } from "./keyValue.ts";
+import { readKeyValueField } from "./keyValue.ts";
 import type { KeyValue } from "./kv.ts";
 import { type Malformed, Reader } from "./reader.ts";
 import type {
@@ -75,7 +75,7 @@ function readRange(reader: Reader): RangeResponse {
   let count = 0;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) header = readHeader(reader);
-    else if (tag === 0x12) kvs.push(readPair(reader));
+    else if (tag === 0x12) kvs.push(readKeyValueField(reader));
     else if (tag === 0x18) more = reader.bool();
     else if (tag === 0x20) count = reader.int64();
     else reader.skip(tag, 4);
@@ -88,7 +88,7 @@ function readPut(reader: Reader): PutResponse {
   let prevKv: KeyValue | undefined;
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) header = readHeader(reader);
-    else if (tag === 0x12) prevKv = readPair(reader);
+    else if (tag === 0x12) prevKv = readKeyValueField(reader);
     else reader.skip(tag, 2);
   }
   return { header, prevKv };
@@ -101,7 +101,7 @@ function readDeleteRange(reader: Reader): DeleteRangeResponse {
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x0a) header = readHeader(reader);
     else if (tag === 0x10) deleted = reader.int64();
-    else if (tag === 0x1a) prevKvs.push(readPair(reader));
+    else if (tag === 0x1a) prevKvs.push(readKeyValueField(reader));
     else reader.skip(tag, 3);
   }
   return { header, deleted, prevKvs };
@@ -139,11 +139,4 @@ function readOp(reader: Reader): ResponseOp {
   }
   reader.leave(outer);
   return op;
-}
-
-function readPair(reader: Reader): KeyValue {
-  const outer = reader.enter();
-  const pair = readKeyValue(reader);
-  reader.leave(outer);
-  return pair;
 }

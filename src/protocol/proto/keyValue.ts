@@ -12,6 +12,14 @@ export function decodeKeyValue(row: Uint8Array): KeyValue | Malformed {
   return reader.fault ?? pair;
 }
 
+/** Reads a field whose value is a key-value. */
+export function readKeyValueField(reader: Reader): KeyValue {
+  const outer = reader.enter();
+  const pair = readKeyValue(reader);
+  reader.leave(outer);
+  return pair;
+}
+
 /** Reads the pair that fills the present message. */
 export function readKeyValue(reader: Reader): KeyValue {
   let key = emptyBytes;

@@ -4,7 +4,7 @@
 import { emptyBytes } from "../../base/bytes.ts";
 import { readHeader } from "./decodeResponses.ts";
 import { writeHeader } from "./encodeResponses.ts";
-import { readKeyValue } from "./keyValue.ts";
+import { readKeyValueField } from "./keyValue.ts";
 import type { KeyValue } from "./kv.ts";
 import { Malformed, Reader } from "./reader.ts";
 import type { ReplyHeader, ResponseHeader } from "./responses.ts";
@@ -269,19 +269,12 @@ function readEvent(reader: Reader): WatchEventMessage {
   const outer = reader.enter();
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
     if (tag === 0x08) type = reader.int32();
-    else if (tag === kvTag) kv = readPair(reader);
-    else if (tag === prevKvTag) prevKv = readPair(reader);
+    else if (tag === kvTag) kv = readKeyValueField(reader);
+    else if (tag === prevKvTag) prevKv = readKeyValueField(reader);
     else reader.skip(tag, 3);
   }
   reader.leave(outer);
   return { type, kv, prevKv };
-}
-
-function readPair(reader: Reader): KeyValue {
-  const outer = reader.enter();
-  const pair = readKeyValue(reader);
-  reader.leave(outer);
-  return pair;
 }
 
 /**
