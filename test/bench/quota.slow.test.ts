@@ -40,12 +40,12 @@ test("a run that would exceed the quota is rejected before it writes", async () 
   for (const line of ["put --val-size 20000", "run", "scale-range", "interference"]) {
     const { status, stderr, writes } = await bench(line);
     assert.deepEqual([status, writes], [1, 0], line);
-    assert.match(stderr, /would write about .* MiB, but only/, line);
+    assert.match(stderr, /would write about .* [MG]iB, but only/, line);
   }
   for (const name of ["perf", "datascale"]) {
     const { code, stderr } = await ownCtl({ args: ["check", name, "--load=m", where] });
     assert.equal(code, 1);
-    assert.match(stderr, /would write about .* MiB, but only/);
+    assert.match(stderr, /would write about .* [MG]iB, but only/);
   }
 });
 
