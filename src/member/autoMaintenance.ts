@@ -209,6 +209,10 @@ export class AutoMaintenance {
     };
     if (!auth.isEnabled) propose(kind, body, completion);
     else
-      propose(CommandKind.called, this.#commandWriter.write(kind, body, auth.revision), completion);
+      propose(
+        CommandKind.authenticated,
+        this.#commandWriter.write(kind, body, auth.revision),
+        completion,
+      );
   }
 }

@@ -109,7 +109,7 @@ export class RequestService implements MemberService {
     if (rejection !== undefined) completion.onRejected(rejection);
     else {
       const command = this.#commandWriter.write(kind, body, auth.revision);
-      this.#proposeWithinQuota(CommandKind.called, command, completion);
+      this.#proposeWithinQuota(CommandKind.authenticated, command, completion);
     }
   }
 

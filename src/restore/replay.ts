@@ -79,7 +79,10 @@ async function applyAll(engine: Engine, requests: Iterable<Uint8Array>): Promise
     const command = etcdCommandOf(request);
     if (command === undefined) continue;
     const { kind, body, caller } = command;
-    builder.add(CommandKind.called, new AuthenticatedCommandWriter(caller).write(kind, body, 0));
+    builder.add(
+      CommandKind.authenticated,
+      new AuthenticatedCommandWriter(caller).write(kind, body, 0),
+    );
     const index = LogIndex(applier.applied + 1);
     const data = builder.finish({ member: owner.memberId, incarnation: 1, sequence: index });
     const entry = { kind: EntryKind.normal, index, term: applier.appliedTerm, data };

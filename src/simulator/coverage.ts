@@ -129,7 +129,7 @@ export class Coverage {
         (Number(defragment > 0) << 1) |
         (Number(read > 0) << 2) |
         (Number(hub.isCatchingUp) << 3) |
-        (Number(!store.isSettled || store.isAhead) << 4) |
+        (Number(!store.isSettled || store.isPartlyWritten) << 4) |
         (Number(!store.compactionSettled) << 5) |
         (Number(isFull) << 6),
     );

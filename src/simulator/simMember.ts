@@ -301,7 +301,8 @@ export class SimMember implements EventOwner {
   crash(reason: string): void {
     if (this.#incarnation === undefined) return;
     const { trace, sites } = this.#world;
-    if (this.#incarnation.applier.isAhead) sites.count("store.crash within a long deletion");
+    if (this.#incarnation.applier.isPartlyWritten)
+      sites.count("store.crash within a long deletion");
     this.#incarnation = undefined;
     this.#epoch++;
     this.#pausedUntilUs = 0;

@@ -87,8 +87,8 @@ test("the store keeps its format until a feature is used, and one of a later rel
   for (const flags of [
     {},
     { hasUsers: true },
-    { isAhead: true },
-    { hasUsers: true, isAhead: true },
+    { isPartlyWritten: true },
+    { hasUsers: true, isPartlyWritten: true },
   ]) {
     const state = { ...freshState, ...flags, featureLevel: supportedLevel };
     const bytes = encodeSavedState(state);

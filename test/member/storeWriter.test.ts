@@ -12,7 +12,7 @@ function writer(wakeIn?: () => void) {
     appliedIndex: 0,
     durableIndex: 0,
     bytes: 0,
-    isAhead: false,
+    isPartlyWritten: false,
     isAwaited: false,
     done: (_error?: Error): void => {},
   };
@@ -32,8 +32,8 @@ function writer(wakeIn?: () => void) {
       get unflushedBytes() {
         return state.bytes;
       },
-      get isAhead() {
-        return state.isAhead;
+      get isPartlyWritten() {
+        return state.isPartlyWritten;
       },
       takeBatch: () => {
         state.rows = 0;
@@ -108,7 +108,7 @@ test("a flush is delayed 200 ms for a few rows, 40 ms for 2,000 and not at all f
 test("the writer pauses between the parts of a large change for the duration of a part, up to a limit", () => {
   let wakes = 0;
   const { state, leavesAfter } = writer(() => wakes++);
-  state.isAhead = true;
+  state.isPartlyWritten = true;
   assert.equal(leavesAfter(10_000), 0);
   for (const [tookMs, restMs] of [
     [7, 7],
@@ -148,7 +148,7 @@ test("the remainder of a partly written change is flushed immediately", () => {
   const { state, leavesAfter } = writer();
   leavesAfter(4_000);
   state.done();
-  state.isAhead = true;
+  state.isPartlyWritten = true;
   assert.equal(leavesAfter(1), 0);
 });
 
@@ -166,7 +166,7 @@ test("a batch that fails on a full disk is retried until space is available", ()
     source: {
       unflushedRows: 10_000,
       unflushedBytes: 0,
-      isAhead: false,
+      isPartlyWritten: false,
       takeBatch: () => ({ puts: [], deletes: [], number: ++state.taken }) as EngineBatch,
       batchWritten: () => void state.written++,
     },

@@ -38,7 +38,7 @@ export interface ChangeSource {
    * Whether the last batch contained only a part of a change, so that the engine's rows do not
    * match any revision.
    */
-  readonly isAhead: boolean;
+  readonly isPartlyWritten: boolean;
   /** All changes since the last batch, with applied index and term; undefined if there are none. */
   takeBatch(): EngineBatch | undefined;
   /** Called when the engine has completed the last batch. */
@@ -119,7 +119,7 @@ export class StoreWriter {
 
   /** Whether no batch is being written and the engine contains no partial change. */
   get isIdle(): boolean {
-    return !this.#isBusy && !this.#source.isAhead;
+    return !this.#isBusy && !this.#source.isPartlyWritten;
   }
 
   /** Number of the batch that the engine is writing, if any. */
@@ -141,7 +141,7 @@ export class StoreWriter {
     if (this.#isBusy) return;
     const nowMs = this.#clock.nowMs();
     // The rest of a change follows soon: until then the engine holds no state that could be used.
-    if (!this.#isDue(nowMs) && !this.#source.isAhead) return;
+    if (!this.#isDue(nowMs) && !this.#source.isPartlyWritten) return;
     if (this.#mayPause(nowMs) && this.#wakeIn !== undefined) {
       this.#wakeIn(1);
       return;
@@ -182,9 +182,11 @@ export class StoreWriter {
 
   /** Not while later changes pile up behind the deletion. */
   #mayPause(nowMs: number): boolean {
-    const { isAhead, unflushedBytes } = this.#source;
+    const { isPartlyWritten, unflushedBytes } = this.#source;
     return (
-      isAhead && nowMs < this.#pausedUntilMs && unflushedBytes <= this.#unflushedBytesAtLastBatch
+      isPartlyWritten &&
+      nowMs < this.#pausedUntilMs &&
+      unflushedBytes <= this.#unflushedBytesAtLastBatch
     );
   }
 

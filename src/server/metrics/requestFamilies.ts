@@ -17,7 +17,7 @@ const commandNames: Readonly<Record<number, string>> = {
   [CommandKind.leaseExpire]: "LeaseExpire",
   [CommandKind.memberPublish]: "ClusterMemberAttrSet",
   [CommandKind.alarm]: "Alarm",
-  [CommandKind.called]: "Called",
+  [CommandKind.authenticated]: "Called",
   [CommandKind.auth]: "Auth",
   [CommandKind.downgrade]: "DowngradeInfoSet",
   [CommandKind.verifyRestore]: "VerifyRestore",

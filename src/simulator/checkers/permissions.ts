@@ -138,7 +138,7 @@ class PermissionModel {
     this.#last.set(member, [incarnation, sequence]);
     forEachCommand(data, (kind, from, to) => {
       beforeCommand();
-      if (kind !== CommandKind.called) {
+      if (kind !== CommandKind.authenticated) {
         this.#run(
           kind,
           data.subarray(from, to),

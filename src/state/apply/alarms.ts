@@ -143,9 +143,9 @@ interface EncodedCommand {
 }
 
 function withoutCaller(kind: CommandKind, body: Uint8Array): EncodedCommand {
-  if (kind !== CommandKind.called) return { kind, body };
-  const called = readAuthenticated(body, 0);
-  return { kind: called.kind, body: body.subarray(called.from) };
+  if (kind !== CommandKind.authenticated) return { kind, body };
+  const inner = readAuthenticated(body, 0);
+  return { kind: inner.kind, body: body.subarray(inner.from) };
 }
 
 function txnOf({ kind, body }: EncodedCommand): TxnRequest | undefined {

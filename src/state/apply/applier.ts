@@ -214,8 +214,8 @@ export class Applier {
   }
 
   /** Whether the engine contains only a part of the latest changes. */
-  get isAhead(): boolean {
-    return this.store.isAhead;
+  get isPartlyWritten(): boolean {
+    return this.store.isPartlyWritten;
   }
 
   /** @throws {EtcdError} for a compacted or future revision. */
@@ -263,7 +263,7 @@ export class Applier {
     const { data } = entry;
     forEachCommand(data, (kind, from, to) => {
       const outcome =
-        kind === CommandKind.called
+        kind === CommandKind.authenticated
           ? this.#runAuthenticated(data, from, to, wanted)
           : this.#run(kind, data, from, to, wanted);
       if (outcome !== undefined && wanted) outcomes.push(outcome);

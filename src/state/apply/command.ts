@@ -37,7 +37,7 @@ export const CommandKind = {
    * Any other command together with its caller; see authenticatedCommand.ts. This and the next kind need
    * batches of version 2.
    */
-  called: 11,
+  authenticated: 11,
   /** A change of users, roles or tokens; see state/auth/changes.ts. */
   auth: 12,
   /**
@@ -102,7 +102,8 @@ export class BatchBuilder {
     const end = this.#offset + commandHeaderBytes + body.length;
     if (end > this.#buffer.length) this.#grow(end);
     const buffer = this.#buffer;
-    if (kind >= CommandKind.called) this.#version = Math.max(this.#version, versionFor(kind));
+    if (kind >= CommandKind.authenticated)
+      this.#version = Math.max(this.#version, versionFor(kind));
     buffer[this.#offset] = kind;
     this.#view.setUint32(this.#offset + 1, body.length, true);
     buffer.set(body, this.#offset + commandHeaderBytes);
@@ -135,7 +136,8 @@ export class BatchBuilder {
 }
 
 function versionFor(kind: CommandKind): number {
-  if (kind === CommandKind.called || kind === CommandKind.auth) return formatVersionWithUsers;
+  if (kind === CommandKind.authenticated || kind === CommandKind.auth)
+    return formatVersionWithUsers;
   if (kind === CommandKind.raiseRevision) return formatVersionWithRestore;
   return kind === CommandKind.raiseLevel ? formatVersionMax : formatVersion;
 }

@@ -239,7 +239,7 @@ export class EtcdRows {
         digest: this.#digest | 0,
         hasUsers,
         featureLevel: this.#featureLevel,
-        isAhead: false,
+        isPartlyWritten: false,
       }),
     };
   }

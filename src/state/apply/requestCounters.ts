@@ -44,7 +44,7 @@ export class RequestCounters {
     let runKind = 0;
     let runCount = 0;
     forEachCommand(data, (outer, from) => {
-      const kind = outer === CommandKind.called ? (data[from] ?? 0) : outer;
+      const kind = outer === CommandKind.authenticated ? (data[from] ?? 0) : outer;
       if (kind !== runKind && runCount > 0) {
         this.#commandsOf(runKind).observe(tookMs, isApplied, runCount);
         runCount = 0;

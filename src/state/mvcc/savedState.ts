@@ -32,7 +32,7 @@ export interface SavedState {
   /** See base/features.ts. */
   readonly featureLevel: number;
   /** Whether there may be rows after the revision. */
-  readonly isAhead: boolean;
+  readonly isPartlyWritten: boolean;
 }
 
 export const savedStateKey: Uint8Array = Buffer.from("store", "latin1");
@@ -44,7 +44,7 @@ export const freshState: SavedState = {
   digest: 0,
   hasUsers: false,
   featureLevel: 0,
-  isAhead: false,
+  isPartlyWritten: false,
 };
 
 const formatVersion = 1;
@@ -58,7 +58,8 @@ const savedBytes = 49;
 export function encodeSavedState(state: SavedState): Buffer {
   const bytes = Buffer.allocUnsafeSlow(savedBytes + Number(state.featureLevel > 0));
   bytes[0] =
-    (state.hasUsers ? formatVersionWithUsers : formatVersion) + (state.isAhead ? aheadVersions : 0);
+    (state.hasUsers ? formatVersionWithUsers : formatVersion) +
+    (state.isPartlyWritten ? aheadVersions : 0);
   if (state.featureLevel > 0) {
     bytes[0] += levelVersions;
     bytes[savedBytes] = state.featureLevel;
@@ -80,7 +81,7 @@ export function decodeSavedState(bytes: Uint8Array): SavedState {
   const isKnown = version >= formatVersion && version <= formatVersionWithUsers + aheadVersions;
   const isComplete = bytes.length === savedBytes + Number(featureLevel > 0);
   assert(isComplete && isKnown, `unknown store format ${bytes[0]}`);
-  const isAhead = version > formatVersionWithUsers;
+  const isPartlyWritten = version > formatVersionWithUsers;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   return {
     applied: { index: LogIndex(view.getFloat64(1)), term: Term(view.getFloat64(9)) },
@@ -88,8 +89,8 @@ export function decodeSavedState(bytes: Uint8Array): SavedState {
     compacted: view.getFloat64(25),
     swept: view.getFloat64(33),
     digest: view.getFloat64(41),
-    hasUsers: version - (isAhead ? aheadVersions : 0) === formatVersionWithUsers,
+    hasUsers: version - (isPartlyWritten ? aheadVersions : 0) === formatVersionWithUsers,
     featureLevel,
-    isAhead,
+    isPartlyWritten,
   };
 }

@@ -85,7 +85,7 @@ export class Store {
    * Whether the engine contains a partly written change, also from before a restart. Its rows must
    * then not be used as a state.
    */
-  isAhead: boolean;
+  isPartlyWritten: boolean;
   /**
    * Most rows in a batch during that time, and the number of rows that were waiting at the previous
    * one.
@@ -115,7 +115,7 @@ export class Store {
     this.#state = state;
     this.#saved = saved;
     this.#featureLevel = saved.featureLevel;
-    this.isAhead = saved.isAhead;
+    this.isPartlyWritten = saved.isPartlyWritten;
     this.#uncommittedRevisions = leftovers;
     this.#partialBatchRowsMax = state.longDeletes.batchRowsMax;
     this.#sweptRevisionInEngine = this.#sweptRevisionInBatch = state.swept;
@@ -393,7 +393,7 @@ export class Store {
   ): EngineBatch | undefined {
     const state = this.#state;
     const moved = applied.index > this.savedApplied.index;
-    if (!moved && !state.dirty && !this.isAhead && this.waitingRows === 0) return undefined;
+    if (!moved && !state.dirty && !this.isPartlyWritten && this.waitingRows === 0) return undefined;
     const puts: EngineBatch["puts"][number][] = [];
     const deletes: EngineBatch["deletes"][number][] = [];
     const { batchRowsMax } = state.longDeletes;
@@ -402,8 +402,8 @@ export class Store {
       return { puts, deletes };
     }
     if (!this.#takeRows(puts)) {
-      this.isAhead = true;
-      const value = encodeSavedState({ ...this.#saved, isAhead: true });
+      this.isPartlyWritten = true;
+      const value = encodeSavedState({ ...this.#saved, isPartlyWritten: true });
       puts.push({ table: Table.meta, key: savedStateKey, value });
       return { puts, deletes };
     }
@@ -421,12 +421,12 @@ export class Store {
       digest: state.digest,
       hasUsers,
       featureLevel: this.#featureLevel,
-      isAhead: false,
+      isPartlyWritten: false,
     };
     puts.push({ table: Table.meta, key: savedStateKey, value: encodeSavedState(this.#saved) });
     this.#staged.clear();
     this.#stagedBytes = 0;
-    this.isAhead = false;
+    this.isPartlyWritten = false;
     this.#sweptRevisionInBatch = state.swept;
     state.dirty = false;
     return { puts, deletes };
@@ -461,7 +461,7 @@ export class Store {
   #batchRowsMax(): number {
     const { longDeletes, rows } = this.#state;
     const { waitingRows, hasRuns } = rows.recent;
-    const continues = this.isAhead && this.#limitsRows;
+    const continues = this.isPartlyWritten && this.#limitsRows;
     this.#limitsRows = continues || hasRuns;
     if (!this.#limitsRows) return Number.POSITIVE_INFINITY;
     if (!continues) this.#partialBatchRowsMax = longDeletes.batchRowsMax;

@@ -58,7 +58,7 @@ test("an index built by the check thread gives the same results after crashes du
   const onProgress = () => assert.fail("the rows were read again");
   for (let round = 0; round < scaled(10); round++) {
     const endsAhead = round % 2 === 0;
-    for (let i = 0; i < 200 || crashing.applier.store.isAhead !== endsAhead; i++) {
+    for (let i = 0; i < 200 || crashing.applier.store.isPartlyWritten !== endsAhead; i++) {
       const next = drawCommand(random, running.applier.revision);
       assert.equal(show(crashing.do(next)), show(running.do(next)), `seed ${seed}, round ${round}`);
       crashing.applier.store.settle();

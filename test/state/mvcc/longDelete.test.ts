@@ -87,7 +87,7 @@ test("a crash before all rows of a large deletion are written reverts the entire
     deleteMost(harness);
     for (let i = 0; i < flushes; i++) harness.flush();
     const isComplete = flushes >= 3;
-    assert.equal(harness.store.isAhead, flushes > 0 && !isComplete, `${flushes} batches`);
+    assert.equal(harness.store.isPartlyWritten, flushes > 0 && !isComplete, `${flushes} batches`);
     harness.reopen();
     const { store } = harness;
     assert.equal(store.savedApplied.index, isComplete ? index + 1 : index);
@@ -96,7 +96,7 @@ test("a crash before all rows of a large deletion are written reverts the entire
     if (isComplete) continue;
     harness.txn("x=1", "y=1");
     for (let i = 0; i < 20; i++) harness.flush();
-    assert.equal(harness.store.isAhead, false);
+    assert.equal(harness.store.isPartlyWritten, false);
     assert.equal(harness.disk.rowCount(Table.key), 7 + 2);
     harness.reopen();
     assert.equal(keys(harness.store), "a b c d e f g x y");

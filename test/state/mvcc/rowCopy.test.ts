@@ -54,7 +54,7 @@ test(`deferred copies survive partial batches, compactions and crashes (seed ${s
       lazy.disk.complete();
       lazy.submit();
     } else if (random.oneIn(3)) {
-      crashesWithinCopies += Number(lazy.store.isAhead);
+      crashesWithinCopies += Number(lazy.store.isPartlyWritten);
       lazy.reopen();
       for (const entry of log.slice(lazy.applied)) entry(lazy);
     }

@@ -194,7 +194,7 @@ export class WatchHarness {
   compact(revision: number): void {
     this.store.compact(revision);
     while (this.store.settle());
-    while (this.store.isAhead || this.store.waitingRows > 0) this.flush();
+    while (this.store.isPartlyWritten || this.store.waitingRows > 0) this.flush();
     for (let steps = 0; steps < 1000 && this.store.sweep(10_000); steps++) this.flush();
     this.flush();
   }
