@@ -7,6 +7,7 @@ import { Writer } from "../protocol/proto/writer.ts";
 import type { LaterParts } from "../server/api/call.ts";
 import { Headers } from "../server/api/header.ts";
 import { KvService } from "../server/api/kv.ts";
+import { CommandKind } from "../state/apply/command.ts";
 import { copiedKey, copiedValue } from "./checkers/copies.ts";
 import { callHandler } from "./handlerCall.ts";
 import { putRequest, rangeOf } from "./requests.ts";
@@ -36,14 +37,14 @@ export class DisturbingClients {
     this.#world = world;
   }
 
-  /** Sends single puts during the random faults. */
+  /** Sends puts during the random faults. */
   begin(members: readonly SimMember[]): void {
     const { copyUs } = this.#world.config.features;
-    if (copyUs > 0) this.#repeat(copyUs, members, 1);
+    if (copyUs > 0) this.#repeat(copyUs, members, this.#putOrCopyMany);
   }
 
   flood(members: readonly SimMember[]): void {
-    this.#repeat(burstGapUs, members, burstPuts);
+    this.#repeat(burstGapUs, members, (member) => this.burst(member));
   }
 
   end(): void {
@@ -86,14 +87,24 @@ export class DisturbingClients {
     paused?.member.later(0, () => paused.rest.close());
   }
 
-  #repeat(meanUs: number, members: readonly SimMember[], puts: number): void {
+  /** A member of an earlier release may put any number of copies into one batch. */
+  readonly #putOrCopyMany = (member: SimMember): void => {
+    this.burst(member, 1);
+    const copies = this.#world.random.integer(burstPuts);
+    const completion = { onOutcome: () => {}, onRejected: () => {} };
+    this.#withKv(member, (service) => {
+      for (let i = 0; i < copies; i++) service.propose(CommandKind.put, copy, completion);
+    });
+  };
+
+  #repeat(meanUs: number, members: readonly SimMember[], act: (member: SimMember) => void): void {
     const { queue, random } = this.#world;
     const generation = this.#generation;
     queue.after(1 + random.integer(2 * meanUs), () => {
       if (generation !== this.#generation) return;
       const member = members[random.integer(members.length)];
-      if (member !== undefined) this.burst(member, puts);
-      this.#repeat(meanUs, members, puts);
+      if (member !== undefined) act(member);
+      this.#repeat(meanUs, members, act);
     });
   }
 

@@ -68,8 +68,8 @@ const choices = {
   memoryBytes: [0, 0, 256 << 10, 1 << 20],
   /** The limit of the index of member 1. That of each further member is a little higher. */
   indexBytes: [0, 700, 2_000],
-  /** Mean time between puts of one key, half of them with `ignore_value`. */
-  copyUs: [0, 1_000_000],
+  /** Mean time between bursts of puts of one key, most of them with `ignore_value`. */
+  copyUs: [400_000, 1_000_000],
   /** During the checks of service.ts, a client floods the members. */
   flood: [0, 1],
   /** There, one watch client is slow and one has stalled. With 2, a reader has paused too. */
@@ -117,6 +117,8 @@ export function quotaOf(
 }
 
 export const backlogShare = 1 / 128;
+/** A few copies exceed it. */
+const copiesBacklogBytes = 8 << 10;
 
 const limitsOf = (bytes: number): MemoryLimits => memoryLimitsOf({ bytes, heapBytes: bytes });
 
@@ -135,7 +137,7 @@ export function memoryOf(
   hasFaults: () => boolean,
   isStoreSlow: () => boolean,
 ): Pick<MemberSettings, "memory" | "thresholds"> {
-  const { memoryBytes, indexBytes, largeDeletion } = features;
+  const { memoryBytes, indexBytes, largeDeletion, copyUs } = features;
   const unlimited = Number.POSITIVE_INFINITY;
   const { storeBacklogBytes, watcherBytes, bufferedResponseBytes, waitingRequests } =
     fullMemoryLimits;
@@ -157,6 +159,7 @@ export function memoryOf(
         },
         get storeBacklogBytes() {
           if (memoryBytes > 0 && hasFaults()) return backlogShare * memoryBytes;
+          if (copyUs > 0 && hasFaults()) return copiesBacklogBytes;
           return isStoreSlow() ? slowBacklogBytes : storeBacklogBytes;
         },
         keptResponseBytes: memoryBytes > 0 ? 60 : unlimited,

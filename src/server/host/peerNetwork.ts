@@ -62,6 +62,8 @@ export interface MeshOptions {
   /** What the member knows about another one. */
   readonly peerStatus: (id: MemberId, logId: number) => PeerStatus;
   readonly onExcluded: (reason: Exclusion, peer: MemberId) => void;
+  /** See `SocketLinkOptions`. */
+  readonly budgetBytes?: () => number;
   /** JSON for members that want to join. */
   readonly members: () => string;
 }
@@ -153,12 +155,13 @@ export class PeerNetwork {
   }
 
   /** Starts to dial peers and accept their connections. Called once, before anyone uses `link`. */
-  open({ self, electionTicks, peerStatus, onExcluded, members }: MeshOptions): void {
+  open({ self, electionTicks, peerStatus, onExcluded, members, budgetBytes }: MeshOptions): void {
     const sockets = new SocketLink({
       self,
       random: systemRandom,
       log: this.#log,
       limits: { redialMsMax },
+      ...(budgetBytes && { budgetBytes }),
       local: this.#ports,
       isEnrolled: this.#requiresTls,
       ...(this.#tls === undefined ? {} : { tls: this.#tls }),

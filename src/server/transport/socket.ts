@@ -67,6 +67,8 @@ export interface SocketLinkOptions {
   readonly random: Random;
   readonly log: Log;
   readonly limits?: Partial<SocketLinkLimits>;
+  /** What the memory budget allows at present for the backlog of a connection, if that is less. */
+  readonly budgetBytes?: () => number;
   /** Serves the peers in this process, which `setPeer` has not set. This link takes it over and closes it. */
   readonly local?: PortLink;
   /** For peers with https addresses. */
@@ -226,7 +228,9 @@ export class SocketLink implements PeerLink {
     if (peer === undefined && this.#options.local) return this.#options.local.send(to, frame);
     const connection = (isLong ? peer?.bulk.connection : undefined) ?? peer?.main.connection;
     const { backlogBytesMax, longBacklogBytesMax } = this.#limits;
-    const isSent = canSend(connection, isLong ? longBacklogBytesMax : backlogBytesMax);
+    const budgetBytes = (connection && this.#options.budgetBytes?.()) ?? Number.POSITIVE_INFINITY;
+    const bytesMax = Math.min(budgetBytes, isLong ? longBacklogBytesMax : backlogBytesMax);
+    const isSent = canSend(connection, bytesMax);
     if (isSent) sendFrame(connection, frame, isLong);
     else this.#droppedFrames++;
     return isSent;

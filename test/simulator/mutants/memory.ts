@@ -26,6 +26,20 @@ export const memoryMutants: readonly Mutant[] = [
     replace: `this.isFull ||= used >= limit;`,
   },
   {
+    name: "a deferred copy keeps reading its value from a row that a compaction removes",
+    trap,
+    file: "src/state/mvcc/recentRows.ts",
+    find: `    for (const copy of this.#copiesInBatch) copy.onWritten();\n`,
+    replace: ``,
+  },
+  {
+    name: "a pause in applying does not end when the store has caught up",
+    trap,
+    file: "src/member/appliedState.ts",
+    find: `this.isPaused = this.isBacklogFull;`,
+    replace: `this.isPaused ||= this.isBacklogFull;`,
+  },
+  {
     name: "a postponed watch event is skipped",
     trap,
     file: "src/state/watch/hub.ts",

@@ -75,6 +75,14 @@ export const serviceMutants: readonly Mutant[] = [
     },
   },
   {
+    name: "followers ignore the backlog of a leader with a slow store",
+    trap,
+    file: "src/member/turn/backlogSpace.ts",
+    find: `if (raft.peerCount === 0) return;`,
+    replace: `if (raft.peerCount >= 0) return;`,
+    focus: { ...onlyScenario("leaderStoreSlow"), features: { flood: 1, memoryBytes: 256 << 10 } },
+  },
+  {
     name: "a put with ignore_value stores an empty value",
     trap,
     file: "src/state/apply/writes.ts",
