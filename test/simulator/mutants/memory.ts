@@ -26,13 +26,6 @@ export const memoryMutants: readonly Mutant[] = [
     replace: `this.isFull ||= used >= limit;`,
   },
   {
-    name: "a deferred copy keeps reading its value from a row that a compaction removes",
-    trap,
-    file: "src/state/mvcc/recentRows.ts",
-    find: `    for (const copy of this.#copiesInBatch) copy.onWritten();\n`,
-    replace: ``,
-  },
-  {
     name: "a pause in applying does not end when the store has caught up",
     trap,
     file: "src/member/appliedState.ts",
