@@ -8,6 +8,7 @@ import type { Doubles } from "../../src/simulator/doubles.ts";
 import { withFocus } from "../../src/simulator/focus.ts";
 import { runSeed } from "../../src/simulator/runSeed.ts";
 import { drawConfig, scenarioNames } from "../../src/simulator/seedConfig.ts";
+import type { SimMember } from "../../src/simulator/simMember.ts";
 import { onlyPair, onlyScenario } from "./mutants/failover.ts";
 
 const seedFirst = Number(process.env.QUORLET_SEED ?? 1);
@@ -112,5 +113,31 @@ test("a probe result from before all links dropped large frames causes no transf
     cluster.workload.probe(leader, () => {}, { isLarge: true });
     cluster.run(4_000_000);
     assert.equal(leader.member.service.term, term, `seed ${seedFirst}, phase ${phase}`);
+  }
+});
+
+test("a past fault of the leader's links causes no transfer when all links turn slow", () => {
+  for (const healthyWrites of [7, 13]) {
+    const random = new Prng(seedFirst);
+    const config = withFocus(drawConfig(random), { ...onlyScenario("allLinksSlow"), relay: 0 });
+    const cluster = new SimCluster({ random, config, doubles: {}, traceSink: undefined });
+    cluster.heal();
+    cluster.run(8_000_000);
+    const leader = cluster.members.find(({ member }) => member?.service.status().role === "leader");
+    assert.ok(leader?.member);
+    const { term } = leader.member.service;
+    const slowDown = (members: readonly SimMember[], writes: number): void => {
+      cluster.network.heal();
+      for (const member of members) cluster.faults.partial.delay(member, 300_000);
+      for (let i = 0; i < writes; i++) {
+        cluster.workload.probe(leader, () => {});
+        cluster.run(200_000);
+      }
+    };
+    // Just too short for a transfer.
+    slowDown([leader], 14);
+    slowDown([], healthyWrites);
+    slowDown(cluster.members, 20);
+    assert.equal(leader.member.service.term, term, `seed ${seedFirst}, ${healthyWrites} writes`);
   }
 });

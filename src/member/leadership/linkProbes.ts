@@ -178,16 +178,19 @@ export class LinkProbes {
     // A member that could not take over reports no measurements.
     const report =
       isFromLeader && raft.mayCampaign && this.#storesEntries
-        ? { large: this.largeReachesQuorum, delayMs: this.meanDelayMs() }
+        ? { large: this.largeReachesQuorum, delayMs: this.delayMs() }
         : {};
     this.send(from, { type: "echo", sequence, slowDisk: this.#isDiskSlow, ...report });
   }
 
-  /** Mean round trip to a quorum; undefined until it has been measured for long enough. */
-  meanDelayMs(): number | undefined {
+  /**
+   * Mean round trip to a quorum, or that of the latest period if it is longer, since the mean follows
+   * a new fault only slowly. Undefined until it has been measured for long enough.
+   */
+  delayMs(): number | undefined {
     const delays = this.periodDelaysMs();
     const meanMs = delays.reduce((sum, ms) => sum + ms, 0) / delays.length;
-    return delays.length >= reportTimeoutsMin ? Math.max(0, meanMs) : undefined;
+    return delays.length >= reportTimeoutsMin ? Math.max(0, meanMs, delays[0] ?? 0) : undefined;
   }
 
   #onEcho(from: MemberId, echo: Required<ProbeFrame>): void {

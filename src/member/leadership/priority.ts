@@ -127,6 +127,6 @@ export class PriorityRule {
     const others = raft.latestMembership.voters.flatMap(
       (voter) => probes.reportOf(voter)?.delayMs ?? [],
     );
-    return isAcceptable(delayMs, Math.min(probes.meanDelayMs() ?? 0, ...others));
+    return isAcceptable(delayMs, Math.min(probes.delayMs() ?? 0, ...others));
   }
 }

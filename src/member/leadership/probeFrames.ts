@@ -46,7 +46,7 @@ export interface ProbeFrame {
    * sizes in the place of sequence and delay. Followers before 0.8.0 ignore it.
    */
   readonly backlog?: boolean;
-  /** Echo: the sender's mean round trip to a quorum, if known. Offer: its disk latency. */
+  /** Echo: the sender's round trip to a quorum, if known. Offer: its disk latency. */
   readonly delayMs?: number | undefined;
 }
 

@@ -121,7 +121,9 @@ export class TransferRules {
     const delayMs = probes.reportOf(id)?.delayMs;
     if (delayMs === undefined || !probes.counts(id)) return false;
     const slow = probes.periodDelaysMs().map((ms) => isMuchWorse(ms, delayMs));
-    return slow[0] === true && slow.filter(Boolean).length >= slowPeriodsMin;
+    // A fault of all links appears in the latest period before a peer can report it.
+    const isStillSlow = slow[0] === true && slow[1] === true;
+    return isStillSlow && slow.filter(Boolean).length >= slowPeriodsMin;
   }
 
   /**

@@ -193,7 +193,7 @@ export const failoverMutants: readonly Mutant[] = [
     name: "a brief outage transfers leadership",
     trap: "own",
     file: "src/member/leadership/transferRules.ts",
-    find: "slow[0] === true && slow.filter(Boolean).length >= slowPeriodsMin",
+    find: "isStillSlow && slow.filter(Boolean).length >= slowPeriodsMin",
     replace: "slow.includes(true)",
     focus: onlyScenario("leaderLinksFlapTwice"),
   },
