@@ -20,7 +20,7 @@ import { CheckedTxn, wantComparedRows } from "../server/api/checkedTxn.ts";
 import { Headers } from "../server/api/header.ts";
 import { KvService } from "../server/api/kv.ts";
 import { CommandKind } from "../state/apply/command.ts";
-import { type Outcome, type RangeOutcome, unreadOf } from "../state/apply/outcome.ts";
+import { closeUnread, type Outcome, type RangeOutcome, unreadOf } from "../state/apply/outcome.ts";
 import type { CheckerSet } from "./checkerSet.ts";
 import { override } from "./doubles.ts";
 import type { Features } from "./features.ts";
@@ -254,7 +254,11 @@ export class Call {
       return;
     }
     if (this.op.action.kind === "clear") this.#parts.sites.count("read.prevKv");
-    const onRejected = (error: EtcdError): void => this.#parts.onEnd(this, "unknown", error);
+    const onRejected = (error: EtcdError): void => {
+      // The task has not closed them if it was rejected before its first step.
+      closeUnread(outcome);
+      this.#parts.onEnd(this, "unknown", error);
+    };
     service.readOn(
       new StepwiseRead(readRest(outcome), this.at.coverage, {
         onResult: (result) =>
