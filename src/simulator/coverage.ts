@@ -75,6 +75,7 @@ export const coverageMarks: readonly string[] = [
   "timer.fired",
   "usage.verified",
   "watch.deferredProgress",
+  "watch.evicted",
   "watch.fragment",
   "watch.part",
   "watch.postponed",

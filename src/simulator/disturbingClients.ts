@@ -1,5 +1,6 @@
 // Clients that must not delay others: one floods a member with large puts, half of them with
-// `ignore_value`, and one stops reading the response to a range. They use the server's handlers.
+// `ignore_value`, one takes all memory for watchers, and one stops reading the response to a range.
+import { emptyBytes } from "../base/bytes.ts";
 import type { EtcdError } from "../base/errors.ts";
 import type { MemberService } from "../member/service.ts";
 import { encodePutRequest, encodeRangeRequest } from "../protocol/proto/encodeRequests.ts";
@@ -8,6 +9,7 @@ import type { LaterParts } from "../server/api/call.ts";
 import { Headers } from "../server/api/header.ts";
 import { KvService } from "../server/api/kv.ts";
 import { CommandKind } from "../state/apply/command.ts";
+import type { WatchSink } from "../state/watch/stream.ts";
 import { copiedKey, copiedValue } from "./checkers/copies.ts";
 import { callHandler } from "./handlerCall.ts";
 import { putRequest, rangeOf } from "./requests.ts";
@@ -26,6 +28,7 @@ const range = encodeRangeRequest(
   new Writer(),
   rangeOf(Buffer.from(copiedKey), Buffer.from(`${copiedKey}~`), 0),
 );
+const wants = { prevKv: false, noPut: false, noDelete: false, fragment: false, progress: false };
 
 export class DisturbingClients {
   readonly #world: World;
@@ -45,6 +48,26 @@ export class DisturbingClients {
 
   flood(members: readonly SimMember[]): void {
     this.#repeat(burstGapUs, members, (member) => this.burst(member));
+  }
+
+  /** Creates watchers until the member, which must have a budget, rejects one. They stay until the run ends. */
+  fillWatchers(member: SimMember): void {
+    const sink: WatchSink = {
+      client: { user: "", address: "flooding client" },
+      onEvents: () => true,
+      onCompacted: () => true,
+      onProgress: () => true,
+      onDenied: () => this.#world.sites.count("watch.evicted"),
+      onStopped: () => {},
+    };
+    this.#withKv(member, ({ watches }) => {
+      const stream = watches.open(sink);
+      for (let i = 0; ; i++) {
+        const key = Buffer.from(`~${i}`);
+        const id = stream.create({ key, rangeEnd: emptyBytes, start: 0, wants, id: 0 });
+        if (typeof id === "string") return;
+      }
+    });
   }
 
   end(): void {

@@ -139,8 +139,8 @@ export function memoryOf(
 ): Pick<MemberSettings, "memory" | "thresholds"> {
   const { memoryBytes, indexBytes, largeDeletion, copyUs } = features;
   const unlimited = Number.POSITIVE_INFINITY;
-  const { storeBacklogBytes, watcherBytes, bufferedResponseBytes, waitingRequests } =
-    fullMemoryLimits;
+  const { storeBacklogBytes, bufferedResponseBytes } = fullMemoryLimits;
+  const { watcherBytes } = limitsOf(memoryBytes || unlimited);
   // A real backlog holds the tombstones of a deletion that is too short to be written in parts.
   const tombstoneBytes = largeDeletion > 0 ? 4 * revisionBytesOf(features) : 0;
   const slowBacklogBytes = limitsOf(memoryBytes || unlimited).storeBacklogBytes + tombstoneBytes;
@@ -163,10 +163,10 @@ export function memoryOf(
           return isStoreSlow() ? slowBacklogBytes : storeBacklogBytes;
         },
         keptResponseBytes: memoryBytes > 0 ? 60 : unlimited,
-        // The checkers do not expect the rejections of these limits.
+        // It is constant, and holds the watchers of all clients except the flooding one.
         watcherBytes,
+        // The checkers do not expect the rejections of this limit.
         bufferedResponseBytes,
-        waitingRequests,
       },
     },
   };

@@ -9,6 +9,8 @@ export interface ScenarioContext {
   readonly leader: SimMember;
   readonly follower: SimMember;
   readonly all: readonly SimMember[];
+  /** Lets time pass before the writes begin. */
+  readonly run: (us: number) => void;
 }
 
 export interface Scenario {
@@ -119,6 +121,21 @@ export const scenarios: Readonly<Record<ScenarioName, Scenario>> = {
     recoveryMs: 0,
     unavailable: "follower",
     inject: ({ follower }) => follower.disk.exhaust(),
+  },
+  electedWithFullDisk: {
+    // The transfer fails if the follower is an arbiter, or has already dropped an entry.
+    elections: 0,
+    moreElections: 2,
+    recoveryMs: 3_500,
+    unavailable: "follower",
+    inject: ({ leader, follower, run }) => {
+      follower.disk.exhaust();
+      // An idle member notices it within a second.
+      run(1_200_000);
+      const completion = { onResult: () => {}, onRejected: () => {} };
+      leader.withService((service) => service.transferLeadership(follower.id, completion));
+      run(50_000);
+    },
   },
   followerStoreHangs: {
     elections: 0,

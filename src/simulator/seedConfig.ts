@@ -146,6 +146,7 @@ export const scenarioNames = [
   "leaderDegradesAndRestarts",
   "followerDiskHangs",
   "followerDiskFull",
+  "electedWithFullDisk",
   "followerStoreHangs",
   "followerPartitionedFromLeader",
   "followerCannotSendToLeader",

@@ -45,6 +45,7 @@ for (const name of names) {
       follower,
       all: cluster.members,
       faults: cluster.faults.partial,
+      run: (us) => cluster.run(us),
     });
     assert.deepEqual(writeFor(90), { leads: false, term: term + 1 });
     cluster.heal();

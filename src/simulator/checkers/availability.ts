@@ -107,7 +107,7 @@ function checkScenario(cluster: SimCluster, scenario: Scenario, roles: Roles): v
   const termBefore = highestTerm(members);
 
   cluster.sites.count(`scenario.${config.scenario}`);
-  scenario.inject({ ...roles, faults: faults.partial, all: members });
+  scenario.inject({ ...roles, faults: faults.partial, all: members, run: (us) => cluster.run(us) });
   if (largeWrites) cluster.workload.probe(roles[largeWrites], () => {}, { isLarge: true });
   const mayArbiterLead = unavailable === "leader" && arbiterOf(cluster) !== undefined;
   const delayMs = mayArbiterLead ? arbiterDelayMs : 0;

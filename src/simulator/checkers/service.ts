@@ -1,6 +1,7 @@
 // Liveness: while a fault of the minority continues, and so do slow, stalled and flooding clients, the work
 // of other clients finishes within its bound at every healthy member. The idle cluster then sends little.
 import { LeaseId, noLease } from "../../base/brand.ts";
+import { errCompacted, errLeaseExists, errLeaseNotFound } from "../../base/errors.ts";
 import {
   encodeCompactionRequest,
   encodeDeleteRangeRequest,
@@ -53,6 +54,8 @@ const idleRepeatedBytesMax = 400_000;
 const idlePeriodSec = 3;
 /** Members that are behind may still catch up at first. */
 const idlePeriodsMax = 3;
+/** An earlier attempt or an automatic compaction was applied, or the holder's lease has expired. */
+const finalErrors = [errLeaseExists, errCompacted, errLeaseNotFound];
 
 const pollUs = 10_000;
 const retryUs = 50_000;
@@ -97,7 +100,9 @@ class ServiceCheck {
 
   run(): void {
     const { disturbing, config, checkers, sites } = this.#cluster;
-    const { flood, stalledClients } = config.features;
+    const { flood, stalledClients, memoryBytes } = config.features;
+    if (flood > 0 && memoryBytes > 0)
+      for (const member of this.#serving) disturbing.fillWatchers(member);
     const watchers = this.#serving.map(
       (member) => [member, this.#watch(member, promptReadUs)] as const,
     );
@@ -245,7 +250,6 @@ class ServiceCheck {
     this.#propose(CommandKind.txn, body, isStoreSlow ? 2 * slowStoreUs : 0);
   }
 
-  /** Any outcome counts: an earlier attempt may have been applied, or the lease may have expired. */
   #propose(kind: CommandKind, body: Uint8Array, extraUs = 0): SimMember {
     const member = this.#anyMember();
     const call = { cancelled: false, address: "ordinary client" };
@@ -253,7 +257,8 @@ class ServiceCheck {
       member.withService((service) =>
         service.propose(kind, body, {
           call,
-          onOutcome: () => onEnd(true),
+          onOutcome: (outcome) =>
+            onEnd(outcome.kind !== "rejected" || finalErrors.includes(outcome.error)),
           onRejected: () => onEnd(false),
         }),
       ),

@@ -55,6 +55,22 @@ export const serviceMutants: readonly Mutant[] = [
     focus: { ...onlyScenario("followerDiskFull"), features: { flood: 1 } },
   },
   {
+    name: "a member that is elected with a full disk stays the leader",
+    trap,
+    file: "src/member/ticks.ts",
+    find: `if (this.#fullLeaderTicks > 0 && isDue)`,
+    replace: `if (this.#fullLeaderTicks > 0 && hasFilled)`,
+    focus: onlyScenario("electedWithFullDisk"),
+  },
+  {
+    name: "one client's watchers exclude those of the others",
+    trap,
+    file: "src/state/watch/capacity.ts",
+    find: `this.#holderOf(stream).account.reclaimFromOthers(weightOf(interval))`,
+    replace: `false`,
+    focus: { ...onlyScenario("followerDiskFull"), features: { memoryBytes: 256 << 10, flood: 1 } },
+  },
+  {
     name: "leases expire only while every follower keeps up",
     trap,
     file: "src/member/leases/leases.ts",
