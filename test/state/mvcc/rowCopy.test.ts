@@ -62,3 +62,20 @@ test(`deferred copies survive partial batches, compactions and crashes (seed ${s
   }
   assert.ok(crashesWithinCopies > 0);
 });
+
+test("a deferred copy keeps its value after a compaction has removed the original row", () => {
+  const harness = new StoreHarness({ copyBytesMax: () => 0, recentBytesMax: 0, cacheBytesMax: 0 });
+  const value = "v".repeat(1_000);
+  harness.put("a", value);
+  for (let i = 0; i < 2; i++) copy(harness, ["a"]);
+  for (let i = 0; i < 2; i++) harness.flush();
+  harness.store.compact(3);
+  harness.sweepAll();
+  // This batch writes the second copy and deletes the original, while a third copy is made.
+  harness.submit();
+  copy(harness, ["a"]);
+  harness.disk.complete();
+  assert.equal(harness.store.sweptRevision, 3);
+  const [row] = harness.store.read.range(query({ from: "a" })).rows;
+  assert.ok(Buffer.from(row ?? []).includes(value));
+});
