@@ -58,7 +58,7 @@ export class Member {
     context.memory.addMeter((use) => {
       const { maintenance, watches, state } = components;
       use.indexBytes = maintenance.memory.usedBytes;
-      use.storeBacklogBytes = state.current.unflushedBytes;
+      use.storeBacklogBytes = state.current.store.backlogBytes;
       use.watcherBytes = watches.hub.bytes;
       use.eventBytes = watches.hub.eventBytes;
     });

@@ -44,7 +44,8 @@ export class RangeRead extends Read {
       const parts = encodeRangeParts(writer, headers.at(result.revision), replyOf(result));
       return { parts, counts: () => countText(result.rowCount) };
     };
-    return { step, end: () => started.end(), keysToVisit: started.keysToVisit };
+    const { keysToVisit, progress } = started;
+    return { step, end: () => started.end(), keysToVisit, progress };
   }
 
   override ranges(): readonly RangeRequest[] {
@@ -97,7 +98,8 @@ export class TxnRead extends Read {
       const parts = encodeTxnParts(writer, headers.at(result.revision), reply);
       return { parts, counts: () => countsText(result.results.map(({ rowCount }) => rowCount)) };
     };
-    return { step, end: () => started.end(), keysToVisit: started.keysToVisit };
+    const { keysToVisit, progress } = started;
+    return { step, end: () => started.end(), keysToVisit, progress };
   }
 
   protected override text(): Pick<RequestDetails, "prefix" | "request"> {

@@ -12,6 +12,7 @@ import type {
 import { smallResponseBytes } from "../../protocol/http2/responseQueue.ts";
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
+import type { ReadProgress } from "../../state/apply/readTask.ts";
 import type { UnaryCall } from "./call.ts";
 import type { Headers } from "./header.ts";
 import { isStreamed, memoryOfParts, type ResponsePart, respondWithParts } from "./laterResponse.ts";
@@ -88,12 +89,17 @@ export abstract class Read implements ReadCompletion {
     try {
       const response = this.#nextResponse();
       if (response === undefined) {
-        this.hasMore = true;
+        // Do not measure all of a long response that has to wait anyway.
+        const streamedBytes = this.isStreamed ? 0 : (this.#longRead?.progress?.streamedBytes ?? 0);
+        this.hasMore = streamedBytes === 0 || !this.#mustReadAgain(streamedBytes, true);
         return;
       }
       const { parts, counts } = response;
       const size = parts === undefined ? response.bytes.length : totalBytes(parts);
-      if (size > smallResponseBytes && this.#mustReadAgain(parts ?? [response.bytes])) return;
+      if (size > smallResponseBytes) {
+        const all = parts ?? [response.bytes];
+        if (this.#mustReadAgain(memoryOfParts(all), isStreamed(all))) return;
+      }
       if (parts === undefined) this.call.respond(response.bytes);
       else respondWithParts(this.readContext.member, this.call, parts);
       this.#finish(true, () => ({ response: `${counts()} size:${size}` }));
@@ -114,12 +120,14 @@ export abstract class Read implements ReadCompletion {
   }
 
   /** The size of a response is known only afterwards. It is not kept while it waits for memory. */
-  #mustReadAgain(parts: readonly ResponsePart[]): boolean {
-    this.#memoryBytes = memoryOfParts(parts);
-    this.isStreamed = isStreamed(parts);
+  #mustReadAgain(memoryBytes: number, isStreamed: boolean): boolean {
+    this.#memoryBytes = memoryBytes;
+    this.isStreamed = isStreamed;
+    if (!this.call.mustWait(memoryBytes, this)) return false;
+    this.#longRead?.end();
     this.#longRead = undefined;
     this.#hasStarted = this.#hasWantedRows = false;
-    return this.call.mustWait(this.#memoryBytes, this);
+    return true;
   }
 
   /** @returns undefined if not everything is read yet. */
@@ -165,6 +173,7 @@ export type ReadReply = { readonly counts: () => string } & (
 );
 
 export interface LongRead {
+  readonly progress?: ReadProgress;
   readonly keysToVisit?: number | undefined;
   /** @throws {EtcdError} */
   step(): ReadReply | undefined;

@@ -19,7 +19,7 @@ import { RequestBodies } from "./requestBodies.ts";
 import { readTarget } from "./requestTarget.ts";
 import type { Gateway } from "./server.ts";
 import type { SocketMemories, SocketMemory } from "./socketMemory.ts";
-import { SocketReply } from "./socketReply.ts";
+import { forSocket, SocketReply } from "./socketReply.ts";
 
 export type UpgradeHandler = (request: IncomingMessage, socket: Duplex, head: Buffer) => void;
 
@@ -381,7 +381,7 @@ class Http1Reply extends SocketReply implements HttpReply {
     for (const [name, value] of this.#commonHeaders) head.push(name, value);
     for (const [name, value] of fields) head.push(name, headerValue(value));
     head.push("Content-Length", `${length}`);
-    this.#response.writeHead(status, head).end(body);
+    this.#response.writeHead(status, head).end(forSocket(body));
     this.countOutput();
   }
 
@@ -395,7 +395,7 @@ class Http1Reply extends SocketReply implements HttpReply {
 
   write(part: string): boolean {
     if (this.isOver) return false;
-    this.#response.write(part, this.countOutput);
+    this.#response.write(forSocket(part), this.countOutput);
     this.countOutput();
     this.#isFull = this.backlogBytes > this.#backlogBytesMax;
     return !this.#isFull;

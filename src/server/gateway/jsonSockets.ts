@@ -7,7 +7,7 @@ import type { WebSocket } from "ws";
 import type { Fields, HttpReply, HttpRequest, ReplyEvents } from "./exchange.ts";
 import type { Gateway } from "./server.ts";
 import type { SocketMemories, SocketMemory } from "./socketMemory.ts";
-import { SocketReply } from "./socketReply.ts";
+import { forSocket, SocketReply } from "./socketReply.ts";
 import { WebSockets } from "./webSockets.ts";
 
 /** Pages cannot set headers, so they send their token as a second protocol after this one. */
@@ -144,7 +144,7 @@ class SocketExchange extends SocketReply implements HttpReply {
 
   #send(text: string, isLast: boolean): void {
     this.#isMidMessage = !isLast;
-    this.#socket.send(text, { fin: isLast }, () => this.#onSent());
+    this.#socket.send(forSocket(text), { binary: false, fin: isLast }, () => this.#onSent());
     this.countOutput();
   }
 

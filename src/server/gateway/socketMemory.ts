@@ -62,6 +62,8 @@ export class SocketMemory {
   readonly #responses: ResponseCapacity;
   /** The calls that wait for capacity, or did. */
   readonly #waiting = new Set<object>();
+  /** TLS keeps unsent data also in encrypted form. */
+  readonly #copies: number;
   #reservedBytes = 0;
   #stalledMs = 0;
   #isClosed = false;
@@ -71,6 +73,7 @@ export class SocketMemory {
     const drop = (): void => this.close();
     this.shared = shared;
     this.#socket = socket;
+    this.#copies = "encrypted" in socket ? 2 : 1;
     this.#unfinished = shared.unfinishedRequests.open({ group, reclaim: drop });
     this.#calls = shared.openCalls.open({ group, reclaim: drop });
     const bytesMax = shared.limits.queuedBytesPerConnectionMax;
@@ -108,7 +111,8 @@ export class SocketMemory {
     if (this.#isClosed) return false;
     this.shared.onTransfer?.();
     this.#reservedBytes = reservedBytes;
-    const change = this.#socket.writableLength + reservedBytes - this.#responses.bytes;
+    const change =
+      this.#copies * this.#socket.writableLength + reservedBytes - this.#responses.bytes;
     if (change > 0 && !this.#responses.take(change)) this.close();
     if (change < 0) {
       this.#stalledMs = 0;

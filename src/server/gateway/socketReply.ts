@@ -1,6 +1,10 @@
 // The memory of a call that has a socket to itself: over HTTP/1.1, or over a WebSocket of the gateway.
-import type { CapacityWaiter } from "../../protocol/http2/responseQueue.ts";
+import { type CapacityWaiter, smallResponseBytes } from "../../protocol/http2/responseQueue.ts";
 import type { SocketMemory } from "./socketMemory.ts";
+
+/** Node keeps both a string and a copy of it until the socket has accepted it. */
+export const forSocket = (text: string | Buffer): string | Buffer =>
+  typeof text === "string" && text.length > smallResponseBytes ? Buffer.from(text) : text;
 
 /** Implements those methods of `HttpReply` that concern memory. */
 export class SocketReply {

@@ -17,6 +17,11 @@ export class MeasuredRows {
   /** The most memory that sorting needed. */
   sortBytes = 0;
 
+  /** What the second reading needs. */
+  get memoryBytes(): number {
+    return laterPartBytesMin + this.rowBytesMax + this.sortBytes;
+  }
+
   /** @param part the encoded rows. */
   add(rows: readonly Uint8Array[], part: Uint8Array): void {
     this.length += part.length;
@@ -26,7 +31,6 @@ export class MeasuredRows {
 
 export class LaterRows {
   readonly length: number;
-  /** What the second reading needs. */
   readonly memoryBytes: number;
   /** Its owner must hold it from the first reading on. */
   readonly source: RowSource;
@@ -40,7 +44,7 @@ export class LaterRows {
     encode: (rows: readonly Uint8Array[]) => Uint8Array = encodeRows,
   ) {
     this.length = this.#unreadBytes = measured.length;
-    this.memoryBytes = laterPartBytesMin + measured.rowBytesMax + measured.sortBytes;
+    this.memoryBytes = measured.memoryBytes;
     this.source = source;
     this.#encode = encode;
   }

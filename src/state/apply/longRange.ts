@@ -15,7 +15,7 @@ import { LaterRows, MeasuredRows } from "./laterRows.ts";
 import type { LongRangeOutcome, RangeOutcome } from "./outcome.ts";
 import { range } from "./range.ts";
 import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
-import { ReadTask } from "./readTask.ts";
+import { type ReadProgress, ReadTask } from "./readTask.ts";
 
 export interface LongReadLimits {
   /** Most bytes of encoded rows; a longer response is rejected. */
@@ -30,6 +30,7 @@ function* longRange(
   store: Store,
   request: RangeRequest,
   { bytesMax, bounds }: LongReadLimits,
+  progress: ReadProgress,
 ): Task<LongRangeOutcome> {
   const error = store.read.rejectionAt(request.revision);
   if (error !== undefined) throw error;
@@ -40,17 +41,26 @@ function* longRange(
       revision,
       bounds,
       size: new ResponseBytes(bytesMax),
+      progress,
     });
   } finally {
     release();
   }
 }
 
+interface RangeContext {
+  readonly revision: Revision;
+  readonly bounds: ReadBounds;
+  /** Of the whole response. */
+  readonly size: ResponseBytes;
+  readonly progress: ReadProgress;
+}
+
 /** Reads and encodes one range of a response at `revision`. The caller holds the history. */
 export function* readRange(
   store: Store,
   request: RangeRequest,
-  { revision, bounds, size }: { revision: Revision; bounds: ReadBounds; size: ResponseBytes },
+  { revision, bounds, size, progress }: RangeContext,
 ): Task<LongRangeOutcome> {
   const { step, keptBytesMax = Infinity, sortBytesMax = Infinity } = bounds;
   const readRevision = request.revision > 0 ? request.revision : revision;
@@ -71,6 +81,7 @@ export function* readRange(
     size.expect(steps.waitingBytes);
     measured.sortBytes = Math.max(measured.sortBytes, steps.sortBytes);
     if (measured.sortBytes > sortBytesMax) throw errSortTooLarge(sortBytesMax);
+    if (size.bytes > keptBytesMax) progress.streamedBytes = measured.memoryBytes;
     if (hasMore) continue;
     const { more, count } = steps;
     const isDropped = rowCount > 0 && parts.length === 0;
@@ -123,7 +134,7 @@ function startLongRange(
   if (rejection !== undefined) throw rejection;
   store.read.noteRange();
   return new ReadTask(
-    (current) => longRange(current, request, parts),
+    (current, progress) => longRange(current, request, parts, progress),
     (access) => access.read(request),
     keys,
   );

@@ -13,14 +13,14 @@ import { hasLongCompares, mayHaveLongCompares } from "./longCompares.ts";
 import { keysToScan, type LongReadLimits, readRange } from "./longRange.ts";
 import type { LongRangeOutcome, LongTxnOutcome, TxnOutcome } from "./outcome.ts";
 import { bytesOfAttempt, defaultReadBounds, type ReadBounds } from "./readBounds.ts";
-import { ReadTask } from "./readTask.ts";
+import { type ReadProgress, ReadTask } from "./readTask.ts";
 import { readTxn, revisionRejection } from "./txn.ts";
 
 export type LongTxn = ReadTask<LongTxnOutcome>;
 
 const taskOf = (request: TxnRequest, limits: LongReadLimits, keys: number): LongTxn =>
   new ReadTask(
-    (store) => longTxn(store, request, limits),
+    (store, progress) => longTxn(store, request, limits, progress),
     (access) => access.rejection ?? access.txn(request),
     keys,
   );
@@ -29,6 +29,7 @@ function* longTxn(
   store: Store,
   { compare, success, failure }: TxnRequest,
   { bytesMax, bounds }: LongReadLimits,
+  progress: ReadProgress,
 ): Task<LongTxnOutcome> {
   const { revision, compactedRevision } = store;
   const requested = rangesOf([...success, ...failure])
@@ -46,7 +47,7 @@ function* longTxn(
     const results: LongRangeOutcome[] = [];
     for (const range of ranges) {
       yield;
-      results.push(yield* readRange(store, range, { revision, bounds, size }));
+      results.push(yield* readRange(store, range, { revision, bounds, size, progress }));
     }
     return { kind: "longTxn", revision, succeeded, results };
   } finally {

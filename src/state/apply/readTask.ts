@@ -13,17 +13,23 @@ export interface IncrementalRead<T> {
   step(store: Store, bounds: StepBounds): T;
 }
 
+export interface ReadProgress {
+  /** The memory that the response will need at least, once it is too long to keep; 0 until then. */
+  streamedBytes: number;
+}
+
 /** Runs a task on the current store, and restarts it after a snapshot. */
 export class ReadTask<T> implements IncrementalRead<T | undefined> {
   readonly authorize: (access: Access) => EtcdError | undefined;
   /** About how many keys the read visits; undefined if that is unknown. */
   readonly keysToVisit: number | undefined;
-  readonly #create: (store: Store) => Task<T>;
+  readonly progress: ReadProgress = { streamedBytes: 0 };
+  readonly #create: (store: Store, progress: ReadProgress) => Task<T>;
   #store: Store | undefined;
   #task: Task<T | undefined> | undefined;
 
   constructor(
-    create: (store: Store) => Task<T>,
+    create: (store: Store, progress: ReadProgress) => Task<T>,
     authorize: ReadTask<T>["authorize"],
     keysToVisit?: number,
   ) {
@@ -37,7 +43,7 @@ export class ReadTask<T> implements IncrementalRead<T | undefined> {
     if (this.#task === undefined || store !== this.#store) {
       this.end();
       this.#store = store;
-      this.#task = this.#create(store);
+      this.#task = this.#create(store, this.progress);
     }
     const step = this.#task.next();
     return step.done ? step.value : undefined;
