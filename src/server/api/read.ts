@@ -9,6 +9,7 @@ import type {
   RequestDetails,
   StateReader,
 } from "../../member/service.ts";
+import { isModerate } from "../../member/turn/longReads.ts";
 import { smallResponseBytes } from "../../protocol/http2/responseQueue.ts";
 import type { RangeRequest } from "../../protocol/proto/kv.ts";
 import type { Writer } from "../../protocol/proto/writer.ts";
@@ -53,7 +54,7 @@ export abstract class Read implements ReadCompletion {
   }
 
   get keysToVisit(): number | undefined {
-    return this.#longRead?.keysToVisit;
+    return this.isStreamed ? undefined : this.#longRead?.keysToVisit;
   }
 
   /** @throws {EtcdError} */
@@ -89,9 +90,9 @@ export abstract class Read implements ReadCompletion {
     try {
       const response = this.#nextResponse();
       if (response === undefined) {
-        // Do not measure all of a long response that has to wait anyway.
-        const streamedBytes = this.isStreamed ? 0 : (this.#longRead?.progress?.streamedBytes ?? 0);
-        this.hasMore = streamedBytes === 0 || !this.#mustReadAgain(streamedBytes, true);
+        const streamedBytes = this.#longRead?.progress?.streamedBytes ?? 0;
+        this.hasMore =
+          this.isStreamed || streamedBytes === 0 || !this.#yieldsAsStreamed(streamedBytes);
         return;
       }
       const { parts, counts } = response;
@@ -124,10 +125,27 @@ export abstract class Read implements ReadCompletion {
     this.#memoryBytes = memoryBytes;
     this.isStreamed = isStreamed;
     if (!this.call.mustWait(memoryBytes, this)) return false;
+    this.#discard();
+    return true;
+  }
+
+  /**
+   * The response has turned out too long to keep. It is not measured further if it must wait for memory,
+   * or would delay the moderate reads among which its few keys have placed it.
+   */
+  #yieldsAsStreamed(memoryBytes: number): boolean {
+    const wasModerate = isModerate(this);
+    if (this.#mustReadAgain(memoryBytes, true)) return true;
+    if (!wasModerate) return false;
+    this.#discard();
+    this.readContext.member.readOn(this);
+    return true;
+  }
+
+  #discard(): void {
     this.#longRead?.end();
     this.#longRead = undefined;
     this.#hasStarted = this.#hasWantedRows = false;
-    return true;
   }
 
   /** @returns undefined if not everything is read yet. */
