@@ -8,20 +8,28 @@ import { memoryLimitsOf, supportedMemoryBytes } from "../../base/memoryLimits.ts
 import type { Log } from "../../base/ports.ts";
 
 export interface MemorySystem {
-  /** @returns "" if the file cannot be read. */
+  /** @returns "" if the file has never been readable. */
   read(path: string): string;
   machineBytes(): number;
   heapBytes(): number;
 }
 
-const thisSystem: MemorySystem = {
-  read: (path) => {
+/** A limit still applies while its file cannot be read, for example for lack of file descriptors. */
+export function lastReadContents(): MemorySystem["read"] {
+  const contents = new Map<string, string>();
+  return (path) => {
     try {
-      return readFileSync(path, "latin1");
+      const text = readFileSync(path, "latin1");
+      if (text !== "") contents.set(path, text);
     } catch {
-      return "";
+      // Most of these files do not exist.
     }
-  },
+    return contents.get(path) ?? "";
+  };
+}
+
+const thisSystem: MemorySystem = {
+  read: lastReadContents(),
   machineBytes: () => {
     try {
       return totalmem();

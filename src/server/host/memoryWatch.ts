@@ -1,16 +1,20 @@
 // Follows a memory limit that changes while the member runs, and logs clients that wait for memory.
 import { RateLimitedLog } from "../../base/rateLimitedLog.ts";
 import { systemClock } from "../../base/system.ts";
-import { logMemoryBudget, memoryBudgetOf } from "./memoryLimit.ts";
+import { logMemoryBudget, type MemorySystem, memoryBudgetOf } from "./memoryLimit.ts";
 import type { HostResources } from "./resources.ts";
 
 const checkEveryMs = 5_000;
 
+type Host = Pick<HostResources, "memory" | "clientMemory" | "connectionsMax" | "log">;
+
 /** @returns a function that stops the checks. */
-export function watchMemory(host: HostResources): () => void {
+export function watchMemory(host: Host, system?: MemorySystem): () => void {
+  // This thread must read the limit before clients can use up the file descriptors.
+  followLimit(host, system);
   const warnings = new RateLimitedLog(host.log, systemClock);
   const timer = setInterval(() => {
-    followLimit(host);
+    followLimit(host, system);
     const { responses, limits } = host.clientMemory;
     // Until then, the wait ends by itself if its cause is a client that reads nothing.
     if (responses.longestWaitMs <= limits.contendedStallMsMax) return;
@@ -23,11 +27,11 @@ export function watchMemory(host: HostResources): () => void {
   return () => clearInterval(timer);
 }
 
-function followLimit(host: HostResources): void {
+function followLimit(host: Host, system: MemorySystem | undefined): void {
   const { memory, log } = host;
   const { bytes: previous, source, members, heapBytes } = memory.budget;
   if (source === "setting") return;
-  const budget = { ...memoryBudgetOf(members), heapBytes };
+  const budget = { ...memoryBudgetOf(members, 0, system), heapBytes };
   if (budget.bytes === previous) return;
   memory.setBudget(budget);
   log.info("the memory limit has changed", { previous, bytes: budget.bytes });
