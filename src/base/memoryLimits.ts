@@ -166,8 +166,13 @@ export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): Len
     return Math.floor(Math.min(bytesMax, guaranteedBytes + loanBytes));
   };
   const responseBytes = limitOf(use.responseBytes, accountBytesMax);
+  // Clients do not repeat a cancelled watcher, so only the index or a lower budget takes its memory back.
+  const keptWatcherBytes = Math.min(
+    use.watcherBytes,
+    Math.floor(Math.min(objectBytes, guaranteedBytes + (limits.spareBytes - use.indexBytes) / 2)),
+  );
   return {
-    watcherBytes: limitOf(use.watcherBytes, objectBytes),
+    watcherBytes: Math.max(keptWatcherBytes, limitOf(use.watcherBytes, objectBytes)),
     callBytes: limitOf(use.callBytes, objectBytes),
     unfinishedRequestBytes: limitOf(use.unfinishedRequestBytes, accountBytesMax),
     responseBytes,

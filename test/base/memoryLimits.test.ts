@@ -63,6 +63,17 @@ test("an account borrows what the index does not use, and one full account leave
   assert.equal(full.accounts.limits.responseBytes, 27 * mib);
 });
 
+test("watchers keep their memory when other clients use more, but not when the budget falls", () => {
+  const { accounts, use, fill } = accountsOf(512);
+  for (const name of ["indexBytes", ...borrowers] as const) fill(name);
+  use.connectionBytes = use.eventBytes = 32 * mib;
+  accounts.update();
+  assert.equal(accounts.limits.watcherBytes, use.watcherBytes);
+  assert.ok(accounts.limits.callBytes < use.callBytes);
+  accounts.setBudget({ ...unlimitedMemory, bytes: 400 * mib });
+  assert.ok(accounts.limits.watcherBytes < use.watcherBytes);
+});
+
 test("the limits follow the budget in both directions", () => {
   const { accounts } = accountsOf(4_096);
   const { limits } = accounts;
