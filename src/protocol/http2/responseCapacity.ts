@@ -101,7 +101,7 @@ export class ResponseCapacity {
     });
     this.#queue = new ResponseQueue(
       (bytes, waiter) =>
-        fitsConnection(bytes, this.bytes, bytesMax) &&
+        (waiter.hasOwnLimit === true || fitsConnection(bytes, this.bytes, bytesMax)) &&
         server.fits(bytes, waiter, this.bytes, server.budget.used - this.bytes),
     );
   }

@@ -11,6 +11,8 @@ const largeResponseShare = 1 / 4;
 export interface CapacityWaiter {
   /** Whether its response is read again as the client receives it, and so may stay for long. */
   readonly isStreamed?: boolean;
+  /** Whether it is a stream that limits its own backlog, and so waits only for the server's memory. */
+  readonly hasOwnLimit?: boolean;
   /** It may ask for capacity again. */
   onCapacity(): void;
 }

@@ -115,6 +115,8 @@ class WatchCall implements StreamHandler, WatchSink {
   readonly #userLimits: UserLimits | undefined;
   /** Set between the parts and fragments of one revision: the responses that must follow it. */
   #queued: { readonly messages: Uint8Array[]; bytes: number } | undefined;
+  /** See `CapacityWaiter`. */
+  readonly hasOwnLimit = true;
   #isMidMessage = false;
   #isEnded = false;
 

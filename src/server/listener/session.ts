@@ -235,6 +235,7 @@ export class Session implements CallVisitor, CallOwner {
     this.#calls.delete(id);
     this.#largeResponses.drop(id);
     this.#waitingReads.leave(id);
+    this.#wakeReads();
     this.memory?.close(id);
     this.#countOutput();
     const stream = this.#streams.get(id);

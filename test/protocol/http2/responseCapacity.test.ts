@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import {
+  ResponseCapacity,
+  ServerResponseCapacity,
+} from "../../../src/protocol/http2/responseCapacity.ts";
+
+const mib = 2 ** 20;
+
+test("the unread responses of its connection delay a watch only if the server's memory is short", () => {
+  let limitBytes = 1024 * mib;
+  const server = new ServerResponseCapacity(() => limitBytes);
+  const connection = new ResponseCapacity(server, { group: "", bytesMax: 256 * mib, drop() {} });
+  const read = { onCapacity() {} };
+  const watch = { ...read, hasOwnLimit: true };
+  assert.ok(connection.take(100 * mib));
+  assert.equal(connection.mustWait(read, mib, read), true);
+  assert.equal(connection.mustWait(watch, mib, watch), false);
+  limitBytes = 200 * mib;
+  assert.equal(connection.mustWait(watch, mib, watch), true);
+});
