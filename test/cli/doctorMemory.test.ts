@@ -54,3 +54,20 @@ test("doctor names the client of a flood of leases, and the command that removes
   assert.match(problem, /the client a"b holds 180,000/);
   assert.match(remedy, /"quorlet lease revoke --empty-ttl 3600"/);
 });
+
+test("doctor reports a response that has waited longer than a stalled client can cause", () => {
+  const problemsAfter = (sec: number): readonly string[] => {
+    const page = `quorlet_memory_budget_bytes 9\nquorlet_memory_response_wait_seconds ${sec}\n`;
+    const memory = { ...memoryOf(metricValues(page)), indexBytesMax: mib };
+    return problemsOf(
+      clusterOf([1024]).map((member) => ({
+        ...member,
+        ...(member.status && {
+          status: { ...member.status, memory: { budgetBytes: mib, indexBytes: 0, ...memory } },
+        }),
+      })),
+    );
+  };
+  assert.deepEqual(problemsAfter(11), []);
+  assert.match(problemsAfter(20.4).join(), /^A client of m1 has waited 20 s for a large response/);
+});

@@ -2,12 +2,15 @@
 import assert from "node:assert/strict";
 import type { MemberId } from "../../../src/base/brand.ts";
 import type { EtcdError } from "../../../src/base/errors.ts";
+import type { LaterParts } from "../../../src/server/api/call.ts";
 import { type BoundMethods, bindMethods } from "../../../src/server/api/methods.ts";
 import { LocalCluster, type LocalOptions } from "../../support/localCluster.ts";
 
 export interface CallState {
   result: "waiting" | "ok" | EtcdError;
   response?: Buffer;
+  /** The end of a streamed response. */
+  later?: LaterParts | undefined;
   cancel(): void;
 }
 
@@ -66,7 +69,10 @@ export class LocalServer {
           onCancel = listener;
         },
         respond: (response) => end("ok", [response]),
-        respondInParts: (parts) => end("ok", parts),
+        respondInParts: (parts, later) => {
+          state.later = later;
+          end("ok", parts);
+        },
         fail: end,
       },
       request,
