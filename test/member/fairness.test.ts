@@ -9,6 +9,7 @@ import { completeAll, Pending } from "../../src/member/turn/pending.ts";
 import { reservedReadsPerClient } from "../../src/member/turn/reads.ts";
 import { ReadyReads } from "../../src/member/turn/readyReads.ts";
 import { WriteQueue } from "../../src/member/turn/writeQueue.ts";
+import type { WindowBounds } from "../../src/member/turn/writeWindow.ts";
 import { encodePutRequest } from "../../src/protocol/proto/encodeRequests.ts";
 import { Writer } from "../../src/protocol/proto/writer.ts";
 import { Applier } from "../../src/state/apply/applier.ts";
@@ -30,24 +31,30 @@ class Writes {
   readonly applied: string[] = [];
   readonly rejected = new Map<string, Error>();
   readonly #proposed: Uint8Array[] = [];
-  readonly pending = new Pending({
-    propose: (batches) => this.#proposed.push(...batches) > 0,
-    self: MemberId(1n),
-    incarnation: 1,
-    waitTicksMax: 70,
-    tickMs: 100,
-    resendTicksMin: 20,
-  });
+  readonly pending: Pending;
   /** The space in the backlog of the store. */
   readonly space = { isLow: true, smallBytesMax: 0 };
-  readonly #queue = new WriteQueue({
-    pending: this.pending,
-    limits: fullMemoryLimits,
-    space: { admitsAny: () => this.space.isLow, smallBytesMax: () => this.space.smallBytesMax },
-    valueBytes: () => 0,
-    mustWait: () => false,
-    rejects: () => false,
-  });
+  readonly #queue: WriteQueue;
+
+  constructor(window?: WindowBounds) {
+    this.pending = new Pending({
+      propose: (batches) => this.#proposed.push(...batches) > 0,
+      self: MemberId(1n),
+      incarnation: 1,
+      waitTicksMax: 70,
+      window,
+      tickMs: 100,
+      resendTicksMin: 20,
+    });
+    this.#queue = new WriteQueue({
+      pending: this.pending,
+      limits: fullMemoryLimits,
+      space: { admitsAny: () => this.space.isLow, smallBytesMax: () => this.space.smallBytesMax },
+      valueBytes: () => 0,
+      mustWait: () => false,
+      rejects: () => false,
+    });
+  }
 
   /** @param address undefined for the member's own command. */
   add(
@@ -225,6 +232,16 @@ test("a light client passes the queue while the store is behind, and so does a d
     writes.tick(1);
   }
   assert.deepEqual([writes.applied.length, writes.applied.includes("medium")], [41, false]);
+});
+
+test("a small window does not keep a light client waiting for the store", () => {
+  const writes = new Writes({ costMin: 1_000, costMax: 1_000 });
+  Object.assign(writes.space, { isLow: false, smallBytesMax: small.length });
+  writes.flood(3);
+  writes.add("light", small, "a");
+  writes.tick(1);
+  writes.applyAll();
+  assert.deepEqual(writes.applied, ["light"]);
 });
 
 test("commands that need no window are rejected while too many of their bytes are in progress", () => {

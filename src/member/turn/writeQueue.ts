@@ -19,6 +19,7 @@ import { commandCost, costOf } from "./writeWindow.ts";
 
 /** Between two applied batches, a client may pass the queue with so many commands, and so many clients may. */
 const bypassCount = 16;
+const bypassCostMax = bypassCount * commandCost;
 
 export interface QueuedCommand {
   readonly kind: CommandKind;
@@ -44,7 +45,7 @@ export class WriteQueue {
   readonly #parts: WriteQueueParts;
   readonly #pending: Pending;
   readonly #queue: FairQueue<QueuedCommand>;
-  /** A small window lowers it. */
+  /** A small window lowers the cost that may pass it. */
   readonly #bypassCostMax: number;
   readonly #bypassed = new Map<ClientKey, number>();
   #bypassedCost = 0;
@@ -55,7 +56,7 @@ export class WriteQueue {
     const { pending, limits } = parts;
     this.#parts = parts;
     this.#pending = pending;
-    this.#bypassCostMax = Math.min(bypassCount * commandCost, pending.window.bounds.costMin);
+    this.#bypassCostMax = Math.min(bypassCostMax, pending.window.bounds.costMin);
     this.#queue = new FairQueue<QueuedCommand>(this.#bypassCostMax, ({ body }) => costOf(body), {
       isFull: () =>
         this.bytes >= limits.queuedWriteBytes || this.#queue.length >= limits.waitingRequests,
@@ -120,7 +121,9 @@ export class WriteQueue {
     this.admit();
     // A slow store can keep the queue waiting for seconds, which must not affect light clients.
     if (pending.window.isOpen && !this.#parts.mustWait(pending.bodyBytes))
-      for (const command of this.#queue.removeWhile(this.#takeBypass))
+      for (const command of this.#queue.removeWhile((each) =>
+        this.#takeBypass(each, bypassCostMax),
+      ))
         if (this.#isStillWanted(command))
           pending.add(command.kind, command.body, command.completion, 0, command.arrivalTick);
     return this.count > 0;
@@ -142,14 +145,14 @@ export class WriteQueue {
   get #isPendingFull(): boolean {
     const { window, bodyBytes, commands } = this.#pending;
     const { queuedWriteBytes, waitingRequests } = this.#parts.limits;
-    const bytesMax = queuedWriteBytes + bypassCount * bypassCount * commandCost;
+    const bytesMax = queuedWriteBytes + bypassCount * bypassCostMax;
     return bodyBytes - window.cost >= bytesMax || commands >= waitingRequests;
   }
 
   #addToQueue(command: QueuedCommand): void {
     const { kind, body, completion } = command;
     const client = clientOf(completion);
-    if (this.#queue.costOf(client) === 0 && this.#takeBypass(command))
+    if (this.#queue.costOf(client) === 0 && this.#takeBypass(command, this.#bypassCostMax))
       this.#pending.add(kind, body, completion);
     // The caller of a rejected command may encode its cleanup into the buffer that holds this body.
     else if (this.#queue.push(client, { ...command, body: Buffer.from(body) }))
@@ -157,7 +160,7 @@ export class WriteQueue {
   }
 
   /** Whether the client has sent so little that its command need not wait. It is then counted. */
-  readonly #takeBypass = ({ kind, body, completion }: QueuedCommand): boolean => {
+  #takeBypass({ kind, body, completion }: QueuedCommand, clientCostMax: number): boolean {
     const { appliedCount, bodyBytes } = this.#pending;
     if (appliedCount !== this.#appliedCount) {
       this.#appliedCount = appliedCount;
@@ -167,8 +170,8 @@ export class WriteQueue {
     const { connection } = clientOf(completion);
     const before = this.#bypassed.get(connection) ?? 0;
     const costMax = Math.min(
-      this.#bypassCostMax - before,
-      bypassCount * this.#bypassCostMax - this.#bypassedCost,
+      clientCostMax - before,
+      bypassCount * clientCostMax - this.#bypassedCost,
     );
     if (costOf(body) > costMax) return false;
     const bytes = body.length + this.#copiedBytes(completion, costMax);
@@ -179,7 +182,7 @@ export class WriteQueue {
     this.#bypassed.set(connection, before + bytes + commandCost);
     this.#bypassedCost += bytes + commandCost;
     return true;
-  };
+  }
 
   /** An estimate by the present values. It stops above `bytesMax`. */
   #copiedBytes({ copiedKeys }: ProposalCompletion, bytesMax = Infinity): number {
