@@ -65,6 +65,11 @@ export class ActionGenerator {
     return { kind: "put", key: this.#key(), value: this.#value() };
   }
 
+  /** A large value is a quarter of the smallest backlog, and may have to wait for a slow store. */
+  smallPut(): Action {
+    return { kind: "put", key: this.#key(), value: this.#value(0) };
+  }
+
   largePut(): Action {
     return { kind: "put", key: this.#key(), value: this.#value().padEnd(largeValueBytes, ".") };
   }
@@ -85,10 +90,10 @@ export class ActionGenerator {
     return this.keys[this.#random.integer(this.keys.length)] ?? keysFrom;
   }
 
-  #value(): string {
+  #value(largeBytes = largeValueBytes): string {
     this.#lastValue++;
     const value = `v${this.#lastValue}`;
-    return this.#random.oneIn(this.#config.large) ? value.padEnd(largeValueBytes, ".") : value;
+    return this.#random.oneIn(this.#config.large) ? value.padEnd(largeBytes, ".") : value;
   }
 
   #pair(): Action {

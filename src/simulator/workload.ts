@@ -87,7 +87,7 @@ export class Workload {
     onEnd: (state: OperationState) => void,
     { isLarge = false, isRead = false } = {},
   ): void {
-    const put = (): Action => (isLarge ? this.#actions.largePut() : this.#actions.put());
+    const put = (): Action => (isLarge ? this.#actions.largePut() : this.#actions.smallPut());
     const action: Action = isRead ? { kind: "list", serializable: false } : put();
     this.#issue({ client: prober, action, member, onEnd });
   }
