@@ -139,6 +139,7 @@ export class Applier {
   readonly #counters: ApplyCounters;
   readonly #times: ApplyTimes | undefined;
   readonly #readBounds: ReadBounds;
+  readonly #readBudget: ReadBudget;
   readonly #plainPut = new PlainPut();
   #applied: LogIndex;
   #appliedTerm: Term;
@@ -162,6 +163,7 @@ export class Applier {
     this.#counters = options.counters ?? new ApplyCounters();
     this.#times = options.times;
     this.#readBounds = options.readBounds ?? defaultReadBounds;
+    this.#readBudget = new ReadBudget(this.#readBounds);
     this.#txnObservers = options.txnObservers ?? [];
     this.#ownGates = options.gates ?? {};
     this.#renewGates();
@@ -261,6 +263,7 @@ export class Applier {
     if (isHistoryId(origin)) this.#historyId = historyIdAmong(this.#origins.all());
     const outcomes: Outcome[] = [];
     const { data } = entry;
+    if (wanted) this.#readBudget.beginBatch();
     forEachCommand(data, (kind, from, to) => {
       const outcome =
         kind === CommandKind.authenticated
@@ -457,8 +460,8 @@ export class Applier {
     if (error !== undefined) return rejected(error);
     store.write.begin();
     const result =
-      wanted && request.prevKv && store.read.mayWait(request)
-        ? putWithPrevious(store, request, new ReadBudget(this.#readBounds))
+      wanted && request.prevKv
+        ? putWithPrevious(store, request, this.#readBudget.beginWrite())
         : put(store, request, wanted);
     store.write.end();
     return result;
@@ -469,7 +472,7 @@ export class Applier {
     const error = this.#rejection({ kind: "deleteRange", request });
     if (error !== undefined) return rejected(error);
     this.store.write.begin();
-    const allowance = wanted ? new ReadBudget(this.#readBounds) : undefined;
+    const allowance = wanted ? this.#readBudget.beginWrite() : undefined;
     const result = deleteRange(this.store, request, allowance);
     this.store.write.end();
     return result;
@@ -480,7 +483,8 @@ export class Applier {
     const error = this.#rejection({ kind: "txn", request });
     if (error !== undefined) return rejected(error);
     const before = this.store.revision;
-    const outcome = txn(this.store, request, wanted, this.#readBounds);
+    const allowance = wanted ? this.#readBudget.beginWrite() : undefined;
+    const outcome = txn(this.store, request, allowance, this.#readBounds);
     const { revision } = this.store;
     if (revision > before) for (const each of this.#txnObservers) each.onTxn(request, revision);
     return outcome;

@@ -11,7 +11,7 @@ import type {
   TxnRequest,
 } from "../../protocol/proto/kv.ts";
 import { quotaRejection } from "../config/quotaChecks.ts";
-import { ReadBudget } from "../mvcc/readBudget.ts";
+import type { ReadBudget } from "../mvcc/readBudget.ts";
 import { ReadBytes, ResponseBytes } from "../mvcc/responseBytes.ts";
 import type { Store } from "../mvcc/store.ts";
 import { byCompareResults, type Decide } from "./checkedCompares.ts";
@@ -47,19 +47,22 @@ interface PlanOptions {
 /** As in etcd, headers of nested txns are empty. */
 const noRevision = Revision(0);
 
-/** @returns undefined if the outcome is not needed. A rejected txn has changed nothing. */
+/**
+ * A rejected txn has changed nothing.
+ * @param allowance undefined if the outcome is not needed.
+ */
 export function txn(
   store: Store,
   request: TxnRequest,
-  wanted: boolean,
+  allowance: ReadBudget | undefined,
   bounds: ReadBounds,
 ): TxnOutcome | RejectedResult | undefined {
+  const wanted = allowance !== undefined;
   const plan = planOf(store, request, byCompareResults(store, request));
   const error =
     putRejection(store, plan) ?? rangeRejection(store, plan) ?? spaceRejection(store, plan);
   if (error !== undefined) return wanted ? { kind: "rejected", error } : undefined;
   store.write.begin();
-  const allowance = wanted ? new ReadBudget(bounds) : undefined;
   const results = execute(store, plan, { wanted, bounds, allowance });
   const revision = store.write.end();
   if (!wanted) return undefined;

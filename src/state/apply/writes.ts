@@ -26,19 +26,17 @@ export function keyRejection(store: Store, request: PutRequest): EtcdError | und
   return store.read.version(request.key) === undefined ? errKeyNotFound : undefined;
 }
 
-/** @returns undefined if the outcome is not needed. */
+/** @returns undefined if the outcome is not needed. It has no previous row. */
 export function put(store: Store, request: PutRequest, wanted: boolean): PutOutcome | undefined {
   const { key, ignoreValue, ignoreLease } = request;
-  const wantsPrevious = request.prevKv && wanted;
   // A missing key is only possible if a txn deletes it before this put. The checks cannot see that,
   // and it must not stop the member.
-  const version = ignoreValue || ignoreLease || wantsPrevious ? store.read.version(key) : undefined;
-  const prevRow = wantsPrevious && version ? store.read.rowOf(version) : undefined;
+  const version = ignoreValue || ignoreLease ? store.read.version(key) : undefined;
   let { lease } = request;
   if (ignoreLease) lease = version === undefined ? noLease : store.read.leaseOf(version);
   if (ignoreValue && version !== undefined) store.write.copy(key, version, lease);
   else store.write.put(pairOf(key, ignoreValue ? emptyBytes : request.value), lease);
-  return wanted ? { kind: "put", revision: store.revision, prevRow } : undefined;
+  return wanted ? { kind: "put", revision: store.revision, prevRow: undefined } : undefined;
 }
 
 /** A put whose previous row is wanted, and may have to be read after the write. */

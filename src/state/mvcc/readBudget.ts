@@ -1,12 +1,33 @@
 // What a write may still read at once for its response, over all its operations. The member that
-// answers reads the rest in steps after the write.
-export class ReadBudget {
-  #keys: number;
-  #bytes: number;
+// answers reads the rest in steps after the write. The writes of a batch share the bytes, since all
+// their responses are in memory together.
 
-  constructor(bounds: { readonly singleStepKeysMax: number; readonly singleStepBytesMax: number }) {
-    this.#keys = bounds.singleStepKeysMax;
-    this.#bytes = bounds.singleStepBytesMax;
+/** Each write adds this share of the bytes, so that any number of small responses is read at once. */
+const sharePerWrite = 1 / 256;
+
+interface Bounds {
+  readonly singleStepKeysMax: number;
+  readonly singleStepBytesMax: number;
+}
+
+export class ReadBudget {
+  readonly #bounds: Bounds;
+  #keys = 0;
+  #bytes = 0;
+
+  constructor(bounds: Bounds) {
+    this.#bounds = bounds;
+  }
+
+  beginBatch(): void {
+    this.#bytes = this.#bounds.singleStepBytesMax;
+  }
+
+  beginWrite(): this {
+    const { singleStepKeysMax, singleStepBytesMax: bytesMax } = this.#bounds;
+    this.#keys = singleStepKeysMax;
+    this.#bytes = Math.min(bytesMax, this.#bytes + sharePerWrite * bytesMax);
+    return this;
   }
 
   get bytes(): number {

@@ -10,9 +10,9 @@ import {
 import { Writer } from "../../../src/protocol/proto/writer.ts";
 import { Headers } from "../../../src/server/api/header.ts";
 import { KvService } from "../../../src/server/api/kv.ts";
-import { type Outcome, rowBytesOf } from "../../../src/state/apply/outcome.ts";
+import { type Outcome, rowBytesOf, unreadOf } from "../../../src/state/apply/outcome.ts";
 import { defaultReadBounds } from "../../../src/state/apply/readBounds.ts";
-import { command, Machine, op, rangeOf } from "../../state/apply/support.ts";
+import { command, Machine, op, rangeOf, show } from "../../state/apply/support.ts";
 import { FakeCall, FakeMember } from "./fakeMember.ts";
 
 const keyCount = 1_000;
@@ -156,6 +156,22 @@ test("a write with large values or many operations reads a bounded amount in eac
     const whole = encodeTxnResponse(new Writer(), new Headers(member).at(want.revision), want);
     const [response] = call.responses;
     assert.ok(response instanceof Buffer && response.equals(whole));
+  }
+});
+
+test("the writes of a batch share the bytes that are read at once, unless their rows are small", () => {
+  for (const write of [
+    (key: string) => command.put(key, "", { prevKv: true }),
+    (key: string) => command.delete(key, "", true),
+    (key: string) => command.txn([], [op.range(key), op.put(key)]),
+  ]) {
+    const batch = (count: number) => Array.from({ length: count }, (_, i) => write(`k${i}`));
+    const outcomes = filled(new Machine(), 10, 400_000).apply(...batch(10));
+    assert.equal(outcomes.filter((each) => unreadOf(each) === undefined).length, 3);
+    const wanted = filled(new Machine(atOnce), 10, 400_000).apply(...batch(10));
+    assert.ok(outcomes.map(show).join() === wanted.map(show).join());
+    const small = filled(new Machine(), 1_000, 3_000).apply(...batch(1_000));
+    assert.ok(small.every((each) => unreadOf(each) === undefined));
   }
 });
 
