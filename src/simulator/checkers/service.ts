@@ -156,8 +156,10 @@ class ServiceCheck {
     if (features.largeDeletion === 0) return;
     const isByLease = features.largeDeletion === 2;
     // The budget applies to revisions of more than 256 rows, unless the seed has lowered that number.
-    const count = features.memoryBytes > 0 && features.watchRows === 0 ? 270 : 20;
-    const keyBytes = Math.ceil((1.1 * revisionBytesOf(features)) / count);
+    const countMin = features.memoryBytes > 0 && features.watchRows === 0 ? 270 : 20;
+    const bytes = 1.1 * revisionBytesOf(features);
+    const count = Math.max(countMin, Math.ceil(bytes / txnBytesMax));
+    const keyBytes = Math.ceil(bytes / count);
     const puts = Array.from({ length: count }, (_, i) => ({
       ...putRequest(`${deletedPrefix}${i}`.padEnd(keyBytes, "."), `v${i}`, false),
       lease: isByLease ? holderLease : noLease,
