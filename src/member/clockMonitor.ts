@@ -13,8 +13,8 @@ import type { MemberContext } from "./context.ts";
 /** Beyond this number, the two oldest intervals are merged. */
 export const skippedIntervalsMax = 16;
 
-/** If the last write before a start is older than this, the clock is more likely to be wrong. */
-const idleBeforeStartMsMax = 30 * 24 * 3_600_000;
+/** A longer time without writes is more likely to come from a wrong clock. */
+const idleMsMax = 30 * 24 * 3_600_000;
 
 interface Interval {
   readonly fromMs: number;
@@ -30,14 +30,14 @@ export class ClockMonitor {
   /** What the wall clock has skipped since this member started, in ascending order. */
   #skipped: readonly Interval[] = [];
   #checkedTimestamp: AppliedTimestamp | undefined;
-  /** The time from the last write to this member's start, if that is implausible. */
-  readonly #doubtfulMs: number;
+  /** The steps of the wall clock, and the time from the last write to the start if that is implausible. */
+  #doubtfulMs: number;
 
   constructor(context: Context) {
     const { revisionTimes, revision } = context.state.current;
     const nowMs = context.ports.wallClock?.nowMs() ?? 0;
     const idleMs = nowMs - (revisionTimes.timeOf(revision) ?? nowMs);
-    this.#doubtfulMs = idleMs > idleBeforeStartMsMax ? idleMs : 0;
+    this.#doubtfulMs = idleMs > idleMsMax ? idleMs : 0;
     this.#context = context;
     this.tick();
   }
@@ -70,12 +70,18 @@ export class ClockMonitor {
     const { ports, state } = this.#context;
     const wallMs = ports.wallClock?.nowMs();
     if (wallMs === undefined) return 0;
-    const lookup = this.lookUpTime(wallMs - this.#doubtfulMs - ageMs - clockSkewMsMax, wallMs);
+    this.tick();
+    const timeMs = wallMs - Math.max(0, this.#doubtfulMs) - ageMs - clockSkewMsMax;
+    let lookup = this.lookUpTime(timeMs, wallMs);
+    // The clock may have been wrong since an earlier start, or since before this member had data.
+    if (lookup.kind === "found" && timeMs - lookup.timeMs > idleMsMax)
+      lookup = this.lookUpTime(lookup.timeMs - ageMs - clockSkewMsMax, wallMs);
     const revision = lookup.kind === "found" ? lookup.revision : 0;
     return revision > state.current.store.compactedRevision ? revision : 0;
   }
 
   #onStep(fromMs: number, toMs: number, stepMs: number): void {
+    this.#doubtfulMs += stepMs;
     const direction = stepMs > 0 ? "forward" : "back";
     this.#warn(`the wall clock was set ${direction}`, { from: fromMs, to: toMs });
     const intervals = [...this.#skipped, { fromMs, toMs: stepMs > 0 ? toMs : fromMs }]

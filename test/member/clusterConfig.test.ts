@@ -208,6 +208,32 @@ test("retention counts from the stored times of revisions, unless the clock is i
   }
 });
 
+test("retention counts neither a step of the clock, nor a wrong date that outlasts a restart", () => {
+  for (const [aheadMs, restarts] of [
+    [50_000, 0],
+    [365 * 86_400_000, 2],
+  ] as const) {
+    let wallStartMs = Date.UTC(2026, 0);
+    const cluster = started(1, { wallStartMs: () => wallStartMs });
+    const write = (): void => {
+      put(cluster.leader(), "k", "v");
+      cluster.tick(100);
+    };
+    write();
+    write();
+    wallStartMs += aheadMs;
+    for (let i = 0; i < restarts; i++) {
+      cluster.crash(MemberId(1n));
+      cluster.start(MemberId(1n));
+      cluster.tick(30);
+      write();
+    }
+    assert.equal(outcomeOf(cluster, setting(cluster, "retention", "60s")), "done");
+    cluster.tick(30);
+    assert.ok(storeOf(cluster).compactedRevision <= 0, `${aheadMs} ms ahead`);
+  }
+});
+
 test("the numbers of settings and quotas are limited", () => {
   const cluster = started(1);
   for (let i = 0; i < settingsMax; i++) setting(cluster, `user.${i}.watchers`, "1");
