@@ -32,12 +32,12 @@ function setQuota(cluster: LocalCluster, bytesMax: number): void {
   cluster.tick(20);
 }
 
-/** Sends 500 grants at once, several times. @returns how many were granted. */
-function flood(cluster: LocalCluster, user: string, rounds: number): number {
+/** Sends many grants at once, several times. @returns how many were granted. */
+function flood(cluster: LocalCluster, user: string, rounds: number, atOnce = 500): number {
   const { service } = cluster.leader();
   let granted = 0;
   for (let round = 0; round < rounds; round++, cluster.tick(2)) {
-    for (let i = 0; i < 500; i++) {
+    for (let i = 0; i < atOnce; i++) {
       const request = { id: service.leases.pickId(), ttlSec: 3_600 };
       service.propose(CommandKind.leaseGrant, encodeLeaseGrantRequest(new Writer(), request), {
         user,
@@ -71,6 +71,48 @@ test("a flood of leases is rejected before the alarm, and other users still get 
   const { internals, service } = cluster.leader();
   assert.equal(internals.numbers().leaseFlood()?.client, "team");
   assert.deepEqual(service.alarms(), []);
+});
+
+test("floods of many users together do not raise the alarm", () => {
+  const cluster = started(mib);
+  for (const user of "abcd") flood(cluster, user, user === "a" ? 8 : 1);
+  assert.deepEqual(cluster.leader().service.alarms(), []);
+});
+
+test("leases are limited by the heap too", () => {
+  const cluster = started(1_024 * mib);
+  const id = cluster.leader().id;
+  cluster.crash(id);
+  cluster.start(id, { thresholds: { memoryLimits: { objectBytes: mib / 4 } } });
+  cluster.tick(60);
+  const granted = flood(cluster, "team", 5);
+  assert.ok(granted > 1_000 && granted < 2_048, `${granted}`);
+});
+
+test("leases are granted when keys fill a minority's memory, or the last percent of all", () => {
+  for (const [rounds, limits] of [
+    [3, [8 * mib, 64 * mib, 64 * mib]],
+    [2, [32 * mib]],
+  ] as const) {
+    const cluster = started(...limits);
+    const numbers = () => cluster.leader().internals.numbers();
+    flood(cluster, "", rounds);
+    for (let i = 0, left: number = limits[0]; left > 0.009 * limits[0]; i++) {
+      put(cluster.leader(), `${i}/`.padEnd(Math.max(66_000, Math.min(mib, left / 2)), "x"), "");
+      cluster.tick(2);
+      left = limits[0] - numbers().memory.indexBytes;
+    }
+    assert.equal(numbers().leaseFlood(), undefined);
+    assert.equal(flood(cluster, "", 1, 10), 10);
+  }
+});
+
+test("a quota that does not fit beside the existing leases does not stop their grants", () => {
+  const cluster = started(mib);
+  flood(cluster, "team", 4);
+  setQuota(cluster, 450_000);
+  assert.equal([...shortageWarnings(cluster.leader().service)].length, 1);
+  assert.equal(flood(cluster, "team", 1), 500);
 });
 
 test("a prefix can fill a quota that fits after a flood of leases, also twice and with long keys", () => {

@@ -20,7 +20,7 @@ import type { Quota } from "./quota.ts";
 const worstCaseFactor = 1.5;
 /** Quotas fit if they leave this share of a limit to leases. */
 const leaseShare = 0.25;
-/** Leases leave this share of a limit free. */
+/** Leases leave this share of a limit free. While they take less than that, they are no flood. */
 const reservedShare = 0.01;
 /** The row of a lease, in a page that is half full. */
 const storedLeaseBytes = 96;
@@ -107,10 +107,8 @@ export class Capacity {
     const held = lessor.countOf(client) + pending;
     // The owners are unknown after a restart, and a client without a user may have several connections.
     const mayHold = completion.user ? held + lessor.countOf("") : lessor.count + pending;
-    // A minority that has already exceeded its memory does not stop writes.
-    const { chargedBytes } = this.#memory;
-    const free = this.#freeLeases(this.#voterLimits().find(({ bytes }) => bytes > chargedBytes));
-    if (mayHold >= Math.max(countMin, heldPerFreeMax * free) && 2 * held >= free) {
+    const free = this.#freeLeases(this.#memoryForLeases());
+    if (mayHold >= heldPerFreeMax * free && 2 * held >= free) {
       completion.onRejected(errTooManyLeases);
       return undefined;
     }
@@ -133,8 +131,8 @@ export class Capacity {
   leaseFlood(): { readonly client: string; readonly count: number } | undefined {
     const { lessor } = this.#context.state.current;
     if (lessor.count < this.#leaseBounds.countMin) return undefined;
-    const isShort = lessor.count >= heldPerFreeReported * this.#freeLeases(this.#voterLimits()[0]);
-    return isShort ? lessor.largestOwner() : undefined;
+    const free = this.#freeLeases(this.#memoryForLeases() ?? this.#voterLimits().at(-1));
+    return lessor.count >= heldPerFreeReported * free ? lessor.largestOwner() : undefined;
   }
 
   get #leaseBounds(): typeof defaultLeaseBounds {
@@ -159,26 +157,44 @@ export class Capacity {
       .sort((a, b) => a.bytes - b.bytes);
   }
 
+  /** A minority with less memory does not stop writes, so it limits only leases that take much of it. */
+  #memoryForLeases(): { readonly bytes: number } | undefined {
+    const limits = this.#voterLimits();
+    const alarmCount = Math.min(limits.length, this.#context.raft.membership.voters.length / 2);
+    const { chargedBytes } = this.#memory;
+    const takenBytes = this.#leasesBytes({ bytesPerLease: leaseBytes });
+    return limits.find(
+      ({ bytes }, i) =>
+        bytes > chargedBytes && (i + 1 >= alarmCount || takenBytes >= (leaseShare / 2) * bytes),
+    );
+  }
+
   /** How many more leases fit. Quotas that do not fit reserve nothing. */
   #freeLeases(memory: { readonly bytes: number } | undefined): number {
+    const { limits, state } = this.#context;
     this.#recount(recountMs);
     const counts = [this.#storage(), this.#index(memory?.bytes)].map((resource) => {
       const { limitBytes, usedBytes, otherBytes, bytesPerLease } = resource;
+      const leasesBytes = this.#leasesBytes(resource);
+      if (leasesBytes + bytesPerLease * this.#pendingCount < reservedShare * limitBytes)
+        return Number.POSITIVE_INFINITY;
       const worstBytes = otherBytes + worstCaseFactor * this.#totals.bytesMax;
-      const promised = worstBytes <= (1 - leaseShare) * limitBytes ? worstBytes : 0;
-      const taken = Math.max(usedBytes, promised + this.#leasesBytes(resource));
+      const promised = worstBytes <= this.#bytesForKeys(resource) ? worstBytes : 0;
+      const taken = Math.max(usedBytes, promised + leasesBytes);
       return ((1 - reservedShare) * limitBytes - taken) / bytesPerLease;
     });
+    // Unlike keys, leases are in V8's heap, which can be smaller than the limit of the index.
+    counts.push((2 * limits.objectBytes) / leaseBytes - state.current.lessor.count);
     return Math.floor(minOf(counts)) - this.#pendingCount;
   }
 
   #fittingBytes(resource: Resource): number {
-    const { limitBytes, otherBytes } = resource;
-    const forKeys = Math.min(
-      (1 - leaseShare) * limitBytes,
-      limitBytes - this.#leasesBytes(resource),
-    );
-    return Math.max(0, forKeys - otherBytes) / worstCaseFactor;
+    return Math.max(0, this.#bytesForKeys(resource) - resource.otherBytes) / worstCaseFactor;
+  }
+
+  #bytesForKeys(resource: Resource): number {
+    const { limitBytes } = resource;
+    return Math.min((1 - leaseShare) * limitBytes, limitBytes - this.#leasesBytes(resource));
   }
 
   #leasesBytes({ bytesPerLease }: Pick<Resource, "bytesPerLease">): number {
