@@ -18,6 +18,8 @@ const slabBytesMax = 4 * unitsPerSlab;
 const sharedBytesMax = slabBytesMax / 4;
 /** A slab is emptied when this share of it is free. */
 const freeShareMax = 1 / 8;
+/** Up to this length, a loop copies a key faster than a call. */
+const loopBytesMax = 128;
 const noBytes = new Uint8Array(0);
 const noUnits = new Int32Array(0);
 
@@ -48,7 +50,8 @@ export class KeyBytes {
     const address = length > sharedBytesMax ? this.#addSlab(length) : this.#place(length, owner);
     const slab = this.#slabs[address >>> 16] ?? noBytes;
     const at = 4 * (address & 0xffff);
-    for (let i = 0; i < length; i++) slab[at + i] = bytes[from + i] ?? 0;
+    if (length > loopBytesMax) slab.set(bytes.subarray(from, to), at);
+    else for (let i = 0; i < length; i++) slab[at + i] = bytes[from + i] ?? 0;
     this.usedBytes += storedKeyBytes(length);
     return address;
   }
