@@ -154,6 +154,7 @@ test("lease revoke --empty-ttl spares leases with keys or a shorter TTL", async 
   const [used, short] = [await grant(3_600), await grant(3_599), await grant(3_600)];
   await succeeds(`put leased value --lease ${used}`);
   await fails(`lease revoke ${used} --empty-ttl 1`, /takes no lease ID/);
+  await fails("lease revoke --empty-ttl=-3600", /at least 1/);
   assert.equal(await succeeds("lease revoke --empty-ttl 3600"), "1 leases revoked\n");
   assert.equal(await succeeds("lease list"), `found 2 leases\n${short}\n${used}\n`);
 });

@@ -50,13 +50,14 @@ export const grant = command({}, async ({ words, ...call }) => {
 const revokeFlags = {
   "empty-ttl": {
     kind: "integer",
-    help: "instead of one lease, revoke all that have no keys and a TTL of at least so many seconds",
+    help: "revoke every client's leases that have no keys and a TTL of at least so many seconds; a key attached meanwhile is lost",
   },
 } as const satisfies FlagTable;
 
 export const revoke = command(revokeFlags, async ({ flags, words, ...call }) => {
   if (call.line.given.has("empty-ttl")) {
     if (words.length > 0) throw badArguments("lease revoke --empty-ttl takes no lease ID");
+    if (flags["empty-ttl"] < 1) throw badArguments("--empty-ttl must be at least 1");
     const cluster = await call.cluster();
     const revoked = await revokeEmpty(cluster, flags["empty-ttl"]).catch(failedTo("revoke"));
     return await call.print({
