@@ -119,6 +119,8 @@ export function quotaOf(
 export const backlogShare = 1 / 128;
 /** A few copies exceed it. */
 const copiesBacklogBytes = 8 << 10;
+/** With less, the claim of a lock would not count as a small write, as it does with any supported budget. */
+const slowBacklogBytesMin = 39 << 10;
 
 const limitsOf = (bytes: number): MemoryLimits => memoryLimitsOf({ bytes, heapBytes: bytes });
 
@@ -143,7 +145,8 @@ export function memoryOf(
   const { watcherBytes } = limitsOf(memoryBytes || unlimited);
   // A real backlog holds the tombstones of a deletion that is too short to be written in parts.
   const tombstoneBytes = largeDeletion > 0 ? 4 * revisionBytesOf(features) : 0;
-  const slowBacklogBytes = limitsOf(memoryBytes || unlimited).storeBacklogBytes + tombstoneBytes;
+  const usualBytes = limitsOf(memoryBytes || unlimited).storeBacklogBytes;
+  const slowBacklogBytes = Math.max(slowBacklogBytesMin, usualBytes + tombstoneBytes);
   return {
     memory: { ...unlimitedMemory, bytes: memoryBytes || unlimited },
     thresholds: {
