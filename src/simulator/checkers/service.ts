@@ -247,9 +247,9 @@ class ServiceCheck {
   #put(requests: readonly PutRequest[]): void {
     const success = requests.map((request) => ({ kind: "put", request }) as const);
     const body = encodeTxnRequest(new Writer(), { compare: [], success, failure: [] });
-    // With a small budget these are large writes, which may wait for two batches of a slow store.
+    // With a small budget these are large writes, which compete with the flood for several slow batches.
     const isStoreSlow = this.#cluster.members.some(({ disk }) => disk.isStoreSlow);
-    this.#propose(CommandKind.txn, body, isStoreSlow ? 2 * slowStoreUs : 0);
+    this.#propose(CommandKind.txn, body, isStoreSlow ? 6 * slowStoreUs : 0);
   }
 
   #propose(kind: CommandKind, body: Uint8Array, extraUs = 0): SimMember {
