@@ -179,7 +179,10 @@ export function lentLimitsOf(limits: FixedLimits, use: Readonly<MemoryUse>): Len
     storeBacklogBytes: Math.floor(
       limitOf(backlogBytes, copiesPerUnwrittenRow * storeBacklogBytesMax) / copiesPerUnwrittenRow,
     ),
-    bufferedResponseBytes: Math.floor(Math.min(objectBytes, responseBytes / 2)),
+    // A request above it fails instead of waiting, so other accounts can lower it only so far.
+    bufferedResponseBytes: Math.floor(
+      Math.min(objectBytes, Math.max(2 * guaranteedBytes, responseBytes / 2)),
+    ),
     keptResponseBytes: Math.floor(Math.max(0, responseBytes - use.responseBytes) / 8),
   };
 }

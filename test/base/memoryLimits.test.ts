@@ -50,6 +50,7 @@ for (const budgetMib of [256, 1_024, 3_072, 4_096, 65_536]) {
       usedBytes + uncommittedBytes + recentRowBytes + 2 * rowCacheBytes <= (budgetMib - 112) * mib,
     );
     assert.ok(use.responseBytes >= guaranteedBytes);
+    assert.ok(accounts.limits.bufferedResponseBytes >= 12 * mib);
     for (const name of borrowers) assert.ok(accounts.limits[name] >= use[name], name);
   });
 }
