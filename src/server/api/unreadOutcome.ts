@@ -2,14 +2,15 @@
 // are read and encoded in steps after the write. Those that do not fit into memory are only measured, and
 // read again as the client receives them.
 
-import { type EtcdError, errCanceled, errResponseTooLarge } from "../../base/errors.ts";
+import { type EtcdError, errCanceled, errResponseTooLarge, errTimeout } from "../../base/errors.ts";
 import type { MemoryLimits } from "../../base/memoryLimits.ts";
 import type { ReadCompletion } from "../../member/service.ts";
 import { encodeDeletedRows, encodeRows, type RowParts } from "../../protocol/proto/rangeParts.ts";
 import { LaterRows, MeasuredRows } from "../../state/apply/laterRows.ts";
 import { closeUnread, type OpOutcome, type Outcome, unreadOf } from "../../state/apply/outcome.ts";
+import type { HoldingResponse } from "../../state/mvcc/revisionHolds.ts";
 import type { UnaryCall } from "./call.ts";
-import type { ResponsePart } from "./laterResponse.ts";
+import { memoryOfParts, type ResponsePart } from "./laterResponse.ts";
 import { rejectionOf } from "./read.ts";
 
 /** About a millisecond of work. */
@@ -21,19 +22,23 @@ export type RowsCallback = (rows: RowParts<ResponsePart>) => void;
 
 type Limits = Pick<MemoryLimits, "keptResponseBytes" | "bufferedResponseBytes">;
 
-export class UnreadOutcome implements ReadCompletion {
+export class UnreadOutcome implements ReadCompletion, HoldingResponse {
   readonly call: UnaryCall;
   readonly user: string;
   readonly #outcome: Outcome;
   readonly #onRows: RowsCallback;
   readonly #limits: Limits;
-  readonly #parts = new Map<OpOutcome, ResponsePart[]>();
+  /** The encoded rows, while they fit, and the same rows for a second reading. */
+  readonly #kept = new Map<OpOutcome, Uint8Array[]>();
+  readonly #streamed = new Map<OpOutcome, LaterRows[]>();
   /** Of the operation that is being read. */
   #measured = new MeasuredRows();
-  /** End the holds of the rows that were only measured. */
+  /** End the holds of `#streamed`. */
   readonly #releases: (() => void)[] = [];
   #bytes = 0;
-  #isStreamed = false;
+  isStreamed = false;
+  /** While it waits for memory, which clients free by reading. */
+  waitsForClient = false;
   hasMore = false;
 
   constructor(
@@ -56,14 +61,31 @@ export class UnreadOutcome implements ReadCompletion {
       if (this.call.cancelled) throw errCanceled;
       this.hasMore = this.#read();
       if (this.hasMore) return;
-      this.#onRows(this.#parts);
-      this.#release();
+      const parts: RowParts<ResponsePart> = this.isStreamed ? this.#streamed : this.#kept;
+      this.waitsForClient = this.call.mustWait(memoryOfParts([...parts.values()].flat()), this);
+      if (this.waitsForClient) {
+        this.#dropRows();
+        this.call.onCancel(() => this.onCapacity());
+      } else {
+        this.#onRows(parts);
+        this.#release();
+      }
     } catch (error) {
       this.onRejected(rejectionOf(error));
     }
   }
 
+  /** Its rows have been measured, so this reads nothing. */
+  onCapacity(): void {
+    if (this.waitsForClient) this.onReady();
+  }
+
+  onExpired(): void {
+    this.onRejected(errTimeout);
+  }
+
   onRejected(error: EtcdError): void {
+    this.waitsForClient = false;
     this.hasMore = false;
     closeUnread(this.#outcome);
     this.#release();
@@ -86,17 +108,23 @@ export class UnreadOutcome implements ReadCompletion {
     this.#bytes += part.length;
     requireAtMost(this.#bytes, this.call.responseBytesMax);
     requireAtMost(measured.sortBytes, this.#limits.bufferedResponseBytes);
-    this.#isStreamed ||= this.#bytes > this.#limits.keptResponseBytes;
-    const parts = this.#isStreamed ? [] : (this.#parts.get(op) ?? []);
-    this.#parts.set(op, parts);
-    if (!this.#isStreamed) {
+    if (this.isStreamed || this.#bytes > this.#limits.keptResponseBytes) this.#dropRows();
+    else {
+      const parts = this.#kept.get(op) ?? [];
       if (part.length > 0) parts.push(part);
-    } else if (unread.isRead && measured.length > 0) {
-      this.#releases.push(source.hold());
-      parts.push(new LaterRows(source, measured, encode));
+      this.#kept.set(op, parts);
     }
-    if (unread.isRead) this.#measured = new MeasuredRows();
+    if (unread.isRead) {
+      this.#releases.push(source.hold(this));
+      this.#streamed.set(op, measured.length > 0 ? [new LaterRows(source, measured, encode)] : []);
+      this.#measured = new MeasuredRows();
+    }
     return unreadOf(this.#outcome) !== undefined;
+  }
+
+  #dropRows(): void {
+    this.isStreamed = true;
+    this.#kept.clear();
   }
 
   #release(): void {

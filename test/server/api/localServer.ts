@@ -64,7 +64,7 @@ export class LocalServer {
         },
         responseBytesMax: Number.POSITIVE_INFINITY,
         metadata: () => undefined,
-        mustWait: () => false,
+        mustWait: (_bytes, waiter) => this.waiters?.push(waiter) !== undefined,
         onCancel: (listener) => {
           onCancel = listener;
         },
@@ -79,6 +79,9 @@ export class LocalServer {
     );
     return state;
   }
+
+  /** While it is set, every response waits for memory, and is added here. */
+  waiters: { onCapacity(): void }[] | undefined;
 
   /** Sends more than the write window holds. */
   flood(address: string, count = 8): CallState[] {

@@ -87,3 +87,23 @@ test("a read of few keys that turns out to be streamed starts again among the la
   await server.settle(10);
   assert.equal(compaction.result, "ok");
 });
+
+for (const isCancelled of [false, true])
+  test(`the response to a write waits for memory until ${isCancelled ? "it is cancelled" : "there is some"}`, async () => {
+    const server = await filledServer();
+    const waiters: NonNullable<LocalServer["waiters"]> = [];
+    server.waiters = waiters;
+    const call = server.call("a", `${kv}/DeleteRange`, message("k", "l", 1));
+    await server.settle();
+    assert.deepEqual([call.result, waiters.length], ["waiting", 1]);
+    server.waiters = undefined;
+    if (isCancelled) call.cancel();
+    else {
+      waiters[0]?.onCapacity();
+      assert.ok(readerOf(call).later.length > keyCount * valueBytes);
+      call.later?.close();
+    }
+    const compaction = server.call("b", `${kv}/Compact`, message(keyCount + 2, 1));
+    await server.settle(10);
+    assert.equal(compaction.result, "ok");
+  });
